@@ -22,6 +22,7 @@ const SLOW = [
   'kernel/firewalls/invented',
   'kernel/iptun/changes',
   'kernel/iptun/engine',
+  'kernel/iptun/first-packet',
   'kernel/iptun/hostile',
   'kernel/iptun/integrity',
   'kernel/iptun/neighbours',

@@ -409,6 +409,10 @@ export interface TrackedFlow {
   /** The number of its IP protocol, and its destination port if it has one. */
   readonly protocol: number;
   readonly port?: number | undefined;
+  readonly sourcePort?: number | undefined;
+  readonly isAnswered: boolean;
+  /** The numbers of its conntrack labels. */
+  readonly labels: readonly number[];
   /** Source and destination of an answer: others than those above where NAT translates them. */
   readonly answeredBy: string;
   readonly answeredTo: string;
@@ -420,11 +424,12 @@ export interface Flows {
   /**
    * Has conntrack forget the flows that are chosen: the next packet of each is the first of a new one, for which NAT decides
    * anew. Answers how many; none where the kernel does not show what it tracks. `among` lets the kernel leave out other flows;
-   * older kernels ignore `source-nat`.
+   * older kernels ignore `source-nat`. `prepare` runs before the first flow is forgotten.
    */
   forget(
     isChosen: (flow: TrackedFlow) => boolean,
     among?: { readonly mark: number; readonly mask: number } | 'source-nat',
+    prepare?: () => Promise<unknown>,
   ): Promise<number>;
 }
 

@@ -110,11 +110,11 @@ export function createKernel(options: KernelOptions = {}): Kernel {
   /** Kept open: closing a netfilter socket right after a transaction blocks until the kernel has freed the old elements. */
   let conntrack: Conntrack | undefined;
   const flows: Flows = {
-    async forget(isChosen, among) {
+    async forget(isChosen, among, prepare) {
       running();
       conntrack ??= openConntrack(addon, netnsPath);
       try {
-        return await conntrack.forget(isChosen, among);
+        return await conntrack.forget(isChosen, among, prepare);
       } catch (error) {
         // An unfinished dump would block the next one.
         await closeConntrack();

@@ -18,10 +18,12 @@ import {
   carriesIpv6,
   type DesiredTunnels,
   deviceName,
+  entryMarks,
   marksOfServices,
   restingMarks,
 } from './iptun/desired.ts';
 import { type ObservedClamps, observeClamps } from './iptun/mss-clamps.ts';
+import { TESTING } from './iptun/openers.ts';
 import {
   differingParameters,
   neededParameters,
@@ -29,7 +31,7 @@ import {
   restoreParameters,
   setParameters,
 } from './iptun/parameters.ts';
-import { forgetMisled } from './iptun/passing-flows.ts';
+import { forgetMisled, testOpeners } from './iptun/passing-flows.ts';
 import { appliedStatus, planPeers } from './iptun/peers.ts';
 import {
   addTunnelRouting,
@@ -87,7 +89,7 @@ export interface IptunPlan extends Plan {
  */
 export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnels, ObservedIptun, IptunPlan> {
   const { kernel, engine, pause } = deps;
-  const tables = createTables([TUNNEL_TABLE], SECOND_LOOK, { nft: kernel.nft, pause });
+  const tables = createTables([TUNNEL_TABLE], SECOND_LOOK, { nft: kernel.nft, pause, initialSet: TESTING });
   const sweeps = createSweeps();
   const configOf = createTunnelConfig(deps.endpointOf, deps.pathsOf);
   let owned: boolean | undefined;
@@ -133,6 +135,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
       features?.ctZones,
       features?.ctLabels,
       desired.tproxy.exits.length > 0,
+      entryMarks(desired),
       isCapturing(desired.firewall),
       mss?.clamps,
       shapeOf(classes),
@@ -226,7 +229,10 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
       resting: restingMarks(desired),
       isExit: desired.tproxy.exits.length > 0,
     };
-    sweeps.start(() => forgetMisled(kernel, now));
+    sweeps.start(async () => {
+      await forgetMisled(kernel, now);
+      if (features?.ctLabels !== false) await testOpeners(kernel, now);
+    });
   }
 
   return {

@@ -1,5 +1,6 @@
 /** What conntrack keeps of connections (linux/netfilter/nfnetlink_conntrack.h): looked through, and forgotten one by one. */
 import type { NativeAddon } from '../../native/addon.ts';
+import { readHost32 } from '../../native/byte-order.ts';
 import { type Flows, KernelError, type TrackedFlow } from '../contract.ts';
 import { findAttribute, type Of, type Schema } from '../netlink/codec.ts';
 import { Datagram, NLM_F_ACK, NLM_F_DUMP } from '../netlink/datagram.ts';
@@ -12,11 +13,12 @@ import { familyOf } from '../rt/cidr.ts';
 const NFNL_SUBSYS_CTNETLINK = 1 << 8;
 const GET = NFNL_SUBSYS_CTNETLINK | 1;
 const DELETE = NFNL_SUBSYS_CTNETLINK | 2;
-const CTA = { original: 1, reply: 2, mark: 8 } as const;
+const CTA = { original: 1, reply: 2, status: 3, mark: 8, labels: 22 } as const;
 const CTA_TUPLE = { addresses: 1, protocol: 2 } as const;
 /** Source and destination. */
 const CTA_IP = { ipv4: [1, 2], ipv6: [3, 4] } as const;
 const CTA_PROTO_NUM = 1;
+const CTA_PROTO_SRC_PORT = 2;
 const CTA_PROTO_DST_PORT = 3;
 const IPPROTO_TCP = 6;
 
@@ -24,6 +26,7 @@ const IPPROTO_TCP = 6;
 const entrySchema = { original: [1, 'hex'], id: [12, 'hex'], zone: [18, 'hex'] } as const satisfies Schema;
 
 const filterSchema = { status: [3, 'be32'], mark: [8, 'be32'], mask: [21, 'be32'] } as const satisfies Schema;
+const IPS_SEEN_REPLY = 2;
 const IPS_SRC_NAT = 16;
 
 export interface Conntrack extends Pick<Flows, 'forget'> {
@@ -56,9 +59,11 @@ export function openConntrack(addon: NativeAddon, netnsPath: string | undefined)
   }
 
   return {
-    async forget(isChosen, among) {
+    async forget(isChosen, among, prepare) {
       let count = 0;
-      for (const { family, value } of await choose(isChosen, among)) {
+      const chosen = await choose(isChosen, among);
+      if (chosen.length > 0) await prepare?.();
+      for (const { family, value } of chosen) {
         const datagram = new Datagram(256);
         const head = {
           type: DELETE,
@@ -86,6 +91,15 @@ interface Entry {
   readonly value: Of<typeof entrySchema>;
 }
 
+/** The bits are numbered as in `matchCtLabel`. */
+function readLabels(bits: Buffer): readonly number[] {
+  const labels: number[] = [];
+  for (let at = 0; at < bits.length; at += 4)
+    for (let word = readHost32(bits, at); word !== 0; word &= word - 1)
+      labels.push(8 * at + 31 - Math.clz32(word & -word));
+  return labels;
+}
+
 /** Undefined for TCP, which is not asked for: a busy host tracks mostly that. */
 function readFlow({ bytes, start, end }: ReceivedMessage): TrackedFlow | undefined {
   const message = { start: start + GENERIC_HEADER, end };
@@ -105,12 +119,18 @@ function readFlow({ bytes, start, end }: ReceivedMessage): TrackedFlow | undefin
   if (!source || !destination || !answeredBy || !answeredTo) return undefined;
   const mark = find(message, CTA.mark);
   const port = find(transport, CTA_PROTO_DST_PORT);
+  const sourcePort = find(transport, CTA_PROTO_SRC_PORT);
+  const status = find(message, CTA.status);
+  const labels = find(message, CTA.labels);
   return {
     family,
     source,
     destination,
     protocol: bytes.readUInt8(protocol.start),
     port: port && bytes.readUInt16BE(port.start),
+    sourcePort: sourcePort && bytes.readUInt16BE(sourcePort.start),
+    isAnswered: status !== undefined && (bytes.readUInt32BE(status.start) & IPS_SEEN_REPLY) !== 0,
+    labels: labels ? readLabels(bytes.subarray(labels.start, labels.end)) : [],
     answeredBy,
     answeredTo,
     mark: mark ? bytes.readUInt32BE(mark.start) : 0,

@@ -367,7 +367,7 @@ export function matchCtState(...states: readonly (keyof typeof CT_STATE_BITS)[])
   return [loadCt('state'), maskRegister(hostWord(bits)), compare('!=', hostWord(0))];
 }
 
-const CT_STATUS_BITS = { answered: 1 << 1, confirmed: 1 << 3, dnat: 1 << 5 } as const;
+const CT_STATUS_BITS = { answered: 1 << 1, confirmed: 1 << 3, snat: 1 << 4, dnat: 1 << 5 } as const;
 
 /** `ct status`: `confirmed` from the second packet of a connection on; `dnat`: it goes elsewhere than it was sent to. */
 export function matchCtStatus(

@@ -30,6 +30,8 @@ import {
   setCtLabel,
 } from '../../kernel/nft/expressions.ts';
 import { DEVICES } from '../iptun/desired.ts';
+import { unprovenAnswer } from './direct-answers.ts';
+import { MIN_CLIENT_PORT } from './flow-keys.ts';
 import { BEFORE_GUARD, BEFORE_SOURCE_NAT, base } from './hooks.ts';
 import { LABEL } from './labels.ts';
 import {
@@ -75,8 +77,6 @@ export const COUNT_SHIFT = 16;
 export const clearMap = (family: IpFamily) => tallyMap('clear', family, ['mark', 'inet_proto']);
 
 const RTN_UNICAST = 1;
-/** Linux gives clients their ports from here on, and other systems from a higher one. */
-const FIRST_CLIENT_PORT = portBytes(32_768);
 const PORT_UNREACHABLE = { ipv4: '0303', ipv6: '0104' } as const;
 
 const tcp = matchL4Protocol(IPPROTO_TCP);
@@ -124,9 +124,9 @@ const misledAnswer = (family: IpFamily): NftRule => {
       compare('==', PORT_UNREACHABLE[family]),
       ...matchCtStatus({ answered: false }),
       loadPayload('transport', quoted, 2),
-      compare('<', FIRST_CLIENT_PORT),
+      compare('<', portBytes(MIN_CLIENT_PORT)),
       loadPayload('transport', quoted + 2, 2),
-      compare('>=', FIRST_CLIENT_PORT),
+      compare('>=', portBytes(MIN_CLIENT_PORT)),
       count('was_asked'),
     ],
   };
@@ -195,6 +195,10 @@ const sortChains: readonly NftChain[] = [
       {
         comment: 'the same, of a flow that has returned to its tunnel',
         expressions: [...matchCtKind(MARK.entered), count('was_answered')],
+      },
+      {
+        comment: 'a client whose connection was picked up',
+        expressions: [...unprovenAnswer, ...matchCtStatus({ dnat: false }), goTo('leaving_open')],
       },
       {
         comment: 'the question came directly',

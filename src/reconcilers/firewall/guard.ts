@@ -9,7 +9,7 @@
  *                    capture, so a narrower route of a `direct` service keeps its precedence.
  *
  * A packet that matches a route passes only with evidence that its connection is direct. Conntrack may forget a flow or guess its
- * direction, and other programs rewrite marks, so the evidence is in carried-ends.ts and known-clients.ts.
+ * direction, and other programs rewrite marks, so the evidence is in carried-ends.ts, direct-answers.ts and known-clients.ts.
  */
 import { type DesiredFirewall, MARK } from '../../../projections/desired/contract.ts';
 import type { NftChain, NftRule } from '../../kernel/contract.ts';
@@ -45,6 +45,14 @@ import {
   toLabelledEnd,
   toMarkedEnd,
 } from './carried-ends.ts';
+import {
+  acceptAnswers,
+  directAnswerChains,
+  directAnswerSets,
+  noteCarriedCall,
+  noteRefusedCall,
+  noteSyn,
+} from './direct-answers.ts';
 import { BEFORE_GUARD, base } from './hooks.ts';
 import {
   checkClients,
@@ -61,7 +69,6 @@ import {
   fromAgent,
   ifSigned,
   interfacesMap,
-  isReply,
   marksSet,
   matchKind,
   matchLoopback,
@@ -164,7 +171,7 @@ const checkRules = ({ hasInterfaces, hasLabels, isExit }: Shape): readonly NftRu
   ...(hasLabels ? toLabelledEnd(forbid) : []),
   ...toMarkedEnd(forbid),
   { comment: 'sockets of the agent', expressions: [...fromAgent, accept] },
-  { comment: 'answers to a direct connection', expressions: [...isReply, accept] },
+  acceptAnswers,
   ...(hasLabels ? [errorToDirectAnswerer([accept])] : []),
   { comment: 'other protocols', expressions: [loadMeta('l4proto'), compare('!=', '06'), jumpTo('on_link')] },
   {
@@ -189,6 +196,7 @@ const checkRules = ({ hasInterfaces, hasLabels, isExit }: Shape): readonly NftRu
 ];
 
 const decideRules: readonly NftRule[] = [
+  { comment: 'a refused client', expressions: [loadMeta('mark'), lookupSet(REFUSED), noteRefusedCall] },
   { comment: 'reject', expressions: [loadMeta('mark'), lookupSet(REFUSED), ...unmark, forbid] },
   { comment: 'direct', expressions: [...matchKind(MARK.service), ...unmark, accept] },
   { comment: 'no route', expressions: [accept] },
@@ -244,7 +252,7 @@ const evidenceChains = ({ hasLabels, isExit }: Shape): readonly NftChain[] => [
   },
   { name: 'from_tunnel', rules: [...(hasLabels ? labelSender : []), ...(isExit ? [noteUntracked] : [])] },
   { name: 'from_engine', rules: [...(hasLabels ? labelSender : []), ...(isExit ? noteDial : [])] },
-  { name: 'from_outside', rules: [cameDirectly, ...(hasLabels ? releaseSender : [])] },
+  { name: 'from_outside', rules: [cameDirectly, ...(hasLabels ? [...releaseSender, noteSyn] : [])] },
   ...(isExit ? knownClientChains : []),
 ];
 
@@ -277,6 +285,7 @@ const verdictChains = (shape: Shape): readonly NftChain[] => [
             errorToDirectAnswerer([...matchOutputInterface(DEVICES), drop]),
           ]
         : []),
+      { ...noteCarriedCall, expressions: [...matchOutputInterface(DEVICES), ...noteCarriedCall.expressions] },
       intoTunnel,
       check,
       { comment: 'would leave unencrypted', expressions: [drop] },
@@ -309,6 +318,7 @@ export function compileGuard(
         EXITS,
         peers.flatMap(({ mark, exit_of }) => exit_of.map((service) => [service, mark] as const)),
       ),
+      ...directAnswerSets,
       { name: UNTRACKED, keyTypes: ['inet_service'], timeoutMs: IDLE_CONNECTION_MS, elements: [] },
       ...(shape.hasInterfaces ? [interfacesMap(interfaces, ({ mark }) => mark)] : []),
       ...(isExit ? knownClientSets(peers.filter((peer) => peer.is_entry).map(({ mark }) => mark)) : []),
@@ -316,6 +326,7 @@ export function compileGuard(
     chains: [
       ...evidenceChains(shape),
       ...verdictChains(shape),
+      ...directAnswerChains(hasLabels),
       ...classifyChains(classes, notToSelf, routeExceptions),
     ],
   };

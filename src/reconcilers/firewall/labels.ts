@@ -6,6 +6,8 @@ import type { NftChain } from '../../kernel/contract.ts';
 import { usesCtLabels } from '../../kernel/nft/expressions.ts';
 
 export const LABEL = {
+  /** Rules have seen the real first packet of the connection, so conntrack has not guessed its opener. */
+  opened: 123,
   /** The opener's packets have gone directly, past a service. */
   direct: 124,
   /** This host has captured the opener's packets, or has led them into a tunnel. */

@@ -32,6 +32,7 @@ import {
   restoreServiceRules,
 } from './admission.ts';
 import { compileClearCounts } from './clear-counts.ts';
+import { noteSyn } from './direct-answers.ts';
 import { compileGuard } from './guard.ts';
 import { BEHIND_FILTERS, base, FIRST, PRIORITY } from './hooks.ts';
 import { forKernel, LABEL } from './labels.ts';
@@ -228,6 +229,7 @@ const preroutingChain = (options: RulesetOptions, hasInterfaces: boolean, hasRes
   rules: [
     ...toOpenChains,
     { comment: 'loopback', expressions: [...matchLoopback('=='), goTo('looped')] },
+    noteSyn,
     ...forgetCaptureRules,
     dropRestoredMark,
     ...notDelivered(options.ipv4Only === true),

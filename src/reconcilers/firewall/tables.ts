@@ -43,6 +43,8 @@ export interface TablesDeps {
   readonly nft: Nft;
   /** Takes the place of the chain with its name just before that chain's table is replaced. */
   readonly beforeSwap?: NftChain;
+  /** A new table has this set's elements. They expire, so they are no part of its frame. */
+  readonly initialSet?: NftSet;
   /** Waits that many milliseconds. */
   readonly pause: (ms: number) => Promise<void>;
 }
@@ -68,7 +70,7 @@ export async function withTimedKeys(nft: Nft, table: NftTable, only?: readonly s
 export function createTables(
   ids: readonly TableId[],
   secondLook: SecondLook,
-  { nft, pause, beforeSwap }: TablesDeps,
+  { nft, pause, beforeSwap, initialSet }: TablesDeps,
 ) {
   let applied: ObservedTables | undefined;
 
@@ -96,7 +98,10 @@ export function createTables(
       }
     }
     const table = await inSlices(wholeTable(step.table, maps));
-    if (step.kind === 'create') return nft.replaceTable(table, lock);
+    if (step.kind === 'create') {
+      const sets = table.sets.map((set) => (set.name === initialSet?.name ? initialSet : set));
+      return nft.replaceTable({ ...table, sets }, lock);
+    }
     if (beforeSwap && table.chains.some(({ name }) => name === beforeSwap.name)) {
       const change = { kind: 'replace-rules', chain: beforeSwap.name, rules: beforeSwap.rules } as const;
       // The old table may lack that chain.

@@ -1,10 +1,14 @@
 import type { DesiredFirewall } from '../../../projections/desired/contract.ts';
 import { MARK } from '../../../projections/desired/contract.ts';
 import { findRoute, whyNotOnward } from '../../../projections/desired/find-route.ts';
-import type { Kernel, TrackedFlow } from '../../kernel/contract.ts';
+import { type Kernel, KernelError, type TrackedFlow } from '../../kernel/contract.ts';
 import { hostWord } from '../../kernel/nft/expressions.ts';
 import { hexOfAddress } from '../../kernel/rt/cidr.ts';
+import { MIN_CLIENT_PORT, WITH_OPENER } from '../firewall/flow-keys.ts';
+import { LABEL } from '../firewall/labels.ts';
 import type { MapValues } from '../firewall/route-maps.ts';
+import { TESTING } from './openers.ts';
+import { TUNNEL_TABLE } from './ruleset.ts';
 
 /** The routes, the tunnel of each service, and the tunnels that are bypassed. */
 interface Steering {
@@ -48,9 +52,7 @@ export async function forgetMisled(kernel: Pick<Kernel, 'flows' | 'rt'>, now: St
 
 /** A flow out of a tunnel keeps its client's address only if it ends on this host, or has entered another tunnel. */
 async function forgetStranded(kernel: Pick<Kernel, 'flows' | 'rt'>, now: Steering): Promise<void> {
-  const own = new Set(
-    (await kernel.rt.addresses()).map(({ cidr }) => hexOfAddress(cidr.split('/')[0] ?? '')),
-  );
+  const own = await ownAddresses(kernel);
   await kernel.flows.forget(
     (flow) =>
       cameByTunnel(flow) &&
@@ -59,4 +61,60 @@ async function forgetStranded(kernel: Pick<Kernel, 'flows' | 'rt'>, now: Steerin
       tunnelOf(now, flow) === undefined,
     { mark: MARK.tunnel, mask: MARK.kindMask },
   );
+}
+
+const ownAddresses = async (kernel: Pick<Kernel, 'rt'>) =>
+  new Set((await kernel.rt.addresses()).map(({ cidr }) => hexOfAddress(cidr.split('/')[0] ?? '')));
+
+const UDP = 17;
+
+/** No rule has seen its first packet, which may have been an answer. */
+const isGuessed = (flow: TrackedFlow): boolean =>
+  !Object.values<number>(WITH_OPENER).includes(flow.protocol) &&
+  !flow.labels.some((label) => Object.values<number>(LABEL).includes(label)) &&
+  !cameByTunnel(flow) &&
+  flow.answeredBy === flow.destination &&
+  flow.answeredTo === flow.source;
+
+function runsAgainstRoute(classes: Steering['classes'], flow: TrackedFlow): boolean {
+  const { source, destination, protocol, sourcePort = 0, port = 0 } = flow;
+  return (
+    !(sourcePort >= MIN_CLIENT_PORT && port < MIN_CLIENT_PORT) &&
+    findRoute(classes, destination, source, { protocol, port: flow.sourcePort }) !== undefined &&
+    findRoute(classes, source, destination, flow) === undefined
+  );
+}
+
+/**
+ * Conntrack forgets the flows whose opener it may have guessed while no agent ran, and the rules test them (openers.ts).
+ * The flows of this host's own programs stay: one of them may be the VPN that the operator uses.
+ */
+export async function testOpeners(
+  kernel: Pick<Kernel, 'flows' | 'rt' | 'nft'>,
+  { classes, isExit = false }: Steering,
+): Promise<void> {
+  if (classes.length === 0 && !isExit) return;
+  const own = await ownAddresses(kernel);
+  const isSuspect = (flow: TrackedFlow): boolean =>
+    isGuessed(flow) &&
+    !own.has(flow.source) &&
+    (own.has(flow.destination)
+      ? isExit && flow.protocol !== UDP && !flow.isAnswered
+      : runsAgainstRoute(classes, flow));
+  const startTest = () =>
+    kernel.nft.changeTable(
+      { ...TUNNEL_TABLE, sets: [TESTING] },
+      // An element that is there already would keep its time.
+      (['add-elements', 'delete-elements', 'add-elements'] as const).map((kind) => ({
+        kind,
+        set: TESTING.name,
+        elements: TESTING.elements,
+      })),
+    );
+  try {
+    await kernel.flows.forget(isSuspect, undefined, startTest);
+  } catch (error) {
+    // The table is gone. Its successor gets a sweep of its own.
+    if (!(error instanceof KernelError) || error.code !== 'ENOENT') throw error;
+  }
 }

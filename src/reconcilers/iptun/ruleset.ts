@@ -64,15 +64,25 @@ import {
 } from '../firewall/select.ts';
 import type { SecondLook } from '../firewall/swap.ts';
 import type { TableFrame } from '../firewall/table-frame.ts';
-import { DEVICES, type DesiredTunnels, deviceName, marksOfServices, restingMarks } from './desired.ts';
+import {
+  DEVICES,
+  type DesiredTunnels,
+  deviceName,
+  entryMarks,
+  marksOfServices,
+  restingMarks,
+} from './desired.ts';
 import { probe, probeChains, probeSets, strikeOut } from './drop-probes.ts';
 import { clampChains, type MssClamps } from './mss-clamps.ts';
+import { checkOpener, openerChains, openerSets } from './openers.ts';
 import { keptRules, TRANSIT, transitChain, transitSet } from './transit.ts';
 import { compileTwins, keepTwinsApart, PAIRS, TUNNELS } from './twins.ts';
 import {
   answerUntracked,
+  bypass,
   expectAnswer,
   expectAnswerFromTunnel,
+  followReplies,
   leaveTunnel,
   recallTunnel,
   rememberTunnel,
@@ -89,6 +99,7 @@ import {
  *                An answer goes the way its connection came: into that tunnel, or directly. What a route or an arrival
  *                interface claims gets the target peer's mark; an `ip rule` leads it to the peer's TUN device.
  *                That a route has claimed a connection stands in its mark, for when the route is gone (passing-flows.ts).
+ *   first_packet keeps an answer from opening an entry in conntrack (openers.ts).
  *   transit      only on a hub (transit.ts).
  *   output       the same for what this host sends itself.
  *   postrouting  what came out of a tunnel leaves as this host's own; what goes into one keeps its source.
@@ -146,11 +157,12 @@ export function compileTunnelRuleset(
   );
   const ahead = (one: Lookup, view: View): readonly NftRule[] => [
     ...keptRules(one, view),
-    ...(resting.length > 0 ? [ifResting(describeClass(one), peekClass(one, view), accept)] : []),
+    ...(resting.length > 0 ? [ifResting(describeClass(one), peekClass(one, view), bypass)] : []),
   ];
   const chains = [
     ...earlyChains(isExit, capturesTcp),
-    preroutingChain(capturesTcp),
+    preroutingChain(capturesTcp, isExit),
+    ...openerChains(classes, isExit),
     capturedChain,
     chooseChain(interfaces.length > 0),
     arrivedChain(twins !== undefined, isHub),
@@ -170,7 +182,14 @@ export function compileTunnelRuleset(
   return {
     ...TUNNEL_TABLE,
     ...(owned ? { owned: true } : {}),
-    sets: [...sets, pairs, ...wayBackSets, ...probeSets, ...(twins?.sets ?? [])],
+    sets: [
+      ...sets,
+      pairs,
+      ...wayBackSets,
+      ...openerSets(entryMarks(desired)),
+      ...probeSets,
+      ...(twins?.sets ?? []),
+    ],
     chains: forKernel(chains, ctLabels),
   };
 }
@@ -218,7 +237,7 @@ const earlyChains = (isExit: boolean, capturesTcp: boolean): readonly NftChain[]
     base: base('filter', 'prerouting', BEFORE_RAW),
     rules: [
       notTcp,
-      { comment: 'an answer', expressions: [...(isExit ? [] : fromTunnel), trackAsAsked] },
+      { comment: 'an answer', expressions: [trackAsAsked] },
       { comment: 'out of a tunnel', expressions: [...fromTunnel, probe] },
     ],
   },
@@ -263,12 +282,14 @@ const earlyChains = (isExit: boolean, capturesTcp: boolean): readonly NftChain[]
   },
 ];
 
-const preroutingChain = (capturesTcp: boolean): NftChain => ({
+const preroutingChain = (capturesTcp: boolean, isExit: boolean): NftChain => ({
   name: 'prerouting',
   base: base('filter', 'prerouting', BEHIND_CAPTURE),
   rules: [
     capturesTcp ? { comment: 'TCP', expressions: [...tcp, goTo('captured')] } : notTcp,
     { comment: 'loopback', expressions: [...matchLoopback('=='), accept] },
+    ...checkOpener,
+    ...(isExit ? [followReplies] : []),
     {
       comment: 'no tunnel has touched it',
       expressions: [
@@ -356,6 +377,15 @@ const arrivedChain = (hasTwins: boolean, isHub: boolean): NftChain => ({
   rules: [
     ...(hasTwins ? keepTwinsApart : []),
     { comment: 'a connection remembers its tunnel', expressions: [jumpTo('whence')] },
+    ...(isHub
+      ? [
+          answerUntracked,
+          {
+            comment: 'an untracked answer to another tunnel',
+            expressions: [...matchCtState('untracked'), ...matchKind(MARK.tunnel), accept],
+          },
+        ]
+      : []),
     ...(isHub ? [{ comment: 'through this hub', expressions: [goTo(TRANSIT)] }] : []),
   ],
 });
@@ -367,6 +397,7 @@ const outputChain = (isHub: boolean): NftChain => ({
     notTcp,
     { comment: 'sockets of the agent', expressions: [...matchKind(MARK.own), accept] },
     { comment: 'sockets of the agent, with another mark', expressions: [...fromAgentSocket, accept] },
+    ...checkOpener,
     dropRestoredMark,
     ...recallTunnel,
     ...answers(markSent),

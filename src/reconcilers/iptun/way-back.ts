@@ -2,8 +2,12 @@
  * Leads each answer the way that its question came, whatever other programs do to conntrack. Pure.
  *
  * A tracked connection names its tunnel in its mark, which outlives the agent. Other programs may overwrite that mark, so a map
- * keeps a copy under the connection's id. Two more maps hold the answers that are expected: with the conntrack zone of their
- * question, or with its tunnel if it was not tracked.
+ * keeps a copy under the connection's id. More maps hold the answers that are expected:
+ *
+ *   zone       with the conntrack zone of their question.
+ *   expected   with the tunnel that their question came from, or 0 if it came from this site. openers.ts needs that when conntrack
+ *              has lost the flow.
+ *   untracked  likewise, for the answers that conntrack must not see, because it has no entry of their question.
  */
 import { MARK } from '../../../projections/desired/contract.ts';
 import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
@@ -16,15 +20,12 @@ import {
   loadCt,
   loadImmediate,
   loadMeta,
-  loadPayload,
   loadReplyZone,
   lookupMap,
   matchCtLabel,
   matchCtState,
   matchCtStatus,
-  matchFamily,
   matchInputInterface,
-  matchL4Protocol,
   matchOutputInterface,
   notInSet,
   notrack,
@@ -35,18 +36,24 @@ import {
   storeZone,
   verdict,
 } from '../../kernel/nft/expressions.ts';
+import {
+  FORMS,
+  flowSet,
+  forEachKey,
+  IDLE_MS,
+  ifOpenerIsKnown,
+  inMap,
+  type Key,
+  MAX_FLOWS,
+} from '../firewall/flow-keys.ts';
 import { LABEL } from '../firewall/labels.ts';
 import { accept, cameDirectly, isOriginal, isReply, matchCtKind, notAnError } from '../firewall/packets.ts';
-import { ADDRESSES, FAMILIES, ifIcmpError, loadAddress } from '../firewall/select.ts';
+import { FAMILIES, ifIcmpError } from '../firewall/select.ts';
 import { DEVICES } from './desired.ts';
 import { withhold } from './drop-probes.ts';
 import { PAIRS, TUNNELS } from './twins.ts';
 
 const COPIES = 'tunnel_of_connection';
-/** nf_conntrack_udp_timeout_stream, in its longer setting. */
-const IDLE_MS = 180_000;
-/** The usual nf_conntrack_max. */
-const MOST_FLOWS = 262_144;
 /** The register behind the longest key. */
 const VALUE = 11;
 
@@ -54,61 +61,14 @@ const untracked = matchCtState('untracked');
 const fromTunnel = matchInputInterface(DEVICES);
 const back = verdict('return');
 
-/** The comparison always holds. Without it, `nft list` omits the lookup. */
-const inMap = (map: string): readonly NftExpression[] => [lookupMap(map), compare('!=', 'ffffffff')];
-
-const expectedMap = (name: string, family: IpFamily, dataType: 'mark' | 'inet_service'): NftSet => ({
-  name: `${name}_${family}`,
-  keyTypes: [`${family}_addr`, `${family}_addr`, 'inet_proto', 'inet_service', 'inet_service'],
-  dataType,
-  timeoutMs: IDLE_MS,
-  size: MOST_FLOWS,
-  elements: [],
-});
-
 export const wayBackSets: readonly NftSet[] = [
-  { name: COPIES, keyTypes: ['mark'], dataType: 'mark', timeoutMs: IDLE_MS, size: MOST_FLOWS, elements: [] },
+  { name: COPIES, keyTypes: ['mark'], dataType: 'mark', timeoutMs: IDLE_MS, size: MAX_FLOWS, elements: [] },
   ...FAMILIES.flatMap((family) => [
-    expectedMap('zone', family, 'inet_service'),
-    expectedMap('untracked', family, 'mark'),
+    flowSet('zone', family, 'inet_service'),
+    flowSet('expected', family, 'mark'),
+    flowSet('untracked', family, 'mark'),
   ]),
 ];
-
-/** Loads the key of this packet, or that of its answer. */
-type Key = (of: 'packet' | 'answer') => readonly NftExpression[];
-
-/** The keys of each family, for UDP and for the protocols without ports. */
-const FORMS = FAMILIES.flatMap((family) =>
-  [true, false].map((isUdp) => {
-    const words = ADDRESSES[family].length / 4;
-    const port = (offset: number, slot: number) =>
-      isUdp ? loadPayload('transport', offset, 2, slot) : loadImmediate('0000', slot);
-    const key: Key = (of) => [
-      loadAddress(family, 'source', of),
-      loadAddress(family, 'dest', of, words),
-      loadMeta('l4proto', 2 * words),
-      port(of === 'packet' ? 0 : 2, 2 * words + 1),
-      port(of === 'packet' ? 2 : 0, 2 * words + 2),
-    ];
-    const protocol = isUdp ? matchL4Protocol(17) : [loadMeta('l4proto'), compare('!=', '11')];
-    return {
-      family,
-      key,
-      match: [...matchFamily(family), ...protocol],
-      name: `${family}${isUdp ? '_udp' : ''}`,
-    };
-  }),
-);
-
-/** One rule for each form. */
-const forEachKey = (
-  comment: string,
-  act: (key: Key, family: IpFamily) => readonly NftExpression[],
-): readonly NftRule[] =>
-  FORMS.map(({ family, key, match, name }) => ({
-    comment: `${comment}, ${name}`,
-    expressions: [...match, ...act(key, family)],
-  }));
 
 const forgetCopy = [loadCt('id'), loadImmediate(hostWord(0), 1), deleteFromMap(COPIES, 1)];
 const keepCopy = [loadCt('id'), loadCt('mark', 1), renewInMap(COPIES, 1)];
@@ -145,6 +105,10 @@ export const rememberTunnel: readonly NftRule[] = [
 /** For a packet that did not come out of a tunnel. */
 export const leaveTunnel: readonly NftRule[] = [
   {
+    comment: 'it came from a tunnel before',
+    expressions: [...matchCtKind(MARK.tunnel), ...isOriginal, ...notAnError, jumpTo('forget_expected')],
+  },
+  {
     comment: 'its answers go directly now',
     expressions: [
       ...matchCtLabel(LABEL.opener),
@@ -168,11 +132,42 @@ export const trackAsAsked: NftExpression = jumpTo('track_as_asked');
 
 /** For a packet that has passed this host, behind source NAT. */
 export const expectAnswer: readonly NftRule[] = [
+  { comment: 'conntrack has the question', expressions: [...matchCtState('new'), jumpTo('track_answers')] },
   { comment: 'out of a tunnel', expressions: [...fromTunnel, goTo('expect')] },
 ];
 export const expectAnswerFromTunnel: NftRule = {
   comment: 'into a tunnel',
   expressions: [...matchOutputInterface(DEVICES), goTo('expect')],
+};
+
+/** Accepts a packet of this site that bypasses its tunnel. */
+export const bypass: NftExpression = goTo('bypass');
+
+/** For a packet of a flow that has no entry in conntrack. If it is an expected answer, the next ones are not tracked. */
+export const ifExpected = (then: NftExpression): readonly NftRule[] =>
+  forEachKey('an expected answer', (key, family) => [
+    ...viaMark([...key('packet'), lookupMap(`expected_${family}`)]),
+    ...key('packet'),
+    renewInMap(`untracked_${family}`, VALUE),
+    then,
+  ]);
+
+/** Notes this packet, or its answer, as an answer to this site. */
+export const expectHere = (of: 'packet' | 'answer', when: readonly NftExpression[]): readonly NftRule[] =>
+  forEachKey('asked from this site', (key, family) => [
+    ...when,
+    loadImmediate(hostWord(0), VALUE),
+    ...key(of),
+    renewInMap(`expected_${family}`, VALUE),
+  ]);
+
+/**
+ * For a packet at an exit. Conntrack may take the server of a direct flow for its opener. When the client then enters a tunnel, its
+ * packets count as replies, and the server's must follow them into that tunnel all the same.
+ */
+export const followReplies: NftRule = {
+  comment: 'the way of a reply',
+  expressions: [...isReply, ...notAnError, ...matchCtStatus({ snat: false, dnat: false }), jumpTo('replied')],
 };
 
 /** For a packet that leaves by no tunnel. A routing rule or a later mark may have misled it, or its tunnel is forgotten. */
@@ -195,14 +190,27 @@ const findTunnel = (key: Key, family: IpFamily): readonly NftExpression[] => [
 ];
 
 /** The value passes through the packet's mark. Otherwise nft aborts whenever it reads the ruleset. */
-const loadTunnelOfArrival: readonly NftExpression[] = [
+const viaMark = (find: readonly NftExpression[]): readonly NftExpression[] => [
   loadMeta('mark', VALUE + 1),
-  loadMeta('iifname'),
-  lookupMap(TUNNELS),
+  ...find,
   storeMeta('mark'),
   loadMeta('mark', VALUE),
   storeMeta('mark', VALUE + 1),
 ];
+const loadTunnelOfArrival = viaMark([loadMeta('iifname'), lookupMap(TUNNELS)]);
+
+const forgetAnswer = (map: string, key: Key, family: IpFamily): readonly NftExpression[] => [
+  ...key('answer'),
+  loadImmediate(hostWord(0), VALUE),
+  deleteFromMap(`${map}_${family}`, VALUE),
+];
+
+const questionLeftTunnel = forEachKey('a question has left its tunnel', (key, family) => [
+  ...key('answer'),
+  lookupMap(`untracked_${family}`),
+  compare('!=', hostWord(0)),
+  ...forgetAnswer('untracked', key, family),
+]);
 
 const expectUntracked = (comment: string, loadTunnel: readonly NftExpression[]): readonly NftRule[] =>
   forEachKey(comment, (key, family) => [
@@ -211,13 +219,62 @@ const expectUntracked = (comment: string, loadTunnel: readonly NftExpression[]):
     renewInMap(`untracked_${family}`, VALUE),
   ]);
 
+const repliedChains = (): readonly NftChain[] => [
+  {
+    name: 'replied',
+    rules: [
+      ...ifOpenerIsKnown('return'),
+      { comment: 'out of a tunnel', expressions: [...fromTunnel, goTo('replied_by_tunnel')] },
+      ...questionLeftTunnel,
+    ],
+  },
+  {
+    name: 'replied_by_tunnel',
+    rules: [
+      {
+        comment: 'a tunnel had its question',
+        expressions: [...matchCtLabel([LABEL.carried, LABEL.opener]), back],
+      },
+      ...forEachKey('an expected answer', (key, family) => [
+        ...key('packet'),
+        ...inMap(`expected_${family}`),
+        back,
+      ]),
+      ...expectUntracked('a question', loadTunnelOfArrival),
+    ],
+  },
+];
+
 export const wayBackChains = (isExit: boolean, hasZones: boolean): readonly NftChain[] => [
+  ...(isExit ? repliedChains() : []),
+  {
+    name: 'forget_expected',
+    rules: forEachKey('its answer', (key, family) => forgetAnswer('expected', key, family)),
+  },
+  {
+    name: 'track_answers',
+    rules: forEachKey('its answer', (key, family) => forgetAnswer('untracked', key, family)),
+  },
+  {
+    name: 'bypass',
+    rules: [
+      { comment: 'out of a tunnel', expressions: [...fromTunnel, accept] },
+      ...expectHere('answer', notAnError),
+      { comment: 'directly', expressions: [accept] },
+    ],
+  },
   {
     name: 'remember',
     rules: [
       {
         comment: 'the copy names another tunnel',
-        expressions: [loadCt('mark'), loadMeta('iifname', 1), notInSet(PAIRS), ...forgetCopy],
+        expressions: [
+          loadCt('mark'),
+          loadMeta('iifname', 1),
+          notInSet(PAIRS),
+          ...forgetCopy,
+          jumpTo('forget_expected'),
+        ],
       },
       { comment: 'in the mark', expressions: [loadMeta('iifname'), lookupMap(TUNNELS), storeCtMark()] },
       { comment: 'in the copy', expressions: [...setCtLabel(LABEL.opener), ...keepCopy] },
@@ -233,18 +290,18 @@ export const wayBackChains = (isExit: boolean, hasZones: boolean): readonly NftC
   ...FORMS.map(({ family, key, name }) => ({
     name: `track_${name}`,
     rules: [
+      {
+        comment: 'conntrack has no entry of its question',
+        expressions: [...key('packet'), ...inMap(`untracked_${family}`), notrack(), back],
+      },
       ...(hasZones
         ? [
             {
               comment: 'in the zone of its question',
-              expressions: [...key('packet'), lookupMap(`zone_${family}`), storeZone(), back],
+              expressions: [...key('packet'), lookupMap(`zone_${family}`), storeZone()],
             },
           ]
         : []),
-      {
-        comment: 'its question was not tracked',
-        expressions: [...key('packet'), ...inMap(`untracked_${family}`), notrack()],
-      },
     ],
   })),
   {
@@ -253,6 +310,15 @@ export const wayBackChains = (isExit: boolean, hasZones: boolean): readonly NftC
       { comment: 'answers', expressions: [...isReply, accept] },
       ...FAMILIES.flatMap((family) => ifIcmpError(family, [accept])),
       { comment: 'not tracked', expressions: [...untracked, goTo('expect_untracked')] },
+      ...expectHere('answer', matchInputInterface(DEVICES, '!=')),
+      ...(isExit
+        ? forEachKey('asked from a tunnel', (key, family) => [
+            ...fromTunnel,
+            ...loadTunnelOfArrival,
+            ...key('answer'),
+            renewInMap(`expected_${family}`, VALUE),
+          ])
+        : []),
       ...(hasZones
         ? forEachKey('its zone', (key, family) => [
             ...key('answer'),
@@ -290,14 +356,7 @@ export const wayBackChains = (isExit: boolean, hasZones: boolean): readonly NftC
             renewInMap(`untracked_${family}`, VALUE),
             back,
           ]),
-          ...forEachKey('a question has left its tunnel', (key, family) => [
-            ...key('answer'),
-            lookupMap(`untracked_${family}`),
-            compare('!=', hostWord(0)),
-            ...key('answer'),
-            loadImmediate(hostWord(0), VALUE),
-            deleteFromMap(`untracked_${family}`, VALUE),
-          ]),
+          ...questionLeftTunnel,
         ]
       : [],
   },

@@ -41,7 +41,8 @@ export type HostCall =
   | {
       readonly verb: 'reconcile';
       readonly desired: DesiredTunnels;
-      readonly endpoint: string;
+      /** Of all peers, or by peer. */
+      readonly endpoint: string | Readonly<Record<string, string>>;
       /** Of the first pass. */
       readonly firewallOwner?: boolean;
     }
@@ -65,7 +66,7 @@ const newest = new Map<string, string>();
 const listeners = new Set<(sessionId: string) => void>();
 let engine: TunnelEngine | undefined;
 let desired: DesiredTunnels | undefined;
-let endpoint = '';
+let endpoint: string | Readonly<Record<string, string>> = '';
 const memory = new Map<string, string>();
 let reconciler: ReturnType<typeof createIptunReconciler> | undefined;
 
@@ -76,7 +77,10 @@ function requireReconciler(firewallOwner = false): ReturnType<typeof createIptun
     engine,
     firewallOwner,
     desired: () => desired ?? raise('nothing is desired yet'),
-    endpointOf: () => ({ host: endpoint, port: 51_840 }),
+    endpointOf: (peer) => ({
+      host: typeof endpoint === 'string' ? endpoint : (endpoint[peer] ?? ''),
+      port: 51_840,
+    }),
     memory: {
       get: (key) => memory.get(key),
       set: (key, value) => {
