@@ -8,8 +8,9 @@ import { usageFailure } from '../failure.ts';
 import {
   accessSources,
   allEvents,
+  incidentSection,
+  isInIncident,
   type JoinedHistory,
-  periodLines,
   withEntries,
 } from '../members/entry-history.ts';
 import { speedThen } from '../members/entry-speed.ts';
@@ -88,10 +89,10 @@ function describe(answer: JoinedHistory, events: History['events'], range: Range
           heading('Changes'),
         ]),
     ...(events.length === 0
-      ? [`  No events.${emptyHint(range)}`]
+      ? [answer.incidents?.length ? '  No other events.' : `  No events.${emptyHint(range)}`]
       : events.map((event) => entry(lifeLine(event), columns))),
     ...(network === null ? [answer] : sources).flatMap(({ late }) => lateLines({ late, network }, columns)),
-    ...periodLines(answer, context),
+    ...incidentSection(answer, context),
     '',
   ].join('\n');
 }
@@ -107,7 +108,7 @@ export const history: Run = async (context, input) => {
     input.text('db') === undefined ? speedThen(client, own, range, context.clock.now()) : undefined,
   ]);
   const answer = { ...joined, ...(speed && { speed }) };
-  const events = allEvents(answer, query.limit);
+  const events = allEvents(answer, query.limit).filter((event) => !isInIncident(event, answer));
   const unknown = answer.network === null && answer.matches.length === 0;
   await context.output.either(answer, () => (unknown ? '' : describe(answer, events, range, context)));
   if (unknown) context.terminal.note(`Note: ${unknownName(input.arg(0), 'entity', answer)}`);

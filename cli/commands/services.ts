@@ -2,6 +2,7 @@ import { EXIT } from '../../events/errors.ts';
 import { paceText } from '../../events/text/throughput.ts';
 import type { BriefService, Service } from '../answers.ts';
 import { briefServices } from '../client/brief-services.ts';
+import type { Client } from '../client/client.ts';
 import { noteLookalike, peerId, peerNames, serviceId } from '../client/resolve.ts';
 import type { Run } from '../command.ts';
 import { rememberNames } from '../config/known-names.ts';
@@ -13,7 +14,7 @@ import { idColumn } from '../output/id-column.ts';
 import { type Column, fold } from '../output/output.ts';
 import { printable } from '../output/terminal.ts';
 import { flagLetters, givenSettings, settingLines } from '../parse/service-settings.ts';
-import { paintStatus, readStatus } from '../text/service-status.ts';
+import { paintStatus, readStatus, verdictLine } from '../text/service-status.ts';
 import { flowEffect, routeColumns } from './routes.ts';
 
 type Names = ReadonlyMap<string, string>;
@@ -64,19 +65,8 @@ function reasonText(reason: string, columns: number | undefined, before: number)
 
 /** Only the source peer knows; elsewhere there is no such line. */
 function carriedBy(row: Service): readonly (readonly [string, string])[] {
-  const unreachable = row.unreachable;
-  if (unreachable) {
-    const instead =
-      row.on_failure === 'reject' ? 'are refused' : 'go directly, not encrypted, until it can be reached';
-    return [
-      [
-        'Carried By',
-        `nothing since ${showTime(unreachable, 'since')}: ${show(unreachable, 'reason')}; new connections ${instead}`,
-      ],
-    ];
-  }
   const now = row.carried_by;
-  if (!now) return [];
+  if (!now || row.unreachable) return [];
   return [
     ['Carried By', `${show(now, 'transport')}: ${show(now, 'reason')}`],
     ...(now.download ? [['Download', paceText(now.download)] as const] : []),
@@ -119,10 +109,7 @@ function tunnelTo(row: Service): readonly (readonly [string, string])[] {
     `${show(tunnel, 'datagrams_lost')} datagrams lost`,
   ];
   const { unreachable } = tunnel;
-  const instead = row.on_failure === 'reject' ? 'are blocked' : 'go directly, not encrypted';
-  const down =
-    unreachable &&
-    `down since ${showTime(unreachable, 'since')}: ${show(unreachable, 'reason')}; other protocols ${instead}`;
+  const down = unreachable && `down since ${showTime(unreachable, 'since')}: ${show(unreachable, 'reason')}`;
   return [
     ['Tunnel', `${show(tunnel, 'device')} to ${show(tunnel, 'endpoint')}, MTU ${show(tunnel, 'mtu')}`],
     ['Tunnel State', down ?? parts.join(', ')],
@@ -143,6 +130,9 @@ function describe(
   const fields: (readonly [string, string])[] = [
     ['ID', show(row, 'id')],
     ...settingLines(row, names),
+    ...(own.verdict && (own.verdict.cause || own.verdict.exits)
+      ? [['Traffic', printable(verdictLine(own.verdict, row))] as const]
+      : []),
     ...exitsInUse(row, names),
     ...carriedBy(row),
     ...tunnelTo(row),
@@ -185,14 +175,23 @@ export const get: Run = async (context, input) => {
   return EXIT.success;
 };
 
+/** A full member makes the change for a limited one, and answers with its own view of the traffic. That of the asked host is shown. */
+async function showChanged(context: Context, client: Client, answer: Service): Promise<void> {
+  const own = answer.verdict?.exits
+    ? answer
+    : await client.get(`/v1/services/${encodeURIComponent(answer.id)}`).catch(() => answer);
+  const row = own.version === answer.version ? own : answer;
+  const names: Names = context.output.format === 'table' ? await peerNames(client) : new Map();
+  await context.output.either(row, () => describe(row, names, context));
+}
+
 export const create: Run = async (context, input) => {
   // Without a source it starts at the default peer, not at whoever answers in its place.
   const client = await (input.text('source-peer') === undefined ? context.hostClient() : context.client());
   const body = await givenSettings(input, client);
   const row = await client.post('/v1/services', { body });
   if (input.text('name') !== undefined) await noteLookalike(context, client, row);
-  const names: Names = context.output.format === 'table' ? await peerNames(client) : new Map();
-  await context.output.either(row, () => describe(row, names, context));
+  await showChanged(context, client, row);
   return EXIT.success;
 };
 
@@ -204,8 +203,7 @@ export const update: Run = async (context, input) => {
   const id = await serviceId(input.arg(0), client);
   const row = await client.put(`/v1/services/${encodeURIComponent(id)}`, { body, query: flowEffect(input) });
   if (input.text('name') !== undefined) await noteLookalike(context, client, row);
-  const names: Names = context.output.format === 'table' ? await peerNames(client) : new Map();
-  await context.output.either(row, () => describe(row, names, context));
+  await showChanged(context, client, row);
   return EXIT.success;
 };
 

@@ -1,6 +1,9 @@
 import type { Static } from 'typebox';
 import { EXIT } from '../../events/errors.ts';
 import { isPosition, utcText } from '../../events/time/moment.ts';
+import { namedExits } from '../../projections/desired/relevant.ts';
+import { type Incident, incidentsOf, worstFirst } from '../../projections/verdict/incidents.ts';
+import { verdictIn } from '../../projections/verdict/older.ts';
 import type { StatusOfAll } from '../../src/api/schemas/members.ts';
 import type { Status } from '../../src/api/schemas/questions.ts';
 import type { Answer, BriefService, Immutable } from '../answers.ts';
@@ -9,12 +12,12 @@ import type { Client } from '../client/client.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
 import { Refusal, usageFailure } from '../failure.ts';
-import { joinEntries } from '../members/entry-states.ts';
+import { joinEntries, withHubs } from '../members/entry-states.ts';
 import { askMembers, membersAmong, type Reply } from '../members/members.ts';
 import { readBound } from '../parse/filters.ts';
-import { readMoment } from '../parse/moment.ts';
 import { remarksText } from '../text/event-line.ts';
 import { sizeText } from '../text/figures.ts';
+import { CONSEQUENCE_INDENT } from '../text/incidents.ts';
 import { pathLines } from '../text/paths.ts';
 import { verdictLine } from '../text/service-status.ts';
 import { entry, repairText } from '../text/story.ts';
@@ -35,8 +38,8 @@ type Hosts = readonly Reply<Report>[];
 
 interface Section {
   readonly title: string;
-  /** The most important first. */
-  readonly entries: readonly string[];
+  /** The most important first. `below` belongs to the entry before it. */
+  readonly entries: readonly (string | { readonly below: string })[];
   /** Entries in all, if the agent sent only some. */
   readonly count?: number;
   /** The count is a lower bound. */
@@ -115,16 +118,35 @@ function serviceSection(services: readonly BriefService[], { peers }: Cluster, h
 /** With several hosts, each entry names its own. */
 const labelOf = (hosts: Hosts, name: string): string => (hosts.length > 1 ? `on ${name}: ` : '');
 
-const problemsOf = ({ cluster }: Report) => cluster.conditions.filter(({ severity }) => severity !== 'info');
+function problemsOf({ cluster, services }: Report): readonly Incident[] {
+  const rows = services instanceof Refusal ? [] : services;
+  const names = new Map(cluster.peers.map(({ id, name }) => [id, name]));
+  const name = (id: string): string => names.get(id) ?? id;
+  const periods = rows.flatMap((row) => {
+    const isEntry = row.source_peer_id === cluster.peer_id;
+    return verdictIn(row, isEntry, name(row.source_peer_id))
+      .faults.filter(({ cause, counted }) => (isEntry || counted) && cause !== 'agent_starting')
+      .map((fault) => ({ ...fault, service: row.name, from: fault.since, until: null }));
+  });
+  const ends = new Map(rows.map((row) => [row.name, [row.source_peer_id, ...namedExits(row)].map(name)]));
+  const incidents = incidentsOf({ conditions: cluster.conditions, periods, ends });
+  return worstFirst(incidents.filter(({ severity }) => severity !== 'info'));
+}
 
-function problemSection(hosts: Hosts): Section {
+/** A screen must have room for the next incident. A pipe gets all. */
+const MAX_CONSEQUENCES = 3;
+
+function problemSection(hosts: Hosts, isScreen: boolean): Section {
   const silent = hosts.flatMap(({ name, error }) =>
     error === null ? [] : `no answer from ${name}: ${error}`,
   );
   const found = hosts.flatMap(({ name, answer }) =>
-    (answer === null ? [] : problemsOf(answer)).map(
-      ({ severity, text }) => `${severity}: ${labelOf(hosts, name)}${text}`,
-    ),
+    (answer === null ? [] : problemsOf(answer)).flatMap(({ severity, text, consequences }) => {
+      const all = consequences.map((one) => one.text);
+      const rest = isScreen ? all.length - MAX_CONSEQUENCES : 0;
+      const shown = rest > 1 ? [...all.slice(0, MAX_CONSEQUENCES), `and ${rest} more`] : all;
+      return [`${severity}: ${labelOf(hosts, name)}${text}.`, ...shown.map((below) => ({ below }))];
+    }),
   );
   return {
     title: 'Problems',
@@ -228,7 +250,10 @@ function layOut(head: string, sections: readonly Section[], { output: { columns,
     grew = false;
     for (const { entries, shown } of parts) {
       const next = entries[shown.length];
-      const text = next === undefined ? undefined : entry(next, columns);
+      const text =
+        typeof next === 'object'
+          ? entry(next.below, columns, CONSEQUENCE_INDENT)
+          : next && entry(next, columns);
       if (text === undefined || height(text) > free) continue;
       free -= height(text);
       shown.push(text);
@@ -247,19 +272,21 @@ function layOut(head: string, sections: readonly Section[], { output: { columns,
   return `${[top, ...lines].join('\n')}\n`;
 }
 
-async function reportOf(client: Client, since: string | undefined): Promise<Report> {
-  const cluster = await client.get('/v1/cluster/status');
+/** `host` speaks to the host whose report this is, and `client` reaches every member. */
+async function reportOf(client: Client, host: Client, since: string | undefined): Promise<Report> {
+  const cluster = await host.get('/v1/cluster/status');
   const [services, activity] = await Promise.all([
-    orRefusal(briefServices(client)),
-    orRefusal(client.get('/v1/activity', { query: { since } })),
+    orRefusal(briefServices(host).then((rows) => withHubs(client, host, rows))),
+    orRefusal(host.get('/v1/activity', { query: { since } })),
   ]);
   return { cluster, services, activity };
 }
 
-const asJson = ({ cluster, services, activity }: Report): Immutable<Static<typeof Status>> => ({
-  cluster,
-  services: services instanceof Refusal ? null : services,
-  activity: activity instanceof Refusal ? null : activity,
+const asJson = (report: Report): Immutable<Static<typeof Status>> => ({
+  cluster: report.cluster,
+  services: report.services instanceof Refusal ? null : report.services,
+  activity: report.activity instanceof Refusal ? null : report.activity,
+  incidents: problemsOf(report),
 });
 
 export const status: Run = async (context, input) => {
@@ -271,15 +298,15 @@ export const status: Run = async (context, input) => {
       all ? '--db reads a file; leave out --all.' : '--db reads the past; give a time with --at.',
     );
   if (at !== undefined && since !== undefined) throw usageFailure('give either --at or --since, not both.');
-  if (at !== undefined) return statusAt(context, readMoment(context, at, 'at'), all);
+  if (at !== undefined) return statusAt(context, at, all);
   if (all && isPosition(since ?? ''))
     throw usageFailure('a position belongs to the log of one host; with --all give a time.');
   const client = await context.hostClient();
-  const own = await reportOf(client, since);
+  const own = await reportOf(client, client, since);
   const { cluster, services, activity } = own;
   const members = membersAmong(cluster.peers).filter(({ is_local }) => all || is_local);
   const hosts = await askMembers(client, members, async (far, { is_local }) =>
-    is_local ? own : reportOf(far, since),
+    is_local ? own : reportOf(client, far, since),
   );
   const answers: Immutable<Static<typeof StatusOfAll>['members']> = hosts.map((one) => ({
     ...one,
@@ -291,7 +318,7 @@ export const status: Run = async (context, input) => {
     layOut(
       `${host ? `${host.name} (${host.address})` : cluster.peer_id}, ${cluster.version}, license ${cluster.license_state}, ${utcText(now)}`,
       [
-        problemSection(hosts),
+        problemSection(hosts, context.output.columns !== undefined),
         ...(all ? [hostSection(hosts), versionSection(cluster, hosts)] : [peerSection(cluster)]),
         services instanceof Refusal
           ? refused('Services', services)

@@ -2,9 +2,11 @@ import { EXIT } from '../../events/errors.ts';
 import { choiceSuffix } from '../../events/net/route-choice.ts';
 import { gravest, isPartial, lapseText } from '../../events/time/period.ts';
 import { verdictIn } from '../../projections/verdict/older.ts';
+import { faultOfPeriod, withFaults } from '../../projections/verdict/verdict.ts';
 import type { Answer } from '../answers.ts';
 import type { Run } from '../command.ts';
 import { periodsAtExits } from '../members/exit-periods.ts';
+import { type AtHubs, askHubs, NO_HUBS, NOW, throughHubs } from '../members/hubs.ts';
 import { followChain, type Hop } from '../members/which-chain.ts';
 import { printable } from '../output/terminal.ts';
 import { readBound } from '../parse/filters.ts';
@@ -25,11 +27,12 @@ const REASONS = {
 } as const;
 
 function describe(
-  { host, address, from, protocol, port, at, past, late, period, now, service, local }: Which,
+  { host, address, from, protocol, port, at, past, late, period, verdict, now, service, local }: Which,
   time: number,
   isLive: boolean,
   columns: number | undefined,
   chain: readonly Hop[],
+  hubs: { readonly past: AtHubs; readonly now: AtHubs },
 ): string {
   const { route, others, other_count } = past ?? now;
   const heading = (text: string) => entry(text, columns, '');
@@ -38,31 +41,41 @@ function describe(
   const condition = from === null ? '' : `if its packets reach ${host}, `;
   const fallback =
     now.route?.fallback_peers?.[service?.fallback_peer_ids?.indexOf(service.carried_by?.peer_id ?? '') ?? -1];
+  const stopped = at === null && verdict?.cause !== 'no_route' ? verdict?.text : undefined;
   const way =
     now.route === null || service === null
-      ? `not through Arctic; ${local ?? "the host's own routing applies"}`
-      : `${condition}${verdictLine(verdictIn(service, true, host), service)} (service ${now.route.service} to ${fallback ?? now.route.target_peer})`;
+      ? `not through Arctic; ${stopped ?? local ?? "the host's own routing applies"}`
+      : `${condition}${verdictLine(throughHubs(verdictIn(service, true, host), service.id, hubs.now), service)} (service ${now.route.service} to ${fallback ?? now.route.target_peer})`;
+  // An agent before 1.8 sends no verdict, and one before 1.6 no `period`.
+  const text = verdict?.text ?? (period ? lapseText(period) : 'carried and encrypted');
+  const passed = hubs.past.transits.map(
+    ({ hub, onward_service }) => `, through the hub ${hub} (service ${onward_service})`,
+  );
+  const then = period
+    ? `${text}; from ${periodSpan(period, time)}`
+    : verdict?.cause
+      ? text
+      : `${condition}${text}${passed.join('')}`;
   return [
     heading(`${traffic}: ${route === null ? 'no route' : `${pathText(route)}, priority ${route.priority}`}`),
     ...(route?.events ?? []).map((event) => entry(lifeLine(event), columns)),
     ...(others.length === 0 ? [] : ['Other routes to this address:']),
     ...others.map((other) => entry(`${pathText(other)} (${REASONS[other.reason]})`, columns)),
     ...(other_count > others.length ? [`  ... and ${other_count - others.length} more`] : []),
-    // An older agent sends no `period`.
-    ...(past?.route && period !== undefined
-      ? [
-          heading(
-            `Then: ${period ? `${lapseText(period)}; from ${periodSpan(period, time)}` : `${condition}carried and encrypted`}`,
-          ),
-        ]
-      : []),
+    ...((past?.route && period !== undefined) || period ? [heading(`Then: ${then}`)] : []),
     ...lateSection(
       late,
       `This is the state that ${host} had then. By when changes were made, the answer differs in:`,
       columns,
     ),
     ...(isLive ? [heading(`Now: ${way}`)] : []),
-    ...chain.map(({ hub, text }) => heading(`Then at ${hub}: ${text}`)),
+    ...chain.map(({ hub, way, text }) => {
+      // A limited member may ask a hub only about the traffic of its own services.
+      const onward = way === 'unknown' && hubs.now.transits.find((one) => one.hub === hub);
+      return heading(
+        `${at === null ? 'Then' : 'Now'} at ${hub}: ${onward ? `decrypted, and passed to its service ${onward.onward_service}` : text}`,
+      );
+    }),
     '',
   ].join('\n');
 }
@@ -79,14 +92,33 @@ export const which: Run = async (context, input) => {
   const own = await client.get('/v1/which', { query });
   const isLive = input.text('db') === undefined;
   const far =
-    isLive && (own.period === null || (own.period && isPartial(own.period)))
+    isLive &&
+    (own.verdict ? own.verdict.exits !== null : own.period === null || (own.period && isPartial(own.period)))
       ? await periodsAtExits(client, own)
       : undefined;
-  const period = far && gravest([...(own.period ? [own.period] : []), ...far.periods]);
-  const answer = period ? { ...own, period } : own;
+  const { at: _at, ...traffic } = query;
+  const hubsIn = (range: { since: string; until: string }, service_id: string | undefined) =>
+    service_id === undefined ? NO_HUBS : askHubs(client, client, { ...traffic, ...range, service_id });
+  const [past, now] = await Promise.all([
+    own.at !== null && own.verdict?.exits
+      ? hubsIn({ since: own.at, until: own.at }, own.past?.route?.service_id)
+      : NO_HUBS,
+    own.service?.verdict?.exits ? hubsIn(NOW, own.service.id) : NO_HUBS,
+  ]);
+  const counted = far?.periods ?? [];
+  const period =
+    own.at === null ? undefined : gravest([...(own.period ? [own.period] : []), ...counted, ...past.periods]);
+  const verdict =
+    own.verdict &&
+    throughHubs(
+      withFaults(own.verdict, counted.map(faultOfPeriod)),
+      (own.past ?? own.now).route?.service_id ?? '',
+      own.at === null ? now : past,
+    );
+  const answer = { ...own, ...(period && { period }), ...(verdict && { verdict }) };
   const chain = await followChain(client, { ...query, at: undefined }, answer);
   await context.output.either({ ...answer, chain }, () =>
-    describe(answer, context.clock.now(), isLive, context.output.columns, chain),
+    describe(answer, context.clock.now(), isLive, context.output.columns, chain, { past, now }),
   );
   for (const name of far?.unknown ?? [])
     context.terminal.note(

@@ -3,6 +3,7 @@ import { schemeOf } from '../../events/net/endpoint.ts';
 import { readPeerReason } from '../../events/reasons/older.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { verdictIn } from '../../projections/verdict/older.ts';
+import { faultOfPeriod } from '../../projections/verdict/verdict.ts';
 import type { Finding } from '../../src/health/contract.ts';
 import type { AgentFacts, Facts, PeerFacts } from '../../src/health/facts.ts';
 import type { ClusterStatus, ItemOf } from '../answers.ts';
@@ -12,6 +13,7 @@ import { Unreachable } from '../client/exchange.ts';
 import type { Context } from '../context.ts';
 import { toFailure } from '../failure.ts';
 import { show, textOf } from '../fields.ts';
+import { askHubs, NOW } from '../members/hubs.ts';
 import { readStatus } from '../text/service-status.ts';
 import { type PeerPorts, type Tried, tryPeers } from './peer-facts.ts';
 
@@ -62,6 +64,10 @@ export async function askAgent(
     ask('reconcilers', '/v1/reconcilers'),
     ask('drift', '/v1/drift'),
   ]);
+  const hubs = services?.some(({ verdict }) => verdict?.exits)
+    ? await askHubs(client, client, NOW).catch(gap('hubs'))
+    : undefined;
+  gaps.push(...new Set(hubs?.unknown.map(({ entry, detail }) => `the hub ${entry}: ${detail}`)));
   const self = textOf(status, 'peer_id');
   // One that is set aside waits for a node of the license, not for a handshake; the agent reports it.
   const remote = status.peers.filter(
@@ -132,6 +138,13 @@ export async function askAgent(
       cliVersion: context.version,
     },
     peers,
+    ...(hubs && {
+      hubFaults: hubs.periods.map((one) => ({
+        id: one.service_id,
+        name: one.service,
+        fault: faultOfPeriod(one),
+      })),
+    }),
     lock: lock
       ? { holder: show(lock, 'holder'), purpose: show(lock, 'purpose'), expiresAt: show(lock, 'expires_at') }
       : null,

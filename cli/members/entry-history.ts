@@ -1,16 +1,19 @@
 /** Completes a history with the answers of its entries and exits: each knows only its own periods, and when a route was in force there. */
+
 import type { Static } from 'typebox';
 import { EXIT } from '../../events/errors.ts';
 import { isPosition } from '../../events/time/moment.ts';
-import { lapseText } from '../../events/time/period.ts';
+import { DETECTION_SPREAD_MS, incidentsOf } from '../../projections/verdict/incidents.ts';
 import type { ClusterHistory } from '../../src/api/schemas/members.ts';
-import type { Answer, Immutable } from '../answers.ts';
+import type { Answer, Immutable, ItemOf } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import type { Context } from '../context.ts';
 import { Failure } from '../failure.ts';
 import type { Range } from '../parse/filters.ts';
-import { entry, periodSpan } from '../text/story.ts';
-import { askMembers, noteSilent } from './members.ts';
+import { incidentLines } from '../text/incidents.ts';
+import { entry } from '../text/story.ts';
+import { askHubs } from './hubs.ts';
+import { askMembers, noteSilent, type Reply } from './members.ts';
 
 type History = Answer<'GET /v1/history'>;
 export type JoinedHistory = Immutable<Static<typeof ClusterHistory>>;
@@ -19,7 +22,6 @@ type Query = Range & { readonly of: string; readonly limit: number | undefined }
 /** The agent's default. */
 const LIMIT = 200;
 const TOO_OLD = 'its agent is older than 1.6 and lists no periods';
-
 const COUNTS_NOTHING = 'its agent is older than 1.7 and counts no traffic';
 
 const newest = <T>(all: readonly T[], timeOf: (one: T) => string, limit = LIMIT): readonly T[] =>
@@ -36,7 +38,7 @@ export async function withEntries(
       context.terminal.note(
         "Note: this agent is older than 1.6 and lists no periods. Ask the service's entry with --peer.",
       );
-    return { ...own, periods: [], period_count: 0, entries: [], exits: [] };
+    return { ...own, periods: [], period_count: 0, entries: [], exits: [], incidents: [] };
   }
   const hasPosition = [query.since, query.until].some((bound) => bound !== undefined && isPosition(bound));
   // An agent before 1.7 names no exits.
@@ -81,20 +83,60 @@ export async function withEntries(
     ...own.access.filter(({ source_peer }) => !far.some(({ name }) => name === source_peer)),
     ...far.flatMap(({ name, answer }) => answer.access.filter(({ source_peer }) => source_peer === name)),
   ];
+  const hubs = await hubsOf(client, query, own, replies, exitReplies);
+  noteSilent(
+    context,
+    [...new Map(hubs.unknown.map(({ entry: name, detail }) => [name, { name, error: detail }])).values()],
+    'the fate of the traffic at the hub',
+  );
+  const periods = newest(
+    [...sides.flatMap((one) => one.periods ?? []), ...hubs.periods],
+    ({ from }) => from,
+    query.limit,
+  );
+  const isNamed = own.network !== null || entries.length > 1;
+  const labelled = periods.map((one) => ({
+    ...one,
+    label: isNamed ? `${one.service} at ${one.entry}: ` : '',
+  }));
   const cutOff = Math.max(...answers.map((one) => one.access_count - one.access.length));
   return {
     ...own,
     access: far.length === 0 ? own.access : newest(access, ({ opened }) => opened.time, query.limit),
     access_count: access.length + cutOff,
-    periods: newest(
-      sides.flatMap(({ periods = [] }) => periods),
-      ({ from }) => from,
-      query.limit,
-    ),
-    period_count: sides.reduce((sum, { period_count = 0 }) => sum + period_count, 0),
+    periods,
+    period_count: sides.reduce((sum, { period_count = 0 }) => sum + period_count, hubs.periods.length),
     entries,
     exits,
+    incidents: incidentsOf({ conditions: [], periods: labelled, ends: new Map() }),
   };
+}
+
+/** The history of a network has the periods of a hub's services already, because their routes lead there too. */
+async function hubsOf(
+  client: Client,
+  { since, until }: Query,
+  { matches }: History,
+  entries: readonly Reply<History>[],
+  exits: readonly Reply<History>[],
+) {
+  const answering = (replies: readonly Reply<History>[]) =>
+    replies.filter(({ answer }) => answer?.periods !== undefined);
+  const all = await Promise.all(
+    matches
+      .filter(({ kind }) => kind === 'service')
+      .flatMap(({ id }) =>
+        answering(entries).map(({ peer_id, is_local }) =>
+          askHubs(
+            client,
+            is_local ? client : client.member(peer_id),
+            { service_id: id, since, until },
+            answering(exits),
+          ),
+        ),
+      ),
+  );
+  return { periods: all.flatMap(({ periods }) => periods), unknown: all.flatMap(({ unknown }) => unknown) };
 }
 
 /** The hosts whose own state `access` shows. The asked host stands in for an entry that gave no answer. */
@@ -112,21 +154,39 @@ export const allEvents = (
   return far.length > 0 ? newest([...events, ...far], ({ time }) => time, limit) : events;
 };
 
-/** The lines of the section on periods; none for a thing without an entry. */
-export function periodLines(
-  { periods, entries, exits, network }: JoinedHistory,
+/** These record the start and the end of a period. */
+const OF_PERIODS = /^(service\.(unreachable|reachable|tunnel_down|tunnel_up)$|condition\.|drift\.traffic_)/;
+
+/** An incident tells these events already. */
+export const isInIncident = (
+  { type, time }: ItemOf<History['events']>,
+  { incidents = [] }: JoinedHistory,
+): boolean =>
+  OF_PERIODS.test(type) &&
+  incidents.some(
+    ({ from, until }) =>
+      Date.parse(time) >= Date.parse(from ?? time) - DETECTION_SPREAD_MS &&
+      Date.parse(time) <= Date.parse(until ?? time) + DETECTION_SPREAD_MS,
+  );
+
+/** The lines of the section on incidents; none for a thing without an entry. */
+export function incidentSection(
+  { incidents = [], entries, exits }: JoinedHistory,
   { output, clock }: Context,
 ): readonly string[] {
   if (entries.length === 0) return [];
-  const isNamed = network !== null || entries.length > 1;
-  const lines = periods.map(
-    (one) =>
-      `${periodSpan(one, clock.now())}  ${isNamed ? `${one.service} at ${one.entry}: ` : ''}${lapseText(one)}`,
-  );
+  const lines: string[] = [];
   const answered = entries.filter(({ error }) => error === null).map(({ name }) => name);
-  if (periods.length === 0 && answered.length > 0) lines.push(`None at ${answered.join(', ')}.`);
+  if (incidents.length === 0 && answered.length > 0) lines.push(`None at ${answered.join(', ')}.`);
   for (const { name, error } of entries) if (error !== null) lines.push(`Unknown at ${name}: ${error}.`);
   for (const { name, error } of exits)
     if (error !== null) lines.push(`The side of the exit ${name} is unknown: ${error}.`);
-  return ['', output.style.bold('Periods not carried'), ...lines.map((line) => entry(line, output.columns))];
+  return [
+    '',
+    output.style.bold('Incidents'),
+    ...incidents.flatMap((one) =>
+      incidentLines(one, (span) => `${span}  ${one.text}`, clock.now(), output.columns),
+    ),
+    ...lines.map((line) => entry(line, output.columns)),
+  ];
 }

@@ -1,4 +1,5 @@
 /** The speed of a service in a past period, as the entry of that time measured it. */
+
 import type { Static } from 'typebox';
 import { isoTime } from '../../events/time/hlc.ts';
 import { isPosition } from '../../events/time/moment.ts';
@@ -9,6 +10,7 @@ import type { Client } from '../client/client.ts';
 import type { Range } from '../parse/filters.ts';
 import { measured } from './measured.ts';
 import { askMembers, type Member } from './members.ts';
+import { problemsIn } from './problems.ts';
 
 type History = Answer<'GET /v1/history'>;
 export type Speed = Immutable<Static<typeof SpeedThen>>;
@@ -55,9 +57,7 @@ async function speedAt(
       measured(far.get('/v1/measurements', { query: { service: id, ...period } })),
     ),
     askMembers(client, isShort ? [entry] : [], eventsAt),
-    askMembers(client, isShort ? ends : [], (far) =>
-      measured(far.get('/v1/problems', { query: { at: period.until } })),
-    ),
+    askMembers(client, isShort ? ends : [], (far) => problemsIn(client, far, period.since, period.until)),
   ]);
   const measurement = reply?.answer ?? null;
   const exit = measurement?.peer_id ?? null;

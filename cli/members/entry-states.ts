@@ -12,6 +12,7 @@ import type { Client } from '../client/client.ts';
 import { peerNames } from '../client/resolve.ts';
 import type { Context } from '../context.ts';
 import { Failure } from '../failure.ts';
+import { askHubs, NOW, throughHubs } from './hubs.ts';
 import { askMembers, noteSilent, type Reply } from './members.ts';
 
 export type Checked<Row> = Omit<Row, 'verdict'> &
@@ -58,6 +59,19 @@ export function joinEntries<Row extends BriefService>(
   });
 }
 
+/** Adds the faults at hubs to the verdicts that a host gave. `host` speaks to that host. */
+export async function withHubs<Row extends BriefService>(
+  client: Client,
+  host: Client,
+  rows: readonly Row[],
+): Promise<readonly Row[]> {
+  if (!rows.some(({ verdict }) => verdict?.exits)) return rows;
+  const hubs = await askHubs(client, host, NOW);
+  return rows.map((row) =>
+    row.verdict?.exits ? { ...row, verdict: throughHubs(row.verdict, row.id, hubs) } : row,
+  );
+}
+
 /** Asks the entries, and notes those that cannot answer. */
 export async function askEntries<Row extends BriefService>(
   context: Context,
@@ -79,7 +93,8 @@ export async function askEntries<Row extends BriefService>(
   const replies = await askMembers<readonly BriefService[]>(
     client,
     entries,
-    async (far, { peer_id, is_local }) => (is_local ? rows : briefServices(far, { source_peer_id: peer_id })),
+    async (far, { peer_id, is_local }) =>
+      withHubs(client, far, is_local ? rows : await briefServices(far, { source_peer_id: peer_id })),
   );
   noteSilent(context, replies, 'the state of the services that enter at');
   return { rows: joinEntries(rows, replies, names), names };

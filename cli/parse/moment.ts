@@ -29,14 +29,23 @@ export const momentLabel = (moment: string): string =>
  * @param edge the end of a day, minute or second that counts: `first` for --since
  * @throws Failure (usage)
  */
-export function readMoment(context: Context, text: string, flag: string, edge: keyof Span = 'last'): string {
+export const readMoment = (context: Context, text: string, flag: string, edge: keyof Span = 'last'): string =>
+  momentText(notedMoment(context, text, flag, edge), edge);
+
+/** The first and the last millisecond of the same. */
+export function readWholeMoment(context: Context, text: string, flag: string): readonly [string, string] {
+  const moment = notedMoment(context, text, flag, 'first');
+  return [momentText(moment, 'first'), momentText(moment, 'last')];
+}
+
+function notedMoment(context: Context, text: string, flag: string, edge: keyof Span): Moment {
   const now = context.clock.now();
   const moment = parseMoment(text, flag, now);
   if ('first' in moment && calendarSpan(text) === undefined) {
     const future = moment.first > now ? ', which is in the future' : '';
     context.terminal.note(`Note: --${flag} ${text} is ${utcText(moment[edge])}${future}.`);
   }
-  return momentText(moment, edge);
+  return moment;
 }
 
 /** The agent answers a position past the end with its newest event; a note says so. */

@@ -79,14 +79,17 @@ const withRest = (shown: readonly string[], count: number): readonly string[] =>
 function problemLines({ problems }: Around, { service, entry: own }: Speed): readonly string[] {
   const subjects = [service, ...problems.map(({ name }) => name)];
   const all = problems.flatMap(({ name, answer }) =>
-    (answer?.conditions ?? [])
+    (answer?.incidents ?? [])
       .filter(({ severity }) => severity !== 'info')
-      .map(({ severity, subject, since, text }) => ({
-        text: `on ${name}: ${text}`,
+      .map(({ severity, cause, from, text }) => ({
+        text: `on ${name}: ${text}.`,
         matters:
           severity === 'critical' ||
-          subjects.includes(subject ?? '') ||
-          Date.parse(answer?.at ?? '') - Date.parse(since) <= NEARBY_MS,
+          answer?.periods.some((one) => one.cause === cause && one.service === service) ||
+          answer?.conditions.some(
+            ({ code, subject }) => code === cause && subjects.includes(subject ?? ''),
+          ) ||
+          Date.parse(answer?.at ?? '') - Date.parse(from ?? '') <= NEARBY_MS,
       })),
   );
   const found = all.filter(({ matters }) => matters).map(({ text }) => text);

@@ -93,10 +93,28 @@ export function tellEvent(
       /its history stands up to event (\d+)(?:, which had been received before)?$/,
       'its events up to number $1 stay valid',
     );
+  if (event.type === 'service.updated') return narrate(event, change, tellingApart(change, nameOf));
   const number = addsRoute(event) ? Number(nameOf(event.entity)) : 0;
   if (!addsRoute(event) || !(number > event.data.number)) return narrate(event, change, nameOf);
   const text = describeEvent({ ...event, data: { ...event.data, number } } as AnyEvent, nameOf);
   return `${text} (renumbered from ${event.data.number}: another host gave that number to an earlier route)`;
+}
+
+/** A peer that replaces another one often has its name. */
+function tellingApart({ before, after }: FieldChange, nameOf: NameOf): NameOf {
+  const peersIn = (row: object | null): readonly string[] =>
+    [...toldFields(row)].flatMap(([field, value]) =>
+      /_peer_ids?$/.test(field) ? [value].flat().map(String) : [],
+    );
+  const [old, now] = [peersIn(before), peersIn(after)];
+  const hasTwin = (id: string, own: readonly string[], others: readonly string[]): boolean =>
+    own.includes(id) && !others.includes(id) && others.some((other) => nameOf(other) === nameOf(id));
+  return (id) => {
+    const name = nameOf(id);
+    return (
+      name && (hasTwin(id, old, now) ? `the old ${name}` : hasTwin(id, now, old) ? `the new ${name}` : name)
+    );
+  };
 }
 
 function subjectOf({ type, entity, data }: AnyEvent, name: (id: string) => string): string | undefined {

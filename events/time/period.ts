@@ -20,7 +20,7 @@ export const CAUSES = {
   log_restored: 'log restored from a backup',
   log_stalled: 'the log could not be written',
   log_ended: 'the log ends',
-  hub_silent: 'the hub does not answer',
+  hub_silent: 'the hub gave no answer',
   no_route: 'no route covered the network',
   unencrypted: 'packets left in the clear',
   dropped: 'the host dropped packets',

@@ -19,6 +19,7 @@ import type { Moment } from '../../events/time/moment.ts';
 import { countedLapse, type Lapse, type Period } from '../../events/time/period.ts';
 import { timesOf } from '../../events/time/two-times.ts';
 import type { Exits, Fault, Verdict } from '../../events/verdict.ts';
+import type { ExitUse } from '../verdict/hubs.ts';
 import { faultOfPeriod, findingsOf, verdictFrom } from '../verdict/verdict.ts';
 import { Carriage } from './carriage.ts';
 import { PASSES } from './drift-history.ts';
@@ -41,13 +42,6 @@ export interface Periods {
   /** Those that overlap the range, each whole, oldest first. */
   readonly periods: readonly Period[];
   readonly period_count: number;
-}
-
-/** A time in which the entry sent the traffic of a service to the same exits. */
-export interface ExitUse extends Pick<Exits, 'tcp' | 'tunnel'> {
-  readonly service_id: string;
-  readonly from: string;
-  readonly until: string | null;
 }
 
 const NONE: Periods = { periods: [], period_count: 0 };
@@ -375,4 +369,11 @@ export function* verdictsAt(
     yield;
   }
   return verdicts;
+}
+
+/** The exits to which this host sent the traffic of its services. The first use may have begun before its `from`. */
+export function* exitUses(log: PeriodLog, question: PeriodQuestion): Work<readonly ExitUse[]> {
+  const uses: ExitUse[] = [];
+  yield* fold(log, question, { takeUse: (use) => uses.push(use) });
+  return uses;
 }

@@ -1,4 +1,4 @@
-/** The problems of one host at a past moment, and its drift of traffic, as it recorded them. */
+/** The problems of one host in a past time, and its drift of traffic, as it recorded them. */
 
 import { supports } from '../../events/features.ts';
 import type { NameOf } from '../../events/text/describe.ts';
@@ -17,7 +17,8 @@ import {
   pointOf,
 } from './episodes.ts';
 import { namedPeriod } from './history-periods.ts';
-import { instant, type PeriodLog, periodsOf } from './periods.ts';
+import { type PeriodLog, periodsOf } from './periods.ts';
+import { endsEver } from './service-ends.ts';
 
 const WORST_FIRST = ['critical', 'warning', 'info'];
 
@@ -32,14 +33,31 @@ function whyUnrecorded(log: EpisodeLog, point: Point): string | null {
     : `agent ${start.data.version} did not record its problems`;
 }
 
-export function* problemsAt(log: PeriodLog, nameOf: NameOf, moment: Moment) {
-  const point = pointOf(log, moment, 'last');
+/** Both ends belong to the range, each with its whole day, minute or second. */
+export function* problemsIn(
+  log: PeriodLog,
+  nameOf: NameOf,
+  range: { readonly since: Moment; readonly until: Moment },
+  idOf: (name: string) => string | undefined,
+) {
+  const [first, last] = [pointOf(log, range.since, 'first'), pointOf(log, range.until, 'last')];
   const episodes: Episode[] = [];
-  yield* eachEpisode(log, instant(moment), (episode) => episodes.push(episode));
-  const { periods } = yield* periodsOf(log, instant(moment));
+  yield* eachEpisode(log, range, (episode) => episodes.push(episode));
+  const { periods } = yield* periodsOf(log, range);
+  const name = (id: string): string => nameOf(id) ?? id;
+  const services = [];
+  for (const id of new Set([
+    ...periods.map(({ service_id }) => service_id),
+    ...episodes.flatMap(({ subject }) => idOf(subject ?? '') ?? []),
+  ])) {
+    const { entries, exits } = yield* endsEver(log, [id]);
+    services.push({ name: name(id), peers: [...new Set([...entries, ...exits])].map(name) });
+  }
   return {
-    at: isoTime(point.ms),
-    unrecorded: whyUnrecorded(log, point),
+    since: isoTime(first.ms),
+    at: isoTime(last.ms),
+    unrecorded: whyUnrecorded(log, last) ?? whyUnrecorded(log, first),
+    services,
     conditions: episodes
       .sort((a, b) => WORST_FIRST.indexOf(a.severity) - WORST_FIRST.indexOf(b.severity))
       .map(({ entity: _entity, traffic: _traffic, ...condition }) => condition),

@@ -106,6 +106,10 @@ export const faultOfPeriod = ({
   since: from,
 });
 
+/** Adds the faults that exits or hubs have found to the verdict of the entry. */
+export const withFaults = (verdict: Verdict, more: readonly Fault[]): Verdict =>
+  more.length === 0 ? verdict : verdictFrom({ ...verdict, faults: [...verdict.faults, ...more] });
+
 /** Joins the entry's verdict with those of other hosts. They add only their own counts and reconcilers. */
 export const joinVerdicts = (entry: Verdict, others: readonly Verdict[]): Verdict =>
   verdictFrom({

@@ -1,7 +1,7 @@
 import type { Deviation } from '../../events/deviation.ts';
 import type { Scheme } from '../../events/net/endpoint.ts';
 import type { PeerReasonCode } from '../../events/reasons/peer.ts';
-import type { Verdict } from '../../events/verdict.ts';
+import type { Fault, Verdict } from '../../events/verdict.ts';
 import type { DialTimeouts, Loop, LostDials, TproxyStats } from '../engines/tproxy/contract.ts';
 import type { CloneReport, ClosedPort, Stall } from '../gossip/contract.ts';
 import type { StorageFault } from '../measurements/contract.ts';
@@ -33,6 +33,8 @@ export interface Facts {
   /** `tooOld`: names of the members whose agents do not know invitations. */
   readonly admission?: { readonly closed: boolean; readonly tooOld: readonly string[] };
   readonly roles?: RoleFacts;
+  /** The faults of hubs that carry the traffic of this host's services on. Only doctor asks them. */
+  readonly hubFaults?: readonly { readonly id: string; readonly name: string; readonly fault: Fault }[];
   /** Members that are too old for the narrowed routes of their services, with the names of these routes. */
   readonly ignoredRoutes?: readonly { readonly peer: string; readonly routes: string }[];
   readonly guard?: GuardFacts;

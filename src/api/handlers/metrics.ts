@@ -13,6 +13,7 @@ import type { ApiContext, App } from '../context.ts';
 import { clientGone } from '../http/client-gone.ts';
 import { largeBody } from '../http/large-body.ts';
 import { peerResource } from '../resources.ts';
+import { servicesNow } from '../verdicts.ts';
 import { exposition } from './exposition.ts';
 
 const FAULTS = OUTCOMES.filter((outcome) => isDrift({ outcome }));
@@ -99,6 +100,31 @@ export function metricEndpoints(app: App, context: ApiContext): void {
             { code, severity },
             findings.filter((one) => one.code === code && one.severity === severity).length,
           );
+      }
+    },
+  });
+  new Gauge({
+    name: 'arctic_service_verdict',
+    help: '1 for the fate of the traffic of a service that enters here: carried, direct, refused, failed or unknown.',
+    labelNames: ['service', 'name', 'traffic', 'protocols', 'partial', 'cause'],
+    registers,
+    collect() {
+      this.reset();
+      const nowOf = servicesNow(context);
+      for (const service of views.services.list()) {
+        if (service.source_peer_id !== log.origin) continue;
+        const { traffic, protocols, partial, cause } = nowOf(service).verdict;
+        this.set(
+          {
+            service: service.id,
+            name: service.name,
+            traffic,
+            protocols,
+            partial: String(partial),
+            cause: cause ?? 'none',
+          },
+          1,
+        );
       }
     },
   });

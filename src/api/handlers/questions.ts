@@ -1,26 +1,30 @@
 import { isIP } from 'node:net';
 import { Type } from 'typebox';
 import type { Cidr, PeerId } from '../../../events/brand.ts';
+import { ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { ProtocolField } from '../../../events/catalogue/route.ts';
 import { ArcticError } from '../../../events/errors.ts';
 import { checkNetwork, familyOf } from '../../../events/net/cidr.ts';
 import { inSlices, type Work } from '../../../events/slices.ts';
 import { momentText } from '../../../events/time/moment.ts';
-import { gravest } from '../../../events/time/period.ts';
+import { countedLapse, gravest } from '../../../events/time/period.ts';
 import { upTo } from '../../../events/time/two-times.ts';
 import { createRecentChanges } from '../../../projections/history/activity.ts';
 import { historyPeriods, namedPeriod } from '../../../projections/history/history-periods.ts';
+import { hubPeriods } from '../../../projections/history/hub-periods.ts';
 import { lifeOf } from '../../../projections/history/life.ts';
 import { pastAt } from '../../../projections/history/past.ts';
 import { instant, periodsOf, verdictsAt } from '../../../projections/history/periods.ts';
-import { problemsAt } from '../../../projections/history/problems.ts';
+import { problemsIn } from '../../../projections/history/problems.ts';
 import type { Contested } from '../../../projections/history/remarks.ts';
 import { recentRepairs } from '../../../projections/history/repairs.ts';
 import { routingAt, routingOf } from '../../../projections/history/routing.ts';
+import type { Question } from '../../../projections/lookup.ts';
 import { type Lookup, lookUpRoute, serviceFor } from '../../../projections/lookup.ts';
 import { UNROUTED } from '../../../projections/verdict/verdict.ts';
 import type { Views } from '../../../projections/views.ts';
 import { isMember } from '../../commands/peers.ts';
+import { covers } from '../../commands/scopes.ts';
 import type { ApiContext, App, LogContext } from '../context.ts';
 import { clientGone } from '../http/client-gone.ts';
 import { Moment, momentIn, recentIn } from '../http/moment.ts';
@@ -71,7 +75,16 @@ const WhichQuery = Type.Object(
   },
   strict,
 );
-const ProblemsQuery = Type.Object({ at: Moment }, strict);
+const ProblemsQuery = Type.Object({ at: Moment, since: Type.Optional(Moment) }, strict);
+const HubsQuery = Type.Object(
+  {
+    since: Type.Optional(Moment),
+    until: Type.Optional(Moment),
+    service_id: Type.Optional(ServiceIdField),
+    ...Type.Partial(Type.Pick(WhichQuery, ['address', 'from', 'protocol', 'port'])).properties,
+  },
+  strict,
+);
 const ActivityQuery = Type.Object({ since: Type.Optional(Moment) }, strict);
 
 /** The questions of an incident or an audit, each answered in one request. Without an `agent`, the present is the end of the log. */
@@ -82,6 +95,12 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
   const contested: Contested = (event) => projections.contestedFields(event);
   const moment = (given: string | undefined, parameter: string) =>
     given === undefined ? undefined : momentIn(given, parameter, clock.now());
+  /** No part of it lies in the future. */
+  function pastMoment(given: string, parameter: string) {
+    const now = clock.now();
+    const one = momentIn(given, parameter, now);
+    return 'position' in one ? one : { first: Math.min(one.first, now), last: Math.min(one.last, now) };
+  }
 
   app.get('/v1/names', { schema: { querystring: NamesQuery } }, ({ query }) =>
     directory.find(query.name, query.as),
@@ -100,9 +119,40 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
 
   app.get('/v1/problems', { schema: { querystring: ProblemsQuery } }, async ({ query }, reply) => {
     await log.indexed();
-    const given = momentIn(query.at, 'at', clock.now());
-    const at = 'position' in given ? given : { ...given, last: Math.min(given.last, clock.now()) };
-    return { host: host(), ...(await inSlices(problemsAt(log, nameOf, at), clientGone(reply))) };
+    const until = pastMoment(query.at, 'at');
+    const range = { since: query.since === undefined ? until : pastMoment(query.since, 'since'), until };
+    const ids = new Map(views.services.list().map(({ id, name }) => [name, id]));
+    const problems = problemsIn(log, nameOf, range, (name) => ids.get(name));
+    return { host: host(), ...(await inSlices(problems, clientGone(reply))) };
+  });
+
+  app.get('/v1/hubs', { schema: { querystring: HubsQuery } }, async ({ query, caller }, reply) => {
+    await log.indexed();
+    const { address, service_id } = query;
+    // A limited member learns only about its own traffic.
+    const site = caller?.site?.id;
+    const may = (scope: 'history.read' | 'peers.read') => agent === undefined || covers(caller.scopes, scope);
+    const seesPeers = site !== undefined || may('history.read') || may('peers.read');
+    const shownName: typeof nameOf = (id) => (seesPeers || !id.startsWith('peer_') ? nameOf(id) : undefined);
+    const answer = await hubPeriods(
+      { log, history: { ...projections.history, signal: clientGone(reply) }, views, nameOf: shownName },
+      {
+        since: query.since === undefined ? undefined : pastMoment(query.since, 'since'),
+        until: pastMoment(query.until ?? 'now', 'until'),
+        wants: ({ id, source_peer_id }) =>
+          (service_id ?? id) === id && (site ?? source_peer_id) === source_peer_id,
+        traffic: address === undefined ? undefined : trafficIn({ ...query, address }),
+        local: { id: log.origin, networks: agent?.networks() ?? [] },
+      },
+    );
+    if (may('history.read')) return answer;
+    // The sample of a count may be a flow of another site.
+    const periods = answer.periods.map(({ exit_id, period }) => {
+      const { counted, on_failure } = period;
+      const bare = counted && countedLapse({ ...counted, sample: null, suspect: null }, on_failure);
+      return { exit_id, period: { ...period, ...(seesPeers ? {} : { detail: null }), ...bare } };
+    });
+    return { ...answer, periods };
   });
 
   app.get('/v1/history', { schema: { querystring: HistoryQuery } }, async ({ query }, reply) => {
@@ -129,15 +179,8 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
   });
 
   app.get('/v1/which', { schema: { querystring: WhichQuery } }, async ({ query }, reply) => {
-    const destination = addressIn(query.address, 'address');
-    const client = query.from === undefined ? undefined : addressIn(query.from, 'from');
-    if (client !== undefined && familyOf(client) !== familyOf(destination))
-      throw invalid('from', `${query.from} and ${query.address} must both be IPv4 or both IPv6`);
-    const { port, protocol = port === undefined ? undefined : 'tcp' } = query;
-    if (protocol === 'icmp' && port !== undefined)
-      throw invalid('port', 'ICMP has no ports; ask without a port');
-    const chosen = { ...(protocol && { protocol }), ...(port && { port }) };
-    const traffic = { destination, source: client, ...chosen };
+    const traffic = trafficIn(query);
+    const { destination: _destination, source: _source, ...chosen } = traffic;
     const at = moment(query.at, 'at') ?? (agent ? undefined : { position: log.head });
     const until = at && momentText(at, 'last');
     const source = { log, history: { ...projections.history, signal: clientGone(reply) }, nameOf };
@@ -181,6 +224,17 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
 
 const invalid = (parameter: string, message: string) =>
   new ArcticError('INVALID_REQUEST', `${message}.`, [{ pointer: `querystring/${parameter}`, message }]);
+
+function trafficIn(query: Type.Static<typeof WhichQuery>): Question {
+  const destination = addressIn(query.address, 'address');
+  const source = query.from === undefined ? undefined : addressIn(query.from, 'from');
+  if (source !== undefined && familyOf(source) !== familyOf(destination))
+    throw invalid('from', `${query.from} and ${query.address} must both be IPv4 or both IPv6`);
+  const { port, protocol = port === undefined ? undefined : 'tcp' } = query;
+  if (protocol === 'icmp' && port !== undefined)
+    throw invalid('port', 'ICMP has no ports; ask without a port');
+  return { destination, source, ...(protocol && { protocol }), ...(port && { port }) };
+}
 
 /** A single address is a network of one. */
 function networkIn(given: string, parameter: string): Cidr {

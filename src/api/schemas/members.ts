@@ -1,8 +1,10 @@
 /** The answers that the CLI joins from several members. */
+
 import { Type } from 'typebox';
 import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { Drift, DriftThen } from './drift.ts';
 import { Nullable, strict } from './fields.ts';
+import { Incidents } from './incidents.ts';
 import { ClientRate, ClientsNow, Measurement, Usage } from './measurements.ts';
 import { PeerWithLine } from './peers.ts';
 import { History, Problems, Status } from './questions.ts';
@@ -68,7 +70,7 @@ export const SpeedThen = Type.Object(
             description: 'Of the service, from an hour before the period to an hour after it.',
           }),
           problems: Type.Array(MemberThen, {
-            description: 'Of its entry and exit, at the end of the period.',
+            description: 'Of its entry and exit, within the period.',
           }),
         },
         strict,
@@ -101,6 +103,7 @@ export const ClusterHistory = Type.Object(
         strict,
       ),
     ),
+    incidents: Incidents,
     speed: Type.Optional(
       Type.Array(SpeedThen, {
         description:

@@ -6,6 +6,7 @@ import { Drift, DriftThen } from './drift.ts';
 import { EventList, EventWithOutcome } from './events.ts';
 import { listOf } from './fields.ts';
 import { Health, LogLevelAnswer, Readiness } from './health.ts';
+import { Hubs } from './hubs.ts';
 import { Admission, Invitation, NewInvitation, SealedWelcome, WelcomeKey } from './invitations.ts';
 import { BootstrapAnswer, License } from './license.ts';
 import { LineTest } from './line-test.ts';
@@ -501,6 +502,15 @@ export const OPERATIONS = {
     summary: 'List the problems of a past moment',
     scope: 'history.read',
     answers: { 200: Problems },
+  },
+  'GET /v1/hubs': {
+    id: 'followHubs',
+    lane: 'list',
+    summary: 'Follow the traffic of services through hubs',
+    scope: 'services.read',
+    orScope: 'history.read',
+    forSites: 'question',
+    answers: { 200: Hubs },
   },
   'GET /v1/history': {
     id: 'getHistory',

@@ -6,6 +6,7 @@ import { ClusterStatus } from './cluster.ts';
 import { RepairedFields } from './drift.ts';
 import { EffectiveAt, LateChanges, ListedEvent, OriginName, Summary } from './events.ts';
 import { CidrText, Nullable, Priority, RouteNumber, strict, Time } from './fields.ts';
+import { Incidents } from './incidents.ts';
 import { HistoryPeriods, Period } from './periods.ts';
 import { ChoiceFields } from './routes.ts';
 import { Service } from './services.ts';
@@ -203,8 +204,11 @@ export const Activity = Type.Object(
 export const Problems = Type.Object(
   {
     host: Type.String({ description: 'Name of the peer that answers.' }),
+    since: Type.Optional(Time),
     at: Time,
-    unrecorded: Nullable(Type.String({ description: 'Why the log has no conditions for that moment.' })),
+    unrecorded: Nullable(
+      Type.String({ description: 'Why the log lacks the conditions of the start or the end.' }),
+    ),
     conditions: Type.Array(
       Type.Object(
         {
@@ -214,15 +218,29 @@ export const Problems = Type.Object(
         },
         strict,
       ),
-      { description: 'Those that held at that moment, the worst first. The text is the last one recorded.' },
+      {
+        description:
+          'Those that held between `since` and `at`, the worst first. The text is the last one recorded.',
+      },
     ),
     periods: Type.Array(Period, { description: 'Of the services that were not carried then.' }),
+    services: Type.Optional(
+      Type.Array(Type.Object({ name: Type.String(), peers: Type.Array(Type.String()) }, strict), {
+        description: 'The names of the entry and the exits of each service that these concern.',
+      }),
+    ),
+    incidents: Incidents,
   },
   strict,
 );
 
 /** `arctic status` joins three answers. A part that the agent refused is null. */
 export const Status = Type.Object(
-  { cluster: ClusterStatus, services: Nullable(Type.Array(ServiceBrief)), activity: Nullable(Activity) },
+  {
+    cluster: ClusterStatus,
+    services: Nullable(Type.Array(ServiceBrief)),
+    activity: Nullable(Activity),
+    incidents: Incidents,
+  },
   strict,
 );

@@ -1,4 +1,4 @@
-import { type Cause, causeText } from '../../../events/time/period.ts';
+import { type Cause, causeText, lapseText } from '../../../events/time/period.ts';
 import type { Condition, Instance } from '../contract.ts';
 import type { Facts, ServiceFacts } from '../facts.ts';
 
@@ -148,6 +148,20 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
           }
         : undefined,
     ),
+  },
+  {
+    code: 'service-hub-fault',
+    severity: 'warning',
+    area: 'services',
+    summary: 'A hub does not carry the traffic of a service on.',
+    symptoms: ['Traffic is not being routed'],
+    dependsOn: [],
+    detect: ({ hubFaults }) =>
+      hubFaults?.map(({ id, name, fault }) => ({
+        subject: name,
+        text: `service ${name}: ${lapseText(fault)}.`,
+        remedy: `Run 'arctic doctor' on the hub. 'arctic history ${id}' shows when the fault began.`,
+      })),
   },
   {
     code: 'service-takes-neighbours',

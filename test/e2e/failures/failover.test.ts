@@ -81,7 +81,7 @@ t.test(
     t.match((await run('services', 'list')).stdout, /web .* direct/);
     t.match(
       (await run('services', 'get', 'web')).stdout,
-      /nothing since .*cannot be reached; new connections go directly, not encrypted/s,
+      /Traffic: +direct and NOT encrypted since .*cannot be reached/s,
     );
     t.match(
       (await run('doctor')).stdout,

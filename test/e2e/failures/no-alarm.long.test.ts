@@ -71,7 +71,10 @@ t.test(
       until: null,
       counted: { sample: { port: 7001 } },
     });
-    t.match((await arctic('status')).stdout, /routes, older direct connections are NOT encrypted since/);
+    t.match(
+      (await arctic('status')).stdout,
+      /routes, partly direct and NOT encrypted since .*: older direct connections/,
+    );
     t.equal((await arctic('drift')).code, 0);
 
     const { findings } = await json('doctor');

@@ -131,7 +131,7 @@ t.test(
       t.match(await prints('services', 'list'), /web .* tcp-only/);
       t.match(
         await prints('services', 'get', 'web'),
-        /UDP port 4500 of 10.91.2.2 does not answer; other protocols go directly/,
+        /non-TCP traffic direct and NOT encrypted since .*UDP port 4500 of 10.91.2.2 does not answer/,
       );
       t.match(await prints('doctor'), /service web carries only TCP.*Open UDP 4500/);
       await lab.exec(host, ['nft', 'delete table inet block']);

@@ -43,11 +43,11 @@ t.test('any host answers for the cluster', { timeout: 300_000 }, async (t) => {
   await shows(`services list --token ${narrow}`, /web .* direct\n.*payroll .* refused\n/);
   t.match(await paris('services get web'), {
     code: 0,
-    stdout: /Carried By: +nothing since .* go directly, not encrypted/,
+    stdout: /Traffic: +direct and NOT encrypted since .*: exit down/,
   });
   t.match(await paris('history payroll --since 2m'), {
     code: 0,
-    stdout: /unreachable: [\s\S]*\nPeriods not carried\n[\s\S]* and ongoing, .* refused: exit down/,
+    stdout: /\nIncidents\n[\s\S]* and ongoing, .* (refused: exit down|exit down .*\n(.*\n)*.* refused\n)/,
   });
   t.match(await paris('status --all'), {
     code: 4,

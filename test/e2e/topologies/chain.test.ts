@@ -191,5 +191,26 @@ t.test('through a hub', { timeout: 300_000 }, async (t) => {
     await seenFrom('west', 'hub');
     await callLeavesAt(lab.host('hub').address.ipv4);
     t.match(await which(west.address), /Then at hub: delivered there; .*NOT encrypted/);
+
+    const at = new Date().toISOString();
+    const says = async (...argv: string[]) =>
+      (await s.arctic('east', ...argv)).stdout.replaceAll(/\s+/g, ' ');
+    const fault = /direct and NOT encrypted at the hub hub \(service hub-to-west\)/;
+    const lines = [
+      'status',
+      `status --at ${at}`,
+      'services get east-to-hub',
+      `history east-to-hub --at ${at}`,
+      `which ${west.address}`,
+      `which ${west.address} --at ${at}`,
+      'doctor',
+    ];
+    const texts = await Promise.all(lines.map((line) => says(...line.split(' '))));
+    for (const [index, text] of texts.entries()) {
+      t.match(text, fault, `${lines[index]} follows the traffic through the hub`);
+      t.notMatch(text, /Problems: none|(Then|Now): (carried and )?encrypted/);
+    }
+    t.match(await says('services', 'list'), /east-to-hub .* hub-direct/);
+    t.match(await says('which', s.lanOf('hub').address, '--at', at), /Then: carried and encrypted Now/);
   });
 });

@@ -74,7 +74,12 @@ t.test('history says why a service was slow', async (t) => {
       body: { ...history, events: String(query.get('since')) < change.time ? [change] : [] },
     }),
     'GET /v1/problems': (asked) => ({
-      body: { at: measurement.until, unrecorded: null, conditions: [isFar(asked) ? standing : warning] },
+      body: {
+        at: measurement.until,
+        unrecorded: null,
+        periods: [],
+        conditions: [isFar(asked) ? standing : warning],
+      },
     }),
     'GET /v1/measurements': (asked) => (isFar(asked) ? { body: measurement } : OLD),
   });

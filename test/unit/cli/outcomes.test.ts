@@ -140,6 +140,44 @@ for (const outcome of ['lingering', 'far_side'] as const)
     t.equal(/warning: service web/.test(await says('status')), outcome === 'far_side');
   });
 
+t.test('a minute has the problems that lay inside it, each once', async (t) => {
+  const { says, json, count, wait } = await createScene(t);
+  const { since = '' } = count('dropped');
+  wait(70);
+  const minute = since.slice(0, 16);
+  t.equal((await says(`status --at ${minute}`)).match(/service web.*40 packets/g)?.length, 1);
+  t.match((await json(`status --at ${minute}`)).incidents, [{ cause: 'dropped', from: since }]);
+  t.match(await says(`history web --at ${minute}`), /Problems: +on sydney: service web: traffic is dropped/);
+  t.notMatch(await says(`status --at ${minute}:59`), /service web/);
+});
+
+t.test('every command names the fate of a service without an exit', async (t) => {
+  const { run, says, json, now, wait } = await createScene(t);
+  await run('peers delete london --yes');
+  for (const [on_failure, traffic, fate] of [
+    ['direct', 'direct', 'direct and NOT encrypted'],
+    ['reject', 'refused', 'refused'],
+  ]) {
+    await run(`services update web --on-failure ${on_failure}`);
+    wait(40);
+    const due = {
+      traffic,
+      cause: 'exit_removed',
+      status: traffic,
+      text: `${fate}: no exit is a member (london)`,
+    };
+    t.hasStrict((await json('services list'))[0].verdict, due);
+    for (const line of ['services get web', 'which 10.2.0.9', `which 10.2.0.9 --at ${now()}`])
+      t.hasStrict((await json(line)).verdict, due, line);
+    for (const line of ['status', `status --at ${now()}`])
+      t.match(
+        await says(line),
+        new RegExp(`critical: service web is stopped: london was removed.*\\n {4}.*${due.text.slice(0, -9)}`),
+        line,
+      );
+  }
+});
+
 t.test('a crash ends the conditions of its run, and an older agent recorded none', async (t) => {
   const { agent, says, json, record, now, count } = await createScene(t);
   const { middle } = count('dropped');

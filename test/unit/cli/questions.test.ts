@@ -73,7 +73,7 @@ t.test('questions about the past', async (t) => {
   2026-03-01 12:00:00 UTC  route 1 added to web: anywhere -> 10.2.0.0/16, priority 100 (${by('sydney-admin')})
   2026-03-03 12:00:00 UTC  service web changed: target peer from london to zürich (${by('=night;@shift')})
 
-Periods not carried
+Incidents
   None at sydney.
 `,
     );

@@ -107,6 +107,7 @@ const WELL = {
   admission: { closed: true, tooOld: [] },
   roles: ROLES,
   ignoredRoutes: [],
+  hubFaults: [],
   guard: { kept: false, unsaved: undefined, full: false },
   retained: { bytes: 0, budget: 64e6, overflows: 0 },
   deviations: [],
@@ -423,6 +424,13 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
     verdict: verdict({ planes: { tcp: { ...EXIT, skipped: NO_TCP }, tunnel: EXIT } }),
     fallbackExit: 'rome',
   }),
+  'service-hub-fault': {
+    hubFaults: verdict({ planes: { tcp: down(NO_TCP), tunnel: EXIT } }).faults.map((fault) => ({
+      id: 'svc_1',
+      name: 'web',
+      fault: { ...fault, hub: { name: 'rome', service: 'rome-west', is_whole: true } },
+    })),
+  },
   'service-without-peer': service({
     gone: [{ id: 'peer_old', name: 'london', state: 'removed', hasSuccessor: true }],
   }),

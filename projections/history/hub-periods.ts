@@ -1,0 +1,106 @@
+/** One host's part of the question what happened to traffic at hubs: as an entry its exits, as a hub the periods of its own services. */
+import type { Position } from '../../events/brand.ts';
+import { inSlices, type Work } from '../../events/slices.ts';
+import type { NameOf } from '../../events/text/describe.ts';
+import type { Moment } from '../../events/time/moment.ts';
+import { namedExits } from '../desired/relevant.ts';
+import { passedBack } from '../verdict/hubs.ts';
+import { type Transit, type TransitQuestion, transitsOf } from '../verdict/transit.ts';
+import type { ServiceView, Views } from '../views.ts';
+import { pointOf } from './episodes.ts';
+import { namedPeriod } from './history-periods.ts';
+import { type EventSource, foldAt, type Past } from './past.ts';
+import { exitUses, type PeriodLog, periodsOf } from './periods.ts';
+
+export interface HubQuestion extends Pick<TransitQuestion, 'traffic' | 'local'> {
+  readonly since: Moment | undefined;
+  readonly until: Moment;
+  readonly wants: (service: ServiceView) => boolean;
+}
+
+export interface HubSource {
+  readonly log: PeriodLog;
+  readonly history: EventSource;
+  /** At the end of the log. */
+  readonly views: Views;
+  readonly nameOf: NameOf;
+}
+
+/** The newest so many periods of a hub are examined, as many as a history lists at most. */
+const MAX_PERIODS = 10_000;
+
+export async function hubPeriods({ log, history, views, nameOf }: HubSource, question: HubQuestion) {
+  const { since, until, wants } = question;
+  const work = <T>(steps: Work<T>) => inSlices(steps, history.signal);
+  const name = (id: string): string => nameOf(id) ?? id;
+  const transitsIn = (state: Views) =>
+    work(transitsOf(state, { ...question, services: state.services.list().filter(wants) }));
+
+  /** The transits at each of these positions. One fold passes them in order. */
+  async function transitsAt(positions: readonly Position[]) {
+    const found = new Map<Position, readonly Transit[]>();
+    let past: Past | undefined;
+    let last = { events: -1, transits: [] as readonly Transit[] };
+    for (const position of [...new Set(positions)].sort((a, b) => a - b)) {
+      if (position >= log.head) last = { events: -1, transits: await transitsIn(views) };
+      else {
+        past = await foldAt(history, { position }, { from: past });
+        if (past.events !== last.events)
+          last = { events: past.events, transits: await transitsIn(past.fold) };
+      }
+      found.set(position, last.transits);
+    }
+    return found;
+  }
+
+  const end = pointOf(log, until, 'last').position;
+  const start = since ? pointOf(log, since, 'first').position : (0 as Position);
+  const atEnds = await transitsAt(since ? [start, end] : [end]);
+  const transits = [
+    ...new Map([...atEnds.values()].flat().map((one) => [JSON.stringify(one), one])).values(),
+  ];
+  const isHere = ({ hub_id }: Transit): boolean => hub_id === log.origin;
+
+  // Between the ends of a range, other services may have carried the traffic on.
+  const isRange = start < end;
+  const wanted = views.services.list().filter(wants);
+  const mayBeHub = isRange && wanted.some((one) => namedExits(one).includes(log.origin));
+  const services = mayBeHub
+    ? undefined
+    : [...new Set(transits.filter(isHere).map((one) => one.onward_service_id))];
+  const { periods } = await work(periodsOf(log, { services, since, until, limit: MAX_PERIODS }));
+  const within = (time: string | null): Position =>
+    time === null ? end : (Math.min(end, Math.max(start, log.positionAt(Date.parse(time) - 1))) as Position);
+  const during = isRange
+    ? await transitsAt(periods.flatMap((one) => [within(one.from), within(one.until)]))
+    : atEnds;
+
+  const entering = [
+    ...(isRange ? wanted.map(({ id }) => id) : []),
+    ...transits.map(({ service_id }) => service_id),
+  ];
+  return {
+    transits: transits.map((one) => ({
+      ...one,
+      service: name(one.service_id),
+      hub: name(one.hub_id),
+      onward_service: name(one.onward_service_id),
+    })),
+    uses: await work(exitUses(log, { services: [...new Set(entering)], since, until })),
+    periods: periods.flatMap((period) => {
+      const own = [period.from, period.until]
+        .flatMap((time) => during.get(within(time)) ?? [])
+        .filter((one) => isHere(one) && one.onward_service_id === period.service_id);
+      return [...new Map(own.map((one) => [`${one.service_id} ${one.exit_id}`, one])).values()].flatMap(
+        ({ service_id, exit_id, is_whole }) => {
+          const back = passedBack(period, service_id, {
+            name: name(log.origin),
+            service: name(period.service_id),
+            is_whole,
+          });
+          return back ? { exit_id, period: namedPeriod(log, nameOf, back) } : [];
+        },
+      );
+    }),
+  };
+}

@@ -1,0 +1,50 @@
+/** Joins the answers of an entry and its hubs: a fault at a hub counts while the entry sent the traffic there. Pure. */
+import { type Cause, isPartial, type Period } from '../../events/time/period.ts';
+
+/** A time in which the entry sent the traffic of a service to the same exits. */
+export interface ExitUse {
+  readonly service_id: string;
+  readonly tcp: string;
+  /** Null while no tunnel worked. */
+  readonly tunnel: string | null;
+  readonly from: string;
+  readonly until: string | null;
+}
+
+/** The hub's agent ran, and handled the traffic by the `on_failure` of its own service. */
+const RUNNING: ReadonlySet<Cause> = new Set(['exit_down', 'tunnel_blocked', 'exit_removed']);
+
+/** The period of a hub's own service, as one of the service that brings the traffic there. Undefined if it does not concern that. */
+export function passedBack(
+  period: Period,
+  service_id: string,
+  hub: NonNullable<Period['hub']>,
+): Period | undefined {
+  const { counted, cause, traffic } = period;
+  // The hub counts the traffic of all clients together, and its notes concern connections that began at the hub or beyond it.
+  if (counted)
+    return isPartial(period) ? undefined : { ...period, service_id, hub: { ...hub, is_whole: false } };
+  return { ...period, service_id, hub, traffic: RUNNING.has(cause) ? traffic : 'unknown' };
+}
+
+const later = (a: string, b: string): string => (a > b ? a : b);
+const earlier = (a: string | null, b: string | null): string | null =>
+  a === null || (b !== null && b < a) ? b : a;
+
+/** The parts of a hub's period in which the entry used the exit that leads there. */
+export function whileUsed<One extends Period>(
+  period: One,
+  exit: string,
+  uses: readonly ExitUse[],
+): readonly One[] {
+  return uses.flatMap((use) => {
+    const [from, until] = [later(period.from, use.from), earlier(period.until, use.until)];
+    const [hasTcp, hasTunnel] = [use.tcp === exit && period.protocols === 'all', use.tunnel === exit];
+    if (use.service_id !== period.service_id || (until !== null && until <= from) || !(hasTcp || hasTunnel))
+      return [];
+    // The tunnel may use another exit, which does not have this fault.
+    const isSplit = hasTcp && !hasTunnel && use.tunnel !== null;
+    const hub = period.hub && { ...period.hub, is_whole: period.hub.is_whole && !isSplit };
+    return { ...period, protocols: hasTcp ? 'all' : 'non_tcp', ...(hub && { hub }), from, until };
+  });
+}

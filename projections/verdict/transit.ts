@@ -1,0 +1,215 @@
+/** Finds the services of hubs that carry the traffic of a service on. The rules are those of src/desired-state/hub.ts. Pure. */
+import type { PeerId } from '../../events/brand.ts';
+import { addressHex, prefixLength } from '../../events/net/cidr.ts';
+import { MOST_HUBS } from '../../events/net/hubs.ts';
+import { destinationOf, isExcepted, isNarrowed } from '../../events/net/route-choice.ts';
+import { calling, isPause, sorting, type Work } from '../../events/slices.ts';
+import { coverageOf, type LocalNetwork } from '../desired/local-networks.ts';
+import { compareEqualPrefixes, matchesTraffic } from '../desired/precedence.ts';
+import { namedExits } from '../desired/relevant.ts';
+import { type Question, serviceFor } from '../lookup.ts';
+import type { RouteView, ServiceView, Views } from '../views.ts';
+
+export interface Transit {
+  readonly service_id: string;
+  /** The exit of that service through which the traffic reaches the hub. Often the hub itself. */
+  readonly exit_id: string;
+  readonly hub_id: string;
+  readonly onward_service_id: string;
+  /** Of the onward service. */
+  readonly on_failure: ServiceView['on_failure'];
+  /** False: only a part of the service's traffic takes the onward service. */
+  readonly is_whole: boolean;
+}
+
+export interface TransitQuestion {
+  readonly services: readonly ServiceView[];
+  /** Only this traffic; by default all that the routes of a service take. */
+  readonly traffic?: Question | undefined;
+  /** A hub keeps some traffic for its own networks, which only that hub knows. */
+  readonly local: { readonly id: PeerId; readonly networks: readonly LocalNetwork[] };
+}
+
+/** The family and the bits of the prefix, so a network contains those that begin with it. */
+type Bits = string;
+
+const bitsOf = (cidr: string): Bits => {
+  const hex = addressHex(cidr);
+  const bits = BigInt(`0x${hex}`)
+    .toString(2)
+    .padStart(4 * hex.length, '0');
+  return `${hex.length === 8 ? 4 : 6}${bits.slice(0, prefixLength(cidr))}`;
+};
+
+/** Destinations, with the clients that may send there. */
+interface Region {
+  readonly cidr: string;
+  readonly bits: Bits;
+  readonly source: Bits | undefined;
+}
+
+interface Row extends Region {
+  readonly route: RouteView;
+  readonly service: ServiceView;
+}
+
+const overlap = (a: Bits | undefined, b: Bits | undefined): boolean =>
+  a === undefined || b === undefined || a.startsWith(b) || b.startsWith(a);
+
+/** The route takes all traffic of a region that lies within its destination. */
+const takesAll = ({ route, source }: Row, region: Region): boolean =>
+  !isNarrowed(route) && (source === undefined || region.source?.startsWith(source) === true);
+
+function* rowsOf(views: Views, services: readonly ServiceView[]): Work<Row[]> {
+  const rows: Row[] = [];
+  for (const service of services)
+    for (const route of views.routes.ofService(service.id)) {
+      if (isPause(rows.length)) yield;
+      if (!matchesTraffic(route)) continue;
+      const cidr = destinationOf(route);
+      const source = route.source_cidr === null ? undefined : bitsOf(route.source_cidr);
+      rows.push({ cidr, bits: bitsOf(cidr), source, route, service });
+    }
+  return rows;
+}
+
+/** The index of the first row that does not sort before these bits. */
+function firstFrom(rows: readonly Row[], bits: Bits): number {
+  let [low, high] = [0, rows.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if ((rows[middle] as Row).bits < bits) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+interface Table {
+  /** By destination, then by precedence. */
+  readonly rows: readonly Row[];
+  /** The lengths of `bits` that occur, the longest first. */
+  readonly lengths: readonly number[];
+}
+
+function* tableOf(views: Views, services: readonly ServiceView[]): Work<Table> {
+  const rows = yield* sorting(yield* rowsOf(views, services), (a, b) =>
+    a.bits === b.bits
+      ? (b.source?.length ?? 0) - (a.source?.length ?? 0) ||
+        Number(isNarrowed(b.route)) - Number(isNarrowed(a.route)) ||
+        compareEqualPrefixes(a.route, b.route)
+      : a.bits < b.bits
+        ? -1
+        : 1,
+  );
+  return { rows, lengths: [...new Set(rows.map(({ bits }) => bits.length))].sort((a, b) => b - a) };
+}
+
+/** A route of a hub, with the part of a region that it takes. */
+interface Taken extends Pick<Row, 'route' | 'service'> {
+  readonly region: Region;
+  readonly isWhole: boolean;
+}
+
+function takenOf({ rows, lengths }: Table, region: Region): readonly Taken[] {
+  const taken: Taken[] = [];
+  const fits = (row: Row): boolean =>
+    overlap(row.source, region.source) && !isExcepted(row.route, region.cidr);
+  for (let at = firstFrom(rows, `${region.bits}0`); rows[at]?.bits.startsWith(region.bits); at += 1) {
+    const row = rows[at] as Row;
+    if (fits(row)) taken.push({ ...row, region: { ...row, source: region.source }, isWhole: false });
+  }
+  for (const length of lengths.filter((one) => one <= region.bits.length)) {
+    const wider = region.bits.slice(0, length);
+    for (let at = firstFrom(rows, wider); rows[at]?.bits === wider; at += 1) {
+      const row = rows[at] as Row;
+      if (!fits(row)) continue;
+      const isLast = takesAll(row, region);
+      taken.push({
+        ...row,
+        region,
+        isWhole: isLast && taken.every(({ service }) => service === row.service),
+      });
+      if (isLast) return taken;
+    }
+  }
+  return taken;
+}
+
+export function* transitsOf(
+  views: Views,
+  { services, traffic, local }: TransitQuestion,
+): Work<readonly Transit[]> {
+  const all = views.services.list();
+  const coverage = coverageOf(local.networks);
+  const tables = new Map<string, Table>();
+  const found: Transit[] = [];
+
+  function* takenAt(hub: PeerId, own: readonly ServiceView[], region: Region): Work<readonly Taken[]> {
+    if (traffic !== undefined) {
+      const match = yield* serviceFor(views, hub, traffic, hub === local.id ? local.networks : []);
+      return match ? [{ ...match, region, isWhole: true }] : [];
+    }
+    const table = tables.get(hub) ?? (yield* tableOf(views, own));
+    tables.set(hub, table);
+    return takenOf(table, region);
+  }
+
+  /** Undefined if the hub delivers all of this traffic itself. */
+  function carriedOn(taken: Taken, hub: PeerId, sender: PeerId): Taken | undefined {
+    const { route, service, region } = taken;
+    if (service.target_peer_id === sender) return undefined;
+    const home = hub === local.id ? coverage(route, namedExits(service)).map(({ cidr }) => bitsOf(cidr)) : [];
+    if (home.length > 0 && service.on_failure === 'direct') return undefined;
+    if (home.some((bits) => region.bits.startsWith(bits))) return undefined;
+    return home.some((bits) => overlap(bits, region.bits)) ? { ...taken, isWhole: false } : taken;
+  }
+
+  /** `path`: the entry, and the hubs that the traffic has passed. */
+  function* follow(
+    first: ServiceView,
+    last: ServiceView,
+    regionsOf: () => Work<readonly Region[]>,
+    path: readonly PeerId[],
+    isWhole: boolean,
+  ): Work {
+    if (path.length > MOST_HUBS) return;
+    for (const hub of namedExits(last).filter((exit) => !path.includes(exit))) {
+      const own = all.filter(({ source_peer_id }) => source_peer_id === hub);
+      if (own.every(({ target_peer_id }) => target_peer_id === last.source_peer_id)) continue;
+      const regions = yield* regionsOf();
+      const onward = new Map<ServiceView, { readonly regions: Region[]; wholes: number }>();
+      for (const [index, region] of regions.entries()) {
+        if (isPause(index)) yield;
+        for (const taken of yield* takenAt(hub, own, region)) {
+          const one = carriedOn(taken, hub, last.source_peer_id);
+          if (one === undefined) continue;
+          const share = onward.get(one.service) ?? { regions: [], wholes: 0 };
+          onward.set(one.service, share);
+          share.regions.push(one.region);
+          share.wholes += Number(one.isWhole);
+        }
+      }
+      for (const [service, share] of onward) {
+        const is_whole = isWhole && share.wholes === regions.length;
+        found.push({
+          service_id: first.id,
+          exit_id: path[1] ?? hub,
+          hub_id: hub,
+          onward_service_id: service.id,
+          on_failure: service.on_failure,
+          is_whole,
+        });
+        yield* follow(first, service, () => calling(() => share.regions), [...path, hub], is_whole);
+      }
+    }
+  }
+
+  for (const service of services) {
+    const cidr = traffic?.destination;
+    const regionsOf = () =>
+      cidr ? calling(() => [{ cidr, bits: bitsOf(cidr), source: undefined }]) : rowsOf(views, [service]);
+    yield* follow(service, service, regionsOf, [service.source_peer_id], true);
+    yield;
+  }
+  return found;
+}
