@@ -1,10 +1,11 @@
-/** Takes the pictures of the console for the documents, from three real agents: `node --import=tsx ops/docs/screenshots.ts`. */
+/** Takes the pictures of the console for the documents, from three real agents and a played cluster of 30: `node --import=tsx ops/docs/screenshots.ts`. */
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { openConsole } from '../../test/e2e/console/browser.ts';
+import { openBrowser, openConsole } from '../../test/e2e/console/browser.ts';
 import { createScene } from '../../test/e2e/console/scene.ts';
+import { createThirtySites } from '../../test/e2e/console/sites-scene.ts';
 import { requirePrograms } from '../lab/packages.ts';
 
 process.env['ARCTIC_LAB_RUNTIME'] ??= 'dist';
@@ -26,10 +27,10 @@ for (const step of story) {
 }
 
 const { page, url, signIn, open, scrub, button, close } = await openConsole(sydney.agent);
-const take = async (name: string, colorScheme: 'light' | 'dark') => {
-  await page.emulateMedia({ colorScheme });
+const take = async (name: string, colorScheme: 'light' | 'dark', of = page) => {
+  await of.emulateMedia({ colorScheme });
   await sleep(6_000);
-  const small = execFileSync('pngquant', ['--nofs', '-'], { input: await page.screenshot() });
+  const small = execFileSync('pngquant', ['--nofs', '-'], { input: await of.screenshot() });
   writeFileSync(join(import.meta.dirname, 'images', `console-${name}.png`), small);
 };
 await page.goto(url);
@@ -42,3 +43,13 @@ await button('Compare').click();
 await take('changes', 'light');
 await close();
 await lab.destroy();
+
+const endings: (() => unknown)[] = [];
+const { address, identity, supply } = await createThirtySites({ teardown: (end) => void endings.push(end) });
+const large = await openBrowser(address);
+await supply(large.page);
+await large.page.goto(large.url);
+await large.signIn(identity);
+await take('sites', 'light', large.page);
+await large.close();
+for (const end of endings) await end();

@@ -35,12 +35,10 @@ export const overlap = (a: Box, b: Box): boolean =>
 /** Cards at equal distances, clockwise from the left. The ring is an ellipse, with straight sides of length `extra`. */
 function spread(places: number, card: Size, { width, height }: Size, extra: number): readonly Box[] {
   const [rx, ry] = [(width - card.width) / 2 - MARGIN, (height - card.height) / 2 - MARGIN];
-  // A ring that reaches into the corners has room for half as many cards again.
-  const bulge = (share: number) => (card === TINY ? Math.sign(share) * Math.abs(share) ** 0.2 : share);
   const half = (from: number, y: number) =>
     Array.from({ length: STEPS + 1 }, (_, step) => ({
-      x: width / 2 - rx * bulge(Math.cos(from + (Math.PI * step) / STEPS)),
-      y: y - ry * bulge(Math.sin(from + (Math.PI * step) / STEPS)),
+      x: width / 2 - rx * Math.cos(from + (Math.PI * step) / STEPS),
+      y: y - ry * Math.sin(from + (Math.PI * step) / STEPS),
     }));
   const upper = half(0, height / 2);
   const ring = [...upper, ...half(Math.PI, height / 2 + extra), ...upper.slice(0, 1)];
@@ -71,6 +69,35 @@ export interface Ring extends Size {
   readonly cards: readonly Box[];
 }
 
+/** Tiny cards along the edges, which hold more than an ellipse. The order is the same: clockwise from the middle of the left. */
+function frameOf(places: number, { width, height: room }: Size): Ring {
+  const columns = Math.min(Math.ceil(places / 4) + 1, Math.floor((width - 2 * MARGIN) / (TINY.width + GAP)));
+  const rows = Math.ceil(places / 2) - columns + 2;
+  const height = Math.max(room, rows * (TINY.height + GAP) + 2 * MARGIN);
+  const along = (length: number, card: number, share: number) =>
+    Math.round(MARGIN + card / 2 + (length - 2 * MARGIN - card) * share);
+  const at = (across: number, down: number) => ({
+    x: along(width, TINY.width, across),
+    y: along(height, TINY.height, down),
+    ...TINY,
+  });
+  const edge = (count: number, card: (share: number) => Box) =>
+    Array.from({ length: count - 1 }, (_, step) => card(step / (count - 1)));
+  const all = [
+    ...edge(rows, (share) => at(0, 1 - share)),
+    ...edge(columns, (share) => at(share, 0)),
+    ...edge(rows, (share) => at(1, share)),
+    ...edge(columns, (share) => at(1 - share, 1)),
+  ];
+  const first = Math.floor(rows / 2);
+  return {
+    width,
+    height,
+    size: 'tiny',
+    cards: [...all.slice(first), ...all.slice(0, first)].slice(0, places),
+  };
+}
+
 /** Depends only on the number of places that were ever taken, so no site moves while the time changes. Too many sites make it taller. */
 export function ringOf(places: number, room: Size): Ring {
   const size = { width: Math.max(300, room.width), height: Math.max(300, room.height) };
@@ -80,21 +107,21 @@ export function ringOf(places: number, room: Size): Ring {
     const cards = spread(places, LARGE, size, 0);
     if (fits(cards)) return { ...size, size: 'large', cards };
   }
-  const card = places > MAX_SMALL ? TINY : SMALL;
-  for (let extra = 0; ; extra = Math.ceil(1.1 * extra) + card.height) {
-    const cards = spread(places, card, size, extra);
-    if (fits(cards) || extra > 4 * places * card.height)
+  if (places > MAX_SMALL) return frameOf(places, size);
+  for (let extra = 0; ; extra = Math.ceil(1.1 * extra) + SMALL.height) {
+    const cards = spread(places, SMALL, size, extra);
+    if (fits(cards) || extra > 4 * places * SMALL.height)
       return {
         width: size.width,
         height: size.height + extra,
-        size: card === TINY ? 'tiny' : 'small',
+        size: 'small',
         cards,
       };
   }
 }
 
 /** The height of the map on a narrow screen, where the ring is two columns. */
-export const heightFor = (places: number): number => Math.max(300, places * (places > MAX_SMALL ? 21 : 50));
+export const heightFor = (places: number): number => Math.max(300, places * (places > MAX_SMALL ? 20 : 50));
 
 /** The point just outside a card, in the direction of another point. */
 function borderOf(card: Box, towards: Point): Point {

@@ -1,5 +1,6 @@
 /** The services beside the map: a table with the faults first, or the one that is selected. */
 
+import { useEffect, useRef } from 'preact/hooks';
 import { choiceSuffix } from '../../events/net/route-choice.ts';
 import type { Network, Observations, Service } from './answers.ts';
 import { counted, rateText, shortened, siteName } from './format.ts';
@@ -141,8 +142,13 @@ export function ServiceList(scene: Scene) {
   const site = sites.find(({ id }) => id === focus);
   const selected = service ?? site;
   const pair = sites.filter(({ id }) => focus?.split(',').includes(id)).map(({ name }) => name);
+  const card = useRef<HTMLElement>(null);
+  useEffect(() => {
+    // On a phone the details stand below the map, where a tap would seem to do nothing.
+    if (focus && matchMedia('(width < 900px)').matches) card.current?.scrollIntoView({ block: 'nearest' });
+  }, [focus]);
   return (
-    <section class="card services" aria-label="Services">
+    <section ref={card} class="card services" aria-label="Services">
       <div class="heading">
         <h2 class="grow">{selected?.name ?? (pair.join(' and ') || 'Services')}</h2>
         {selected && <Link to={{ page: 'traffic' }}>Plots</Link>}

@@ -62,10 +62,10 @@ export function SiteDetails({
       {uplinks.map((uplink) => (
         <li key={uplink.name}>
           <Badge tone={uplinkTone(uplink)}>{uplinkWord(uplink)}</Badge>
-          <span>
+          <div>
             <b>{uplink.name}</b> {uplink.standby && '(standby) '}
-            <span class="muted">{uplink.reason}</span>
-          </span>
+            <p class="muted">{uplink.reason}</p>
+          </div>
         </li>
       ))}
     </ul>

@@ -5,6 +5,19 @@ import { publishConsole } from '../../../ops/lab/console-address.ts';
 import type { LabAgent } from '../../../ops/lab/lab.ts';
 import { programPath, requirePrograms } from '../../../ops/lab/packages.ts';
 
+/** A script that gives the titles of the map's parts that are out of view, too small or covered. */
+export const LAYOUT_FAULTS = `(() => {
+  const parts = [...document.querySelectorAll('.site, .label')];
+  const canvas = document.querySelector('.canvas').getBoundingClientRect();
+  const meet = (a, b) => a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom;
+  return parts.filter((part) => {
+    const box = part.getBoundingClientRect();
+    return box.left < canvas.left || box.right > canvas.right || box.top < canvas.top || box.bottom > canvas.bottom ||
+      parseFloat(getComputedStyle(part).fontSize) * box.width / part.offsetWidth < 11.9 ||
+      parts.some((other) => other !== part && meet(box, other.getBoundingClientRect()));
+  }).map((part) => part.title);
+})()`;
+
 export async function openConsole(agent: LabAgent) {
   return openBrowser(await publishConsole(agent));
 }

@@ -1,7 +1,7 @@
 /** The map of a large cluster, as the browser lays it out. The other sites are silent, so the test supplies their observations. */
 import t from 'tap';
 import { createHarness } from '../../unit/api/harness.ts';
-import { openBrowser } from './browser.ts';
+import { LAYOUT_FAULTS, openBrowser } from './browser.ts';
 
 const agent = createHarness(t);
 const identity = await agent.bootstrap({ nodes: 20, services: 200 });
@@ -34,18 +34,6 @@ await page.goto(url);
 await signIn(identity);
 await page.locator('.label[data-tone=down]').first().waitFor();
 
-const FAULTS = `(() => {
-  const parts = [...document.querySelectorAll('.site, .label')];
-  const canvas = document.querySelector('.canvas').getBoundingClientRect();
-  const meet = (a, b) => a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom;
-  return parts.filter((part) => {
-    const box = part.getBoundingClientRect();
-    return box.left < canvas.left || box.right > canvas.right || box.top < canvas.top || box.bottom > canvas.bottom ||
-      parseFloat(getComputedStyle(part).fontSize) * box.width / part.offsetWidth < 11.9 ||
-      parts.some((other) => other !== part && meet(box, other.getBoundingClientRect()));
-  }).map((part) => part.title);
-})()`;
-
 for (const [width, height] of [
   [390, 800],
   [1366, 800],
@@ -56,7 +44,7 @@ for (const [width, height] of [
       "document.querySelector('.picture svg').clientWidth === document.querySelector('.canvas').clientWidth",
     );
     t.equal(await page.locator('.site').count(), 12);
-    t.strictSame(await page.evaluate(FAULTS), []);
+    t.strictSame(await page.evaluate(LAYOUT_FAULTS), []);
   });
 
 t.test('the table begins with the faults; a search or a label narrows it', async (t) => {

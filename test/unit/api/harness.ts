@@ -101,7 +101,7 @@ const checkTokenError = Compile(TokenError);
 const checkError = Compile(ErrorAnswer);
 
 export function createHarness(
-  t: Test,
+  t: Pick<Test, 'teardown'>,
   listen: {
     readonly isHeld?: () => boolean;
     readonly port?: number;

@@ -193,7 +193,7 @@ t.test(
 
 t.test('no two sites of the map overlap or leave it, on any screen', async (t) => {
   for (const width of [300, 353, 700, 900, 1500])
-    for (const places of [1, 2, 3, 4, 5, 6, 7, 9, 12, 13, 25, 100, 250]) {
+    for (const places of [1, 2, 3, 4, 5, 6, 7, 9, 12, 13, 16, 17, 25, 30, 100, 250]) {
       const ring = ringOf(places, { width, height: 400 });
       const wrong = ring.cards.filter(
         (a) =>
