@@ -19,6 +19,11 @@ export interface Difference {
 export interface Plan {
   /** Empty when nothing has to be done. */
   readonly differences: readonly Difference[];
+  /**
+   * The facts about the host that the wanted rules follow from, besides the desired state. When they change, a difference is no
+   * drift. Absent if the plan has not looked at them.
+   */
+  readonly inputs?: string;
 }
 
 /** `notice`: what others may have changed since the last pass; `full`: everything, whatever is remembered. */

@@ -97,10 +97,17 @@ export function createFirewallReconciler(
     names: elementNames(services, deps.serviceName),
   }));
 
+  const optionsNow = (): RulesetOptions => ({
+    listenPort: options.listenPort(),
+    owned: false,
+    ...features,
+    ...host,
+  });
+
   /** The frames stay the same objects while only routes change within their classes. */
   function compile(desired: DesiredFirewall): Ruleset {
     const { services, classes, ...flags } = desired;
-    const rulesetOptions = { listenPort: options.listenPort(), owned: false, ...features, ...host };
+    const rulesetOptions = optionsNow();
     const key = JSON.stringify([rulesetOptions, flags, shapeOf(classes)]);
     if (compiled?.key !== key || compiled.services !== services)
       compiled = { key, services, frames: compileRuleset(desired, rulesetOptions).map(canonicalFrame) };
@@ -162,7 +169,15 @@ export function createFirewallReconciler(
         ...routing.differences,
         ...planned.differences,
       ];
-      return { differences, tables: planned, routing };
+      const { advance, skips } = observed.routing;
+      const inputs = JSON.stringify([
+        optionsNow(),
+        planned.ruleset.kept,
+        observed.families,
+        [...advance],
+        skips,
+      ]);
+      return { differences, inputs, tables: planned, routing };
     },
 
     change(desired) {

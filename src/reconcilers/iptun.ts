@@ -216,7 +216,10 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
       ...planned.differences,
     ];
     applied = differences.length === 0 ? desired : undefined;
-    return { ...peers, differences, desired, tables: planned, ...(observed && { observed }) };
+    if (observed === undefined) return { ...peers, differences, desired, tables: planned };
+    const { checksMarks, advance } = observed.routing;
+    const inputs = JSON.stringify([mss?.clamps, observed.families, checksMarks, [...advance]]);
+    return { ...peers, differences, inputs, desired, tables: planned, observed };
   }
 
   async function applyTable({ desired, tables: planned }: IptunPlan): Promise<void> {

@@ -70,6 +70,8 @@ export class ReconcileLoop {
   #applied: { readonly digest: string; readonly position: Position } | undefined;
   /** The last pass ended with everything in place but the problems. */
   #settled = false;
+  /** Of the last plan that was applied and had any. */
+  #inputs: string | undefined;
   #problems: ReadonlyMap<ServiceId, string> = new Map();
   /** How long the last pass took that found nothing to do; 0 when it found something. */
   #idlePassMs = 0;
@@ -252,12 +254,12 @@ export class ReconcileLoop {
         position = this.#deps.position();
       }, scope);
       if (scope === 'full') this.#observedAt = clock.monotonic();
-      const { differences, problems } = prepared;
+      const { differences, problems, inputs = this.#inputs } = prepared;
       if (this.#options.observeOnly === true) {
         this.#report(differences);
         return differences.length;
       }
-      const drifted = this.#isDrift(digest, differences, problems);
+      const drifted = inputs === this.#inputs && this.#isDrift(digest, differences, problems);
       if (drifted && attempt === 1)
         this.#journal.driftFound(differences, await this.#culprits.of(differences));
       if (differences.length > 0) {
@@ -269,6 +271,7 @@ export class ReconcileLoop {
           throw error;
         }
       }
+      this.#inputs = inputs;
       this.#succeed({ digest, position, differences, problems, drifted });
       return differences.length;
     }

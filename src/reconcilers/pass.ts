@@ -14,6 +14,7 @@ export interface Passable {
     scope?: ObserveScope | 'change',
   ): Promise<{
     readonly differences: readonly Difference[];
+    readonly inputs: string | undefined;
     /** Services that cannot have what is desired, whatever is applied. */
     readonly problems: readonly Problem[];
     apply(): Promise<void>;
@@ -52,7 +53,12 @@ export const passable = <D, O, P extends Plan>(
     }
     atDesired();
     const plan = await planning;
-    return { differences: plan.differences, problems: problemsOf(plan), apply: () => reconciler.apply(plan) };
+    return {
+      differences: plan.differences,
+      inputs: plan.inputs,
+      problems: problemsOf(plan),
+      apply: () => reconciler.apply(plan),
+    };
   },
   serviceStatus: (service) => reconciler.serviceStatus?.(service),
   cleanup: (scope) => reconciler.cleanup(scope),
@@ -67,6 +73,7 @@ export const together = (first: Passable, second: Passable): Passable => ({
     const applyOf = (part: typeof before) => async () => part.differences.length > 0 && part.apply();
     return {
       differences: [...before.differences, ...after.differences],
+      inputs: after.inputs ?? before.inputs,
       problems: [...before.problems, ...after.problems],
       apply: async () => void (await applyOf(before)().finally(applyOf(after))),
     };

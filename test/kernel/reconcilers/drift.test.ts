@@ -100,6 +100,33 @@ t.test('an append reaches the kernel; what others break comes back, with their n
   await until(async () => !(await lab.router.exec('ip', 'rule')).includes('4100'));
 });
 
+t.test('rules that follow a change of the host are no drift', async (t) => {
+  const lab = await makeLab(t);
+  const { history, append, recorded, reconcilers } = await running(t, lab);
+  const sh = (script: string) => lab.router.exec('sh', '-ec', script);
+  history.member(1);
+  history.member(2);
+  history.route(peer(1), 1, history.service(peer(1), 1, peer(1), peer(2)), null, '172.16.0.0/16');
+  append();
+  await reconcilers.sync();
+  for (const [change, shown] of [
+    ['ip link add br0 type bridge', /out_of_bridge/],
+    ['ip rule add priority 50 from 10.9.9.9 lookup 7', /^4\d:.*lookup 4100/m],
+    ['ip rule add priority 1000 fwmark 1/1 lookup 100', /^999:.*goto/m],
+  ] as const) {
+    await sh(change);
+    await reconcilers.sync();
+    t.match(await sh('nft list chains; ip rule'), shown);
+    t.strictSame(
+      recorded.filter(({ type }) => type === 'drift.found'),
+      [],
+      change,
+    );
+  }
+  await sh('nft flush chain inet arctic apply');
+  await until(() => recorded.some(({ type }) => type === 'drift.found'));
+});
+
 /** The kernel through which a process makes `allowed` changes and dies. */
 function dying(kernel: Kernel, allowed: number): Kernel {
   let left = allowed;
