@@ -361,6 +361,12 @@ export const CATALOGUE = {
     ConditionBegan,
     'Traffic of a service began to leave unencrypted, to be dropped or to fail.',
   ),
+  'drift.traffic_counted': row(
+    'local',
+    1,
+    ConditionBegan,
+    'The size so far of counted traffic that lasts: after 30 s, and whenever its age has doubled.',
+  ),
   'drift.traffic_ended': row('local', 1, ConditionEnded, 'Traffic of a service goes as intended again.'),
   'flapping.started': row(
     'local',

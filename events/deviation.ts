@@ -40,9 +40,19 @@ export interface OutcomeCount {
   readonly count: number;
 }
 
-/** A run of one outcome. It ends when its count has not grown for a while. */
+/** The rule of another program, or the setting of the host, that may cause an outcome. */
+export interface Suspect {
+  readonly text: string;
+  /** It stops every packet like the sample. */
+  readonly isCertain: boolean;
+}
+
+/**
+ * A run of one outcome. It lasts while its count grows. A fault (`unencrypted`, `dropped`, or dials that have `failed`) lasts on
+ * until traffic passes again, or until its cause or its route is gone.
+ */
 export interface Deviation extends OutcomeCount {
-  /** Milliseconds since the epoch. The first packet came after `since`, and the newest one before `last`. */
+  /** Milliseconds since the epoch. The first packet came after `since`. At `last` came the newest one, or the fault was still there. */
   readonly since: number;
   readonly last: number;
   readonly sample: SampleFlow | null;

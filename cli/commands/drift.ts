@@ -105,7 +105,7 @@ function trafficLines(
     style.red(entry(`service ${service}: ${HEADLINES[outcome]}`, columns)),
     ...[
       `since:    ${utcText(since)}${span}`,
-      `size:     ${until === null && !isLive ? 'at least ' : ''}${amountText(one)}`,
+      `size:     ${one.at_least || (until === null && !isLive) ? 'at least ' : ''}${amountText(one)}`,
       ...(sample === null ? [] : [`sample:   ${flowText(sample)}`]),
       outcome === 'failed' ? `reason:   ${suspect}` : `suspect:  ${suspect ?? 'no rule was found'}`,
     ].map((line) => entry(line, columns, '    ')),

@@ -214,6 +214,8 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'condition.began': began,
   'condition.ended': ended,
   'drift.traffic_began': began,
+  'drift.traffic_counted': ({ traffic, code }, entity, name) =>
+    `service ${name(entity)}: ${code} lasts${traffic ? ` (at least ${measureText(traffic)})` : ''}`,
   'drift.traffic_ended': ended,
   'flapping.started': (d, _, name) => `flapping of ${some(d.entities, name)}: further events are summarised`,
   'flapping.summarised': (d, _, name) =>

@@ -4,6 +4,7 @@ import type { EventData } from '../../events/catalogue.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import type { LogReader } from '../../events/log/contract.ts';
 import type { Work } from '../../events/slices.ts';
+import { amountText } from '../../events/text/deviation-text.ts';
 import { gapBetween, lastBoundary, type RunLog } from '../../events/time/gaps.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import type { Moment } from '../../events/time/moment.ts';
@@ -14,6 +15,8 @@ export type Episode = Omit<EventData['condition.ended'], 'until'> & {
   readonly entity: string;
   /** Null while it lasts. */
   readonly until: string | null;
+  /** Its end is not on record, so its count may be too low. */
+  readonly isPartial?: true;
 };
 
 export interface EpisodeQuestion {
@@ -28,7 +31,13 @@ export interface Point {
   readonly ms: number;
 }
 
-const TYPES = ['condition.began', 'condition.ended', 'drift.traffic_began', 'drift.traffic_ended'];
+const TYPES = [
+  'condition.began',
+  'condition.ended',
+  'drift.traffic_began',
+  'drift.traffic_counted',
+  'drift.traffic_ended',
+];
 const RUN_ENDS = ['agent.started', 'agent.stopped', 'log.restored'];
 
 export function pointOf(log: EpisodeLog, moment: Moment, edge: 'first' | 'last'): Point {
@@ -48,6 +57,12 @@ const timeOfEnd = (log: EpisodeLog, end: AnyEvent): number =>
   gapBetween(log, lastBoundary(log, (end.position - 1) as Position), end)?.from ??
   log.recordedAt(end.position) ??
   0;
+
+function asPartial(episode: Episode): Episode {
+  if (episode.traffic === undefined) return episode;
+  const amount = amountText(episode.traffic);
+  return { ...episode, isPartial: true, text: episode.text.replace(amount, `at least ${amount}`) };
+}
 
 /**
  * Passes on each episode that overlaps the range, in no particular order. An episode lies within one run of the agent, and its
@@ -76,7 +91,7 @@ export function* eachEpisode(
   let end: AnyEvent | undefined;
   function endRun(): void {
     const ms = end && timeOfEnd(log, end);
-    for (const one of open.values())
+    for (const one of Array.from(open.values(), asPartial))
       offer(ms === undefined ? one : { ...one, until: isoTime(Math.max(ms, Date.parse(one.since))) });
     open.clear();
   }

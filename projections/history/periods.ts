@@ -315,7 +315,7 @@ function* countedPeriods(log: PeriodLog, question: PeriodQuestion): Work<Periods
   yield* eachEpisode(log, { ...scope, since, until }, ({ entity, traffic, times, ...episode }) => {
     if (traffic === undefined || wanted?.has(entity) === false) return;
     const { on_failure, ...counted } = traffic;
-    const more = episode.until === null ? 'at least ' : times > 1 ? `${times} times, in all ` : '';
+    const more = episode.isPartial ? 'at least ' : times > 1 ? `${times} times, in all ` : '';
     const period = {
       service_id: entity,
       ...countedLapse(counted, on_failure, more),

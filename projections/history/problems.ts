@@ -60,7 +60,7 @@ export function* problemsIn(
     services,
     conditions: episodes
       .sort((a, b) => WORST_FIRST.indexOf(a.severity) - WORST_FIRST.indexOf(b.severity))
-      .map(({ entity: _entity, traffic: _traffic, ...condition }) => condition),
+      .map(({ entity: _entity, traffic: _traffic, isPartial: _isPartial, ...condition }) => condition),
     periods: periods.map((period) => namedPeriod(log, nameOf, period)),
   };
 }
@@ -75,9 +75,18 @@ export function* trafficDrift(log: EpisodeLog, nameOf: NameOf, range: EpisodeQue
   );
   return episodes
     .sort((a, b) => Date.parse(b.since) - Date.parse(a.since))
-    .flatMap(({ entity, traffic, since, until }) => {
+    .flatMap(({ entity, traffic, since, until, isPartial }) => {
       if (traffic === undefined) return [];
       const { on_failure: _, ...counted } = traffic;
-      return [{ service_id: entity, service: nameOf(entity) ?? entity, ...counted, since, until }];
+      return [
+        {
+          service_id: entity,
+          service: nameOf(entity) ?? entity,
+          ...counted,
+          since,
+          until,
+          ...(isPartial && { at_least: true }),
+        },
+      ];
     });
 }

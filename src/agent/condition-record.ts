@@ -9,6 +9,7 @@ import type { AnyNewEvent } from '../../events/envelope.ts';
 import { groupBy } from '../../events/group-by.ts';
 import { isDrift } from '../../events/text/deviation-text.ts';
 import { isoTime } from '../../events/time/hlc.ts';
+import { createWallTime, MIN_STEP_MS } from '../../events/time/wall-time.ts';
 import type { Finding } from '../health/contract.ts';
 
 /** An ordinary change passes through conditions that end sooner. Counted traffic is recorded at once. */
@@ -20,12 +21,18 @@ const BURST = { condition: 6, deviation: 20 };
 const INTERVAL_MS = 600_000;
 /** One lost exit is a finding for each of its services. Further subjects of a condition share one episode. */
 const MOST_SUBJECTS = 10;
+/** A killed agent records no end. So a count that grows is recorded at this age, and then whenever its age has doubled. */
+const FIRST_COUNT_MS = 30_000;
 const OTHERS = 'further subjects';
 
+/** Its times are monotonic. */
 interface Episode {
   finding: Finding;
+  /** Of the deviation in `finding`. */
+  run: { readonly since: number; readonly last: number } | undefined;
+  /** The size on record, and the age of the episode then. */
+  counted: { readonly count: number; readonly ageMs: number };
   readonly since: number;
-  /** Monotonic. */
   readonly seenAt: number;
   isRecorded: boolean;
   /** Set while the condition is absent and its end waits. */
@@ -41,9 +48,21 @@ const keyOf = ({ code, subject, deviation }: Finding): string =>
 const cut = (text: string | null | undefined): string | null =>
   text?.slice(0, MOST_CHARACTERS).replace(/[\ud800-\udbff]$/, '') ?? null;
 
-function dataOf({ finding, since, earlierCount }: Episode): EventData['condition.began'] {
+const countOf = ({ finding, earlierCount }: Episode): number =>
+  earlierCount + (finding.deviation?.count ?? 0);
+
+function dataOf(
+  { finding, since, earlierCount }: Episode,
+  wall: ReturnType<typeof createWallTime>,
+): EventData['condition.began'] {
   const { code, severity, subject, text, deviation } = finding;
-  const data = { code, severity, subject: cut(subject), text: cut(text) ?? '', since: isoTime(since) };
+  const data = {
+    code,
+    severity,
+    subject: cut(subject),
+    text: cut(text) ?? '',
+    since: isoTime(wall.of(since)),
+  };
   if (deviation === undefined) return data;
   const { side, outcome, count, sample, suspect, onFailure: on_failure } = deviation;
   return {
@@ -55,6 +74,7 @@ function dataOf({ finding, since, earlierCount }: Episode): EventData['condition
 /** Pure: each call gives the events to append. */
 export function createConditionRecord(host: string, clock: Pick<Clock, 'now' | 'monotonic'>) {
   const settledAt = clock.monotonic() + SETTLE_MS;
+  const wall = createWallTime(clock);
   const episodes = new Map<string, Episode>();
   /** By key: the monotonic time at which the whole burst is available again. */
   const spentUntil = new Map<string, number>();
@@ -67,20 +87,32 @@ export function createConditionRecord(host: string, clock: Pick<Clock, 'now' | '
 
   function began(episode: Episode): AnyNewEvent {
     const { prefix, entity } = subjectOf(episode);
-    return { type: `${prefix}began`, entity, data: dataOf(episode) };
+    return { type: `${prefix}began`, entity, data: dataOf(episode, wall) };
   }
+
+  /** An episode that keeps returning soon gets its delayed end, which has the count. */
+  function grown(episode: Episode, now: number): readonly AnyNewEvent[] {
+    const [count, ageMs] = [countOf(episode), now - episode.seenAt];
+    const dueMs = Math.max(2 * episode.counted.ageMs, episode.times > 1 ? 2 * INTERVAL_MS : FIRST_COUNT_MS);
+    if (count === episode.counted.count || ageMs < dueMs) return [];
+    episode.counted = { count, ageMs };
+    return [
+      { type: 'drift.traffic_counted', entity: subjectOf(episode).entity, data: dataOf(episode, wall) },
+    ];
+  }
+
+  const runOf = (finding: Finding | undefined): Episode['run'] =>
+    finding?.deviation && {
+      since: wall.toMonotonic(finding.deviation.since),
+      last: wall.toMonotonic(finding.deviation.last),
+    };
 
   function ended(episode: Episode, until: number): AnyNewEvent {
     const { prefix, entity } = subjectOf(episode);
-    // The wall clock may have been set back meanwhile.
-    const since =
-      episode.since <= until
-        ? episode.since
-        : Math.min(until, clock.now() - Math.round(clock.monotonic() - episode.seenAt));
     return {
       type: `${prefix}ended`,
       entity,
-      data: { ...dataOf({ ...episode, since }), until: isoTime(until), times: episode.times },
+      data: { ...dataOf(episode, wall), until: isoTime(wall.of(until)), times: episode.times },
     };
   }
 
@@ -112,18 +144,21 @@ export function createConditionRecord(host: string, clock: Pick<Clock, 'now' | '
       const events: AnyNewEvent[] = [];
       for (const [key, spent] of spentUntil) if (spent <= now) spentUntil.delete(key);
       for (const [key, episode] of episodes) {
-        const { deviation } = episode.finding;
-        const lasts = present.has(key) && present.get(key)?.deviation?.since === deviation?.since;
-        if (!lasts) episode.until ??= deviation?.last ?? clock.now();
+        // Two runs begin many seconds apart. One run may seem to move a little when the wall clock steps.
+        const shiftMs = (runOf(present.get(key))?.since ?? 0) - (episode.run?.since ?? 0);
+        if (!present.has(key) || Math.abs(shiftMs) > 2 * MIN_STEP_MS)
+          episode.until ??= episode.run?.last ?? now;
         if (episode.until === undefined || (episode.isRecorded && !mayEnd(key, episode, now))) continue;
         if (episode.isRecorded) events.push(ended(episode, episode.until));
         episodes.delete(key);
       }
       for (const [key, finding] of present) {
-        const since = finding.deviation?.since ?? clock.now();
+        const run = runOf(finding);
         const episode = episodes.get(key) ?? {
           finding,
-          since,
+          run,
+          counted: { count: finding.deviation?.count ?? 0, ageMs: 0 },
+          since: run?.since ?? now,
           seenAt: now,
           isRecorded: false,
           until: undefined,
@@ -138,7 +173,8 @@ export function createConditionRecord(host: string, clock: Pick<Clock, 'now' | '
           // One flapping exit has dozens of conditions, so each stays one episode until it is calm. The outages have their own events.
           if (!finding.deviation) spentUntil.set(key, now + BURST.condition * INTERVAL_MS);
         }
-        episode.finding = finding;
+        Object.assign(episode, { finding, run });
+        if (episode.isRecorded) events.push(...grown(episode, now));
         if (
           episode.isRecorded ||
           (!finding.deviation && now < Math.max(settledAt, episode.seenAt + CONFIRM_MS))
@@ -153,7 +189,7 @@ export function createConditionRecord(host: string, clock: Pick<Clock, 'now' | '
     /** The end of a run ends every condition, so only delayed ends and the sizes of deviations are left to record. */
     finish: (): readonly AnyNewEvent[] =>
       [...episodes.values()].flatMap((episode) => {
-        const until = episode.until ?? episode.finding.deviation?.last;
+        const until = episode.until ?? episode.run?.last;
         return episode.isRecorded && until !== undefined ? [ended(episode, until)] : [];
       }),
   };

@@ -8,12 +8,14 @@ import { usesRoles } from '../../projections/roles.ts';
 import { createDesired } from '../desired-state/desired.ts';
 import { createFailover } from '../desired-state/failover.ts';
 import { observed } from '../desired-state/observed.ts';
+import { oncePerTick } from '../engines/once-per-tick.ts';
 import { createOutages } from '../engines/tproxy/outages.ts';
 import { createSuspects } from '../host/firewall/suspects.ts';
 import { createGuardKeeper } from '../host/guard-keeper.ts';
 import { createNetworkWatch } from '../host/networks.ts';
 import { createCountedOutcomes } from '../outcomes/counted.ts';
 import { createFailedOutcomes } from '../outcomes/failed.ts';
+import { createRecovery } from '../outcomes/recovery.ts';
 import { merged } from '../outcomes/runs.ts';
 import { createFlowReset } from '../reconcilers/flow-reset.ts';
 import { createBacklog } from './backlog.ts';
@@ -128,16 +130,22 @@ export function wireEnforcement(
     flowReset.stop();
   });
 
-  const failed = createFailedOutcomes({ clock, engine });
+  const desiredNow = () => ({
+    firewall: desired.part('firewall'),
+    tproxy: desired.part('tproxy'),
+    iptun: desired.part('iptun'),
+  });
+  const watchRecovery = createRecovery({
+    desired: desiredNow,
+    relay: oncePerTick(() => engine.stats().services),
+    tunnels: oncePerTick(() => tunnel.stats().peers),
+  });
+  const failed = createFailedOutcomes({ clock, engine, watchRecovery });
   const counted = createCountedOutcomes({
     clock,
     nft: kernel.nft,
-    desired: () =>
-      desired.catchUp().then(() => ({
-        firewall: desired.part('firewall'),
-        tproxy: desired.part('tproxy'),
-        iptun: desired.part('iptun'),
-      })),
+    watchRecovery,
+    desired: () => desired.catchUp().then(desiredNow),
     applied: () =>
       reconcilers
         .status()

@@ -1,6 +1,6 @@
 /** The outcomes that the kernel's rules count: all but `failed`. */
 import type { Clock } from '../../events/clock.ts';
-import type { OutcomeSource, SampleFlow } from '../../events/deviation.ts';
+import type { OutcomeCount, OutcomeSource, SampleFlow, Suspect } from '../../events/deviation.ts';
 import { groupBy } from '../../events/group-by.ts';
 import { type Recurring, recurring } from '../engines/recurring.ts';
 import type { Nft, NftSet, NftTable } from '../kernel/contract.ts';
@@ -14,7 +14,8 @@ import { TUNNEL_TABLE } from '../reconcilers/iptun/ruleset.ts';
 import { createClearReader } from './clear.ts';
 import { createDropReader } from './dropped.ts';
 import type { Growth } from './growth.ts';
-import { createRuns, QUIET_MS } from './runs.ts';
+import type { WatchRecovery } from './recovery.ts';
+import { createRuns, keyOf, QUIET_MS, type Remains } from './runs.ts';
 
 export interface CountedDeps {
   readonly clock: Clock;
@@ -23,7 +24,8 @@ export interface CountedDeps {
   /** A text that changes whenever a reconciler has applied a change. */
   readonly applied: () => string;
   /** Names the rule of another program that may be the cause. */
-  readonly explain: (growth: Growth, sample: SampleFlow) => Promise<string | null>;
+  readonly explain: (growth: Growth, sample: SampleFlow) => Promise<Suspect | null>;
+  readonly watchRecovery: WatchRecovery;
   readonly logger: { warn(fields: object, text: string): void };
 }
 
@@ -36,6 +38,8 @@ const LASTING_READINGS = 5;
 const LEAST_DROPS = 3;
 /** Reading the rules of other programs can take long. */
 const EXPLAIN_MS = 30_000;
+/** A fault without packets is explained again so often, to see whether its rule is gone. */
+const RECHECK_MS = 3_000;
 
 const PROTOCOLS: Readonly<Record<number, string>> = { 1: 'icmp', 6: 'tcp', 17: 'udp', 58: 'icmp' };
 
@@ -51,6 +55,8 @@ function sampleOf({ protocol, source, destination, port }: Growth['packet']): Sa
 
 /** One outcome of a service while it grows. `held` packets are not reported yet, and the first of them came after `since`. */
 interface Streak {
+  readonly of: OutcomeCount;
+  readonly suspect: Suspect | null;
   readonly grewAt: number;
   readonly readings: number;
   readonly isReported: boolean;
@@ -61,7 +67,7 @@ interface Streak {
 
 export function createCountedOutcomes(deps: CountedDeps): OutcomeSource & Recurring {
   const { clock, nft, logger } = deps;
-  const { add, ...source } = createRuns(clock);
+  const runs = createRuns(clock);
   const [readClear, readDrops] = [createClearReader(), createDropReader()];
   const streaks = new Map<string, Streak>();
   let last: { readonly state: readonly unknown[]; readonly at: number } | undefined;
@@ -76,6 +82,22 @@ export function createCountedOutcomes(deps: CountedDeps): OutcomeSource & Recurr
     return (await Promise.all(FAMILIES.map((family) => nft.tallies(table, mapOf(family))))).flat();
   }
 
+  /** Other traffic of the service may pass beside a rule that certainly refuses the sample. */
+  function remainsOf(growth: Growth, suspect: Suspect | null): Remains {
+    const recovery = deps.watchRecovery(growth);
+    let checked: { readonly at: number; readonly found: Suspect | null } | undefined;
+    return async () => {
+      if (recovery.isMoot()) return false;
+      if (checked === undefined || clock.monotonic() - checked.at >= RECHECK_MS) {
+        const found = await deps.explain(growth, sampleOf(growth.packet)).catch(() => suspect);
+        checked = { at: clock.monotonic(), found };
+      }
+      if (checked.found?.isCertain) return true;
+      const isCauseGone = suspect !== null && (suspect.isCertain || checked.found === null);
+      return !isCauseGone && !recovery.hasPassed();
+    };
+  }
+
   async function report(key: string, growth: Growth, since: number): Promise<void> {
     const { service_id, side, outcome, count } = growth;
     const now = clock.monotonic();
@@ -87,7 +109,11 @@ export function createCountedOutcomes(deps: CountedDeps): OutcomeSource & Recurr
     const isReported =
       known?.isReported || !isFault || (isSettled && (outcome !== 'dropped' || held >= LEAST_DROPS));
     const isDue = isReported && isFault && now - (known?.explainedAt ?? -EXPLAIN_MS) >= EXPLAIN_MS;
+    const sample = sampleOf(growth.packet);
+    const found = isDue ? await deps.explain(growth, sample).catch(() => null) : null;
     const streak = {
+      of: growth,
+      suspect: found ?? known?.suspect ?? null,
       grewAt: now,
       readings,
       isReported,
@@ -96,41 +122,41 @@ export function createCountedOutcomes(deps: CountedDeps): OutcomeSource & Recurr
     };
     streaks.set(key, { ...streak, held: isReported || !isSettled ? 0 : held });
     if (!isReported && outcome === 'dropped') return;
-    const sample = sampleOf(growth.packet);
-    const suspect = isDue ? await deps.explain(growth, sample).catch(() => null) : null;
-    add({
-      service_id,
-      side,
-      outcome: isReported ? outcome : 'bypassed',
-      count: held,
-      since: streak.since,
-      last: clock.now(),
-      sample,
-      suspect,
-    });
+    runs.add(
+      {
+        service_id,
+        side,
+        outcome: isReported ? outcome : 'bypassed',
+        count: held,
+        since: streak.since,
+        last: now,
+        sample,
+        suspect: found?.text ?? null,
+      },
+      isReported && isFault ? remainsOf(growth, streak.suspect) : undefined,
+    );
   }
 
   async function read(): Promise<void> {
     const desired = await deps.desired();
     const before = last;
-    const since = before?.at ?? clock.now() - POLL_MS;
-    const at = clock.now();
+    const since = before?.at ?? clock.monotonic() - POLL_MS;
+    const at = clock.monotonic();
     const grown = [
       ...readClear(desired.firewall.services.length > 0 ? await tallies(TABLE, clearMap) : [], desired),
       ...readDrops(desired.iptun.peers.length > 0 ? await tallies(TUNNEL_TABLE, notesMap) : [], desired),
     ];
     last = { state: [desired.firewall, desired.iptun, deps.applied()], at };
     if (last.state.some((part, index) => part !== before?.state[index])) changedAt = clock.monotonic();
-    for (const [key, { grewAt }] of streaks) if (clock.monotonic() - grewAt >= QUIET_MS) streaks.delete(key);
-    for (const [key, all] of groupBy(
-      grown,
-      ({ service_id, side, outcome }) => `${service_id} ${side} ${outcome}`,
-    )) {
+    for (const [key, { of, grewAt }] of streaks)
+      if (clock.monotonic() - grewAt >= QUIET_MS && !runs.has(of)) streaks.delete(key);
+    for (const [key, all] of groupBy(grown, keyOf)) {
       const largest = all.reduce((a, b) => (b.count > a.count ? b : a));
       const count = all.reduce((sum, one) => sum + one.count, 0);
       // A note counts only once it has stayed for a while.
       await report(key, { ...largest, count }, largest.outcome === 'dropped' ? since - SETTLE_MS : since);
     }
+    await runs.review();
   }
 
   const poll = recurring(clock, POLL_MS, () => {
@@ -148,5 +174,5 @@ export function createCountedOutcomes(deps: CountedDeps): OutcomeSource & Recurr
         isReading = false;
       });
   });
-  return { ...source, ...poll };
+  return { deviations: runs.deviations, totals: runs.totals, ...poll };
 }

@@ -1,5 +1,7 @@
 /** Turns the kernel's notes of unfinished packets (drop-probes.ts) into growth by service. Pure. */
+import type { ServiceId } from '../../events/brand.ts';
 import type { Side } from '../../events/deviation.ts';
+import type { RouteClass } from '../../projections/desired/contract.ts';
 import { findRoute } from '../../projections/desired/find-route.ts';
 import type { NftTally } from '../kernel/contract.ts';
 import { readSample } from '../reconcilers/firewall/tally.ts';
@@ -13,26 +15,33 @@ const STUCK_PACKETS = 3;
 
 type Owner = Pick<Growth, 'service_id' | 'side' | 'isFromClient'>;
 
+/** An exit has no pieces of its narrowed routes, so their prefixes decide. */
+export const exitClasses = ({ routes }: DesiredTunnels['tproxy'], service: string): readonly RouteClass[] =>
+  (routes.get(service as ServiceId) ?? []).map(({ narrowed: _, ...one }) => one);
+
+export const findRouteOf = (
+  classes: readonly RouteClass[],
+  { source, destination, protocol, port }: Growth['packet'],
+  isFromClient: boolean,
+  sourcePort: number,
+) =>
+  isFromClient
+    ? findRoute(classes, source, destination, { protocol, port })
+    : findRoute(classes, destination, source, { protocol, port: sourcePort });
+
 /** The service whose route covers the packet or its question. Without a route, the interface of a service has captured it. */
 function ownerOf(
   { firewall, tproxy }: DesiredTunnels,
   packet: Growth['packet'],
   sourcePort: number,
 ): Owner | undefined {
-  const { source, destination, protocol, port } = packet;
   const tables = [
     ['entry', firewall.classes] as const,
-    // An exit has no pieces of its narrowed routes, so their prefixes decide.
-    ...tproxy.exits.map(
-      ({ service_id }) =>
-        ['exit', (tproxy.routes.get(service_id) ?? []).map(({ narrowed: _, ...one }) => one)] as const,
-    ),
+    ...tproxy.exits.map(({ service_id }) => ['exit', exitClasses(tproxy, service_id)] as const),
   ];
   for (const isFromClient of [true, false])
     for (const [side, classes] of tables) {
-      const route = isFromClient
-        ? findRoute(classes, source, destination, { protocol, port })
-        : findRoute(classes, destination, source, { protocol, port: sourcePort });
+      const route = findRouteOf(classes, packet, isFromClient, sourcePort);
       if (route !== undefined) return { service_id: route.service_id, side, isFromClient };
     }
   const byInterface = (side: Side, service: { readonly service_id: string } | undefined) =>

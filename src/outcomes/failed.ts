@@ -2,31 +2,61 @@
 import type { Clock } from '../../events/clock.ts';
 import type { OutcomeSource } from '../../events/deviation.ts';
 import { type Recurring, recurring } from '../engines/recurring.ts';
-import type { TproxyEngine } from '../engines/tproxy/contract.ts';
+import type { Failures, TproxyEngine } from '../engines/tproxy/contract.ts';
+import { hexOfAddress } from '../kernel/rt/cidr.ts';
+import { TCP } from './growth.ts';
+import type { WatchRecovery } from './recovery.ts';
 import { createRuns } from './runs.ts';
 
 const POLL_MS = 1_000;
 
+const packetOf = ({ source, destination, port }: Failures['flow']) => ({
+  protocol: TCP,
+  source: hexOfAddress(source),
+  destination: hexOfAddress(destination),
+  port,
+});
+
+export interface FailedDeps {
+  readonly clock: Clock;
+  readonly engine: Pick<TproxyEngine, 'takeFailures'>;
+  readonly watchRecovery: WatchRecovery;
+}
+
 export function createFailedOutcomes({
   clock,
   engine,
-}: {
-  readonly clock: Clock;
-  readonly engine: Pick<TproxyEngine, 'takeFailures'>;
-}): OutcomeSource & Recurring {
-  const { add, ...source } = createRuns(clock);
+  watchRecovery,
+}: FailedDeps): OutcomeSource & Recurring {
+  const { add, review, deviations, totals } = createRuns(clock);
   const poll = recurring(clock, POLL_MS, () => {
-    for (const { serviceId, side, count, firstAgoMs, lastAgoMs, flow, reason } of engine.takeFailures())
-      add({
-        service_id: serviceId,
-        side,
-        outcome: 'failed',
-        count,
-        since: Math.floor(clock.now() - firstAgoMs),
-        last: Math.ceil(clock.now() - lastAgoMs),
-        sample: { protocol: 'tcp', ...flow },
-        suspect: reason,
-      });
+    for (const {
+      serviceId,
+      side,
+      count,
+      firstAgoMs,
+      lastAgoMs,
+      flow,
+      reason,
+      isDial,
+    } of engine.takeFailures()) {
+      const counted = { service_id: serviceId, side, outcome: 'failed', count } as const;
+      // A reset says nothing about later connections. The outage that caused it has its own record.
+      const recovery = isDial
+        ? watchRecovery({ ...counted, packet: packetOf(flow), isFromClient: true })
+        : undefined;
+      add(
+        {
+          ...counted,
+          since: Math.floor(clock.monotonic() - firstAgoMs),
+          last: Math.ceil(clock.monotonic() - lastAgoMs),
+          sample: { protocol: 'tcp', ...flow },
+          suspect: reason,
+        },
+        recovery && (() => !recovery.isMoot() && !recovery.hasPassed()),
+      );
+    }
+    void review();
   });
-  return { ...source, ...poll };
+  return { deviations, totals, ...poll };
 }

@@ -1,24 +1,43 @@
 /** Joins the growth of counts into runs, and keeps the totals. Pure. */
 import type { Clock } from '../../events/clock.ts';
 import type { Deviation, OutcomeCount, OutcomeSource } from '../../events/deviation.ts';
+import { createWallTime } from '../../events/time/wall-time.ts';
 
-/** A run ends after this time without growth. */
+/** A run lasts at least so long after its growth. */
 export const QUIET_MS = 10_000;
 
+/** Whether a fault is still there although no packet meets it. */
+export type Remains = () => boolean | Promise<boolean>;
+
 export interface Runs extends OutcomeSource {
-  /** `count` is the growth between `since` and `last`. A run keeps its first beginning, and its newest sample and suspect. */
-  add(growth: Deviation): void;
+  /**
+   * `count` is the growth between `since` and `last`, which are monotonic here. A run keeps its first beginning, and its newest
+   * sample and suspect. With `remains`, silence alone does not end it.
+   */
+  add(growth: Deviation, remains?: Remains): void;
+  /** Ends the quiet runs whose fault is gone, and extends the others to the present. */
+  review(): Promise<void>;
+  has(run: Omit<OutcomeCount, 'count'>): boolean;
 }
 
-const keyOf = ({ service_id, side, outcome }: OutcomeCount): string => `${service_id} ${side} ${outcome}`;
+interface Known {
+  readonly run: Deviation;
+  readonly grewAt: number;
+  readonly remains: Remains | undefined;
+}
 
-export function createRuns(clock: Pick<Clock, 'monotonic'>): Runs {
+export const keyOf = ({ service_id, side, outcome }: Omit<OutcomeCount, 'count'>): string =>
+  `${service_id} ${side} ${outcome}`;
+
+export function createRuns(clock: Pick<Clock, 'now' | 'monotonic'>): Runs {
+  const wall = createWallTime(clock);
   const totals = new Map<string, OutcomeCount>();
-  const runs = new Map<string, { readonly run: Deviation; readonly grewAt: number }>();
-  const lasts = ({ grewAt }: { readonly grewAt: number }): boolean => clock.monotonic() - grewAt < QUIET_MS;
+  const runs = new Map<string, Known>();
+  const isQuiet = ({ grewAt }: Known): boolean => clock.monotonic() - grewAt >= QUIET_MS;
+  const lasts = (known: Known): boolean => known.remains !== undefined || !isQuiet(known);
 
   return {
-    add(growth) {
+    add(growth, remains) {
       const key = keyOf(growth);
       const { service_id, side, outcome, count } = growth;
       totals.set(key, { service_id, side, outcome, count: (totals.get(key)?.count ?? 0) + count });
@@ -31,12 +50,22 @@ export function createRuns(clock: Pick<Clock, 'monotonic'>): Runs {
         sample: growth.sample ?? before.sample,
         suspect: growth.suspect ?? before.suspect,
       };
-      runs.set(key, { run, grewAt: clock.monotonic() });
+      runs.set(key, { run, grewAt: clock.monotonic(), remains: remains ?? known?.remains });
     },
-    deviations() {
-      for (const [key, known] of runs) if (!lasts(known)) runs.delete(key);
-      return [...runs.values()].map(({ run }) => run);
+    async review() {
+      for (const [key, known] of runs) {
+        if (!isQuiet(known)) continue;
+        const remains = await known.remains?.();
+        if (runs.get(key) !== known) continue;
+        if (remains) runs.set(key, { ...known, run: { ...known.run, last: clock.monotonic() } });
+        else runs.delete(key);
+      }
     },
+    has: (run) => runs.has(keyOf(run)),
+    deviations: () =>
+      [...runs.values()]
+        .filter(lasts)
+        .map(({ run }) => ({ ...run, since: wall.of(run.since), last: wall.of(run.last) })),
     totals: () => [...totals.values()],
   };
 }

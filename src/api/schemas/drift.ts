@@ -39,6 +39,9 @@ const TrafficDrift = Type.Object(
     service_id: ServiceIdField,
     service: Type.String(),
     ...Counted.properties,
+    at_least: Type.Optional(
+      Type.Boolean({ description: 'Set if the end is not on record, so that the count may be too low.' }),
+    ),
     since: Time,
     until: Nullable(Time, { description: 'Null while it lasts.' }),
   },

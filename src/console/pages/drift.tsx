@@ -31,7 +31,7 @@ function trafficVerdict(
     .slice(0, MOST_DIFFERENCES)
     .map(
       (one) =>
-        `Service ${one.service}: ${HEADLINES[one.outcome]} since ${zone.text(one.since)} (${measureText(one)}).`,
+        `Service ${one.service}: ${HEADLINES[one.outcome]} since ${zone.text(one.since)} (${one.at_least ? 'at least ' : ''}${measureText(one)}).`,
     );
   const text = lines.join(' ') || 'The traffic at this host goes as intended.';
   return [

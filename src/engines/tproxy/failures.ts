@@ -95,7 +95,7 @@ export function createFailures({ clock, services }: FailureDeps) {
       streak.taken = count;
       const reason = REASONS[error] ?? `a route or rule of the exit forbids the dial (${error})`;
       const ages = { firstAgoMs: now - first, lastAgoMs: now - last };
-      yield { serviceId, side: counters.side, count: count - taken, ...ages, flow, reason };
+      yield { serviceId, side: counters.side, count: count - taken, ...ages, flow, reason, isDial: true };
     }
   }
 
@@ -110,7 +110,15 @@ export function createFailures({ clock, services }: FailureDeps) {
       resetsTaken.set(serviceId, counters.broken);
       const ages = { firstAgoMs: now - first, lastAgoMs: now - last };
       if (count > 0)
-        yield { serviceId, side: counters.side, count, ...ages, flow, reason: `reset: ${reason}` };
+        yield {
+          serviceId,
+          side: counters.side,
+          count,
+          ...ages,
+          flow,
+          reason: `reset: ${reason}`,
+          isDial: false,
+        };
     }
   }
 

@@ -1,11 +1,11 @@
 /** Looks for the rule of another program that explains a counted outcome. Finding none proves nothing. */
-import type { Outcome, SampleFlow, Side } from '../../../events/deviation.ts';
+import type { Outcome, SampleFlow, Side, Suspect } from '../../../events/deviation.ts';
 import { MARK } from '../../../projections/desired/contract.ts';
 import type { NftExpression } from '../../kernel/contract.ts';
 import { META_KEYS } from '../../kernel/nft/expressions.ts';
 import { ARCTIC_PROTOCOL } from '../../kernel/rt/schema.ts';
 import { addressBits, word } from '../../kernel/rule-walk/bits.ts';
-import type { Walk } from '../../kernel/rule-walk/chains.ts';
+import type { Refusal, Walk } from '../../kernel/rule-walk/chains.ts';
 import type { Host } from '../../kernel/rule-walk/host.ts';
 import { newPacket, type Packet } from '../../kernel/rule-walk/packet.ts';
 import { walk } from '../../kernel/rule-walk/walk.ts';
@@ -34,6 +34,13 @@ function lateMark({ tables }: Host): string | undefined {
   return undefined;
 }
 
+/** The walk takes a SYN proxy for a rule that it cannot evaluate. It answers in place of the TCP engine, so the connection is lost. */
+const isSure = ({ doubt, table, chain, position }: Refusal): boolean =>
+  !doubt ||
+  (table.chains.find(({ name }) => name === chain)?.rules[(position ?? 0) - 1]?.expressions ?? []).some(
+    ({ name, data }) => name === 'synproxy' || data?.['name'] === 'SYNPROXY',
+  );
+
 /** Follows the packet over the stretch on which it was lost. */
 function follow(host: Host, packet: Packet, isToFarSite: boolean, isToHost: boolean): Walk {
   if (packet.kind === 'udp')
@@ -45,11 +52,11 @@ function follow(host: Host, packet: Packet, isToFarSite: boolean, isToHost: bool
           { ...packet, tracking: 'pending' },
         );
   const own = { mark: word(MARK.own + 1) };
-  return isToFarSite
-    ? walk(host, ['input'], { ...packet, mark: word(MARK.service + 1) }, [
-        { hook: 'input', priority: PRIORITY, to: own },
-      ])
-    : walk(host, ['output', 'postrouting'], { ...packet, ...own, arrival: undefined });
+  if (!isToFarSite) return walk(host, ['output', 'postrouting'], { ...packet, ...own, arrival: undefined });
+  const { tracking } = walk(host, ['prerouting'], { ...packet, tracking: 'pending' }).packet ?? packet;
+  return walk(host, ['input'], { ...packet, tracking, mark: word(MARK.service + 1) }, [
+    { hook: 'input', priority: PRIORITY, to: own },
+  ]);
 }
 
 export function createSuspects(deps: FirewallDeps) {
@@ -65,10 +72,13 @@ export function createSuspects(deps: FirewallDeps) {
     return first && `the routing rule with priority ${first.priority}, which comes before the agent's`;
   }
 
-  async function refusal({ side, isFromClient }: Counted, sample: SampleFlow): Promise<string | undefined> {
+  async function refusal({ side, isFromClient }: Counted, sample: SampleFlow): Promise<Suspect | undefined> {
     const isToFarSite = (side === 'entry') === isFromClient;
     const [back, onward] = [await rt.routeTo(sample.source), await rt.routeTo(sample.destination)];
-    if (!isToFarSite && onward === undefined) return `this host has no route to ${sample.destination}`;
+    if (!isToFarSite && onward === undefined)
+      return { text: `this host has no route to ${sample.destination}`, isCertain: true };
+    // The walk takes every other protocol for UDP, and every packet for a forwarded one.
+    const isExact = sample.port !== null && back?.type !== 'local';
     return firewall((host) => {
       const packet = newPacket({
         kind: sample.protocol !== 'tcp' ? 'udp' : isFromClient ? 'syn' : 'syn-ack',
@@ -81,14 +91,15 @@ export function createSuspects(deps: FirewallDeps) {
         tracking: 'tracked',
       });
       const { refusals } = follow(host, packet, isToFarSite, onward?.type === 'local');
-      const found = refusals.find(({ doubt }) => !doubt) ?? refusals[0];
-      return found && ruleName(found);
+      const found = refusals.find(isSure) ?? refusals[0];
+      return found && { text: ruleName(found), isCertain: isExact && isSure(found) };
     });
   }
 
-  return async (counted: Counted, sample: SampleFlow): Promise<string | null> =>
-    (counted.outcome === 'dropped' ? await refusal(counted, sample) : undefined) ??
-    (await firewall(lateMark)) ??
-    (await earlierRoutingRule(sample)) ??
-    null;
+  return async (counted: Counted, sample: SampleFlow): Promise<Suspect | null> => {
+    const refused = counted.outcome === 'dropped' ? await refusal(counted, sample) : undefined;
+    if (refused !== undefined) return refused;
+    const text = (await firewall(lateMark)) ?? (await earlierRoutingRule(sample));
+    return text === undefined ? null : { text, isCertain: false };
+  };
 }

@@ -45,6 +45,7 @@ import {
   matchIntoTunnel,
   matchKind,
   matchLoopback,
+  matchSyn,
   notAnError,
   onLinkOnly,
   pairsSet,
@@ -447,7 +448,13 @@ const lateChains = (isExit: boolean, capturesTcp: boolean): readonly NftChain[] 
             },
           ]
         : []),
-      ...(capturesTcp ? [] : [notTcp]),
+      capturesTcp
+        ? {
+            // A SYN proxy of the host has answered the captured SYN, and the client goes on.
+            comment: 'no sign that a captured SYN has passed',
+            expressions: [loadMeta('iif'), compare('!=', hostWord(0)), ...tcp, ...matchSyn('!='), accept],
+          }
+        : notTcp,
       ...strikeOut,
     ],
   },

@@ -147,3 +147,29 @@ t.test('a condition does not end before it began, although the clock was set bac
   time.offset -= 600_000;
   t.match(record.review([]), [{ data: { since: second(400), until: second(460) } }]);
 });
+
+t.test('a count that grows is recorded whenever its age has doubled', async (t) => {
+  const { pass } = scene();
+  const events = pass(86_400, (ms) => leak(200, ms, ms / 100));
+  const counts = events.flatMap((one) =>
+    one.type === 'drift.traffic_counted' ? [one.data.traffic?.count] : [],
+  );
+  t.strictSame(counts.slice(0, 4), [310, 610, 1_210, 2_410]);
+  t.equal(events.length, 13);
+});
+
+for (const stepMs of [-600_000, 600_000])
+  t.test(`a step of the wall clock by ${stepMs} ms keeps the length of counted traffic`, async (t) => {
+    let [now, offset] = [0, 1_000_000];
+    const record = createConditionRecord('peer_1', { now: () => now + offset, monotonic: () => now });
+    const events = [];
+    for (now = 1_000; now <= 20_000; now += 1_000) {
+      if (now === 8_000) offset += stepMs;
+      events.push(...record.review(now < 15_000 ? leak(offset, offset + 4_000, 7) : []));
+    }
+    const [since, until] = [second(offset / 1_000), second(offset / 1_000 + 4)];
+    t.match(events, {
+      length: 2,
+      1: { type: 'drift.traffic_ended', data: { since, until, traffic: { count: 7 } } },
+    });
+  });

@@ -13,7 +13,7 @@ t.setTimeout(180_000);
 const SUSPECT = 'rule 2 of the chain input in table inet filter';
 
 async function createScene(t: Test) {
-  const runs = createRuns({ monotonic: () => agent.clock.monotonic() });
+  const runs = createRuns({ now: () => agent.clock.now(), monotonic: () => agent.clock.monotonic() });
   const agent: ReturnType<typeof createHarness> = createHarness(t, { outcomes: runs, isInPlace: true });
   const { clock, log } = agent;
   const home = createHome();

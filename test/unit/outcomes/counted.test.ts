@@ -1,12 +1,18 @@
 /** Which counts of the kernel become a deviation. */
 import t from 'tap';
+import type { Suspect } from '../../../events/deviation.ts';
+import { NO_FLOWS } from '../../../src/engines/tproxy/contract.ts';
 import { hostWord } from '../../../src/kernel/nft/expressions.ts';
 import { createCountedOutcomes } from '../../../src/outcomes/counted.ts';
+import { createFailedOutcomes } from '../../../src/outcomes/failed.ts';
+import { createRecovery } from '../../../src/outcomes/recovery.ts';
+import { createRuns } from '../../../src/outcomes/runs.ts';
 import { desiredOf } from '../../kernel/reconcilers/lab.ts';
 import { VirtualClock } from '../reconcilers/virtual-clock.ts';
 
 const FLOW = '0a010002ac10010701bb0000';
 const firewall = desiredOf([{ service: 1, source: null, dest: '172.16.0.0/16' }]);
+const SERVICE = firewall.services[0]?.service_id ?? '';
 
 function watch() {
   const clock = new VirtualClock();
@@ -19,7 +25,16 @@ function watch() {
     clear: 0,
     note: undefined as { packets: number; idleMs: number } | undefined,
     applied: '',
+    suspect: { text: 'a rule', isCertain: false } as Suspect | null,
+    opened: 0,
   };
+  const watchRecovery = createRecovery({
+    desired: () => desired,
+    relay: () => ({
+      [SERVICE]: { entry: { ...NO_FLOWS, detail: { opened: [kernel.opened] } as never }, exit: NO_FLOWS },
+    }),
+    tunnels: () => [],
+  });
   const source = createCountedOutcomes({
     clock,
     nft: {
@@ -33,7 +48,8 @@ function watch() {
     },
     desired: async () => desired,
     applied: () => kernel.applied,
-    explain: async () => 'a rule',
+    explain: async () => kernel.suspect,
+    watchRecovery,
     logger: { warn: (_, text) => t.fail(text) },
   });
   source.start();
@@ -44,7 +60,7 @@ function watch() {
     }
     return source.deviations().map(({ outcome, count }) => `${outcome} ${count}`);
   }
-  return { kernel, desired, source, seconds };
+  return { clock, kernel, desired, source, seconds, watchRecovery };
 }
 
 t.test('one packet in the clear is a deviation, with its sample and suspect', async (t) => {
@@ -58,6 +74,7 @@ t.test('one packet in the clear is a deviation, with its sample and suspect', as
       suspect: 'a rule',
     },
   ]);
+  kernel.opened += 1;
   t.strictSame(await seconds(11), []);
 });
 
@@ -86,4 +103,89 @@ t.test('a packet under way is not dropped, nor is a stray one', async (t) => {
   t.strictSame(await seconds(2), []);
   kernel.note = { packets: 7, idleMs: 0 };
   t.strictSame(await seconds(1), ['dropped 7']);
+});
+
+type Watch = ReturnType<typeof watch>;
+const ENDINGS: Readonly<Record<string, (scene: Watch) => unknown>> = {
+  'a connection is carried': ({ kernel }) => Object.assign(kernel, { opened: kernel.opened + 1 }),
+  'the rule is gone': ({ kernel }) => Object.assign(kernel, { suspect: null }),
+  'the route is gone': ({ desired }) => Object.assign(desired, { firewall: { ...firewall, classes: [] } }),
+  'the service is gone': ({ desired }) => Object.assign(desired, { firewall: desiredOf([]) }),
+};
+
+async function drop({ kernel, seconds }: Watch): Promise<void> {
+  kernel.note = { packets: 4, idleMs: 2_000 };
+  await seconds(2);
+  kernel.note = undefined;
+}
+
+for (const [name, end] of Object.entries(ENDINGS))
+  t.test(`a fault outlasts its clients, until ${name}`, async (t) => {
+    const scene = watch();
+    const { clock, kernel, source, seconds } = scene;
+    await seconds(5);
+    kernel.clear = 1;
+    await drop(scene);
+    t.strictSame(await seconds(900), ['unencrypted 1', 'dropped 4']);
+    t.match(source.deviations(), [{ last: clock.now() }, { last: clock.now() }], 'its period grows');
+    end(scene);
+    t.strictSame(await seconds(4), []);
+  });
+
+t.test('other traffic does not end the drops of a rule that is certain', async (t) => {
+  const scene = watch();
+  const { kernel, seconds } = scene;
+  kernel.suspect = { text: 'a rule', isCertain: true };
+  await seconds(5);
+  await drop(scene);
+  t.strictSame(await seconds(60, () => kernel.opened++), ['dropped 4']);
+  kernel.suspect = { text: 'a rule that has always been there', isCertain: false };
+  t.strictSame(await seconds(4), []);
+});
+
+t.test('failed dials last until a connection opens, and resets do not', async (t) => {
+  for (const isDial of [true, false]) {
+    const { clock, kernel, watchRecovery } = watch();
+    const flow = { source: '10.1.0.2', destination: '172.16.1.7', port: 443 };
+    const failures = [
+      {
+        serviceId: SERVICE,
+        side: 'entry',
+        count: 3,
+        firstAgoMs: 500,
+        lastAgoMs: 0,
+        flow,
+        reason: '',
+        isDial,
+      } as const,
+    ];
+    const source = createFailedOutcomes({
+      clock,
+      engine: { takeFailures: () => failures.splice(0) },
+      watchRecovery,
+    });
+    source.start();
+    await clock.advance(900_000);
+    t.equal(source.deviations().length, isDial ? 1 : 0);
+    kernel.opened += 1;
+    await clock.advance(2_000);
+    t.strictSame(source.deviations(), []);
+  }
+});
+
+t.test('a step of the wall clock moves a run as a whole', async (t) => {
+  let now = 1_000_000;
+  const runs = createRuns({ now: () => now, monotonic: () => 5_000 });
+  runs.add({
+    service_id: SERVICE,
+    side: 'entry',
+    outcome: 'exempt',
+    count: 1,
+    since: 2_000,
+    last: 5_000,
+    sample: null,
+    suspect: null,
+  });
+  now -= 600_000;
+  t.match(runs.deviations(), [{ since: now - 3_000, last: now }]);
 });
