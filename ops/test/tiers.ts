@@ -75,8 +75,8 @@ const ONLY_WITH_ALL = [
   'kernel/engines/resume-storm.long',
 ];
 
-/** These need every core, and would starve the tests beside them. */
-const ALONE = ['e2e/membership/convergence-crowd.long'];
+/** These need every core, and would starve the tests beside them or be starved by them. */
+const ALONE = ['e2e/cluster/seeds', 'e2e/cluster/seeds.long', 'e2e/membership/convergence-crowd.long'];
 
 const pathOf = (name: string): string => `test/${name}.test.ts`;
 

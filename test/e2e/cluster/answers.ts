@@ -44,6 +44,7 @@ export interface Said {
   readonly claims: readonly Claim[];
 }
 
+const NO_ROUTE: Claim = { traffic: 'direct', protocols: 'all', cause: 'no_route' };
 const isCount = ({ cause, traffic }: Claim) =>
   traffic === 'failed' || OUTCOMES.some((outcome) => outcome === cause);
 const claimsOf = (claim: Claim | null | undefined) => (claim && claim.traffic !== 'carried' ? [claim] : []);
@@ -51,22 +52,27 @@ const claimText = ({ traffic, protocols, cause }: Claim) => `${traffic} (${proto
 const covers = (ms: number) => (one: Period) =>
   Date.parse(one.from) <= ms && (one.until === null || ms < Date.parse(one.until));
 
-function agrees({ workload, ms, claims }: Said, plane: Plane, story: Story): boolean {
+/** An agent that has just started has to notice a fault again. */
+const hasStarted = (story: Story, site: Site, ms: number) =>
+  (['stopped', 'killed', 'restarted'] as const).some((how) =>
+    lasted(story, `${how} ${site}`, ms, 0, DETECTION_S * 1_000),
+  );
+
+function agrees({ question, workload, ms, claims }: Said, plane: Plane, story: Story): boolean {
   const timeline = story.timeline(workload, plane);
   const seen = timeline.at(ms, MARGIN_S);
   const own = claims.filter(({ protocols }) => protocols === 'all' || plane === 'udp');
   const said = own.find((one) => !isCount(one))?.traffic ?? 'carried';
   const sites = sitesOf(workload);
-  if (
-    seen === undefined ||
-    workload.services.some(({ name }) => lasted(story, `unrouted ${name}`, ms, 3_000))
-  )
-    return true;
+  // The other questions are about a service, and not about an address.
+  const isBeside = !question.includes('which') && lasted(story, `unrouted ${workload.name}`, ms, 3_000);
+  if (seen === undefined || isBeside) return true;
   if (said === 'unknown') return sites.some((site) => lasted(story, `killed ${site}`, ms, ALIVE_MS));
   if (seen === 'carried') return said === 'carried';
   if (seen === 'direct') return own.some(({ traffic }) => traffic === 'direct');
   return (
     timeline.age(ms) <= DETECTION_S ||
+    workload.services.some(({ entry }) => hasStarted(story, entry, ms)) ||
     own.some(({ traffic }) => traffic === 'refused' || traffic === 'failed')
   );
 }
@@ -163,7 +169,8 @@ function pastQuestions(cluster: Cluster, story: Story, ms: number, through: (ser
     'which --at': async (service: Service) => {
       const { from, to } = workloadOf(service.name);
       const path = `/v1/which?address=${to[0]}&from=${from[0]}&at=${at}`;
-      return claimsOf((await get<Answer<'GET /v1/which'>>(service, path)).period);
+      const { past, period } = await get<Answer<'GET /v1/which'>>(service, path);
+      return past?.route ? claimsOf(period) : [NO_ROUTE];
     },
     'the map': (service: Service) => askMap(cluster, service, through(service), `?at=${at}`),
   };
@@ -190,7 +197,7 @@ async function askCommand({ arctic }: Cluster, workload: Workload, ms: number): 
     question: 'the command which --at',
     workload,
     ms,
-    claims: claimsOf(verdictIn(answer) ?? answer.period),
+    claims: answer.past.route ? claimsOf(verdictIn(answer) ?? answer.period) : [NO_ROUTE],
   };
 }
 
@@ -248,6 +255,19 @@ export async function unfoundedPeriods(cluster: Cluster, story: Story): Promise<
           );
       }
     }
+  }
+  return wrong;
+}
+
+/** No rule matches while no agent runs. */
+export async function matchesWithoutAgent({ call }: Cluster, { effects, when }: Story): Promise<string[]> {
+  const wrong: string[] = [];
+  for (const { effect, from } of effects) {
+    const [how, site] = effect.split(' ') as [string, Site];
+    if (how !== 'stopped' && how !== 'killed') continue;
+    const ms = from + 2_500;
+    if (!(await call<Answer<'GET /v1/drift'>>(site, 'GET', `/v1/drift?at=${isoTime(ms)}`)).drift)
+      wrong.push(`${when(ms)}: drift says matched on ${site}`);
   }
   return wrong;
 }

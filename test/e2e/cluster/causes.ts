@@ -1,10 +1,11 @@
-/** Finds the alarms in the agents' logs, and the resets at the clients, that no step of the schedule explains. */
+/** Finds the alarms in the agents' logs, and the resets and outages at the clients, that no step of the schedule explains. */
 import type { Answer } from '../../../cli/answers.ts';
 import { isoTime } from '../../../events/time/hlc.ts';
 import type { Cluster } from './cluster.ts';
 import { endsOf, linesOf, SERVICES, SITES, type Site, sitesOf, WORKLOADS } from './plan.ts';
 import type { Effect } from './steps.ts';
 import { lasted, type Story } from './story.ts';
+import { PLANES } from './witness.ts';
 
 /** An agent may need this long to notice a fault that is over: idle peers exchange one heartbeat in 25 s. */
 const AFTERMATH_MS = 45_000;
@@ -26,7 +27,6 @@ const wasDown = (had: Had, site: Site) =>
   (['stopped', 'killed', 'restarted'] as const).some((how) => had(`${how} ${site}`));
 const wasSilent = (had: Had, site: Site) =>
   wasDown(had, site) || linesOf(site).every((line) => had(`cut ${line}`));
-/** Branches know one address of the head office before they know its uplinks, and a NAT that forgets breaks every path. */
 const wasHurt = (had: Had, site: Site) =>
   wasDown(had, site) ||
   had(`no UDP ${site}`) ||
@@ -82,7 +82,8 @@ const CAUSES: Readonly<Record<string, (alarm: Alarm, had: Had) => boolean>> = {
   'service-without-route': ({ services }, had) => services.some((name) => had(`unrouted ${name}`)),
   'traffic-unencrypted': byTampering,
   'traffic-dropped': (alarm, had) => had(`filtered ${alarm.host}`) || byTampering(alarm, had),
-  'traffic-failed': (alarm, had) => alarm.services.some((name) => resetsExplained(name, had)),
+  'traffic-failed': (alarm, had) =>
+    byOutage(alarm, had) || alarm.services.some((name) => resetsExplained(name, had)),
   'traffic-lingering': isDirect,
   'traffic-far-side': isDirect,
 };
@@ -143,6 +144,35 @@ export const needlessResets = (story: Story): string[] =>
       .filter(({ ms, words: [end, way] }) => ms >= story.began && end === 'reset' && way === 'carried')
       .filter(({ ms }) => !resetsExplained(workload.name, hadAt(story, ms)))
       .map(({ ms, kind }) => `${story.when(ms)}: a carried ${kind} connection of ${workload.name} was reset`),
+  );
+
+/** The return to an exit that has flapped is delayed by up to this long in one schedule. */
+const HOLD_DOWN_MS = 90_000;
+/** The longest pause while another line takes over, and while another exit does. */
+const PAUSE_S = { line: 8, exit: 25 };
+
+/** Traffic is carried while its entry and one exit of each service have a line. */
+export const needlessOutages = (story: Story): string[] =>
+  WORKLOADS.flatMap((workload) =>
+    PLANES.flatMap((plane) => {
+      const timeline = story.timeline(workload, plane);
+      for (let ms = story.began; ms < story.ended; ms += 1_000) {
+        const had: Had = (effect) => lasted(story, effect, ms, 3_000, HOLD_DOWN_MS);
+        const wasLost = (site: Site) => wasSilent(had, site) || (plane === 'udp' && had(`no UDP ${site}`));
+        const hadNoWay = workload.services.some(
+          ({ name, entry, exits }) =>
+            wasLost(entry) || exits.every(wasLost) || had(`filtered ${entry}`) || had(`unrouted ${name}`),
+        );
+        const fate = timeline.at(ms, 0) ?? 'carried';
+        if (
+          !hadNoWay &&
+          fate !== 'carried' &&
+          timeline.age(ms) > PAUSE_S[sitesOf(workload).some(wasLost) ? 'exit' : 'line']
+        )
+          return `${story.when(ms)}: the ${plane} of ${workload.name} has been ${fate} for ${timeline.age(ms)} s`;
+      }
+      return [];
+    }),
   );
 
 /** The warnings that the hosts show now. */

@@ -15,8 +15,15 @@ import { isoTime } from '../../../events/time/hlc.ts';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
 import { ROOT } from '../../../ops/lab/lab.ts';
 import { type Release, releaseCommand } from '../../../ops/lab/release.ts';
-import { askLater, askThen, contradictions, unfoundedPeriods, wrongClients } from './answers.ts';
-import { falseAlarms, needlessResets, presentAlarms } from './causes.ts';
+import {
+  askLater,
+  askThen,
+  contradictions,
+  matchesWithoutAgent,
+  unfoundedPeriods,
+  wrongClients,
+} from './answers.ts';
+import { falseAlarms, needlessOutages, needlessResets, presentAlarms } from './causes.ts';
 import { createWizardCluster } from './cluster.ts';
 import { SERVICES, WORKLOADS } from './plan.ts';
 import { drawSchedule, type Planned, plannedText, play } from './schedule.ts';
@@ -107,11 +114,13 @@ export async function live(t: Test, schedule: readonly Planned[], release?: Rele
     'nothing is readable under reject': readable(story),
     'no byte is wrong': wrongBytes(story),
     'all traffic is carried again': lost,
+    'traffic takes any way that is left': needlessOutages(story),
     'no connection is reset without a cause': needlessResets(story),
     'answers about the present agree with the witnesses': contradictions(then, story),
     'answers about the past agree with the witnesses': contradictions(answers, story),
     'an answer does not depend on the question': differences,
     'every period has a witness': await unfoundedPeriods(cluster, story),
+    'drift knows when no agent ran': await matchesWithoutAgent(cluster, story),
     'usage names the right clients': await wrongClients(cluster),
     'every alarm has a cause': await falseAlarms(cluster, story),
     'every alarm ends': lasting,
@@ -165,7 +174,7 @@ export function testSeeds(t: Test, seeds: readonly number[], steps: number): voi
         stack: '',
         at: null,
         schedule: plan,
-        course: course,
+        course,
       });
     });
 }

@@ -1,4 +1,6 @@
 /** The operator's changes and the world's faults. A new operation is one row of STEPS. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import type { Answer } from '../../../cli/answers.ts';
 import { cutLines, findLine } from '../../../ops/lab/uplinks.ts';
 import { eventually } from '../scenes/cluster.ts';
@@ -76,7 +78,7 @@ const pathOf = ({ ids }: Cluster, name: string) => `/v1/services/${ids[name]}`;
 /** Other steps may keep an agent down or cut off for this long. */
 const RETRY_MS = 240_000;
 const retried = <T>(what: string, job: () => Promise<T | false>) =>
-  eventually(what, () => job().finally(() => new Promise((resolve) => setTimeout(resolve, 200))), RETRY_MS);
+  eventually(what, () => job().finally(() => sleep(200)), RETRY_MS);
 const stored = (world: World, name: string) =>
   retried(`hq shows ${name}`, () => world.call<Stored>('hq', 'GET', pathOf(world, name)));
 
@@ -86,8 +88,8 @@ export async function inForce(cluster: Cluster, name: string): Promise<void> {
   const wanted = await retried(`hq shows ${name}`, () => ask('hq'));
   for (const site of endsOf(serviceNamed(name)))
     await retried(`${site} applies ${name}`, async () => {
-      const { on_failure, route_count, status } = await ask(site);
-      const isSame = on_failure === wanted.on_failure && route_count === wanted.route_count;
+      const { on_failure, routes, status } = await ask(site);
+      const isSame = on_failure === wanted.on_failure && isDeepStrictEqual(routes, wanted.routes);
       return isSame && status.firewall.state === 'applied';
     });
 }

@@ -2,7 +2,7 @@
 import t from 'tap';
 import { readVersion } from '../../../src/version.ts';
 import { eventually, obtainToken } from '../scenes/cluster.ts';
-import { createSite } from '../witness/site.ts';
+import { createSite } from './three-hosts.ts';
 
 t.test('any host answers for the cluster', { timeout: 300_000 }, async (t) => {
   const { lab, agents, arctic, call, filter, start } = await createSite(t);
