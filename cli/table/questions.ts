@@ -19,7 +19,8 @@ export const STATUS: Group = {
           name: 'at',
           type: 'text',
           value: 'WHEN',
-          summary: 'Show the problems that the host recorded for this position or time.',
+          summary:
+            'Show the problems that the host recorded for this position, or within this day, minute or second.',
         },
         DB,
       ],

@@ -46,8 +46,9 @@ export const SERVICES: Group = {
       description:
         'Lists the services. FLAGS: F fallback exits, I own interface, T fully transparent, Q bandwidth limit. ' +
         "The service's entry reports STATUS: applied, pending or failed. It shows fallback while a fallback exit " +
-        'is in use, and tcp-only while the tunnel is down. With no reachable exit, it shows direct (not ' +
-        'encrypted) or refused. Faults in the traffic appear as unencrypted, dropped or failing. STATUS is ' +
+        'is in use, and tcp-only while the tunnel is down. While the service is stopped or reaches no exit, it shows ' +
+        'direct (not encrypted) or refused. Faults in the traffic appear as unencrypted, dropped or failing. ' +
+        'A word that begins with hub- is the status of a service that carries the traffic on. STATUS is ' +
         "unknown if the entry does not answer. 'services get' gives the reason.",
       flags: [
         {
