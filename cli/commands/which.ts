@@ -4,13 +4,14 @@ import { gravest, isPartial, lapseText } from '../../events/time/period.ts';
 import { verdictIn } from '../../projections/verdict/older.ts';
 import { faultOfPeriod, withFaults } from '../../projections/verdict/verdict.ts';
 import type { Answer } from '../answers.ts';
+import type { Client } from '../client/client.ts';
 import type { Run } from '../command.ts';
 import { periodsAtExits } from '../members/exit-periods.ts';
 import { type AtHubs, askHubs, NO_HUBS, NOW, throughHubs } from '../members/hubs.ts';
+import { problemsIn } from '../members/problems.ts';
 import { followChain, type Hop } from '../members/which-chain.ts';
 import { printable } from '../output/terminal.ts';
-import { readBound } from '../parse/filters.ts';
-import { momentLabel } from '../parse/moment.ts';
+import { momentLabel, readWholeMoment } from '../parse/moment.ts';
 import { noteUndated } from '../text/late-note.ts';
 import { verdictLine } from '../text/service-status.ts';
 import { entry, lateSection, lifeLine, pathText, periodSpan } from '../text/story.ts';
@@ -80,13 +81,31 @@ function describe(
   ].join('\n');
 }
 
+/** The verdict is that of the end of a minute or day. These periods of the service had ended by then. */
+async function earlierPeriods(client: Client, since: string | undefined, { at, past, verdict }: Which) {
+  if (
+    since === undefined ||
+    at === null ||
+    !past?.route ||
+    !verdict ||
+    !(Date.parse(at) - Date.parse(since) > 1_000)
+  )
+    return [];
+  const { periods } = await problemsIn(client, client, since, at);
+  return periods.filter(
+    ({ service_id, until }) => service_id === past.route?.service_id && until !== null && until <= at,
+  );
+}
+
 export const which: Run = async (context, input) => {
+  const typed = input.text('at');
+  const [since, at] = typed === undefined ? [] : readWholeMoment(context, typed, 'at');
   const query = {
     address: input.arg(0),
     from: input.text('from'),
     protocol: input.text('protocol'),
     port: input.number('port'),
-    at: readBound(context, input, 'at'),
+    at,
   };
   const client = await context.hostClient();
   const own = await client.get('/v1/which', { query });
@@ -120,6 +139,14 @@ export const which: Run = async (context, input) => {
   await context.output.either({ ...answer, chain }, () =>
     describe(answer, context.clock.now(), isLive, context.output.columns, chain, { past, now }),
   );
+  const earlier = await earlierPeriods(client, since, own);
+  const first = gravest(earlier);
+  if (first)
+    context.terminal.note(
+      printable(
+        `Note: earlier in that time, the verdict was ${lapseText(first)}; from ${periodSpan(first, context.clock.now())}. 'arctic history ${first.service_id} --at WHEN' lists all periods.`,
+      ),
+    );
   for (const name of far?.unknown ?? [])
     context.terminal.note(
       printable(`Note: the report of the exit ${name} is missing: it does not answer, or is older than 1.7.`),

@@ -34,7 +34,7 @@ export const readMoment = (context: Context, text: string, flag: string, edge: k
 
 /** The first and the last millisecond of the same. */
 export function readWholeMoment(context: Context, text: string, flag: string): readonly [string, string] {
-  const moment = notedMoment(context, text, flag, 'first');
+  const moment = notedMoment(context, text, flag, 'last');
   return [momentText(moment, 'first'), momentText(moment, 'last')];
 }
 

@@ -141,13 +141,14 @@ for (const outcome of ['lingering', 'far_side'] as const)
   });
 
 t.test('a minute has the problems that lay inside it, each once', async (t) => {
-  const { says, json, count, wait } = await createScene(t);
+  const { run, says, json, count, wait } = await createScene(t);
   const { since = '' } = count('dropped');
   wait(70);
   const minute = since.slice(0, 16);
   t.equal((await says(`status --at ${minute}`)).match(/service web.*40 packets/g)?.length, 1);
   t.match((await json(`status --at ${minute}`)).incidents, [{ cause: 'dropped', from: since }]);
   t.match(await says(`history web --at ${minute}`), /Problems: +on sydney: service web: traffic is dropped/);
+  t.match((await run(`which 10.2.0.9 --at ${minute}`)).stderr, /earlier in that time.*dropped packets/);
   t.notMatch(await says(`status --at ${minute}:59`), /service web/);
 });
 
