@@ -58,12 +58,40 @@ t.test('a limited member', { timeout: 300_000 }, async (t) => {
   const till = (await ask(hq, 'GET', '/v1/services')).services[0].id;
 
   await t.test('carries the service that its operator makes within the reach', async (t) => {
-    t.match(await atBranch('services', 'create', '--name', 'own', '--target-peer', 'exit'), { code: 0 });
+    const created = await atBranch('services', 'create', '--name', 'own', '--target-peer', 'exit', '--json');
+    t.match(JSON.parse(created.stdout).verdict, { exits: { tcp: hqId } }, "the branch's own view");
     const route = ['--service', 'own', '--priority', '100', '--dest-cidr', SERVER_NETWORK.ipv4];
     t.match(await atBranch('routes', 'add', ...route), { code: 0 });
     t.ok(await isCarried('tcp'));
     t.match(await atBranch('history', 'own'), { code: 0, stdout: /created.*by entry-admin on exit/s });
     t.match(await atBranch('drift'), { code: 0 });
+  });
+  await t.test('follows only its own traffic through the hub', async (t) => {
+    const onward = await ask(hq, 'POST', '/v1/services', { name: 'onward', target_peer_id: shopId });
+    const back = await ask(hq, 'POST', '/v1/services', { name: 'back', target_peer_id: branchId });
+    for (const [{ id }, dest_cidr] of [
+      [onward, '10.91.3.192/26'],
+      [back, '10.7.1.0/24'],
+    ])
+      await ask(hq, 'POST', `/v1/services/${id}/routes`, { routes: [{ priority: 100, dest_cidr }] });
+    const which = async () =>
+      (await atBranch('which', '10.91.3.200', '--at', 'now')).stdout.replaceAll(/\s+/g, ' ');
+    await eventually('the hub answers', async () =>
+      /Then: carried and encrypted, through the hub exit \(service onward\)/.test(await which()),
+    );
+    const servicesFor = async ({ agent, token }: Member) => {
+      const answer = await agent.request('GET', '/v1/hubs?since=now', {
+        token,
+        headers: { 'x-arctic-peer': hqId },
+      });
+      return answer.json<{ transits: { service: string }[] }>().transits.map(({ service }) => service);
+    };
+    t.same([await servicesFor(branch), await servicesFor(hq)], [['own'], ['till', 'own']]);
+    for (const { id } of [onward, back]) await ask(hq, 'DELETE', `/v1/services/${id}`);
+    await eventually(
+      'the branch knows',
+      async () => (await ask(branch, 'GET', '/v1/services')).services.length === 2,
+    );
   });
   const own = (await ask(branch, 'GET', '/v1/services')).services.at(-1).id;
   const stateOfHq = async () => {

@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap';
-import { ArcticError } from '../../../events/errors.ts';
+import { HandshakeError, peerReason } from '../../../events/reasons/peer.ts';
 import { createHarness } from './harness.ts';
 
 /** `old` is a source, a target and a fallback. `next` has its address. */
@@ -53,6 +53,12 @@ t.test('services, removal and name change in one transaction of released types',
   });
   t.strictSame(await ends(), moved);
   t.equal((await send('GET', `/v1/peers/${old}`)).body.state, 'removed');
+  const told = async (name: string) =>
+    (await send('GET', `/v1/history?of=${name}`)).body.events
+      .map(({ text }: { text: string }) => text)
+      .join('\n');
+  t.match(await told('from'), 'source peer from the old london to the new london');
+  t.match(await told('to'), 'target peer from the old london to the new london');
   const events = harness.log.read({ after: before });
   t.equal(events.filter(({ signature }) => signature).length, 1);
   t.strictSame(
@@ -93,7 +99,7 @@ t.test("a silent member's address is tried, and stays its own while nothing answ
   const add = () => send('POST', '/v1/peers', { address: 'rome.example:8080', name: 'rome' });
   t.equal((await add()).status, 201);
   await send('DELETE', `/v1/peers/${third}`);
-  harness.failHandshakes(new ArcticError('HANDSHAKE_FAILED', 'handshake failed: connection refused'));
+  harness.failHandshakes(new HandshakeError('HANDSHAKE_FAILED', peerReason('refused')));
   t.match(await add(), { status: 409, body: { error: 'peer already exists in cluster' } });
 
   const full = await cluster(t, 4);
