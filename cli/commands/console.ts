@@ -1,4 +1,5 @@
 import { EXIT } from '../../events/errors.ts';
+import { isUnknownOperation } from '../../events/reasons/older.ts';
 import { utcText } from '../../events/time/moment.ts';
 import type { Client } from '../client/client.ts';
 import { peerId } from '../client/resolve.ts';
@@ -20,7 +21,7 @@ export const signInLink: Run = async (context, input) => {
   const { secret, ...link } = await client
     .post('/v1/console/links', { body: {}, direct: true, newToken: true })
     .catch((error: unknown) => {
-      if (!(error instanceof Refusal) || error.status !== 404 || /CONSOLE=0/.test(error.message)) throw error;
+      if (!(error instanceof Refusal) || !isUnknownOperation(error.message)) throw error;
       throw new Failure(
         EXIT.general,
         `the agent at ${client.endpoint().base} is older than 1.6 and makes no sign-in links. Upgrade it, or open /console there and sign in with a credential.`,

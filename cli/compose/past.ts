@@ -2,8 +2,8 @@ import { isDeepStrictEqual } from 'node:util';
 import { EXIT } from '../../events/errors.ts';
 import { groupBy } from '../../events/group-by.ts';
 import { type Declared, uplinksBy } from '../../events/net/uplinks.ts';
+import { WRITE_OUTCOMES } from '../../events/reasons/conflict.ts';
 import { ADDED_SETTINGS, peersIn } from '../../events/service-settings.ts';
-import { REFUSED } from '../../events/text/describe.ts';
 import type { ListedEvent, Route } from '../answers.ts';
 import type { Client, Query } from '../client/client.ts';
 import { Failure, Refusal } from '../failure.ts';
@@ -68,7 +68,7 @@ export async function* changesNewestFirst(client: Client, range: Query = {}): As
   async function* read(types: readonly string[]): AsyncGenerator<ListedEvent> {
     const query = { type: [...types, ...KEPT_TYPES].join(','), order: 'desc', ...range, limit: PAGE };
     for await (const event of client.pages('/v1/events', 'events', query))
-      if (!event.lost?.some(({ reason }) => reason === REFUSED)) yield event;
+      if (!event.lost?.some(({ reason }) => reason === WRITE_OUTCOMES.refused)) yield event;
   }
   for (const types of [UNDONE_TYPES, TYPES_OF_1_6, TYPES_OF_1_5])
     try {

@@ -1,5 +1,7 @@
 /** What the commands about measured traffic share: an older agent has none, and an answer may have gaps. */
+
 import { EXIT } from '../../events/errors.ts';
+import { isUnknownOperation } from '../../events/reasons/older.ts';
 import { lengthText } from '../../events/time/period.ts';
 import type { Answer } from '../answers.ts';
 import { Failure, Refusal } from '../failure.ts';
@@ -7,8 +9,7 @@ import { Failure, Refusal } from '../failure.ts';
 /** Explains the refusal of an agent that does not know the request. */
 export const measured = <T>(asked: Promise<T>): Promise<T> =>
   asked.catch((error: unknown) => {
-    // An unknown service or peer has the same status.
-    if (!(error instanceof Refusal) || !error.message.startsWith('there is no GET ')) throw error;
+    if (!(error instanceof Refusal) || !isUnknownOperation(error.message)) throw error;
     throw new Failure(EXIT.general, 'the agent is older than 1.7 and keeps no measurements. Upgrade it.');
   });
 

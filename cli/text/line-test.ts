@@ -1,4 +1,5 @@
 /** Runs a line test for `services test` and the wizard, and puts its result into words. */
+
 import { isDeepStrictEqual } from 'node:util';
 import { FEATURES } from '../../events/features.ts';
 import {
@@ -12,6 +13,7 @@ import {
   testLimitMs,
   WAYS,
 } from '../../events/line-test.ts';
+import { isUnknownOperation } from '../../events/reasons/older.ts';
 import type { LineTestProgress } from '../../src/line-test/contract.ts';
 import type { Answer } from '../answers.ts';
 import type { Client } from '../client/client.ts';
@@ -56,7 +58,7 @@ async function follow(client: Client, serviceId: string, body: Bounds, report: R
 
 /** An agent before 1.6 does not know the operation. */
 async function explainRefusal(client: Client, error: unknown): Promise<unknown> {
-  if (!(error instanceof Refusal) || error.status !== 404 || !error.message.includes('/test')) return error;
+  if (!(error instanceof Refusal) || !isUnknownOperation(error.message)) return error;
   const { peer_id, version } = await client.get('/v1/cluster/identity', { open: true });
   const name = (await peerNames(client)).get(peer_id) ?? peer_id;
   return usageFailure(

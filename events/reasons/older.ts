@@ -70,3 +70,6 @@ export function readFailedServices(text: string): ReadonlyMap<string, string> | 
   const parts = text.matchAll(/(svc_\w{26}): (.*?)(?=; svc_\w{26}: |$)/gs);
   return new Map([...parts].map(([, id = '', reason = '']) => [id, reason]));
 }
+
+/** The message of a 404 from an agent that is too old to have the operation. A missing resource has the same status and code. */
+export const isUnknownOperation = (message: string): boolean => /^there is no [A-Z]+ \//.test(message);

@@ -4,6 +4,7 @@ import type { Annotator } from '../../events/audit/contract.ts';
 import type { Position } from '../../events/brand.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import { groupBy } from '../../events/group-by.ts';
+import { WRITE_OUTCOMES } from '../../events/reasons/conflict.ts';
 import { REFUSED } from '../../events/text/describe.ts';
 import { labelOf } from '../../events/text/narration.ts';
 import { momentOf, utcText } from '../../events/time/moment.ts';
@@ -24,12 +25,12 @@ export function createAnnotator(log: RemarkedLog & PeriodLog, contested: Contest
       const event = { ...body, data, position } as AnyEvent;
       remarks ??= createRemarks(log, nameOf);
       const { lost = [], overridden = [] } = remarks.inStory(event, contested(event));
-      if (lost.some(({ reason }) => reason === REFUSED)) return [REFUSED];
+      if (lost.some(({ reason }) => reason === WRITE_OUTCOMES.refused)) return [REFUSED];
       const winnerText = ({ reason, winning_event: winner }: ToldOutcome): string => {
-        if (winner === null || reason === 'past a fork of its origin') return 'a fork of its host';
+        if (winner === null || reason === WRITE_OUTCOMES.forked) return 'a fork of its host';
         const origin = log.get(winner.id)?.origin ?? '';
         const by = `${winner.actor_name} on ${nameOf(origin) ?? origin}`;
-        return `the ${reason === 'written later' ? 'change' : 'deletion'} of ${utcText(winner.time)} by ${by}`;
+        return `the ${reason === WRITE_OUTCOMES.overwritten ? 'change' : 'deletion'} of ${utcText(winner.time)} by ${by}`;
       };
       const told = (outcomes: readonly ToldOutcome[], verb: string): string[] =>
         [...groupBy(outcomes, winnerText)].map(

@@ -167,12 +167,11 @@ export interface EventSummary {
 export function lastEventBehind(
   log: Pick<LogReader, 'pages'>,
   views: Views,
-  difference: { readonly item: string; readonly service_id?: ServiceId },
+  difference: { readonly service_id?: ServiceId | undefined; readonly route?: number | undefined },
 ): EventSummary | null {
-  const { service_id: service } = difference;
+  const { service_id: service, route: number } = difference;
   if (service === undefined) return null;
-  const number = /^route (\d+) of /.exec(difference.item)?.[1];
-  const route = number === undefined ? undefined : views.routes.byNumber(service, Number(number));
+  const route = number === undefined ? undefined : views.routes.byNumber(service, number);
   for (const entity of route === undefined ? [service] : [route.key, service]) {
     const [event] = log.pages({ entity, limit: 1 }, { reverse: true }).next().value ?? [];
     if (event !== undefined) return summaryOf(event, namesIn(views));

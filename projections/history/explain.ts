@@ -2,8 +2,8 @@ import type { EventId } from '../../events/brand.ts';
 import { isKnownType } from '../../events/catalogue.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import { CHOICE_FIELDS } from '../../events/net/route-choice.ts';
+import { WRITE_OUTCOMES, type WriteOutcome } from '../../events/reasons/conflict.ts';
 import { SERVICE_FIELDS } from '../../events/service-settings.ts';
-import { REFUSED } from '../../events/text/describe.ts';
 import type { Fold } from '../fold.ts';
 import { PEER_FIELDS } from '../folds/peers.ts';
 import { readable } from '../folds/readable.ts';
@@ -16,20 +16,14 @@ export interface FieldOutcome {
   readonly stands: boolean;
   /** The event whose value (or deletion) is in force. */
   readonly winner: EventId;
-  readonly reason:
-    | 'in force'
-    | 'written later'
-    | 'deleted'
-    | 'concurrent delete wins'
-    | 'past a fork of its origin'
-    | typeof REFUSED;
+  readonly reason: WriteOutcome;
 }
 
 /** The one outcome of a refused event. It names itself as the winner, because it lost to none. */
 const refusalOf = (fold: Fold, event: AnyEvent): readonly FieldOutcome[] | undefined => {
   if (event.stream !== 'config' || !fold.roles().ignores(event)) return undefined;
   return fold.roles().refuses(event)
-    ? [{ field: 'event', stands: false, winner: event.id, reason: REFUSED }]
+    ? [{ field: 'event', stands: false, winner: event.id, reason: WRITE_OUTCOMES.refused }]
     : [];
 };
 
@@ -49,18 +43,24 @@ export function explainConflict(fold: Fold, event: AnyEvent): readonly FieldOutc
           field,
           stands: false,
           winner: (deleted ?? history.stamps[field])?.id ?? event.id,
-          reason: 'past a fork of its origin',
+          reason: WRITE_OUTCOMES.forked,
         };
       if (deleted)
         return {
           field,
           stands: false,
           winner: deleted.id,
-          reason: compareStamps(deleted, own) > 0 ? 'deleted' : 'concurrent delete wins',
+          reason:
+            compareStamps(deleted, own) > 0 ? WRITE_OUTCOMES.deleted : WRITE_OUTCOMES.deletedConcurrently,
         };
       const winner = history.stamps[field] ?? own;
       const stands = winner.id === event.id;
-      return { field, stands, winner: winner.id, reason: stands ? 'in force' : 'written later' };
+      return {
+        field,
+        stands,
+        winner: winner.id,
+        reason: stands ? WRITE_OUTCOMES.inForce : WRITE_OUTCOMES.overwritten,
+      };
     });
 }
 
@@ -85,7 +85,9 @@ export function contestedFields(fold: Fold, event: AnyEvent): readonly FieldOutc
 
 /** Whether a write lost for this reason lost a conflict, whoever came first. */
 export const isConflict = (reason: FieldOutcome['reason']): boolean =>
-  reason === REFUSED || reason === 'concurrent delete wins' || reason === 'past a fork of its origin';
+  reason === WRITE_OUTCOMES.refused ||
+  reason === WRITE_OUTCOMES.deletedConcurrently ||
+  reason === WRITE_OUTCOMES.forked;
 
 /** A field in which a write met another value, written by another host. */
 export interface Rival {

@@ -3,6 +3,7 @@
 import type { EventId, Position } from '../../events/brand.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import type { LogReader } from '../../events/log/contract.ts';
+import { WRITE_OUTCOMES } from '../../events/reasons/conflict.ts';
 import { meaningOf, type Standing, standingOf, wasLimited } from '../../events/roles/standing.ts';
 import type { NameOf } from '../../events/text/describe.ts';
 import { isoTime } from '../../events/time/hlc.ts';
@@ -47,7 +48,7 @@ const lostBy =
 const overriddenLater =
   ({ position }: AnyEvent) =>
   ({ reason, winning_event }: ToldOutcome): boolean =>
-    reason === 'written later' &&
+    reason === WRITE_OUTCOMES.overwritten &&
     winning_event !== null &&
     winning_event.position > position &&
     isUpdate(winning_event);
@@ -98,7 +99,13 @@ export function createRemarks(log: RemarkedLog, nameOf: NameOf) {
       event: { id },
     } of met)
       if (won && !lost.some((one) => one.field === field))
-        lost.push({ field, stands: false, winner: id, reason: 'written later', winning_event: winnerOf(id) });
+        lost.push({
+          field,
+          stands: false,
+          winner: id,
+          reason: WRITE_OUTCOMES.overwritten,
+          winning_event: winnerOf(id),
+        });
     return {
       lost,
       overridden: contested

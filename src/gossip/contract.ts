@@ -67,7 +67,7 @@ export type Way =
   | { readonly by: 'held' | 'member'; readonly endpoints: readonly string[] }
   /** The peer is older than 1.6.0, or gossip does not run: only the recorded endpoints are known. */
   | { readonly by: 'address' }
-  | { readonly by: 'none'; readonly fault: string };
+  | { readonly by: 'none'; readonly fault: string; readonly code?: PeerReasonCode };
 
 export interface PeerObservation {
   readonly state: 'pending' | 'active' | 'unreachable';

@@ -360,9 +360,9 @@ export interface ServiceFacts {
   readonly bypassed?: number | undefined;
   /**
    * The last connection that a limit of this host turned away: how many of what were open, and how long ago that is; null: none
-   * was. Only the agent can tell.
+   * was. `limit` is null if the exit was full. Only the agent can tell.
    */
-  readonly full?: { readonly limit: string; readonly agoMs: number } | null;
+  readonly full?: { readonly limit: string | null; readonly agoMs: number } | null;
   readonly timeouts?: DialTimeouts | undefined;
   readonly loop?: Loop | undefined;
   readonly lostDials?: LostDials | undefined;

@@ -8,6 +8,8 @@ export interface Difference {
   readonly desired: string | null;
   readonly observed: string | null;
   readonly service_id?: ServiceId;
+  /** The number of that service's route, if the item is one. */
+  readonly route?: number;
   /** A policy rule that only changes its priority. Nobody undid a repair, so it never counts as a fight. */
   readonly moves?: true;
   /** A parameter of an interface that has just appeared. Nobody changed it, so it is no drift. */

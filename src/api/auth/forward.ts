@@ -109,7 +109,7 @@ async function answerOf(
     );
   // Another host may have the peer's private address, and must not get the caller's token.
   if (way.by === 'none')
-    throw unreachable(way.fault === 'invalid signature' ? 'its address leads to another agent' : way.fault);
+    throw unreachable(way.code === 'invalid_signature' ? 'its address leads to another agent' : way.fault);
   const headers = endToEnd(request.headers);
   if (proof !== undefined) {
     for (const name of SECRET_HEADERS) delete headers[name];

@@ -89,7 +89,7 @@ export function driftEndpoints(app: App, context: LogContext, agent?: ApiContext
           reconciler,
           since:
             differences.length === 0 ? null : driftSince(log, reconciler, lastPass.get(reconciler) ?? null),
-          differences: differences.map((one) => ({
+          differences: differences.map(({ route, ...one }) => ({
             ...one,
             since: items.get(one.item) ?? null,
             repair:
@@ -100,7 +100,7 @@ export function driftEndpoints(app: App, context: LogContext, agent?: ApiContext
                     undone: undone?.get(one.item)?.times ?? 0,
                     by: undone?.get(one.item)?.by ?? null,
                   },
-            last_event: lastEventBehind(log, views, one),
+            last_event: lastEventBehind(log, views, { ...one, route }),
           })),
         };
       }),

@@ -265,8 +265,8 @@ export interface TproxyStats {
       {
         readonly entry: FlowCounters & { readonly detail?: FlowDetail };
         readonly exit: FlowCounters & { readonly detail?: FlowDetail };
-        /** The last connection that a limit turned away: which (`the exit` for any limit there), and how long ago. */
-        readonly full?: { readonly limit: string; readonly agoMs: number };
+        /** The last connection that a limit turned away: which (null for any limit of the exit), and how long ago. */
+        readonly full?: { readonly limit: string | null; readonly agoMs: number };
         readonly timeouts?: DialTimeouts;
         readonly loop?: Loop;
         readonly lostDials?: LostDials;

@@ -12,7 +12,7 @@ type Dated<Fields> = Fields & { readonly at: number };
 
 interface Notices {
   /** The last connection for which there was no room. */
-  full?: Dated<{ limit: string }>;
+  full?: Dated<{ limit: string | null }>;
   /** The last dial that timed out. */
   timeout?: Dated<{ destination: string }>;
   loop?: Dated<{ kind: string; destination: string }>;
@@ -40,7 +40,7 @@ export function createServiceNotices(
       const at = clock.monotonic();
       if (event.kind === 'client') note(event.service, { firstClient: event.address });
       else if (event.kind === 'full') note(event.service, { full: { limit: event.limit, at } });
-      else if (event.kind === 'exit-full') note(event.service, { full: { limit: 'the exit', at } });
+      else if (event.kind === 'exit-full') note(event.service, { full: { limit: null, at } });
       else if (event.kind === 'timeout')
         note(event.service, { timeout: { destination: event.destination, at } });
       else if (event.kind === 'looped')

@@ -25,7 +25,7 @@ export interface Link {
   offeredAt: number | undefined;
   /** The peer itself answered this host's last dial; else `dialFault` says why not. */
   direct: boolean;
-  dialFault: string | undefined;
+  dialFault: PeerReason | undefined;
   /** The last way of this host's own to the peer, and when it was open (monotonic ms). */
   lastWay: { readonly by: 'direct' | 'held'; readonly at: number } | undefined;
   /** Since when the peer says that it cannot dial this host (monotonic ms), and whether this host holds connections for it. */

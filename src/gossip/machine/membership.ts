@@ -330,7 +330,7 @@ export function createMembership(
         { endpoints, intent, expected: link.peer, timeoutMs: options.handshakeTimeout },
         machine,
         (result) => {
-          if (!settle(result.ok ? undefined : result.failure.reason.text)) return;
+          if (!settle(result.ok ? undefined : result.failure.reason)) return;
           link.shaking = false;
           link.refused = !result.ok && (!result.failure.retry || result.failure.unknown === true);
           link.attempted ||= !result.ok;

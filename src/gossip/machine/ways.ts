@@ -22,7 +22,10 @@ export interface Ways {
    * Runs a request over the best way, and again if the peer opens a better one meanwhile. `settle` takes the reason of a failure.
    * It answers false when the request was repeated, and its result is then to be ignored.
    */
-  attempt(link: Link, run: (endpoints: readonly string[], settle: (fault?: string) => boolean) => void): void;
+  attempt(
+    link: Link,
+    run: (endpoints: readonly string[], settle: (fault?: PeerReason) => boolean) => void,
+  ): void;
   /** The peer has left spares of a new generation. */
   held(peer: PeerId): void;
   /** Both agents know held connections. */
@@ -54,8 +57,8 @@ export const faultReason = (fault: TransportFault | 'invalid' | 'no_session'): P
   peerReason(fault === 'invalid' || fault === 'no_session' ? 'unverified' : fault);
 
 /** Undefined after an answer. */
-export const faultOf = (result: CallResult): string | undefined =>
-  result.ok ? undefined : faultReason(result.fault).text;
+export const faultOf = (result: CallResult): PeerReason | undefined =>
+  result.ok ? undefined : faultReason(result.fault);
 
 export function createWays(deps: WaysDeps, { heartbeat }: { readonly heartbeat: number }): Ways {
   const { links, sessions } = deps;
@@ -102,7 +105,7 @@ export function createWays(deps: WaysDeps, { heartbeat }: { readonly heartbeat: 
     return listed.length > 0 || link.lastEndpoint === undefined ? listed : [link.lastEndpoint];
   };
 
-  const noteDial = (link: Link, fault: string | undefined): void => {
+  const noteDial = (link: Link, fault: PeerReason | undefined): void => {
     link.dialFault = fault;
     if (link.direct === (fault === undefined)) return;
     link.direct = fault === undefined;
@@ -184,8 +187,8 @@ export function createWays(deps: WaysDeps, { heartbeat }: { readonly heartbeat: 
         return void clock.after(SEARCH_PAUSE, look);
       const waiting = searches.get(link) ?? [];
       searches.delete(link);
-      for (const done of waiting)
-        done(way ?? { by: 'none', fault: link.dialFault ?? faultReason('timeout').text });
+      const { code, text } = link.dialFault ?? faultReason('timeout');
+      for (const done of waiting) done(way ?? { by: 'none', fault: text, code });
     };
     deps.contact(link, () => {
       tried = true;

@@ -30,7 +30,7 @@ export const CONNECTION_CONDITIONS: readonly Condition[] = [
     detect: ofConnections(({ id, name, full }) => {
       if (full == null || full.agoMs > NOTICE_MS) return undefined;
       const [why, where] =
-        full.limit === 'the exit'
+        full.limit === null
           ? ['its exit is full', "on the exit, where 'arctic doctor' names the limit"]
           : [`the limit of ${full.limit} is reached on this host`, 'on this host'];
       return {

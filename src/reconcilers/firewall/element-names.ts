@@ -7,7 +7,7 @@ import { routeOfKey } from './select.ts';
 
 /** Says in an operator's words what an element stands for. */
 export interface ElementNames {
-  of(set: string, element: RouteElement): Pick<Difference, 'item' | 'service_id'>;
+  of(set: string, element: RouteElement): Pick<Difference, 'item' | 'service_id' | 'route'>;
   value(data: string | undefined): string;
 }
 
@@ -24,6 +24,7 @@ export function elementNames(
         return {
           item: `route ${route.number} of ${nameOf(route.service_id)}: ${route.source_cidr ?? 'any'} -> ${route.dest_cidr ?? 'any'}${choiceSuffix(route)}`,
           service_id: route.service_id,
+          route: route.number,
         };
       if (set === INTERFACES)
         return {

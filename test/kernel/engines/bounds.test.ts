@@ -97,7 +97,7 @@ t.test('one peer cannot take all of an exit', async (t) => {
   t.equal(await failure(lab.dial(SERVER.v4, 5_000)), 'ECONNRESET');
   t.equal((await countersOf(lab.exit, 'exit')).refused, 1);
   await until(
-    async () => (await lab.entry.stats()).services[SERVICES.plain.id]?.full?.limit === 'the exit',
+    async () => (await lab.entry.stats()).services[SERVICES.plain.id]?.full?.limit === null,
     'the entry knows why',
   );
   for (const socket of taken) resetSocket(socket);

@@ -160,20 +160,17 @@ t.test(
     const route = history.route(one, 7, service, null, '10.0.0.0/8');
     const moved = history.add(two, 'route.updated', route, { service_id: service, priority: 9 });
     const renamed = history.add(one, 'service.updated', service, { name: 'web' });
-    const behind = (item: string, service_id?: ServiceId) =>
-      lastEventBehind(logOf(history), foldOf(history.events), {
-        item,
-        ...(service_id === undefined ? {} : { service_id }),
-      });
-    t.match(behind('route 7 of web: any -> 10.0.0.0/8', service), {
+    const behind = (service_id?: ServiceId, route?: number) =>
+      lastEventBehind(logOf(history), foldOf(history.events), { service_id, route });
+    t.match(behind(service, 7), {
       id: moved.id,
       position: moved.position,
       actor: moved.actor,
       text: /^route 7 of web updated: priority=9$/,
     });
-    t.equal(behind('route 8 of web: any -> 10.1.0.0/16', service)?.id, renamed.id, 'a route the log has not');
-    t.equal(behind('chain apply', service)?.id, renamed.id);
-    t.equal(behind('table inet arctic'), null, 'no service stands behind it');
+    t.equal(behind(service, 8)?.id, renamed.id, 'a route the log has not');
+    t.equal(behind(service)?.id, renamed.id);
+    t.equal(behind(), null, 'no service stands behind it');
     t.end();
   },
 );
