@@ -424,11 +424,14 @@ export interface Flows {
   /**
    * Has conntrack forget the flows that are chosen: the next packet of each is the first of a new one, for which NAT decides
    * anew. Answers how many; none where the kernel does not show what it tracks. `among` lets the kernel leave out other flows;
-   * older kernels ignore `source-nat`. `prepare` runs before the first flow is forgotten.
+   * older kernels ignore `source-nat`. Only the last form lists TCP. `prepare` runs before the first flow is forgotten.
    */
   forget(
     isChosen: (flow: TrackedFlow) => boolean,
-    among?: { readonly mark: number; readonly mask: number } | 'source-nat',
+    among?:
+      | { readonly mark: number; readonly mask: number }
+      | 'source-nat'
+      | 'unanswered-tcp-with-source-nat',
     prepare?: () => Promise<unknown>,
   ): Promise<number>;
 }

@@ -19,6 +19,7 @@ import {
 import { type RouteMaps, routeMaps } from './firewall/route-maps.ts';
 import { compileRuleset, type RulesetOptions, SECOND_LOOK, TABLE } from './firewall/ruleset.ts';
 import { shapeOf } from './firewall/select.ts';
+import { forgetStaleAttempts } from './firewall/stale-attempts.ts';
 import {
   applySysctls,
   giveBackRetired,
@@ -32,6 +33,7 @@ import {
 import { canonicalFrame, type TableFrame } from './firewall/table-frame.ts';
 import { createTables, type ObservedTables, type Ruleset, type TablesPlan } from './firewall/tables.ts';
 import { type IpFamilies, readIpFamilies } from './ip-families.ts';
+import { createSweeps } from './sweeps.ts';
 
 export interface FirewallOptions {
   /** Port of the engine's transparent listener, asked for at each pass (it may be chosen at start). */
@@ -43,7 +45,7 @@ export interface FirewallOptions {
 }
 
 export interface FirewallDeps {
-  readonly kernel: Pick<Kernel, 'nft' | 'rt' | 'sysctl' | 'features'>;
+  readonly kernel: Pick<Kernel, 'nft' | 'rt' | 'sysctl' | 'features' | 'flows'>;
   readonly desired: () => DesiredFirewall;
   /** What people call a service. */
   readonly serviceName: (id: string) => string;
@@ -83,6 +85,7 @@ export function createFirewallReconciler(
     pause,
     beforeSwap: ONLY_KNOWN_CLIENTS,
   });
+  const sweeps = createSweeps();
   /** The kernel features that the tables use; asked for once. */
   let features: Features | undefined;
   /** What of the host the rules depend on, at the last look; a change of it is noticed and looked at. */
@@ -206,12 +209,15 @@ export function createFirewallReconciler(
         await applyGuard(plan.tables);
         throw error;
       }
+      if (wanted && plan.tables.steps.length > 0)
+        sweeps.start(() => forgetStaleAttempts(kernel, deps.desired()));
       if (!wanted) await restoreSysctls(kernel, memory, 'shutdown');
       if (!wanted && plan.routing) await applyRouting(kernel, plan.routing);
       await giveBackRetired(kernel, memory);
     },
 
     async cleanup(scope) {
+      await sweeps.finished();
       tables.forget();
       if (scope === 'shutdown') {
         await restoreSysctls(kernel, memory, 'shutdown');

@@ -41,8 +41,8 @@ import {
   planTunnelRouting,
 } from './iptun/policy-routing.ts';
 import { compileTunnelRuleset, SECOND_LOOK, TUNNEL_TABLE } from './iptun/ruleset.ts';
-import { createSweeps } from './iptun/sweeps.ts';
 import { isOurs } from './network/own-links.ts';
+import { createSweeps } from './sweeps.ts';
 
 export interface IptunDeps {
   readonly kernel: Pick<Kernel, 'nft' | 'rt' | 'sysctl' | 'features' | 'flows' | 'otherFilters'>;

@@ -40,12 +40,12 @@ export function openConntrack(addon: NativeAddon, netnsPath: string | undefined)
     const chosen: Entry[] = [];
     const datagram = new Datagram(256);
     const head = { type: GET, flags: NLM_F_DUMP, header: nfgenmsg(0), subject: 'list tracked connections' };
-    datagram.add(head, filterSchema, among === 'source-nat' ? { status: IPS_SRC_NAT } : (among ?? {}));
+    datagram.add(head, filterSchema, typeof among === 'string' ? { status: IPS_SRC_NAT } : (among ?? {}));
     // The kernel walks its whole hash table, even if it is empty.
     datagram.isSlow = true;
     try {
       await socket.dump(datagram, (message) => {
-        const flow = readFlow(message);
+        const flow = readFlow(message, among === 'unanswered-tcp-with-source-nat');
         if (flow === undefined || !isChosen(flow)) return;
         const family = message.bytes.readUInt8(message.start);
         const { original, id, zone } = decode(entrySchema, message);
@@ -100,14 +100,17 @@ function readLabels(bits: Buffer): readonly number[] {
   return labels;
 }
 
-/** Undefined for TCP, which is not asked for: a busy host tracks mostly that. */
-function readFlow({ bytes, start, end }: ReceivedMessage): TrackedFlow | undefined {
+/** A busy host tracks mostly TCP, so the flows that are not asked for are left out early. */
+function readFlow({ bytes, start, end }: ReceivedMessage, wantsTcp: boolean): TrackedFlow | undefined {
   const message = { start: start + GENERIC_HEADER, end };
   const find = (outer: typeof message | undefined, id: number) =>
     outer && findAttribute(bytes, outer.start, outer.end, id);
   const transport = find(find(message, CTA.original), CTA_TUPLE.protocol);
   const protocol = find(transport, CTA_PROTO_NUM);
-  if (protocol === undefined || bytes[protocol.start] === IPPROTO_TCP) return undefined;
+  if (protocol === undefined || (bytes[protocol.start] === IPPROTO_TCP) !== wantsTcp) return undefined;
+  const statusAt = find(message, CTA.status);
+  const status = statusAt ? bytes.readUInt32BE(statusAt.start) : 0;
+  if (wantsTcp && (status & (IPS_SEEN_REPLY | IPS_SRC_NAT)) !== IPS_SRC_NAT) return undefined;
   const family = familyOf(bytes.readUInt8(start));
   if (family === undefined) return undefined;
   const [source, destination, answeredBy, answeredTo] = [CTA.original, CTA.reply].flatMap((tuple) =>
@@ -120,7 +123,6 @@ function readFlow({ bytes, start, end }: ReceivedMessage): TrackedFlow | undefin
   const mark = find(message, CTA.mark);
   const port = find(transport, CTA_PROTO_DST_PORT);
   const sourcePort = find(transport, CTA_PROTO_SRC_PORT);
-  const status = find(message, CTA.status);
   const labels = find(message, CTA.labels);
   return {
     family,
@@ -129,7 +131,7 @@ function readFlow({ bytes, start, end }: ReceivedMessage): TrackedFlow | undefin
     protocol: bytes.readUInt8(protocol.start),
     port: port && bytes.readUInt16BE(port.start),
     sourcePort: sourcePort && bytes.readUInt16BE(sourcePort.start),
-    isAnswered: status !== undefined && (bytes.readUInt32BE(status.start) & IPS_SEEN_REPLY) !== 0,
+    isAnswered: (status & IPS_SEEN_REPLY) !== 0,
     labels: labels ? readLabels(bytes.subarray(labels.start, labels.end)) : [],
     answeredBy,
     answeredTo,

@@ -47,6 +47,7 @@ export interface Lab {
 
 interface AskOptions {
   readonly port?: number;
+  readonly sourcePort?: number;
   readonly mark?: number;
 }
 
@@ -125,6 +126,7 @@ export async function makeLab(t: Test): Promise<Lab> {
     async ask(from, source, dest, options = {}) {
       const fd = openDialer(addon, {
         sourceAddress: source,
+        ...(options.sourcePort === undefined ? {} : { sourcePort: options.sourcePort }),
         transparent: true,
         netnsPath: from.path,
         ...(options.mark === undefined ? {} : { mark: options.mark }),

@@ -1,5 +1,6 @@
 /** Hosts on which others route, mark and filter too: what they have set up, before the agent or after it, keeps working with it. */
 import t from 'tap';
+import { until } from '../../../ops/lab/lab.ts';
 import { assignNumbers } from '../../../projections/desired/marks.ts';
 import { exactly } from '../../patterns.ts';
 import { commandOf, obstaclesOf } from '../firewalls/survey.ts';
@@ -300,3 +301,24 @@ t.test("what the host's own firewall refuses is found, and the rule that is name
     await nft('delete table inet filter');
   }
 });
+
+t.test(
+  "a SYN that a gateway masqueraded in vain leaves no trace on the port's next connection",
+  async (t) => {
+    const lab = await makeLab(t);
+    const { pass, reconciler } = firewallOf(lab);
+    await lab.startEngine();
+    const hook = (type: string, rule: string) =>
+      `table ip host { chain host { type ${type} priority 100; ${rule}; }; }`;
+    await lab.router.exec('nft', hook('nat hook postrouting', 'oifname wan0 masquerade'));
+    await lab.server.exec('nft', hook('filter hook input', 'ip protocol tcp drop'));
+    const ask = () => lab.ask(lab.client, '10.1.0.2', '172.16.9.9', { sourcePort: 40_000 });
+    t.equal(await ask(), 'ETIMEDOUT');
+    await pass(desiredOf(ROUTES));
+    const isForgotten = async () =>
+      !(await lab.router.exec('conntrack', '-L', '-p', 'tcp')).includes('sport=40000');
+    await until('conntrack forgets the attempt', 10_000, isForgotten);
+    t.match(await ask(), /^service 1 of 10\.1\.0\.2 /);
+    await reconciler.cleanup('all');
+  },
+);

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { createSweeps } from '../../../src/reconcilers/iptun/sweeps.ts';
+import { createSweeps } from '../../../src/reconcilers/sweeps.ts';
 
 t.test('changes during a sweep share the next one', async (t) => {
   const sweeps = createSweeps();
