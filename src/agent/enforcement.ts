@@ -1,6 +1,6 @@
 /** Wires the desired state to the reconcilers, which make kernel and engines match it. */
 
-import type { PeerId } from '../../events/brand.ts';
+import type { PeerId, ServiceId } from '../../events/brand.ts';
 import { supports } from '../../events/features.ts';
 import { outlineOf } from '../../events/log/outline.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
@@ -151,6 +151,10 @@ export function wireEnforcement(
         .status()
         .map(({ applied_digest }) => applied_digest)
         .join(),
+    isPending(id) {
+      const { firewall, iptun } = reconcilers.serviceStatus(id as ServiceId);
+      return firewall.state === 'pending' || iptun.state === 'pending';
+    },
     explain: createSuspects({ kernel, clock }),
     logger,
   });

@@ -23,6 +23,8 @@ export interface CountedDeps {
   readonly desired: () => Promise<DesiredTunnels>;
   /** A text that changes whenever a reconciler has applied a change. */
   readonly applied: () => string;
+  /** Whether the rules of a service still wait for a pass. */
+  readonly isPending: (serviceId: string) => boolean;
   /** Names the rule of another program that may be the cause. */
   readonly explain: (growth: Growth, sample: SampleFlow) => Promise<Suspect | null>;
   readonly watchRecovery: WatchRecovery;
@@ -32,6 +34,8 @@ export interface CountedDeps {
 const POLL_MS = 1_000;
 /** The tables do not change in one step, so packets may take the old way around a change. One reading later that has shown. */
 const SETTLE_MS = 2 * POLL_MS;
+/** A busy host may take this long to apply a change. Its old rules are no fault meanwhile. */
+const MAX_PASS_MS = 10_000;
 /** Growth in so many readings in a row is no effect of a change. */
 const LASTING_READINGS = 5;
 /** Every host drops a stray packet now and then. */
@@ -72,6 +76,7 @@ export function createCountedOutcomes(deps: CountedDeps): OutcomeSource & Recurr
   const streaks = new Map<string, Streak>();
   let last: { readonly state: readonly unknown[]; readonly at: number } | undefined;
   let changedAt = clock.monotonic();
+  let desiredAt = changedAt;
   let isReading = false;
   let failure: string | undefined;
 
@@ -102,9 +107,10 @@ export function createCountedOutcomes(deps: CountedDeps): OutcomeSource & Recurr
     const { service_id, side, outcome, count } = growth;
     const now = clock.monotonic();
     const known = streaks.get(key);
-    const readings = known && now - known.grewAt < SETTLE_MS ? known.readings + 1 : 1;
+    const isBehind = now - desiredAt < MAX_PASS_MS && deps.isPending(service_id);
+    const readings = (known && now - known.grewAt < SETTLE_MS ? known.readings : 0) + Number(!isBehind);
     const isFault = outcome === 'unencrypted' || outcome === 'dropped';
-    const isSettled = now - changedAt > SETTLE_MS || readings >= LASTING_READINGS;
+    const isSettled = (!isBehind && now - changedAt > SETTLE_MS) || readings >= LASTING_READINGS;
     const held = (known?.held ?? 0) + count;
     const isReported =
       known?.isReported || !isFault || (isSettled && (outcome !== 'dropped' || held >= LEAST_DROPS));
@@ -148,6 +154,7 @@ export function createCountedOutcomes(deps: CountedDeps): OutcomeSource & Recurr
     ];
     last = { state: [desired.firewall, desired.iptun, deps.applied()], at };
     if (last.state.some((part, index) => part !== before?.state[index])) changedAt = clock.monotonic();
+    if (desired.firewall !== before?.state[0] || desired.iptun !== before.state[1]) desiredAt = changedAt;
     for (const [key, { of, grewAt }] of streaks)
       if (clock.monotonic() - grewAt >= QUIET_MS && !runs.has(of)) streaks.delete(key);
     for (const [key, all] of groupBy(grown, keyOf)) {

@@ -5,8 +5,8 @@ import type { RouteClass } from '../../projections/desired/contract.ts';
 import { findRoute } from '../../projections/desired/find-route.ts';
 import type { NftTally } from '../kernel/contract.ts';
 import { readSample } from '../reconcilers/firewall/tally.ts';
-import type { DesiredTunnels } from '../reconcilers/iptun/desired.ts';
-import type { Growth } from './growth.ts';
+import { type DesiredTunnels, marksOfServices, restingMarks } from '../reconcilers/iptun/desired.ts';
+import { type Growth, TCP } from './growth.ts';
 
 /** No packet is under way for so long, also not in the queue of another program. */
 const STUCK_MS = 1_500;
@@ -58,6 +58,14 @@ function ownerOf(
   );
 }
 
+/** A hub notes a packet as it leaves a tunnel. Its own guard then drops it if the next tunnel is down, as `reject` demands. */
+function isRefused(desired: DesiredTunnels, { service_id, side }: Owner, protocol: number): boolean {
+  const service = desired.firewall.services.find((one) => one.service_id === service_id);
+  if (side !== 'entry' || protocol === TCP || service?.on_failure !== 'reject') return false;
+  const tunnel = marksOfServices(desired).get(service.service_id);
+  return tunnel === undefined || restingMarks(desired).includes(tunnel);
+}
+
 export function createDropReader() {
   /** By note: its packets at the last reading, and how many of them were reported. */
   let before = new Map<string, { readonly packets: number; readonly reported: number }>();
@@ -75,7 +83,8 @@ export function createDropReader() {
       const bytes = Buffer.from(key, 'hex');
       const packet = { protocol: bytes.readUInt8(bytes.length - 8), ...readSample(data) };
       const owner = ownerOf(desired, packet, bytes.readUInt16BE(bytes.length - 4));
-      return owner ? { ...owner, outcome: 'dropped', count: packets - reported, packet } : [];
+      if (owner === undefined || isRefused(desired, owner, packet.protocol)) return [];
+      return { ...owner, outcome: 'dropped', count: packets - reported, packet };
     });
   };
 }

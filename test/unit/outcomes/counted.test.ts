@@ -4,6 +4,7 @@ import type { Suspect } from '../../../events/deviation.ts';
 import { NO_FLOWS } from '../../../src/engines/tproxy/contract.ts';
 import { hostWord } from '../../../src/kernel/nft/expressions.ts';
 import { createCountedOutcomes } from '../../../src/outcomes/counted.ts';
+import { createDropReader } from '../../../src/outcomes/dropped.ts';
 import { createFailedOutcomes } from '../../../src/outcomes/failed.ts';
 import { createRecovery } from '../../../src/outcomes/recovery.ts';
 import { createRuns } from '../../../src/outcomes/runs.ts';
@@ -25,6 +26,7 @@ function watch() {
     clear: 0,
     note: undefined as { packets: number; idleMs: number } | undefined,
     applied: '',
+    isPending: false,
     suspect: { text: 'a rule', isCertain: false } as Suspect | null,
     opened: 0,
   };
@@ -48,6 +50,7 @@ function watch() {
     },
     desired: async () => desired,
     applied: () => kernel.applied,
+    isPending: () => kernel.isPending,
     explain: async () => kernel.suspect,
     watchRecovery,
     logger: { warn: (_, text) => t.fail(text) },
@@ -85,6 +88,29 @@ t.test('packets around a change, and during a bypass, raise no alarm', async (t)
   t.strictSame(await seconds(5), ['bypassed 4']);
   desired.firewall = { ...firewall, services: firewall.services.map((one) => ({ ...one, rests: true })) };
   t.strictSame(await seconds(20, () => kernel.clear++), ['bypassed 24']);
+});
+
+t.test('the old rules of a slow pass are no fault, but those of a stuck one are', async (t) => {
+  const { kernel, desired, seconds } = watch();
+  await seconds(15);
+  desired.firewall = { ...firewall };
+  kernel.isPending = true;
+  t.strictSame(await seconds(8, () => kernel.clear++), ['bypassed 8']);
+  t.match((await seconds(5, () => kernel.clear++)).join(), 'unencrypted');
+});
+
+t.test("a hub's guard refuses the packets for a dead tunnel as intended", async (t) => {
+  const note = { key: '0a010002110000009c400000', data: FLOW, bytes: 0, packets: 9, idleMs: 2_000 };
+  const drops = (rests: boolean) => {
+    const read = createDropReader();
+    const desired = {
+      firewall: desiredOf([{ service: 1, source: null, dest: '172.16.0.0/16' }], {}, [1]),
+      tproxy: { entries: [], exits: [], routes: new Map() },
+      iptun: { peers: [{ peer_id: 'peer', mark: 0x41200001, services: [{ service_id: SERVICE }], rests }] },
+    } as never;
+    return [read([note], desired), read([note], desired)].flat().length;
+  };
+  t.strictSame([drops(false), drops(true)], [1, 0]);
 });
 
 t.test('changes without end do not hide a leak', async (t) => {
