@@ -38,9 +38,10 @@ export function stateOf({ faults: [gravest], exits }: Basis): Verdict['state'] {
 export function verdictText({ faults, exits, pending }: Basis, present?: string): string {
   const textOf = (fault: Fault): string => lapseText(fault, present === undefined ? null : fault.since);
   const [gravest] = faults;
+  // A count concerns only some connections, so it hides no other fault.
   if (gravest && isTotal(gravest))
     return faults
-      .filter((one) => one === gravest || (gravest.counted && one.counted))
+      .filter((one) => one === gravest || gravest.counted)
       .map(textOf)
       .join('; ');
   const carried = `${present ?? 'carried and encrypted'}${exits?.fallback ? `, to a fallback exit (${exits.fallback.reason})` : ''}`;
