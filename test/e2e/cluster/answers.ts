@@ -33,6 +33,8 @@ interface Claim {
   readonly traffic: string;
   readonly protocols: string;
   readonly cause?: string | null;
+  /** All that a verdict has found. */
+  readonly faults?: readonly Claim[];
 }
 type Period = Answer<'GET /v1/history'>['periods'][number];
 
@@ -47,16 +49,20 @@ export interface Said {
 const NO_ROUTE: Claim = { traffic: 'direct', protocols: 'all', cause: 'no_route' };
 const isCount = ({ cause, traffic }: Claim) =>
   traffic === 'failed' || OUTCOMES.some((outcome) => outcome === cause);
-const claimsOf = (claim: Claim | null | undefined) => (claim && claim.traffic !== 'carried' ? [claim] : []);
+const claimsOf = (claim: Claim | null | undefined) =>
+  claim?.faults?.length ? claim.faults : claim && claim.traffic !== 'carried' ? [claim] : [];
 const claimText = ({ traffic, protocols, cause }: Claim) => `${traffic} (${protocols}, ${cause})`;
 const covers = (ms: number) => (one: Period) =>
   Date.parse(one.from) <= ms && (one.until === null || ms < Date.parse(one.until));
 
-/** An agent that has just started has to notice a fault again. */
-const hasStarted = (story: Story, site: Site, ms: number) =>
-  (['stopped', 'killed', 'restarted'] as const).some((how) =>
-    lasted(story, `${how} ${site}`, ms, 0, DETECTION_S * 1_000),
-  );
+/** A fault has just begun, or an agent has just started and has to notice an older one again. */
+const isNews = ({ effects }: Story, sites: readonly Site[], ms: number) =>
+  effects.some(({ effect, from, until }) => {
+    const edge = /^(stopped|killed|restarted)/.test(effect) && until <= ms ? until : from;
+    return (
+      sites.some((site) => effect.includes(` ${site}`)) && ms >= edge && ms - edge <= DETECTION_S * 1_000
+    );
+  });
 
 function agrees({ question, workload, ms, claims }: Said, plane: Plane, story: Story): boolean {
   const timeline = story.timeline(workload, plane);
@@ -67,12 +73,14 @@ function agrees({ question, workload, ms, claims }: Said, plane: Plane, story: S
   // The other questions are about a service, and not about an address.
   const isBeside = !question.includes('which') && lasted(story, `unrouted ${workload.name}`, ms, 3_000);
   if (seen === undefined || isBeside) return true;
+  // A hub joins two carried connections before its own rules are in place.
+  if (workload.services.length > 1 && own.some(({ cause }) => cause === 'agent_starting')) return true;
   if (said === 'unknown') return sites.some((site) => lasted(story, `killed ${site}`, ms, ALIVE_MS));
   if (seen === 'carried') return said === 'carried';
   if (seen === 'direct') return own.some(({ traffic }) => traffic === 'direct');
   return (
     timeline.age(ms) <= DETECTION_S ||
-    workload.services.some(({ entry }) => hasStarted(story, entry, ms)) ||
+    isNews(story, sites, ms) ||
     own.some(({ traffic }) => traffic === 'refused' || traffic === 'failed')
   );
 }
@@ -169,8 +177,8 @@ function pastQuestions(cluster: Cluster, story: Story, ms: number, through: (ser
     'which --at': async (service: Service) => {
       const { from, to } = workloadOf(service.name);
       const path = `/v1/which?address=${to[0]}&from=${from[0]}&at=${at}`;
-      const { past, period } = await get<Answer<'GET /v1/which'>>(service, path);
-      return past?.route ? claimsOf(period) : [NO_ROUTE];
+      const answer = await get<Answer<'GET /v1/which'>>(service, path);
+      return answer.past?.route ? claimsOf(verdictIn(answer) ?? answer.period) : [NO_ROUTE];
     },
     'the map': (service: Service) => askMap(cluster, service, through(service), `?at=${at}`),
   };

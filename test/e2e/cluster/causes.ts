@@ -54,6 +54,11 @@ const byLostPeer = ({ host, sites }: Alarm, had: Had) =>
   [host, 'hq' as const, ...sites].some((site) => wasSilent(had, site));
 const byThatLine = ({ host, sites: [owner = host], uplinks }: Alarm, had: Had) =>
   had(`no UDP ${owner}`) || uplinks.some((uplink) => had(`cut ${owner}/${uplink}`));
+/** After an outage of the far end's lines, the standby may be the first to answer. */
+const byLostPath = (_: Alarm, had: Had) =>
+  had('cut shop/wan0') ||
+  had('no UDP shop') ||
+  (['hq', 'dr'] as const).some((site) => linesOf(site).every((line) => had(`cut ${line}`)));
 const byTampering = ({ host }: Alarm, had: Had) => had(`tampered ${host}`);
 const isDirect = (alarm: Alarm, had: Had) =>
   byOutage(alarm, had) || byTampering(alarm, had) || alarm.services.some((name) => had(`unrouted ${name}`));
@@ -64,9 +69,10 @@ const CAUSES: Readonly<Record<string, (alarm: Alarm, had: Had) => boolean>> = {
   'drift.found': byTampering,
   'peer.unreachable': byLostPeer,
   'peer-unreachable': byLostPeer,
+  'peer-pending': byLostPeer,
   'peer.path_failed': (alarm, had) => concerned(alarm).some((site) => wasHurt(had, site)),
-  'peer.standby_began': (_, had) => had('cut shop/wan0') || had('no UDP shop'),
-  'uplink-standby-in-use': (_, had) => had('cut shop/wan0') || had('no UDP shop'),
+  'peer.standby_began': byLostPath,
+  'uplink-standby-in-use': byLostPath,
   'uplink-down': byThatLine,
   'uplink-standby-down': byThatLine,
   'service.unreachable': byOutage,
