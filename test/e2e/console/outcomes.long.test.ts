@@ -42,7 +42,7 @@ t.test(
     });
     await page.goto(url);
     await signIn(member(2).identity);
-    await sees(/websydney → londondown/);
+    await sees(/websydney → londonfailing/);
     await open('Drift');
     const text = await sees(/Drift and repairs on london.*connections fail/);
     t.match(text, /Drift and repairs on sydney/);
