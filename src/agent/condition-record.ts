@@ -23,6 +23,8 @@ const INTERVAL_MS = 600_000;
 const MOST_SUBJECTS = 10;
 /** A killed agent records no end. So a count that grows is recorded at this age, and then whenever its age has doubled. */
 const FIRST_COUNT_MS = 30_000;
+/** Drift with evidence this young outlasts the agent's stop. Its end would read as a repair, so only its size is recorded. */
+const FRESH_MS = 3_000;
 const OTHERS = 'further subjects';
 
 /** Its times are monotonic. */
@@ -90,15 +92,19 @@ export function createConditionRecord(host: string, clock: Pick<Clock, 'now' | '
     return { type: `${prefix}began`, entity, data: dataOf(episode, wall) };
   }
 
+  const counted = (episode: Episode): AnyNewEvent => ({
+    type: 'drift.traffic_counted',
+    entity: subjectOf(episode).entity,
+    data: dataOf(episode, wall),
+  });
+
   /** An episode that keeps returning soon gets its delayed end, which has the count. */
   function grown(episode: Episode, now: number): readonly AnyNewEvent[] {
     const [count, ageMs] = [countOf(episode), now - episode.seenAt];
     const dueMs = Math.max(2 * episode.counted.ageMs, episode.times > 1 ? 2 * INTERVAL_MS : FIRST_COUNT_MS);
     if (count === episode.counted.count || ageMs < dueMs) return [];
     episode.counted = { count, ageMs };
-    return [
-      { type: 'drift.traffic_counted', entity: subjectOf(episode).entity, data: dataOf(episode, wall) },
-    ];
+    return [counted(episode)];
   }
 
   const runOf = (finding: Finding | undefined): Episode['run'] =>
@@ -190,7 +196,11 @@ export function createConditionRecord(host: string, clock: Pick<Clock, 'now' | '
     finish: (): readonly AnyNewEvent[] =>
       [...episodes.values()].flatMap((episode) => {
         const until = episode.until ?? episode.run?.last;
-        return episode.isRecorded && until !== undefined ? [ended(episode, until)] : [];
+        if (!episode.isRecorded || until === undefined) return [];
+        const lasts = episode.until === undefined && clock.monotonic() - until < FRESH_MS;
+        return lasts && subjectOf(episode).prefix === 'drift.traffic_'
+          ? counted(episode)
+          : ended(episode, until);
       }),
   };
 }

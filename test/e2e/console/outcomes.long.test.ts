@@ -51,10 +51,11 @@ t.test(
     await sees(/trafficdriftedService web: connections fail since/);
 
     const at = new Date().toISOString();
-    // A period ends with its last failure, so one must follow that moment.
-    await ask('tcp');
-    await sleep(2_000);
     isFailing = false;
+    await sleep(15_000);
+    t.notMatch(await sees(/trafficdrifted/), /UTCRepair/, 'the clients gave up, and the fault lasts');
+    await lab.exec('london', ['ip', 'route', 'del', 'unreachable', '10.91.3.2/32']);
+    await gives('10.91.3.1', 'tcp');
     await sees(/trafficmatched.*traffic-failed ended/);
     await open('Health');
     await page.evaluate(`location.hash += '&at=${at}'`);

@@ -62,6 +62,12 @@ for (const release of ['1.5.0', '1.6.0'] as const)
       isFailing = false;
       await clients;
       await lab.exec('exit', ['ip', 'route', 'del', 'unreachable', '10.91.3.2/32']);
+      await gives('10.91.3.1', 'tcp');
+      await eventually(
+        'its end is recorded',
+        async () => /traffic_ended/.test(await call('GET', '/v1/events?limit=500')),
+        60_000,
+      );
 
       const [report = '', annotated = '', full = ''] = ['report.csv', 'annotated.csv', 'full.jsonl'].map(
         (name) => join(lab.directory, name),

@@ -88,6 +88,12 @@ t.test('a deviation is recorded at once, from its first packet to its last', asy
       { type: 'drift.traffic_began', data: { since: second(13.5) } },
     ],
   );
+  t.match(
+    finish(),
+    [{ type: 'drift.traffic_counted', data: { traffic: { count: 1 } } }],
+    'a stop is no repair',
+  );
+  pass(5, () => leak(13_500, 14_000, 1));
   t.match(finish(), [{ type: 'drift.traffic_ended', data: { until: second(14), traffic: { count: 1 } } }]);
 });
 
