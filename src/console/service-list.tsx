@@ -22,7 +22,8 @@ const pathOf = (network: Network, service: Service): string =>
 /** The verdict's word for a fault, as in `services list`. An agent before 1.8 sends only the state. */
 const wordOf = (service: Service, observations: Observations): string => {
   const state = stateOf(service, observations);
-  return state === 'up' ? state : (observations.get(service.id)?.verdict?.status ?? state);
+  const status = observations.get(service.id)?.verdict?.status ?? 'applied';
+  return state === 'up' || status === 'applied' ? state : status;
 };
 
 function ServiceDetails({ service, network, observations }: Scene & { readonly service: Service }) {
