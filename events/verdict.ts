@@ -34,5 +34,5 @@ export interface Verdict {
   /** Null unless the entry sends the traffic to an exit. */
   readonly exits: Exits | null;
   /** The reconciler that has not applied the newest change yet, with its reason. The past has none. */
-  readonly pending: string | null;
+  readonly waits_for: string | null;
 }

@@ -79,7 +79,13 @@ function describe(answer: JoinedHistory, events: History['events'], range: Range
     ),
   ].join(' and ');
   return [
-    ...(answer.speed ?? []).flatMap((one) => [...speedLines(one, context), '']),
+    ...(answer.speed ?? []).flatMap(({ around, ...one }) => {
+      const changes = around && {
+        ...around,
+        events: around.events.filter((event) => !isInIncident(event, answer)),
+      };
+      return [...speedLines({ ...one, around: changes }, context), ''];
+    }),
     ...(network === null
       ? [heading(`History of ${things}${rangeText(range)}`)]
       : [

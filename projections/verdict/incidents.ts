@@ -75,7 +75,7 @@ const EXPLAINS: readonly (readonly [
 ])[] = [
   [['left-cluster'], 'host', NO_MEMBER],
   [['host-is-clone'], 'host', ['host_is_clone', ...STOPPED, ...AFTERMATH]],
-  [['license-suspended'], 'host', ['license_suspended']],
+  [['license-suspended'], 'host', ['license_suspended', ...STOPPED, ...AFTERMATH]],
   [['reconciler-failed'], 'host', ['pass_failed', 'service-failed']],
   [['uplink-down'], 'host', ['uplink-standby-in-use']],
   [['peer-set-aside'], 'peer', ['entry_removed', 'exit_removed']],

@@ -42,7 +42,7 @@ export function verdictIn(service: AnsweredService, isEntry: boolean, entry?: st
     isClone: isEntry && stop?.cause === 'host_is_clone',
     isSuspended: stop?.cause === 'license_suspended',
     absence: stop?.peer === undefined ? undefined : { cause: 'exit_removed', detail: stop.peer },
-    ...reconcilerFacts(status),
+    ...(stop ? {} : reconcilerFacts(status)),
     planes: isEntry
       ? {
           tcp: planeFacts(tcp?.peer_id ?? target_peer_id, tcp?.skipped, service.unreachable),

@@ -62,11 +62,11 @@ export function findingsOf(facts: ServiceFacts): Findings {
 }
 
 /** Also joins the faults that several hosts have found. */
-export function verdictFrom(found: Findings & Partial<Pick<Verdict, 'pending'>>): Verdict {
+export function verdictFrom(found: Findings & Partial<Pick<Verdict, 'waits_for'>>): Verdict {
   const basis = {
     faults: found.faults.toSorted(bySeverity),
     exits: found.exits,
-    pending: found.pending ?? null,
+    waits_for: found.waits_for ?? null,
   };
   const [gravest] = basis.faults;
   return {
@@ -86,7 +86,7 @@ export function verdictOn(facts: ServiceFacts): Verdict {
   return verdictFrom({
     faults: [...faults, ...(facts.counted ?? [])],
     exits,
-    pending: facts.pending ?? null,
+    waits_for: facts.pending ?? null,
   });
 }
 
@@ -114,7 +114,7 @@ export const withFaults = (verdict: Verdict, more: readonly Fault[]): Verdict =>
 export const joinVerdicts = (entry: Verdict, others: readonly Verdict[]): Verdict =>
   verdictFrom({
     exits: entry.exits,
-    pending: [entry, ...others].find(({ pending }) => pending !== null)?.pending ?? null,
+    waits_for: [entry, ...others].find(({ waits_for }) => waits_for !== null)?.waits_for ?? null,
     faults: [
       ...entry.faults,
       ...others.flatMap(({ faults }) =>

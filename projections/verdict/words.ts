@@ -3,7 +3,7 @@ import { isPartial, lapseText } from '../../events/time/period.ts';
 import type { Fault, Verdict } from '../../events/verdict.ts';
 
 /** The faults are sorted, the gravest first. */
-type Basis = Pick<Verdict, 'faults' | 'exits' | 'pending'>;
+type Basis = Pick<Verdict, 'faults' | 'exits' | 'waits_for'>;
 
 /** No new connection is carried as intended. */
 const isTotal = (fault: Fault): boolean => fault.protocols === 'all' && !isPartial(fault);
@@ -15,13 +15,13 @@ function wordOf({ traffic, protocols, cause, counted }: Fault): string {
   return protocols === 'non_tcp' ? 'tcp-only' : traffic;
 }
 
-export function statusOf({ faults, exits, pending }: Basis): string {
+export function statusOf({ faults, exits, waits_for }: Basis): string {
   const isNote = ({ hub: _, ...own }: Fault): boolean => isPartial(own);
   const fault =
     faults.find(({ cause, hub }) => cause === 'pass_failed' && !hub) ?? faults.find((one) => !isNote(one));
   if (fault) return `${fault.hub ? 'hub-' : ''}${wordOf(fault)}`;
   if (exits?.fallback) return 'fallback';
-  if (pending !== null) return 'pending';
+  if (waits_for !== null) return 'pending';
   return exits === null ? 'unknown' : 'applied';
 }
 
@@ -35,7 +35,7 @@ export function stateOf({ faults: [gravest], exits }: Basis): Verdict['state'] {
  * @param present the words for the carried traffic of a running service. The sentence then also has the time of each fault, and a
  * pending reconciler. Without it, the sentence about a moment is the same whenever it is asked for.
  */
-export function verdictText({ faults, exits, pending }: Basis, present?: string): string {
+export function verdictText({ faults, exits, waits_for }: Basis, present?: string): string {
   const textOf = (fault: Fault): string => lapseText(fault, present === undefined ? null : fault.since);
   const [gravest] = faults;
   // A count concerns only some connections, so it hides no other fault.
@@ -45,7 +45,7 @@ export function verdictText({ faults, exits, pending }: Basis, present?: string)
       .map(textOf)
       .join('; ');
   const carried = `${present ?? 'carried and encrypted'}${exits?.fallback ? `, to a fallback exit (${exits.fallback.reason})` : ''}`;
-  const rest = (present !== undefined && pending) || (exits && carried);
+  const rest = (present !== undefined && waits_for) || (exits && carried);
   if (gravest === undefined) return rest ?? 'unknown: only the entry knows';
   return [...faults.map(textOf), ...(rest ? [`otherwise ${rest}`] : [])].join('; ');
 }

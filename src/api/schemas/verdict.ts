@@ -33,7 +33,7 @@ export const Verdict = Type.Object(
       ),
       { description: 'The exits in use. Null unless the entry sends the traffic to one.' },
     ),
-    pending: Nullable(Type.String({ description: 'A reconciler has not applied the newest change yet.' })),
+    waits_for: Nullable(Type.String({ description: 'A reconciler has not applied the newest change yet.' })),
   },
   {
     ...strict,

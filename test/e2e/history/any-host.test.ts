@@ -81,7 +81,7 @@ t.test('any host answers for the cluster', { timeout: 300_000 }, async (t) => {
   await start('sydney');
   t.match(
     (await paris('history web')).stdout,
-    /NOT encrypted: exit down[\s\S]*unknown, probably NOT encrypted: agent crashed/,
+    /exit down[\s\S]*direct and NOT encrypted[\s\S]*agent crashed\n.*unknown, probably NOT encrypted\n/,
   );
   t.match((await paris('history sydney --peer sydney')).stdout, 'ended uncleanly; last known alive at');
 

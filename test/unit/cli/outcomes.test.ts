@@ -148,6 +148,11 @@ t.test('a minute has the problems that lay inside it, each once', async (t) => {
   t.equal((await says(`status --at ${minute}`)).match(/service web.*40 packets/g)?.length, 1);
   t.match((await json(`status --at ${minute}`)).incidents, [{ cause: 'dropped', from: since }]);
   t.match(await says(`history web --at ${minute}`), /Problems: +on sydney: service web: traffic is dropped/);
+  t.notMatch(
+    await says(`history web --at ${minute}`),
+    /by system on sydney/,
+    'no event repeats the incident',
+  );
   t.match((await run(`which 10.2.0.9 --at ${minute}`)).stderr, /earlier in that time.*dropped packets/);
   t.notMatch(await says(`status --at ${minute}:59`), /service web/);
 });

@@ -1,0 +1,49 @@
+/** Each way in which a service stops has a verdict, which an older agent's answer gives too. */
+import t from 'tap';
+import { Fold } from '../../../projections/fold.ts';
+import { verdictIn } from '../../../projections/verdict/older.ts';
+import { servicesNow } from '../../../src/api/verdicts.ts';
+import { History, peer } from '../projections/history.ts';
+
+const [entry, exit] = [peer(1), peer(2)];
+const APPLIED = { state: 'applied', reason: null } as const;
+
+for (const [cause, { removed, isClone = false, year = 2027 }, fates] of [
+  [null, {}, ['carried', 'carried']],
+  ['exit_removed', { removed: exit }, ['direct', 'refused']],
+  ['entry_removed', { removed: entry }, ['direct', 'direct']],
+  ['host_is_clone', { isClone: true }, ['direct', 'refused']],
+  ['license_suspended', { year: 2031 }, ['direct', 'refused']],
+] as [string | null, { removed?: typeof exit; isClone?: boolean; year?: number }, string[]][])
+  t.test(`${cause}`, async (t) => {
+    const history = new History();
+    for (const n of [1, 2]) history.member(n);
+    history.license(entry, 10);
+    history.service(entry, 1, entry, exit);
+    history.service(entry, 2, entry, exit, { on_failure: 'reject' });
+    if (removed)
+      history.add(removed === exit ? entry : exit, 'peer.removed', removed, {
+        peer_id: removed,
+        last_seq: 9,
+      });
+    const views = new Fold();
+    for (const event of history.events) views.apply(event);
+    const nowOf = servicesNow({
+      ...{ views, identity: { peerId: entry }, detours: () => new Map(), isClone: () => isClone },
+      clock: { now: () => Date.UTC(year, 0) } as never,
+      outcomes: { deviations: () => [], totals: () => [] },
+      reconcilers: {
+        status: () => [],
+        serviceStatus: () => ({ network: APPLIED, firewall: APPLIED, tproxy: APPLIED, iptun: APPLIED }),
+      },
+    });
+    for (const [index, service] of views.services.list().entries()) {
+      const { verdict, status } = nowOf(service);
+      const traffic = fates[index];
+      t.hasStrict(verdict, { traffic, cause, status: cause === null ? 'applied' : traffic });
+      t.strictSame(
+        verdictIn({ ...service, status, carried_by: null, tunnel: null, unreachable: null }, true, 'host-1'),
+        verdict,
+      );
+    }
+  });
