@@ -18,6 +18,9 @@ const OPENING_MS = { active: 60_000, standby: 150_000 };
 /** An idle transport notices within this time that its path has died. */
 const DOUBT_MS = 30_000;
 
+/** An agent that stops closes its paths one after the other, and is heard on the last ones for up to this long. */
+const LAST_WORDS_MS = 3_000;
+
 const SILENT = 'the peer does not answer';
 
 export type End = Pick<Uplink, 'number' | 'name' | 'standby'> & {
@@ -159,7 +162,9 @@ export function track(
 /** A dead path blames an end only if its other end has been heard over another uplink since. So a dead peer blames no uplink. */
 function blamedBy(dead: Tracked, paths: readonly Tracked[], now: number): readonly Side[] {
   if (dead.state !== 'down' || now - (dead.cutOffAt ?? -Infinity) < openingMsOf(dead)) return dead.blamed;
-  const alive = paths.filter((one) => works(one) && !one.isStale && one.heardAt > (dead.failedAt ?? now));
+  const alive = paths.filter(
+    (one) => works(one) && !one.isStale && one.heardAt > (dead.failedAt ?? now) + LAST_WORDS_MS,
+  );
   const isAtFault = (side: Side, other: Side): Side[] =>
     dead.blamed.includes(side) || alive.some((one) => one[side] !== null && one[other] === dead[other])
       ? [side]

@@ -122,6 +122,14 @@ t.test('a dead peer is no dead line, although its standby was last seen alive', 
   t.strictSame(states(), ['down', 'carrying'], 'the standby answers, so the line is dead');
 });
 
+t.test('the last words of a stopping peer blame no line', async (t) => {
+  const { during, states } = scene('1.7.0', { uplinks: ['wan1', 'wan2'], standby_uplinks: [] });
+  await during(5_000, report(1, 'up'), report(2, 'up'));
+  await during(2_000, report(1, 'down'), report(2, 'up'));
+  await during(20_000, report(1, 'down'), report(2, 'up', true, IDLE));
+  t.strictSame(states(), ['unknown', 'carrying']);
+});
+
 t.test('the paths to a peer that returns have the time to open', async (t) => {
   const { during, states } = scene();
   await during(5_000, ...WELL);
