@@ -71,6 +71,7 @@ import {
   selectChains,
   type View,
 } from './select.ts';
+import { dropStaleAttempt } from './stale-attempts.ts';
 import type { SecondLook } from './swap.ts';
 import type { TableFrame } from './table-frame.ts';
 
@@ -301,6 +302,7 @@ const unmarkOthers: NftRule = {
 const applyChain = (listenPort: number): NftChain => ({
   name: 'apply',
   rules: [
+    dropStaleAttempt,
     { comment: 'carried', expressions: setCtLabel(LABEL.carried) },
     {
       comment: 'to the TCP engine',

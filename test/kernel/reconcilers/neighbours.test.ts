@@ -1,6 +1,5 @@
 /** Hosts on which others route, mark and filter too: what they have set up, before the agent or after it, keeps working with it. */
 import t from 'tap';
-import { until } from '../../../ops/lab/lab.ts';
 import { assignNumbers } from '../../../projections/desired/marks.ts';
 import { exactly } from '../../patterns.ts';
 import { commandOf, obstaclesOf } from '../firewalls/survey.ts';
@@ -315,9 +314,6 @@ t.test(
     const ask = () => lab.ask(lab.client, '10.1.0.2', '172.16.9.9', { sourcePort: 40_000 });
     t.equal(await ask(), 'ETIMEDOUT');
     await pass(desiredOf(ROUTES));
-    const isForgotten = async () =>
-      !(await lab.router.exec('conntrack', '-L', '-p', 'tcp')).includes('sport=40000');
-    await until('conntrack forgets the attempt', 10_000, isForgotten);
     t.match(await ask(), /^service 1 of 10\.1\.0\.2 /);
     await reconciler.cleanup('all');
   },
