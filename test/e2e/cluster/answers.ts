@@ -55,10 +55,13 @@ const claimText = ({ traffic, protocols, cause }: Claim) => `${traffic} (${proto
 const covers = (ms: number) => (one: Period) =>
   Date.parse(one.from) <= ms && (one.until === null || ms < Date.parse(one.until));
 
-/** A fault has just begun, or an agent has just started and has to notice an older one again. */
-const isNews = ({ effects }: Story, sites: readonly Site[], ms: number) =>
+const wasStopped = (story: Story, site: Site, ms: number) =>
+  lasted(story, `stopped ${site}`, ms, 1_000) || lasted(story, `restarted ${site}`, ms, 1_000);
+
+/** A fault has just begun, or an agent has just started and has to notice an older one again. `byEnd`: or a fault has just ended. */
+const isNews = ({ effects }: Story, sites: readonly Site[], ms: number, byEnd = false) =>
   effects.some(({ effect, from, until }) => {
-    const edge = /^(stopped|killed|restarted)/.test(effect) && until <= ms ? until : from;
+    const edge = (byEnd || /^(stopped|killed|restarted)/.test(effect)) && until <= ms ? until : from;
     return (
       sites.some((site) => effect.includes(` ${site}`)) && ms >= edge && ms - edge <= DETECTION_S * 1_000
     );
@@ -75,8 +78,14 @@ function agrees({ question, workload, ms, claims }: Said, plane: Plane, story: S
   if (seen === undefined || isBeside) return true;
   // A hub joins two carried connections before its own rules are in place.
   if (workload.services.length > 1 && own.some(({ cause }) => cause === 'agent_starting')) return true;
-  if (said === 'unknown') return sites.some((site) => lasted(story, `killed ${site}`, ms, ALIVE_MS));
-  if (seen === 'carried') return said === 'carried';
+  if (said === 'unknown')
+    return (
+      sites.some((site) => lasted(story, `killed ${site}`, ms, ALIVE_MS)) ||
+      workload.services.slice(1).some(({ entry }) => wasStopped(story, entry, ms))
+    );
+  // An outage is one period for all protocols. The tunnel may return a little before TCP does.
+  const isEarly = plane === 'udp' && own.some(({ cause }) => cause === 'exit_down');
+  if (seen === 'carried') return said === 'carried' || (isEarly && isNews(story, sites, ms, true));
   if (seen === 'direct') return own.some(({ traffic }) => traffic === 'direct');
   return (
     timeline.age(ms) <= DETECTION_S ||

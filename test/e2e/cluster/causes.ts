@@ -52,12 +52,14 @@ const byOutage = (alarm: Alarm, had: Had) =>
 const byLostPeer = ({ host, sites }: Alarm, had: Had) =>
   sites.every((site) => partnersOf(host).includes(site)) &&
   [host, 'hq' as const, ...sites].some((site) => wasSilent(had, site));
+/** A path that is used only by UDP dies with it, and the agents cannot tell at which end. */
 const byThatLine = ({ host, sites: [owner = host], uplinks }: Alarm, had: Had) =>
-  had(`no UDP ${owner}`) || uplinks.some((uplink) => had(`cut ${owner}/${uplink}`));
+  [owner, ...partnersOf(owner)].some((site) => had(`no UDP ${site}`)) ||
+  uplinks.some((uplink) => had(`cut ${owner}/${uplink}`));
 /** After an outage of the far end's lines, the standby may be the first to answer. */
 const byLostPath = (_: Alarm, had: Had) =>
   had('cut shop/wan0') ||
-  had('no UDP shop') ||
+  partnersOf('shop').some((site) => had(`no UDP ${site}`)) ||
   (['hq', 'dr'] as const).some((site) => linesOf(site).every((line) => had(`cut ${line}`)));
 const byTampering = ({ host }: Alarm, had: Had) => had(`tampered ${host}`);
 const isDirect = (alarm: Alarm, had: Had) =>
