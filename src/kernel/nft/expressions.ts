@@ -157,6 +157,18 @@ export function loadAddressType(of: keyof typeof FIB_FLAGS, slot = 0): NftExpres
   });
 }
 
+const NFTA_FIB_F_IIF = 8;
+const NFT_FIB_RESULT_OIF = 1;
+
+/** `fib daddr . iif oif exists`, in prerouting: the packet would leave by the interface that it came in on. */
+export function matchHairpin(): NftExpression[] {
+  const flags = FIB_FLAGS.destination | NFTA_FIB_F_IIF;
+  return [
+    expression('fib', { dreg: register(0), result: NFT_FIB_RESULT_OIF, flags }),
+    compare('!=', hostWord(0)),
+  ];
+}
+
 /** Loads a constant, hex. */
 export function loadImmediate(value: string, slot = 0): NftExpression {
   return expression('immediate', { dreg: register(slot), data: { value } });

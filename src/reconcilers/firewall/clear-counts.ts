@@ -149,6 +149,10 @@ const sortChains: readonly NftChain[] = [
         comment: 'sent elsewhere by this host',
         expressions: [...matchCtStatus({ dnat: true }), count('exempt')],
       },
+      {
+        comment: 'an answer by its ports',
+        expressions: [...matchCtLabel(LABEL.unseenAnswer), count('answered')],
+      },
       { comment: 'TCP', expressions: [...tcp, jumpTo('leaving_tcp')] },
       ...onLinkOnly,
       {

@@ -58,6 +58,7 @@ import {
   classify,
   classifyChains,
   describeClass,
+  FAMILIES,
   type Lookup,
   loadAddress,
   peekClass,
@@ -78,6 +79,7 @@ import { clampChains, type MssClamps } from './mss-clamps.ts';
 import { checkOpener, openerChains, openerSets } from './openers.ts';
 import { keptRules, TRANSIT, transitChain, transitSet } from './transit.ts';
 import { compileTwins, keepTwinsApart, PAIRS, TUNNELS } from './twins.ts';
+import { passUnseenAnswers, unseenAnswerChain } from './unseen-answers.ts';
 import {
   answerUntracked,
   bypass,
@@ -168,7 +170,8 @@ export function compileTunnelRuleset(
     chooseChain(interfaces.length > 0),
     arrivedChain(twins !== undefined, isHub),
     { name: 'whence', rules: rememberTunnel },
-    claimedChain,
+    claimedChain(desired.firewall.services.every(({ on_failure }) => on_failure === 'direct')),
+    unseenAnswerChain,
     ...(twins?.chains ?? []),
     ...(isHub ? [transitChain] : []),
     outputChain(isHub),
@@ -356,9 +359,10 @@ const noteCarried: NftRule = {
   expressions: [...notAnError, ...setCtLabel(LABEL.carried)],
 };
 
-const claimedChain: NftChain = {
+const claimedChain = (mayGuess: boolean): NftChain => ({
   name: 'claimed',
   rules: [
+    ...(mayGuess ? [passUnseenAnswers] : []),
     noteCarried,
     {
       comment: 'a connection remembers that a route led it into a tunnel',
@@ -371,7 +375,7 @@ const claimedChain: NftChain = {
     },
     { comment: 'into the tunnel', expressions: [probe] },
   ],
-};
+});
 
 const arrivedChain = (hasTwins: boolean, isHub: boolean): NftChain => ({
   name: 'arrived',
@@ -515,6 +519,15 @@ const postroutingChain: NftChain = {
       comment: `into a tunnel as who it is, ${family}`,
       expressions: [
         ...matchOutputInterface(DEVICES),
+        ...matchFamily(family),
+        loadAddress(family, 'source'),
+        sourceNat(family),
+      ],
+    })),
+    ...FAMILIES.map((family) => ({
+      comment: `an answer, or a call whose next packets enter a tunnel, ${family}`,
+      expressions: [
+        ...matchCtLabel(LABEL.unseenAnswer),
         ...matchFamily(family),
         loadAddress(family, 'source'),
         sourceNat(family),

@@ -100,3 +100,42 @@ t.test('a flow under way on a gateway follows its route into the tunnel, and out
   await lab.reconcile('entry', { iptun, tproxy, firewall: { ...firewall, classes: [] } });
   t.equal(await call(), 20, 'and directly again');
 });
+
+t.test('beside its router the entry sends what looks like an answer directly, and no more', async (t) => {
+  const lab = await makeReconcilerLab(t);
+  const { client, entry } = lab.spaces;
+  await lab.connect();
+  await entry.exec(
+    'nft',
+    `table inet see { counter direct {}; chain out { type filter hook postrouting priority 0;
+       oifname != "arctun*" udp dport 40000-40999 counter name direct; }; }`,
+  );
+  let port = 40_000;
+  /** Of three datagrams in one flow of each family. */
+  async function sentDirectly(from: number): Promise<number> {
+    port += 1;
+    await client.exec(
+      'python3',
+      '-Sc',
+      `import socket
+for family, to in (2, '${SERVER.v4}'), (10, '${SERVER.v6}'):
+    s = socket.socket(family, 2); s.bind(('', ${from}))
+    for _ in range(3): s.sendto(b'x', (to, ${port}))
+    s.close()`,
+    );
+    return Number(/packets (\d+)/.exec(await entry.exec('nft', 'reset counter inet see direct'))?.[1]);
+  }
+  for (const address of [SERVER.v4, SERVER.v6]) await comesThrough(client, address);
+  t.equal(await sentDirectly(161), 0, 'a gateway sees the questions');
+
+  await entry.exec('ip', 'route', 'add', '10.71.3.0/24', 'via', '10.71.1.9');
+  await entry.exec('ip', 'route', 'add', 'fd71:3::/64', 'via', 'fd71:1::9');
+  t.equal(await sentDirectly(161), 6);
+  t.equal(await sentDirectly(7_000), 2);
+  t.equal(await sentDirectly(16_384), 0);
+
+  const desired = desiredOf('entry');
+  const services = desired.firewall.services.map((one) => ({ ...one, on_failure: 'reject' as const }));
+  await lab.reconcile('entry', { ...desired, firewall: { ...desired.firewall, services } });
+  t.equal(await sentDirectly(161), 0, 'reject allows no guess');
+});
