@@ -211,6 +211,17 @@ export const peek = (find: readonly NftExpression[], spare: number): readonly Nf
 export const peekClass = (one: Lookup, view: View): readonly NftExpression[] =>
   peek(matchClass(one, view), behindKey(one));
 
+/** One rule for each map. They leave the packet's mark alone. */
+export const ifRouted = (
+  classes: readonly ClassHead[],
+  view: View,
+  then: NftExpression,
+): readonly NftRule[] =>
+  lookupsOf(classes).map((one) => ({
+    comment: `${view === 'packet' ? 'on' : 'against'} a route, ${describeClass(one)}`,
+    expressions: [...matchFamily(one.of.family), ...peekClass(one, view), then],
+  }));
+
 type RulesAhead = (one: Lookup, view: View) => readonly NftRule[];
 
 /**

@@ -13,7 +13,7 @@
  * of a question. The client of a running call sends anyway, and so opens the entry. A program that only answers stays silent.
  * passing-flows.ts puts older entries to the same test.
  */
-import type { NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
+import type { NftChain, NftRule, NftSet } from '../../kernel/contract.ts';
 import {
   compare,
   goTo,
@@ -25,7 +25,6 @@ import {
   matchCtLabel,
   matchCtState,
   matchCtStatus,
-  matchFamily,
   matchInputInterface,
   matchL4Protocol,
   matchLocalDestination,
@@ -37,14 +36,7 @@ import {
 import { flowSet, forEachKey, ifOpenerIsKnown, matchPort } from '../firewall/flow-keys.ts';
 import { LABEL } from '../firewall/labels.ts';
 import { devicesSet, isReply, notAnError, sentByThisHost, toAnotherHost } from '../firewall/packets.ts';
-import {
-  type ClassHead,
-  describeClass,
-  FAMILIES,
-  lookupsOf,
-  peekClass,
-  type View,
-} from '../firewall/select.ts';
+import { type ClassHead, FAMILIES, ifRouted } from '../firewall/select.ts';
 import { DEVICES } from './desired.ts';
 import { strikeOut } from './drop-probes.ts';
 import { expectHere, ifExpected } from './way-back.ts';
@@ -95,12 +87,6 @@ export const checkOpener: readonly NftRule[] = [
     ],
   },
 ];
-
-const ifRouted = (classes: readonly ClassHead[], view: View, then: NftExpression): readonly NftRule[] =>
-  lookupsOf(classes).map((one) => ({
-    comment: `${view === 'packet' ? 'on' : 'against'} a route, ${describeClass(one)}`,
-    expressions: [...matchFamily(one.of.family), ...peekClass(one, view), then],
-  }));
 
 /** NAT has no other port to give such a flow, so the entry of its answer would lock the client out. */
 const answerToMasqueraded: NftRule = {

@@ -175,7 +175,7 @@ export function compileTunnelRuleset(
     ...(twins?.chains ?? []),
     ...(isHub ? [transitChain] : []),
     outputChain(isHub),
-    ...wayBackChains(isExit, ctZones),
+    ...wayBackChains(classes, isExit, ctZones),
     ...probeChains,
     ...lateChains(isExit, capturesTcp),
     postroutingChain,

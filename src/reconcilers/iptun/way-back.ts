@@ -48,7 +48,7 @@ import {
 } from '../firewall/flow-keys.ts';
 import { LABEL } from '../firewall/labels.ts';
 import { accept, cameDirectly, isOriginal, isReply, matchCtKind, notAnError } from '../firewall/packets.ts';
-import { FAMILIES, ifIcmpError } from '../firewall/select.ts';
+import { type ClassHead, FAMILIES, ifIcmpError, ifRouted } from '../firewall/select.ts';
 import { DEVICES } from './desired.ts';
 import { withhold } from './drop-probes.ts';
 import { PAIRS, TUNNELS } from './twins.ts';
@@ -219,7 +219,7 @@ const expectUntracked = (comment: string, loadTunnel: readonly NftExpression[]):
     renewInMap(`untracked_${family}`, VALUE),
   ]);
 
-const repliedChains = (): readonly NftChain[] => [
+const repliedChains = (classes: readonly ClassHead[]): readonly NftChain[] => [
   {
     name: 'replied',
     rules: [
@@ -240,13 +240,19 @@ const repliedChains = (): readonly NftChain[] => [
         ...inMap(`expected_${family}`),
         back,
       ]),
+      // The routes then lead the other direction, and can bypass it.
+      ...ifRouted(classes, 'answer', back),
       ...expectUntracked('a question', loadTunnelOfArrival),
     ],
   },
 ];
 
-export const wayBackChains = (isExit: boolean, hasZones: boolean): readonly NftChain[] => [
-  ...(isExit ? repliedChains() : []),
+export const wayBackChains = (
+  classes: readonly ClassHead[],
+  isExit: boolean,
+  hasZones: boolean,
+): readonly NftChain[] => [
+  ...(isExit ? repliedChains(classes) : []),
   {
     name: 'forget_expected',
     rules: forEachKey('its answer', (key, family) => forgetAnswer('expected', key, family)),
