@@ -9,7 +9,7 @@ import { Fold } from '../fold.ts';
 import { membershipFacts, type PlaneFacts, type ServiceFacts } from '../verdict/facts.ts';
 import type { ServiceView } from '../views.ts';
 
-/** The failover's findings about one service. An event that sets one of them sets it whole, whatever came before. */
+/** The failover's findings about one service. */
 interface Faults {
   /** The reason, while no exit works. */
   readonly tcpOutage?: string | undefined;
@@ -25,6 +25,9 @@ interface Failure {
   readonly services: ReadonlyMap<string, string> | undefined;
 }
 
+/** Half of the time between two reviews of the failover. */
+const SAME_REVIEW_MS = 500;
+
 export class Carriage {
   readonly #local: PeerId;
   readonly #views: Fold;
@@ -39,7 +42,10 @@ export class Carriage {
   readonly #applied = new Set<string>();
   /** By reconciler, if its last pass failed. */
   readonly #failed = new Map<string, Failure>();
-  readonly #faults = new Map<string, Faults>();
+  readonly #faults = new Map<
+    string,
+    { readonly faults: Faults; readonly times: Partial<Record<keyof Faults, number>> }
+  >();
   readonly #bypassedTunnels = new Set<string>();
 
   constructor(local: PeerId, claims: readonly Claim[]) {
@@ -52,7 +58,8 @@ export class Carriage {
     this.#gap = cause;
   }
 
-  apply(event: AnyEvent): void {
+  /** `ms`: when the event took effect. */
+  apply(event: AnyEvent, ms: number): void {
     const { type, entity, data } = event;
     switch (type) {
       case 'agent.started':
@@ -87,21 +94,21 @@ export class Carriage {
         // A pass that fails still applies the guard.
         if (data.reconciler === 'firewall') this.#guardedBefore = undefined;
         break;
-      // An outage ends at the first exit, unless a switch follows. The tunnel's outage is recorded only while TCP works.
+      // An outage ends at the first exit, unless a switch comes with it. The tunnel's outage is recorded only while TCP works.
       case 'service.unreachable':
-      case 'service.reachable': {
-        const tcpOutage = type === 'service.unreachable' ? data.reason : undefined;
-        this.#note(entity, { tcpOutage, tcp: undefined, tunnelOutage: undefined });
+        this.#note(entity, ms, { tcpOutage: data.reason, tcp: undefined, tunnelOutage: undefined });
         break;
-      }
+      case 'service.reachable':
+        this.#note(entity, ms, { tcpOutage: undefined }, ['tcp', 'tunnelOutage']);
+        break;
       case 'service.tunnel_down':
-        this.#note(entity, { tunnelOutage: data.reason, tunnel: undefined });
+        this.#note(entity, ms, { tunnelOutage: data.reason, tunnel: undefined });
         break;
       case 'service.tunnel_up':
-        this.#note(entity, { tunnelOutage: undefined, tunnel: undefined });
+        this.#note(entity, ms, { tunnelOutage: undefined }, ['tunnel']);
         break;
       case 'service.exit_changed':
-        this.#note(entity, {
+        this.#note(entity, ms, {
           [data.plane]: data.reason === null ? undefined : { exit: data.peer_id, skipped: data.reason },
         });
         break;
@@ -116,8 +123,14 @@ export class Carriage {
     }
   }
 
-  #note(service: string, faults: Faults): void {
-    this.#faults.set(service, { ...this.#faults.get(service), ...faults });
+  /** `outdated` are dropped, unless the same review found them: the log has a review's damped events before its written ones. */
+  #note(service: string, ms: number, found: Faults, outdated: readonly (keyof Faults)[] = []): void {
+    const { faults = {}, times = {} } = this.#faults.get(service) ?? {};
+    const dropped = outdated.filter((name) => ms - (times[name] ?? 0) > SAME_REVIEW_MS);
+    this.#faults.set(service, {
+      faults: { ...faults, ...Object.fromEntries(dropped.map((name) => [name, undefined])), ...found },
+      times: { ...times, ...Object.fromEntries(Object.keys(found).map((name) => [name, ms])) },
+    });
   }
 
   /** The failover drops the faults of a service that stops, and records no recovery. */
@@ -139,7 +152,7 @@ export class Carriage {
     if (service === undefined) return undefined;
     const { on_failure, requires_interface } = service;
     const exits: readonly string[] = exitsOf(this.#views, service);
-    const faults = this.#faults.get(id) ?? {};
+    const faults = this.#faults.get(id)?.faults ?? {};
     /** A fallback may have become the first exit since, or none at all. */
     const inUse = (switched: PlaneFacts | undefined): PlaneFacts =>
       switched && exits.indexOf(switched.exit) > 0 ? switched : { exit: exits[0] ?? '' };

@@ -265,7 +265,7 @@ function* fold(log: PeriodLog, question: PeriodQuestion, reading: Reading): Work
         (step.position > until.position && ms > until.ms - Number('gap' in step)));
     if (isPast && (!followsToEnd || open.size === 0)) break;
     if ('gap' in step) carriage.enterGap(step.gap);
-    else carriage.apply(step);
+    else carriage.apply(step, ms);
     const { type, entity } = 'gap' in step ? { type: 'gap', entity: '' } : step;
     if (type === 'agent.started') awaitPass(FIREWALL, step);
     if (type === FAILED) awaitPass(entity, step);

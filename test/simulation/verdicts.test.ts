@@ -28,7 +28,8 @@ import {
 } from '../unit/events/given-log.ts';
 import { VirtualClock } from '../unit/reconcilers/virtual-clock.ts';
 
-const [FIRST = 1, COUNT = 2] = (process.env['VERDICT_SEEDS'] ?? '').split(',').filter(Boolean).map(Number);
+/** Seed 14 damps the switch of an exit, and not the end of the outage that it follows. */
+const [FIRST = 13, COUNT = 2] = (process.env['VERDICT_SEEDS'] ?? '').split(',').filter(Boolean).map(Number);
 const STEPS = 70;
 
 const ENTRY = peerIdOf(keyOf(1));
