@@ -38,11 +38,11 @@ export function createFailedOutcomes({
       lastAgoMs,
       flow,
       reason,
-      isDial,
+      isUnanswered,
     } of engine.takeFailures()) {
       const counted = { service_id: serviceId, side, outcome: 'failed', count } as const;
       // A reset says nothing about later connections. The outage that caused it has its own record.
-      const recovery = isDial
+      const recovery = isUnanswered
         ? watchRecovery({ ...counted, packet: packetOf(flow), isFromClient: true })
         : undefined;
       add(

@@ -121,8 +121,8 @@ export interface Failures {
   /** Of the last one. */
   readonly flow: { readonly source: string; readonly destination: string; readonly port: number };
   readonly reason: string;
-  /** The exit could not connect. Otherwise the connections were reset. */
-  readonly isDial: boolean;
+  /** These are dials, and no destination has answered since. */
+  readonly isUnanswered: boolean;
 }
 
 /** Keys of pairs, from the handshake. Secrets stay in memory. */

@@ -46,6 +46,8 @@ export interface FailureDeps {
 
 export function createFailures({ clock, services }: FailureDeps) {
   const streaks = new Map<string, Streak>();
+  /** Faults that have ended before their last dials were handed out. */
+  const ended = new Map<string, Streak>();
   const resets = new Map<string, { first: number; last: number; flow: Flow; reason: string }>();
   const resetsTaken = new Map<string, number>();
 
@@ -79,7 +81,27 @@ export function createFailures({ clock, services }: FailureDeps) {
     Object.assign(streak, { count: streak.count + 1, last: now, flow, error });
   }
 
+  function takeDials(serviceId: string, side: Failures['side'], streak: Streak, now: number): Failures {
+    const { count, taken, first, last, flow, error } = streak;
+    streak.taken = count;
+    const reason = REASONS[error] ?? `a route or rule of the exit forbids the dial (${error})`;
+    const ages = { firstAgoMs: now - first, lastAgoMs: now - last };
+    const isUnanswered = streaks.get(serviceId) === streak;
+    return { serviceId, side, count: count - taken, ...ages, flow, reason, isUnanswered };
+  }
+
+  function noteAnswer(serviceId: string): void {
+    const streak = streaks.get(serviceId);
+    if (streak !== undefined && streak.taken > 0 && streak.taken < streak.count) ended.set(serviceId, streak);
+    streaks.delete(serviceId);
+  }
+
   function* failedDials(now: number): Generator<Failures> {
+    for (const [serviceId, streak] of ended) {
+      const counters = countersOf(serviceId);
+      if (counters !== undefined) yield takeDials(serviceId, counters.side, streak, now);
+    }
+    ended.clear();
     for (const [serviceId, streak] of streaks) {
       if (now - streak.last > FORGET_MS) streaks.delete(serviceId);
       const counters = streak.taken < streak.count ? countersOf(serviceId) : undefined;
@@ -91,11 +113,7 @@ export function createFailures({ clock, services }: FailureDeps) {
         if (!streaks.has(serviceId) || streak.count < LEAST_DIALS || now - streak.noticed < LEAST_MS)
           continue;
       }
-      const { count, taken, first, last, flow, error } = streak;
-      streak.taken = count;
-      const reason = REASONS[error] ?? `a route or rule of the exit forbids the dial (${error})`;
-      const ages = { firstAgoMs: now - first, lastAgoMs: now - last };
-      yield { serviceId, side: counters.side, count: count - taken, ...ages, flow, reason, isDial: true };
+      yield takeDials(serviceId, counters.side, streak, now);
     }
   }
 
@@ -117,7 +135,7 @@ export function createFailures({ clock, services }: FailureDeps) {
           ...ages,
           flow,
           reason: `reset: ${reason}`,
-          isDial: false,
+          isUnanswered: false,
         };
     }
   }
@@ -125,7 +143,7 @@ export function createFailures({ clock, services }: FailureDeps) {
   return {
     /** Takes an event of the relay, and ignores the kinds that are not about a failure. */
     note(event: RelayEvent): void {
-      if (event.kind === 'found') streaks.delete(event.service);
+      if (event.kind === 'found') noteAnswer(event.service);
       else if (event.kind === 'dial-failed') noteDial(event);
       else if (event.kind === 'broken') {
         const { service, flow, reason } = event;

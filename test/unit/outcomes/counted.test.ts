@@ -170,7 +170,7 @@ t.test('other traffic does not end the drops of a rule that is certain', async (
 });
 
 t.test('failed dials last until a connection opens, and resets do not', async (t) => {
-  for (const isDial of [true, false]) {
+  for (const isUnanswered of [true, false]) {
     const { clock, kernel, watchRecovery } = watch();
     const flow = { source: '10.1.0.2', destination: '172.16.1.7', port: 443 };
     const failures = [
@@ -182,7 +182,7 @@ t.test('failed dials last until a connection opens, and resets do not', async (t
         lastAgoMs: 0,
         flow,
         reason: '',
-        isDial,
+        isUnanswered,
       } as const,
     ];
     const source = createFailedOutcomes({
@@ -192,7 +192,7 @@ t.test('failed dials last until a connection opens, and resets do not', async (t
     });
     source.start();
     await clock.advance(900_000);
-    t.equal(source.deviations().length, isDial ? 1 : 0);
+    t.equal(source.deviations().length, isUnanswered ? 1 : 0);
     kernel.opened += 1;
     await clock.advance(2_000);
     t.strictSame(source.deviations(), []);

@@ -65,7 +65,9 @@ t.test('dials that keep failing count from the first, each once', async (t) => {
     0: { count: 1, flow: { source: '10.1.0.2', destination: '10.2.0.8', port: 80 } },
   });
   t.match(failures.lostDials('svc'), { count: 4 });
+  fail('10.2.0.8');
   answer();
+  t.match(look(3), { length: 1, 0: { count: 1, isUnanswered: false } }, 'also the last one before an answer');
   t.equal(failures.lostDials('svc'), undefined);
 });
 
