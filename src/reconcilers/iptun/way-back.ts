@@ -26,6 +26,7 @@ import {
   matchCtState,
   matchCtStatus,
   matchInputInterface,
+  matchLocalDestination,
   matchOutputInterface,
   notInSet,
   notrack,
@@ -143,14 +144,24 @@ export const expectAnswerFromTunnel: NftRule = {
 /** Accepts a packet of this site that bypasses its tunnel. */
 export const bypass: NftExpression = goTo('bypass');
 
-/** For a packet of a flow that has no entry in conntrack. If it is an expected answer, the next ones are not tracked. */
-export const ifExpected = (then: NftExpression): readonly NftRule[] =>
-  forEachKey('an expected answer', (key, family) => [
+/**
+ * For a packet of a flow that has no entry in conntrack. If it is an expected answer, the next ones are not tracked, unless they are
+ * addressed to this host: it could refuse them with an error that quotes them, and that error would find no way back.
+ */
+export const ifExpected = (then: NftExpression): readonly NftRule[] => [
+  ...forEachKey('an expected answer to this host', (key, family) => [
+    ...key('packet'),
+    ...inMap(`expected_${family}`),
+    ...matchLocalDestination(),
+    then,
+  ]),
+  ...forEachKey('an expected answer', (key, family) => [
     ...viaMark([...key('packet'), lookupMap(`expected_${family}`)]),
     ...key('packet'),
     renewInMap(`untracked_${family}`, VALUE),
     then,
-  ]);
+  ]),
+];
 
 /** Notes this packet, or its answer, as an answer to this site. */
 export const expectHere = (of: 'packet' | 'answer', when: readonly NftExpression[]): readonly NftRule[] =>
