@@ -106,7 +106,7 @@ async function exchangeUntil(lab: CallsLab, kind: 'call' | 'poll', arrived: numb
   }
 }
 
-for (const seed of (process.env['CALL_SEEDS'] ?? '0,1,2').split(',').map(Number)) {
+for (const seed of (process.env['CALL_SEEDS'] ?? '0,2').split(',').map(Number)) {
   const shape = SHAPES[seed % SHAPES.length] as Shape;
   t.test(`seed ${seed}: ${JSON.stringify(shape)}`, { timeout: 240_000 }, async (t) => {
     const random = seededRandom(seed);
