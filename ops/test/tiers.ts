@@ -46,6 +46,7 @@ const SLOW = [
   'simulation/roles',
   'simulation/spread',
   'simulation/uplinks',
+  'simulation/verdicts',
   'unit/agent/damper',
   'unit/api/bootstrap',
   'unit/api/events',
