@@ -273,6 +273,7 @@ void Arriving(const uint8_t* bytes, size_t length) {
   const bool differ = memcmp(packet.source, packet.dest, packet.address_length) != 0;
   Require(!askers.IsAnswer(packet, 1000) && askers.IsAnswer(answer, 1020) == differ && !askers.IsAnswer(packet, 1040), "the first asks");
   Require(!askers.IsAnswer(answer, 1100), "after a rest either may ask");
+  Require(askers.IsAnswer(answer, 1200, true) && askers.IsAnswer(packet, 1200) != differ, "an answer may come first");
 }
 
 // However the clients come, the accounts are exact, and no client has more than its own bytes.

@@ -7,6 +7,7 @@ import type { Test } from 'tap';
 import type { PeerId, ServiceId } from '../../../events/brand.ts';
 import { ROOT } from '../../../ops/lab/lab.ts';
 import { MARK } from '../../../projections/desired/contract.ts';
+import type { UsageRow } from '../../../src/engines/contract.ts';
 import { createKernel } from '../../../src/kernel/kernel.ts';
 import { createFirewallReconciler } from '../../../src/reconcilers/firewall.ts';
 import type { DesiredTunnels } from '../../../src/reconcilers/iptun/desired.ts';
@@ -178,6 +179,8 @@ export async function makeCallsLab(t: Test, shape: Shape) {
     connect: (end: End) => tell(`connect ${end}`),
     answerPolls: () => tell('answer'),
     look: () => tell('look'),
+    payload: async (host: Gateway) =>
+      (await hosts.get(host)?.call({ verb: 'payload' })) as readonly UsageRow[],
     conntrack: (host: Gateway, ...argv: string[]) => spaces[host].exec('conntrack', ...argv),
     setTimeouts: (host: Gateway, seconds: number) =>
       spaces[host].exec(

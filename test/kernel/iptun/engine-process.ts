@@ -37,6 +37,7 @@ export type HostCall =
   | { readonly verb: 'denyUdpFrames' }
   | { readonly verb: 'devices' }
   | { readonly verb: 'usage' }
+  | { readonly verb: 'payload' }
   /** One pass of the reconciler, answered with what differed. */
   | {
       readonly verb: 'reconcile';
@@ -167,6 +168,8 @@ async function answer(call: HostCall): Promise<unknown> {
     }
     case 'devices':
       return [...(engine?.devices() ?? [])];
+    case 'payload':
+      return engine?.takeUsage();
     case 'usage':
       return process.resourceUsage();
     case 'reconcile': {

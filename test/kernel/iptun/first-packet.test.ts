@@ -176,6 +176,18 @@ t.test('a stream reaches a silent client after a flush at the entry and the hub'
   t.match(await lab.look(), { arrived: { length: CALL_PACKETS / 2 }, readable: { length: 0 } });
 });
 
+t.test('a call counts for its own service when a restarted entry hears the server first', async (t) => {
+  const lab = await makeCallsLab(t, { hub: false, twoWay: true });
+  await lab.start(...lab.gateways);
+  t.strictSame(await exchangeUntil(lab, 'call', CALL_PACKETS, 0), 'right');
+  await lab.kill('entry');
+  await lab.start('entry');
+  for (let packet = 0; packet < 10; packet += 1) await lab.send('server');
+  t.strictSame(await exchangeUntil(lab, 'call', CALL_PACKETS, 0), 'right');
+  const counted = (await lab.payload('entry')).map(([service, , , , , client]) => `${service} ${client}`);
+  t.strictSame(counted.sort(), ['svc_entry 10.71.1.2', 'svc_entry fd71:1::2', 'svc_entry null']);
+});
+
 t.test('reject stops a direct TCP connection that conntrack has picked up from its server', async (t) => {
   const lab = await makeCallsLab(t, { hub: false, twoWay: false });
   await lab.connect('client');
