@@ -6,7 +6,7 @@ import type { Claim } from '../../events/roles/claims.ts';
 import type { Gap } from '../../events/time/gaps.ts';
 import { exitsOf } from '../desired/relevant.ts';
 import { Fold } from '../fold.ts';
-import { membershipFacts, type PlaneFacts, type ServiceFacts } from '../verdict/facts.ts';
+import { membershipFacts, type PlaneFacts, rejectingServices, type ServiceFacts } from '../verdict/facts.ts';
 import type { ServiceView } from '../views.ts';
 
 /** The failover's findings about one service. */
@@ -66,9 +66,7 @@ export class Carriage {
         // A new run reports its faults again.
         for (const state of [this.#applied, this.#failed, this.#faults, this.#bypassedTunnels]) state.clear();
         this.#stopped = this.#gap = undefined;
-        this.#guardedBefore ??= new Set(
-          this.#views.services.list().flatMap(({ id, on_failure }) => (on_failure === 'reject' ? id : [])),
-        );
+        this.#guardedBefore ??= rejectingServices(this.#views);
         break;
       case 'agent.stopped':
         this.#stopped = data.reason;

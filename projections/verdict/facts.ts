@@ -62,6 +62,9 @@ export function membershipFacts(
   return { absence: { cause: 'exit_removed', detail: names.join(', ') } };
 }
 
+export const rejectingServices = (views: Pick<Views, 'services'>): ReadonlySet<string> =>
+  new Set(views.services.list().flatMap(({ id, on_failure }) => (on_failure === 'reject' ? id : [])));
+
 type Status = Readonly<Record<string, { readonly state: string; readonly reason: string | null }>>;
 
 /** The facts in the `status` of a service. */

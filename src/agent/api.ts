@@ -4,6 +4,7 @@ import type { Socket } from 'node:net';
 import { hostname } from 'node:os';
 import { Server as TlsServer } from 'node:tls';
 import { Agent as HttpAgent, Pool } from 'undici';
+import { rejectingServices } from '../../projections/verdict/facts.ts';
 import { createApi } from '../api/server.ts';
 import { isMember } from '../commands/peers.ts';
 import { isHeldEndpoint } from '../gossip/held/endpoint.ts';
@@ -111,6 +112,7 @@ export function wireApi(
       reconcilers,
       detours: failover.detours.current,
       isClone: core.isClone.current,
+      guardedAtStart: rejectingServices(core.views),
       exits: failover,
       networks,
       coveringRoutes,

@@ -12,7 +12,10 @@ import type { Path, ServicePaths } from '../desired-state/contract.ts';
 import type { ApiContext } from './context.ts';
 import { deviationsByService } from './traffic/deviations.ts';
 
-export type VerdictContext = Pick<ApiContext, 'views' | 'clock' | 'detours' | 'isClone' | 'outcomes'> & {
+export type VerdictContext = Pick<
+  ApiContext,
+  'views' | 'clock' | 'detours' | 'isClone' | 'guardedAtStart' | 'outcomes'
+> & {
   readonly identity: Pick<ApiContext['identity'], 'peerId'>;
   readonly reconcilers: Pick<ApiContext['reconcilers'], 'status' | 'serviceStatus'>;
 };
@@ -52,10 +55,13 @@ export function servicesNow(context: VerdictContext): (service: ServiceView) => 
       isEntry && stop === undefined
         ? (context.detours().get(id) ?? { tcp: first, tunnel: first })
         : undefined;
+    const isStarting = isEntry && !hasRules && applied.firewall.state !== 'applied';
+    // A pass that fails still applies the guard.
+    const guarded = isStarting && applied.firewall.state !== 'failed' ? context.guardedAtStart : undefined;
     const verdict = verdictOn({
       on_failure,
-      isGuarded: on_failure === 'reject',
-      isStarting: isEntry && !hasRules && applied.firewall.state !== 'applied',
+      isGuarded: guarded?.has(id) ?? on_failure === 'reject',
+      isStarting,
       isClone: isEntry && isClone,
       isSuspended,
       ...membershipFacts(views, service),

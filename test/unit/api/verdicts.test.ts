@@ -1,6 +1,7 @@
 /** Each way in which a service stops has a verdict, which an older agent's answer gives too. */
 import t from 'tap';
 import { Fold } from '../../../projections/fold.ts';
+import { rejectingServices } from '../../../projections/verdict/facts.ts';
 import { verdictIn } from '../../../projections/verdict/older.ts';
 import { servicesNow } from '../../../src/api/verdicts.ts';
 import { History, peer } from '../projections/history.ts';
@@ -47,3 +48,27 @@ for (const [cause, { removed, isClone = false, year = 2027 }, fates] of [
       );
     }
   });
+
+t.test('a starting agent judges by the guard that it found', async (t) => {
+  const history = new History();
+  for (const n of [1, 2]) history.member(n);
+  history.service(entry, 1, entry, exit, { on_failure: 'reject' });
+  const views = new Fold();
+  for (const event of history.events) views.apply(event);
+  const pending = { state: 'pending', reason: null } as const;
+  const fates = (guardedAtStart: ReadonlySet<string>) =>
+    views.services.list().map(
+      (service) =>
+        servicesNow({
+          ...{ views, identity: { peerId: entry }, detours: () => new Map(), isClone: () => false },
+          guardedAtStart,
+          clock: { now: () => 0 } as never,
+          outcomes: { deviations: () => [], totals: () => [] },
+          reconcilers: {
+            status: () => [],
+            serviceStatus: () => ({ network: APPLIED, firewall: pending, tproxy: APPLIED, iptun: APPLIED }),
+          },
+        })(service).verdict.traffic,
+    );
+  t.strictSame([fates(new Set()), fates(rejectingServices(views))], [['direct'], ['refused']]);
+});
