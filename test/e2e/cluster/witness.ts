@@ -19,6 +19,8 @@ export const PLANES: readonly Plane[] = ['tcp', 'udp'];
 
 export type Witness = Awaited<ReturnType<typeof startWitness>>;
 
+const SLOW_PROBE_MS = 700;
+
 const python = (name: string) => ['python3', '-S', join(ROOT, 'test/e2e/cluster', name)];
 
 export async function startWitness(lab: Lab) {
@@ -55,10 +57,14 @@ export const between = (notes: readonly Note[], from: number, until: number): re
 function fateOfSecond(notes: readonly Note[], plane: Plane): Fate | undefined {
   if (notes.some(({ kind, words }) => kind === 'clear' && words[0] === (plane === 'tcp' ? 'syn' : 'udp')))
     return 'direct';
-  const fates = notes.flatMap(({ kind, words: [first, direct, all] }) => {
-    if (plane === 'tcp') return kind === 'probe' ? [first] : [];
+  const fates = notes.flatMap(({ kind, words: [first, second, all] }) => {
+    // A probe is dated by its beginning, so one that has waited for its answer says little.
+    if (plane === 'tcp')
+      return kind !== 'probe'
+        ? []
+        : [first === 'carried' && Number(second) > SLOW_PROBE_MS ? 'mixed' : first];
     if (kind !== 'calls') return [];
-    return [first === all ? 'carried' : first === '0' && direct === '0' ? 'blocked' : 'mixed'];
+    return [first === all ? 'carried' : first === '0' && second === '0' ? 'blocked' : 'mixed'];
   });
   return (['carried', 'blocked'] as const).find(
     (fate) => fates.length > 0 && fates.every((one) => one === fate),
