@@ -57,6 +57,9 @@ const ADDED_SINCE_1_5 = ['credential.issued', 'route.narrow_added'];
 /** The fold of version 1.6.0. It and the earlier ones counted these types, and did not read them. */
 const FOLD_OF_1_6 = 19_873_633;
 const ADDED_SINCE_1_6 = ['peer.uplinks_set', 'peer.uplinks_announced'];
+const FOLDS_BEFORE_1_7 = [FOLD_OF_1_4, FOLD_OF_1_5, FOLD_OF_1_6];
+/** The fold of version 1.7.0. Only local types were added since. */
+const FOLD_OF_1_7 = 58_287_510;
 
 function asIn14({ before, after }: Change, { type, entity }: WrittenEvent): Change {
   const kind = /^(license|cluster)\./.test(type) ? type.slice(0, 3) : entity.slice(0, entity.indexOf('_'));
@@ -98,7 +101,7 @@ export function createChanges(): Changes {
     },
     follow(version) {
       followed = version - (this.version - FOLD_VERSION);
-      return [FOLD_OF_1_4, FOLD_OF_1_5, FOLD_OF_1_6, FOLD_VERSION].includes(followed);
+      return [...FOLDS_BEFORE_1_7, FOLD_OF_1_7, FOLD_VERSION].includes(followed);
     },
     nameOf: namesIn(fold),
     members: () => fold.peers.list().flatMap(({ id, membership }) => (membership === 'member' ? [id] : [])),
@@ -113,7 +116,9 @@ export function createChanges(): Changes {
       if (!counts) return viewOf(fold, written) === undefined ? NOTHING : { before: {}, after: {} };
       const data = upcast(written.type, written.version, written.data) ?? written.data;
       const type =
-        followed !== FOLD_VERSION && ADDED_SINCE_1_6.includes(written.type) ? 'newer' : written.type;
+        FOLDS_BEFORE_1_7.includes(followed) && ADDED_SINCE_1_6.includes(written.type)
+          ? 'newer'
+          : written.type;
       const change = applyChange(fold, { ...written, type, data } as unknown as AnyEvent);
       if (fold.roles().refuses(written)) return { before: {}, after: { refused: true } };
       return followed === FOLD_OF_1_4 ? asIn14(change, written) : change;
