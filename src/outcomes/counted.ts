@@ -76,7 +76,6 @@ export function createCountedOutcomes(deps: CountedDeps): OutcomeSource & Recurr
   const streaks = new Map<string, Streak>();
   let last: { readonly state: readonly unknown[]; readonly at: number } | undefined;
   let changedAt = clock.monotonic();
-  let desiredAt = changedAt;
   let isReading = false;
   let failure: string | undefined;
 
@@ -107,7 +106,7 @@ export function createCountedOutcomes(deps: CountedDeps): OutcomeSource & Recurr
     const { service_id, side, outcome, count } = growth;
     const now = clock.monotonic();
     const known = streaks.get(key);
-    const isBehind = now - desiredAt < MAX_PASS_MS && deps.isPending(service_id);
+    const isBehind = now - changedAt < MAX_PASS_MS && deps.isPending(service_id);
     const readings = (known && now - known.grewAt < SETTLE_MS ? known.readings : 0) + Number(!isBehind);
     const isFault = outcome === 'unencrypted' || outcome === 'dropped';
     const isSettled = (!isBehind && now - changedAt > SETTLE_MS) || readings >= LASTING_READINGS;
@@ -154,7 +153,6 @@ export function createCountedOutcomes(deps: CountedDeps): OutcomeSource & Recurr
     ];
     last = { state: [desired.firewall, desired.iptun, deps.applied()], at };
     if (last.state.some((part, index) => part !== before?.state[index])) changedAt = clock.monotonic();
-    if (desired.firewall !== before?.state[0] || desired.iptun !== before.state[1]) desiredAt = changedAt;
     for (const [key, { of, grewAt }] of streaks)
       if (clock.monotonic() - grewAt >= QUIET_MS && !runs.has(of)) streaks.delete(key);
     for (const [key, all] of groupBy(grown, keyOf)) {
