@@ -55,6 +55,12 @@ const claimText = ({ traffic, protocols, cause }: Claim) => `${traffic} (${proto
 const covers = (ms: number) => (one: Period) =>
   Date.parse(one.from) <= ms && (one.until === null || ms < Date.parse(one.until));
 
+const STOP_MS = 5_000;
+const isStopping = ({ effects }: Story, ms: number) =>
+  effects.some(
+    ({ effect, from }) => /^(stopped|restarted)/.test(effect) && ms >= from && ms < from + STOP_MS,
+  );
+
 const wasStopped = (story: Story, site: Site, ms: number) =>
   lasted(story, `stopped ${site}`, ms, 1_000) || lasted(story, `restarted ${site}`, ms, 1_000);
 
@@ -78,6 +84,8 @@ function agrees({ question, workload, ms, claims }: Said, plane: Plane, story: S
   if (seen === undefined || isBeside) return true;
   // A hub joins two carried connections before its own rules are in place.
   if (workload.services.length > 1 && own.some(({ cause }) => cause === 'agent_starting')) return true;
+  // An agent records its stop first, and carries traffic until it has ended.
+  if (seen === 'carried' && own.some(({ cause }) => cause === 'agent_stopped')) return isStopping(story, ms);
   if (said === 'unknown')
     return (
       sites.some((site) => lasted(story, `killed ${site}`, ms, ALIVE_MS)) ||

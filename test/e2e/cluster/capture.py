@@ -1,7 +1,7 @@
 """Watches the packets that arrive at this host from any line. Prints `MS PORT clear KIND SOURCE DESTINATION` for the readable ones.
 
 A packet is readable if it holds the mark of traffic.py, or if it is a SYN to one of the servers in the arguments.
-KIND is `syn`, `tcp`, `udp` or `other`. Like packets are printed ten times a second at most.
+KIND is `syn`, `tcp` (a repeated SYN too), `udp` or `other`. Like packets are printed ten times a second at most.
 """
 import socket, sys, time
 
@@ -13,7 +13,7 @@ tap = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(ALL_PROTOC
 tap.setsockopt(SOL_PACKET, PACKET_IGNORE_OUTGOING, 1)
 tap.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 32 << 20)
 print('ready', flush=True)
-printed = {}
+printed, syns = {}, set()
 while True:
     packet, (_, ethertype, *_) = tap.recvfrom(65536)
     if ethertype == 0x0800:
@@ -30,7 +30,10 @@ while True:
     port = body[at + len(MARK):][:4].decode(errors='replace') if at >= 0 else int.from_bytes(body[2:4], 'big')
     if at < 0 and destination not in SERVERS:
         continue
-    key = (port, 'clear', 'syn' if is_syn else {6: 'tcp', 17: 'udp'}.get(protocol, 'other'), source, destination)
+    is_first = is_syn and body[:8] not in syns
+    if is_first:
+        syns.add(body[:8])
+    key = (port, 'clear', 'syn' if is_first else {6: 'tcp', 17: 'udp'}.get(protocol, 'other'), source, destination)
     now = int(time.time() * 1000)
     if now - printed.get(key, 0) >= 100:
         printed[key] = now

@@ -2,7 +2,7 @@
 import type { Answer } from '../../../cli/answers.ts';
 import { isoTime } from '../../../events/time/hlc.ts';
 import type { Cluster } from './cluster.ts';
-import { endsOf, linesOf, SERVICES, SITES, type Site, sitesOf, WORKLOADS } from './plan.ts';
+import { endsOf, linesOf, SERVICES, SITES, type Site, sitesOf, WORKLOADS, workloadOf } from './plan.ts';
 import type { Effect } from './steps.ts';
 import { lasted, type Story } from './story.ts';
 import { PLANES } from './witness.ts';
@@ -48,6 +48,9 @@ const concerned = ({ host, sites, services }: Alarm): Site[] => {
 
 const byOutage = (alarm: Alarm, had: Had) =>
   concerned(alarm).some((site) => wasSilent(had, site) || had(`no UDP ${site}`));
+/** The dials of a hub fail while the site beyond it is silent. */
+const byOutageOnWay = ({ services }: Alarm, had: Had) =>
+  services.some((name) => sitesOf(workloadOf(name)).some((site) => wasSilent(had, site)));
 /** Two sites behind NAT hear each other only through the head office. */
 const byLostPeer = ({ host, sites }: Alarm, had: Had) =>
   sites.every((site) => partnersOf(host).includes(site)) &&
@@ -88,22 +91,25 @@ const CAUSES: Readonly<Record<string, (alarm: Alarm, had: Had) => boolean>> = {
   'peer-kcp-silent': byOutage,
   'peer-tunnel-closed': byOutage,
   'service-without-route': ({ services }, had) => services.some((name) => had(`unrouted ${name}`)),
+  'service-dials-time-out': byOutageOnWay,
+  'service-dials-fail': byOutageOnWay,
   'traffic-unencrypted': byTampering,
   'traffic-dropped': (alarm, had) => had(`filtered ${alarm.host}`) || byTampering(alarm, had),
   'traffic-failed': (alarm, had) =>
-    byOutage(alarm, had) || alarm.services.some((name) => resetsExplained(name, had)),
+    byOutageOnWay(alarm, had) || alarm.services.some((name) => resetsExplained(name, had)),
   'traffic-lingering': isDirect,
   'traffic-far-side': isDirect,
 };
 
 /** Only the exit in use has the server's socket, so a long outage resets the connections of a service with a fallback. */
 function resetsExplained(name: string, had: Had): boolean {
-  const workload = WORKLOADS.find(({ services }) => services.some((one) => one.name === name));
-  return (workload ? sitesOf(workload) : []).some(
+  const workload = workloadOf(name);
+  return sitesOf(workload).some(
     (site) =>
       had(`stopped ${site}`) ||
       had(`killed ${site}`) ||
-      (workload?.servers.length !== 1 && wasSilent(had, site)),
+      had(`tampered ${site}`) ||
+      (workload.servers.length !== 1 && wasSilent(had, site)),
   );
 }
 
