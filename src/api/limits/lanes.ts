@@ -21,6 +21,16 @@ interface Slot {
   stalledSeconds: number;
 }
 
+/** A handler may return its reply. Fastify never settles that for a client that has gone, so the handler would keep its slot. */
+function settleWithConnection(reply: FastifyReply): void {
+  const gone = clientGone(reply);
+  const value: FastifyReply['then'] = (fulfilled) => {
+    if (gone.aborted || reply.sent) fulfilled();
+    else gone.addEventListener('abort', () => fulfilled());
+  };
+  Object.defineProperty(reply, 'then', { value });
+}
+
 function createLane(name: LaneName, { clock, logger, acknowledgedBytes }: Deps) {
   const { slots, waitSeconds, of } = LANES[name];
   const taken = new Map<FastifyReply, Slot>();
@@ -106,6 +116,7 @@ function createLane(name: LaneName, { clock, logger, acknowledgedBytes }: Deps) 
       const slot = taken.get(reply);
       if (slot === undefined) throw clientGone(reply).reason;
       slot.holds += 1;
+      settleWithConnection(reply);
       try {
         return await handle();
       } finally {
