@@ -109,6 +109,10 @@ const startOf = ({ from }: Span): number => (from === null ? Number.NEGATIVE_INF
 const endOf = ({ until }: Span): number => (until === null ? Number.POSITIVE_INFINITY : Date.parse(until));
 /** Zero if they overlap. */
 const distance = (a: Span, b: Span): number => Math.max(0, startOf(a) - endOf(b), startOf(b) - endOf(a));
+/** An outage is noticed late, so its effects may precede it. The end of the agent is dated early, and explains nothing before it. */
+const mayCause = (cause: Item, effect: Item): boolean =>
+  distance(cause, effect) <= DETECTION_SPREAD_MS &&
+  (!['agent_stopped', 'agent_crashed'].includes(cause.cause) || startOf(cause) <= startOf(effect));
 const byStart = (a: Span, b: Span): number => (a.from ?? '').localeCompare(b.from ?? '');
 const worst = (all: readonly Severity[]): Severity => SEVERITIES.find((one) => all.includes(one)) ?? 'info';
 
@@ -180,7 +184,7 @@ export function incidentsOf(evidence: Evidence): readonly Incident[] {
             one.subject === item.subject ||
             evidence.ends.get(item.subject ?? '')?.includes(one.subject ?? '') === true;
       const [nearest] = (candidates[row] ?? [])
-        .filter((one) => reaches(one) && distance(one, item) <= DETECTION_SPREAD_MS)
+        .filter((one) => reaches(one) && mayCause(one, item))
         .sort((a, b) => distance(a, item) - distance(b, item));
       if (nearest) return nearest;
     }

@@ -116,3 +116,15 @@ t.test('an outage beyond a hub explains the failed connections at the entry', as
     ],
   ]);
 });
+
+t.test('a crash explains nothing that began before it', async (t) => {
+  const periods = [
+    counted('web', 'failed', 9, 14),
+    period('web', 'exit_down', 10, 14),
+    period('web', 'agent_crashed', 14, 20, { traffic: 'unknown' }),
+  ];
+  t.match(
+    told({ periods }).map(([head]) => head),
+    [/^9-14 exit down/, /^14-20 .*agent crashed/],
+  );
+});
