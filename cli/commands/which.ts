@@ -149,7 +149,9 @@ export const which: Run = async (context, input) => {
     );
   for (const name of far?.unknown ?? [])
     context.terminal.note(
-      printable(`Note: the report of the exit ${name} is missing: it does not answer, or is older than 1.7.`),
+      printable(
+        `Note: the report of the exit ${name} is missing: it cannot be asked from here, or is older than 1.7.`,
+      ),
     );
   noteUndated(context, answer, query.at);
   return EXIT.success;
