@@ -44,6 +44,7 @@ const PACKAGES = {
     apk: 'conntrack-tools',
   },
   ethtool: { apt: 'ethtool', dnf: 'ethtool', pacman: 'ethtool', zypper: 'ethtool', apk: 'ethtool' },
+  ping: { apt: 'iputils-ping', dnf: 'iputils', pacman: 'iputils', zypper: 'iputils', apk: 'iputils-ping' },
   'iptables-legacy': {
     apt: 'iptables',
     dnf: 'iptables-legacy',
@@ -106,6 +107,7 @@ export const PROGRAMS_OF_MODE = {
     ...LAB,
     'conntrack',
     'ethtool',
+    'ping',
     'iptables-legacy',
     'iptables-nft',
     'openssl',
