@@ -16,6 +16,29 @@ import { reportToSystemd } from './systemd-notify.ts';
 /** Between two starts where the first was refused for what may pass. The unit gives up after five ends in ten seconds. */
 const PAUSE_MS = 10_000;
 
+/** With the 20 s of a stop, it stays below the unit's TimeoutStopSec. */
+const START_GRACE_MS = 8_000;
+
+/**
+ * Holds SIGTERM back while the agent starts. Its default would end the process like a crash, and reset the connections that the
+ * last agent handed over. The result ends the hold, and sends the signal again if one came.
+ */
+function holdTermination(): () => void {
+  let timer: NodeJS.Timeout | undefined;
+  const hold = (): void => {
+    timer ??= setTimeout(release, START_GRACE_MS);
+  };
+  function release(): void {
+    process.off('SIGTERM', hold);
+    if (timer === undefined) return;
+    clearTimeout(timer);
+    timer = undefined;
+    process.kill(process.pid, 'SIGTERM');
+  }
+  process.on('SIGTERM', hold);
+  return release;
+}
+
 /**
  * Runs the agent until SIGTERM or SIGINT. Returns the exit code. A refusal at start is one line on
  * stderr and exit code 3, so that systemd does not try again what cannot succeed; for what may pass it is 1, after a pause.
@@ -24,6 +47,7 @@ export async function runAgent(
   env: Readonly<Record<string, string | undefined>>,
   options: StartOptions = {},
 ): Promise<number> {
+  const releaseTermination = holdTermination();
   // What `ss -tlnp` and `ps` show.
   process.title = 'arctic';
   boundHeapGrowth();
@@ -46,6 +70,7 @@ export async function runAgent(
     agent = await startAgent(settings, logger, { ...options, store });
   } catch (error) {
     store?.closeUnclaimed();
+    releaseTermination();
     // The command line explains a broken installation.
     if (loadFault(error) !== undefined) throw error;
     if (error instanceof ArcticError) {
@@ -68,5 +93,6 @@ export async function runAgent(
       handler.uninstall();
       resolve(err === undefined ? EXIT.success : EXIT.general);
     });
+    releaseTermination();
   });
 }

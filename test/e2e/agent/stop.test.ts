@@ -1,5 +1,7 @@
+import { readFileSync } from 'node:fs';
 import t from 'tap';
-import { createCluster } from '../scenes/cluster.ts';
+import { createLab } from '../../../ops/lab/lab.ts';
+import { createCluster, eventually } from '../scenes/cluster.ts';
 
 /** Before the agent gives up on stopping in order (20 s), and systemd on the agent (30 s). */
 const IN_ORDER_MS = 15_000;
@@ -27,4 +29,14 @@ t.test('an agent that waits for a hung peer stops in order', { timeout: 120_000 
   t.match(entry.agent.process.output(), /\bstopped\b/);
   t.notMatch(entry.agent.process.output(), /could not stop in order/);
   await forwarded;
+});
+
+t.test('an agent that is stopped while it starts ends in order', { timeout: 120_000 }, async (t) => {
+  const lab = await createLab();
+  t.teardown(() => lab.destroy());
+  const { process } = await lab.startAgent('entry', { wait: false });
+  const title = () => readFileSync(`/proc/${process.pid}/comm`, 'utf8');
+  await eventually('the agent begins to start', async () => title() === 'arctic\n', 60_000);
+  t.match(await process.stop(30_000), { code: 0 });
+  t.match(process.output(), /\bstopped\b/);
 });
