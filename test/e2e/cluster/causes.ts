@@ -143,7 +143,9 @@ export async function falseAlarms({ call, peers, ids }: Cluster, story: Story): 
         uplinks: words.filter((word) => word.startsWith('wan')),
       };
       const ms = Date.parse(data.since ?? event.time);
-      if (!STANDING.includes(alarm.code) && !CAUSES[alarm.code]?.(alarm, hadAt(story, ms)))
+      // A slow setup has conditions of its own, such as a service that has no route yet.
+      if (ms < story.began - 3_000 || STANDING.includes(alarm.code)) continue;
+      if (!CAUSES[alarm.code]?.(alarm, hadAt(story, ms)))
         wrong.push(`${story.when(ms)}: ${host} records ${alarm.code}: ${event.text}`);
     }
   }

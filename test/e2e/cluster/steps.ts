@@ -131,7 +131,7 @@ export const STEPS = {
     weight: 2,
     lasts: false,
     effects: (site) => [`restarted ${site}`],
-    run: (world, site) => world.agents[site].stop().then(() => world.start(site)),
+    run: (world, site) => world.agents[site].process.stop(30_000).then(() => world.start(site)),
   }),
   'cut the line': step<string>({
     targets: LINES,
