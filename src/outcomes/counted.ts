@@ -122,7 +122,7 @@ export function createCountedOutcomes(deps: CountedDeps): OutcomeSource & Recurr
       grewAt: now,
       readings,
       isReported,
-      since: known?.since ?? since,
+      since: known && (known.isReported || known.held > 0) ? known.since : since,
       explainedAt: isDue ? now : known?.explainedAt,
     };
     streaks.set(key, { ...streak, held: isReported || !isSettled ? 0 : held });

@@ -90,6 +90,17 @@ t.test('packets around a change, and during a bypass, raise no alarm', async (t)
   t.strictSame(await seconds(20, () => kernel.clear++), ['bypassed 24']);
 });
 
+t.test('a leak is not dated by the packets of an earlier change', async (t) => {
+  const { clock, kernel, source, seconds } = watch();
+  await seconds(5);
+  Object.assign(kernel, { clear: 4, applied: 'another digest' });
+  await seconds(6);
+  const before = clock.now();
+  await seconds(2, () => kernel.clear++);
+  const leak = source.deviations().find(({ outcome }) => outcome === 'unencrypted');
+  t.ok(leak && leak.since >= before - 1_000);
+});
+
 t.test('the old rules of a slow pass are no fault, but those of a stuck one are', async (t) => {
   const { kernel, desired, seconds } = watch();
   await seconds(15);
