@@ -20,6 +20,7 @@ const SLOW = [
   'kernel/engines/resume',
   'kernel/engines/resume-storm',
   'kernel/firewalls/invented',
+  'kernel/iptun/border',
   'kernel/iptun/changes',
   'kernel/iptun/engine',
   'kernel/iptun/first-packet',

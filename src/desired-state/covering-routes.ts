@@ -6,11 +6,11 @@ import { forEachOf, type Work } from '../../events/slices.ts';
 import type { RouteClass, RouteTable, Spared, TableRoute } from '../../projections/desired/contract.ts';
 import { classKey, classOfRoute } from '../../projections/desired/firewall.ts';
 import { coverageOf, type LocalNetwork } from '../../projections/desired/local-networks.ts';
+import { NarrowedRoutes } from '../../projections/desired/narrowed-routes.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { addressesOf, pairChangedRoutes, RouteTableEditor } from '../../projections/desired/route-table.ts';
 import type { ServiceView } from '../../projections/views.ts';
 import type { CoveringRoute } from './contract.ts';
-import { NarrowedRoutes } from './narrowed-routes.ts';
 
 export interface CoverageInputs {
   readonly captured: RouteTable;

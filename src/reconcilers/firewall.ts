@@ -153,6 +153,8 @@ export function createFirewallReconciler(
     desired: deps.desired,
 
     async observe(scope: ObserveScope = 'full') {
+      // The rules must be repaired even where no sweep succeeds.
+      if (scope === 'full') await sweeps.repeatFailed().catch(() => undefined);
       const desired = deps.desired();
       const { known, enabled: families } = await look();
       return {

@@ -6,7 +6,7 @@ import type { IpFamily, Kernel, KernelFeatures } from '../kernel/contract.ts';
 import { hostWord } from '../kernel/nft/expressions.ts';
 import type { Difference, ObserveScope, Plan, Reconciler } from './contract.ts';
 import { elementNames } from './firewall/element-names.ts';
-import { type RouteMaps, routeMaps } from './firewall/route-maps.ts';
+import { NO_VALUES, type RouteMaps, routeMaps } from './firewall/route-maps.ts';
 import { isCapturing } from './firewall/ruleset.ts';
 import { shapeOf } from './firewall/select.ts';
 import type { SysctlMemory } from './firewall/sysctls.ts';
@@ -18,7 +18,6 @@ import {
   carriesIpv6,
   type DesiredTunnels,
   deviceName,
-  entryMarks,
   marksOfServices,
   restingMarks,
 } from './iptun/desired.ts';
@@ -32,7 +31,8 @@ import {
   setParameters,
 } from './iptun/parameters.ts';
 import { forgetMisled, testOpeners } from './iptun/passing-flows.ts';
-import { appliedStatus, planPeers } from './iptun/peers.ts';
+import { appliedStatus, closed, planPeers } from './iptun/peers.ts';
+import { createPermits } from './iptun/permits.ts';
 import {
   addTunnelRouting,
   deleteTunnelRouting,
@@ -75,7 +75,7 @@ export interface ObservedIptun {
 
 export interface IptunPlan extends Plan {
   readonly config: TunnelConfig;
-  /** While the rules change: peers that come or go have a device, but no exit here. */
+  /** While the rules change: the engine admits no packet for which they are not ready. */
   readonly meanwhile: TunnelConfig;
   readonly desired: DesiredTunnels;
   readonly tables: TablesPlan;
@@ -92,6 +92,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
   const tables = createTables([TUNNEL_TABLE], SECOND_LOOK, { nft: kernel.nft, pause, initialSet: TESTING });
   const sweeps = createSweeps();
   const configOf = createTunnelConfig(deps.endpointOf, deps.pathsOf);
+  const permitsOf = createPermits();
   let owned: boolean | undefined;
   let features: KernelFeatures | undefined;
   let mss: ObservedClamps | undefined;
@@ -127,7 +128,8 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
   );
 
   /** The frame stays the same object while only routes change within their classes. */
-  function compile(desired: DesiredTunnels): Ruleset {
+  async function compile(desired: DesiredTunnels): Promise<Ruleset> {
+    const permits = await inSlices(permitsOf(desired));
     const { services, classes } = desired.firewall;
     const { values, names } = marksOf(desired.iptun, services);
     const key = JSON.stringify([
@@ -135,16 +137,17 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
       features?.ctZones,
       features?.ctLabels,
       desired.tproxy.exits.length > 0,
-      entryMarks(desired),
+      permits.exact,
+      shapeOf(permits.classes),
       isCapturing(desired.firewall),
       mss?.clamps,
       shapeOf(classes),
     ]);
     if (compiled?.key !== key || compiled.values !== values) {
-      const frame = compileTunnelRuleset(desired, owned ?? false, mss?.clamps, features);
+      const frame = compileTunnelRuleset(desired, owned ?? false, mss?.clamps, features, permits);
       compiled = { key, values, frames: frame ? [canonicalFrame(frame)] : [] };
     }
-    maps = routeMaps(classes, values, maps);
+    maps = new Map([...routeMaps(classes, values, maps), ...routeMaps(permits.classes, NO_VALUES, maps)]);
     return { frames: compiled.frames, maps, names };
   }
 
@@ -198,7 +201,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
         known,
         desired.iptun.peers.map((peer) => peer.mark),
       ),
-      tables: await tables.observe(scope, compile(desired).maps),
+      tables: await tables.observe(scope, (await compile(desired)).maps),
     };
   }
 
@@ -209,7 +212,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
   ): Promise<IptunPlan> {
     const { values } = marksOf(desired.iptun, desired.firewall.services);
     const peers = planPeers(await inSlices(configOf(desired, values)), engine.configured());
-    const planned = await inSlices(tables.plan(compile(desired), held));
+    const planned = await inSlices(tables.plan(await compile(desired), held));
     const differences = [
       ...peers.differences,
       ...(observed ? compareHost(desired, observed) : []),
@@ -285,8 +288,10 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
       applied = undefined;
       await sweeps.finished();
       if (scope === 'shutdown') return;
+      const { peers } = engine.configured();
+      if (peers.length > 0) await engine.configure({ peers: peers.map(closed) });
       await removeTunnels(deps);
-      if (engine.configured().peers.length > 0) await engine.configure({ peers: [] });
+      if (peers.length > 0) await engine.configure({ peers: [] });
     },
   };
 }

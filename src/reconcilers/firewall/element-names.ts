@@ -33,8 +33,9 @@ export function elementNames(
       return { item: `element ${describeKey(set, element.key)} of map ${set}` };
     },
     value(data) {
-      const service = data === undefined ? undefined : byMark.get(data);
-      return service === undefined ? `mark ${data ?? 'none'}` : `to ${nameOf(service)}`;
+      if (data === undefined) return 'present';
+      const service = byMark.get(data);
+      return service === undefined ? `mark ${data}` : `to ${nameOf(service)}`;
     },
   };
 }

@@ -31,13 +31,15 @@ export interface RouteMap extends NftExpectedSet {
 /** By name. */
 export type RouteMaps = ReadonlyMap<string, RouteMap>;
 
-const NO_VALUES: MapValues = new Map();
+/** In place of values, it makes sets. */
+export const NO_VALUES: MapValues = new Map();
 
 function elementOf(row: Row, values: MapValues): RouteElement {
   const route = 'service_id' in row ? row : 'route' in row ? row.route : undefined;
-  return route
-    ? { key: row.addresses, data: values.get(route.service_id) ?? '', route }
-    : { key: row.addresses };
+  if (route === undefined) return { key: row.addresses };
+  return values === NO_VALUES
+    ? { key: row.addresses, route }
+    : { key: row.addresses, data: values.get(route.service_id) ?? '', route };
 }
 
 function mapOf(name: string, one: SortedClass<Row>, values: MapValues): RouteMap {
@@ -73,7 +75,7 @@ export function routeMaps(classes: readonly RouteClass[], values: MapValues, bef
     maps.set(name, known?.blocks === one.blocks && known.values === its ? known : mapOf(name, one, its));
   };
   for (const one of classes) {
-    if (!one.narrowed) put(className(one), one, values);
+    if (!one.narrowed && !one.pieces) put(className(one), one, values);
     for (const head of one.pieces ?? []) put(mapName({ of: one, head }), head, values);
     for (const cells of one.cells ?? []) put(cellsName(one, cells), cells, NO_VALUES);
     for (const spared of one.spared ?? []) put(sparedName(one, spared), spared, NO_VALUES);

@@ -10,6 +10,7 @@ import {
   loadMeta,
   loadPayload,
   lookupMap,
+  lookupSet,
   maskBytes,
   maskRegister,
   matchFamily,
@@ -28,6 +29,8 @@ export type ClassHead = Head & {
   readonly spared?: readonly Head[];
   readonly pieces?: readonly Head[];
   readonly cells?: readonly Head[];
+  /** The class holds the routes of the peer behind this device. It has sets instead of maps. */
+  readonly device?: string;
 } & Pick<RouteClass, 'kept' | 'home'>;
 
 /** One map. `head` describes its key. */
@@ -37,7 +40,7 @@ export interface Lookup {
 }
 
 export const lookupsOf = (classes: readonly ClassHead[]): readonly Lookup[] =>
-  classes.flatMap((of) => (of.narrowed ? (of.pieces ?? []) : [of]).map((head) => ({ of, head })));
+  classes.flatMap((of) => (of.pieces ?? (of.narrowed ? [] : [of])).map((head) => ({ of, head })));
 
 /** The same text while the chains for these classes stay the same. */
 export const shapeOf = (classes: readonly ClassHead[]): string =>
@@ -52,10 +55,10 @@ export const shapeOf = (classes: readonly ClassHead[]): string =>
     .join();
 
 /** `m4_s16_d24`: IPv4, source /16 and destination /24; a side that is not looked at is left out. Narrowed routes have `n`. */
-export function className({ family, source_length, dest_length, narrowed }: ClassHead): string {
+export function className({ family, source_length, dest_length, narrowed, device }: ClassHead): string {
   const source = source_length === null ? '' : `_s${source_length}`;
   const dest = dest_length === null ? '' : `_d${dest_length}`;
-  return `${narrowed ? 'n' : 'm'}${family === 'ipv4' ? 4 : 6}${source}${dest}`;
+  return `${device ? `${device}_` : ''}${narrowed ? 'n' : 'm'}${family === 'ipv4' ? 4 : 6}${source}${dest}`;
 }
 
 /** Of pieces `n4_d16_in24_port12`: the class, the length of an excepted cell, and the rest of the key. */
@@ -104,7 +107,7 @@ export const ADDRESSES = {
   ipv6: { length: 16, source: 8, dest: 24 },
 } as const;
 
-const ICMP_HEADER = 8;
+export const ICMP_HEADER = 8;
 /** The types of RFC 792 and RFC 4443. */
 export const ICMP = {
   ipv4: {
@@ -183,7 +186,7 @@ function outsideOfCells({ of, head }: Lookup, view: View): readonly NftExpressio
 }
 
 /** Matches a packet that a route of the map claims, and leaves the route's mark in the first register. */
-function matchClass(one: Lookup, view: View): readonly NftExpression[] {
+export function matchClass(one: Lookup, view: View): readonly NftExpression[] {
   const { of, head } = one;
   return [
     ...(head.reads === 'hidden' ? matchHidden(of.family, view) : []),
@@ -191,7 +194,7 @@ function matchClass(one: Lookup, view: View): readonly NftExpression[] {
     ...outsideOfCells(one, view),
     ...loadKey(head, view),
     ...loadTraffic(head, view),
-    lookupMap(mapName(one)),
+    (of.device ? lookupSet : lookupMap)(mapName(one)),
   ];
 }
 

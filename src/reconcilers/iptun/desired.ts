@@ -50,9 +50,3 @@ export function marksOfServices({
 /** Of the tunnels whose peers are out of reach, and passed by. */
 export const restingMarks = ({ iptun }: Pick<DesiredTunnels, 'iptun'>): readonly number[] =>
   iptun.peers.filter((peer) => peer.rests === true).map((peer) => peer.mark);
-
-/** Of the tunnels whose peers have a service that exits here. */
-export function entryMarks({ iptun, tproxy }: DesiredTunnels): readonly number[] {
-  const entries = new Set(tproxy.exits.map(({ peer_id }) => peer_id));
-  return iptun.peers.filter(({ peer_id }) => entries.has(peer_id)).map(({ mark }) => mark);
-}

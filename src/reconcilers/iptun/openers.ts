@@ -7,7 +7,7 @@
  *   Answer                                           Evidence                           Until the next question
  *   to a client whose packets a route has claimed    the map `expected` (way-back.ts)   one is dropped, the others pass untracked
  *   of this site to a flow that the far site began   the set `answering`                dropped, for 5 s at most
- *   out of the tunnel of a peer that is no entry     the tunnel                         dropped
+ *   out of a tunnel, and permitted by no route       border.ts                          dropped
  *
  * A new table has no such memory. In its first seconds it holds back a packet from a routed network, unless its ports are those
  * of a question. The client of a running call sends anyway, and so opens the entry. A program that only answers stays silent.
@@ -28,14 +28,13 @@ import {
   matchInputInterface,
   matchL4Protocol,
   matchLocalDestination,
-  notInSet,
   renewInSet,
   setCtLabel,
   verdict,
 } from '../../kernel/nft/expressions.ts';
 import { flowSet, forEachKey, ifOpenerIsKnown, matchPort } from '../firewall/flow-keys.ts';
 import { LABEL } from '../firewall/labels.ts';
-import { devicesSet, isReply, notAnError, sentByThisHost, toAnotherHost } from '../firewall/packets.ts';
+import { isReply, notAnError, sentByThisHost, toAnotherHost } from '../firewall/packets.ts';
 import { type ClassHead, FAMILIES, ifRouted } from '../firewall/select.ts';
 import { DEVICES } from './desired.ts';
 import { strikeOut } from './drop-probes.ts';
@@ -50,7 +49,6 @@ export const TESTING: NftSet = {
 };
 /** Shorter than any timeout of conntrack, so that a host can soon begin a flow of its own with the same ports. */
 const ANSWERING_MS = 5_000;
-const ENTRIES = 'entries';
 
 const back = verdict('return');
 const fromTunnel = matchInputInterface(DEVICES);
@@ -58,12 +56,10 @@ const udp = matchL4Protocol(17);
 const notUdp = [loadMeta('l4proto'), compare('!=', '11')];
 const portsOfAnswer = [...udp, ...matchPort('source', 'server'), ...matchPort('dest', 'client')];
 /** It is no fault, so the probes do not count it. */
-const discard = goTo('discard');
+export const discard = goTo('discard');
 
-/** `entries`: the marks of the tunnels whose peers have a service that exits here. */
-export const openerSets = (entries: readonly number[]): readonly NftSet[] => [
+export const openerSets: readonly NftSet[] = [
   { ...TESTING, elements: [] },
-  devicesSet(ENTRIES, entries),
   ...FAMILIES.map((family) => ({ ...flowSet('answering', family), timeoutMs: ANSWERING_MS })),
 ];
 
@@ -105,10 +101,6 @@ export const openerChains = (classes: readonly ClassHead[], isExit: boolean): re
         lookupSet(`answering_${family}`),
         discard,
       ]),
-      {
-        comment: 'this peer only answers',
-        expressions: [...fromTunnel, loadMeta('iifname'), notInSet(ENTRIES), discard],
-      },
       { comment: 'sent by this host', expressions: [...sentByThisHost, back] },
       {
         comment: 'it may answer a running call',

@@ -21,15 +21,27 @@ export function appliedStatus(stats: TunnelPeerStats): ServiceReconcileStatus {
 const isSameSide = (a: TunnelSide, b: TunnelSide): boolean =>
   a.fallback === b.fallback && isSameRoutes(a.classes, b.classes);
 
-const withoutExit = (peer: TunnelPeer): TunnelPeer => ({
-  ...peer,
-  policy: { ...peer.policy, exits: { fallback: null, classes: [] } },
-});
+const NONE: TunnelSide = { fallback: null, classes: [] };
+const hasEntries = ({ policy }: TunnelPeer): boolean => !isSameSide(policy.entries, NONE);
+
+/** The peer keeps its device, and the engine admits none of its packets. */
+export const closed = (peer: TunnelPeer): TunnelPeer => ({ ...peer, policy: { entries: NONE, exits: NONE } });
+
+/**
+ * A packet must not arrive before the rules for it. A question would never be masqueraded, and the engine takes any packet from
+ * a routed network for an answer (border.ts).
+ */
+function untilRules(peer: TunnelPeer, before: TunnelPeer | undefined): TunnelPeer {
+  if (before === undefined) return closed(peer);
+  return hasEntries(before) || !hasEntries(peer)
+    ? peer
+    : { ...peer, policy: { ...peer.policy, entries: NONE } };
+}
 
 /** A policy that did not change stays the engine's own object, so the engine does not encode it again. */
 export function planPeers(desired: TunnelConfig, observed: TunnelConfig) {
   const leaving = new Map(observed.peers.map((peer) => [peer.peerId, peer]));
-  const known = new Set(leaving.keys());
+  const known = new Map(leaving);
   const peers = desired.peers.map((peer) => {
     const policy = leaving.get(peer.peerId)?.policy;
     leaving.delete(peer.peerId);
@@ -47,14 +59,10 @@ export function planPeers(desired: TunnelConfig, observed: TunnelConfig) {
     (a, b) => a.policy === b.policy && isDeepStrictEqual(a, b),
   );
   const config = { peers };
-  if (leaving.size === 0 && peers.length === known.size) return { differences, config, meanwhile: config };
-  // A flow that arrives before the rules of its tunnel would never be masqueraded.
-  const coming = peers.map((peer) => (known.has(peer.peerId) ? peer : withoutExit(peer)));
-  return {
-    differences,
-    config,
-    meanwhile: { peers: [...coming, ...Array.from(leaving.values(), withoutExit)] },
-  };
+  const early = peers.map((peer) => untilRules(peer, known.get(peer.peerId)));
+  const isSame = leaving.size === 0 && early.every((peer, at) => peer === peers[at]);
+  const meanwhile = isSame ? config : { peers: [...early, ...Array.from(leaving.values(), closed)] };
+  return { differences, config, meanwhile };
 }
 
 function describePeer({ device, endpoint, paths, policy, limits }: TunnelPeer): string {

@@ -1,7 +1,6 @@
 import { LOCAL_DELIVERY, MARK } from '../../../projections/desired/contract.ts';
 import type { KernelFeatures, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
 import {
-  bitwise,
   compare,
   goTo,
   hostWord,
@@ -26,10 +25,8 @@ import {
   sourceNat,
   storeCtMark,
   storeMeta,
-  verdict,
 } from '../../kernel/nft/expressions.ts';
-import { matchAccepted } from '../firewall/admission.ts';
-import { BEFORE_RAW, BEFORE_SOURCE_NAT, BEHIND_FILTERS, base } from '../firewall/hooks.ts';
+import { BEFORE_SOURCE_NAT, BEHIND_FILTERS, base } from '../firewall/hooks.ts';
 import { forKernel, LABEL } from '../firewall/labels.ts';
 import {
   accept,
@@ -45,7 +42,6 @@ import {
   matchIntoTunnel,
   matchKind,
   matchLoopback,
-  matchSyn,
   notAnError,
   onLinkOnly,
   pairsSet,
@@ -66,38 +62,31 @@ import {
 } from '../firewall/select.ts';
 import type { SecondLook } from '../firewall/swap.ts';
 import type { TableFrame } from '../firewall/table-frame.ts';
-import {
-  DEVICES,
-  type DesiredTunnels,
-  deviceName,
-  entryMarks,
-  marksOfServices,
-  restingMarks,
-} from './desired.ts';
-import { probe, probeChains, probeSets, strikeOut } from './drop-probes.ts';
+import { borderChains, borderSet } from './border.ts';
+import { DEVICES, type DesiredTunnels, deviceName, marksOfServices, restingMarks } from './desired.ts';
+import { probe, probeChains, probeSets } from './drop-probes.ts';
 import { clampChains, type MssClamps } from './mss-clamps.ts';
 import { checkOpener, openerChains, openerSets } from './openers.ts';
+import { earlyChains, lateChains, notTcp } from './outer-chains.ts';
+import type { Permits } from './permits.ts';
 import { keptRules, TRANSIT, transitChain, transitSet } from './transit.ts';
 import { compileTwins, keepTwinsApart, PAIRS, TUNNELS } from './twins.ts';
 import { passUnseenAnswers, unseenAnswerChain } from './unseen-answers.ts';
 import {
   answerUntracked,
   bypass,
-  expectAnswer,
-  expectAnswerFromTunnel,
   followReplies,
   leaveTunnel,
   recallTunnel,
   rememberTunnel,
-  trackAsAsked,
   wayBackChains,
   wayBackSets,
-  withholdAnswers,
 } from './way-back.ts';
 
 /**
  * Compiles what is desired into `table inet arctic_iptun`. Pure.
  *
+ *   border       a peer's packet must answer a flow, or have a route that permits it (border.ts).
  *   prerouting   out of a tunnel: a connection remembers the tunnel (way-back.ts), and nothing more is decided.
  *                An answer goes the way its connection came: into that tunnel, or directly. What a route or an arrival
  *                interface claims gets the target peer's mark; an `ip rule` leads it to the peer's TUN device.
@@ -124,6 +113,7 @@ export function compileTunnelRuleset(
   owned: boolean,
   clamps: MssClamps = {},
   { ctZones = true, ctLabels = true }: Partial<KernelFeatures> = {},
+  permits: Permits = { exact: [], classes: [] },
 ): TableFrame | undefined {
   if (desired.iptun.peers.length === 0) return undefined;
   const marks = marksOfServices(desired);
@@ -164,6 +154,7 @@ export function compileTunnelRuleset(
   ];
   const chains = [
     ...earlyChains(isExit, capturesTcp),
+    ...borderChains(permits),
     preroutingChain(capturesTcp, isExit),
     ...openerChains(classes, isExit),
     capturedChain,
@@ -190,18 +181,14 @@ export function compileTunnelRuleset(
       ...sets,
       pairs,
       ...wayBackSets,
-      ...openerSets(entryMarks(desired)),
+      borderSet(permits),
+      ...openerSets,
       ...probeSets,
       ...(twins?.sets ?? []),
     ],
     chains: forKernel(chains, ctLabels),
   };
 }
-
-const notTcp: NftRule = {
-  comment: "TCP is the TCP engine's",
-  expressions: [...matchL4Protocol(IPPROTO_TCP), accept],
-};
 
 /** Of a connection that came out of a tunnel. */
 const cameByTunnel = matchCtKind(MARK.tunnel);
@@ -232,58 +219,6 @@ const answers = (sent: readonly NftExpression[] = []): readonly NftRule[] => [
   { comment: 'answers go the way their connection came', expressions: [...isReply, accept] },
   answerUntracked,
   { comment: 'untracked answers to a tunnel', expressions: [...matchKind(MARK.tunnel), ...sent, probe] },
-];
-
-/** Before the chains of other programs. */
-const earlyChains = (isExit: boolean, capturesTcp: boolean): readonly NftChain[] => [
-  {
-    name: 'received',
-    base: base('filter', 'prerouting', BEFORE_RAW),
-    rules: [
-      notTcp,
-      { comment: 'an answer', expressions: [trackAsAsked] },
-      { comment: 'out of a tunnel', expressions: [...fromTunnel, probe] },
-    ],
-  },
-  {
-    name: 'sent',
-    base: base('filter', 'output', BEFORE_RAW),
-    rules: [
-      ...(capturesTcp
-        ? [
-            {
-              comment: 'replies of the TCP engine',
-              expressions: [...matchAccepted(loadMeta('mark')), ...tcp, probe],
-            },
-          ]
-        : []),
-      notTcp,
-      { comment: 'sockets of the agent', expressions: [...matchKind(MARK.own), accept] },
-      ...(isExit ? [{ comment: 'an answer', expressions: [trackAsAsked] }] : []),
-    ],
-  },
-  {
-    name: 'source_checks',
-    base: base('filter', 'prerouting'),
-    rules: [
-      {
-        comment: 'not back into it, by a mark that others took from conntrack',
-        expressions: [...fromTunnel, ...matchMark(MARK.service, MARK.ours), ...setMark(0)],
-      },
-      {
-        // As what this host sends, or the question would be answered past our rules (policy-rules.ts).
-        comment: 'firewalls that check sources find the way back',
-        expressions: [
-          ...fromTunnel,
-          ...matchMark(0),
-          loadMeta('iifname'),
-          lookupMap(TUNNELS),
-          bitwise(hostWord(~MARK.sent >>> 0), hostWord(MARK.sent)),
-          storeMeta('mark'),
-        ],
-      },
-    ],
-  },
 ];
 
 const preroutingChain = (capturesTcp: boolean, isExit: boolean): NftChain => ({
@@ -420,64 +355,6 @@ const outputChain = (isHub: boolean): NftChain => ({
     { comment: 'claimed by a route', expressions: [...matchKind(MARK.tunnel), ...markSent, probe] },
   ],
 });
-
-/** Behind the filters of other programs. A host that captures no TCP probes none. */
-const lateChains = (isExit: boolean, capturesTcp: boolean): readonly NftChain[] => [
-  {
-    name: 'delivered',
-    base: base('filter', 'input', BEHIND_FILTERS),
-    rules: [...(capturesTcp ? [...strikeOut, notTcp] : [notTcp, ...strikeOut]), ...expectAnswer],
-  },
-  {
-    name: 'leaving',
-    base: base('filter', 'postrouting', BEFORE_SOURCE_NAT),
-    rules: [
-      {
-        comment: 'only forwarded',
-        expressions: [
-          loadMeta('iif'),
-          compare('!=', hostWord(0)),
-          ...matchCtLabel([LABEL.carried, LABEL.opener], false),
-          ...matchInputInterface(DEVICES, '!='),
-          ...matchOutputInterface(DEVICES, '!='),
-          accept,
-        ],
-      },
-      { comment: 'may be an answer', expressions: [...matchCtLabel(LABEL.opener), jumpTo('answers_only')] },
-      ...(isExit
-        ? [
-            {
-              comment: 'the same, not tracked',
-              expressions: [...matchCtState('untracked'), jumpTo('answers_only')],
-            },
-          ]
-        : []),
-      capturesTcp
-        ? {
-            // A SYN proxy of the host has answered the captured SYN, and the client goes on.
-            comment: 'no sign that a captured SYN has passed',
-            expressions: [loadMeta('iif'), compare('!=', hostWord(0)), ...tcp, ...matchSyn('!='), accept],
-          }
-        : notTcp,
-      ...strikeOut,
-    ],
-  },
-  {
-    name: 'answers_only',
-    rules: [
-      ...[DEVICES, 'lo'].map((device) => ({
-        comment: `by ${device}`,
-        expressions: [...matchOutputInterface(device), verdict('return')],
-      })),
-      ...withholdAnswers,
-    ],
-  },
-  {
-    name: 'left',
-    base: base('filter', 'postrouting', BEHIND_FILTERS),
-    rules: [notTcp, ...expectAnswer, expectAnswerFromTunnel],
-  },
-];
 
 /** What the first look has sent into a tunnel. */
 const taken: NftRule = {

@@ -73,7 +73,7 @@ export const wayBackSets: readonly NftSet[] = [
 
 const forgetCopy = [loadCt('id'), loadImmediate(hostWord(0), 1), deleteFromMap(COPIES, 1)];
 const keepCopy = [loadCt('id'), loadCt('mark', 1), renewInMap(COPIES, 1)];
-const restoreCopy = [loadCt('id'), lookupMap(COPIES), storeCtMark()];
+export const restoreCopy = [loadCt('id'), lookupMap(COPIES), storeCtMark()];
 
 /** Before any rule reads the connection's mark. Another program may have overwritten it, even with the mark of a packet of ours. */
 export const recallTunnel: readonly NftRule[] = [

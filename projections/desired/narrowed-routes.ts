@@ -1,9 +1,9 @@
 /** Keeps the pieces of one class of narrowed routes current. A change cuts only the routes with its prefixes again. */
 import { forEachOf, type Work } from '../../events/slices.ts';
-import type { Cell, Piece, RouteClass, SortedClass, TableRoute } from '../../projections/desired/contract.ts';
-import { addToSum } from '../../projections/desired/firewall-digest.ts';
-import { cutRivals } from '../../projections/desired/pieces.ts';
-import { pairChangedRows, RouteTableEditor, rivalsAt } from '../../projections/desired/route-table.ts';
+import type { Cell, Piece, RouteClass, SortedClass, TableRoute } from './contract.ts';
+import { addToSum } from './firewall-digest.ts';
+import { cutRivals } from './pieces.ts';
+import { pairChangedRows, RouteTableEditor, rivalsAt } from './route-table.ts';
 
 interface Cut {
   readonly cells: readonly Cell[];
