@@ -5,7 +5,7 @@ import { supports } from '../../events/features.ts';
 import { schemeOf } from '../../events/net/endpoint.ts';
 import { likenessOf } from '../../events/succession.ts';
 import { isoTime } from '../../events/time/hlc.ts';
-import { isCarried } from '../../projections/desired/relevant.ts';
+import { isCarried, namedExits } from '../../projections/desired/relevant.ts';
 import { ignoredRoutes } from '../../projections/narrowed-routes.ts';
 import { fullMembers, limitedMembers, unreviewedRefusals, usesRoles } from '../../projections/roles.ts';
 import type { ServiceView, Views } from '../../projections/views.ts';
@@ -244,6 +244,24 @@ function uplinkFacts({ views, paths, identity }: ApiContext): readonly UplinkFac
     });
 }
 
+/** A hub passes its clients' addresses on, so a limited member also feeds the services of its exits. */
+function routesWithAnySource(views: Views): RoleFacts['anySource'] {
+  const services = views.services.list();
+  return services
+    .filter(({ fully_transparent }) => fully_transparent)
+    .flatMap(({ id, name, source_peer_id: entry }) => {
+      const feeders = services
+        .filter((one) => namedExits(one).includes(entry))
+        .map((one) => one.source_peer_id);
+      const member = limitedMembers(views).find((one) => one.id === entry || feeders.includes(one.id))?.name;
+      if (member === undefined) return [];
+      for (const route of views.routes.eachOf(id))
+        if (route.source_cidr === null && route.dest_cidr !== null)
+          return { service: name, id, route: route.id, member };
+      return [];
+    });
+}
+
 function roleFacts(views: Views): RoleFacts {
   const { terms, lastSeqOf } = views.roles();
   const full = fullMembers(views);
@@ -253,6 +271,7 @@ function roleFacts(views: Views): RoleFacts {
   return {
     full: full.map(({ name }) => name),
     tooOld: tooOld.map(({ name }) => name),
+    anySource: routesWithAnySource(views),
     limited: limitedMembers(views).map(({ id, name }) => {
       const { count, last } = unreviewedRefusals(views, id) ?? {};
       return {

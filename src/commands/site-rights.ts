@@ -78,11 +78,26 @@ export function* requiringSiteRights(views: Views, site: PeerId, events: readonl
     throw refuse(`may change only the services that begin at ${name}, and ${service?.name ?? id} does not`);
   };
 
+  /** The server of a transparent service sees the source that the entry states. */
+  function* requireNamedSource(id: string, source: string | null | undefined): Work {
+    const service = views.services.get(id as ServiceId);
+    if (!service?.fully_transparent) return;
+    let isNamed = false;
+    yield* forEachOf(views.routes.eachOf(service.id), ({ source_cidr: named }) => {
+      isNamed ||= named === null || (source != null && isWithin(source, named));
+    });
+    if (!isNamed)
+      throw refuse(
+        `may use only the sources that the routes of the transparent service ${service.name} name`,
+      );
+  }
+
   for (const event of events) {
     yield;
     if (addsRoute(event)) {
       requireOwn(event.data.service_id);
       requireReached(event.data);
+      yield* requireNamedSource(event.data.service_id, event.data.source_cidr);
       continue;
     }
     switch (event.type) {
@@ -107,6 +122,8 @@ export function* requiringSiteRights(views: Views, site: PeerId, events: readonl
       case 'route.choice_set':
         requireOwn(event.data.service_id);
         requireReached({ ...views.routes.get(event.entity as RouteKey), ...event.data });
+        if ('source_cidr' in event.data)
+          yield* requireNamedSource(event.data.service_id, event.data.source_cidr);
         break;
       case 'route.include_local_set':
       case 'route.deleted':

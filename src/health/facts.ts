@@ -443,4 +443,11 @@ export interface RoleFacts {
     readonly eventsLeft: number;
     readonly refused: { readonly count: number; readonly lastType: string } | null;
   }[];
+  /** Transparent services that a limited member feeds, and one of their routes that names no source. */
+  readonly anySource: readonly {
+    readonly service: string;
+    readonly id: string;
+    readonly route: number;
+    readonly member: string;
+  }[];
 }

@@ -41,6 +41,20 @@ export const ROLE_CONDITIONS: readonly Condition[] = [
         })),
   },
   {
+    code: 'service-any-source',
+    severity: 'warning',
+    area: 'services',
+    summary: 'A limited member can use any source address in a transparent service.',
+    symptoms: [],
+    dependsOn: ['left-cluster'],
+    detect: ({ roles }) =>
+      roles?.anySource.map(({ service, id, route, member }) => ({
+        subject: service,
+        text: `route ${route} of the transparent service ${service} names no source, so the limited member ${member} can appear to its servers as any host.`,
+        remedy: `Name the clients' network, on a full member: arctic routes update ${route} --service ${id} --source-cidr NETWORK`,
+      })),
+  },
+  {
     code: 'one-full-member',
     severity: 'info',
     area: 'peers',

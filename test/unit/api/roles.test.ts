@@ -79,6 +79,29 @@ t.test("the widest reach does not include the exit's loopback", async (t) => {
   t.match(await add('0.0.0.0/0'), { status: 201 });
 });
 
+t.test('in a transparent service it uses only the sources that a full member has named', async (t) => {
+  const { send, token, identity, branch, asBranch } = await withBranch(t);
+  const ends = { source_peer_id: branch, target_peer_id: identity.peerId };
+  const body = { ...ends, transport_type: 'tcp', requires_interface: true, fully_transparent: true };
+  const path = `/v1/services/${(await send('POST', '/v1/services', { token, body })).body.id}/routes`;
+  const route = (source_cidr?: string) => ({
+    routes: [{ priority: 1, dest_cidr: '10.2.1.0/24', source_cidr }],
+  });
+  const codes = async () =>
+    (await send('GET', '/v1/cluster/status', { token })).body.conditions.map(
+      ({ code }: { code: string }) => code,
+    );
+  await send('POST', path, { token, body: route('10.1.0.0/16') });
+  t.match(await asBranch('POST', path, { body: route('10.1.7.0/24') }), { status: 201 });
+  const refusal = { status: 403, body: { error: /only the sources/ } };
+  for (const source of ['10.3.0.0/24', '10.0.0.0/8', undefined])
+    t.match(await asBranch('POST', path, { body: route(source) }), refusal, source ?? 'no source');
+  t.match(await asBranch('PUT', `${path}/1`, { body: { source_cidr: '10.3.0.0/24' } }), refusal);
+  t.notOk((await codes()).includes('service-any-source'));
+  await send('POST', path, { token, body: route() });
+  t.ok((await codes()).includes('service-any-source'));
+});
+
 t.test('a request that is forwarded to it carries a token that works nowhere else', async (t) => {
   const seen: string[] = [];
   const server = createServer(({ headers }, answer) => {

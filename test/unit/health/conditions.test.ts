@@ -21,7 +21,7 @@ const NOW = Date.parse('2026-06-01T12:00:00Z');
 
 /** Everything known, and nothing the matter. */
 const BRANCH = { id: 'peer_01JD0000000000000000000002', name: 'paris', eventsLeft: 5_000, refused: null };
-const ROLES = { full: ['london', 'rome'], tooOld: [], limited: [BRANCH] };
+const ROLES = { full: ['london', 'rome'], tooOld: [], limited: [BRANCH], anySource: [] };
 
 const UPLINK = {
   peerId: BRANCH.id,
@@ -366,6 +366,12 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
     roles: { ...ROLES, limited: [{ ...BRANCH, refused: { count: 2, lastType: 'peer.removed' } }] },
   },
   'log-share-low': { roles: { ...ROLES, limited: [{ ...BRANCH, eventsLeft: 10 }] } },
+  'service-any-source': {
+    roles: {
+      ...ROLES,
+      anySource: [{ service: 'web', id: 'svc_01JD0000000000000000000001', route: 1, member: 'paris' }],
+    },
+  },
   'one-full-member': { roles: { ...ROLES, full: ['london'] } },
   'peer-ignores-roles': { roles: { ...ROLES, tooOld: ['rome'] } },
   'cluster-open': { admission: { closed: false, tooOld: [] } },
