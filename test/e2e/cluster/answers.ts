@@ -5,6 +5,7 @@ import { OUTCOMES } from '../../../events/deviation.ts';
 import { isoTime } from '../../../events/time/hlc.ts';
 import { utcText } from '../../../events/time/moment.ts';
 import type { Cluster } from './cluster.ts';
+import { CLOSED } from './intruder.ts';
 import {
   SERVICES,
   type Service,
@@ -297,8 +298,10 @@ export async function matchesWithoutAgent({ call }: Cluster, { effects, when }: 
   return wrong;
 }
 
-export async function wrongClients({ call, ids }: Cluster): Promise<string[]> {
+export async function wrongClients({ call, ids }: Cluster, { effects }: Story): Promise<string[]> {
   const wrong: string[] = [];
+  // The tunnel counts a packet before the kernel refuses it.
+  const claimed = effects.some(({ effect }) => effect.startsWith('intruded')) ? CLOSED.flat() : [];
   for (const { name, entry, exits } of SERVICES)
     for (const site of [entry, ...exits]) {
       const { rows } = await call<Answer<'GET /v1/usage'>>(
@@ -307,7 +310,7 @@ export async function wrongClients({ call, ids }: Cluster): Promise<string[]> {
         `/v1/usage?by=client&since=1h&service=${ids[name]}`,
       );
       for (const { key } of rows)
-        if (key !== null && !workloadOf(name).from.includes(key))
+        if (key !== null && ![...workloadOf(name).from, ...claimed].includes(key))
           wrong.push(`usage on ${site} bills ${name} to ${key}`);
     }
   return wrong;

@@ -3,9 +3,9 @@ import type { Answer } from '../../../cli/answers.ts';
 import { isoTime } from '../../../events/time/hlc.ts';
 import type { Cluster } from './cluster.ts';
 import { endsOf, linesOf, SERVICES, SITES, type Site, sitesOf, WORKLOADS, workloadOf } from './plan.ts';
-import type { Effect } from './steps.ts';
 import { lasted, type Story } from './story.ts';
 import { PLANES } from './witness.ts';
+import type { Effect } from './world.ts';
 
 /** An agent may need this long to notice a fault that is over: idle peers exchange one heartbeat in 25 s. */
 const AFTERMATH_MS = 45_000;

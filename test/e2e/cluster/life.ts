@@ -3,6 +3,7 @@
  *
  *   CLUSTER_SEEDS=7,8       runs other seeds
  *   CLUSTER_STEPS=2,5       keeps only these steps of the schedule
+ *   CLUSTER_ONLY=cut|kill   draws only the steps with these words
  *   CLUSTER_RELEASE=1.7.0   runs that release
  *
  * A failed seed leaves the hosts' logs and the witnesses' notes in `.lab/cluster-SEED`.
@@ -27,9 +28,9 @@ import { falseAlarms, needlessOutages, needlessResets, presentAlarms } from './c
 import { createWizardCluster } from './cluster.ts';
 import { SERVICES, WORKLOADS } from './plan.ts';
 import { drawSchedule, type Planned, plannedText, play } from './schedule.ts';
-import { inForce } from './steps.ts';
 import { type Story, storyOf } from './story.ts';
 import { between, PLANES, startWitness, type Witness } from './witness.ts';
+import { inForce } from './world.ts';
 
 /** The return to an exit that has flapped is delayed, and the delay doubles with each outage. */
 const RECOVERY_MS = 120_000;
@@ -113,6 +114,7 @@ export async function live(t: Test, schedule: readonly Planned[], release?: Rele
   const breaches = {
     'nothing is readable under reject': readable(story),
     'no byte is wrong': wrongBytes(story),
+    'no branch gets beyond its rights': played.complaints,
     'all traffic is carried again': lost,
     'traffic takes any way that is left': needlessOutages(story),
     'no connection is reset without a cause': needlessResets(story),
@@ -121,7 +123,7 @@ export async function live(t: Test, schedule: readonly Planned[], release?: Rele
     'an answer does not depend on the question': differences,
     'every period has a witness': await unfoundedPeriods(cluster, story),
     'drift knows when no agent ran': await matchesWithoutAgent(cluster, story),
-    'usage names the right clients': await wrongClients(cluster),
+    'usage names the right clients': await wrongClients(cluster, story),
     'every alarm has a cause': await falseAlarms(cluster, story),
     'every alarm ends': lasting,
   };
@@ -143,10 +145,10 @@ function chosenSteps(schedule: readonly Planned[]): readonly Planned[] {
 }
 
 export function testSeeds(t: Test, seeds: readonly number[], steps: number): void {
-  const { CLUSTER_SEEDS, CLUSTER_RELEASE } = process.env;
+  const { CLUSTER_SEEDS, CLUSTER_ONLY = '.', CLUSTER_RELEASE } = process.env;
   for (const seed of CLUSTER_SEEDS?.split(',').map(Number) ?? seeds)
     t.test(`seed ${seed}`, { timeout: 900_000 }, async (t) => {
-      const schedule = chosenSteps(drawSchedule(seed, steps));
+      const schedule = chosenSteps(drawSchedule(seed, steps, new RegExp(CLUSTER_ONLY)));
       const plan = [
         `CLUSTER_SEEDS=${seed} repeats it, and CLUSTER_STEPS=1,2 cuts it:`,
         ...schedule.map(plannedText),

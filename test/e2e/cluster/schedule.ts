@@ -3,7 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
 import type { Cluster } from './cluster.ts';
 import { SERVICES } from './plan.ts';
-import { type Effect, STEPS, type StepName, type World } from './steps.ts';
+import { STEPS, type StepName } from './steps.ts';
+import type { Effect, World } from './world.ts';
 
 /** Times are seconds since the schedule began. */
 export interface Planned {
@@ -12,6 +13,8 @@ export interface Planned {
   readonly target: string;
   readonly at: number;
   readonly seconds: number;
+  /** For the step's own draws. */
+  readonly seed: number;
 }
 
 export interface Span {
@@ -25,17 +28,19 @@ export interface Played {
   readonly effects: readonly (Span & { readonly effect: Effect })[];
   /** By service: the times at which all its ends had `reject`. */
   readonly guarded: ReadonlyMap<string, readonly Span[]>;
+  readonly complaints: readonly string[];
 }
 
 /** Shorter than an agent takes to notice, about as long, and long enough for every consequence. */
 const LENGTHS_S = [3, 12, 25, 25, 40];
 const MAX_GAP_S = 16;
 
-export function drawSchedule(seed: number, count: number): readonly Planned[] {
+/** `only` chooses steps by name. */
+export function drawSchedule(seed: number, count: number, only = /./): readonly Planned[] {
   const random = seededRandom(seed);
   const pick = <T>(list: readonly T[]) => list[Math.floor(random.fraction() * list.length)] as T;
   const names = Object.entries(STEPS).flatMap(([name, { weight }]) =>
-    Array<StepName>(weight).fill(name as StepName),
+    Array<StepName>(only.test(name) ? weight : 0).fill(name as StepName),
   );
   const heldUntil = new Map<string, number>();
   const schedule: Planned[] = [];
@@ -43,9 +48,19 @@ export function drawSchedule(seed: number, count: number): readonly Planned[] {
     const name = pick(names);
     const { targets, lasts, holds } = STEPS[name];
     const [target, seconds] = [pick(targets), lasts ? pick(LENGTHS_S) : 0];
-    if ((heldUntil.get(holds(target)) ?? -1) >= at) continue;
+    if ((heldUntil.get(holds(target)) ?? -1) >= at) {
+      at += 1;
+      continue;
+    }
     heldUntil.set(holds(target), at + seconds);
-    schedule.push({ number: schedule.length + 1, name, target, at, seconds });
+    schedule.push({
+      number: schedule.length + 1,
+      name,
+      target,
+      at,
+      seconds,
+      seed: seed * 100 + schedule.length,
+    });
     at += 1 + Math.floor(random.fraction() * MAX_GAP_S);
   }
   return schedule;
@@ -60,9 +75,11 @@ export async function play(cluster: Cluster, schedule: readonly Planned[]): Prom
   const guarded = new Map(
     SERVICES.map(({ name, policy }) => [name, policy === 'reject' ? [{ from: 0, until: Infinity }] : []]),
   );
+  const complaints: string[] = [];
   const queues = new Map<string, Promise<unknown>>();
-  const world: Omit<World, 'lasts'> = {
+  const world: Omit<World, 'lasts' | 'fraction'> = {
     ...cluster,
+    complain: (text) => complaints.push(text),
     cut: new Set(),
     inTurn(name, job) {
       const done = (queues.get(name) ?? Promise.resolve()).then(job);
@@ -76,15 +93,19 @@ export async function play(cluster: Cluster, schedule: readonly Planned[]): Prom
     },
   };
   await Promise.all(
-    schedule.map(async ({ name, target, at, seconds }) => {
+    schedule.map(async ({ name, target, at, seconds, seed }) => {
+      const random = seededRandom(seed);
       const step = STEPS[name];
       await sleep(at * 1_000);
       await world.inTurn(step.holds(target), async () => {
         const from = Date.now();
-        await step.run({ ...world, lasts: () => sleep(seconds * 1_000) }, target);
+        await step.run(
+          { ...world, lasts: () => sleep(seconds * 1_000), fraction: () => random.fraction() },
+          target,
+        );
         effects.push(...step.effects(target).map((effect) => ({ effect, from, until: Date.now() })));
       });
     }),
   );
-  return { began, effects, guarded };
+  return { began, effects, guarded, complaints };
 }

@@ -1,12 +1,6 @@
-/** The operator's changes and the world's faults. A new operation is one row of STEPS. */
-import { setTimeout as sleep } from 'node:timers/promises';
-import { isDeepStrictEqual } from 'node:util';
-import type { Answer } from '../../../cli/answers.ts';
-import { cutLines, findLine } from '../../../ops/lab/uplinks.ts';
-import { eventually } from '../scenes/cluster.ts';
-import type { Cluster } from './cluster.ts';
+import { findLine } from '../../../ops/lab/uplinks.ts';
+import { intrude } from './intruder.ts';
 import {
-  endsOf,
   LINES,
   linesOf,
   routesOf,
@@ -18,22 +12,17 @@ import {
   WORKLOADS,
   workloadOf,
 } from './plan.ts';
-
-/** An effect of a step, by which it explains what agents and clients record (causes.ts). */
-export type Effect =
-  | `${'stopped' | 'killed' | 'restarted' | 'tampered' | 'filtered' | 'no UDP' | 'forgotten'} ${Site}`
-  | `cut ${string}`
-  | `${'changed' | 'unrouted'} ${string}`;
-
-export interface World extends Cluster {
-  /** Waits for as long as the schedule says. */
-  lasts(): Promise<void>;
-  /** Runs jobs of one name one after the other. */
-  inTurn<T>(name: string, job: () => Promise<T>): Promise<T>;
-  /** Tells the rules whether the traffic of a service must be unreadable from now on. */
-  guard(service: string, isGuarded: boolean): void;
-  readonly cut: Set<string>;
-}
+import {
+  type Effect,
+  pathOf,
+  retried,
+  type Stored,
+  settle,
+  stored,
+  update,
+  type World,
+  whileCut,
+} from './world.ts';
 
 export interface Step<Target extends string = string> {
   readonly targets: readonly Target[];
@@ -50,15 +39,6 @@ export interface Step<Target extends string = string> {
 const step = <Target extends string>(row: Step<Target>): Step => row;
 const sh = ({ lab }: World, host: string, script: string) => lab.exec(host, ['sh', '-ec', script]);
 
-async function whileCut(world: World, lines: readonly string[]): Promise<void> {
-  const apply = () => world.inTurn('core', () => cutLines(world.lab, ...world.cut));
-  for (const line of lines) world.cut.add(line);
-  await apply();
-  await world.lasts();
-  for (const line of lines) world.cut.delete(line);
-  await apply();
-}
-
 async function whileTable(world: World, host: string, name: string, chain: string): Promise<void> {
   await sh(world, host, `nft 'table inet ${name} { chain ${name} { ${chain}; }; }'`);
   await world.lasts();
@@ -71,35 +51,6 @@ async function whileDown(world: World, site: Site, signal: NodeJS.Signals): Prom
   await world.lab.dropDescriptorStore(site);
   await world.lasts();
   await world.start(site);
-}
-
-type Stored = Answer<'GET /v1/services/:id'>;
-const pathOf = ({ ids }: Cluster, name: string) => `/v1/services/${ids[name]}`;
-/** Other steps may keep an agent down or cut off for this long. */
-const RETRY_MS = 240_000;
-const retried = <T>(what: string, job: () => Promise<T | false>) =>
-  eventually(what, () => job().finally(() => sleep(200)), RETRY_MS);
-const stored = (world: World, name: string) =>
-  retried(`hq shows ${name}`, () => world.call<Stored>('hq', 'GET', pathOf(world, name)));
-
-/** Resolves once every end of the service says that its rules are those of the head office. */
-export async function inForce(cluster: Cluster, name: string): Promise<void> {
-  const ask = (site: Site) => cluster.call<Stored>(site, 'GET', pathOf(cluster, name));
-  const wanted = await retried(`hq shows ${name}`, () => ask('hq'));
-  for (const site of endsOf(serviceNamed(name)))
-    await retried(`${site} applies ${name}`, async () => {
-      const { on_failure, routes, status } = await ask(site);
-      const isSame = on_failure === wanted.on_failure && isDeepStrictEqual(routes, wanted.routes);
-      return isSame && status.firewall.state === 'applied';
-    });
-}
-
-const update = (world: World, by: Site, name: string, settings: object) =>
-  retried(`${by} changes ${name}`, () => world.call(by, 'PUT', pathOf(world, name), settings));
-
-async function settle(world: World, name: string): Promise<void> {
-  await inForce(world, name);
-  world.guard(name, (await stored(world, name)).on_failure === 'reject');
 }
 
 const NAMES = SERVICES.map(({ name }) => name);
@@ -249,6 +200,14 @@ export const STEPS = {
       );
       await settle(world, name);
     },
+  }),
+  'send packets outside the rights': step<Site>({
+    targets: ['shop'],
+    weight: 1,
+    lasts: false,
+    holds: () => 'intruder',
+    effects: (site) => [`intruded ${site}`],
+    run: intrude,
   }),
 } satisfies Record<string, Step>;
 

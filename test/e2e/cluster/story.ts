@@ -1,8 +1,8 @@
 /** The facts of one run: the course of its schedule, and the notes of the witnesses. */
 import type { Workload } from './plan.ts';
 import type { Played } from './schedule.ts';
-import type { Effect } from './steps.ts';
 import { type Note, type Plane, timelineOf, type Witness } from './witness.ts';
+import type { Effect } from './world.ts';
 
 export interface Story extends Played {
   readonly ended: number;
