@@ -21,6 +21,7 @@ import {
   AdmissionClosed,
   AdmissionOpened,
   InvitationCreated,
+  InvitationReplaces,
   InvitationRevoked,
   InvitationUsed,
 } from './catalogue/invitation.ts';
@@ -144,6 +145,12 @@ export const CATALOGUE = {
   'admission.opened': row('config', 1, AdmissionOpened, 'The cluster stopped requiring invitations.'),
   'invitation.created': row('config', 1, InvitationCreated, 'A member issued a single-use invitation.'),
   'invitation.limited': row('config', 1, InvitationLimited, 'An invitation admits a limited member.'),
+  'invitation.replaces': row(
+    'config',
+    1,
+    InvitationReplaces,
+    'An invitation admits the successor of a peer.',
+  ),
   'invitation.used': row('config', 1, InvitationUsed, 'A host joined with an invitation.'),
   'invitation.revoked': row('config', 1, InvitationRevoked, 'An unused invitation was revoked.'),
   'peer.registered': row('config', 1, PeerRegistered, 'A peer described itself, at its bootstrap.', 'fact'),

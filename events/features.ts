@@ -24,6 +24,7 @@ export const FEATURES = {
   roles: { since: '1.7.0', title: 'limited members' },
   uplinks: { since: '1.7.0', title: 'several uplinks' },
   historyScope: { since: '1.7.0', title: 'the scope history.read' },
+  admissionTerms: { since: '1.8.0', title: 'a role or a replacement that is part of the admission' },
 } as const satisfies Record<string, { readonly since: string; readonly title: string }>;
 
 export type Feature = keyof typeof FEATURES;

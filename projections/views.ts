@@ -159,6 +159,8 @@ export interface InvitationView {
   readonly created_hlc: Hlc;
   /** Present if it admits a limited member. */
   readonly reach?: readonly string[];
+  /** Present if it admits the successor of this peer. */
+  readonly replaces?: PeerId;
   readonly used_by: PeerId | undefined;
   readonly revoked: boolean;
 }

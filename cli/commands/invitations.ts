@@ -6,7 +6,9 @@ import { usageFailure } from '../failure.ts';
 import { show, showTime } from '../fields.ts';
 import { fold, type Output } from '../output/output.ts';
 import { shellWord } from '../output/shell-word.ts';
+import { printable } from '../output/terminal.ts';
 import { roleFields } from '../parse/role-flags.ts';
+import { oldPeer } from './replace.ts';
 
 const LONGEST_MS = 30 * 86_400_000;
 
@@ -27,11 +29,16 @@ export function joinInstructions(
     readonly reach?: readonly string[] | null;
   },
   { width, columns }: Pick<Output, 'width' | 'columns'>,
+  replaces?: string,
 ): string {
   const role = invitation.reach
     ? ` The host will be a limited member that ${reachText(invitation.reach)}.`
-    : '';
-  const text = `Run this command on the next host, as root. It works once, until ${showTime(invitation, 'expires_at')}.${role}`;
+    : ' The host will be a full member, which may change everything.';
+  const place =
+    replaces === undefined
+      ? ''
+      : ` It takes over the services of ${printable(replaces)}, and that peer is removed.`;
+  const text = `Run this command on the next host, as root. It works once, until ${showTime(invitation, 'expires_at')}.${role}${place}`;
   return `${fold(text, width)}\n\n${joinCommand(invitation.token, columns)}\n`;
 }
 
@@ -41,13 +48,19 @@ export const invite: Run = async (context, input) => {
   if (ms === undefined || ms < 1_000 || ms > LONGEST_MS)
     throw usageFailure(`--expires must be a time from 1s to 30d, such as 15m or 2h, not '${expires}'.`);
   const client = await context.client();
+  const given = input.text('replace');
+  const old = given === undefined ? undefined : await oldPeer(client, given);
   const invitation = await client.post('/v1/invitations', {
-    body: { ttl_seconds: Math.round(ms / 1_000), ...roleFields(input) },
+    body: { ttl_seconds: Math.round(ms / 1_000), ...roleFields(input), ...(old && { replaces: old.id }) },
   });
   await context.output.either(
     invitation,
-    () => `Invitation ${invitation.id} created.\n${joinInstructions(invitation, context.output)}`,
+    () => `Invitation ${invitation.id} created.\n${joinInstructions(invitation, context.output, old?.name)}`,
   );
+  if (old?.state === 'active')
+    context.terminal.note(
+      printable(`Note: ${old.name} still answers. It is removed when the new host joins.`),
+    );
   return EXIT.success;
 };
 
@@ -60,8 +73,15 @@ export const list: Run = async (context) => {
     [
       { title: 'ID', value: ({ id }) => id },
       { title: 'STATE', value: ({ state }) => state },
-      ...(invitations.some(({ role }) => role === 'limited')
-        ? [{ title: 'ROLE', value: ({ role }: { readonly role: string }) => role }]
+      { title: 'ROLE', value: ({ role = 'full' }) => role },
+      ...(invitations.some(({ replaces }) => replaces)
+        ? [
+            {
+              title: 'REPLACES',
+              value: (row: { readonly replaces: string | null }) => names.get(row.replaces ?? '') ?? '-',
+              shrinkTo: 8,
+            },
+          ]
         : []),
       { title: 'EXPIRES', value: (row) => showTime(row, 'expires_at'), shrinkTo: 17 },
       { title: 'USED BY', value: ({ used_by }) => names.get(used_by ?? '') ?? '-', shrinkTo: 7 },

@@ -4,11 +4,14 @@ import { roleText } from '../../events/text/role-text.ts';
 import { uplinksText } from '../../events/text/uplink-text.ts';
 import { portsReason } from '../../src/health/closed-ports.ts';
 import type { Peer } from '../answers.ts';
+import { briefServices } from '../client/brief-services.ts';
 import { peerId } from '../client/resolve.ts';
 import type { Run } from '../command.ts';
 import { rememberPeers } from '../config/known-peers.ts';
 import { usageFailure } from '../failure.ts';
 import { show, showTime, textOf, yesNo } from '../fields.ts';
+import { takesTerms } from '../members/admission.ts';
+import { servicesOf } from '../members/predecessors.ts';
 import { idColumn } from '../output/id-column.ts';
 import type { Column } from '../output/output.ts';
 import type { Style } from '../output/style.ts';
@@ -21,7 +24,7 @@ import { mergeNotice, unknownIfOlder } from '../text/merge-notice.ts';
 import { pathTables } from '../text/paths.ts';
 import { lineText, withServices } from '../text/peer-line.ts';
 import { reachedColumn, reachedText } from '../text/reached.ts';
-import { oldPeer, revokedLine, succeed, warnOfKept } from './replace.ts';
+import { oldPeer, replacedText, revokedLine, succeed, warnOfKept } from './replace.ts';
 
 export const paintState = (state: string, style: Style): string => {
   if (state === 'active') return style.green(state);
@@ -122,8 +125,16 @@ export const add: Run = async (context, input) => {
   // With an invitation the asked host is the new one, and learns of the old peer by joining.
   const isNewHere = join?.secret !== undefined;
   const old = isNewHere ? undefined : await findOld();
-  // The old peer may still have the name.
-  const body = { address, name: old ? undefined : name, invitation_secret: join?.secret };
+  const replacesAtOnce = old !== undefined && (await takesTerms(client));
+  const body = {
+    address,
+    // Until an older agent has replaced it, the old peer may still have the name.
+    name: old && !replacesAtOnce ? undefined : name,
+    invitation_secret: join?.secret,
+    ...roleFields(input),
+    ...(replacesAtOnce && { replaces: old.id }),
+  };
+  const services = replacesAtOnce ? servicesOf(await briefServices(client), old) : [];
   const preview = await client.post('/v1/peers/preview', { body }).catch(unknownIfOlder);
   const notice = mergeNotice(address, preview);
   const asks = context.terminal.canAsk && !input.flag('yes');
@@ -132,7 +143,11 @@ export const add: Run = async (context, input) => {
   // A script approves nothing, and may add several hosts at once.
   const approved = (asks && preview.digest) || undefined;
   let row = await client.post('/v1/peers', { body: { ...body, approved } });
-  const done = await succeed(context, client, row, { old: old ?? (await findOld()), isNewHere, name, asks });
+  if (replacesAtOnce)
+    context.terminal.note(replacedText(context, { deleted: old.id, successor: row, services }));
+  const done = replacesAtOnce
+    ? undefined
+    : await succeed(context, client, row, { old: old ?? (await findOld()), isNewHere, name, asks });
   if (done?.successor.id === row.id) row = done.successor;
   try {
     await rememberPeers(context, client, await client.list('/v1/peers', 'peers'));

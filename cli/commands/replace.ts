@@ -1,6 +1,9 @@
 /** `peers replace`, and the same step after `peers add`. */
 import { EXIT } from '../../events/errors.ts';
+import { supports } from '../../events/features.ts';
 import { likenessOf } from '../../events/succession.ts';
+import { roleText } from '../../events/text/role-text.ts';
+import { uplinksText } from '../../events/text/uplink-text.ts';
 import type { Answer, Peer } from '../answers.ts';
 import { briefServices } from '../client/brief-services.ts';
 import type { Client } from '../client/client.ts';
@@ -20,7 +23,7 @@ import {
 } from '../members/predecessors.ts';
 import { fold } from '../output/output.ts';
 import { printable } from '../output/terminal.ts';
-import { uplinksCommand } from '../text/paths.ts';
+import { untilTrue } from '../setup/background.ts';
 
 type Removed = Answer<'DELETE /v1/peers/:id'>;
 type Replaced = Answer<'POST /v1/peers/:id/replace'>;
@@ -52,30 +55,51 @@ export async function oldPeer(client: Client, wanted: string, successor?: string
   return only !== undefined && more.length === 0 ? only : peerGiven(client, wanted);
 }
 
-export const requestReplace = (
+/** A host cannot limit itself, so another full member decides that it succeeds a limited peer. */
+async function deciderOf(client: Client, old: Peer, successor: Peer): Promise<Record<string, string>> {
+  if (old.role !== 'limited' || !successor.is_local || successor.role === 'limited') return {};
+  const other = (await client.list('/v1/peers', 'peers')).find(
+    ({ is_local, role, state, agent_version }) =>
+      !is_local && role === 'full' && state === 'active' && supports(agent_version, 'admissionTerms'),
+  );
+  return other === undefined ? {} : { 'x-arctic-peer': other.id };
+}
+
+const ARRIVAL_MS = 10_000;
+
+export async function requestReplace(
   client: Client,
   old: Peer,
   successor: Peer,
   name?: string,
-): Promise<Replaced> =>
-  client.post(`/v1/peers/${old.id}/replace`, { body: { successor_id: successor.id, name } });
-
-function replacedText({ output }: Context, answer: Replaced): string {
-  const { deleted, successor, services } = answer;
-  const moved = services.length === 0 ? '' : ` It has taken over ${serviceNames(services)}.`;
-  const text = printable(`${successor.name} replaces the old peer ${deleted}.${moved}`);
-  return `${fold(text, output.width)}\n${revokedLine(answer)}`;
-}
-
-/** The new host may call its interfaces otherwise, so its uplinks are not declared for it. */
-function noteUplinks({ terminal }: Context, old: Peer, successor: Peer): void {
-  if (old.uplinks?.length && !successor.uplinks?.length)
-    terminal.note(
-      printable(
-        `Note: the old peer had uplinks. If the new host has the same ones, run: ${uplinksCommand(successor.name, old)}`,
-      ),
+): Promise<Replaced> {
+  const headers = await deciderOf(client, old, successor);
+  const body = { successor_id: successor.id, name };
+  const answer = await client.post(`/v1/peers/${old.id}/replace`, { headers, body });
+  const path = `/v1/peers/${successor.id}` as const;
+  if ('x-arctic-peer' in headers)
+    await untilTrue(
+      'the replacement has not reached this host',
+      ARRIVAL_MS,
+      async () => (await client.get(path)).role === 'limited',
     );
+  if (old.role !== 'limited' || answer.successor.role === 'limited') return answer;
+  // An agent before v1.8 does not pass the role on.
+  return { ...answer, successor: await client.put(path, { body: { role: old.role, reach: old.reach } }) };
 }
+
+export function replacedText(
+  { output }: Context,
+  { deleted, successor, services }: Pick<Replaced, 'deleted' | 'successor' | 'services'>,
+): string {
+  const moved = services.length === 0 ? '' : ` It has taken over ${serviceNames(services)}.`;
+  const uplinks = successor.uplinks?.length ? ` Its uplinks: ${uplinksText(successor)}.` : '';
+  const text = `${successor.name} replaces the old peer ${deleted}.${moved} Its role: ${roleText(successor)}.${uplinks}`;
+  return fold(printable(text), output.width);
+}
+
+const replacedLines = (context: Context, answer: Replaced): string =>
+  `${replacedText(context, answer)}\n${revokedLine(answer)}`;
 
 interface Joined {
   /** The values of --replace and --name. */
@@ -102,9 +126,8 @@ export async function succeed(
         throw new Failure(exit, `${added.name} was added, but ${message} Then run: ${again}`, details);
       },
     );
-    terminal.note(replacedText(context, answer).trimEnd());
+    terminal.note(replacedLines(context, answer).trimEnd());
     warnOfKept(context, answer);
-    noteUplinks(context, from, answer.successor);
     return answer;
   };
   if (old !== undefined) {
@@ -146,15 +169,18 @@ export const replace: Run = async (context, input) => {
   const successor = await (given === undefined ? successorOf(client, old) : peerGiven(client, given));
   const services = servicesOf(await briefServices(client), old);
   const move = services.length === 0 ? 'It has no services.' : `That moves ${serviceNames(services)}.`;
+  const limits =
+    old.role === 'limited' && successor.role !== 'limited'
+      ? ` ${successor.name} becomes a limited member.`
+      : '';
   await context.confirm(
     printable(
-      `Replace peer ${old.name} (${old.id}, ${old.state}) by ${successor.name} (${successor.id})? ${move}`,
+      `Replace peer ${old.name} (${old.id}, ${old.state}) by ${successor.name} (${successor.id})? ${move}${limits}`,
     ),
   );
   const answer = await requestReplace(client, old, successor);
-  await context.output.either(answer, () => replacedText(context, answer));
+  await context.output.either(answer, () => replacedLines(context, answer));
   warnOfKept(context, answer);
-  noteUplinks(context, old, answer.successor);
   await rememberPeers(context, client, await client.list('/v1/peers', 'peers'));
   return EXIT.success;
 };

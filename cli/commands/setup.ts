@@ -203,7 +203,15 @@ export const setup: Run = async (outer, input) => {
     networksOf,
     services: await services(),
   };
-  const wanted = await withWayBack(asker, (asker) => askService({ ...world, asker }, around, plan));
+  // The services of a predecessor come with its replacement, so a new one would be a duplicate.
+  const awaitsReplacement = kept.some(
+    ({ old, successor, services }) =>
+      successor.role === 'limited' && old.name === successor.name && services.length > 0,
+  );
+  const wanted =
+    awaitsReplacement && asker
+      ? null
+      : await withWayBack(asker, (asker) => askService({ ...world, asker }, around, plan));
   const outcome = await interruptibly(context, () => findOutcome(work, client, around, { wanted, kept }));
 
   const commands = [...equivalentCommands(plan, wanted, work), ...replacements];

@@ -7,6 +7,7 @@ import { isDefault, mapPeers } from '../../events/service-settings.ts';
 import type { Client } from '../client/client.ts';
 import { Failure, Refusal } from '../failure.ts';
 import { type Row, show } from '../fields.ts';
+import { takesTerms } from '../members/admission.ts';
 import { mergeNotice, unknownIfOlder } from '../text/merge-notice.ts';
 import type { ClusterState } from './cluster-state.ts';
 import type { Contacts } from './contact.ts';
@@ -118,13 +119,17 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
 
   async function join(peer: PeerSpec): Promise<void> {
     const known = new Set(peerIds.values());
+    let isLimited = false;
+    const limit = peer.role === 'limited' ? roleOf(peer) : {};
     try {
-      const body = { address: peer.address, name: peer.name };
+      const terms = limit.role && (await takesTerms(client)) && limit;
+      const body = { address: peer.address, name: peer.name, ...terms };
       const preview = await send('POST', '/v1/peers/preview', body).catch(unknownIfOlder);
       const notice = mergeNotice(peer.address, preview);
       if (notice !== undefined) deps.note(notice);
       const row = await send('POST', '/v1/peers', body);
       peerIds.set(peer.name, show(row, 'id'));
+      isLimited = row.role === 'limited' && Boolean(terms);
     } catch (error) {
       if (!(error instanceof Refusal) || error.code !== 'ALREADY_EXISTS') throw error;
       const rows = await client.list('/v1/peers', 'peers');
@@ -138,7 +143,8 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
     const settings = {
       ...portsBy((field) => peer[field]),
       ...uplinksBy((field) => peer[field]?.length && peer[field]),
-      ...(peer.role === 'limited' && roleOf(peer)),
+      // An older agent has admitted a full member, and so has another run.
+      ...(isLimited ? {} : limit),
     };
     if (Object.keys(settings).length > 0) await send('PUT', `/v1/peers/${peerId(peer.name)}`, settings);
   }

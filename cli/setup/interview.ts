@@ -107,10 +107,10 @@ async function askPublicAddress(world: World, asker: Asker, plan: Plan): Promise
   const [outside, own] = [withPort(world, seen), addressOf(world, plan)];
   const choice = await asker.choose({
     message: 'Address of this host',
-    help: `This host is behind NAT: ${name} sees it as ${seen}.`,
+    help: `This host is behind NAT: ${name} sees it as ${seen}. If unsure, take the first: the agent finds forwarded ports by itself.`,
     choices: [
-      { name: `${outside}  the ports are forwarded, as in a cloud`, value: outside },
       { name: `${own}  nothing is forwarded: this host dials out`, value: 'own' },
+      { name: `${outside}  the ports are forwarded, as in a cloud`, value: outside },
       { name: 'another address', value: 'other' },
     ],
   });
@@ -149,6 +149,8 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
         name: await asker.text({ message: 'Name of this peer', help, fallback: plan.name, check: nameFault }),
       };
     }
+    case 'role':
+      return {};
     case 'parent':
       return {
         parent: await asker.choose({
@@ -251,7 +253,13 @@ export function agreeOnHost(
     };
 
     let plan = await enter(await findCluster(world, answers));
-    if (asker !== undefined && world.lines.length > 1 && world.standing === undefined && !plan.uplinks)
+    if (
+      asker !== undefined &&
+      world.lines.length > 1 &&
+      world.standing === undefined &&
+      !plan.uplinks &&
+      !plan.joining?.welcome?.replaces
+    )
       plan = keep({ uplinks: await askUplinks(world, asker) });
     while (asker !== undefined) {
       const lines = summaryOf(world, plan);
@@ -265,6 +273,10 @@ export function agreeOnHost(
       });
       const line = lines.find((one) => one.key === key);
       if (line === undefined) return plan;
+      if (line.key === 'role')
+        note(
+          "The invitation decides this. For another role or a replacement, run 'arctic peers invite' again on a full member.",
+        );
       plan =
         line.key === 'join'
           ? await enter(await askCluster(world, asker))

@@ -86,7 +86,13 @@ async function meetAt(exchange: Exchange, base: string, { address, secret }: Tar
   const welcome = asking.open(textOf(answer.body, 'sealed') ?? '');
   if (welcome === undefined) return impostor;
   return {
-    welcome: { ...welcome, name: printable(welcome.name), seen: isIP(welcome.seen) ? welcome.seen : '' },
+    welcome: {
+      ...welcome,
+      name: printable(welcome.name),
+      seen: isIP(welcome.seen) ? welcome.seen : '',
+      ...(welcome.reach && { reach: welcome.reach.map(printable) }),
+      replaces: welcome.replaces && printable(welcome.replaces),
+    },
   };
 }
 

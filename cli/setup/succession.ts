@@ -1,6 +1,7 @@
 /** A host that was set up anew takes the place of the peer that it was before. */
 
 import { freeName } from '../../events/text/free-name.ts';
+import { roleText } from '../../events/text/role-text.ts';
 import type { Peer } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { oldPeer, requestReplace, warnOfKept } from '../commands/replace.ts';
@@ -28,6 +29,8 @@ export async function replacePredecessors(
   member: string | undefined,
 ): Promise<{ readonly commands: readonly string[]; readonly kept: readonly Succession[] }> {
   const commands: string[] = [];
+  const replaced = member && plan.joining?.welcome?.replaces;
+  if (replaced) did(`took the place of the old peer ${replaced}`);
   async function replace(old: Peer, successor: Peer): Promise<void> {
     const taken = (await peersOf(client)).filter(({ id }) => id !== old.id && id !== successor.id);
     const isChosen = successor.is_local && plan.name !== hostName;
@@ -42,6 +45,8 @@ export async function replacePredecessors(
     const moved =
       services.length === 0 ? '' : `, and moved ${serviceNames(services)} to ${answer.successor.name}`;
     did(`removed the old peer ${old.name}${moved}`);
+    if (successor.role !== answer.successor.role)
+      did(`made ${answer.successor.name} ${roleText(answer.successor)}, like the old peer`);
     if (revoked.length > 0) did(`revoked the credentials created on the old peer: ${revoked.join(', ')}`);
     warnOfKept(context, answer);
     commands.push(`arctic peers replace ${old.id} ${successor.id}`);
@@ -49,7 +54,8 @@ export async function replacePredecessors(
 
   const given = input.text('replace');
   const self = (await peersOf(client)).find(({ is_local }) => is_local);
-  const named = given === undefined ? undefined : await oldPeer(client, given, self?.id);
+  const named =
+    given === undefined || given === replaced ? undefined : await oldPeer(client, given, self?.id);
   // In a repeated command the name means this host.
   if (named !== undefined && self !== undefined && !named.is_local) await replace(named, self);
 

@@ -56,7 +56,7 @@ export function planOf(world: World, answers: Answers, joining: Joining | null):
   return {
     joining,
     license: answers.license,
-    name: standing?.name ?? answers.name ?? hostName,
+    name: standing?.name ?? answers.name ?? joining?.welcome?.replaces ?? hostName,
     parent,
     address: answers.address,
     uplinks: answers.uplinks,
@@ -88,6 +88,7 @@ export function isBehindNat(world: World, { joining, address }: Plan): boolean {
 export interface Line {
   readonly key:
     | 'join'
+    | 'role'
     | 'name'
     | 'parent'
     | 'address'
@@ -132,10 +133,21 @@ export const TRANSPORTS: Readonly<Record<Transport, string>> = {
 /** More networks would not fit the line. */
 const MOST_SHOWN = 2;
 
-function nextHostText({ reach }: Plan): string {
+function roleLine(reach: Plan['reach']): string {
   if (!reach) return 'full: it may change everything';
   const more = reach.length - MOST_SHOWN;
   return `limited, ${reachText(reach.slice(0, MOST_SHOWN))}${more > 0 ? ` and ${more} more` : ''}`;
+}
+
+/** The invitation decides both, so these lines only inform. */
+function termsLines({ secret, welcome }: Joining): readonly Line[] {
+  const isUnstated = secret !== undefined && welcome?.reach === undefined;
+  return [
+    line('role', 'Role', isUnstated ? 'as the invitation states' : roleLine(welcome?.reach)),
+    ...(welcome?.replaces
+      ? [line('role', 'Replaces', `${welcome.replaces}, with its services and uplinks`)]
+      : []),
+  ];
 }
 
 /** A line for each answer that can still be changed. */
@@ -150,11 +162,12 @@ export function summaryOf(world: World, plan: Plan): readonly Line[] {
   const exitDown =
     plan.onFailure === 'reject' ? 'traffic is refused' : 'traffic goes directly, NOT encrypted';
   const isFirst = alone && joining === null;
-  const offersService = !isFirst && input.toggle('service') !== false;
+  const offersService = !isFirst && !joining?.welcome?.replaces && input.toggle('service') !== false;
   const forService = (text: string): string => (alone ? text : `${text} (for a new service)`);
   return [
     (alone || joining) &&
       line('join', 'Cluster', joining ? `join ${member}` : 'a new one, with this host as its first'),
+    ...(joining && alone ? termsLines(joining) : []),
     standing === undefined && line('name', 'Name', plan.name),
     line('parent', 'Interface', plan.parent),
     line('address', 'Address', isFirst ? `${address}  (behind NAT, give the public one)` : address),
@@ -162,7 +175,7 @@ export function summaryOf(world: World, plan: Plan): readonly Line[] {
       line('uplinks', 'Uplinks', plan.uplinks ? uplinksText(plan.uplinks) : 'as they are'),
     mayChooseTls(world) && line('tls', 'API', api ?? 'plain HTTP'),
     isFirst && line('closed', 'New hosts', plan.closed ? 'need an invitation' : 'need only the license'),
-    isFirst && plan.closed && world.asker && line('reach', 'Next host', nextHostText(plan)),
+    isFirst && plan.closed && world.asker && line('reach', 'Next host', roleLine(plan.reach)),
     offersService && line('transport', 'Transport', forService(TRANSPORTS[plan.transport ?? 'tcp'])),
     offersService && line('onFailure', 'Exit down', forService(exitDown)),
     ...licenseLines(world, plan),

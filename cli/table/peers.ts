@@ -17,6 +17,13 @@ const REACH: Flag = {
   value: 'CIDR,...',
   summary: "The networks to which a limited member's operator may route; '' for none.",
 };
+const REPLACE: Flag = {
+  name: 'replace',
+  type: 'text',
+  value: 'PEER',
+  summary: "The new host takes this peer's services, role, reach and uplinks, and the peer is removed.",
+  completes: 'peer',
+};
 
 export const PEERS: Group = {
   name: 'peers',
@@ -63,17 +70,14 @@ export const PEERS: Group = {
       ],
       flags: [
         { name: 'name', type: 'text', value: 'NAME', summary: 'Name for the peer (default: its own).' },
-        {
-          name: 'replace',
-          type: 'text',
-          value: 'PEER',
-          summary: "Replace this old peer, as with 'arctic peers replace'.",
-          completes: 'peer',
-        },
+        ROLE,
+        REACH,
+        REPLACE,
       ],
       examples: [
         { line: 'arctic peers add 10.0.0.2:8080', says: 'admit the agent on 10.0.0.2' },
         { line: 'arctic peers add [2001:db8::2]:8080 --name paris', says: 'by IPv6, with a name' },
+        { line: 'arctic peers add 10.0.0.2:8080 --role limited', says: 'as a branch' },
         { line: 'arctic peers add 10.0.0.2:8080 --trace', says: 'see the HTTP exchange when it fails' },
       ],
       json: { api: 'Peer' },
@@ -84,15 +88,17 @@ export const PEERS: Group = {
       summary: 'Create an invitation that lets one host join.',
       description:
         "Prints a token for 'arctic setup --join', or for 'arctic peers add' on a host that is already bootstrapped. The token " +
-        'works once and is shown once. The new host needs the license, and must reach the member that issued the token. It becomes a full member unless --role says otherwise.',
+        'works once and is shown once. The new host needs the license, and must reach the member that issued the token. It becomes a full member unless --role or --replace says otherwise.',
       flags: [
         { name: 'expires', type: 'text', value: 'TIME', summary: 'Lifetime (default 24h, at most 30d).' },
         ROLE,
         REACH,
+        REPLACE,
       ],
       examples: [
         { line: 'arctic peers invite --expires 1h', says: 'print the command for the next host' },
         { line: 'arctic peers invite --role limited --reach 10.2.0.0/16', says: 'the same for a branch' },
+        { line: 'arctic peers invite --replace paris', says: 'for the new host of a dead branch' },
       ],
       json: { api: 'NewInvitation' },
       load: async () => (await import('../commands/invitations.ts')).invite,
@@ -196,7 +202,7 @@ export const PEERS: Group = {
       description:
         'A host that was reinstalled or bootstrapped again is a new peer. This command puts the new peer in ' +
         'place of the old one in every service. It also removes the old peer, if that is still a member. A new ' +
-        "peer at the old address gets the old peer's name.",
+        "peer at the old address gets the old peer's name. The successor of a limited peer is limited, with its reach. It also takes the old uplinks, unless it has its own.",
       args: [
         { ...PEER, name: 'OLD', summary: 'Id or name of the old peer.' },
         {

@@ -21,3 +21,6 @@ export const InvitationCreated = Type.Object(
 export const InvitationUsed = Type.Object({ peer_id: PeerIdField }, strict);
 
 export const InvitationRevoked = Type.Object({}, strict);
+
+/** Written beside `invitation.created`. The admission then also replaces that peer. */
+export const InvitationReplaces = Type.Object({ peer_id: PeerIdField }, strict);

@@ -101,6 +101,8 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'invitation.created': (d, entity) => `invitation ${entity} created, valid until ${time(d.expires_at_ms)}`,
   'invitation.limited': (d, entity) =>
     `invitation ${entity} admits a limited member that ${reachText(d.reach)}`,
+  'invitation.replaces': (d, entity, name) =>
+    `invitation ${entity} admits the successor of ${name(d.peer_id)}`,
   'invitation.used': (d, entity, name) => `invitation ${entity} used by ${name(d.peer_id)}`,
   'invitation.revoked': (_, entity) => `invitation ${entity} revoked`,
   'peer.registered': (d) => `peer ${d.name} registered at ${d.address}`,

@@ -3,7 +3,15 @@ import type { AnyEvent } from '../../events/envelope.ts';
 import type { AdmissionView, InvitationView } from '../views.ts';
 
 type Created = Omit<InvitationView, 'used_by' | 'revoked'>;
-type Dump = [EventId[], string[], Created[], [string, PeerId][], string[], [string, string[]][]];
+type Dump = [
+  EventId[],
+  string[],
+  Created[],
+  [string, PeerId][],
+  string[],
+  [string, string[]][],
+  [string, PeerId][],
+];
 
 /** Whether the cluster requires invitations, and the invitations. All sets only grow, so the order of events does not matter. */
 export class Admission {
@@ -13,6 +21,7 @@ export class Admission {
   #usedBy = new Map<string, PeerId>();
   #revoked = new Set<string>();
   #reach = new Map<string, string[]>();
+  #replaces = new Map<string, PeerId>();
 
   view(): AdmissionView {
     return {
@@ -22,6 +31,7 @@ export class Admission {
         .map((one) => ({
           ...one,
           ...(this.#reach.has(one.id) && { reach: this.#reach.get(one.id) ?? [] }),
+          ...(this.#replaces.has(one.id) && { replaces: this.#replaces.get(one.id) as PeerId }),
           used_by: this.#usedBy.get(one.id),
           revoked: this.#revoked.has(one.id),
         })),
@@ -42,6 +52,7 @@ export class Admission {
         ...event.data,
       });
     else if (event.type === 'invitation.limited') this.#reach.set(id, event.data.reach);
+    else if (event.type === 'invitation.replaces') this.#replaces.set(id, event.data.peer_id as PeerId);
     else if (event.type === 'invitation.used') this.#usedBy.set(id, event.data.peer_id as PeerId);
     else if (event.type === 'invitation.revoked') this.#revoked.add(id);
   }
@@ -54,16 +65,18 @@ export class Admission {
       [...this.#usedBy],
       [...this.#revoked],
       [...this.#reach],
+      [...this.#replaces],
     ];
   }
 
   load(from: unknown): void {
-    const [closures, undone, created, usedBy, revoked, reach] = from as Dump;
+    const [closures, undone, created, usedBy, revoked, reach, replaces] = from as Dump;
     this.#closures = new Set(closures);
     this.#undone = new Set(undone);
     this.#created = created;
     this.#usedBy = new Map(usedBy);
     this.#revoked = new Set(revoked);
     this.#reach = new Map(reach);
+    this.#replaces = new Map(replaces);
   }
 }

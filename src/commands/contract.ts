@@ -1,6 +1,16 @@
+import type { PeerId } from '../../events/brand.ts';
+
 /** A member has reached this host at that IP address. */
 export interface Sighting {
   readonly host: string;
   /** False while the member is silent. */
   readonly isCurrent: boolean;
+}
+
+/** The terms of an admission. They are written in its transaction, so the new member never has other rights. */
+export interface AdmissionTerms {
+  /** Present for a limited member. */
+  readonly reach?: readonly string[] | undefined;
+  /** The peer whose place the new member takes. */
+  readonly replaces?: PeerId | undefined;
 }

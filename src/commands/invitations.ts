@@ -3,15 +3,15 @@ import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { FEATURES } from '../../events/features.ts';
 import { HandshakeError, otherReason } from '../../events/reasons/peer.ts';
-import { type Consent, isConsent } from '../../events/roles/consent.ts';
+import type { Consent } from '../../events/roles/consent.ts';
 import { limitedMembers } from '../../projections/roles.ts';
 import type { InvitationView, Views } from '../../projections/views.ts';
+import { requireTerms, type TermsCommand } from './admission-terms.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { requireFeature } from './features.ts';
 import { requireBelonging, requireChangeable, requireWritable } from './gate.ts';
 import { invitationState } from './invitation-state.ts';
 import { isMember } from './peers.ts';
-import { type RoleCommand, requireReach, requireRolesPossible } from './roles.ts';
 
 /** A closed cluster admits a host only with an invitation, or when an operator adds it on a member. */
 export const isClosed = (views: Pick<Views, 'admission' | 'peers'>): boolean =>
@@ -47,7 +47,7 @@ export function decideAdmission(views: Views, closed: boolean, context: Decision
 
 export function decideCreateInvitation(
   views: Views,
-  command: RoleCommand & { readonly secretHash: string; readonly lifetimeMs: number },
+  command: TermsCommand & { readonly secretHash: string; readonly lifetimeMs: number },
   context: DecisionContext,
 ): Decision<string> {
   requireChangeable(views, context);
@@ -57,11 +57,10 @@ export function decideCreateInvitation(
     expires_at_ms: Math.trunc(context.now + command.lifetimeMs),
   };
   const events: AnyNewEvent[] = [{ type: 'invitation.created', entity, data }];
-  const reach = requireReach(command) ?? [];
-  if (command.role === 'limited') {
-    requireRolesPossible(views, context);
-    events.push({ type: 'invitation.limited', entity, data: { reach: [...reach] } });
-  }
+  const { reach, replaces } = requireTerms(views, command, context);
+  if (reach !== undefined) events.push({ type: 'invitation.limited', entity, data: { reach: [...reach] } });
+  if (replaces !== undefined)
+    events.push({ type: 'invitation.replaces', entity, data: { peer_id: replaces } });
   return { events, result: entity };
 }
 
@@ -99,7 +98,7 @@ export function requireValidInvitation(
   );
 }
 
-/** Judges a host that asks to join by itself. The result is true when it has used an invitation. */
+/** Judges a host that asks to join by itself. The result is the invitation that it has used. `consent` is verified. */
 export function decideUseInvitation(
   views: Views,
   {
@@ -114,10 +113,10 @@ export function decideUseInvitation(
     readonly consent?: Consent | undefined;
   },
   context: DecisionContext,
-): Decision<boolean> {
+): Decision<InvitationView | undefined> {
   if (secretHash === undefined) {
     if (isClosed(views)) throw notInvited('the cluster requires an invitation');
-    return { events: [], result: false };
+    return { events: [], result: undefined };
   }
   const invitation = issuedBy(views, context.localPeer, secretHash);
   if (invitation === undefined) throw notInvited('the invitation is unknown');
@@ -135,9 +134,7 @@ export function decideUseInvitation(
       ),
     );
   const used: AnyNewEvent = { type: 'invitation.used', entity: invitation.id, data: { peer_id: peer } };
-  if (invitation.reach === undefined) return { events: [used], result: true };
-  requireRolesPossible(views, context);
-  if (consent === undefined || !isConsent(consent, peer, context.localPeer))
+  if (invitation.reach !== undefined && consent === undefined)
     throw new HandshakeError(
       'HANDSHAKE_FAILED',
       otherReason(
@@ -145,9 +142,7 @@ export function decideUseInvitation(
           'that is newer than v1.4; upgrade the new host, delete its database and key, and join again',
       ),
     );
-  // A former member keeps the changes that it made as one.
-  const data = { last_seq: views.roles().lastSeqOf(peer), reach: [...invitation.reach], consent };
-  return { events: [used, { type: 'peer.limited', entity: peer, data }], result: true };
+  return { events: [used], result: invitation };
 }
 
 const notInvited = (reason: string) =>

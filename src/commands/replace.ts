@@ -1,7 +1,9 @@
 /** A new peer takes the place of an old one. Every event is of a released type, so agents of any version follow. */
 import type { PeerId } from '../../events/brand.ts';
+import { MOST_IN_REACH } from '../../events/catalogue/role.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
+import { supports } from '../../events/features.ts';
 import type { Work } from '../../events/slices.ts';
 import { likenessOf } from '../../events/succession.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
@@ -10,10 +12,12 @@ import type { Withdrawal } from './credentials.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { requireChangeable } from './gate.ts';
 import { absenceOf, decideRemovePeer, decideUpdatePeer, isMember, requirePeer } from './peers.ts';
+import { requireRolesPossible, roleEvents } from './roles.ts';
 import { decideUpdateService, type ServiceChange } from './services.ts';
-import { stageViews } from './staged-views.ts';
+import { stageViews, withPeer } from './staged-views.ts';
+import { uplinkEvents } from './uplinks.ts';
 
-/** Moves the services of a peer to its successor, and removes it unless it was removed before. `lastSeq`: see `decideRemovePeer`. */
+/** Replaces a peer by a member. The successor of a limited peer is limited. `lastSeq`: see `decideRemovePeer`. */
 export function* decideReplacePeer(
   views: Views,
   id: PeerId,
@@ -27,11 +31,51 @@ export function* decideReplacePeer(
     throw refusal(old, 'it is this agent itself. Run the command on another member.');
   if (id === successor.id) throw refusal(old, 'its successor must be another peer.');
   if (!isMember(successor)) throw refusal(old, `${successor.name} ${absenceOf(views, successor)}.`);
+  if (old.role === 'limited' && successor.id === context.localPeer && successor.role === undefined)
+    throw refusal(
+      old,
+      `its successor ${successor.name} would become a limited member, and cannot limit itself. ` +
+        "Run the command on another full member, or move the services with 'arctic services update'.",
+    );
+  const { events, result } = yield* decideHandOver(views, old, successor, lastSeq, context);
+  const after = withPeer(views, { ...old, membership: 'removed' });
+  const isTaken = after.peers.list().some((peer) => isMember(peer) && peer.name === old.name);
+  const name =
+    command.name ?? (likenessOf(old, successor) === 'address' && !isTaken ? old.name : successor.name);
+  const renamed = decideUpdatePeer(after, successor.id, { name }, context);
+  return {
+    events: [...events, ...renamed.events, ...inheritedLimit(views, old, successor, context)],
+    result,
+  };
+}
 
+/** A successor that is limited already keeps its own reach too, for its own services. */
+function inheritedLimit(
+  views: Views,
+  old: PeerView,
+  successor: PeerView,
+  context: DecisionContext,
+): readonly AnyNewEvent[] {
+  if (old.reach === undefined) return [];
+  const reach = [...new Set([...old.reach, ...(successor.reach ?? [])])].slice(0, MOST_IN_REACH).sort();
+  if (successor.role === 'limited') return roleEvents(views, successor, { reach }, context);
+  requireRolesPossible(views, context);
+  const last_seq = views.roles().lastSeqOf(successor.id);
+  return [{ type: 'peer.limited', entity: successor.id, data: { last_seq, reach } }];
+}
+
+/** Moves the services and uplinks of a peer to its successor, and removes the peer unless it was removed before. */
+export function* decideHandOver(
+  views: Views,
+  old: PeerView,
+  successor: PeerView,
+  lastSeq: number,
+  context: DecisionContext,
+): Work<Decision<Withdrawal>> {
   const staged = stageViews(views);
   const events: AnyNewEvent[] = [];
   for (const service of views.services.list()) {
-    if (![service.source_peer_id, ...namedExits(service)].includes(id)) continue;
+    if (![service.source_peer_id, ...namedExits(service)].includes(old.id)) continue;
     const moved = decideUpdateService(
       staged.views,
       service.id,
@@ -42,15 +86,11 @@ export function* decideReplacePeer(
     events.push(...moved.events);
     yield;
   }
-  const removal = old.membership === 'removed' ? undefined : decideRemovePeer(views, id, lastSeq, context);
-  yield* staged.staging(removal?.events.filter(({ type }) => type === 'peer.removed') ?? []);
-
-  const isTaken = staged.views.peers.list().some((peer) => isMember(peer) && peer.name === old.name);
-  const name =
-    command.name ?? (likenessOf(old, successor) === 'address' && !isTaken ? old.name : successor.name);
-  const renamed = decideUpdatePeer(staged.views, successor.id, { name }, context);
+  const removal =
+    old.membership === 'removed' ? undefined : decideRemovePeer(views, old.id, lastSeq, context);
+  const takesUplinks = successor.uplinks === undefined && supports(successor.agent_version, 'uplinks');
   return {
-    events: [...events, ...(removal?.events ?? []), ...renamed.events],
+    events: [...events, ...(removal?.events ?? []), ...(takesUplinks ? uplinkEvents(successor, old) : [])],
     result: removal?.result ?? { kept: null },
   };
 }

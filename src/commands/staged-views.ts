@@ -33,6 +33,13 @@ function overlay<K, V extends { readonly id: K }>(base: Collection<K, V>): Overl
   };
 }
 
+/** The views with one peer added or changed. */
+export function withPeer(base: Views, peer: PeerView): Views {
+  const peers = overlay<PeerId, PeerView>(base.peers);
+  peers.put(peer.id, peer);
+  return { ...stageViews(base).views, peers };
+}
+
 const prefixKey = (service: ServiceId, source: string | null, dest: string | null): string =>
   `${service} ${source} ${dest}`;
 

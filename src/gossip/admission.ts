@@ -4,13 +4,14 @@ import { ArcticError } from '../../events/errors.ts';
 import { supports } from '../../events/features.ts';
 import type { Ids } from '../../events/ids.ts';
 import { HandshakeError, otherReason } from '../../events/reasons/peer.ts';
-import { freeName } from '../../events/text/free-name.ts';
+import { isConsent } from '../../events/roles/consent.ts';
 import { isLimited, usesRoles } from '../../projections/roles.ts';
 import type { LicenseDocumentView, Views } from '../../projections/views.ts';
+import { decideAdmitOnTerms, vacated } from '../commands/admission-terms.ts';
+import type { AdmissionTerms } from '../commands/contract.ts';
 import type { DecisionContext } from '../commands/decision.ts';
 import { decideUseInvitation } from '../commands/invitations.ts';
 import { licenseStateAt } from '../commands/license-state.ts';
-import { decideAdmitPeer } from '../commands/peers.ts';
 import { hashSecret } from '../identity/secrets.ts';
 import { FAILURES, ignoresRoles, toError } from './failures.ts';
 import type { AdmissionCandidate, JoinContext } from './machine/core.ts';
@@ -65,20 +66,6 @@ function refuseSpent({ license_id, expires_at }: LicenseDocumentView, now: numbe
     );
 }
 
-/** A limited member cannot rename itself. A member at its own address is what it was before it was set up anew. */
-function nameApart(views: Views, { name, address }: AdmissionCandidate): string | null {
-  const others = views.peers
-    .list()
-    .filter((peer) => peer.membership === 'member' && peer.address !== address);
-  return (
-    name &&
-    freeName(
-      name,
-      others.map((peer) => peer.name),
-    )
-  );
-}
-
 /**
  * Whether a peer that has proved itself is admitted. A join may bring a whole cluster along, so the node cap counts the
  * union of both, and their licenses are compared; everything else is the decision's own affair.
@@ -106,27 +93,34 @@ export function createAdmission(
       // First, so that a host without an invitation learns nothing about the cluster from the other refusals.
       const secretHash = candidate.invitation === undefined ? undefined : hashSecret(candidate.invitation);
       const { public_key, consent: signature } = candidate;
-      const consent = signature === undefined ? undefined : { public_key, signature };
-      const { events, result: invited } = candidate.invited
-        ? { events: [], result: true }
+      const signed = signature === undefined ? undefined : { public_key, signature };
+      const consent = signed && isConsent(signed, candidate.peer_id, deps.localPeer) ? signed : undefined;
+      const { events, result: invitation } = candidate.invited
+        ? { events: [], result: undefined }
         : decideUseInvitation(
             deps.views,
             { peer: candidate.peer_id, knownPeers: candidate.knownPeers, secretHash, consent },
             at,
           );
-      if (usesRoles(deps.views) && !supports(candidate.version, 'roles'))
+      const terms: AdmissionTerms = invitation ?? candidate.terms ?? {};
+      // The other members of its cluster would come with it, as full ones.
+      const isStranger = (id: PeerId) => id !== candidate.peer_id && deps.views.peers.get(id) === undefined;
+      if (candidate.terms?.reach && candidate.members.some(isStranger)) return toError(FAILURES.notAlone);
+      if ((usesRoles(deps.views) || terms.reach) && !supports(candidate.version, 'roles'))
         return toError(
           ignoresRoles({ name: candidate.name ?? candidate.address, version: candidate.version }),
         );
       const union = new Set<PeerId>([...candidate.members, candidate.peer_id]);
-      for (const peer of deps.views.peers.list()) if (peer.membership === 'member') union.add(peer.id);
+      for (const peer of vacated(deps.views, terms).peers.list())
+        if (peer.membership === 'member') union.add(peer.id);
       if (union.size > laterIssued(license, candidate.license).max_nodes) return toError(FAILURES.nodeLimit);
       refuseSpent(candidate.license, at.now);
       refuseLesser(license, candidate.license);
-      const name = events.some(({ type }) => type === 'peer.limited')
-        ? nameApart(deps.views, candidate)
-        : candidate.name;
-      return [...decideAdmitPeer(deps.views, { ...candidate, name, invited }, at).events, ...events];
+      const invited = candidate.invited || invitation !== undefined;
+      return [
+        ...decideAdmitOnTerms(deps.views, { ...candidate, invited, consent }, terms, at).events,
+        ...events,
+      ];
     } catch (error) {
       if (error instanceof ArcticError) return error;
       throw error;

@@ -3,6 +3,7 @@ import type { Actor } from '../../events/envelope.ts';
 import type { InventoryItem } from '../../events/inventory.ts';
 import type { DataEndpoint, DataPort } from '../../events/net/data-ports.ts';
 import type { PeerReasonCode } from '../../events/reasons/peer.ts';
+import type { AdmissionTerms } from '../commands/contract.ts';
 
 /** What the API, the agent and the engines see of the peer-to-peer side. */
 export interface Gossip {
@@ -18,6 +19,7 @@ export interface Gossip {
     context: { readonly actor: Actor; readonly correlationId: string },
     invitation?: string,
     approved?: string,
+    terms?: AdmissionTerms,
   ): Promise<PeerId>;
   /** The same handshake and the same failures, but neither side admits the other. */
   previewPeer(

@@ -51,6 +51,12 @@ export const FAILURES = {
   inventoryChanged: failed('CONFLICT', peerReason('inventory_changed')),
   historyTooLong: failed('HANDSHAKE_FAILED', peerReason('history_too_long')),
   joinUnfinished: failed('UNAVAILABLE', peerReason('join_unfinished'), true),
+  notAlone: failed(
+    'HANDSHAKE_FAILED',
+    otherReason(
+      'a limited member must join alone, but that host has a cluster of its own; delete its database and bootstrap it again',
+    ),
+  ),
   protocol: failed('HANDSHAKE_FAILED', peerReason('protocol')),
   unknownPeer: {
     ...failed('HANDSHAKE_FAILED', peerReason('unknown_peer'), true),

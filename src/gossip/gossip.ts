@@ -232,8 +232,8 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
       held?.close();
       await transport.close();
     },
-    addPeer: (address, name, context, invitation, approved) =>
-      join({ address, name, context, invitation, approved }),
+    addPeer: (address, name, context, invitation, approved, terms) =>
+      join({ address, name, context, invitation, approved, terms }),
     async previewPeer(address, context, invitation) {
       let items: readonly InventoryItem[] | undefined;
       const preview = (listed: typeof items): void => {

@@ -87,10 +87,12 @@ export const Credentials = Type.Object({
   certificate: Type.Optional(Fingerprint),
   /** Initiator only: the secret of an invitation that the responder issued. */
   invitation: Type.Optional(Type.String({ maxLength: 100 })),
-  /** With an invitation: the initiator's signature that it is the guest (events/roles/consent.ts). */
+  /** The sender's signature that it is the guest (events/roles/consent.ts): with an invitation, or in answer to `limits`. */
   consent: Type.Optional(Signature),
   /** With an invitation: every peer in the initiator's history, departed ones included. */
   known_peers: Type.Optional(Type.Array(PeerIdField, { maxItems: 100_000 })),
+  /** In a join: the initiator admits the responder as a limited member. */
+  limits: Type.Optional(Type.Boolean()),
   /** In a join: the initiator's cluster requires invitations. */
   closed: Type.Optional(Type.Boolean()),
   /** The initiator asks only for the responder's `inventory`; nobody is admitted. */

@@ -30,6 +30,10 @@ export interface Welcome {
   readonly name: string;
   /** The IP address that the request came from. */
   readonly seen: string;
+  /** Of the limited member that the invitation admits; null for a full one. A member before v1.8 does not say. */
+  readonly reach?: readonly string[] | null | undefined;
+  /** The name of the peer whose place the host takes. */
+  readonly replaces?: string | undefined;
 }
 
 const NONCE = 12;

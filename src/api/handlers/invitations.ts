@@ -20,6 +20,7 @@ import { createWelcomeDesk } from '../../identity/welcome.ts';
 import { type ApiContext, type App, commandOf, emptyBody } from '../context.ts';
 import { PagingQuery, pageOf } from '../http/paging.ts';
 import { Admission, CreateInvitationBody, InvitationParams, WelcomeBody } from '../schemas/invitations.ts';
+import { requireReplaceScope } from './peers.ts';
 
 const DEFAULT_TTL_SECONDS = 86_400;
 /** A key and a sealed secret; the sender has proved nothing yet. */
@@ -38,6 +39,7 @@ export function invitationEndpoints(
     client_name: (invitation.credential && namesIn(views)(invitation.credential)) ?? null,
     role: invitation.reach === undefined ? 'full' : 'limited',
     reach: invitation.reach ?? null,
+    replaces: invitation.replaces ?? null,
     used_by: invitation.used_by ?? null,
     created_at: timeText(invitation.created_hlc),
     expires_at: isoTime(invitation.expires_at_ms),
@@ -64,6 +66,7 @@ export function invitationEndpoints(
     '/v1/invitations',
     { preValidation: emptyBody, schema: { body: CreateInvitationBody } },
     (request, reply) => {
+      if (request.body.replaces !== undefined) requireReplaceScope(request.caller);
       const secret = createInvitationSecret(identity.publicKey, random);
       const lifetimeMs = (request.body.ttl_seconds ?? DEFAULT_TTL_SECONDS) * 1_000;
       const { result } = executor.execute(commandOf(request), (now, at) =>
@@ -97,13 +100,19 @@ export function invitationEndpoints(
         "the request is not encrypted to this agent's key, which changes at every start; try again.",
       );
     const localPeer = identity.peerId;
-    const { id } = requireValidInvitation(views, hashSecret(guest.secret), { localPeer, now: clock.now() });
+    const {
+      id,
+      reach = null,
+      replaces,
+    } = requireValidInvitation(views, hashSecret(guest.secret), { localPeer, now: clock.now() });
     const { address } = request.caller;
     const sealed = guest.seal({
       license: requireLicense(views),
       roots: trustRoots().map(({ publicKey }) => Buffer.from(publicKey).toString('base64')),
       name: requirePeer(views, localPeer).name,
       seen: address,
+      reach,
+      ...(replaces && { replaces: requirePeer(views, replaces).name }),
     });
     logger.info({ invitation: id, address }, 'gave the license to an invited host');
     return { sealed };

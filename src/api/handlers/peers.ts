@@ -1,9 +1,13 @@
-import { Type } from 'typebox';
+import { type Static, Type } from 'typebox';
 import type { PeerId } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { ArcticError } from '../../../events/errors.ts';
+import { supports } from '../../../events/features.ts';
 import { HandshakeError } from '../../../events/reasons/peer.ts';
+import { calling } from '../../../events/slices.ts';
 import type { PeerView } from '../../../projections/views.ts';
+import { requireTerms, vacated } from '../../commands/admission-terms.ts';
+import type { AdmissionTerms } from '../../commands/contract.ts';
 import type { Withdrawal } from '../../commands/credentials.ts';
 import type { CommandRequest } from '../../commands/execute.ts';
 import {
@@ -17,7 +21,7 @@ import {
 } from '../../commands/peers.ts';
 import { decideReplacePeer } from '../../commands/replace.ts';
 import { covers } from '../../commands/scopes.ts';
-import { type ApiContext, type App, actorOf, commandOf, etag } from '../context.ts';
+import { type ApiContext, type App, actorOf, type Caller, commandOf, etag } from '../context.ts';
 import { PagingQuery, pageOf } from '../http/paging.ts';
 import { peerResource } from '../resources.ts';
 import {
@@ -37,6 +41,14 @@ const removal = (id: PeerId, events: readonly AnyEvent[], withdrawal: Withdrawal
   revoked_credentials: events.filter(({ type }) => type === 'credential.revoked').map(({ entity }) => entity),
   kept_credential: withdrawal?.kept ?? null,
 });
+
+export function requireReplaceScope({ scopes }: Caller): void {
+  if (covers(scopes, 'services.write')) return;
+  throw new ArcticError(
+    'FORBIDDEN',
+    'replacing a peer changes its services, and needs the scope services.write too.',
+  );
+}
 
 export function peerEndpoints(app: App, context: ApiContext): void {
   const { views, executor, log, peerSide } = context;
@@ -60,15 +72,31 @@ export function peerEndpoints(app: App, context: ApiContext): void {
   /** The address of a silent member is tried, because its host may have a new identity. Without an answer it stays that member's. */
   async function invite<T>(
     command: CommandRequest,
-    { address, name }: { readonly address: string; readonly name?: string },
-    handshake: () => Promise<T>,
+    caller: Caller,
+    body: Static<typeof PreviewPeerBody>,
+    handshake: (terms: AdmissionTerms) => Promise<T>,
   ): Promise<T> {
+    const { address, name, role, reach, replaces } = body;
+    if (replaces !== undefined) requireReplaceScope(caller);
+    if (body.invitation_secret !== undefined && (role ?? reach ?? replaces) !== undefined)
+      throw new ArcticError(
+        'INVALID_REQUEST',
+        "with an invitation this host is the new one, and the invitation states its role. Give the role to 'arctic peers invite'.",
+      );
     const { peerId } = context.identity;
-    const known = memberAt(views, address);
+    const known = memberAt(views, address, replaces as PeerId | undefined);
     const silent =
       known && known.id !== peerId && peerSide.observed(known.id).state !== 'active' ? known : undefined;
-    executor.execute(command, (now, at) => decideInvitePeer(now, { address, name, silent: silent?.id }, at));
-    return handshake().catch((error: unknown) => {
+    let terms: AdmissionTerms = {};
+    executor.execute(command, (now, at) => {
+      const room = vacated(now, {
+        replaces: replaces === peerId ? undefined : (replaces as PeerId | undefined),
+      });
+      const decision = decideInvitePeer(room, { address, name, silent: silent?.id }, at);
+      terms = requireTerms(now, body, at);
+      return decision;
+    });
+    return handshake(terms).catch((error: unknown) => {
       const isUnanswered =
         error instanceof HandshakeError && ['refused', 'timeout'].includes(error.reason.code);
       throw silent && isUnanswered ? addressTaken(silent, peerId) : error;
@@ -76,12 +104,20 @@ export function peerEndpoints(app: App, context: ApiContext): void {
   }
 
   app.post('/v1/peers', { schema: { body: AddPeerBody } }, async (request, reply) => {
-    const { address, name, invitation_secret, approved } = request.body;
+    const { address, invitation_secret, approved, replaces } = request.body;
     const command = commandOf(request);
     const by = { actor: actorOf(request.caller), correlationId: command.correlationId };
-    const id = await invite(command, request.body, () =>
-      peerSide.addPeer(address, name, by, invitation_secret, approved),
+    const old = replaces === undefined ? undefined : views.peers.get(replaces as PeerId);
+    const name = request.body.name ?? (old?.address === address ? old.name : undefined);
+    const id = await invite(command, request.caller, request.body, (terms) =>
+      peerSide.addPeer(address, name, by, invitation_secret, approved, terms),
     );
+    // An older agent signs no consent, so the events of its bootstrap are refused. Stating the limit again ends the alarm about them.
+    const { role, agent_version } = requirePeer(views, id);
+    if (role === 'limited' && !supports(agent_version, 'admissionTerms'))
+      await executor.executeInSlices(command, (now, at) =>
+        calling(() => decideUpdatePeer(now, id, { role }, at)),
+      );
     const peer = requirePeer(views, id);
     return reply.code(201).header('etag', etag(peer.version)).send(peerResource(context, peer));
   });
@@ -89,18 +125,16 @@ export function peerEndpoints(app: App, context: ApiContext): void {
   app.post('/v1/peers/preview', { schema: { body: PreviewPeerBody } }, (request) => {
     const { address, invitation_secret } = request.body;
     const command = commandOf(request);
-    return invite(command, request.body, () => peerSide.previewPeer(address, command, invitation_secret));
+    return invite(command, request.caller, request.body, () =>
+      peerSide.previewPeer(address, command, invitation_secret),
+    );
   });
 
   app.post(
     '/v1/peers/:id/replace',
     { schema: { params: PeerParams, body: ReplacePeerBody } },
     async (request) => {
-      if (!covers(request.caller.scopes, 'services.write'))
-        throw new ArcticError(
-          'FORBIDDEN',
-          'replacing a peer changes its services, and needs the scope services.write too.',
-        );
+      requireReplaceScope(request.caller);
       const id = request.params.id as PeerId;
       const successor = request.body.successor_id as PeerId;
       const { events, result } = await executor.executeInSlices(commandOf(request, id), (now, at) =>

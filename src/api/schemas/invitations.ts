@@ -6,6 +6,7 @@ import {
   PublicKeyField,
 } from '../../../events/catalogue/fields.ts';
 import { Nullable, Reach, RoleField, strict, Time } from './fields.ts';
+import { AdmissionTerms } from './peers.ts';
 
 export const Admission = Type.Object(
   { invitation_required: Type.Boolean({ description: 'False: any host that has the license can join.' }) },
@@ -27,6 +28,7 @@ export const Invitation = Type.Object(
     client_name: Nullable(Type.String()),
     role: RoleField,
     reach: Reach,
+    replaces: Nullable(PeerIdField, { description: 'The peer whose place the invited host takes.' }),
     used_by: Nullable(PeerIdField),
     created_at: Time,
     expires_at: Time,
@@ -44,8 +46,7 @@ export const NewInvitation = Type.Object(
 );
 export const CreateInvitationBody = Type.Object(
   {
-    role: Type.Optional(RoleField),
-    reach: Type.Optional(Reach),
+    ...AdmissionTerms,
     ttl_seconds: Type.Optional(
       Type.Integer({ minimum: 1, maximum: 30 * 86_400, description: 'Default: one day.' }),
     ),

@@ -170,8 +170,22 @@ export const ReplacedPeer = Type.Object(
   },
   strict,
 );
+export const AdmissionTerms = {
+  role: Type.Optional(RoleField),
+  reach: Type.Optional(Reach),
+  replaces: Type.Optional(
+    Type.With(PeerIdField, {
+      description: 'The admission also replaces this peer. Its role and reach are the defaults.',
+    }),
+  ),
+};
 export const PreviewPeerBody = Type.Object(
-  { address: AddressField, name: Type.Optional(NameField), invitation_secret: Type.Optional(SecretText) },
+  {
+    address: AddressField,
+    name: Type.Optional(NameField),
+    invitation_secret: Type.Optional(SecretText),
+    ...AdmissionTerms,
+  },
   strict,
 );
 export const AddPeerBody = Type.Object(

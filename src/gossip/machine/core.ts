@@ -7,6 +7,7 @@ import type { Log } from '../../../events/log/contract.ts';
 import type { Witness } from '../../../events/proof/witness.ts';
 import type { Work } from '../../../events/slices.ts';
 import type { LicenseDocumentView, Views } from '../../../projections/views.ts';
+import type { AdmissionTerms } from '../../commands/contract.ts';
 import type { DataPlane } from '../../engines/reach/contract.ts';
 import type { Identity, Verify } from '../../identity/contract.ts';
 import type { Ephemeral, PairKeys } from '../../identity/key-schedule.ts';
@@ -118,6 +119,8 @@ export interface AdmissionCandidate {
   readonly invitation: string | undefined;
   /** Its signature that it comes as a guest. */
   readonly consent?: string | undefined;
+  /** Those of the operator who asked for it. */
+  readonly terms?: AdmissionTerms | undefined;
   readonly version: string;
 }
 
@@ -138,6 +141,7 @@ export interface JoinCommand {
   readonly preview?: (items: readonly InventoryItem[] | undefined) => void;
   /** Digest of the inventory that the operator approved. */
   readonly approved?: string | undefined;
+  readonly terms?: AdmissionTerms | undefined;
 }
 
 export interface PostOptions {

@@ -182,6 +182,8 @@ export interface InitiateOptions {
   readonly expected: PeerId | undefined;
   readonly invitation?: string | undefined;
   readonly preview?: boolean;
+  /** The other side is to be a limited member. */
+  readonly limits?: boolean;
   readonly approved?: string | undefined;
   /** Runs before the other side can admit this host. A failure ends the handshake. */
   readonly beforeConfirm?: (peer: PeerId) => HandshakeFailure | undefined;
@@ -293,8 +295,11 @@ export function initiate(
   });
 }
 
+export const consentTo = (identity: MachineDeps['identity'], host: PeerId): string =>
+  base64(identity.sign(consentMessage(host)));
+
 function joinTerms(
-  { intent, invitation, preview, approved }: InitiateOptions,
+  { intent, invitation, preview, approved, limits }: InitiateOptions,
   { views, log, identity }: MachineDeps,
   { peer_id, version }: HandshakeParty,
 ): Partial<Credentials> {
@@ -304,8 +309,9 @@ function joinTerms(
   return {
     ...(invitation !== undefined && { invitation, known_peers: [...known] }),
     ...(invitation !== undefined &&
-      supports(version, 'roles') && { consent: base64(identity.sign(consentMessage(peer_id as PeerId))) }),
+      supports(version, 'roles') && { consent: consentTo(identity, peer_id as PeerId) }),
     ...(isClosed(views) && { closed: true }),
+    ...(limits && { limits }),
     ...(preview && { preview }),
     ...(approved !== undefined && { approved }),
   };
@@ -341,7 +347,7 @@ function checkAnswer(
 
 /** Ends a `peers add` before the other agent sees a secret or admits this host. */
 function refuseJoin(
-  { invitation, preview, approved }: InitiateOptions,
+  { invitation, preview, approved, limits }: InitiateOptions,
   { views }: MachineDeps,
   party: HandshakeParty,
 ): HandshakeFailure | undefined {
@@ -349,7 +355,7 @@ function refuseJoin(
   if (invitation !== undefined && !isIssuedBy(invitation, unbase64(party.public_key)))
     return FAILURES.otherIssuer;
   if (isClosed(views) && !supports(party.version, 'invitations')) return ignoresInvitations(party);
-  if (usesRoles(views) && !supports(party.version, 'roles')) return ignoresRoles(party);
+  if ((usesRoles(views) || limits) && !supports(party.version, 'roles')) return ignoresRoles(party);
   // An older agent would ignore both fields and admit this host.
   if ((preview || approved !== undefined) && !supports(party.version, 'inventories'))
     return FAILURES.noInventory;

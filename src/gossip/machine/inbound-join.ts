@@ -29,6 +29,8 @@ export interface InboundJoinDeps {
 
 export type InboundOutcome =
   | { readonly kind: 'member' | 'probation' }
+  /** A member that admits this host as a limited one. */
+  | { readonly kind: 'host' }
   | { readonly kind: 'preview'; readonly inventory: InventoryItem[] }
   | { readonly failure: HandshakeFailure };
 
@@ -95,6 +97,14 @@ export function createInboundJoin(
       return { failure };
     };
 
+    // A host consents to a limit only while it is alone. A member of its cluster could otherwise take the cluster from it.
+    const isAlone = () =>
+      !isClosed(views) &&
+      views.peers.list().every(({ id }) => id === identity.peerId || id === party.peer_id) &&
+      machine.log.versionVector()[party.peer_id] === undefined;
+    const consents = credentials.limits === true && isAlone();
+    if (credentials.limits && !consents && known?.membership !== 'member') return refuse(FAILURES.notAlone);
+
     const isNew = known?.membership !== 'member';
     if (isNew) {
       const failure = refuseForNow(waiting);
@@ -126,6 +136,6 @@ export function createInboundJoin(
     }
     const failure =
       (credentials.closed ? joinHold.set(party.peer_id) : undefined) ?? admit(machine, candidate, context);
-    return failure === undefined ? { kind: 'member' } : refuse(failure);
+    return failure === undefined ? { kind: consents ? 'host' : 'member' } : refuse(failure);
   };
 }

@@ -130,7 +130,7 @@ export function join(
   finished: (result: PeerId | ArcticError) => void,
 ): void {
   const { clock, report } = deps.machine;
-  const { address, context, invitation, preview, approved } = command;
+  const { address, context, invitation, preview, approved, terms } = command;
   const heldBefore = deps.joinHold.through();
   let admitted: PeerId | undefined;
   const done = once((result: PeerId | ArcticError) => {
@@ -186,6 +186,7 @@ export function join(
         expected: undefined,
         invitation,
         approved,
+        limits: terms?.reach !== undefined,
         preview: preview !== undefined,
         ...(invitation !== undefined && preview === undefined && { beforeConfirm: deps.joinHold.set }),
         timeoutMs: deps.handshakeTimeout,
@@ -226,7 +227,7 @@ export function join(
       const candidate = candidateOf(agreement, address, command.name ?? agreement.party.name, true);
       const failure =
         hold === undefined
-          ? admit(deps.machine, candidate, context)
+          ? admit(deps.machine, { ...candidate, terms }, context)
           : admissionFailure(new ArcticError('UNAVAILABLE', hold));
       if (failure === undefined) {
         admitted = peer;

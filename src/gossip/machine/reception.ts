@@ -18,7 +18,14 @@ import { JOIN_LIMIT, MAX_BODY } from '../parameters.ts';
 import type { CallResult, Channel } from './channel.ts';
 import type { Clones } from './clones.ts';
 import type { Exchange } from './exchange.ts';
-import { answerHello, localCredentials, localParty, sealCredentials, verifyConfirm } from './handshake.ts';
+import {
+  answerHello,
+  consentTo,
+  localCredentials,
+  localParty,
+  sealCredentials,
+  verifyConfirm,
+} from './handshake.ts';
 import { createInboundJoin, type InboundJoinDeps } from './inbound-join.ts';
 import type { Link } from './links.ts';
 import type { Membership } from './membership.ts';
@@ -98,13 +105,14 @@ export function createReception(deps: ReceptionDeps): Reception {
     const outcome = judge(waiting, agreement);
     if ('failure' in outcome) return refuse(outcome.failure);
     if (outcome.kind === 'preview') own.inventory = outcome.inventory;
+    if (outcome.kind === 'host') own.consent = consentTo(machine.identity, party.peer_id);
     const accepted: Accepted = {
       kind: 'accepted',
       session: agreement.keys.sessionId,
       sealed: sealCredentials(agreement.keys, 'responder', clock.now(), own),
     };
     if (outcome.kind === 'preview') agreement.keys.erase();
-    if (outcome.kind !== 'member') return respond(200, accepted);
+    if (outcome.kind === 'preview' || outcome.kind === 'probation') return respond(200, accepted);
     if (waiting.intent === 'join') {
       // A host that was removed holds on to whoever takes it in again until the log says that it is back.
       joining.add(party.peer_id);

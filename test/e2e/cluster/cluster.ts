@@ -51,13 +51,13 @@ async function buildHosts(t: Test) {
   return { lab, nat };
 }
 
-/** Enter answers every question but two: the shop's second line is metered, and no port leads to a branch. */
+/** Enter answers every question but one: the shop's second line is metered. */
 async function runWizard(t: Test, lab: Lab, program: readonly string[], site: Site, token?: string) {
   const host = hostOf(t, lab, site, undefined, program);
   const person = operate(host.setup('--name', site, ...(token ? ['--join', token, '--no-service'] : [])));
   if (site === 'hq') await person.accept(/\? This host\n/, /^is the first/);
   if (site === 'shop' || site === 'depot')
-    await person.choose(/\? Address of this host/, /nothing is forwarded/);
+    await person.accept(/\? Address of this host/, /nothing is forwarded/);
   if (site === 'hq') await person.accept(/\? Is one of the lines metered/, /^no: use them together/);
   if (site === 'shop') await person.choose(/\? Is one of the lines metered/, /^wan1 is/);
   await person.accept(SUMMARY, /^Go ahead/);

@@ -1,0 +1,115 @@
+/** The role of a new member and the peer that it replaces, for an invitation and for `peers add` alike. */
+import type { Hlc, PeerId } from '../../events/brand.ts';
+import { ArcticError } from '../../events/errors.ts';
+import { HandshakeError, otherReason } from '../../events/reasons/peer.ts';
+import type { Consent } from '../../events/roles/consent.ts';
+import { atOnce } from '../../events/slices.ts';
+import { freeName } from '../../events/text/free-name.ts';
+import type { PeerView, Views } from '../../projections/views.ts';
+import type { AdmissionTerms } from './contract.ts';
+import type { Decision, DecisionContext } from './decision.ts';
+import { decideAdmitPeer, isMember, type PeerCandidate, requirePeer } from './peers.ts';
+import { decideHandOver } from './replace.ts';
+import { type RoleCommand, requireReach, requireRolesPossible } from './roles.ts';
+import { withPeer } from './staged-views.ts';
+
+export interface TermsCommand extends RoleCommand {
+  readonly replaces?: string | undefined;
+}
+
+/** A successor has the role and reach of the old peer, unless the command states others. */
+export function requireTerms(
+  views: Views,
+  command: TermsCommand,
+  context: Pick<DecisionContext, 'localPeer'>,
+): AdmissionTerms {
+  const old = command.replaces === undefined ? undefined : requirePeer(views, command.replaces as PeerId);
+  if (old?.id === context.localPeer)
+    throw new ArcticError(
+      'INVALID_REQUEST',
+      `cannot replace peer ${old.name}: it is this agent itself. Run the command on another full member, or restore its backup on the new host.`,
+    );
+  const role = command.role ?? old?.role ?? 'full';
+  const reach = requireReach({ ...command, role });
+  if (role === 'full') return { replaces: old?.id };
+  requireRolesPossible(views, context);
+  return { reach: reach ?? old?.reach ?? [], replaces: old?.id };
+}
+
+/** The views without the peer that is replaced, whose name, address and node the successor may take. */
+export function vacated(views: Views, { replaces }: AdmissionTerms): Views {
+  const old = replaces && views.peers.get(replaces);
+  return old ? withPeer(views, { ...old, membership: 'removed' }) : views;
+}
+
+/** A limited member cannot rename itself. A member at its own address is what it was before it was set up anew. */
+function nameApart(views: Views, { name, address }: PeerCandidate): string | null {
+  const others = views.peers.list().filter((peer) => isMember(peer) && peer.address !== address);
+  return (
+    name &&
+    freeName(
+      name,
+      others.map((peer) => peer.name),
+    )
+  );
+}
+
+interface Newcomer extends PeerCandidate {
+  readonly version: string;
+  /** Verified. */
+  readonly consent: Consent | undefined;
+}
+
+/** The row that the fold will make of the admission. */
+const rowOf = ({ peer_id, public_key, name, address, endpoints, version }: Newcomer): PeerView => ({
+  id: peer_id,
+  name: name ?? peer_id,
+  public_key,
+  address,
+  endpoints,
+  api_access: 'open',
+  membership: 'member',
+  registered: false,
+  last_seq: undefined,
+  departures: [],
+  agent_version: version,
+  created_at: '',
+  joined_hlc: '' as Hlc,
+  version: 0,
+});
+
+/** Admits a peer, limits it and hands the old peer's place to it, as far as the terms say so. */
+export function decideAdmitOnTerms(
+  views: Views,
+  candidate: Newcomer,
+  terms: AdmissionTerms,
+  context: DecisionContext,
+): Decision<PeerId> {
+  const { peer_id: id, consent } = candidate;
+  if (terms.replaces === id)
+    throw new HandshakeError(
+      'HANDSHAKE_FAILED',
+      otherReason('the new host is the peer that it is to replace'),
+    );
+  const room = vacated(views, terms);
+  const named = terms.reach ? { ...candidate, name: nameApart(room, candidate) } : candidate;
+  const events = [...decideAdmitPeer(room, named, context).events];
+  if (terms.reach !== undefined) {
+    requireRolesPossible(views, context);
+    // A former member keeps the changes that it made as one.
+    const data = {
+      last_seq: views.roles().lastSeqOf(id),
+      reach: [...terms.reach],
+      ...(consent && { consent }),
+    };
+    events.push({ type: 'peer.limited', entity: id, data });
+  }
+  if (terms.replaces !== undefined) {
+    const [old, successor] = [requirePeer(views, terms.replaces), rowOf(named)];
+    const lastSeq = views.roles().lastSeqOf(old.id);
+    events.push(
+      ...atOnce(decideHandOver(withPeer(views, successor), old, successor, lastSeq, context)).events,
+    );
+  }
+  return { events, result: id };
+}
