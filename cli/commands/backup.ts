@@ -9,9 +9,9 @@ import { withProgress } from '../output/progress.ts';
 /** Needs the files of the agent, so it runs on its host, as root; the agent may go on. */
 export const backup: Run = async (context, input) => {
   const file = resolve(input.arg(0));
-  const { dataDir, configDir } = requireAgentSettings(context.env, context.terminal.note);
+  const { dataDir, configDir, settings } = requireAgentSettings(context.env, context.terminal.note);
   if (existsSync(file)) await context.confirm(`Replace ${file}?`);
-  const source = { dataDir, configDir, version: context.version, now: context.clock.now() };
+  const source = { dataDir, configDir, tls: settings.tls, version: context.version, now: context.clock.now() };
   const manifest = await withProgress(context, 'copying the event log', (report) =>
     makeBackup(file, source, report),
   );

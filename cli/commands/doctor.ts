@@ -24,6 +24,7 @@ import { placementFacts } from '../doctor/placement-facts.ts';
 import { type Report, renderReport, report } from '../doctor/report.ts';
 import { servedCertificate } from '../doctor/served-certificate.ts';
 import { toFailure } from '../failure.ts';
+import { hasBackup } from '../files/backup-mark.ts';
 import { unitIsActive } from '../setup/install.ts';
 import { systemdRuns } from '../setup/systemd.ts';
 import { inspect, installationFault } from './agent.ts';
@@ -165,6 +166,8 @@ export async function examine(
   } else if (agent.bootstrapped === true) {
     const asked = await askAgent(context, client, agent, peerPorts);
     facts = { ...facts, ...asked.facts };
+    const isBackedUp = read && !read.hidden && facts.ownRole ? hasBackup(read.dataDir, facts.ownRole.peerId) : undefined;
+    if (isBackedUp !== undefined) facts = { ...facts, hasBackup: isBackedUp };
     reported = asked.reported;
     gaps.push(...asked.gaps);
   }

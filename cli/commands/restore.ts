@@ -1,12 +1,18 @@
 import { existsSync, mkdirSync, mkdtempSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { isAbsolute, join, resolve } from 'node:path';
 import { EXIT } from '../../events/errors.ts';
 import { readPeerKey } from '../../src/identity/peer-key.ts';
 import type { Run } from '../command.ts';
-import { readAgentSettings, requireAgentSettings, urlHere } from '../config/agent-settings.ts';
+import { readAgentSettings, urlHere } from '../config/agent-settings.ts';
 import type { Context } from '../context.ts';
-import { Failure, toFailure } from '../failure.ts';
+import { configurationFailure, Failure, toFailure } from '../failure.ts';
 import { openBackup, putInPlace } from '../files/backup-archive.ts';
+import { markBackup } from '../files/backup-mark.ts';
+import { planRestoration, writeRestoration } from '../files/restored-settings.ts';
+import { signInAfterRestore, startRestoredUnit } from '../setup/restored-host.ts';
+import { systemdRuns } from '../setup/systemd.ts';
+import { fold } from '../output/output.ts';
+import { printable } from '../output/terminal.ts';
 import { temporarily } from '../files/temporary.ts';
 import { percent, withProgress } from '../output/progress.ts';
 import { thisHostText } from '../parse/named-host.ts';
@@ -43,7 +49,11 @@ async function withUnitStopped(context: Context, run: () => void): Promise<boole
  */
 export const restore: Run = async (context, input) => {
   const file = resolve(input.arg(0));
-  const { dataDir, configDir } = requireAgentSettings(context.env, context.terminal.note);
+  const host = readAgentSettings(context.env);
+  const { dataDir, configDir } = host;
+  for (const warning of host.warnings) context.terminal.note(warning);
+  if (!isAbsolute(dataDir) || !isAbsolute(configDir) || host.hidden)
+    throw configurationFailure(host.fault ?? `the settings in ${host.file} are not usable.`);
   const logPath = join(dataDir, 'arctic.db');
   mkdirSync(dataDir, { recursive: true, mode: 0o700 });
   const [
@@ -75,10 +85,13 @@ export const restore: Run = async (context, input) => {
     if (key?.peerId !== origin)
       throw new Failure(EXIT.general, `${file} holds the log of ${origin} with the key of another peer.`);
     const own = existsSync(join(dataDir, 'peer.key')) ? readPeerKey(join(dataDir, 'peer.key')) : undefined;
-    const foreign =
-      own !== undefined && own.peerId !== origin
-        ? ' The backup belongs to another peer, which must not run anywhere else.'
-        : '';
+    const occupant = own === undefined ? 'none' : own.peerId === origin ? 'same' : 'other';
+    const restoration = planRestoration(work, host, context.env, occupant);
+    const foreign = {
+      same: '',
+      other: ' The backup belongs to another peer, which must not run anywhere else.',
+      none: ' That peer must not run anywhere else.',
+    }[occupant];
     await context.confirm(
       `Replace the event log of ${await thisHostText(context)} by the backup of ${manifest.created_at} (${origin}, ${head} events)?${foreign}`,
     );
@@ -91,7 +104,10 @@ export const restore: Run = async (context, input) => {
       // Held while files change places: an agent that is started meanwhile must not see half of it.
       const lock = lockLog(logPath);
       try {
-        putInPlace(work, { dataDir, configDir }, aside);
+        // What can fail comes first.
+        writeRestoration(restoration, configDir, aside);
+        putInPlace(work, dataDir, aside);
+        markBackup(dataDir, origin);
       } finally {
         lock.release();
       }
@@ -100,10 +116,18 @@ export const restore: Run = async (context, input) => {
     const restored = readAgentSettings(context.env);
     const warning = await addressWarning(restored, address);
     if (warning !== undefined) context.terminal.note(warning);
-    if (wasActive) {
-      const client = await context.clientFor(urlHere(restored.settings));
+    const note = (text: string) => context.terminal.note(fold(printable(text), context.output.width));
+    for (const text of restoration.notes) note(`Note: ${text}`);
+    // An agent with a CONFIG_DIR in its environment is started by hand.
+    const starts =
+      !wasActive && occupant !== 'same' && systemdRuns() && (input.toggle('unit') ?? !context.env['CONFIG_DIR']);
+    if (starts) await startRestoredUnit(context);
+    const url = urlHere(restored.settings);
+    if (wasActive || starts) {
+      const client = await context.clientFor(url);
       await untilTrue('the agent does not start', START_LIMIT_MS, () => answers(client));
     }
+    const idle = `not running: '${systemdRuns() ? (occupant === 'same' ? 'systemctl start arctic' : 'arctic agent install') : 'arctic agent'}'`;
     const kept = existsSync(aside) ? aside : null;
     await context.output.fields(
       { restored: file, peer_id: origin, head, created_at: manifest.created_at, aside: kept },
@@ -112,12 +136,14 @@ export const restore: Run = async (context, input) => {
         ['Peer', origin],
         ['Events', String(head)],
         ['Put aside', kept ?? 'nothing was there'],
-        ['Agent', wasActive ? 'stopped and started again' : "not running: 'systemctl start arctic'"],
+        ['Agent', wasActive ? 'stopped and started again' : starts ? 'started, and enabled at boot' : idle],
       ],
     );
-    context.terminal.note(
+    note(
       "This host refuses changes until it has fetched its newer events from a member. If no member is left, run 'arctic cluster resume'.",
     );
+    if (occupant !== 'same' && address !== undefined)
+      note(await signInAfterRestore({ context, url, configDir }, wasActive || starts));
     return EXIT.success;
   });
 };

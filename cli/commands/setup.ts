@@ -16,7 +16,7 @@ import { printable } from '../output/terminal.ts';
 import type { Input } from '../parse/input.ts';
 import { type Plan, pathOfLicense, settingsOf, type Work } from '../setup/answers.ts';
 import { createAsker, interruptibly, withWayBack } from '../setup/ask.ts';
-import { clusterYaml, equivalentCommands } from '../setup/by-hand.ts';
+import { clusterYaml, equivalentCommands, foldCommand } from '../setup/by-hand.ts';
 import {
   answers as agentAnswers,
   announceAddress,
@@ -32,6 +32,7 @@ import {
 } from '../setup/carry-out.ts';
 import { canSelfSign } from '../setup/certificate.ts';
 import { finish, say } from '../setup/ending.ts';
+import { writeFirstBackup } from '../setup/first-backup.ts';
 import { checkHost } from '../setup/host-check.ts';
 import { agreeOnHost } from '../setup/interview.ts';
 import { trustIssuers } from '../setup/license.ts';
@@ -191,6 +192,9 @@ export const setup: Run = async (outer, input) => {
     await rememberPeers(context, client, await client.list('/v1/peers', 'peers'));
 
   const peers = await peersOf(client);
+  const [only, another] = peers;
+  const issued = plan.license?.kind === 'issue' ? plan.license : undefined;
+  const backup = only && another === undefined ? await writeFirstBackup(work, only.id, issued, world.rootDirectory) : undefined;
   const services = () => client.list('/v1/services', 'services');
   const networksOf = async (peerId?: string) => {
     const networks = await askNetworks(client, peerId);
@@ -218,9 +222,9 @@ export const setup: Run = async (outer, input) => {
   const licensePath = plan.license && pathOfLicense(plan.license, work.configDir);
   if (output.format === 'table' && did.length > 0) {
     const title = "The same by hand ('arctic compose export' gives it as a file):";
-    say(context, `\n${[title, ...commands.map(printable)].join('\n  ')}\n`);
+    say(context, `\n${[title, ...commands.map((command) => foldCommand(printable(command), output.columns))].join('\n  ')}\n`);
   }
-  const exit = await finish(work, world, plan, client, outcome);
+  const exit = await finish(work, world, plan, client, { ...outcome, backup });
   const yaml = output.format === 'table' ? '' : clusterYaml(peers, await services(), licensePath);
   await output.either({ did, commands, cluster_yaml: yaml, proof: outcome.proof ?? null }, () => '');
   return exit;

@@ -4,6 +4,7 @@ import { readPeerReason } from '../../events/reasons/older.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { verdictIn } from '../../projections/verdict/older.ts';
 import { faultOfPeriod } from '../../projections/verdict/verdict.ts';
+import { ownRoleOf } from '../../src/health/advice.ts';
 import type { Finding } from '../../src/health/contract.ts';
 import type { AgentFacts, Facts, PeerFacts } from '../../src/health/facts.ts';
 import type { ClusterStatus, ItemOf } from '../answers.ts';
@@ -138,6 +139,7 @@ export async function askAgent(
       cliVersion: context.version,
     },
     peers,
+    ownRole: ownRoleOf([...remote, ...(own ? [own] : [])], status.peer_id),
     ...(hubs && {
       hubFaults: hubs.periods.map((one) => ({
         id: one.service_id,

@@ -17,7 +17,8 @@ import { basename, dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip, createGzip } from 'node:zlib';
 import { EXIT } from '../../events/errors.ts';
-import { writePrivateFile } from '../../src/identity/private-file.ts';
+import type { TlsFiles } from '../../src/settings.ts';
+import { markBackup } from './backup-mark.ts';
 import { Failure, systemReason } from '../failure.ts';
 import { isRow } from '../fields.ts';
 import { percent, type Report } from '../output/progress.ts';
@@ -28,10 +29,12 @@ const FORMAT = 'arctic-backup-1';
 const DATABASE = 'arctic.db';
 const KEY = 'peer.key';
 const MANIFEST = 'manifest.json';
-const SETTINGS = 'arctic.env';
-const ROOTS = 'trust-roots';
+export const SETTINGS = 'arctic.env';
+export const ROOTS = 'trust-roots';
+/** The files that API_TLS_CERT and API_TLS_KEY name, wherever the host keeps them. */
+export const TLS = { cert: 'api.crt', key: 'api.key' } as const;
 /** What a backup may hold; a name of an archive is a path on this host, so nothing else is taken from one. */
-const NAMES = /^(manifest\.json|arctic\.db|peer\.key|arctic\.env|trust-roots\/[A-Za-z0-9._-]+\.pub)$/;
+const NAMES = /^(manifest\.json|arctic\.db|peer\.key|arctic\.env|api\.(crt|key)|trust-roots\/[A-Za-z0-9._-]+\.pub)$/;
 const MAX_MANIFEST_BYTES = 1024 * 1024;
 
 export interface Manifest {
@@ -78,6 +81,7 @@ export async function writeArchive(
 export interface Source {
   readonly dataDir: string;
   readonly configDir: string;
+  readonly tls: Pick<TlsFiles, 'certPath' | 'keyPath'> | undefined;
   readonly version: string;
   /** Milliseconds since the epoch. */
   readonly now: number;
@@ -100,7 +104,7 @@ function makeWorkDirectory(file: string, dataDir: string): string {
 
 /** A verified copy of the log of one moment, the key it is written with, and what else the host cannot do without. */
 export async function makeBackup(file: string, source: Source, report: Report): Promise<Manifest> {
-  const { dataDir, configDir, now } = source;
+  const { dataDir, configDir, tls, now } = source;
   const [{ backUpLog }, { openLogReader }] = await Promise.all([
     import('../../events/log/backup.ts'),
     import('../../events/log/log.ts'),
@@ -120,6 +124,7 @@ export async function makeBackup(file: string, source: Source, report: Report): 
       { name: DATABASE, path: copy, mode: 0o600 },
       { name: KEY, path: join(dataDir, KEY), mode: 0o600 },
       { name: SETTINGS, path: join(configDir, SETTINGS), mode: 0o600 },
+      ...(tls ? [{ name: TLS.cert, path: tls.certPath, mode: 0o600 }, { name: TLS.key, path: tls.keyPath, mode: 0o600 }] : []),
       ...(existsSync(roots) ? readdirSync(roots) : []).map((name) => ({
         name: `${ROOTS}/${name}`,
         path: join(roots, name),
@@ -154,6 +159,7 @@ export async function makeBackup(file: string, source: Source, report: Report): 
       ],
       (bytes) => report(`compressing: ${percent(bytes, size)}`),
     );
+    markBackup(dataDir, origin);
     return manifest;
   });
 }
@@ -205,36 +211,8 @@ export async function openBackup(file: string, into: string): Promise<Manifest> 
   return manifest;
 }
 
-/**
- * Brings back the settings and trust roots that this host lacks; those it has stand. They are copied, for the directory of
- * the configuration is often on another file system than the log.
- */
-function bringBackSettings(from: string, configDir: string): void {
-  const roots = join(from, ROOTS);
-  const names = [
-    SETTINGS,
-    ...(existsSync(roots) ? readdirSync(roots) : []).map((name) => `${ROOTS}/${name}`),
-  ];
-  mkdirSync(join(configDir, ROOTS), { recursive: true, mode: 0o755 });
-  for (const name of names) {
-    const to = join(configDir, name);
-    if (!existsSync(join(from, name)) || existsSync(to)) continue;
-    writePrivateFile(to, readFileSync(join(from, name), 'utf8'), { replace: false });
-    if (name !== SETTINGS) chmodSync(to, 0o644);
-  }
-}
-
-/**
- * Puts the log and key aside that are there, and those of the backup in their place. The log must not be open. What can fail
- * comes first: the log changes by renames alone.
- */
-export function putInPlace(
-  from: string,
-  target: { dataDir: string; configDir: string },
-  aside: string,
-): void {
-  const { dataDir, configDir } = target;
-  bringBackSettings(from, configDir);
+/** Puts the log and key aside that are there, and those of the backup in their place, by renames alone. The log must not be open. */
+export function putInPlace(from: string, dataDir: string, aside: string): void {
   for (const name of [DATABASE, `${DATABASE}-wal`, `${DATABASE}-shm`, KEY]) {
     const path = join(dataDir, name);
     if (!existsSync(path)) continue;

@@ -58,6 +58,20 @@ export function equivalentCommands(
   return commands;
 }
 
+/** A terminal would break a long command inside a word, so it continues with backslashes. Its first line is indented by two. */
+export function foldCommand(command: string, columns = Number.POSITIVE_INFINITY): string {
+  const [indent, continuation] = ['    ', ' \\'];
+  const isComment = command.startsWith('#');
+  const [first = '', ...words] = command.match(/(?:'[^']*'|\\.|[^\s'])+/g) ?? [];
+  const lines = [`  ${first}`];
+  for (const word of words) {
+    const longer = `${lines.at(-1)} ${word}`;
+    if (longer.length + continuation.length < columns) lines[lines.length - 1] = longer;
+    else lines.push(isComment ? `  # ${word}` : indent + word);
+  }
+  return lines.join(isComment ? '\n' : `${continuation}\n`).trimStart();
+}
+
 /** The cluster as a compose file (SPEC section 7), which has no place for a service that carries nothing. All rows are the agent's own. */
 export function clusterYaml(
   peers: readonly PeerRow[],

@@ -101,8 +101,8 @@ export async function makeMember(work: Work, plan: Plan): Promise<Client> {
   return client;
 }
 
-async function recoverCredentials(
-  work: Work,
+export async function recoverCredentials(
+  work: Pick<Work, 'context' | 'url' | 'configDir'>,
   client: Client,
   identity: Answer<'GET /v1/cluster/identity'>,
   name: string,

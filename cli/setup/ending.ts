@@ -166,7 +166,7 @@ export async function finish(
         )
       : '',
     works && tried ? tried.step.map((line) => `${line}\n`).join('') : '',
-    paragraphs(context, [headline, ...details, ...licenseNotice(plan, world)]).replace(
+    paragraphs(context, [headline, ...details, ...licenseNotice(plan, world), ...(outcome.backup ? [outcome.backup] : [])]).replace(
       /^[^:]+:/,
       works ? green : red,
     ),

@@ -28,12 +28,12 @@ purge_settings() {
 
 purge_data() {
   purge_log
-  purge_files arctic.db.damaged peer.key.retired-* history.mark alive.mark
+  purge_files arctic.db.damaged peer.key.retired-* history.mark alive.mark backup.mark
   purge_files measurements.db measurements.db-wal measurements.db-journal
   for copy in before-restore-????-??-??T*Z before-setup-????-??-??T*Z .backup-?????? .restore-??????; do
     if [ -L "$copy" ] || [ ! -d "$copy" ]; then continue; fi
     case $copy in .*) [ -e "$copy/arctic.db" ] || continue ;; esac
-    (cd "./$copy"; purge_log; purge_settings; purge_files manifest.json)
+    (cd "./$copy"; purge_log; purge_settings; purge_files manifest.json api.crt api.key)
     purge_if_empty "$copy"
   done
 }

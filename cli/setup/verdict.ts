@@ -31,6 +31,8 @@ export interface Outcome {
   readonly findings: readonly Finding[];
   readonly obstacle?: Obstacle | undefined;
   readonly proof?: Proof | undefined;
+  /** The sentence about the first backup. */
+  readonly backup?: string | undefined;
   /** Why the service was not applied. */
   readonly fault?: string | undefined;
   /** `carried` is false if a transfer through Arctic failed, and undefined if the test did not run. */

@@ -9,7 +9,7 @@ export const BACKUP: Group = {
       actsOn: 'this host',
       summary: 'Copy the event log and key of this host into a file.',
       description:
-        'Writes a consistent copy of the event log, the signing key, the trust roots and the settings into ' +
+        'Writes a consistent copy of the event log, the signing key, the trust roots, the settings and the certificate into ' +
         "one compressed archive (mode 0600). The agent may keep running. Run it as root on the agent's host.",
       args: [{ name: 'FILE', required: true, summary: 'Archive to write.', completes: 'file' }],
       examples: [{ line: 'arctic backup /var/backups/arctic.tar.gz --yes', says: 'replace the last backup' }],
@@ -29,10 +29,14 @@ export const RESTORE: Group = {
       summary: 'Replace the event log of this host with a backup.',
       description:
         'Verifies the whole backup, then moves the existing files aside. It stops and restarts the systemd unit; ' +
-        'stop any other agent yourself. The agent then refuses changes until it has fetched its newer events ' +
+        'stop any other agent yourself. On a new machine it also brings back the settings and the certificate, starts ' +
+        'the unit, and creates a credential for you. The agent refuses changes until it has fetched its newer events ' +
         "from a member. If no member is left, run 'arctic cluster resume'.",
       args: [{ name: 'FILE', required: true, summary: "Archive of 'arctic backup'.", completes: 'file' }],
-      examples: [{ line: 'arctic restore /var/backups/arctic.tar.gz', says: 'after a damaged database' }],
+      flags: [
+        { name: 'unit', negated: true, type: 'boolean', summary: 'On a new machine, do not install and start the systemd unit.' },
+      ],
+      examples: [{ line: 'arctic restore /var/backups/arctic.tar.gz', says: 'after a damaged database, or on a new machine' }],
       json: { schema: 'RESTORED' },
       load: async () => (await import('../commands/restore.ts')).restore,
     },

@@ -1,3 +1,4 @@
+import { ownRoleOf } from '../health/advice.ts';
 import type { PeerId } from '../../events/brand.ts';
 import { isKnownType } from '../../events/catalogue.ts';
 import { ArcticError } from '../../events/errors.ts';
@@ -135,6 +136,7 @@ export function factsOf(context: ApiContext): Facts {
         .map(({ name }) => name),
     },
     roles: roleFacts(views),
+    ownRole: ownRoleOf(views.peers.list().filter(({ membership }) => membership === 'member'), context.identity.peerId),
     membership: {
       local: own?.membership ?? 'member',
       ...(own?.forked_at === undefined ? {} : { forkedAt: own.forked_at }),

@@ -1,3 +1,4 @@
+import { fitRemedy } from './advice.ts';
 import type { Area, Condition, Finding } from './contract.ts';
 import type { Facts } from './facts.ts';
 import { CONDITIONS } from './table.ts';
@@ -24,7 +25,7 @@ export function evaluate(facts: Facts, conditions: readonly Condition[] = CONDIT
     const { code, severity, area, symptoms } = condition;
     held.set(
       code,
-      instances.map((instance) => ({ code, severity, area, symptoms, ...instance })),
+      instances.map((instance) => ({ code, severity, area, symptoms, ...instance, remedy: fitRemedy(instance.remedy, facts) })),
     );
   }
   const subjects = new Map(

@@ -33,6 +33,9 @@ export interface Facts {
   /** `tooOld`: names of the members whose agents do not know invitations. */
   readonly admission?: { readonly closed: boolean; readonly tooOld: readonly string[] };
   readonly roles?: RoleFacts;
+  readonly ownRole?: OwnRole;
+  /** Whether `arctic backup` has run for this peer on this host. Only doctor can tell. */
+  readonly hasBackup?: boolean;
   /** The faults of hubs that carry the traffic of this host's services on. Only doctor asks them. */
   readonly hubFaults?: readonly { readonly id: string; readonly name: string; readonly fault: Fault }[];
   /** Members that are too old for the narrowed routes of their services, with the names of these routes. */
@@ -431,6 +434,15 @@ export interface GuardFacts {
   readonly unsaved: string | undefined;
   /** A set of known clients is nearly full. */
   readonly full: boolean;
+}
+
+/** The place of this host among the members. */
+export interface OwnRole {
+  readonly peerId: string;
+  readonly isLimited: boolean;
+  /** Names of the other members. */
+  readonly otherFull: readonly string[];
+  readonly otherLimited: readonly string[];
 }
 
 export interface RoleFacts {

@@ -74,6 +74,25 @@ export const ROLE_CONDITIONS: readonly Condition[] = [
         : []),
   },
   {
+    code: 'no-backup',
+    severity: 'warning',
+    area: 'peers',
+    summary: 'The only full member has no backup.',
+    symptoms: [],
+    dependsOn: ['left-cluster'],
+    detect: ({ ownRole, hasBackup }) => {
+      if (ownRole === undefined || hasBackup === undefined) return undefined;
+      if (hasBackup || ownRole.isLimited || ownRole.otherFull.length > 0) return [];
+      return [
+        {
+          severity: ownRole.otherLimited.length > 0 ? 'warning' : 'info',
+          text: 'this host is the only full member, and no backup of it is recorded; if it is lost, every branch has to be set up again.',
+          remedy: "Run 'arctic backup FILE', and keep the file offline. One backup is enough, however old it gets.",
+        },
+      ];
+    },
+  },
+  {
     code: 'peer-ignores-roles',
     severity: 'critical',
     area: 'peers',

@@ -1,0 +1,33 @@
+/** The backup that `arctic setup` writes on the first host of a cluster. However old, it is enough to restore that host. */
+import { existsSync, mkdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { readAgentSettings } from '../config/agent-settings.ts';
+import { toFailure } from '../failure.ts';
+import { makeBackup } from '../files/backup-archive.ts';
+import { hasBackup } from '../files/backup-mark.ts';
+import type { Issued, Work } from './answers.ts';
+
+/** Gives the sentence for the last screen; undefined if this peer has a backup already. */
+export async function writeFirstBackup(
+  { context, dataDir, configDir, did }: Work,
+  peer: string,
+  issued: Issued | undefined,
+  rootDirectory: string,
+): Promise<string | undefined> {
+  if (hasBackup(dataDir, peer)) return undefined;
+  const directory = issued?.directory ?? rootDirectory;
+  // A file of that name may be the only backup of an earlier cluster.
+  const usual = join(directory, 'first-backup.tar.gz');
+  const file = existsSync(usual) ? join(directory, `first-backup-${peer}.tar.gz`) : usual;
+  try {
+    mkdirSync(directory, { recursive: true, mode: 0o700 });
+    const tls = readAgentSettings(context.env).settings?.tls;
+    await makeBackup(file, { dataDir, configDir, tls, version: context.version, now: context.clock.now() }, () => {});
+  } catch (error) {
+    return `Warning: the first backup failed: ${toFailure(error).message} Make one, and keep it offline: arctic backup FILE`;
+  }
+  did(`wrote the backup ${file}`);
+  return issued
+    ? `The backup beside it restores this host if it is lost. Keep both secret, and a copy of both offline: ${file}`
+    : `This backup restores this host if it is lost. Keep it secret, and a copy offline: ${file}`;
+}

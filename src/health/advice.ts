@@ -1,0 +1,45 @@
+/** Fits every remedy to the role of the host that prints it, so that no condition has to remember the role. Pure. */
+import type { Facts, OwnRole } from './facts.ts';
+
+interface Member {
+  readonly id: string;
+  readonly name: string;
+  readonly role?: string | undefined;
+}
+
+export function ownRoleOf(members: readonly Member[], peerId: string): OwnRole {
+  const others = members.filter(({ id }) => id !== peerId);
+  const named = (isLimited: boolean) =>
+    others.flatMap(({ name, role }) => ((role === 'limited') === isLimited ? name : []));
+  return {
+    peerId,
+    isLimited: members.some(({ id, role }) => id === peerId && role === 'limited'),
+    otherFull: named(false),
+    otherLimited: named(true),
+  };
+}
+
+/** A command in a remedy: its noun and verb, and its arguments. */
+const COMMAND = /\barctic ([a-z]+ [a-z]+)([^'`]*)/g;
+const FULL_ONLY = /^(peers (add|invite|uninvite|delete|replace)|license install|cluster (close|open|unlock)|services reverse)$/;
+const OF_A_SERVICE = /^(services (update|delete)|routes (add|update|delete))$/;
+const MAX_NAMED = 3;
+
+function needsFullMember(command: string, rest: string, { peerId }: OwnRole, { services = [] }: Facts): boolean {
+  if (command === 'peers update') return !rest.includes(peerId) || /--(role|reach|name)\b/.test(rest);
+  if (!OF_A_SERVICE.test(command)) return FULL_ONLY.test(command);
+  return services.some(({ id, fromHere }) => rest.includes(id) && !fromHere);
+}
+
+/** On a limited member, a remedy also names the commands that only a full member may run, and where. */
+export function fitRemedy(remedy: string, facts: Facts): string {
+  const { ownRole } = facts;
+  if (!ownRole?.isLimited) return remedy;
+  const commands = [...remedy.matchAll(COMMAND)].flatMap(([, command = '', rest = '']) =>
+    needsFullMember(command, rest, ownRole, facts) ? `'arctic ${command}'` : [],
+  );
+  if (commands.length === 0) return remedy;
+  const list = new Intl.ListFormat('en').format(new Set(commands));
+  const where = ownRole.otherFull.slice(0, MAX_NAMED).join(' or ') || 'a full member';
+  return `This host is a limited member, so run ${list} on ${where}. ${remedy}`;
+}
