@@ -3,7 +3,7 @@ import { systemClock } from '../events/clock.ts';
 import { type ErrorDetail, EXIT } from '../events/errors.ts';
 import { readBuild, readVersion } from '../src/version.ts';
 import type { Command, Group } from './command.ts';
-import { type Failure, isRefusal, Refusal, toFailure, usageFailure } from './failure.ts';
+import { Failure, isRefusal, Refusal, toFailure, usageFailure } from './failure.ts';
 import { commandHelp, groupHelp, mainHelp, overview } from './help/help.ts';
 import { createStyle } from './output/style.ts';
 import { printable, processTerminal, type Terminal } from './output/terminal.ts';
@@ -117,7 +117,10 @@ async function runLine(argv: readonly string[], env: Environment, terminal: Term
         terminal.note(`Note: 'arctic ${command.name}' asks no agent, so --${named} has no effect.`);
       return await body(context, input);
     } catch (error) {
-      throw error instanceof Refusal ? asTyped(error, command.flags ?? []) : error;
+      if (!(error instanceof Failure)) throw error;
+      const { fitFailure } = await import('./text/advice.ts');
+      const failure = error instanceof Refusal ? asTyped(error, command.flags ?? []) : error;
+      throw await fitFailure(failure, context, input).catch(() => failure);
     } finally {
       await context.close();
     }

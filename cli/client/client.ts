@@ -351,9 +351,10 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
 
   /** A refusal for want of credentials, `why` in one sentence, with the way to some. */
   const withoutCredentials = ({ status, code, details }: Refusal, why: string): Failure => {
+    const flag = `--recovery-token-file ${process.env['CONFIG_DIR'] || '/etc/arctic'}/recovery.token`;
     const remedy = isThisHost(answered.base)
-      ? "Create credentials as root on its host: 'arctic credentials create --update-config --recovery-token-file " +
-        `/etc/arctic/recovery.token', or log in with one: 'arctic login ${answered.base} --client-id ID'.`
+      ? `As root, repeat the command with ${flag}. Once the host accepts changes, create a credential: ` +
+        `'arctic credentials create --update-config ${flag}', or log in with one: 'arctic login ${answered.base} --client-id ID'.`
       : `Run 'arctic credentials create --name NAME' on a member, then here: 'arctic login ${answered.base} --client-id ID'.`;
     return new Refusal(status, code, `${why} ${remedy}`, details);
   };

@@ -27,6 +27,7 @@ import { toFailure } from '../failure.ts';
 import { hasBackup } from '../files/backup-mark.ts';
 import { unitIsActive } from '../setup/install.ts';
 import { systemdRuns } from '../setup/systemd.ts';
+import { withCredential } from '../text/advice.ts';
 import { inspect, installationFault } from './agent.ts';
 
 const isRoot = (): boolean => process.getuid?.() === 0;
@@ -166,7 +167,8 @@ export async function examine(
   } else if (agent.bootstrapped === true) {
     const asked = await askAgent(context, client, agent, peerPorts);
     facts = { ...facts, ...asked.facts };
-    const isBackedUp = read && !read.hidden && facts.ownRole ? hasBackup(read.dataDir, facts.ownRole.peerId) : undefined;
+    const isBackedUp =
+      read && !read.hidden && facts.ownRole ? hasBackup(read.dataDir, facts.ownRole.peerId) : undefined;
     if (isBackedUp !== undefined) facts = { ...facts, hasBackup: isBackedUp };
     reported = asked.reported;
     gaps.push(...asked.gaps);
@@ -197,10 +199,18 @@ export const reportResource = (result: Report) => ({
 const MOST_ALIKE = 3;
 
 export const doctor: Run = async (context, input) => {
-  const result = await examine(context, {
+  const found = await examine(context, {
     full: input.flag('full'),
     forwarded: input.text('peer') !== undefined,
   });
+  const fitted = (findings: Report['findings']) =>
+    findings.map((one) => ({
+      ...one,
+      text: withCredential(one.text, input),
+      remedy: withCredential(one.remedy, input),
+    }));
+  const areas = found.areas.map((area) => ({ ...area, findings: fitted(area.findings) }));
+  const result = { ...found, areas, findings: fitted(found.findings) };
   await context.output.either(reportResource(result), () =>
     renderReport(
       result,

@@ -1,12 +1,15 @@
 import { EXIT } from '../../events/errors.ts';
-import type { Answer, BriefService } from '../answers.ts';
+import { isCidr } from '../../events/net/cidr.ts';
+import { isWithin } from '../../events/net/route-choice.ts';
+import { clientNetworks, isPrivate } from '../../projections/desired/site-networks.ts';
+import type { Answer, BriefService, Peer } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { peerNames, serviceId } from '../client/resolve.ts';
 import type { Run } from '../command.ts';
 import { Failure, Refusal } from '../failure.ts';
 import { shellWord } from '../output/shell-word.ts';
 import { printable } from '../output/terminal.ts';
-import { routeNotes } from '../text/local-networks.ts';
+import { askNetworks, routeNotes } from '../text/local-networks.ts';
 import { routeColumns } from './routes.ts';
 
 type Reversed = Answer<'POST /v1/services/:id/reverse'>;
@@ -17,10 +20,30 @@ const MOST_ROUTES = 20;
 const lacksClients = (error: unknown): boolean =>
   error instanceof Refusal && error.details.some(({ pointer }) => pointer === '/client_cidrs');
 
-/** Only the entry knows its own networks, so a request that needs them is repeated there. */
+/**
+ * The networks that a limited entry reports for its clients. It must not draw other traffic to itself, so they count only if they
+ * are private, and neither the exit's own nor routed to another peer.
+ */
+async function reportedClients(client: Client, entry: Peer, exitId: string): Promise<readonly string[]> {
+  const exit = await client.get(`/v1/peers/${exitId}`);
+  const [theirs, exits] = await Promise.all([askNetworks(client, entry.id), askNetworks(client, exitId)]);
+  if (typeof theirs !== 'object' || typeof exits !== 'object') return [];
+  const taken = [
+    ...exits.map(({ cidr }) => cidr),
+    ...(await client.list('/v1/services', 'services'))
+      .filter(({ target_peer_id }) => target_peer_id !== entry.id && target_peer_id !== exitId)
+      .flatMap(({ routes }) => routes.flatMap(({ dest_cidr }) => dest_cidr ?? [])),
+  ];
+  const isFree = (cidr: string) =>
+    isCidr(cidr) && isPrivate(cidr) && !taken.some((other) => isWithin(cidr, other) || isWithin(other, cidr));
+  const clients = clientNetworks(theirs, exit);
+  return clients.every(isFree) ? clients : [];
+}
+
+/** Only the entry knows its own networks, so a request that needs them is repeated there. A limited entry is asked for them. */
 export async function requestReverse(
   client: Client,
-  { id, source_peer_id }: Pick<BriefService, 'id' | 'source_peer_id'>,
+  { id, source_peer_id, target_peer_id }: Pick<BriefService, 'id' | 'source_peer_id' | 'target_peer_id'>,
   body: { readonly name?: string | undefined; readonly client_cidrs?: readonly string[] | undefined } = {},
 ): Promise<Reversed> {
   const path = `/v1/services/${encodeURIComponent(id)}/reverse` as const;
@@ -28,10 +51,16 @@ export async function requestReverse(
     return await client.post(path, { body });
   } catch (error) {
     if (!lacksClients(error)) throw error;
+    const entry = await client.get(`/v1/peers/${source_peer_id}`).catch(() => undefined);
+    if (entry?.role === 'limited') {
+      const client_cidrs = await reportedClients(client, entry, target_peer_id);
+      if (client_cidrs.length === 0) throw error;
+      return client.post(path, { body: { ...body, client_cidrs } });
+    }
     return client
       .post(path, { body, headers: { 'x-arctic-peer': source_peer_id } })
       .catch((second: unknown) => {
-        // An entry that is down, too old or limited leaves the first advice standing.
+        // An entry that is down or too old leaves the first advice standing.
         const isSilent = second instanceof Failure && second.exit === EXIT.connection;
         throw isSilent || (second instanceof Refusal && [403, 404].includes(second.status)) ? error : second;
       });

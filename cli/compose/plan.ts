@@ -387,8 +387,8 @@ function replacedWarnings(
     if (contact.kind === 'bootstrapped' && contact.peerId === member.id) return [];
     const found = contact.kind === 'bare' ? 'one that is not bootstrapped' : contact.peerId;
     return [
-      `the agent at ${address} is not the peer '${member.name}' of the cluster but ${found}. If its host was reinstalled, delete the ` +
-        `old peer ('arctic peers delete ${member.id}') and apply the file again`,
+      `the agent at ${address} is not the peer '${member.name}' of the cluster but ${found}. If its host was reinstalled, replace the ` +
+        `old peer ('arctic peers invite --replace ${member.id}') and apply the file again`,
     ];
   });
 }

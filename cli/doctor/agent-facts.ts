@@ -2,6 +2,7 @@ import { splitAddress } from '../../events/net/address.ts';
 import { schemeOf } from '../../events/net/endpoint.ts';
 import { readPeerReason } from '../../events/reasons/older.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
+import { isBehindNat } from '../../projections/desired/site-networks.ts';
 import { verdictIn } from '../../projections/verdict/older.ts';
 import { faultOfPeriod } from '../../projections/verdict/verdict.ts';
 import { ownRoleOf } from '../../src/health/advice.ts';
@@ -111,6 +112,7 @@ export async function askAgent(
       name: show(row, 'name'),
       address: show(row, 'address'),
       scheme: schemeOf(row.endpoints),
+      isBehindNat: isBehindNat(row),
       state: show(row, 'state'),
       reason: textOf(row, 'reason') ?? null,
       reasonCode: typeof row.reason === 'string' ? readPeerReason(row.reason, row.reason_code).code : null,

@@ -106,7 +106,7 @@ function gapsOf({ name, exit, onFailure, leftOut = [], hasReverse, isLimited }: 
       `Traffic to ${leftOut.join(', ')} behind ${exit} goes directly, NOT encrypted. To carry it: arctic routes add --service ${service} --priority 100 --dest-cidr ${leftOut.join()}`,
     onFailure === 'reject' &&
       hasReverse === false &&
-      `Traffic that ${exit}'s site begins is NOT encrypted. To carry it${isLimited ? ', on a full member' : ''}: arctic services reverse ${service}${isLimited ? ' --client-cidr CIDR' : ''}`,
+      `Traffic that ${exit}'s site begins is NOT encrypted. To carry it${isLimited ? ', on a full member' : ''}: arctic services reverse ${service}`,
   ].filter((text) => text !== false);
 }
 

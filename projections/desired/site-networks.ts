@@ -1,4 +1,7 @@
 /** The networks of a host that its site's clients or servers are in. Pure. */
+import { splitAddress } from '../../events/net/address.ts';
+import { checkNetwork } from '../../events/net/cidr.ts';
+import { authorityOf } from '../../events/net/endpoint.ts';
 import { isWithin } from '../../events/net/route-choice.ts';
 import type { LocalNetwork } from './local-networks.ts';
 
@@ -43,4 +46,31 @@ export function siteSegments(segments: readonly Segment[]): readonly Segment[] {
   const inner = usable.filter(({ isUplink }) => !isUplink);
   const withPrivate = (some: readonly Segment[]) => some.filter(({ cidrs }) => cidrs.some(isPrivate));
   return [withPrivate(inner), inner].find((some) => some.length > 0) ?? withPrivate(usable);
+}
+
+const hostNetwork = (address: string): string | undefined => {
+  const { host } = splitAddress(address);
+  const network = checkNetwork(`${host}/${host.includes(':') ? 128 : 32}`);
+  return 'cidr' in network ? network.cidr : undefined;
+};
+
+/** An admission records the address that a host came from as one more endpoint. */
+export function isBehindNat(peer: {
+  readonly address: string;
+  readonly endpoints: readonly string[];
+}): boolean {
+  const own = hostNetwork(peer.address);
+  const others = peer.endpoints.flatMap((endpoint) => hostNetwork(authorityOf(endpoint)) ?? []);
+  return own !== undefined && isPrivate(own) && others.some((one) => !isPrivate(one));
+}
+
+/** The networks of an entry's clients. A network that the exit itself is in joins the two hosts, and has none. */
+export function clientNetworks(
+  networks: readonly LocalNetwork[],
+  exit: { readonly id: string; readonly address: string },
+): readonly string[] {
+  const host = hostNetwork(exit.address);
+  return siteSegments(segmentsOf(networks, exit.id))
+    .filter(({ cidrs }) => !(host !== undefined && cidrs.some((cidr) => isWithin(host, cidr))))
+    .flatMap(({ cidrs }) => cidrs);
 }

@@ -1,4 +1,3 @@
-import { ownRoleOf } from '../health/advice.ts';
 import type { PeerId } from '../../events/brand.ts';
 import { isKnownType } from '../../events/catalogue.ts';
 import { ArcticError } from '../../events/errors.ts';
@@ -7,12 +6,15 @@ import { schemeOf } from '../../events/net/endpoint.ts';
 import { likenessOf } from '../../events/succession.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import { isCarried, namedExits } from '../../projections/desired/relevant.ts';
+import { isCarried } from '../../projections/desired/relevant.ts';
+import { isBehindNat } from '../../projections/desired/site-networks.ts';
 import { ignoredRoutes } from '../../projections/narrowed-routes.ts';
 import { fullMembers, limitedMembers, unreviewedRefusals, usesRoles } from '../../projections/roles.ts';
 import type { ServiceView, Views } from '../../projections/views.ts';
 import { liveLock } from '../commands/cluster.ts';
 import { isClosed } from '../commands/invitations.ts';
 import { absenceOf, isMember, setAsideReason } from '../commands/peers.ts';
+import { ownRoleOf } from '../health/advice.ts';
 import { certificateFacts } from '../health/certificate.ts';
 import type {
   AgentFacts,
@@ -136,7 +138,10 @@ export function factsOf(context: ApiContext): Facts {
         .map(({ name }) => name),
     },
     roles: roleFacts(views),
-    ownRole: ownRoleOf(views.peers.list().filter(({ membership }) => membership === 'member'), context.identity.peerId),
+    ownRole: ownRoleOf(
+      views.peers.list().filter(({ membership }) => membership === 'member'),
+      context.identity.peerId,
+    ),
     membership: {
       local: own?.membership ?? 'member',
       ...(own?.forked_at === undefined ? {} : { forkedAt: own.forked_at }),
@@ -162,6 +167,7 @@ export function factsOf(context: ApiContext): Facts {
           name: peer.name,
           address: peer.address,
           scheme: schemeOf(peer.endpoints),
+          isBehindNat: isBehindNat(peer),
           state: status.state,
           reason: status.reason,
           reasonCode: status.reason_code,

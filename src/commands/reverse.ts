@@ -2,13 +2,12 @@
 
 import type { ServiceId } from '../../events/brand.ts';
 import { ArcticError } from '../../events/errors.ts';
-import { splitAddress } from '../../events/net/address.ts';
-import { checkNetwork, prefixLength, widerNetworks, withoutNetworks } from '../../events/net/cidr.ts';
+import { prefixLength, widerNetworks, withoutNetworks } from '../../events/net/cidr.ts';
 import { choiceText, destinationOf, isNarrowed, isWithin } from '../../events/net/route-choice.ts';
 import { isPause, type Work } from '../../events/slices.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { matchesTraffic } from '../../projections/desired/precedence.ts';
-import { segmentsOf, siteSegments } from '../../projections/desired/site-networks.ts';
+import { clientNetworks } from '../../projections/desired/site-networks.ts';
 import type { RouteView, ServiceView, Views } from '../../projections/views.ts';
 import { networkCidr } from './cidr.ts';
 import type { Decision, DecisionContext } from './decision.ts';
@@ -42,7 +41,8 @@ export function* decideReverseService(
   requireChangeable(views, context);
   const service = requireService(views, id);
   const given = command.client_cidrs?.map((text, i) => networkCidr(text, `/client_cidrs/${i}`));
-  const local = service.source_peer_id === context.localPeer ? clientNetworks(views, service, networks) : [];
+  const exit = views.peers.get(service.target_peer_id);
+  const local = exit && service.source_peer_id === context.localPeer ? clientNetworks(networks, exit) : [];
   const wanted = yield* mirroredRoutes(views, service, given, local);
 
   const name = command.name ?? reverseName(views, service);
@@ -59,8 +59,14 @@ export function* decideReverseService(
     return { events: added ? added.events : [], result: reverse.id };
   }
 
-  const { transport_type, bandwidth_limit_mbps, on_failure, fully_transparent } = service;
-  const settings = { transport_type, bandwidth_limit_mbps, on_failure, fully_transparent };
+  const { transport_type, bandwidth_limit_mbps, on_failure, fully_transparent, locked } = service;
+  const settings = {
+    transport_type,
+    bandwidth_limit_mbps,
+    on_failure,
+    fully_transparent,
+    ...(locked && { locked }),
+  };
   const ends = { source_peer_id: service.target_peer_id, target_peer_id: service.source_peer_id };
   const created = decideCreateService(
     views,
@@ -83,19 +89,6 @@ function reverseName({ peers }: Views, { name, source_peer_id, target_peer_id }:
   return name === `${entry}-${exit}`
     ? `${exit}-${entry}`
     : name.slice(0, NAME_LENGTH - suffix.length) + suffix;
-}
-
-/** A network that the exit itself is in joins the two hosts, and has no clients of this one. */
-function clientNetworks(
-  { peers }: Views,
-  { target_peer_id }: ServiceView,
-  networks: readonly LocalNetwork[],
-): readonly string[] {
-  const { host } = splitAddress(peers.get(target_peer_id)?.address ?? ':');
-  const exit = checkNetwork(`${host}/${host.includes(':') ? 128 : 32}`);
-  return siteSegments(segmentsOf(networks, target_peer_id))
-    .filter(({ cidrs }) => !('cidr' in exit && cidrs.some((cidr) => isWithin(exit.cidr, cidr))))
-    .flatMap(({ cidrs }) => cidrs);
 }
 
 /** Ports are those of the servers, and say nothing of the traffic that a server begins. Exceptions become gaps in the source. */

@@ -261,6 +261,8 @@ export interface MembershipFacts {
 }
 
 export interface PeerFacts {
+  /** Its address is private, and it joined from a public one. */
+  readonly isBehindNat?: boolean;
   readonly id: string;
   readonly name: string;
   readonly address: string;

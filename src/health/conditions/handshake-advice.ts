@@ -45,18 +45,20 @@ export function handshakeRemedy(
   // Its agent may be well, and the peer a name of the past: nothing is to be bootstrapped before that is known.
   if (code === 'invalid_signature')
     return (
-      `The agent there has another key. If it was bootstrapped again, run 'arctic peers add ${address} --replace ${id}'. ` +
+      `The agent there has another key. If it was bootstrapped again, run 'arctic peers add ${address} --replace ${id}'; behind NAT, 'arctic peers invite --replace ${id}'. ` +
       `If not, its key was replaced or is damaged: re-bootstrap it.`
     );
   if (code === 'not_bootstrapped')
     return (
       `The host there was reinstalled, or its database was lost. Restore a backup there ('arctic restore FILE'), or join it again: ` +
-      `'arctic peers invite' prints the command, and setup offers to replace the old peer (--replace ${id}).`
+      `'arctic peers invite --replace ${id}' prints the command.`
     );
   if (code === 'removed_there')
     return "If the removal was intended, uninstall the agent: 'arctic agent uninstall'.";
   if (code === 'node_limit')
     return "Remove peers that are not used ('arctic peers list'), or install a license with a higher limit.";
+  if (peer.isBehindNat)
+    return `This host cannot dial a peer behind NAT. Check the power and the line of ${peer.name}, and run 'arctic doctor' there. If the host is lost: 'arctic peers invite --replace ${id}'.`;
   if (code === 'timeout')
     return `Look for a firewall or NAT between the hosts, in both directions: '${curlOf(peer)}'.`;
   if (code === 'refused' || code === 'stopped')

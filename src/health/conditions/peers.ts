@@ -23,7 +23,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
             {
               text: `this host ${membership.local === 'left' ? 'left' : 'was removed from'} its cluster: members ignore its changes, and its services are stopped.`,
               remedy:
-                "Add it again from a member ('arctic peers add HOST:PORT'), or re-bootstrap it: stop, remove the database, start, bootstrap.",
+                "Add it again from a member ('arctic peers add HOST:PORT'). Behind NAT, set it up anew: 'arctic agent uninstall --purge' here, and 'arctic peers invite --replace NAME' on a full member.",
             },
           ]
         : []),

@@ -217,7 +217,7 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
             remedy: `${
               peer.hasSuccessor
                 ? `'arctic peers replace ${peer.id}' moves its services to the new peer on that host.`
-                : `'arctic peers add HOST:PORT' adds ${peer.name} again. For a new host, append '--replace ${peer.id}'. 'arctic services delete ${id}' deletes the service.`
+                : `'arctic peers add HOST:PORT' adds ${peer.name} again. For a new host, or one behind NAT: 'arctic peers invite --replace ${peer.id}'. 'arctic services delete ${id}' deletes the service.`
             } Until then, its traffic follows on_failure.`,
           },
     ),

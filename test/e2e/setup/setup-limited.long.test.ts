@@ -14,14 +14,13 @@ t.test('six answers make a limited member with a service', async (t) => {
   t.match(screen, /Ready: service entry-exit carries 10\.91\.3\.0\/24/);
   t.equal(first.answers() + second.answers(), 6);
   await second.sees(/Waiting for the first client/);
-  t.match(oneLine(second.screen()), 'on a full member: arctic services reverse entry-exit --client-cidr');
+  t.match(oneLine(second.screen()), 'on a full member: arctic services reverse entry-exit');
   second.press('enter');
   t.equal(await second.leaves(), 0, second.screen());
 
   const run = (name: 'entry' | 'exit', line: string) =>
     lab.cli(name, line.split(' '), { env: { entry, exit }[name].env, check: false, timeout: 60_000 });
-  t.match(await run('exit', 'services reverse entry-exit'), { stderr: /client.cidr/ });
-  t.match(await run('exit', 'services reverse entry-exit --client-cidr 10.91.1.0/24'), { code: 0 });
+  t.match(await run('exit', 'services reverse entry-exit'), { code: 0, stdout: /10\.91\.1\.0\/24/ });
   t.match((await run('exit', 'peers get entry')).stdout, /limited, reaches/);
   t.match((await run('exit', 'doctor')).stdout, /only\s+full\s+member/);
   t.match(await run('entry', 'status'), { code: 0 });
