@@ -81,6 +81,7 @@ import {
   ServiceExitChanged,
   ServiceFallbacksSet,
   ServiceFlowsReset,
+  ServiceLockSet,
   ServiceReachable,
   ServiceUnreachable,
   ServiceUpdated,
@@ -200,6 +201,7 @@ export const CATALOGUE = {
   'service.created': row('config', 1, ServiceCreated, 'A service was created.'),
   'service.updated': row('config', 1, ServiceUpdated, 'Settings of a service changed.'),
   'service.fallbacks_set': row('config', 1, ServiceFallbacksSet, 'The fallback exits of a service were set.'),
+  'service.lock_set': row('config', 1, ServiceLockSet, 'A full member locked or unlocked a service.'),
   'service.flows_reset': row(
     'config',
     1,

@@ -25,6 +25,7 @@ export const FEATURES = {
   uplinks: { since: '1.7.0', title: 'several uplinks' },
   historyScope: { since: '1.7.0', title: 'the scope history.read' },
   admissionTerms: { since: '1.8.0', title: 'a role or a replacement that is part of the admission' },
+  serviceLocks: { since: '1.8.0', title: 'locked services' },
 } as const satisfies Record<string, { readonly since: string; readonly title: string }>;
 
 export type Feature = keyof typeof FEATURES;

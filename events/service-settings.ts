@@ -146,6 +146,17 @@ const TABLE = {
     title: 'On Failure',
     help: 'Action while the source agent is stopped or no exit is reachable: direct (not encrypted) or reject.',
   },
+  locked: {
+    kind: 'boolean',
+    default: false,
+    flag: 'locked',
+    key: 'locked',
+    title: 'Locked',
+    letter: 'L',
+    help: 'Let only full members change or delete the service and its routes.',
+    // Full members enforce it, whichever peers the service joins (src/commands/locks.ts).
+    added: { event: 'service.lock_set', feature: 'serviceLocks', actedOnBy: [] },
+  },
 } as const satisfies Record<string, Description>;
 
 /** The fields of `service.created` and `service.updated`. Peers compare a digest of them in this order: never change the list. */

@@ -11,7 +11,13 @@ export const backup: Run = async (context, input) => {
   const file = resolve(input.arg(0));
   const { dataDir, configDir, settings } = requireAgentSettings(context.env, context.terminal.note);
   if (existsSync(file)) await context.confirm(`Replace ${file}?`);
-  const source = { dataDir, configDir, tls: settings.tls, version: context.version, now: context.clock.now() };
+  const source = {
+    dataDir,
+    configDir,
+    tls: settings.tls,
+    version: context.version,
+    now: context.clock.now(),
+  };
   const manifest = await withProgress(context, 'copying the event log', (report) =>
     makeBackup(file, source, report),
   );

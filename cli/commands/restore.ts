@@ -9,16 +9,16 @@ import { configurationFailure, Failure, toFailure } from '../failure.ts';
 import { openBackup, putInPlace } from '../files/backup-archive.ts';
 import { markBackup } from '../files/backup-mark.ts';
 import { planRestoration, writeRestoration } from '../files/restored-settings.ts';
-import { signInAfterRestore, startRestoredUnit } from '../setup/restored-host.ts';
-import { systemdRuns } from '../setup/systemd.ts';
-import { fold } from '../output/output.ts';
-import { printable } from '../output/terminal.ts';
 import { temporarily } from '../files/temporary.ts';
+import { fold } from '../output/output.ts';
 import { percent, withProgress } from '../output/progress.ts';
+import { printable } from '../output/terminal.ts';
 import { thisHostText } from '../parse/named-host.ts';
 import { untilTrue } from '../setup/background.ts';
 import { answers } from '../setup/carry-out.ts';
 import { systemctl, unitIsActive } from '../setup/install.ts';
+import { signInAfterRestore, startRestoredUnit } from '../setup/restored-host.ts';
+import { systemdRuns } from '../setup/systemd.ts';
 import { UNIT_NAME } from '../setup/unit.ts';
 
 const START_LIMIT_MS = 30_000;
@@ -120,7 +120,10 @@ export const restore: Run = async (context, input) => {
     for (const text of restoration.notes) note(`Note: ${text}`);
     // An agent with a CONFIG_DIR in its environment is started by hand.
     const starts =
-      !wasActive && occupant !== 'same' && systemdRuns() && (input.toggle('unit') ?? !context.env['CONFIG_DIR']);
+      !wasActive &&
+      occupant !== 'same' &&
+      systemdRuns() &&
+      (input.toggle('unit') ?? !context.env['CONFIG_DIR']);
     if (starts) await startRestoredUnit(context);
     const url = urlHere(restored.settings);
     if (wasActive || starts) {

@@ -14,6 +14,7 @@ import { idColumn } from '../output/id-column.ts';
 import { type Column, fold } from '../output/output.ts';
 import { printable } from '../output/terminal.ts';
 import { flagLetters, givenSettings, settingLines } from '../parse/service-settings.ts';
+import { lockNotes } from '../text/lock-notes.ts';
 import { paintStatus, readStatus, verdictLine } from '../text/service-status.ts';
 import { flowEffect, routeColumns } from './routes.ts';
 
@@ -203,6 +204,7 @@ export const update: Run = async (context, input) => {
   const id = await serviceId(input.arg(0), client);
   const row = await client.put(`/v1/services/${encodeURIComponent(id)}`, { body, query: flowEffect(input) });
   if (input.text('name') !== undefined) await noteLookalike(context, client, row);
+  if (input.toggle('locked')) for (const note of await lockNotes(client, row)) context.terminal.note(note);
   await showChanged(context, client, row);
   return EXIT.success;
 };

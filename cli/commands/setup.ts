@@ -194,7 +194,10 @@ export const setup: Run = async (outer, input) => {
   const peers = await peersOf(client);
   const [only, another] = peers;
   const issued = plan.license?.kind === 'issue' ? plan.license : undefined;
-  const backup = only && another === undefined ? await writeFirstBackup(work, only.id, issued, world.rootDirectory) : undefined;
+  const backup =
+    only && another === undefined
+      ? await writeFirstBackup(work, only.id, issued, world.rootDirectory)
+      : undefined;
   const services = () => client.list('/v1/services', 'services');
   const networksOf = async (peerId?: string) => {
     const networks = await askNetworks(client, peerId);
@@ -222,7 +225,10 @@ export const setup: Run = async (outer, input) => {
   const licensePath = plan.license && pathOfLicense(plan.license, work.configDir);
   if (output.format === 'table' && did.length > 0) {
     const title = "The same by hand ('arctic compose export' gives it as a file):";
-    say(context, `\n${[title, ...commands.map((command) => foldCommand(printable(command), output.columns))].join('\n  ')}\n`);
+    say(
+      context,
+      `\n${[title, ...commands.map((command) => foldCommand(printable(command), output.columns))].join('\n  ')}\n`,
+    );
   }
   const exit = await finish(work, world, plan, client, { ...outcome, backup });
   const yaml = output.format === 'table' ? '' : clusterYaml(peers, await services(), licensePath);

@@ -59,6 +59,8 @@ export const configOf = (row: Partial<Service>): string => {
     verdict: _verdict,
     interface_ipv4_cidr: _v4,
     interface_ipv6_cidr: _v6,
+    // A limited member of v1.7 carries a locked service, and does not know the lock.
+    locked: _locked,
     ...config
   } = row;
   return JSON.stringify(config);

@@ -292,8 +292,11 @@ const placeOf = (service: ServiceSpec): string =>
     service.routes.map(trafficOf).sort(),
   ]);
 
-function planService(service: WantedService, before: ServiceState | undefined): readonly Change[] {
-  if (before === undefined) return [{ kind: 'service', action: 'add', name: service.name, service }];
+function planService(wanted: WantedService, before: ServiceState | undefined): readonly Change[] {
+  if (before === undefined) return [{ kind: 'service', action: 'add', name: wanted.name, service: wanted }];
+  // A past state always says whether the service was locked.
+  const keepsLock = before.locked && wanted.id === undefined && !wanted.unlocks;
+  const service = keepsLock ? { ...wanted, locked: true } : wanted;
   const fields = SERVICE_FIELDS.flatMap(({ field, label }): readonly FieldChange<ServiceField>[] =>
     JSON.stringify(before[field]) === JSON.stringify(service[field])
       ? []

@@ -179,6 +179,7 @@ function checkSettings(service: ParsedService, refuse: Refuse): ServiceSpec {
     refuse(name.at, `service '${name.value}' carries nothing: it needs an enabled interface or a route`);
   return {
     ...settingsFrom(({ field }) => service[field].value),
+    ...(!service.locked.value && service.locked.at !== service.at && { unlocks: true }),
     interface_ipv4: ipv4,
     interface_ipv6: ipv6,
     routes: checkRoutes(service.routes, refuse),

@@ -56,6 +56,8 @@ export type ServiceSettings = {
 
 export interface ServiceSpec extends ServiceSettings {
   readonly routes: readonly RouteSpec[];
+  /** The file says `locked: false`. Without the key a lock stays. */
+  readonly unlocks?: true;
 }
 
 /** Only a narrowed route has a choice. */

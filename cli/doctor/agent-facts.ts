@@ -172,6 +172,7 @@ export async function askAgent(
             id: show(row, 'id'),
             name: show(row, 'name'),
             fromHere: row.source_peer_id === self,
+            isLocked: row.locked === true,
             toHere: namedExits(row).some((exit) => exit === self),
             bypassable: row.source_peer_id === self && row.on_failure !== 'reject',
             routes: row.route_count,

@@ -18,10 +18,10 @@ import { pipeline } from 'node:stream/promises';
 import { createGunzip, createGzip } from 'node:zlib';
 import { EXIT } from '../../events/errors.ts';
 import type { TlsFiles } from '../../src/settings.ts';
-import { markBackup } from './backup-mark.ts';
 import { Failure, systemReason } from '../failure.ts';
 import { isRow } from '../fields.ts';
 import { percent, type Report } from '../output/progress.ts';
+import { markBackup } from './backup-mark.ts';
 import { readTar, type TarEntry, writeTar } from './tar.ts';
 import { temporarily } from './temporary.ts';
 
@@ -34,7 +34,8 @@ export const ROOTS = 'trust-roots';
 /** The files that API_TLS_CERT and API_TLS_KEY name, wherever the host keeps them. */
 export const TLS = { cert: 'api.crt', key: 'api.key' } as const;
 /** What a backup may hold; a name of an archive is a path on this host, so nothing else is taken from one. */
-const NAMES = /^(manifest\.json|arctic\.db|peer\.key|arctic\.env|api\.(crt|key)|trust-roots\/[A-Za-z0-9._-]+\.pub)$/;
+const NAMES =
+  /^(manifest\.json|arctic\.db|peer\.key|arctic\.env|api\.(crt|key)|trust-roots\/[A-Za-z0-9._-]+\.pub)$/;
 const MAX_MANIFEST_BYTES = 1024 * 1024;
 
 export interface Manifest {
@@ -124,7 +125,12 @@ export async function makeBackup(file: string, source: Source, report: Report): 
       { name: DATABASE, path: copy, mode: 0o600 },
       { name: KEY, path: join(dataDir, KEY), mode: 0o600 },
       { name: SETTINGS, path: join(configDir, SETTINGS), mode: 0o600 },
-      ...(tls ? [{ name: TLS.cert, path: tls.certPath, mode: 0o600 }, { name: TLS.key, path: tls.keyPath, mode: 0o600 }] : []),
+      ...(tls
+        ? [
+            { name: TLS.cert, path: tls.certPath, mode: 0o600 },
+            { name: TLS.key, path: tls.keyPath, mode: 0o600 },
+          ]
+        : []),
       ...(existsSync(roots) ? readdirSync(roots) : []).map((name) => ({
         name: `${ROOTS}/${name}`,
         path: join(roots, name),

@@ -6,7 +6,7 @@ import { ArcticError } from '../../events/errors.ts';
 import { formatAddress } from '../../events/net/address.ts';
 import { readSettings, SETTING_NAMES } from '../../src/settings.ts';
 import { isThisHost } from '../client/this-host.ts';
-import { type AgentSettings, DEFAULT_CONFIG_DIR, DEFAULT_DATA_DIR } from '../config/agent-settings.ts';
+import type { AgentSettings } from '../config/agent-settings.ts';
 import { mergeEnvironment, parseEnvironmentFile } from '../config/environment-file.ts';
 import { configurationFailure } from '../failure.ts';
 import { parseMember } from '../parse/address.ts';
@@ -36,21 +36,23 @@ const refuse = (why: string): never => {
 /** The changes that the settings of another machine need here. The command's environment overrides them. */
 function adapted(old: Values, host: AgentSettings, given: Values, notes: string[]): Record<string, string> {
   const changes: Record<string, string> = {};
-  for (const [name, here, usual] of [
-    ['DATA_DIR', host.dataDir, DEFAULT_DATA_DIR],
-    ['CONFIG_DIR', host.configDir, DEFAULT_CONFIG_DIR],
-  ] as const) {
-    if ((old[name] || usual) === here) continue;
-    changes[name] = here;
-    if (!given[name]) notes.push(`${name} is ${here} on this host; the backup had ${old[name]}.`);
+  const here: Values = { ...given, DATA_DIR: host.dataDir, CONFIG_DIR: host.configDir };
+  for (const name of SETTING_NAMES) {
+    const value = here[name];
+    if (!old[name] || !value || value === old[name]) continue;
+    changes[name] = value;
+    if (!given[name]) notes.push(`${name} is ${value} on this host; the backup had ${old[name]}.`);
   }
-  for (const name of SETTING_NAMES) if (given[name] && given[name] !== old[name]) changes[name] = given[name];
   const { PARENT_INTERFACE: parent, API_BIND: bind } = { ...old, ...changes };
   if (parent && !(parent in networkInterfaces()) && !existsSync(join('/sys/class/net', parent))) {
     changes['PARENT_INTERFACE'] = '';
     notes.push(`this host has no interface ${parent}, so PARENT_INTERFACE follows the default route.`);
   }
-  if (bind && !['::', '0.0.0.0'].includes(bind) && !isThisHost(`http://${formatAddress({ host: bind, port: 80 })}`))
+  if (
+    bind &&
+    !['::', '0.0.0.0'].includes(bind) &&
+    !isThisHost(`http://${formatAddress({ host: bind, port: 80 })}`)
+  )
     refuse(
       `the backup has API_BIND=${bind}, which is no address of this host. Add the address, or run the command with API_BIND=ADDRESS before it.`,
     );
@@ -88,11 +90,13 @@ export function planRestoration(
   const changes = takesAll && saved !== undefined ? adapted(old, host, given, notes) : {};
 
   const wizards = tlsFiles('self-signed', host.configDir);
-  const filesIn = ({ API_TLS_CERT: cert, API_TLS_KEY: key }: Values) => (cert && key ? { cert, key } : undefined);
+  const filesIn = ({ API_TLS_CERT: cert, API_TLS_KEY: key }: Values) =>
+    cert && key ? { cert, key } : undefined;
   const hasCertificate = existsSync(join(work, TLS.cert)) && existsSync(join(work, TLS.key));
   const named = filesIn(host.env);
   // Members dial this peer by HTTPS, whatever the new host has set.
-  const inherited = occupant === 'same' && !takesAll ? undefined : (filesIn(old) ?? (hasCertificate ? wizards : undefined));
+  const inherited =
+    occupant === 'same' && !takesAll ? undefined : (filesIn(old) ?? (hasCertificate ? wizards : undefined));
   let tls = named ?? inherited;
   if (tls !== undefined) {
     // Operators have pinned the certificate of the backup, and not the one that setup made for another peer.
@@ -110,13 +114,19 @@ export function planRestoration(
     if (named === undefined) Object.assign(changes, { API_TLS_CERT: tls.cert, API_TLS_KEY: tls.key });
   }
 
-  const text = Object.keys(changes).length === 0 ? base : mergeEnvironment(base ?? Buffer.alloc(0), changes, systemdVersion);
+  const text =
+    Object.keys(changes).length === 0
+      ? base
+      : mergeEnvironment(base ?? Buffer.alloc(0), changes, systemdVersion);
   const source = takesAll ? 'the settings of the backup' : host.file;
   const fault = base && parseEnvironmentFile(base, systemdVersion).fault;
   if (fault !== undefined || (text === undefined && base !== undefined))
     refuse(`cannot use ${source}: ${fault ?? 'a quote is not closed on its line'}.`);
   try {
-    readSettings({ ...valuesOf(text), ...Object.fromEntries(Object.entries(given).filter(([, value]) => value)) }, false);
+    readSettings(
+      { ...valuesOf(text), ...Object.fromEntries(Object.entries(given).filter(([, value]) => value)) },
+      false,
+    );
   } catch (error) {
     if (!(error instanceof ArcticError)) throw error;
     refuse(`${error.message} The agent would not start with that in ${source}.`);
@@ -129,7 +139,8 @@ export function planRestoration(
     const content = readFileSync(join(roots, name));
     const there = bytesIfThere(join(present, name));
     // Setup on the new host has made a root of the same name, which does not verify this cluster's license.
-    const path = there === undefined ? name : occupant === 'other' && !there.equals(content) && `restored-${name}`;
+    const path =
+      there === undefined ? name : occupant === 'other' && !there.equals(content) && `restored-${name}`;
     if (path) files.push({ path: join(present, path), content, mode: 0o644 });
   }
   return { files, notes };

@@ -1,9 +1,10 @@
-/** Refuses a version that would ignore roles, or routes of this host: their traffic would go unencrypted, or be refused. */
+/** Refuses a version that would ignore locks, roles, or routes of this host: their traffic would go unencrypted, or be refused. */
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { FEATURES, supports } from '../../events/features.ts';
 import type { LogReader } from '../../events/log/contract.ts';
+import { hostEnforcesLocks } from '../../projections/locks.ts';
 import { narrowedRoutesOfHost } from '../../projections/narrowed-routes.ts';
 import { logUsesRoles } from '../../projections/roles.ts';
 import { readAgentSettings } from '../config/agent-settings.ts';
@@ -32,7 +33,13 @@ export async function requireFitVersion(
   version: string,
   env: Readonly<Record<string, string | undefined>>,
 ): Promise<void> {
-  if (supports(version, 'roles') || env[OVERRIDE] === '1') return;
+  if (supports(version, 'serviceLocks') || env[OVERRIDE] === '1') return;
+  if (await askLog(hostEnforcesLocks))
+    throw configurationFailure(
+      `cannot downgrade to ${version}: it ignores ${FEATURES.serviceLocks.title}, and would change them for their sites. ` +
+        `Nothing was changed. Unlock them with 'arctic services update SERVICE --no-locked', or set ${OVERRIDE}=1.`,
+    );
+  if (supports(version, 'roles')) return;
   if (await askLog(logUsesRoles))
     throw configurationFailure(
       `cannot downgrade to ${version}: this cluster has or had ${FEATURES.roles.title}, and that version would apply their refused events. ` +

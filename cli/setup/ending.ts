@@ -166,10 +166,12 @@ export async function finish(
         )
       : '',
     works && tried ? tried.step.map((line) => `${line}\n`).join('') : '',
-    paragraphs(context, [headline, ...details, ...licenseNotice(plan, world), ...(outcome.backup ? [outcome.backup] : [])]).replace(
-      /^[^:]+:/,
-      works ? green : red,
-    ),
+    paragraphs(context, [
+      headline,
+      ...details,
+      ...licenseNotice(plan, world),
+      ...(outcome.backup ? [outcome.backup] : []),
+    ]).replace(/^[^:]+:/, works ? green : red),
     outcome.peers === 1 ? await nextHost(context, client, world, plan) : '',
   ];
   for (const section of sections) if (section !== '') say(context, `\n${section}`);

@@ -22,7 +22,11 @@ export async function writeFirstBackup(
   try {
     mkdirSync(directory, { recursive: true, mode: 0o700 });
     const tls = readAgentSettings(context.env).settings?.tls;
-    await makeBackup(file, { dataDir, configDir, tls, version: context.version, now: context.clock.now() }, () => {});
+    await makeBackup(
+      file,
+      { dataDir, configDir, tls, version: context.version, now: context.clock.now() },
+      () => {},
+    );
   } catch (error) {
     return `Warning: the first backup failed: ${toFailure(error).message} Make one, and keep it offline: arctic backup FILE`;
   }

@@ -2,6 +2,7 @@
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { SETTING_NAMES } from '../../src/settings.ts';
 import type { Context } from '../context.ts';
 import { Refusal, toFailure } from '../failure.ts';
 import { shellWord } from '../output/shell-word.ts';
@@ -16,7 +17,11 @@ const CATCH_UP_MS = 150_000;
 const RETRY_MS = 5_000;
 
 export async function startRestoredUnit(context: Context): Promise<void> {
-  installAgent({ root: '', settings: {}, manPage: await context.manPage() });
+  // The unit's agent does not inherit the environment of this command.
+  const settings = Object.fromEntries(
+    SETTING_NAMES.flatMap((name) => (context.env[name] ? [[name, context.env[name]]] : [])),
+  );
+  installAgent({ root: '', settings, manPage: await context.manPage() });
   await systemctl('daemon-reload');
   await systemctl('enable', '--now', UNIT_NAME);
 }
@@ -44,7 +49,9 @@ export async function signInAfterRestore(
       return "The host has caught up and accepts changes. The command line has a new credential. Check with 'arctic status'.";
     } catch (error) {
       const isWaiting = error instanceof Refusal && error.code === 'UNAVAILABLE' && clock.monotonic() < end;
-      terminal.status(isWaiting ? 'waiting for the members to dial in (Ctrl-C leaves the agent running) ...' : '');
+      terminal.status(
+        isWaiting ? 'waiting for the members to dial in (Ctrl-C leaves the agent running) ...' : '',
+      );
       if (!isWaiting) return `${toFailure(error).message} ${byHand}`;
     }
   }

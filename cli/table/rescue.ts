@@ -34,9 +34,19 @@ export const RESTORE: Group = {
         "from a member. If no member is left, run 'arctic cluster resume'.",
       args: [{ name: 'FILE', required: true, summary: "Archive of 'arctic backup'.", completes: 'file' }],
       flags: [
-        { name: 'unit', negated: true, type: 'boolean', summary: 'On a new machine, do not install and start the systemd unit.' },
+        {
+          name: 'unit',
+          negated: true,
+          type: 'boolean',
+          summary: 'On a new machine, do not install and start the systemd unit.',
+        },
       ],
-      examples: [{ line: 'arctic restore /var/backups/arctic.tar.gz', says: 'after a damaged database, or on a new machine' }],
+      examples: [
+        {
+          line: 'arctic restore /var/backups/arctic.tar.gz',
+          says: 'after a damaged database, or on a new machine',
+        },
+      ],
       json: { schema: 'RESTORED' },
       load: async () => (await import('../commands/restore.ts')).restore,
     },

@@ -44,7 +44,7 @@ export const SERVICES: Group = {
       aliases: ['services ls'],
       summary: 'List the services.',
       description:
-        'Lists the services. FLAGS: F fallback exits, I own interface, T fully transparent, Q bandwidth limit. ' +
+        'Lists the services. FLAGS: F fallback exits, I own interface, L locked, T fully transparent, Q bandwidth limit. ' +
         "The service's entry reports STATUS: applied, pending or failed. It shows fallback while a fallback exit " +
         'is in use, and tcp-only while the tunnel is down. While the service is stopped or reaches no exit, it shows ' +
         'direct (not encrypted) or refused. Faults in the traffic appear as unencrypted, dropped or failing. ' +
@@ -124,6 +124,7 @@ export const SERVICES: Group = {
       examples: [
         { line: 'arctic services update web --bandwidth-limit 0', says: 'remove the bandwidth limit' },
         { line: 'arctic services update web --transport kcp', says: 'switch to KCP' },
+        { line: 'arctic services update web --locked', says: 'its site can no longer change it' },
       ],
       json: { api: 'Service' },
       load: async () => (await import('../commands/services.ts')).update,

@@ -68,6 +68,7 @@ export const ServiceDeleted = Type.Object({}, { additionalProperties: false });
 export const ServiceFallbacksSet = Type.Object(settingSchemas(['fallback_peer_ids']), {
   additionalProperties: false,
 });
+export const ServiceLockSet = Type.Object(settingSchemas(['locked']), { additionalProperties: false });
 /** `reason`: the fault of the preferred exits; null on the return to the first. */
 export const ServiceExitChanged = Type.Object(
   {

@@ -136,6 +136,7 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'service.updated': (d, entity, name) => `service ${name(entity)} updated: ${settings(d, name)}`,
   'service.fallbacks_set': (d, entity, name) =>
     `fallback exits of service ${name(entity)} set to ${d.fallback_peer_ids.map((id) => name(id)).join(', ') || 'none'}`,
+  'service.lock_set': (d, entity, name) => `service ${name(entity)} ${d.locked ? 'locked' : 'unlocked'}`,
   'service.flows_reset': (_, entity, name) => `connections of service ${name(entity)} reset`,
   'service.chosen_flows_reset': (d, entity, name) =>
     `connections of service ${name(entity)} reset: ${cidrs(d.source_cidr, d.dest_cidr)}${choiceSuffix(d)}`,

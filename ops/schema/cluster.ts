@@ -68,7 +68,10 @@ function valueSchema(setting: Setting): TSchema {
     case 'cidr':
       return cidr(help, [setting.family === 'ipv4' ? '10.1.0.5/24' : '2001:db8:1::5/64']);
     default:
-      return orVariable(schemaOf(setting), `${help} Default: ${setting.default}.`);
+      return orVariable(
+        schemaOf(setting),
+        `${help} Default: ${setting.field === 'locked' ? 'as it is' : setting.default}.`,
+      );
   }
 }
 

@@ -58,8 +58,9 @@ const ADDED_SINCE_1_5 = ['credential.issued', 'route.narrow_added'];
 const FOLD_OF_1_6 = 19_873_633;
 const ADDED_SINCE_1_6 = ['peer.uplinks_set', 'peer.uplinks_announced'];
 const FOLDS_BEFORE_1_7 = [FOLD_OF_1_4, FOLD_OF_1_5, FOLD_OF_1_6];
-/** The fold of version 1.7.0. Only local types were added since. */
+/** The fold of version 1.7.0. It and the earlier ones counted these types, and did not read them. */
 const FOLD_OF_1_7 = 58_287_510;
+const ADDED_SINCE_1_7 = ['service.lock_set'];
 
 function asIn14({ before, after }: Change, { type, entity }: WrittenEvent): Change {
   const kind = /^(license|cluster)\./.test(type) ? type.slice(0, 3) : entity.slice(0, entity.indexOf('_'));
@@ -116,7 +117,8 @@ export function createChanges(): Changes {
       if (!counts) return viewOf(fold, written) === undefined ? NOTHING : { before: {}, after: {} };
       const data = upcast(written.type, written.version, written.data) ?? written.data;
       const type =
-        FOLDS_BEFORE_1_7.includes(followed) && ADDED_SINCE_1_6.includes(written.type)
+        (FOLDS_BEFORE_1_7.includes(followed) && ADDED_SINCE_1_6.includes(written.type)) ||
+        (followed !== FOLD_VERSION && ADDED_SINCE_1_7.includes(written.type))
           ? 'newer'
           : written.type;
       const change = applyChange(fold, { ...written, type, data } as unknown as AnyEvent);

@@ -33,7 +33,8 @@ export type StoryRemarks = Partial<Omit<Conflicts, 'overrides'>> & { readonly ef
 const LOOK_BACK = 16;
 
 const isUpdate = ({ type }: { readonly type: string }): boolean =>
-  type.endsWith('.updated') || ['service.fallbacks_set', 'peer.ports_set', 'peer.uplinks_set'].includes(type);
+  type.endsWith('.updated') ||
+  ['service.fallbacks_set', 'service.lock_set', 'peer.ports_set', 'peer.uplinks_set'].includes(type);
 
 /** A later write that came after it replaced it, as is usual; one that was there already kept it from changing anything. */
 const lostBy =

@@ -6,8 +6,8 @@ import { schemeOf } from '../../events/net/endpoint.ts';
 import { likenessOf } from '../../events/succession.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import { isCarried, namedExits } from '../../projections/desired/relevant.ts';
-import { isCarried } from '../../projections/desired/relevant.ts';
 import { isBehindNat } from '../../projections/desired/site-networks.ts';
+import { ignoringLocks } from '../../projections/locks.ts';
 import { ignoredRoutes } from '../../projections/narrowed-routes.ts';
 import { fullMembers, limitedMembers, unreviewedRefusals, usesRoles } from '../../projections/roles.ts';
 import type { ServiceView, Views } from '../../projections/views.ts';
@@ -194,6 +194,7 @@ export function factsOf(context: ApiContext): Facts {
         id: service.id,
         name: service.name,
         fromHere: service.source_peer_id === identity.peerId,
+        isLocked: service.locked === true,
         routes: views.routes.countOf(service.id),
         requiresInterface: service.requires_interface,
         limitMbps: service.bandwidth_limit_mbps,
@@ -280,6 +281,7 @@ function roleFacts(views: Views): RoleFacts {
     full: full.map(({ name }) => name),
     tooOld: tooOld.map(({ name }) => name),
     anySource: routesWithAnySource(views),
+    ignoringLocks: ignoringLocks(views).map(({ name }) => name),
     limited: limitedMembers(views).map(({ id, name }) => {
       const { count, last } = unreviewedRefusals(views, id) ?? {};
       return {

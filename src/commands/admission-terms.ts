@@ -5,9 +5,12 @@ import { HandshakeError, otherReason } from '../../events/reasons/peer.ts';
 import type { Consent } from '../../events/roles/consent.ts';
 import { atOnce } from '../../events/slices.ts';
 import { freeName } from '../../events/text/free-name.ts';
+import { hasLocks } from '../../projections/locks.ts';
+import { isLimited } from '../../projections/roles.ts';
 import type { PeerView, Views } from '../../projections/views.ts';
 import type { AdmissionTerms } from './contract.ts';
 import type { Decision, DecisionContext } from './decision.ts';
+import { requireFeature } from './features.ts';
 import { decideAdmitPeer, isMember, type PeerCandidate, requirePeer } from './peers.ts';
 import { decideHandOver } from './replace.ts';
 import { type RoleCommand, requireReach, requireRolesPossible } from './roles.ts';
@@ -91,6 +94,8 @@ export function decideAdmitOnTerms(
       'HANDSHAKE_FAILED',
       otherReason('the new host is the peer that it is to replace'),
     );
+  if (terms.reach === undefined && !isLimited(views, id) && hasLocks(views))
+    requireFeature([rowOf(candidate)], 'serviceLocks');
   const room = vacated(views, terms);
   const named = terms.reach ? { ...candidate, name: nameApart(room, candidate) } : candidate;
   const events = [...decideAdmitPeer(room, named, context).events];

@@ -19,6 +19,7 @@ import { decideWithdrawSecrets, type Withdrawal } from './credentials.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { requireFeature } from './features.ts';
 import { requireChangeable, requireFull, requireWritable } from './gate.ts';
+import { refuseLeavingLocked } from './locks.ts';
 import { type RoleCommand, refuseLastFull, roleEvents } from './roles.ts';
 import { sameValue } from './same-value.ts';
 import { uplinkEvents } from './uplinks.ts';
@@ -295,6 +296,7 @@ export function decideLeave(views: Views, context: DecisionContext): Decision<nu
     throw new ArcticError('NOT_FOUND', 'this agent is not a member of a cluster any more.');
   requireChangeable(views, context);
   refuseLastFull(views, context.localPeer);
+  refuseLeavingLocked(views, context.localPeer);
   return {
     events: [{ type: 'peer.left', entity: context.localPeer, data: { peer_id: context.localPeer } }],
     result: null,

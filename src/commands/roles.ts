@@ -4,6 +4,7 @@ import { MOST_UNDONE } from '../../events/catalogue/role.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { LIMITED_EVENTS, type Role } from '../../events/roles/standing.ts';
+import { hasLocks } from '../../projections/locks.ts';
 import { fullMembers, unreviewedRefusals } from '../../projections/roles.ts';
 import type { PeerView, Views } from '../../projections/views.ts';
 import { networkCidr } from './cidr.ts';
@@ -55,6 +56,7 @@ export function roleEvents(
   const last_seq = views.roles().lastSeqOf(peer.id);
   if (role === 'full') {
     if (terms === undefined) return [];
+    if (hasLocks(views)) requireFeature([peer], 'serviceLocks');
     return [
       {
         type: 'peer.raised',

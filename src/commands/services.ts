@@ -13,6 +13,7 @@ import {
   type ServiceSettings,
   settingOf,
 } from '../../events/service-settings.ts';
+import { fullMembers } from '../../projections/roles.ts';
 import type { ServiceView, Views } from '../../projections/views.ts';
 import { interfaceCidr } from './cidr.ts';
 import type { Decision, DecisionContext } from './decision.ts';
@@ -163,6 +164,8 @@ function checkRules(views: Views, id: ServiceId, settings: Settings, changed: Re
     throw new ArcticError('INVALID_REQUEST', `${first.pointer.slice(1)} ${first.message}.`, faults);
   }
   requireSupport(views, settings, changed);
+  // A site may send its request to any full member.
+  if (settings.locked && changed.has('locked')) requireFeature(fullMembers(views), 'serviceLocks');
   if (changed.has('name')) {
     const other = views.services.list().find((one) => one.id !== id && one.name === settings.name);
     if (other !== undefined) {

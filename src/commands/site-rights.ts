@@ -7,6 +7,7 @@ import { destinationOf, isWithin } from '../../events/net/route-choice.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
 import type { Views } from '../../projections/views.ts';
 import { limitedRefusal } from './gate.ts';
+import { requiringUnlocked } from './locks.ts';
 import { requirePeer } from './peers.ts';
 
 /** Linux connects these addresses to its own loopback. An exit dials them only for a route that names them. */
@@ -134,8 +135,11 @@ export function* requiringSiteRights(views: Views, site: PeerId, events: readonl
       case 'service.chosen_flows_reset':
         requireOwn(event.entity);
         break;
+      case 'service.lock_set':
+        throw refuse('may neither lock nor unlock a service');
       default:
         throw refuse('may change only its own services');
     }
   }
+  yield* requiringUnlocked(views, site, events);
 }

@@ -13,7 +13,7 @@ import type { DecisionContext } from '../commands/decision.ts';
 import { decideUseInvitation } from '../commands/invitations.ts';
 import { licenseStateAt } from '../commands/license-state.ts';
 import { hashSecret } from '../identity/secrets.ts';
-import { FAILURES, ignoresRoles, toError } from './failures.ts';
+import { FAILURES, ignoresRoles, NOT_ALONE, toError } from './failures.ts';
 import type { AdmissionCandidate, JoinContext } from './machine/core.ts';
 
 export interface AdmissionDeps {
@@ -105,7 +105,7 @@ export function createAdmission(
       const terms: AdmissionTerms = invitation ?? candidate.terms ?? {};
       // The other members of its cluster would come with it, as full ones.
       const isStranger = (id: PeerId) => id !== candidate.peer_id && deps.views.peers.get(id) === undefined;
-      if (candidate.terms?.reach && candidate.members.some(isStranger)) return toError(FAILURES.notAlone);
+      if (candidate.terms?.reach && candidate.members.some(isStranger)) return toError(NOT_ALONE);
       if ((usesRoles(deps.views) || terms.reach) && !supports(candidate.version, 'roles'))
         return toError(
           ignoresRoles({ name: candidate.name ?? candidate.address, version: candidate.version }),

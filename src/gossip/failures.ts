@@ -51,12 +51,6 @@ export const FAILURES = {
   inventoryChanged: failed('CONFLICT', peerReason('inventory_changed')),
   historyTooLong: failed('HANDSHAKE_FAILED', peerReason('history_too_long')),
   joinUnfinished: failed('UNAVAILABLE', peerReason('join_unfinished'), true),
-  notAlone: failed(
-    'HANDSHAKE_FAILED',
-    otherReason(
-      'a limited member must join alone, but that host has a cluster of its own; delete its database and bootstrap it again',
-    ),
-  ),
   protocol: failed('HANDSHAKE_FAILED', peerReason('protocol')),
   unknownPeer: {
     ...failed('HANDSHAKE_FAILED', peerReason('unknown_peer'), true),
@@ -70,6 +64,21 @@ export const FAILURES = {
   clockAhead: failed('UNAVAILABLE', peerReason('clock_ahead')),
   unavailable: failed('HANDSHAKE_FAILED', peerReason('not_ready'), true),
 } as const satisfies Readonly<Record<string, HandshakeFailure>>;
+
+export const NOT_ALONE = failed(
+  'HANDSHAKE_FAILED',
+  otherReason(
+    'a limited member must join alone, but that host has a cluster of its own; delete its database and bootstrap it again',
+  ),
+);
+
+export const ignoresLocks = (peer: { readonly name: string; readonly version: string }): HandshakeFailure =>
+  failed(
+    'HANDSHAKE_FAILED',
+    otherReason(
+      `this cluster has locked services, but ${peer.name} runs ${peer.version}, which knows no locks; upgrade it, or admit it as a limited member`,
+    ),
+  );
 
 export const ignoresRoles = (peer: { readonly name: string; readonly version: string }): HandshakeFailure =>
   failed(

@@ -21,14 +21,20 @@ export function ownRoleOf(members: readonly Member[], peerId: string): OwnRole {
 
 /** A command in a remedy: its noun and verb, and its arguments. */
 const COMMAND = /\barctic ([a-z]+ [a-z]+)([^'`]*)/g;
-const FULL_ONLY = /^(peers (add|invite|uninvite|delete|replace)|license install|cluster (close|open|unlock)|services reverse)$/;
+const FULL_ONLY =
+  /^(peers (add|invite|uninvite|delete|replace)|license install|cluster (close|open|unlock)|services reverse)$/;
 const OF_A_SERVICE = /^(services (update|delete)|routes (add|update|delete))$/;
 const MAX_NAMED = 3;
 
-function needsFullMember(command: string, rest: string, { peerId }: OwnRole, { services = [] }: Facts): boolean {
+function needsFullMember(
+  command: string,
+  rest: string,
+  { peerId }: OwnRole,
+  { services = [] }: Facts,
+): boolean {
   if (command === 'peers update') return !rest.includes(peerId) || /--(role|reach|name)\b/.test(rest);
   if (!OF_A_SERVICE.test(command)) return FULL_ONLY.test(command);
-  return services.some(({ id, fromHere }) => rest.includes(id) && !fromHere);
+  return services.some(({ id, fromHere, isLocked }) => rest.includes(id) && (!fromHere || isLocked));
 }
 
 /** On a limited member, a remedy also names the commands that only a full member may run, and where. */

@@ -25,7 +25,14 @@ export function evaluate(facts: Facts, conditions: readonly Condition[] = CONDIT
     const { code, severity, area, symptoms } = condition;
     held.set(
       code,
-      instances.map((instance) => ({ code, severity, area, symptoms, ...instance, remedy: fitRemedy(instance.remedy, facts) })),
+      instances.map((instance) => ({
+        code,
+        severity,
+        area,
+        symptoms,
+        ...instance,
+        remedy: fitRemedy(instance.remedy, facts),
+      })),
     );
   }
   const subjects = new Map(

@@ -335,6 +335,7 @@ export interface ServiceFacts {
   readonly name: string;
   /** The agent asked is its source. */
   readonly fromHere: boolean;
+  readonly isLocked?: boolean;
   /** The agent asked is one of its exits. Only doctor tells. */
   readonly toHere?: boolean;
   /** It enters here, and its traffic goes directly while its exits are down. Only doctor tells. */
@@ -451,6 +452,8 @@ export interface RoleFacts {
   /** Names of the full members, and of those among them whose agents do not know the roles that the cluster uses. */
   readonly full: readonly string[];
   readonly tooOld: readonly string[];
+  /** Names of the full members that do not know the locks that the cluster uses. */
+  readonly ignoringLocks?: readonly string[];
   readonly limited: readonly {
     readonly id: string;
     readonly name: string;

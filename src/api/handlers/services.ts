@@ -56,12 +56,19 @@ function presenter(
   const minor = Number(/^arctic-cli\/v1\.(\d+)\./.exec(headers['user-agent'] ?? '')?.[1]);
   return (service) => {
     const routes = query.routes === false ? [] : context.views.routes.ofService(service.id);
-    const { deviations, verdict, ...released } = serviceResource(context, service, tunnels, routes, nowOf);
+    const { deviations, verdict, locked, ...released } = serviceResource(
+      context,
+      service,
+      tunnels,
+      routes,
+      nowOf,
+    );
     // An older `compose apply` would take the fields that it does not know for a difference between hosts, and wait.
     const resource = {
       ...released,
       ...(deviations && !(minor < 7) && { deviations }),
       ...(!(minor < 8) && { verdict }),
+      ...(locked && !(minor < 8) && { locked }),
     };
     if (minor !== 4) return resource;
     // `compose apply` of v1.4 waits until all peers give the same answer, older peers included.

@@ -3,7 +3,8 @@ import { supports } from '../../../events/features.ts';
 import { authorityOf } from '../../../events/net/endpoint.ts';
 import { mayBeKeyOf } from '../../../events/proof/peer-id.ts';
 import { consentMessage } from '../../../events/roles/consent.ts';
-import { usesRoles } from '../../../projections/roles.ts';
+import { hasLocks } from '../../../projections/locks.ts';
+import { isLimited, usesRoles } from '../../../projections/roles.ts';
 import type { LicenseDocumentView } from '../../../projections/views.ts';
 import { isClosed } from '../../commands/invitations.ts';
 import type { HandshakeAnswer, HandshakeHello, HandshakeParty } from '../../identity/handshake-keys.ts';
@@ -19,6 +20,7 @@ import {
   FAILURES,
   type HandshakeFailure,
   ignoresInvitations,
+  ignoresLocks,
   ignoresRoles,
   remoteFailure,
   transportFailure,
@@ -356,6 +358,14 @@ function refuseJoin(
     return FAILURES.otherIssuer;
   if (isClosed(views) && !supports(party.version, 'invitations')) return ignoresInvitations(party);
   if ((usesRoles(views) || limits) && !supports(party.version, 'roles')) return ignoresRoles(party);
+  if (
+    !limits &&
+    !preview &&
+    hasLocks(views) &&
+    !supports(party.version, 'serviceLocks') &&
+    !isLimited(views, party.peer_id as PeerId)
+  )
+    return ignoresLocks(party);
   // An older agent would ignore both fields and admit this host.
   if ((preview || approved !== undefined) && !supports(party.version, 'inventories'))
     return FAILURES.noInventory;

@@ -7,7 +7,7 @@ import type { InventoryItem } from '../../../events/inventory.ts';
 import { formatAddress, splitAddress } from '../../../events/net/address.ts';
 import { schemeOf } from '../../../events/net/endpoint.ts';
 import { isClosed } from '../../commands/invitations.ts';
-import { admissionFailure, FAILURES, type HandshakeFailure } from '../failures.ts';
+import { admissionFailure, FAILURES, type HandshakeFailure, NOT_ALONE } from '../failures.ts';
 import { inventoryDigest, inventoryOf } from '../inventory.ts';
 import { REFUSALS_A_MINUTE } from '../parameters.ts';
 import type { AdmissionCandidate, JoinContext, MachineDeps, Profile } from './core.ts';
@@ -103,7 +103,7 @@ export function createInboundJoin(
       views.peers.list().every(({ id }) => id === identity.peerId || id === party.peer_id) &&
       machine.log.versionVector()[party.peer_id] === undefined;
     const consents = credentials.limits === true && isAlone();
-    if (credentials.limits && !consents && known?.membership !== 'member') return refuse(FAILURES.notAlone);
+    if (credentials.limits && !consents && known?.membership !== 'member') return refuse(NOT_ALONE);
 
     const isNew = known?.membership !== 'member';
     if (isNew) {

@@ -87,10 +87,25 @@ export const ROLE_CONDITIONS: readonly Condition[] = [
         {
           severity: ownRole.otherLimited.length > 0 ? 'warning' : 'info',
           text: 'this host is the only full member, and no backup of it is recorded; if it is lost, every branch has to be set up again.',
-          remedy: "Run 'arctic backup FILE', and keep the file offline. One backup is enough, however old it gets.",
+          remedy:
+            "Run 'arctic backup FILE', and keep the file offline. One backup is enough, however old it gets.",
         },
       ];
     },
+  },
+  {
+    code: 'peer-ignores-locks',
+    severity: 'warning',
+    area: 'peers',
+    summary: 'A full member is too old to enforce the locks of services.',
+    symptoms: [],
+    dependsOn: ['left-cluster'],
+    detect: ({ roles }) =>
+      roles?.ignoringLocks?.map((name) => ({
+        subject: name,
+        text: `the older agent of ${name} knows no locks, and would change a locked service for its site.`,
+        remedy: `Run 'arctic agent upgrade' on ${name}.`,
+      })),
   },
   {
     code: 'peer-ignores-roles',

@@ -23,6 +23,7 @@ import { TokenError } from '../../../src/api/schemas/oauth.ts';
 import type { Operation } from '../../../src/api/schemas/operation.ts';
 import { operationOf } from '../../../src/api/schemas/operations.ts';
 import { type Api, createApi } from '../../../src/api/server.ts';
+import type { Executor } from '../../../src/commands/execute.ts';
 import { decideAdmitPeer } from '../../../src/commands/peers.ts';
 import type { ServicePaths } from '../../../src/desired-state/contract.ts';
 import { observed } from '../../../src/desired-state/observed.ts';
@@ -78,6 +79,7 @@ export interface Harness {
   listening(): Promise<{ readonly host: string; readonly port: number }>;
   readonly clock: TestClock;
   readonly log: Log;
+  readonly executor: Executor;
   readonly identity: Identity;
   readonly root: LicenseRoot;
   readonly recoveryFile: string;
@@ -398,6 +400,7 @@ export function createHarness(
     listening,
     clock,
     log,
+    executor,
     identity,
     root,
     recoveryFile,

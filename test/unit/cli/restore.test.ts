@@ -53,7 +53,7 @@ t.test('settings come back also where they are on another file system than the l
   t.not(statSync(DATA_DIR).dev, statSync(CONFIG_DIR).dev);
   const restored = await home.run(['restore', file, '--yes'], { env: { DATA_DIR, CONFIG_DIR } });
   t.equal(restored.code, 0, restored.stderr);
-  t.same(readdirSync(DATA_DIR).sort(), ['arctic.db', 'arctic.db.lock', 'peer.key']);
+  t.same(readdirSync(DATA_DIR).sort(), ['arctic.db', 'arctic.db.lock', 'backup.mark', 'peer.key']);
   t.equal(readFileSync(join(CONFIG_DIR, 'arctic.env'), 'utf8'), 'LOG_LEVEL=warn\n');
   t.same(readdirSync(join(CONFIG_DIR, 'trust-roots')), ['acme.pub']);
   t.equal(statSync(join(CONFIG_DIR, 'arctic.env')).mode & 0o777, 0o600);

@@ -85,7 +85,9 @@ peers:
     planChanges({ peers, services, state, contacts: new Map([['paris', contact]]), removable: () => false })
       .warnings;
   t.match(warningsFor({ kind: 'bare' }), [
-    new RegExp(`10.0.0.2:8080 is not the peer 'paris'.*not bootstrapped.*'arctic peers delete ${paris}'`),
+    new RegExp(
+      `10.0.0.2:8080 is not the peer 'paris'.*not bootstrapped.*'arctic peers invite --replace ${paris}'`,
+    ),
   ]);
   t.match(warningsFor({ kind: 'bootstrapped', peerId: 'peer_other', clusterId: 'clu_other' }), [
     /peer_other/,

@@ -105,7 +105,9 @@ const WELL = {
   trust: { directory: '/etc/arctic/trust-roots', roots: 1, fault: undefined },
   membership: { local: 'member', setAside: [] },
   admission: { closed: true, tooOld: [] },
-  roles: ROLES,
+  roles: { ...ROLES, ignoringLocks: [] },
+  ownRole: { peerId: 'peer_self', isLimited: false, otherFull: [], otherLimited: ['paris'] },
+  hasBackup: true,
   ignoredRoutes: [],
   hubFaults: [],
   guard: { kept: false, unsaved: undefined, full: false },
@@ -373,6 +375,8 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
     },
   },
   'one-full-member': { roles: { ...ROLES, full: ['london'] } },
+  'no-backup': { hasBackup: false },
+  'peer-ignores-locks': { roles: { ...ROLES, ignoringLocks: ['rome'] } },
   'peer-ignores-roles': { roles: { ...ROLES, tooOld: ['rome'] } },
   'cluster-open': { admission: { closed: false, tooOld: [] } },
   'peer-ignores-invitations': { admission: { closed: true, tooOld: ['New York'] } },
@@ -537,7 +541,7 @@ t.test('a host that was bootstrapped again is left alone: its old peer is what h
     remedy: /If the removal was intended.*'arctic agent uninstall'/,
   });
   t.match(remedyOf([{ ...old, reasonCode: 'not_bootstrapped' }]), {
-    remedy: /'arctic restore FILE'.*'arctic peers invite'.*--replace peer_old/,
+    remedy: /'arctic restore FILE'.*'arctic peers invite --replace peer_old'/,
   });
   for (const state of ['unreachable', 'pending'])
     for (const reasonCode of ['invalid_signature', 'not_bootstrapped'] as const)

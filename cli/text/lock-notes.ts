@@ -1,0 +1,29 @@
+/** A lock keeps a site from adding routes that take a service's traffic, but deletes none that it has already. */
+import { takesFrom, trafficOf } from '../../projections/locks.ts';
+import type { Route, Service } from '../answers.ts';
+import type { Client } from '../client/client.ts';
+import { printable } from '../output/terminal.ts';
+
+const MAX_NOTES = 5;
+
+export async function lockNotes(client: Client, locked: Service): Promise<readonly string[]> {
+  const { source_peer_id } = locked;
+  const traffic = (route: Route) => trafficOf(route as Parameters<typeof trafficOf>[0]);
+  const guarded = locked.routes.map(traffic);
+  // The service is locked, also if this credential may not list the others.
+  const others = await client.list('/v1/services', 'services', { source_peer_id }).catch(() => []);
+  return others
+    .filter((service) => !service.locked)
+    .flatMap(({ name, routes }) => {
+      const route = routes.find((one) => {
+        const own = traffic(one);
+        return guarded.some((other) => takesFrom(own, other));
+      });
+      return route === undefined
+        ? []
+        : printable(
+            `Note: route ${route.id} of service ${name} can take traffic from ${locked.name}, and ${name} is not locked. Delete that route, or lock ${name} too.`,
+          );
+    })
+    .slice(0, MAX_NOTES);
+}

@@ -1,0 +1,69 @@
+/** Questions about locked services. Pure, but for `hostEnforcesLocks`, which reads a log. */
+import { CATALOGUE } from '../events/catalogue.ts';
+import { supports } from '../events/features.ts';
+import type { LogReader } from '../events/log/contract.ts';
+import { addressHex, prefixLength } from '../events/net/cidr.ts';
+import { type AnyChoice, destinationOf, portRanges, protocolsOf } from '../events/net/route-choice.ts';
+import { classOfRoute } from './desired/firewall.ts';
+import { compareClasses } from './desired/precedence.ts';
+import { Fold } from './fold.ts';
+import { fullMembers, isLimited } from './roles.ts';
+import type { PeerView, Views } from './views.ts';
+
+export const hasLocks = (views: Pick<Views, 'services'>): boolean =>
+  views.services.list().some(({ locked }) => locked);
+
+/** The full members that would make a site's change to a locked service. */
+export const ignoringLocks = (views: Pick<Views, 'peers' | 'services'>): readonly PeerView[] =>
+  hasLocks(views)
+    ? fullMembers(views).filter((peer) => peer.registered && !supports(peer.agent_version, 'serviceLocks'))
+    : [];
+
+/** Whether the host of a log is a full member of a cluster with a locked service. */
+export function hostEnforcesLocks(log: Pick<LogReader, 'pages' | 'claims' | 'origin'>): boolean {
+  const fold = new Fold(log.claims());
+  const types = Object.keys(CATALOGUE).filter((type) => type.startsWith('service.'));
+  for (const page of log.pages({ types, stream: 'config' })) for (const event of page) fold.apply(event);
+  return hasLocks(fold) && !isLimited(fold, log.origin);
+}
+
+type Route = Parameters<typeof classOfRoute>[0] & AnyChoice;
+
+/** The leading bits of a network. Two networks overlap if one text begins with the other. */
+function bitsOf(cidr: string | null): string {
+  if (cidr === null) return '';
+  const hex = addressHex(cidr);
+  return BigInt(`0x${hex}`)
+    .toString(2)
+    .padStart(hex.length * 4, '0')
+    .slice(0, prefixLength(cidr));
+}
+
+/** The traffic of a route, in a form that is quick to compare. */
+export function trafficOf(route: Route) {
+  const head = classOfRoute(route);
+  return {
+    head,
+    source: bitsOf(route.source_cidr),
+    destination: bitsOf(destinationOf(route)),
+    exceptions: route.except_cidrs?.map(bitsOf) ?? [],
+    protocols: protocolsOf(route, head.family),
+    ports: portRanges(route.ports),
+  };
+}
+type Traffic = ReturnType<typeof trafficOf>;
+
+const overlap = (a: string, b: string): boolean => a.startsWith(b) || b.startsWith(a);
+/** An empty list means all. */
+const meet = <T>(a: readonly T[], b: readonly T[], same: (x: T, y: T) => boolean): boolean =>
+  a.length === 0 || b.length === 0 || a.some((x) => b.some((y) => same(x, y)));
+
+/** Whether a route takes traffic from a locked route of the same entry, or would with a higher priority. */
+export const takesFrom = (route: Traffic, locked: Traffic): boolean =>
+  route.head.family === locked.head.family &&
+  overlap(route.destination, locked.destination) &&
+  overlap(route.source, locked.source) &&
+  compareClasses(route.head, locked.head) <= 0 &&
+  !locked.exceptions.some((exception) => route.destination.startsWith(exception)) &&
+  meet(route.protocols, locked.protocols, (x, y) => x === y) &&
+  meet(route.ports, locked.ports, (x, y) => x[0] <= y[1] && y[0] <= x[1]);
