@@ -48,6 +48,22 @@ export interface NewEvent<T extends EventType = EventType> {
   readonly id?: EventId;
 }
 
-/** An event discriminated by `type`, so that a switch narrows `data`. */
+/** A checked event, discriminated by `type`, so that a switch narrows `data`. */
 export type AnyEvent = { [T in EventType]: ArcticEvent<T> }[EventType];
 export type AnyNewEvent = { [T in EventType]: NewEvent<T> }[EventType];
+
+/** An event as its origin signed it. Only the gate (gate/gate.ts) says whether its data may be read. */
+export interface StoredEvent extends Omit<ArcticEvent, 'type' | 'data'> {
+  readonly type: string;
+  readonly data: object;
+}
+
+/** An event that did not pass the gate. */
+export interface Evidence extends Omit<ArcticEvent, 'type' | 'data'> {
+  readonly type: 'evidence';
+  readonly signedType: string;
+  /** `joining`: a limited member wrote it in its own cluster, before it joined this one. */
+  readonly reason: 'refused' | 'joining' | 'newer' | 'malformed';
+}
+
+export type Entry = AnyEvent | Evidence;

@@ -7,9 +7,9 @@ import { didYouMean } from './text/suggest.ts';
  * Refuses to look for events of a type that does not exist: a slip would pass for a history in which nothing happened. What only
  * a newer peer knows is taken once the log holds such an event.
  */
-export function expectTypes(types: readonly string[], log: Pick<LogReader, 'read'>): void {
+export function expectTypes(types: readonly string[], log: Pick<LogReader, 'stored'>): void {
   for (const type of types) {
-    if (isKnownType(type) || log.read({ types: [type], limit: 1 }).length > 0) continue;
+    if (isKnownType(type) || !log.stored({ types: [type], limit: 1 }).next().done) continue;
     throw new ArcticError(
       'INVALID_REQUEST',
       `there is no event type ${JSON.stringify(type)}.${didYouMean(type, Object.keys(CATALOGUE))} ` +

@@ -1,6 +1,7 @@
 import type { ClientId, PeerId, RouteKey, ServiceId } from '../events/brand.ts';
 import { CATALOGUE } from '../events/catalogue.ts';
-import type { AnyEvent } from '../events/envelope.ts';
+import type { AnyEvent, StoredEvent } from '../events/envelope.ts';
+import { readable } from '../events/gate/readable.ts';
 import type { Forks } from '../events/log/contract.ts';
 import { isAboutRoutes } from '../events/log/outline.ts';
 import { type Claim, claimOf } from '../events/roles/claims.ts';
@@ -13,7 +14,6 @@ import { Credentials } from './folds/credentials.ts';
 import { FrozenRoutes } from './folds/frozen-routes.ts';
 import { Licenses, TRUSTS_ALL, type Trusts } from './folds/license.ts';
 import { Peers } from './folds/peers.ts';
-import { readable } from './folds/readable.ts';
 import { type Refusals, Roles } from './folds/roles.ts';
 import { type RouteReader, Routes } from './folds/routes.ts';
 import { SequenceSet } from './folds/sequences.ts';
@@ -36,7 +36,7 @@ export interface Touched {
 }
 
 /** Raise when the meaning of the fold changes; snapshots of another meaning are then not used. */
-const REVISION = 13;
+const REVISION = 14;
 /**
  * Version of the fold as it stands in snapshots: its revision and the versions of the events it understands, because an event
  * of a newer version is passed over until an upgrade, and has to be folded then.
@@ -150,7 +150,7 @@ export class Fold implements Views {
   }
 
   /** Whether `apply` has been given this event or a later one of its origin. */
-  hasMet({ origin, seq }: AnyEvent): boolean {
+  hasMet({ origin, seq }: StoredEvent): boolean {
     return seq <= Math.max(this.lastSeqOf(origin), this.#skipped.get(origin) ?? 0);
   }
 
@@ -161,7 +161,7 @@ export class Fold implements Views {
   }
 
   /** Folds one event; false when it changed nothing (local, folded before, refused, or past the end of its origin's history). */
-  apply(event: AnyEvent): boolean {
+  apply(event: StoredEvent): boolean {
     if (event.stream !== 'config') return false;
     // Kept even from an origin that is cut or limited: a later claim may overturn that.
     const claim = claimOf(event);
@@ -190,7 +190,7 @@ export class Fold implements Views {
    * Folds and hashes the route events of a transaction, which readers do not see until `reveal`. Returns their number. No
    * other event may be folded and no encoding begun until then.
    */
-  *foldingAhead(events: readonly AnyEvent[]): Work<number> {
+  *foldingAhead(events: readonly StoredEvent[]): Work<number> {
     this.#frozen = new FrozenRoutes(this.#routes, this.digest('routes'));
     this.#routes.watcher = this.#frozen;
     let folded = 0;
@@ -220,7 +220,7 @@ export class Fold implements Views {
   }
 
   /** False if the event has no effect. */
-  #applyLimited(event: AnyEvent, stamp: Stamp): boolean {
+  #applyLimited(event: StoredEvent, stamp: Stamp): boolean {
     const meaning = meaningOf(this.#roles.standing, event);
     if (meaning === 'fact') this.#dispatch(readable(event), stamp);
     else if (meaning === 'credential') {

@@ -1,7 +1,7 @@
 import { EventEmitter } from 'eventemitter3';
 import type { PeerId, Position, ServiceId } from '../events/brand.ts';
 import type { Clock } from '../events/clock.ts';
-import type { AnyEvent } from '../events/envelope.ts';
+import type { StoredEvent } from '../events/envelope.ts';
 import type { Log } from '../events/log/contract.ts';
 import { outlineOf } from '../events/log/outline.ts';
 import { atOnce, calling, nextSlice, type Work } from '../events/slices.ts';
@@ -67,9 +67,9 @@ export interface Projections {
   /** `changed(name)`, in the tick of the append, after every fold is done. */
   readonly bus: EventEmitter<{ changed: [name: ProjectionName] }>;
   /** What became of an event's write, field by field. */
-  explainConflict(event: AnyEvent): readonly FieldOutcome[];
+  explainConflict(event: StoredEvent): readonly FieldOutcome[];
   /** Of that, only what lost to another host, a concurrent delete or a fork. */
-  contestedFields(event: AnyEvent): readonly FieldOutcome[];
+  contestedFields(event: StoredEvent): readonly FieldOutcome[];
   /** The log with its waypoints, for `foldAt`. */
   readonly history: EventSource;
   replay(options?: { readonly until?: Moment; readonly projection?: ProjectionName }): Promise<Replayed>;
@@ -218,11 +218,11 @@ class Runner implements Projections {
     return view === undefined ? this.#fold.digest() : this.#memoised(view, () => this.#fold.digest(view));
   }
 
-  explainConflict(event: AnyEvent): readonly FieldOutcome[] {
+  explainConflict(event: StoredEvent): readonly FieldOutcome[] {
     return explainConflict(this.#fold, event);
   }
 
-  contestedFields(event: AnyEvent): readonly FieldOutcome[] {
+  contestedFields(event: StoredEvent): readonly FieldOutcome[] {
     return contestedFields(this.#fold, event);
   }
 
@@ -291,12 +291,12 @@ class Runner implements Projections {
     };
   }
 
-  *#foldingAhead(events: readonly AnyEvent[]): Work {
+  *#foldingAhead(events: readonly StoredEvent[]): Work {
     const folded = yield* this.#fold.foldingAhead(events);
     this.#sinceSnapshot += folded;
   }
 
-  #follow(events: readonly AnyEvent[]): void {
+  #follow(events: readonly StoredEvent[]): void {
     for (const event of this.#fold.reveal() ? outlineOf(events) : events) {
       if (this.#fold.apply(event)) this.#sinceSnapshot += 1;
       this.#position = event.position;

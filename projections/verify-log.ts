@@ -15,7 +15,7 @@ export interface OfflineVerification extends Verification {
 
 /** Folds a log from its first event and compares with what an agent would start from. */
 export function verifyFolds(
-  log: Pick<LogReader, 'chain' | 'chains' | 'read' | 'pages' | 'head' | 'latestSnapshot'>,
+  log: Pick<LogReader, 'chain' | 'chains' | 'read' | 'stored' | 'head' | 'latestSnapshot'>,
 ): Promise<OfflineVerification> {
   const problems: string[] = [];
   const stored = log.latestSnapshot('views');

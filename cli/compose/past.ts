@@ -68,7 +68,8 @@ export async function* changesNewestFirst(client: Client, range: Query = {}): As
   async function* read(types: readonly string[]): AsyncGenerator<ListedEvent> {
     const query = { type: [...types, ...KEPT_TYPES].join(','), order: 'desc', ...range, limit: PAGE };
     for await (const event of client.pages('/v1/events', 'events', query))
-      if (!event.lost?.some(({ reason }) => reason === WRITE_OUTCOMES.refused)) yield event;
+      if (!event.evidence && !event.lost?.some(({ reason }) => reason === WRITE_OUTCOMES.refused))
+        yield event;
   }
   for (const types of [UNDONE_TYPES, TYPES_OF_1_6, TYPES_OF_1_5])
     try {

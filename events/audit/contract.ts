@@ -7,7 +7,7 @@ import type { Period } from '../time/period.ts';
 import type { ExtentLog, ExtentOptions } from './extent.ts';
 import type { AuditFilter, EventBody } from './format.ts';
 
-export type AuditSource = ExtentLog & Pick<LogReader, 'rows' | 'forks'>;
+export type AuditSource = ExtentLog & Pick<LogReader, 'rows' | 'stored' | 'forks'>;
 
 /** The knowledge of the projections that an annotated report adds to its events. */
 export interface Annotator {

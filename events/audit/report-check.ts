@@ -1,5 +1,7 @@
 /** Compares a report with a full export: each cell of each row, and then the events that have no row. */
 
+import type { StoredEvent } from '../envelope.ts';
+import { faultOf } from '../gate/readable.ts';
 import { chainKey } from '../log/heads.ts';
 import { signatureBytes } from '../proof/ed25519.ts';
 import type { NameOf } from '../text/describe.ts';
@@ -11,7 +13,7 @@ import { narrateAsReleased } from './released-words.ts';
 import { MARK } from './report.ts';
 import { createDemand, type Listed } from './report-gaps.ts';
 import type { ReadRow } from './report-reader.ts';
-import { eventRow, inert, REPORT_COLUMNS, ReportNames, type Row, wordsOf } from './report-rows.ts';
+import { eventRow, inert, isRefusal, REPORT_COLUMNS, ReportNames, type Row, wordsOf } from './report-rows.ts';
 import { Annotations, readSummary, SUMMARY_TYPE, type Summary } from './report-summary.ts';
 import { createAuditRows } from './rows.ts';
 import type { AuditFault } from './verify.ts';
@@ -77,9 +79,15 @@ export async function checkReport(
   const rows = open.size;
   const demand = createDemand(summary, period);
   const names = new ReportNames();
+  /** A report of 1.7 took names from refused events too. */
+  const released = new ReportNames();
   for await (const event of eventsOf(full.read())) {
     if (typeof event === 'string') continue;
-    if (event.content !== undefined) names.foresee(event.content.body);
+    if (event.content !== undefined) {
+      const { body, change } = event.content;
+      released.foresee(body);
+      if (faultOf(body as StoredEvent) === undefined && !isRefusal(change)) names.foresee(body);
+    }
     demand.survey(event, open.has(event.hash));
   }
 
@@ -91,7 +99,8 @@ export async function checkReport(
       if (WITHHELD.includes(open.get(event)?.row.Type ?? '') && open.delete(event)) unconfirmed += 1;
       continue;
     }
-    if (event.content !== undefined) names.follow(event.content.body, event.content.change);
+    if (event.content !== undefined)
+      for (const one of [names, released]) one.follow(event.content.body, event.content.change);
     const found = open.get(event.hash);
     open.delete(event.hash);
     const rowOf = (nameOf: NameOf, tell: typeof narrate) =>
@@ -109,12 +118,9 @@ export async function checkReport(
     const [usual, other] = closing.length > 0 ? [narrate, narrateAsReleased] : [narrateAsReleased, narrate];
     const due = rowOf(names.nameOf, usual);
     if (REPORT_COLUMNS.every((column) => row[column] === inert(due[column]))) continue;
-    const forms = [
-      due,
-      rowOf(names.nameThen, usual),
-      rowOf(names.nameOf, other),
-      rowOf(names.nameThen, other),
-    ];
+    const forms = [names.nameOf, names.nameThen, released.givenName].flatMap((nameOf) =>
+      [usual, other].map((tell) => rowOf(nameOf, tell)),
+    );
     for (const column of REPORT_COLUMNS) {
       if (forms.some((form) => row[column] === inert(form[column]))) continue;
       if (

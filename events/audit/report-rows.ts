@@ -1,6 +1,6 @@
 /** The rows of a report. The row of an event follows from the events up to it and carries its hash, so a full export can confirm it. */
 
-import type { AnyEvent } from '../envelope.ts';
+import type { AnyEvent, StoredEvent } from '../envelope.ts';
 import {
   actorName,
   bootstrapName,
@@ -9,6 +9,7 @@ import {
   printable,
   REFUSED,
 } from '../text/describe.ts';
+import { shapeOf, siteName } from '../text/free-name.ts';
 import { type FieldChange, fieldsText, type narrate } from '../text/narration.ts';
 import { timeOf } from '../time/hlc.ts';
 import { utcText } from '../time/moment.ts';
@@ -43,10 +44,11 @@ export const cellsOf = (row: Partial<Row>): readonly string[] =>
 /** Without the byte order mark, Excel does not read the file as UTF-8. */
 export const REPORT_HEAD = `\ufeff${spreadsheetRow(REPORT_COLUMNS)}`;
 
+export const isRefusal = ({ after }: FieldChange): boolean => after !== null && 'refused' in after;
+
 export function wordsOf(body: EventBody, change: FieldChange, nameOf: NameOf, tell: typeof narrate): Words {
   const event = { ...body, data: upcast(body.type, body.version, body.data) ?? body.data } as AnyEvent;
-  if (change.after !== null && 'refused' in change.after)
-    return [`${describeEvent(event, nameOf)} (${REFUSED})`, '', ''];
+  if (isRefusal(change)) return [`${describeEvent(event, nameOf)} (${REFUSED})`, '', ''];
   return [tell(event, change, nameOf), fieldsText(change.before, nameOf), fieldsText(change.after, nameOf)];
 }
 
@@ -83,23 +85,38 @@ export class ReportNames {
   readonly #first = new Map<string, string>();
   readonly #current = new Map<string, string>();
   readonly #defaults = new Map<string, string>();
+  /** The limited member of each credential that has one. */
+  readonly #sites = new Map<string, string>();
+  /** Of the names that peers and the other credentials have had. */
+  readonly #shapes = new Set<string>();
 
   /** First pass over the events. */
-  foresee({ type, entity, data }: EventBody): void {
-    if (NAMING_TYPES.includes(type) && !this.#first.has(entity))
-      this.#first.set(entity, String(data['name']));
+  foresee({ type, entity, data }: Pick<StoredEvent, 'type' | 'entity' | 'data'>): void {
+    if (!NAMING_TYPES.includes(type) || this.#first.has(entity)) return;
+    if ('name' in data && typeof data.name === 'string') this.#first.set(entity, data.name);
   }
 
   /** Second pass, before the row of the event is made. */
   follow({ type, entity, origin, data }: EventBody, change: FieldChange): void {
-    const after: { readonly id?: unknown; readonly name?: unknown } = change.after ?? {};
+    const after: { readonly id?: unknown; readonly name?: unknown; readonly site?: unknown } =
+      change.after ?? {};
     const name = entity.startsWith('rte_') ? after.id : after.name;
     if (name != null) this.#current.set(entity, String(name));
     if (type === 'credential.created' && data['shared'] === true)
       this.#defaults.set(entity, bootstrapName(this.nameOf(origin) ?? origin));
+    if (typeof after.site === 'string') this.#sites.set(entity, after.site);
+    const own =
+      /^(peer|cli)_/.test(entity) && !this.#sites.has(entity) && change.after && this.givenName(entity);
+    if (own) this.#shapes.add(shapeOf(own));
   }
 
-  readonly nameOf: NameOf = (id) => this.#current.get(id) ?? this.#first.get(id) ?? this.#defaults.get(id);
+  readonly givenName: NameOf = (id) => this.#current.get(id) ?? this.#first.get(id) ?? this.#defaults.get(id);
+  /** The verifier of 1.7 expects the given name, so only a site's name that imitates another one says whose it is. */
+  readonly nameOf: NameOf = (id) => {
+    const [name, site] = [this.givenName(id), this.#sites.get(id)];
+    if (name === undefined || site === undefined || !this.#shapes.has(shapeOf(name))) return name;
+    return siteName(this.givenName(site) ?? site, name);
+  };
   /** As in a report that was written before the later name was given. */
   readonly nameThen: NameOf = (id) => this.#current.get(id) ?? this.#defaults.get(id);
 }

@@ -43,8 +43,8 @@ export function* exportReport(
     return spreadsheetRow(cellsOf(row));
   };
   changes.exclude(log.forks(head));
-  for (const page of log.rows({ types: NAMING_TYPES, until: head }))
-    for (const row of page) names.foresee(JSON.parse(row[3]));
+  for (const page of log.pages({ types: NAMING_TYPES, until: head }))
+    for (const event of page) names.foresee(event);
   yield REPORT_HEAD;
   for (const page of log.rows({ until: head })) {
     let piece = '';

@@ -98,7 +98,7 @@ export const containsLicense = (text: string): boolean => /"license\\*"+:\{/.tes
  * of a transaction proves an event only through the content of all later ones.
  */
 export function licensePositions(
-  log: Pick<LogReader, 'rows' | 'pages'>,
+  log: Pick<LogReader, 'rows' | 'stored'>,
   head: Position,
 ): ReadonlySet<number> {
   const positions = new Set<number>();
@@ -107,7 +107,7 @@ export function licensePositions(
       if (!containsLicense(text)) continue;
       positions.add(position);
       const before = { stream: 'config', until: (position - 1) as Position, limit: 1 } as const;
-      for (const [earlier] of log.pages(before, { reverse: true })) {
+      for (const [earlier] of log.stored(before, { reverse: true })) {
         if (earlier?.signature !== null) break;
         positions.add(earlier.position);
       }

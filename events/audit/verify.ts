@@ -307,7 +307,10 @@ class Verifier implements AuditVerifier {
     if (chain.unproven === 0) chain.unproven = this.#rows.physical;
     this.#keys.note(body);
     this.#coverage?.take(prefix, body);
-    if (body.type === 'peer.registered') this.#names.set(body.origin, String(body.data['name']));
+    const { name } = body.data;
+    // Only a peer's first registration counts for every role.
+    if (body.type === 'peer.registered' && typeof name === 'string' && !this.#names.has(body.origin))
+      this.#names.set(body.origin, name);
     faults.push(...this.#changeFaults(prefix, body));
     return faults;
   }

@@ -1,5 +1,5 @@
 import type { EventId, Hlc, PeerId, Position } from '../brand.ts';
-import type { Actor, AnyEvent, AnyNewEvent, Stream } from '../envelope.ts';
+import type { Actor, AnyEvent, AnyNewEvent, Entry, StoredEvent, Stream } from '../envelope.ts';
 import type { ChainHead } from '../proof/chain.ts';
 import type { Claim } from '../roles/claims.ts';
 import type { Work } from '../slices.ts';
@@ -130,16 +130,20 @@ export interface LogReader {
   versionVector(): VersionVector;
   /**
    * Events of one origin's `config` stream from `fromSeq` as they were written: whole transactions, at most `maxEvents`. A
-   * larger transaction comes whole, or only its beginning with `inParts`.
+   * larger transaction comes whole, or only its beginning with `inParts`. They are for other peers, and have not passed the gate.
    */
   range(origin: PeerId, fromSeq: number, maxEvents: number, inParts?: boolean): readonly AnyEvent[];
   /** Up to `limit` events of one chain from a sequence number on, whatever their transactions. */
-  chain(origin: PeerId, stream: Stream, fromSeq: number, limit: number): readonly AnyEvent[];
-  get(id: EventId): AnyEvent | undefined;
-  /** In order of position; all that fit the filter unless it has a limit. */
+  chain(origin: PeerId, stream: Stream, fromSeq: number, limit: number): readonly StoredEvent[];
+  get(id: EventId): StoredEvent | undefined;
+  /** Passes a stored event through the gate (gate/gate.ts), by the roles that the whole log states. */
+  check(event: StoredEvent): Entry;
+  /** The events that pass the gate, in order of position; all that fit the filter unless it has a limit. */
   read(filter: ReadFilter): readonly AnyEvent[];
   /** Pages of `filter.limit` (default 256), read as they are asked for, so memory stays constant and writers are not held up. */
-  pages(filter: ReadFilter, options?: PageOptions): IterableIterator<readonly AnyEvent[]>;
+  pages(filter: ReadFilter, options?: Pick<PageOptions, 'reverse'>): IterableIterator<readonly AnyEvent[]>;
+  /** The same with the events that do not pass: for a fold, which judges for itself, and for lists that show evidence. */
+  stored(filter: ReadFilter, options?: PageOptions): IterableIterator<readonly StoredEvent[]>;
   /**
    * The same in pages of rows as they are stored: position, recorded at (ms), checksum, hashed bytes, hash, signature. What
    * an export reads, since the hashed bytes need no writing again.
@@ -209,11 +213,11 @@ export interface Log extends LogReader {
    * first given to `preparing`, which must not write or show it to readers.
    */
   subscribe(
-    listener: (events: readonly AnyEvent[]) => void,
-    preparing?: (events: readonly AnyEvent[]) => Work,
+    listener: (events: readonly StoredEvent[]) => void,
+    preparing?: (events: readonly StoredEvent[]) => Work,
   ): () => void;
   /** Reads everything after `position` first, then follows. */
-  subscribeFrom(position: Position, listener: (events: readonly AnyEvent[]) => void): () => void;
+  subscribeFrom(position: Position, listener: (events: readonly StoredEvent[]) => void): () => void;
   meta: { get(key: string): string | undefined; set(key: string, value: string): void };
   snapshots: {
     /** Keeps the newest two of a name. */

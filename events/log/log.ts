@@ -95,15 +95,17 @@ export function openLogReader(options: { readonly path: string; readonly verify?
     const origin = ownOrigin(queries, path);
     // Of one moment, while an agent may be writing.
     db.transaction(() => expectSound(queries, path, options.verify ?? 'none'))();
-    return {
+    const own = {
       origin,
       get head() {
         return headPosition(queries);
       },
-      ...createReads(queries, path),
-      meta: { get: (key) => metaOf(queries, key) },
-      close: () => db.close(),
     };
+    const { learn: _, ...reads } = createReads(queries, path, own);
+    return Object.assign(own, reads, {
+      meta: { get: (key: string) => metaOf(queries, key) },
+      close: () => void db.close(),
+    });
   } catch (error) {
     db.close();
     throw logError(path, 'read', error);
@@ -122,8 +124,13 @@ interface Opened {
 
 function createLog(opened: Opened, deps: LogDeps): Log {
   const { db, queries, path, origin, ids } = opened;
-  const reads = createReads(queries, path);
-  const subscribers = createSubscribers(reads.pages, deps.onError);
+  const { learn, ...reads } = createReads(queries, path, {
+    origin,
+    get head() {
+      return store.position as Position;
+    },
+  });
+  const subscribers = createSubscribers(reads.stored, deps.onError);
   const putMeta = db.prepare(
     'INSERT INTO meta (key, value) VALUES (?, ?) ON CONFLICT (key) DO UPDATE SET value = excluded.value',
   );
@@ -164,6 +171,7 @@ function createLog(opened: Opened, deps: LogDeps): Log {
     write: (run) => writes.run(calling(() => durably(run))),
     onError: deps.onError,
   });
+  subscribers.add(store.position as Position, learn);
   subscribers.add(store.position as Position, indexed);
   void indexed();
   /** The head of a chain; before its first event one that leads to it. */

@@ -1,7 +1,8 @@
 import type { EventId, PeerId, Position } from '../brand.ts';
 import { CATALOGUE, isKnownType } from '../catalogue.ts';
-import type { AnyEvent, Stream } from '../envelope.ts';
-import { CLAIM_TYPES, type Claim, claimOf } from '../roles/claims.ts';
+import type { AnyEvent, StoredEvent, Stream } from '../envelope.ts';
+import { createGate, DECIDING_TYPES, type Gate, isChecked } from '../gate/gate.ts';
+import type { Claim } from '../roles/claims.ts';
 import { standingOf } from '../roles/standing.ts';
 import { timeOf } from '../time/hlc.ts';
 import { lastOlderThan, SETS_NETWORK, tagOf } from './blocks.ts';
@@ -31,7 +32,12 @@ const SELECT = `SELECT ${COLUMNS} FROM events`;
 
 type Reads = Omit<LogReader, 'origin' | 'head' | 'close'>;
 
-export function createReads(queries: RowQueries, path: string): Reads {
+/** `learn` takes each new transaction, and saves the gate its search for news. */
+export function createReads(
+  queries: RowQueries,
+  path: string,
+  own: Pick<LogReader, 'origin' | 'head'>,
+): Reads & { learn(events: readonly StoredEvent[]): void } {
   const decode = (row: EventRow, asWritten: boolean): AnyEvent => {
     if (!isIntact(row)) throw damaged(path, 'the stored row does not match its checksum', row[0]);
     return asWritten ? eventAsWritten(row) : eventOf(row);
@@ -46,9 +52,34 @@ export function createReads(queries: RowQueries, path: string): Reads {
     }
   };
 
-  function* rowPages(filter: ReadFilter, reverse: boolean): IterableIterator<readonly EventRow[]> {
+  const gate = createGate(own.origin);
+  let learned = 0 as Position;
+  /** Positions that did not pass. SQL skips them, so that no question decodes a limited member's 40 MiB a second time. */
+  const evidence = new Set<number>();
+  queries.define('is_evidence', (position) => evidence.has(position));
+
+  function learn(events: readonly StoredEvent[], after: number, until: Position): void {
+    if (after !== learned) return;
+    for (const event of events) if (gate.learn(event)) evidence.clear();
+    learned = until;
+  }
+
+  function currentGate(): Gate {
+    const until = own.head;
+    if (learned >= until) return gate;
+    for (const page of stored({ types: DECIDING_TYPES, after: learned, until }))
+      learn(page, learned, page.at(-1)?.position ?? learned);
+    learned = until;
+    return gate;
+  }
+
+  function* rowPages(
+    filter: ReadFilter,
+    reverse: boolean,
+    skipsEvidence = false,
+  ): IterableIterator<readonly EventRow[]> {
     const size = filter.limit ?? PAGE_SIZE;
-    const { choices, also, alsoValues } = conditions(filter);
+    const { choices, also, alsoValues } = conditions(filter, skipsEvidence);
     const unkeyed = choices.length === 1 && choices[0]?.terms.length === 0;
     const dense = unkeyed && also === '';
     const order = reverse ? 'position DESC' : 'position ASC';
@@ -73,9 +104,26 @@ export function createReads(queries: RowQueries, path: string): Reads {
     }
   }
 
-  function* pages(filter: ReadFilter, options: PageOptions = {}): IterableIterator<readonly AnyEvent[]> {
+  function* stored(filter: ReadFilter, options: PageOptions = {}): IterableIterator<readonly StoredEvent[]> {
     for (const rows of rowPages(filter, options.reverse === true))
       yield rows.map((row) => decode(row, options.asWritten === true));
+  }
+
+  /** Every page but the last is full, because readers take the first page for the first so many events. */
+  function* pages(filter: ReadFilter, options: PageOptions = {}): IterableIterator<readonly AnyEvent[]> {
+    const size = filter.limit ?? PAGE_SIZE;
+    const page: AnyEvent[] = [];
+    currentGate();
+    for (const rows of rowPages(filter, options.reverse === true, evidence.size > 0)) {
+      const { check } = currentGate();
+      for (const row of rows) {
+        const entry = check(decode(row, false));
+        if (isChecked(entry)) page.push(entry);
+        else evidence.add(entry.position);
+      }
+      if (page.length >= size) yield page.splice(0, size);
+    }
+    if (page.length > 0) yield page;
   }
 
   function* rows(filter: ReadFilter): IterableIterator<readonly EventRow[]> {
@@ -86,16 +134,7 @@ export function createReads(queries: RowQueries, path: string): Reads {
     }
   }
 
-  const claims = (until = Number.MAX_SAFE_INTEGER): readonly Claim[] => {
-    const ofType = (type: string): Claim[] =>
-      lookUp(queries, {
-        terms: [['type', '= ?', type]],
-        high: until,
-        limit: Number.MAX_SAFE_INTEGER,
-      }).flatMap((row) => claimOf(decode(row, false)) ?? []);
-    const found = CLAIM_TYPES.flatMap(ofType);
-    return found.some(({ kind }) => kind === 'limit') ? [...found, ...ofType('peer.registered')] : found;
-  };
+  const claims = (until?: number): readonly Claim[] => currentGate().claims(until);
   const forks = (until?: number): Forks => standingOf(claims(until)).forks;
 
   const latestSnapshot = (name: string): Snapshot | undefined => {
@@ -107,7 +146,13 @@ export function createReads(queries: RowQueries, path: string): Reads {
   };
 
   return {
+    learn(events) {
+      const [first, last] = [events[0], events.at(-1)];
+      if (first && last) learn(events, first.position - 1, last.position);
+    },
+    check: (event) => currentGate().check(event),
     pages,
+    stored,
     rows,
     countTypes: (after, until) => countTypes(queries, after, until),
     originsOf: (entity, until, limit) => originsOf(queries, entity, until, limit),
@@ -202,7 +247,7 @@ function lookUpAny(
 const STREAMS: readonly Stream[] = ['config', 'local'];
 
 /** Conditions beyond the range of positions: those there are keys for, as the choices there are, and the others. */
-function conditions(filter: ReadFilter) {
+function conditions(filter: ReadFilter, skipsEvidence: boolean) {
   const { entity, origin, stream } = filter;
   const shared: KeyTerm[] = [];
   if (origin !== undefined) shared.push(['origin', '= ?', origin]);
@@ -225,7 +270,7 @@ function conditions(filter: ReadFilter) {
       }),
     ),
   );
-  const also: string[] = [];
+  const also = skipsEvidence ? ['NOT is_evidence(events.position)'] : [];
   const alsoValues: (string | number)[] = [];
   if (filter.untilHlc !== undefined) {
     // A local clock reading may be ahead of the time, never behind it, so only past the limit it takes a second look.

@@ -1,10 +1,10 @@
 import type { Position } from '../brand.ts';
-import type { AnyEvent } from '../envelope.ts';
+import type { StoredEvent } from '../envelope.ts';
 import type { Work } from '../slices.ts';
 import type { LogReader } from './contract.ts';
 
-type Listener = (events: readonly AnyEvent[]) => void;
-type Preparing = (events: readonly AnyEvent[]) => Work;
+type Listener = (events: readonly StoredEvent[]) => void;
+type Preparing = (events: readonly StoredEvent[]) => Work;
 
 export interface Subscribers {
   /** Follows from now on; `from` is the current head. Returns the unsubscriber. */
@@ -12,19 +12,22 @@ export interface Subscribers {
   /** Hands over what is stored after a position, page by page, then follows. */
   follow(after: Position, listener: Listener): () => void;
   /** Calls every subscriber. What a subscriber itself appends is delivered to all after this, so all see one order. */
-  publish(events: readonly AnyEvent[]): void;
+  publish(events: readonly StoredEvent[]): void;
   /** Never throws. */
   readonly preparing: Preparing;
   clear(): void;
 }
 
-export function createSubscribers(pages: LogReader['pages'], onError: (error: unknown) => void): Subscribers {
+export function createSubscribers(
+  pages: LogReader['stored'],
+  onError: (error: unknown) => void,
+): Subscribers {
   const all = new Set<{
     seen: number;
     readonly listener: Listener;
     readonly preparing: Preparing | undefined;
   }>();
-  const queue: (readonly AnyEvent[])[] = [];
+  const queue: (readonly StoredEvent[])[] = [];
   let publishing = false;
 
   const register = (from: number, listener: Listener, preparing?: Preparing): (() => void) => {
@@ -33,7 +36,7 @@ export function createSubscribers(pages: LogReader['pages'], onError: (error: un
     return () => void all.delete(entry);
   };
 
-  const deliver = (events: readonly AnyEvent[]): void => {
+  const deliver = (events: readonly StoredEvent[]): void => {
     const last = events.at(-1)?.position ?? 0;
     for (const entry of [...all]) {
       // One that began while this batch stood in the queue has read it from the log already.

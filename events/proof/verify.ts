@@ -2,6 +2,7 @@ import type { KeyObject } from 'node:crypto';
 import { statSync } from 'node:fs';
 import type { EventId, PeerId } from '../brand.ts';
 import type { AnyEvent, Stream } from '../envelope.ts';
+import { checkForm } from '../gate/gate.ts';
 import { firstUntagged } from '../log/blocks.ts';
 import { createCheckpointReads } from '../log/checkpoints.ts';
 import type { StoredCheckpoint } from '../log/contract.ts';
@@ -10,7 +11,7 @@ import { chainKey, readHeads } from '../log/heads.ts';
 import { createKeyChecks, type KeyChecks, keysEnd, lookUp } from '../log/keys.ts';
 import { chainTerms, PAGE_SIZE } from '../log/read.ts';
 import { createRowQueries, type RowQueries } from '../log/row-queries.ts';
-import { COLUMNS, type EventRow, eventAsWritten, isIntact } from '../log/rows.ts';
+import { COLUMNS, type EventRow, eventAsWritten, eventOf, isIntact } from '../log/rows.ts';
 import { openDatabaseReadOnly } from '../log/schema.ts';
 import { ZERO_HLC } from '../time/hlc.ts';
 import { type ChainHead, GENESIS_HASH, hashPreimage, linkFault, verifyTransaction } from './chain.ts';
@@ -416,10 +417,9 @@ function findKeyConflicts(queries: RowQueries, pinned: Chains): Verification['ke
     .sort(([a], [b]) => a - b);
   return rows.flatMap((row) => {
     const position = row[0];
-    const { peer_id: peerId, public_key: publicKey } = JSON.parse(row[3]).data as {
-      readonly peer_id: PeerId;
-      readonly public_key: string;
-    };
+    const event = checkForm(eventOf(row));
+    if (event.type !== 'peer.admitted' && event.type !== 'peer.registered') return [];
+    const [peerId, publicKey] = [event.data.peer_id as PeerId, event.data.public_key];
     const chain = pinned.get(`${peerId}/config`) ?? pinned.get(`${peerId}/local`);
     return chain === undefined || chain.publicKey === publicKey ? [] : [{ peerId, position, publicKey }];
   });

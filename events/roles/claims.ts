@@ -1,9 +1,8 @@
 /** The events that say whose events count: forks and roles. `standing.ts` judges them together. */
 import type { EventId, Hlc, PeerId } from '../brand.ts';
-import { CATALOGUE } from '../catalogue.ts';
-import type { AnyEvent } from '../envelope.ts';
-import { isCidr } from '../net/cidr.ts';
-import { isConsent } from './consent.ts';
+import { versionOf } from '../catalogue.ts';
+import type { AnyEvent, StoredEvent } from '../envelope.ts';
+import { type Consent, isConsent } from './consent.ts';
 
 interface Said {
   readonly id: EventId;
@@ -21,7 +20,7 @@ export type Fork = About & { readonly kind: 'fork' };
 export type Limit = About & {
   readonly kind: 'limit';
   readonly reach: readonly string[];
-  readonly consented: boolean;
+  readonly consent?: Consent;
 };
 export type Raise = About & { readonly kind: 'raise'; readonly undoes: readonly string[] };
 export type Acceptance = Said & { readonly kind: 'acceptance'; readonly limit: EventId };
@@ -35,9 +34,20 @@ export const REGISTRATION_SEQ = 3;
 /** The types of all claims but registrations, which matter only beside these. */
 export const CLAIM_TYPES = ['peer.forked', 'peer.limited', 'peer.raised', 'peer.limit_accepted'] as const;
 
-export function claimOf(event: AnyEvent): Claim | undefined {
-  if (!event.type.startsWith('peer.') || event.version > (CATALOGUE[event.type]?.version ?? 0))
-    return undefined;
+const consents = new WeakMap<Limit, boolean>();
+
+/** The signature is checked on demand, because a limited member can sign thousands of limits that never count. */
+export function isConsented(limit: Limit): boolean {
+  const { consent, peer, origin } = limit;
+  if (consent === undefined) return false;
+  const isValid = consents.get(limit) ?? isConsent(consent, peer, origin);
+  consents.set(limit, isValid);
+  return isValid;
+}
+
+export function claimOf(stored: StoredEvent): Claim | undefined {
+  if (!stored.type.startsWith('peer.') || stored.version > (versionOf(stored.type) ?? 0)) return undefined;
+  const event = stored as AnyEvent;
   const { id, origin, seq, hlc } = event;
   const said = { id, origin, seq, hlc };
   const peer = event.entity as PeerId;
@@ -48,8 +58,7 @@ export function claimOf(event: AnyEvent): Claim | undefined {
     case 'peer.limited': {
       if (isOwn) return undefined;
       const { last_seq: after, reach, consent } = event.data;
-      const consented = consent !== undefined && isConsent(consent, peer, origin);
-      return { ...said, kind: 'limit', peer, after, reach: reach.filter(isCidr), consented };
+      return { ...said, kind: 'limit', peer, after, reach: reach, ...(consent && { consent }) };
     }
     case 'peer.raised': {
       const { last_seq: after, undoes } = event.data;

@@ -3,8 +3,10 @@ import type { EventId, PeerId } from '../brand.ts';
 import { CATALOGUE, isKnownType } from '../catalogue.ts';
 import type { AnyNewEvent } from '../envelope.ts';
 import { groupBy } from '../group-by.ts';
-import { type Claim, REGISTRATION_SEQ } from './claims.ts';
+import { isCidr } from '../net/cidr.ts';
+import { type Claim, isConsented, REGISTRATION_SEQ } from './claims.ts';
 import { decideClaims } from './contest.ts';
+import { covers, ENDLESS, merged, type Span } from './spans.ts';
 
 export const ROLES = ['full', 'limited'] as const;
 export type Role = (typeof ROLES)[number];
@@ -30,9 +32,6 @@ export interface Terms {
   readonly isAccepted: boolean;
 }
 
-/** Sequence numbers after the first and up to the second. */
-type Span = readonly [after: number, until: number];
-
 export interface Standing {
   /** The first number of a forked origin that does not count. */
   readonly forks: ReadonlyMap<PeerId, number>;
@@ -43,9 +42,16 @@ export interface Standing {
   readonly joined: ReadonlyMap<PeerId, number>;
 }
 
-const ENDLESS = Number.POSITIVE_INFINITY;
+const judged = new WeakMap<readonly Claim[], Standing>();
 
+/** A list of claims is judged once, so it must not change afterwards. */
 export function standingOf(claims: readonly Claim[]): Standing {
+  const standing = judged.get(claims) ?? judge(claims);
+  judged.set(claims, standing);
+  return standing;
+}
+
+function judge(claims: readonly Claim[]): Standing {
   const outcome = decideClaims(claims);
   const forks = new Map<PeerId, number>();
   for (const { peer, after } of outcome.forks)
@@ -69,8 +75,7 @@ export function standingOf(claims: readonly Claim[]): Standing {
     const all = [...limits, ...(vowsOf.get(peer) ?? []).map(({ limit, seq }) => ({ id: limit, after: seq }))];
     const own = merged(all.map(({ id, after }) => [after, endOf(id)]));
     spans.set(peer, own);
-    if (limits.some(({ consented }) => consented))
-      joined.set(peer, Math.min(...acceptances.map(({ seq }) => seq)));
+    if (limits.some(isConsented)) joined.set(peer, Math.min(...acceptances.map(({ seq }) => seq)));
     const [after, until] = own.at(-1) ?? [0, 0];
     if (until !== ENDLESS) continue;
     const inForce = limits
@@ -83,22 +88,12 @@ export function standingOf(claims: readonly Claim[]): Standing {
       after,
       reviewed,
       lastSeq: reviewed + LIMITED_EVENTS,
-      reach: inForce.at(-1)?.reach ?? [],
+      reach: inForce.at(-1)?.reach.filter(isCidr) ?? [],
       limits: [...ids],
       isAccepted: acceptances.some(({ limit }) => ids.has(limit)),
     });
   }
   return { forks, terms, spans, joined };
-}
-
-function merged(spans: readonly Span[]): readonly Span[] {
-  const result: [number, number][] = [];
-  for (const [after, until] of spans.toSorted(([a], [b]) => a - b)) {
-    const last = result.at(-1);
-    if (last !== undefined && after <= last[1]) last[1] = Math.max(last[1], until);
-    else if (after < until) result.push([after, until]);
-  }
-  return result;
 }
 
 /** An event as a decision or the log has it, with its place in its origin's history. */
@@ -110,7 +105,7 @@ export interface Signed extends Pick<AnyNewEvent, 'entity'> {
 }
 
 export const wasLimited = ({ spans }: Standing, { origin, seq }: Pick<Signed, 'origin' | 'seq'>): boolean =>
-  spans.get(origin)?.some(([after, until]) => seq > after && seq <= until) === true;
+  covers(spans.get(origin), seq);
 
 /** The meaning of an event of a limited member, by the catalogue. Undefined: it is refused. */
 export function meaningOf({ terms, joined }: Standing, { type, entity, data, origin, seq }: Signed) {

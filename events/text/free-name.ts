@@ -4,3 +4,22 @@ export function freeName(name: string, taken: readonly string[]): string {
   for (let number = 2; taken.includes(free); number += 1) free = `${name.slice(0, 58)}-${number}`;
   return free;
 }
+
+/** Cyrillic and Greek letters, each before the Latin letter that it looks like. */
+const LOOKALIKES = new Map(
+  'аa вb еe кk мm нh оo рp сc тt уy хx ѕs іi јj һh ԁd ԛq ԝw αa βb εe ιi κk νv οo ρp τt υu χx ıi ɡg'
+    .split(' ')
+    .map(([other = '', latin = '']) => [other, latin]),
+);
+
+/** Equal for names that a reader takes for each other: they differ in case, accents, spaces, invisible or look-alike characters. */
+export const shapeOf = (name: string): string =>
+  name
+    .normalize('NFKD')
+    .toLowerCase()
+    .replaceAll(/[\p{M}\p{C}\p{Z}\p{Default_Ignorable_Code_Point}]/gu, '')
+    .replaceAll(/\p{Pd}/gu, '-')
+    .replaceAll(/[^ -~]/gu, (letter) => LOOKALIKES.get(letter) ?? letter);
+
+/** A limited member names its own credentials, so such a name begins with that of the member. */
+export const siteName = (site: string, name: string): string => `${site}/${name}`;

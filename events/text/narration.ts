@@ -1,9 +1,9 @@
 /** Events in words for readers who do not know the fields: `arctic history`, `arctic status` and the audit report. */
 
-import type { AnyEvent } from '../envelope.ts';
+import type { AnyEvent, Entry, Evidence } from '../envelope.ts';
 import { addsRoute } from '../log/outline.ts';
 import { choiceSuffix } from '../net/route-choice.ts';
-import { describeEvent, type NameOf, printable } from './describe.ts';
+import { describeEvent, isId, type NameOf, printable } from './describe.ts';
 
 /** The fields of a thing that an event changed; null where the thing did not exist. */
 export interface FieldChange {
@@ -68,8 +68,8 @@ export function narrate(event: AnyEvent, change: FieldChange, nameOf: NameOf): s
   const was = (field: string): string => valueText(field, before.get(field), nameOf);
   if (event.type === 'route.deleted' && before.size > 0)
     return `${plain}: ${was('source_cidr')} -> ${was('dest_cidr')}`;
-  const subject = subjectOf(event, (id) => nameOf(id) ?? id);
-  if (subject === undefined || after.size === 0) return plain;
+  const subject = after.size === 0 ? undefined : subjectOf(event, (id) => nameOf(id) ?? id);
+  if (subject === undefined) return plain;
   const changes = [...after].map(
     ([field, value]) => `${labelOf(field)} from ${was(field)} to ${valueText(field, value, nameOf)}`,
   );
@@ -81,10 +81,11 @@ export function narrate(event: AnyEvent, change: FieldChange, nameOf: NameOf): s
  * uses `narrate`, because released reports are verified against those sentences.
  */
 export function tellEvent(
-  event: AnyEvent,
+  event: Entry,
   nameOf: NameOf,
   change: FieldChange = { before: null, after: null },
 ): string {
+  if (event.type === 'evidence') return tellEvidence(event, nameOf);
   if (event.type === 'route.deleted')
     return narrate(event, change, nameOf) + choiceSuffix(change.before ?? {});
   // Audit reports keep the released sentence.
@@ -98,6 +99,19 @@ export function tellEvent(
   if (!addsRoute(event) || !(number > event.data.number)) return narrate(event, change, nameOf);
   const text = describeEvent({ ...event, data: { ...event.data, number } } as AnyEvent, nameOf);
   return `${text} (renumbered from ${event.data.number}: another host gave that number to an earlier route)`;
+}
+
+/** Each list marks a refused event in its own way. */
+const REASONS: Readonly<Record<Evidence['reason'], string>> = {
+  refused: '',
+  joining: ' (no effect: its host wrote it while it joined as a limited member)',
+  newer: ' (not read: of a newer Arctic)',
+  malformed: ' (not read: it has an invalid address or port)',
+};
+
+function tellEvidence({ signedType, entity, reason }: Evidence, nameOf: NameOf): string {
+  const subject = isId(entity) ? ` of ${nameOf(entity) ?? entity}` : '';
+  return printable(`${signedType}${subject}${REASONS[reason]}`);
 }
 
 /** A peer that replaces another one often has its name. */

@@ -1,6 +1,7 @@
 /** Late changes (two-times.ts) as an answer names them. */
 
 import type { AnyEvent } from '../envelope.ts';
+import { isChecked } from '../gate/gate.ts';
 import { addsRoute } from '../log/outline.ts';
 import type { Work } from '../slices.ts';
 import { actorName, type NameOf } from '../text/describe.ts';
@@ -44,7 +45,8 @@ export function* tellLate(
   const read = runs.map((run) => ({ ...run, after: Math.max(run.after, run.until - share) }));
   const events: AnyEvent[] = [];
   for (const page of pagesOf(log, read)) {
-    events.push(...page.filter((event) => !event.type.startsWith('cluster.lock_') && concerns(event)));
+    const checked = page.map(log.check).filter(isChecked);
+    events.push(...checked.filter((event) => !event.type.startsWith('cluster.lock_') && concerns(event)));
     yield;
   }
   // New routes get their setting in an event of its own, which is a part of the same change.

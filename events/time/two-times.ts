@@ -4,7 +4,7 @@
  * the second. This module decides both, and finds the changes for which the choice matters.
  */
 import type { Hlc, PeerId, Position } from '../brand.ts';
-import type { AnyEvent } from '../envelope.ts';
+import type { StoredEvent } from '../envelope.ts';
 import { groupBy } from '../group-by.ts';
 import type { LogReader } from '../log/contract.ts';
 import type { Stream } from '../stream.ts';
@@ -13,7 +13,7 @@ import { endOfMs, timeOf } from './hlc.ts';
 import type { Moment } from './moment.ts';
 
 export type ChainLog = Pick<LogReader, 'chain' | 'chains'>;
-export type TimedLog = ChainLog & Pick<LogReader, 'origin' | 'recordedAt' | 'positionAt'>;
+export type TimedLog = ChainLog & Pick<LogReader, 'origin' | 'recordedAt' | 'positionAt' | 'check'>;
 
 /** The time of a change that a question selects by. */
 export type Basis = 'made' | 'effect';
@@ -23,7 +23,7 @@ export type TwoTimes = Readonly<Record<Basis, number>>;
 
 export function timesOf(
   log: Pick<LogReader, 'recordedAt'>,
-  event: Pick<AnyEvent, 'stream' | 'hlc' | 'position'>,
+  event: Pick<StoredEvent, 'stream' | 'hlc' | 'position'>,
 ): TwoTimes {
   const made = happenedAt(log, event);
   return { made, effect: (event.stream === 'config' ? log.recordedAt(event.position) : undefined) ?? made };
@@ -67,10 +67,10 @@ export interface Run {
 export function lastOfChain(
   log: Pick<LogReader, 'chain'>,
   { origin, after, until }: Run,
-  passes: (event: AnyEvent) => boolean,
+  passes: (event: StoredEvent) => boolean,
   stream: Stream = 'config',
-): AnyEvent | undefined {
-  let found: AnyEvent | undefined;
+): StoredEvent | undefined {
+  let found: StoredEvent | undefined;
   // Most chains end before the moment, so the first probe is the end.
   for (let low = after, high = until, seq = until; low < high; seq = Math.ceil((low + high) / 2)) {
     const [event] = log.chain(origin, stream, seq, 1);
@@ -86,7 +86,7 @@ const wholeChains = (log: ChainLog): readonly Run[] =>
     .flatMap(({ origin, stream, seq }) => (stream === 'config' ? [{ origin, after: 0, until: seq }] : []));
 
 /** The beginning of a run that passes the test, and the rest. */
-function split(log: ChainLog, run: Run, passes: (event: AnyEvent) => boolean): readonly [Run, Run] {
+function split(log: ChainLog, run: Run, passes: (event: StoredEvent) => boolean): readonly [Run, Run] {
   const seq = lastOfChain(log, run, passes)?.seq ?? run.after;
   return [
     { ...run, until: seq },
@@ -105,12 +105,12 @@ const isFilled = ({ after, until }: Run): boolean => after < until;
  */
 export function lateAcross(log: TimedLog, ms: number): readonly Run[] {
   const [hlc, position] = [endOfMs(ms), log.positionAt(ms)];
-  const wasMade = (event: AnyEvent): boolean => event.hlc <= hlc;
-  const wasInForce = (event: AnyEvent): boolean => event.position <= position;
+  const wasMade = (event: StoredEvent): boolean => event.hlc <= hlc;
+  const wasInForce = (event: StoredEvent): boolean => event.position <= position;
   return wholeChains(log)
     .map((chain) => {
       const [, rest] = split(log, chain, (event) => wasMade(event) && wasInForce(event));
-      const isLate = (event: AnyEvent): boolean => wasMade(event) || wasInForce(event);
+      const isLate = (event: StoredEvent): boolean => wasMade(event) || wasInForce(event);
       const isNextLate = isFilled(rest) && log.chain(rest.origin, 'config', rest.after + 1, 1).some(isLate);
       return isNextLate ? split(log, rest, isLate)[0] : { ...rest, until: rest.after };
     })
@@ -183,7 +183,7 @@ const PAGE = 256;
 export function* pagesOf(
   log: Pick<LogReader, 'chain'>,
   runs: readonly Run[],
-): Generator<readonly AnyEvent[], void, void> {
+): Generator<readonly StoredEvent[], void, void> {
   for (const { origin, after, until } of runs)
     for (let seq = after; seq < until; seq += PAGE)
       yield log.chain(origin, 'config', seq + 1, Math.min(PAGE, until - seq));

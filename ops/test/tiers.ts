@@ -42,6 +42,7 @@ const SLOW = [
   'simulation/clients',
   'simulation/convergence',
   'simulation/far-behind',
+  'simulation/forgeries',
   'simulation/forks',
   'simulation/line',
   'simulation/roles',

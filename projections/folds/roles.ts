@@ -13,16 +13,20 @@ export class Roles {
   readonly refusals = new Map<PeerId, Refusals>();
   /** By origin and number, because an origin chooses the ids of its events. */
   readonly #claims = new Map<string, Claim>();
+  /** The same object until a claim is added, so that folds with the same claims share one judgement. */
+  #list: readonly Claim[] | undefined;
   #standing: Standing;
   #isJudged = true;
 
   constructor(claims: readonly Claim[]) {
     for (const claim of claims) this.#claims.set(keyOf(claim), claim);
+    if (this.#claims.size === claims.length) this.#list = claims;
     this.#standing = standingOf(this.claims);
   }
 
   get claims(): readonly Claim[] {
-    return [...this.#claims.values()];
+    this.#list ??= [...this.#claims.values()];
+    return this.#list;
   }
 
   /** As of the last `judge`. */
@@ -34,6 +38,7 @@ export class Roles {
   add(claim: Claim): boolean {
     if (this.#claims.has(keyOf(claim))) return false;
     this.#claims.set(keyOf(claim), claim);
+    this.#list = undefined;
     const { forks, spans } = this.#standing;
     if (claim.kind === 'registration' && forks.size + spans.size === 0) return false;
     this.#isJudged = false;

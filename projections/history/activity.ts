@@ -1,12 +1,14 @@
 /** The recent changes of the configuration, as one host received them. */
+
 import type { Position } from '../../events/brand.ts';
-import type { AnyEvent } from '../../events/envelope.ts';
+import type { StoredEvent } from '../../events/envelope.ts';
+import { isChecked } from '../../events/gate/gate.ts';
 import type { ReadFilter } from '../../events/log/contract.ts';
 import type { Work } from '../../events/slices.ts';
 import type { NameOf } from '../../events/text/describe.ts';
 import { Fold } from '../fold.ts';
 import { applyChange } from './change.ts';
-import { type History, isDefaultOfNewRoutes, type LifeEvent, lifeEvent } from './life.ts';
+import { eventAt, type History, isDefaultOfNewRoutes, type LifeEvent, lifeEvent } from './life.ts';
 import { type Contested, createRemarks } from './remarks.ts';
 
 /** Entries of the list. */
@@ -20,7 +22,9 @@ const MOST_BLOCKS = 1_024;
 const MOST_COUNTED = 2 * BLOCK;
 
 /** Tells one event with the values it replaced, unless the thing has too long a past. */
-export function tellChange(log: History, event: AnyEvent, nameOf: NameOf): LifeEvent {
+export function tellChange(log: History, stored: StoredEvent, nameOf: NameOf): LifeEvent {
+  const event = log.check(stored);
+  if (!isChecked(event)) return lifeEvent(log, stored, nameOf);
   const past = { stream: 'config', until: (event.position - 1) as Position } as const;
   const earlier = log.read({ ...past, entity: event.entity, limit: MOST_EARLIER });
   if (earlier.length === MOST_EARLIER) return lifeEvent(log, event, nameOf);
@@ -31,7 +35,7 @@ export function tellChange(log: History, event: AnyEvent, nameOf: NameOf): LifeE
   return lifeEvent(log, event, nameOf, applyChange(fold, event));
 }
 
-const isChange = ({ stream, type }: AnyEvent): boolean =>
+const isChange = ({ stream, type }: StoredEvent): boolean =>
   stream === 'config'
     ? !type.startsWith('cluster.lock_')
     : type === 'log.restored' || type === 'agent.started';
@@ -70,7 +74,7 @@ export function createRecentChanges(log: History, nameOf: NameOf, contested: Con
     const known = isBlock ? blocks.get(after) : undefined;
     if (known !== undefined) return known;
     const tally: Tally = { count: 0, runs: [] };
-    for (const page of log.pages({ after, until }, { reverse: true })) {
+    for (const page of log.stored({ after, until }, { reverse: true })) {
       for (const event of page) {
         if (!isChange(event) || isDefaultOfNewRoutes(log, event)) continue;
         const kind = `${event.type} ${event.correlation_id}`;
@@ -101,7 +105,8 @@ export function createRecentChanges(log: History, nameOf: NameOf, contested: Con
     const changes: (LifeEvent & { similar: number })[] = [];
     const { inStory } = createRemarks(log, nameOf);
     for (const { position, events } of tally.runs) {
-      for (const event of log.read({ after: (position - 1) as Position, limit: 1 }))
+      const event = eventAt(log, position);
+      if (event !== undefined)
         changes.push({
           ...tellChange(log, event, nameOf),
           ...inStory(event, contested(event)),

@@ -2,8 +2,9 @@
 
 import type { Annotator } from '../../events/audit/contract.ts';
 import type { Position } from '../../events/brand.ts';
-import type { AnyEvent } from '../../events/envelope.ts';
+import type { StoredEvent } from '../../events/envelope.ts';
 import { groupBy } from '../../events/group-by.ts';
+import type { LogReader } from '../../events/log/contract.ts';
 import { WRITE_OUTCOMES } from '../../events/reasons/conflict.ts';
 import { REFUSED } from '../../events/text/describe.ts';
 import { labelOf } from '../../events/text/narration.ts';
@@ -22,7 +23,7 @@ export function createAnnotator(log: RemarkedLog & PeriodLog, contested: Contest
     conflictsOf(body, position: Position, nameOf) {
       if (body.stream === 'local') return [];
       const data = upcast(body.type, body.version, body.data) ?? body.data;
-      const event = { ...body, data, position } as AnyEvent;
+      const event = { ...body, data, position } as StoredEvent;
       remarks ??= createRemarks(log, nameOf);
       const { lost = [], overridden = [] } = remarks.inStory(event, contested(event));
       if (lost.some(({ reason }) => reason === WRITE_OUTCOMES.refused)) return [REFUSED];
@@ -52,8 +53,8 @@ export function createAnnotator(log: RemarkedLog & PeriodLog, contested: Contest
 }
 
 /** The same for a log without an agent. */
-export function annotatorOf(log: RemarkedLog & PeriodLog): Annotator {
+export function annotatorOf(log: RemarkedLog & PeriodLog & Pick<LogReader, 'stored'>): Annotator {
   const fold = new Fold(log.claims());
-  for (const page of log.pages({ stream: 'config' })) for (const event of page) fold.apply(event);
+  for (const page of log.stored({ stream: 'config' })) for (const event of page) fold.apply(event);
   return createAnnotator(log, (event) => contestedFields(fold, event));
 }

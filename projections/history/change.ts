@@ -1,6 +1,6 @@
 import type { ChangeReader } from '../../events/audit/format.ts';
 import type { ClientId, PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
-import type { AnyEvent } from '../../events/envelope.ts';
+import type { AnyEvent, StoredEvent } from '../../events/envelope.ts';
 import type { Forks } from '../../events/log/contract.ts';
 import { upcast } from '../../events/upcast.ts';
 import { FOLD_VERSION, Fold } from '../fold.ts';
@@ -71,7 +71,7 @@ function asIn14({ before, after }: Change, { type, entity }: WrittenEvent): Chan
 }
 
 /** Folds one event and returns its effect on the thing it is about. */
-export function applyChange(fold: Fold, event: AnyEvent): Change {
+export function applyChange(fold: Fold, event: StoredEvent): Change {
   if (event.stream !== 'config') return NOTHING;
   const before = viewOf(fold, event);
   fold.apply(event);
@@ -121,7 +121,7 @@ export function createChanges(): Changes {
         (followed !== FOLD_VERSION && ADDED_SINCE_1_7.includes(written.type))
           ? 'newer'
           : written.type;
-      const change = applyChange(fold, { ...written, type, data } as unknown as AnyEvent);
+      const change = applyChange(fold, { ...written, type, data } as unknown as StoredEvent);
       if (fold.roles().refuses(written)) return { before: {}, after: { refused: true } };
       return followed === FOLD_OF_1_4 ? asIn14(change, written) : change;
     },

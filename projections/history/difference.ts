@@ -1,5 +1,6 @@
 import type { Hlc, PeerId, Position, RouteKey, ServiceId } from '../../events/brand.ts';
-import type { AnyEvent } from '../../events/envelope.ts';
+import type { AnyEvent, StoredEvent } from '../../events/envelope.ts';
+import { checkForm, isChecked } from '../../events/gate/gate.ts';
 import { forEachOf, inSlices, type Work } from '../../events/slices.ts';
 import type { Fold } from '../fold.ts';
 import { numberClass } from '../folds/routes.ts';
@@ -67,12 +68,16 @@ export async function compareMoments(
   const to = await pastAt(log, moments.to);
   const between = new Authors();
   let ahead = 0;
-  const note = (direction: number) => (event: AnyEvent) => {
-    between.note(event);
-    ahead += direction;
-  };
-  await inSlices(eachBetween(log, from, to, note(1)), log.signal);
-  await inSlices(eachBetween(log, to, from, note(-1)), log.signal);
+  const note =
+    (direction: number, { fold }: Past) =>
+    (event: StoredEvent) => {
+      // Each state has the roles of its own moment.
+      const entry = checkForm(event);
+      if (isChecked(entry) && !fold.roles().ignores(event)) between.note(entry);
+      ahead += direction;
+    };
+  await inSlices(eachBetween(log, from, to, note(1, to)), log.signal);
+  await inSlices(eachBetween(log, to, from, note(-1, from)), log.signal);
   const nameOf = (id: string): string => nameIn(to.fold, id) ?? nameIn(from.fold, id) ?? id;
   /** A route is renumbered by the arrival of an earlier one that proposed the same number. */
   const renumberer = (key: string): EventMark | null => {

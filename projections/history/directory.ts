@@ -73,7 +73,7 @@ export function createDirectory(log: Pick<LogReader, 'pages'>, views: Views): Di
       const [last = []] = log.pages({ entity: id, types: [type], limit: LOOK_BACK }, { reverse: true });
       for (const event of last) {
         const { data } = event;
-        if (views.roles().ignores(event) || !('name' in data) || typeof data.name !== 'string') continue;
+        if (!('name' in data) || typeof data.name !== 'string') continue;
         if (deleted.size >= MOST_DELETED) deleted.clear();
         deleted.set(id, data.name);
         return data.name;
@@ -88,7 +88,7 @@ export function createDirectory(log: Pick<LogReader, 'pages'>, views: Views): Di
   async function readNames(): Promise<void> {
     for await (const event of eachEvent(log.pages({ types: NAMING, after: read }))) {
       const { position, entity, data } = event;
-      if ('name' in data && typeof data.name === 'string' && !views.roles().ignores(event))
+      if ('name' in data && typeof data.name === 'string')
         given.set(entity, (given.get(entity) ?? new Set<string>()).add(data.name));
       if (position > read) read = position;
     }

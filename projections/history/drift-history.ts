@@ -1,6 +1,7 @@
 import type { EventId, PeerId, Position, ServiceId } from '../../events/brand.ts';
 import type { EventData } from '../../events/catalogue.ts';
-import type { AnyEvent, ArcticEvent } from '../../events/envelope.ts';
+import type { AnyEvent, ArcticEvent, Entry } from '../../events/envelope.ts';
+import { typeOf } from '../../events/gate/gate.ts';
 import type { LogReader } from '../../events/log/contract.ts';
 import { actorName, describeEvent, type NameOf } from '../../events/text/describe.ts';
 import { tellEvent } from '../../events/text/narration.ts';
@@ -32,7 +33,7 @@ const FOLLOWS = {
 } as const satisfies Record<string, DesiredName>;
 export type FollowerName = keyof typeof FOLLOWS;
 
-type History = Pick<LogReader, 'chain' | 'chains' | 'head' | 'positionAt'> & DampedLog & RunLog;
+type History = Pick<LogReader, 'chain' | 'chains' | 'stored' | 'head' | 'positionAt'> & DampedLog & RunLog;
 type Passed = 'reconcile.applied' | 'drift.repaired';
 type Transition = { [T in Passed | 'reconcile.failed' | 'drift.found']: ArcticEvent<T> }[
   | Passed
@@ -179,11 +180,11 @@ export function lastEventBehind(
   return null;
 }
 
-export const summaryOf = (event: AnyEvent, nameOf: NameOf): EventSummary => ({
+export const summaryOf = (event: Entry, nameOf: NameOf): EventSummary => ({
   id: event.id,
   position: event.position,
   time: timeOf(event.hlc),
-  type: event.type,
+  type: typeOf(event),
   actor: event.actor,
   actor_name: actorName(event.actor, nameOf),
   text: tellEvent(event, nameOf),

@@ -1,12 +1,11 @@
 import type { EventId } from '../../events/brand.ts';
-import { isKnownType } from '../../events/catalogue.ts';
-import type { AnyEvent } from '../../events/envelope.ts';
+import type { AnyEvent, StoredEvent } from '../../events/envelope.ts';
+import { faultOf } from '../../events/gate/readable.ts';
 import { CHOICE_FIELDS } from '../../events/net/route-choice.ts';
 import { WRITE_OUTCOMES, type WriteOutcome } from '../../events/reasons/conflict.ts';
 import { SERVICE_FIELDS } from '../../events/service-settings.ts';
 import type { Fold } from '../fold.ts';
 import { PEER_FIELDS } from '../folds/peers.ts';
-import { readable } from '../folds/readable.ts';
 import { ROUTE_FIELDS } from '../folds/routes.ts';
 import { compareStamps, type Stamp } from '../folds/stamp.ts';
 
@@ -20,7 +19,7 @@ export interface FieldOutcome {
 }
 
 /** The one outcome of a refused event. It names itself as the winner, because it lost to none. */
-const refusalOf = (fold: Fold, event: AnyEvent): readonly FieldOutcome[] | undefined => {
+const refusalOf = (fold: Fold, event: StoredEvent): readonly FieldOutcome[] | undefined => {
   if (event.stream !== 'config' || !fold.roles().ignores(event)) return undefined;
   return fold.roles().refuses(event)
     ? [{ field: 'event', stands: false, winner: event.id, reason: WRITE_OUTCOMES.refused }]
@@ -28,7 +27,7 @@ const refusalOf = (fold: Fold, event: AnyEvent): readonly FieldOutcome[] | undef
 };
 
 /** Explains what became of a write to a peer, service or route, field by field. Other events have no outcome. */
-export function explainConflict(fold: Fold, event: AnyEvent): readonly FieldOutcome[] {
+export function explainConflict(fold: Fold, event: StoredEvent): readonly FieldOutcome[] {
   const found = historyOf(fold, event);
   const refusal = refusalOf(fold, event);
   if (refusal || !found) return refusal ?? [];
@@ -70,7 +69,7 @@ export function explainConflict(fold: Fold, event: AnyEvent): readonly FieldOutc
  * two sides of a join do. Whether a winner from another host was there
  * before the write came, the positions of both tell.
  */
-export function contestedFields(fold: Fold, event: AnyEvent): readonly FieldOutcome[] {
+export function contestedFields(fold: Fold, event: StoredEvent): readonly FieldOutcome[] {
   const found = historyOf(fold, event);
   const refusal = refusalOf(fold, event);
   if (refusal || !found) return refusal ?? [];
@@ -118,10 +117,8 @@ export function rivalsOf(event: AnyEvent, earlier: readonly AnyEvent[]): readonl
 }
 
 /** What the fold has read of a newer peer's event is nothing, whatever its fields are called. */
-const written = (event: AnyEvent, field: string): unknown =>
-  isKnownType(event.type) && readable(event) === event
-    ? (event.data as Readonly<Record<string, unknown>>)[field]
-    : undefined;
+const written = (event: StoredEvent, field: string): unknown =>
+  faultOf(event) === undefined ? (event.data as Readonly<Record<string, unknown>>)[field] : undefined;
 
 const isSame = (a: unknown, b: unknown): boolean => a === b || JSON.stringify(a) === JSON.stringify(b);
 
@@ -134,7 +131,7 @@ interface Found {
   readonly fields: readonly string[];
 }
 
-function historyOf(fold: Fold, event: AnyEvent): Found | undefined {
+function historyOf(fold: Fold, event: StoredEvent): Found | undefined {
   const { entity, stream } = event;
   // What a host notes of a peer writes nothing to it.
   if (stream === 'local') return undefined;

@@ -2,7 +2,8 @@
 
 import ipaddr from 'ipaddr.js';
 import type { Cidr, Position, RouteKey, ServiceId } from '../../events/brand.ts';
-import type { AnyEvent } from '../../events/envelope.ts';
+import type { AnyEvent, StoredEvent } from '../../events/envelope.ts';
+import { isChecked, typeOf } from '../../events/gate/gate.ts';
 import type { LogReader, ReadFilter } from '../../events/log/contract.ts';
 import { ADDS_ROUTE } from '../../events/log/outline.ts';
 import { familyOf, isCidr } from '../../events/net/cidr.ts';
@@ -38,7 +39,7 @@ import { lossesOf } from './losses.ts';
 import { createRemarks, type RemarkedLog, type StoryRemarks } from './remarks.ts';
 import { crashesAsExit } from './service-ends.ts';
 
-export type History = RemarkedLog & Pick<LogReader, 'head' | 'read' | 'claims'>;
+export type History = RemarkedLog & Pick<LogReader, 'head' | 'read' | 'stored' | 'claims'>;
 
 export type LifeEvent = EventSummary & StoryRemarks & { readonly origin_name: string };
 
@@ -96,27 +97,34 @@ const ROWS_A_LOOKUP = 20;
 /** A clock reading has 48 bits of milliseconds. */
 const AFTER_ANY_TIME = 2 ** 48;
 
-export const lifeEvent = (
+export function lifeEvent(
   log: History,
-  event: AnyEvent,
+  stored: StoredEvent,
   nameOf: NameOf,
   change: FieldChange = { before: null, after: null },
-): LifeEvent => ({
-  id: event.id,
-  position: Math.floor(event.position) as Position,
-  time: isoTime(happenedAt(log, event)),
-  type: event.type,
-  actor: event.actor,
-  actor_name: actorName(event.actor, nameOf),
-  origin_name: nameOf(event.origin) ?? event.origin,
-  text: tellEvent(event, nameOf, change),
-});
+): LifeEvent {
+  const event = log.check(stored);
+  return {
+    id: event.id,
+    position: Math.floor(event.position) as Position,
+    time: isoTime(happenedAt(log, event)),
+    type: typeOf(event),
+    actor: event.actor,
+    actor_name: actorName(event.actor, nameOf),
+    origin_name: nameOf(event.origin) ?? event.origin,
+    text: tellEvent(event, nameOf, change),
+  };
+}
+
+export const eventAt = (log: History, position: number): StoredEvent | undefined =>
+  log.stored({ after: (position - 1) as Position, limit: 1 }).next().value?.[0];
 
 /** New routes get their default in an event of its own, which nobody chose. */
-export function isDefaultOfNewRoutes(log: History, { type, data, correlation_id }: AnyEvent): boolean {
-  if (type !== 'route.include_local_set' || data.include_local !== false) return false;
-  const [added] = log.read({ entity: data.routes[0] ?? '', limit: 1 });
-  return added?.correlation_id === correlation_id;
+export function isDefaultOfNewRoutes(log: History, stored: StoredEvent): boolean {
+  const event = stored.type === 'route.include_local_set' ? log.check(stored) : undefined;
+  if (event?.type !== 'route.include_local_set' || event.data.include_local !== false) return false;
+  const [added] = log.read({ entity: event.data.routes[0] ?? '', limit: 1 });
+  return added?.correlation_id === event.correlation_id;
 }
 
 /** Undefined unless the route exists and can match. */
@@ -143,7 +151,7 @@ export function pathThrough(route: RouteView, service: ServiceView, nameOf: Name
 
 /** An event with its time. Only those that reach the answer are put into words. */
 interface Entry {
-  readonly event: AnyEvent;
+  readonly event: StoredEvent;
   readonly ms: number;
   readonly change?: FieldChange;
 }
@@ -162,11 +170,13 @@ const inOrder = (a: Entry, b: Entry): number => a.ms - b.ms || a.event.position 
 export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: LifeQuestion): Work<Life> {
   const { of, since, until, limit } = question;
   const { entities, routesOf, losses } = yield* concerned(log, of);
-  const isTold = (event: AnyEvent): boolean =>
-    event.type === 'route.include_local_set'
+  const isTold = (stored: StoredEvent): boolean => {
+    const event = stored.type === 'route.include_local_set' ? log.check(stored) : undefined;
+    return event?.type === 'route.include_local_set'
       ? event.data.routes.some((key) => entities.has(key)) && !isDefaultOfNewRoutes(log, event)
-      : event.stream === 'config' && (entities.has(event.entity) || losses.has(event.position));
-  const matters = (event: AnyEvent): boolean => MEMBERSHIP.includes(event.type) || isTold(event);
+      : stored.stream === 'config' && (entities.has(stored.entity) || losses.has(stored.position));
+  };
+  const matters = (event: StoredEvent): boolean => MEMBERSHIP.includes(event.type) || isTold(event);
   const filters: readonly ReadFilter[] =
     entities.size * ROWS_A_LOOKUP > log.head
       ? [{}]
@@ -202,17 +212,18 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
     periods.push(period);
   };
 
-  const rankOf = (event: AnyEvent): number => {
+  const rankOf = (event: StoredEvent): number => {
     const made = happenedAt(log, event);
     return typeof of === 'string' && made >= joined ? AFTER_ANY_TIME + event.position : made;
   };
   for (const position of yield* ranked(log, filters, matters, rankOf)) {
-    const [event] = log.read({ after: (position - 1) as Position, limit: 1 });
+    const event = eventAt(log, position);
     if (event === undefined) continue;
     const entry = { event, ms: happenedAt(log, event), change: applyChange(fold, event) };
     if (isTold(event)) keep(entry);
     yield;
-    if (typeof of !== 'string' || event.type === 'route.include_local_set') continue;
+    if (typeof of !== 'string' || event.type === 'route.include_local_set' || !isChecked(log.check(event)))
+      continue;
     const affected = entities.has(event.entity)
       ? [routesOf.get(event.entity) ?? [event.entity as RouteKey]]
       : routesOf.values();
@@ -350,15 +361,15 @@ function* concerned(log: History, of: LifeQuestion['of']) {
 function* ranked(
   log: History,
   filters: readonly ReadFilter[],
-  matters: (event: AnyEvent) => boolean,
-  rankOf: (event: AnyEvent) => number,
+  matters: (event: StoredEvent) => boolean,
+  rankOf: (event: StoredEvent) => number,
 ): Work<readonly number[]> {
   const until = log.head;
   const positions: number[] = [];
   // The kernel maps only the pages that are written.
   const times = new Float64Array(until + 1);
   for (const filter of filters)
-    for (const page of log.pages({ ...filter, until })) {
+    for (const page of log.stored({ ...filter, until })) {
       for (const event of page) {
         if (times[event.position] !== 0 || !matters(event)) continue;
         times[event.position] = rankOf(event);

@@ -1,6 +1,6 @@
 import type { Hlc, Position } from '../../events/brand.ts';
 import { CATALOGUE } from '../../events/catalogue.ts';
-import type { AnyEvent } from '../../events/envelope.ts';
+import type { StoredEvent } from '../../events/envelope.ts';
 import type { ReadFilter } from '../../events/log/contract.ts';
 import { inSlices, type Work } from '../../events/slices.ts';
 import { type ChainLog, lastOfChain, pagesOf, type Run } from '../../events/time/two-times.ts';
@@ -13,7 +13,7 @@ export type Moment = { readonly position: Position } | { readonly hlc: Hlc } | u
 
 /** The part of a log that replay reads; an offline copy serves as well as a running agent's. */
 export interface EventSource extends ChainLog {
-  pages(filter: Pick<ReadFilter, 'after' | 'until' | 'types'>): IterableIterator<readonly AnyEvent[]>;
+  stored(filter: Pick<ReadFilter, 'after' | 'until' | 'types'>): IterableIterator<readonly StoredEvent[]>;
   /** Ends the work when nobody waits for its answer. */
   readonly signal?: AbortSignal | undefined;
   /** A state with no event after the moment, from the waypoints (waypoints.ts). Without them every fold starts at the first event. */
@@ -55,7 +55,7 @@ export const beginning = (trusts?: Trusts): Past => ({
   events: 0,
 });
 
-const isBy = (event: Pick<AnyEvent, 'position' | 'hlc'>, moment: Moment): boolean =>
+const isBy = (event: Pick<StoredEvent, 'position' | 'hlc'>, moment: Moment): boolean =>
   moment === undefined ||
   ('position' in moment ? event.position <= moment.position : event.hlc <= moment.hlc);
 
@@ -63,8 +63,8 @@ const isBy = (event: Pick<AnyEvent, 'position' | 'hlc'>, moment: Moment): boolea
  * Events after a position, a page at a time: constant memory however long the log. Local events come too, and the fold skips them:
  * that is cheaper than having the database look into every row.
  */
-export const pagesAfter = (log: Pick<EventSource, 'pages'>, after: Position, until?: Position) =>
-  log.pages({ after, ...(until !== undefined && { until }) });
+export const pagesAfter = (log: Pick<EventSource, 'stored'>, after: Position, until?: Position) =>
+  log.stored({ after, ...(until !== undefined && { until }) });
 
 /** The beginning of each `config` chain up to a moment, and the last row of the log up to it. */
 export function cutAt(
@@ -93,11 +93,11 @@ export const missingIn = ({ fold }: Past, runs: readonly Run[]): readonly Run[] 
 
 /** Folds `pages` into `past`. They may come in any order that keeps each chain in its own. */
 export function* advance(
-  log: Pick<EventSource, 'pages'>,
+  log: Pick<EventSource, 'stored'>,
   past: Past,
-  pages: Iterable<readonly AnyEvent[]>,
+  pages: Iterable<readonly StoredEvent[]>,
 ): Work<Past> {
-  let last: AnyEvent | undefined;
+  let last: StoredEvent | undefined;
   for (const page of pages) {
     for (const event of page) {
       if (event.position > past.position) past.position = event.position;
@@ -131,8 +131,8 @@ export async function foldAt(log: EventSource, moment: Moment, options: FoldOpti
     await inSlices(advance(log, past, pagesOf(log, missingIn(past, runs))), log.signal);
     return { ...past, position };
   }
-  const source: Pick<EventSource, 'pages'> = options.withoutRoutes
-    ? { pages: (filter) => log.pages({ ...filter, types: ALL_BUT_ROUTES }) }
+  const source: Pick<EventSource, 'stored'> = options.withoutRoutes
+    ? { stored: (filter) => log.stored({ ...filter, types: ALL_BUT_ROUTES }) }
     : log;
   return inSlices(advance(source, past, pagesAfter(source, past.position, moment?.position)), log.signal);
 }
@@ -142,7 +142,7 @@ export const pastAt = (log: EventSource, moment: Moment): Promise<Past> =>
   log.at?.(moment) ?? foldAt(log, moment);
 
 /** Visits the changes that one state has and the other lacks. */
-export function* eachBetween(log: ChainLog, from: Past, to: Past, visit: (event: AnyEvent) => void): Work {
+export function* eachBetween(log: ChainLog, from: Past, to: Past, visit: (event: StoredEvent) => void): Work {
   const origins = new Set(log.chains().map(({ origin }) => origin));
   const runs = [...origins].map((origin) => ({ origin, after: 0, until: to.fold.lastSeqOf(origin) }));
   for (const page of pagesOf(log, missingIn(from, runs))) {

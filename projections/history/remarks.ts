@@ -1,20 +1,20 @@
 /** The remarks on a change in any list: that it lost to another host's write, and that it took effect late. */
 
 import type { EventId, Position } from '../../events/brand.ts';
-import type { AnyEvent } from '../../events/envelope.ts';
+import type { StoredEvent } from '../../events/envelope.ts';
+import { isChecked } from '../../events/gate/gate.ts';
 import type { LogReader } from '../../events/log/contract.ts';
 import { WRITE_OUTCOMES } from '../../events/reasons/conflict.ts';
-import { meaningOf, type Standing, standingOf, wasLimited } from '../../events/roles/standing.ts';
 import type { NameOf } from '../../events/text/describe.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import { isDelayed, joinedAt, type TimedLog, timesOf } from '../../events/time/two-times.ts';
 import { type EventSummary, summaryOf } from './drift-history.ts';
 import { type FieldOutcome, isConflict, rivalsOf } from './explain.ts';
 
-export type RemarkedLog = TimedLog & Pick<LogReader, 'get' | 'originsOf' | 'pages' | 'claims'>;
+export type RemarkedLog = TimedLog & Pick<LogReader, 'get' | 'originsOf' | 'pages'>;
 
 /** `contestedFields` in the state that a question is about. */
-export type Contested = (event: AnyEvent) => readonly FieldOutcome[];
+export type Contested = (event: StoredEvent) => readonly FieldOutcome[];
 
 export type ToldOutcome = FieldOutcome & { readonly winning_event: EventSummary | null };
 
@@ -38,7 +38,7 @@ const isUpdate = ({ type }: { readonly type: string }): boolean =>
 
 /** A later write that came after it replaced it, as is usual; one that was there already kept it from changing anything. */
 const lostBy =
-  ({ position }: AnyEvent) =>
+  ({ position }: StoredEvent) =>
   ({ reason, winning_event }: ToldOutcome): boolean =>
     isConflict(reason) || (winning_event !== null && winning_event.position < position);
 
@@ -47,7 +47,7 @@ const lostBy =
  * replaces. No event tells them apart, so this is no word of a conflict.
  */
 const overriddenLater =
-  ({ position }: AnyEvent) =>
+  ({ position }: StoredEvent) =>
   ({ reason, winning_event }: ToldOutcome): boolean =>
     reason === WRITE_OUTCOMES.overwritten &&
     winning_event !== null &&
@@ -57,19 +57,18 @@ const overriddenLater =
 /** For one answer: the result keeps the events that it has read. */
 export function createRemarks(log: RemarkedLog, nameOf: NameOf) {
   let joined: number | undefined;
-  let standing: Standing | undefined;
   /** One delete may have won over many. */
   const winners = new Map<EventId, EventSummary | null>();
 
   function winnerOf(id: EventId): EventSummary | null {
     if (!winners.has(id)) {
       const winner = log.get(id);
-      winners.set(id, winner === undefined ? null : summaryOf(winner, nameOf));
+      winners.set(id, winner === undefined ? null : summaryOf(log.check(winner), nameOf));
     }
     return winners.get(id) ?? null;
   }
 
-  function delay(event: AnyEvent): Pick<StoryRemarks, 'effective_at'> {
+  function delay(event: StoredEvent): Pick<StoryRemarks, 'effective_at'> {
     if (event.stream === 'local') return {};
     const times = timesOf(log, event);
     if (!isDelayed(times, 0)) return {};
@@ -77,19 +76,17 @@ export function createRemarks(log: RemarkedLog, nameOf: NameOf) {
     return isDelayed(times, joined) ? { effective_at: isoTime(times.effect) } : {};
   }
 
-  function rivals(event: AnyEvent) {
+  function rivals(event: StoredEvent) {
     if (!isUpdate(event)) return [];
     const { entity, position } = event;
     const until = (position - 1) as Position;
     if (log.originsOf(entity, until, LOOK_BACK).every((origin) => origin === event.origin)) return [];
     const earlier = log.pages({ entity, stream: 'config', until, limit: LOOK_BACK }, { reverse: true });
-    standing ??= standingOf(log.claims());
-    const known = standing;
-    const counts = (one: AnyEvent): boolean => !wasLimited(known, one) || meaningOf(known, one) === 'fact';
-    return counts(event) ? rivalsOf(event, (earlier.next().value ?? []).filter(counts)) : [];
+    const entry = log.check(event);
+    return isChecked(entry) ? rivalsOf(entry, earlier.next().value ?? []) : [];
   }
 
-  function conflicts(event: AnyEvent, fields: readonly FieldOutcome[]): Conflicts {
+  function conflicts(event: StoredEvent, fields: readonly FieldOutcome[]): Conflicts {
     const contested = fields.map((one) => ({ ...one, winning_event: winnerOf(one.winner) }));
     const met = rivals(event);
     const lost = contested.filter(lostBy(event));
@@ -119,7 +116,7 @@ export function createRemarks(log: RemarkedLog, nameOf: NameOf) {
   }
 
   /** For `history`, `which` and `status`. That a later update changed a new thing's settings goes without saying there. */
-  function inStory(event: AnyEvent, fields: readonly FieldOutcome[]): StoryRemarks {
+  function inStory(event: StoredEvent, fields: readonly FieldOutcome[]): StoryRemarks {
     const { lost, overridden } = conflicts(event, fields);
     return {
       ...delay(event),

@@ -1,5 +1,5 @@
 import type { PeerId, Position } from '../../events/brand.ts';
-import type { AnyEvent } from '../../events/envelope.ts';
+import type { StoredEvent } from '../../events/envelope.ts';
 import { atOnce, inSlices, type Work } from '../../events/slices.ts';
 import type { ListedState } from '../desired/contract.ts';
 import { deriving } from '../desired/derive.ts';
@@ -36,7 +36,7 @@ export interface Replayed extends Readonly<Omit<Past, 'fold'>> {
 }
 
 /** The fold itself, or when a fork or a limit came to light in it the same events folded anew without what that excludes. */
-export function settled(fold: Fold, pages: () => Iterable<readonly AnyEvent[]>): Fold {
+export function settled(fold: Fold, pages: () => Iterable<readonly StoredEvent[]>): Fold {
   let current = fold;
   while (current.outdated) {
     const again = new Fold(current.claims, current.trusts);

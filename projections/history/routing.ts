@@ -1,6 +1,6 @@
 /** The answer of `which`: the route that takes some traffic on this host, now or by the state in force at a past moment. */
 import type { Position } from '../../events/brand.ts';
-import type { AnyEvent } from '../../events/envelope.ts';
+import type { AnyEvent, StoredEvent } from '../../events/envelope.ts';
 import { inSlices } from '../../events/slices.ts';
 import { tellLate } from '../../events/time/late-changes.ts';
 import type { Moment } from '../../events/time/moment.ts';
@@ -26,7 +26,7 @@ export function routingOf(
 ) {
   const { inStory } = createRemarks(log, nameOf);
   /** The creation and the last change. The change that arrived last may be an older one, and may have lost. */
-  const firstAndLast = (entity: string): readonly AnyEvent[] => {
+  const firstAndLast = (entity: string): readonly StoredEvent[] => {
     const filter = { entity, stream: 'config', until } as const;
     const [last = []] = log.pages({ ...filter, limit: LOOK_BACK }, { reverse: true });
     const winners = last

@@ -4,7 +4,7 @@
  * history after the other. For such stretches a second series holds states in the order of making.
  */
 import type { Hlc, Position } from '../../events/brand.ts';
-import type { AnyEvent } from '../../events/envelope.ts';
+import type { StoredEvent } from '../../events/envelope.ts';
 import type { Waypoint } from '../../events/log/contract.ts';
 import { inSlices } from '../../events/slices.ts';
 import { countOf, pagesOf, type Run } from '../../events/time/two-times.ts';
@@ -22,7 +22,7 @@ import { type Series, type SeriesDeps, spacingAfter } from './waypoint-series.ts
 const PAGE = 256;
 
 /** The events of these runs by their clock readings. */
-function* inOrderOfMaking(log: EventSource, runs: readonly Run[]): Generator<AnyEvent, undefined> {
+function* inOrderOfMaking(log: EventSource, runs: readonly Run[]): Generator<StoredEvent, undefined> {
   const heads = runs.map((run) => {
     const rest = (function* () {
       for (const page of pagesOf(log, [run])) yield* page;
@@ -38,7 +38,7 @@ function* inOrderOfMaking(log: EventSource, runs: readonly Run[]): Generator<Any
   }
 }
 
-function* take(events: Iterator<AnyEvent, undefined>, count: number): Generator<readonly AnyEvent[]> {
+function* take(events: Iterator<StoredEvent, undefined>, count: number): Generator<readonly StoredEvent[]> {
   for (let left = count; left > 0; left -= PAGE)
     yield Array.from({ length: Math.min(PAGE, left) }).flatMap(() => events.next().value ?? []);
 }

@@ -45,7 +45,7 @@ export interface Waypoints extends Required<Omit<EventSource, 'signal'>> {
 
 export type WaypointLog = Pick<
   Log,
-  'pages' | 'chain' | 'chains' | 'head' | 'waypoints' | 'timeWaypoints' | 'writes'
+  'stored' | 'chain' | 'chains' | 'head' | 'waypoints' | 'timeWaypoints' | 'writes'
 >;
 
 export function createWaypoints(deps: {
@@ -107,7 +107,7 @@ export function createWaypoints(deps: {
   }
 
   const source: Omit<Waypoints, 'at' | 'keepUp' | 'clear'> = {
-    pages: (filter) => log.pages(filter),
+    stored: (filter) => log.stored(filter),
     chain: (...place) => log.chain(...place),
     chains: () => log.chains(),
     startFor,

@@ -2,6 +2,7 @@
 
 import type { PeerId, ServiceId } from '../../events/brand.ts';
 import { supports } from '../../events/features.ts';
+import { isChecked } from '../../events/gate/gate.ts';
 import { outlineOf } from '../../events/log/outline.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { usesRoles } from '../../projections/roles.ts';
@@ -113,14 +114,9 @@ export function wireEnforcement(
     logger,
   });
   const unfollow = log.subscribe((events) => {
-    flowReset.follow(
-      outlineOf(events).filter((event) => event.stream === 'local' || !views.roles().ignores(event)),
-    );
-    if (
-      outlineOf(events).some(
-        (event) => event.type === 'license.state_changed' && event.data.to === 'suspended',
-      )
-    )
+    const checked = outlineOf(events).map(log.check).filter(isChecked);
+    flowReset.follow(checked);
+    if (checked.some((event) => event.type === 'license.state_changed' && event.data.to === 'suspended'))
       logger.warn(
         'the license is suspended: traffic goes directly and unencrypted, unless on_failure is reject',
       );

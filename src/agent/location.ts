@@ -151,12 +151,7 @@ export async function createLocation(core: Core, gossip: GossipService): Promise
     });
     if (
       events.length === 0 ||
-      isChosenByOperator(
-        peer,
-        log
-          .read({ entity: peer.id, types: ['peer.updated'] })
-          .filter((event) => !views.roles().ignores(event)),
-      )
+      isChosenByOperator(peer, log.read({ entity: peer.id, types: ['peer.updated'] }))
     ) {
       disputedSince = undefined;
       return true;

@@ -2,9 +2,11 @@
  * Keeps the saved guard equal to the desired one. A log that is older than the guard may lack a service with `reject`, so guard and
  * file then stay as they are. That ends when the log has caught up, or when an operator makes a change on this host.
  */
+
 import type { PeerId } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
-import type { AnyEvent } from '../../events/envelope.ts';
+import type { AnyEvent, StoredEvent } from '../../events/envelope.ts';
+import { isChecked } from '../../events/gate/gate.ts';
 import type { Log, VersionVector } from '../../events/log/contract.ts';
 import { outlineOf } from '../../events/log/outline.ts';
 import { inSlices } from '../../events/slices.ts';
@@ -23,7 +25,7 @@ import { hasGuard, loadSavedGuard, readSavedGuard, saveGuard } from './saved-gua
 export interface GuardKeeperDeps {
   readonly clock: Clock;
   readonly kernel: Pick<Kernel, 'nft' | 'features'>;
-  readonly log: Pick<Log, 'origin' | 'versionVector' | 'read' | 'subscribe'>;
+  readonly log: Pick<Log, 'origin' | 'versionVector' | 'read' | 'check' | 'subscribe'>;
   readonly desired: Desired;
   readonly bootstrapped: () => boolean;
   /** The guard follows the log again. */
@@ -66,9 +68,9 @@ export function createGuardKeeper(configDir: string, deps: GuardKeeperDeps) {
       (event.actor.kind !== 'system' && /^(service\.|route\.|log\.resumed)/.test(event.type))) &&
     timeOf(event.hlc) >= startedAt;
 
-  function follow(events: readonly AnyEvent[]): void {
+  function follow(events: readonly StoredEvent[]): void {
     if (awaited === undefined) return;
-    const outline = outlineOf(events);
+    const outline = outlineOf(events).map(log.check).filter(isChecked);
     if (outline.some(({ type }) => type === 'log.resumed')) isRestoring = false;
     if (isBehind(awaited) && !outline.some(isOperatorsWord)) return;
     awaited = undefined;

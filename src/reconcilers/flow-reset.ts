@@ -16,7 +16,6 @@ import { encodeChoice } from '../../projections/desired/engine-choice.ts';
 import { classOfRoute } from '../../projections/desired/firewall.ts';
 import { matchesTraffic } from '../../projections/desired/precedence.ts';
 import { addressesOf } from '../../projections/desired/route-table.ts';
-import { readable } from '../../projections/folds/readable.ts';
 import type { EngineRoutes, LineLogger } from '../engines/contract.ts';
 import type { FlowsToReset, TproxyEngine } from '../engines/tproxy/contract.ts';
 
@@ -54,7 +53,6 @@ function classOf(service_id: string, route: Prefixes & AnyChoice): EngineRoutes[
 /** The connections that an event asks to end, if any. */
 function chosenBy(event: AnyEvent): EngineRoutes | undefined {
   if (event.type !== 'service.flows_reset' && event.type !== 'service.chosen_flows_reset') return undefined;
-  if (readable(event) !== event) return undefined;
   const routes = event.type === 'service.flows_reset' ? event.data.between : [event.data];
   const networksOf = (one: (typeof routes)[number]) =>
     [one.source_cidr, one.dest_cidr].filter((n) => n !== null);

@@ -1,6 +1,6 @@
 import type { ClusterId, CustomerId, LicenseId, PeerId } from '../../events/brand.ts';
 import type { Clock, Random } from '../../events/clock.ts';
-import type { AnyEvent, AnyNewEvent } from '../../events/envelope.ts';
+import type { AnyEvent, AnyNewEvent, StoredEvent } from '../../events/envelope.ts';
 import { createIds } from '../../events/ids.ts';
 import { createSigner, type Signer } from '../../events/proof/ed25519.ts';
 import { peerIdOf } from '../../events/proof/peer-id.ts';
@@ -164,7 +164,7 @@ export class Node {
       deps,
     );
     this.views = new Fold(undefined, this.trusts);
-    const fold = (events: readonly AnyEvent[]): void => {
+    const fold = (events: readonly StoredEvent[]): void => {
       for (const event of events) this.views.apply(event);
       this.views = settled(this.views, () => [log.events]);
     };

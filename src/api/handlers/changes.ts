@@ -43,9 +43,7 @@ function asListed(
   const [holder, rival] = keys;
   if (holder === undefined || rival === undefined) return change;
   const [leases = []] = log.pages({ types: ['cluster.lock_acquired'] }, { reverse: true });
-  const taken = leases.findLast(
-    (one) => one.type === 'cluster.lock_acquired' && one.data.fence === fence && !views.roles().ignores(one),
-  );
+  const taken = leases.findLast((one) => one.type === 'cluster.lock_acquired' && one.data.fence === fence);
   const wasKnown = (entity: string) =>
     log.read({ entity, until: taken?.position ?? (0 as Position), limit: 1 }).length > 0;
   return keys.every(wasKnown) ? { ...change, number: holder } : change;

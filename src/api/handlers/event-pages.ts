@@ -1,5 +1,5 @@
 import type { Position } from '../../../events/brand.ts';
-import type { AnyEvent } from '../../../events/envelope.ts';
+import type { StoredEvent } from '../../../events/envelope.ts';
 import type { Log, ReadFilter } from '../../../events/log/contract.ts';
 import { ADDS_ROUTE } from '../../../events/log/outline.ts';
 import type { Work } from '../../../events/slices.ts';
@@ -14,19 +14,19 @@ const BATCH = 128;
 const FEW_ROUTES = 256;
 const FEW_EVENTS = 4 * SPAN;
 
-type EventLog = Pick<Log, 'head' | 'pages' | 'read' | 'entityVersion'>;
+type EventLog = Pick<Log, 'head' | 'pages' | 'stored' | 'read' | 'entityVersion'>;
 type Bounded = ReadFilter & { readonly limit: number };
 type Options = { readonly reverse: boolean };
 
 /** With `related`, the entity is a service, and the events of its routes and the loss of its peers match too. */
 export type Selection = ReadFilter & { readonly related?: true };
 
-/** The first events that match, or in reverse the last. Events that arrive meanwhile are left out. */
+/** The first stored events that match, or in reverse the last. Events that arrive meanwhile are left out. */
 export function* readEvents(
   log: EventLog,
   { related, ...filter }: Selection & Bounded,
   options: Options,
-): Work<readonly AnyEvent[]> {
+): Work<readonly StoredEvent[]> {
   const { entity: service, ...rest } = filter;
   if (!related || service === undefined) return yield* readMatching(log, filter, options);
   const range = {
@@ -35,9 +35,9 @@ export function* readEvents(
   };
   const routes = range.until - range.after > SPAN ? yield* fewRoutes(log, service) : undefined;
   const losses = yield* lossesOf(log, service, range);
-  const found = new Map<number, AnyEvent>();
-  let events: AnyEvent[] = [];
-  const take = (more: readonly AnyEvent[]): void => {
+  const found = new Map<number, StoredEvent>();
+  let events: StoredEvent[] = [];
+  const take = (more: readonly StoredEvent[]): void => {
     for (const event of more) found.set(event.position, event);
     events = [...found.values()].sort((a, b) => (a.position - b.position) * (options.reverse ? -1 : 1));
     // Once the page is full, the other searches can only add events before its end.
@@ -78,15 +78,15 @@ function* readMatching(
   filter: Bounded,
   options: Options,
   span = spanFor(log, filter),
-): Work<readonly AnyEvent[]> {
-  const found: AnyEvent[] = [];
+): Work<readonly StoredEvent[]> {
+  const found: StoredEvent[] = [];
   let low = filter.after ?? 0;
   let high = Math.min(filter.until ?? log.head, log.head);
   while (low < high && found.length < filter.limit) {
     const after = (options.reverse ? Math.max(low, high - span) : low) as Position;
     const until = (options.reverse ? high : Math.min(high, low + span)) as Position;
     const limit = Math.min(BATCH, filter.limit - found.length);
-    const [page = []] = log.pages({ ...filter, after, until, limit }, options);
+    const [page = []] = log.stored({ ...filter, after, until, limit }, options);
     found.push(...page);
     const cut = page[limit - 1]?.position;
     if (options.reverse) high = cut === undefined ? after : cut - 1;

@@ -1,4 +1,7 @@
-import type { AnyEvent } from '../../../events/envelope.ts';
+import type { Evidence, StoredEvent } from '../../../events/envelope.ts';
+import { isChecked } from '../../../events/gate/gate.ts';
+import type { LogReader } from '../../../events/log/contract.ts';
+import { standingOf, wasLimited } from '../../../events/roles/standing.ts';
 import type { Work } from '../../../events/slices.ts';
 import { actorName } from '../../../events/text/describe.ts';
 import { tellEvent } from '../../../events/text/narration.ts';
@@ -13,7 +16,8 @@ import {
 } from '../../../projections/history/remarks.ts';
 import type { Projections } from '../../../projections/runner.ts';
 
-type ToldEvent = AnyEvent & {
+type ToldEvent = StoredEvent & {
+  readonly evidence?: Evidence['reason'];
   /** When it happened. */
   readonly time: string;
   readonly effective_at?: string;
@@ -27,25 +31,35 @@ export type ListedEvent = ToldEvent & Conflicts;
 /** Events as the API shows them: with a line for people, and what became of what they wrote. */
 export interface EventRows {
   /** For one event: every field, whether it stands or not. */
-  full(event: AnyEvent): ToldEvent & { readonly outcome: readonly ToldOutcome[] };
+  full(event: StoredEvent): ToldEvent & { readonly outcome: readonly ToldOutcome[] };
   /** For many: only what lost a conflict, and what one host replaced of another's. */
-  listed(events: readonly AnyEvent[]): Work<readonly ListedEvent[]>;
+  listed(events: readonly StoredEvent[]): Work<readonly ListedEvent[]>;
 }
 
 export function createEventRows(deps: {
-  readonly log: RemarkedLog;
+  readonly log: RemarkedLog & Pick<LogReader, 'claims'>;
   readonly projections: Pick<Projections, 'explainConflict' | 'contestedFields'>;
   readonly directory: Pick<Directory, 'nameOf'>;
 }): EventRows {
   const { log, projections } = deps;
   const { nameOf } = deps.directory;
-  const told = (event: AnyEvent): ToldEvent => ({
-    ...event,
-    time: isoTime(happenedAt(log, event)),
-    text: tellEvent(event, nameOf),
-    actor_name: actorName(event.actor, nameOf),
-    origin_name: nameOf(event.origin) ?? event.origin,
-  });
+  function told(stored: StoredEvent): ToldEvent {
+    const event = log.check(stored);
+    const evidence = isChecked(event) ? undefined : event.reason;
+    // A program that follows a newer full member may know more types than this agent.
+    const isWithheld =
+      evidence !== undefined && evidence !== 'joining' && wasLimited(standingOf(log.claims()), stored);
+    return {
+      ...stored,
+      actor: event.actor,
+      ...(isWithheld && { data: {} }),
+      ...(evidence && { evidence }),
+      time: isoTime(happenedAt(log, event)),
+      text: tellEvent(event, nameOf),
+      actor_name: actorName(event.actor, nameOf),
+      origin_name: nameOf(event.origin) ?? event.origin,
+    };
+  }
   return {
     full(event) {
       const { delay, winnerOf } = createRemarks(log, nameOf);

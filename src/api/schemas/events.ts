@@ -32,6 +32,15 @@ export const EffectiveAt = Type.Optional(
       'When it took effect on this host. Present only if that differs from `time` by more than 2 s.',
   }),
 );
+const Evidence = Type.Optional(
+  Type.Union(
+    [Type.Literal('refused'), Type.Literal('joining'), Type.Literal('newer'), Type.Literal('malformed')],
+    {
+      description:
+        'Why the event has no effect on this host. Do not read its `data`. That of a limited member is empty unless it was `joining`; an audit export has it.',
+    },
+  ),
+);
 const Outcomes = (description: string) =>
   Type.Array(
     Type.Object(
@@ -52,6 +61,7 @@ export const EventWithOutcome = Type.Object(
     position: Summary.properties.position,
     time: Happened,
     effective_at: EffectiveAt,
+    evidence: Evidence,
     text: Text,
     actor_name: ActorName,
     origin_name: OriginName,
@@ -65,6 +75,7 @@ export const ListedEvent = Type.Object(
     position: Summary.properties.position,
     time: Happened,
     effective_at: EffectiveAt,
+    evidence: Evidence,
     text: Text,
     actor_name: ActorName,
     origin_name: OriginName,

@@ -48,8 +48,7 @@ const Filter = Type.Object({
 /** The history for every scope, redacted to that scope's resources. */
 export function timelineEndpoints(app: App, context: ApiContext): void {
   const { log, clock, views, projections, directory, identity } = context;
-  const readerFor = (request: FastifyRequest) =>
-    readerOf(request.caller.scopes, directory.nameOf, context.views);
+  const readerFor = (request: FastifyRequest) => readerOf(request.caller.scopes, directory.nameOf);
 
   /** A time means the position that this host's log had reached by then. */
   function reach(text: string | undefined, name: string, edge: keyof Span = 'last'): Reached {

@@ -3,8 +3,9 @@
 import type { Static } from 'typebox';
 import { spreadsheetRow } from '../../../events/audit/report-rows.ts';
 import type { Position } from '../../../events/brand.ts';
-import { CATALOGUE, isKnownType } from '../../../events/catalogue.ts';
-import type { AnyEvent } from '../../../events/envelope.ts';
+import { CATALOGUE } from '../../../events/catalogue.ts';
+import type { Entry, StoredEvent } from '../../../events/envelope.ts';
+import { isChecked } from '../../../events/gate/gate.ts';
 import type { LogReader, ReadFilter } from '../../../events/log/contract.ts';
 import { inSlices, nextSlice, type Work } from '../../../events/slices.ts';
 import { REFUSED } from '../../../events/text/describe.ts';
@@ -50,43 +51,43 @@ export function* summarise(
 }
 
 /** A summary holds events of several scopes. */
-function redacted(reader: Reader, event: AnyEvent): AnyEvent {
+function redacted(reader: Reader, event: Entry): Entry {
   if (event.type !== 'flapping.summarised') return event;
   const events = event.data.events.map((one) => (reader.maySee(one.type) ? one : { ...one, entities: [] }));
   return { ...event, data: { ...event.data, events } };
 }
 
 /** A change of settings names the values that it replaced. */
-const sentenceOf = (log: LogReader, reader: Reader, event: AnyEvent): string =>
-  /^(service|route)\.updated$|^route\.deleted$/.test(event.type)
+const sentenceOf = (log: LogReader, reader: Reader, event: Entry): string =>
+  isChecked(event) && /^(service|route)\.updated$|^route\.deleted$/.test(event.type)
     ? tellChange(log, event, reader.nameOf).text
     : tellEvent(redacted(reader, event), reader.nameOf);
 
 /** The events of a host's own agent and kernel can affect all of its traffic. */
 const OF_THE_HOST = /^(agent|drift|reconcile|log)\.(?!traffic_)/;
 
-function isAbout(ids: readonly string[], event: AnyEvent): boolean {
+function isAbout(ids: readonly string[], event: Entry): boolean {
   if (OF_THE_HOST.test(event.type) || ids.includes(event.entity)) return true;
+  if (!isChecked(event)) return false;
   const data = JSON.stringify(event.data);
   return /^(route|peer|flapping)\./.test(event.type) && ids.some((id) => data.includes(id));
 }
 
-function rowOf(log: LogReader, reader: Reader, event: AnyEvent): Row {
-  // The sentence of a newer version quotes its data.
-  const isNewer = isKnownType(event.type) && event.version > CATALOGUE[event.type].version;
-  const text = isNewer && !reader.isAdmin ? event.type : sentenceOf(log, reader, event);
+function rowOf(log: LogReader, reader: Reader, stored: StoredEvent): Row {
+  const event = log.check(stored);
+  const text = sentenceOf(log, reader, event);
   return {
     ...reader.authorOf({ ...event, time: isoTime(happenedAt(log, event)) }),
     ...(event.type === 'drift.found' && { actor: event.data.program ?? 'an unknown program' }),
-    type: event.type,
-    kind: kindOf(event.type),
-    text: reader.refuses(event) ? `${text} (${REFUSED})` : text,
+    type: stored.type,
+    kind: kindOf(stored.type),
+    text: !isChecked(event) && event.reason === 'refused' ? `${text} (${REFUSED})` : text,
     differences: reader.isAdmin && event.type === 'drift.found' ? event.data.differences : [],
   };
 }
 
 /** One row may fold 256 earlier events. */
-function* eachRow(log: LogReader, reader: Reader, events: readonly AnyEvent[]): Work<readonly Row[]> {
+function* eachRow(log: LogReader, reader: Reader, events: readonly StoredEvent[]): Work<readonly Row[]> {
   const rows: Row[] = [];
   for (const event of events) {
     rows.push(rowOf(log, reader, event));
@@ -123,12 +124,12 @@ export async function* search(
   while (low < high) {
     const after = (reverse ? Math.max(low, high - SPAN) : low) as Position;
     const until = Math.min(high, after + SPAN) as Position;
-    const [events = []] = log.pages(
+    const [events = []] = log.stored(
       { ...range, ...(types && { types }), after, until, limit: BATCH },
       { reverse },
     );
     const wantedEvents = events.filter(
-      (event) => reader.maySee(event.type) && (!about || isAbout(about, redacted(reader, event))),
+      (event) => reader.maySee(event.type) && (!about || isAbout(about, redacted(reader, log.check(event)))),
     );
     const rows = await inSlices(eachRow(log, reader, wantedEvents));
     yield rows.filter(matches);

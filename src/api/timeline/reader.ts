@@ -2,10 +2,8 @@
 
 import type { Static } from 'typebox';
 import { CATALOGUE, isKnownType } from '../../../events/catalogue.ts';
-import type { AnyEvent } from '../../../events/envelope.ts';
 import { actorName, type NameOf } from '../../../events/text/describe.ts';
 import type { EventMark } from '../../../projections/history/event-mark.ts';
-import type { Views } from '../../../projections/views.ts';
 import { covers, type Scope } from '../../commands/scopes.ts';
 import type { TimelineEvent } from '../schemas/timeline.ts';
 
@@ -43,7 +41,6 @@ export interface Reader {
   readonly isAdmin: boolean;
   /** Takes an event type, an id or the name of a view. */
   maySee(thing: string): boolean;
-  refuses(event: AnyEvent): boolean;
   /** Knows only the names of things that the reader may see. */
   readonly nameOf: NameOf;
   authorOf(
@@ -51,17 +48,16 @@ export interface Reader {
   ): Pick<Static<typeof TimelineEvent>, 'position' | 'time' | 'actor' | 'address' | 'host'>;
 }
 
-export function readerOf(scopes: readonly Scope[], names: NameOf, views: Pick<Views, 'roles'>): Reader {
+export function readerOf(scopes: readonly Scope[], names: NameOf): Reader {
   const isAdmin = covers(scopes, 'admin');
   const allowed = new Set(NOUNS.flatMap(([scope, nouns]) => (covers(scopes, scope) ? nouns : [])));
-  // The sentence of a newer peer's event type quotes its data.
+  // The scope of a newer peer's event type is unknown.
   const maySee = (thing: string): boolean =>
     isAdmin || (allowed.has(thing.split(/[._]/)[0] ?? '') && (!thing.includes('.') || isKnownType(thing)));
   const nameOf: NameOf = (id) => (maySee(id) ? names(id) : undefined);
   return {
     isAdmin,
     maySee,
-    refuses: (event) => event.stream === 'config' && views.roles().refuses(event),
     nameOf,
     authorOf: ({ position, time, actor, origin }) => ({
       position,

@@ -365,7 +365,8 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
       leaving = false;
       dueAt = clock.monotonic();
       ownHistory.start();
-      unsubscribe = log.subscribe((events) => onAppended(outlineOf(events)));
+      // Gossip passes every event on as it was signed, also those that the gate holds back.
+      unsubscribe = log.subscribe((events) => onAppended(outlineOf(events) as readonly AnyEvent[]));
       membership.review();
       // Whoever starts has news to fetch: it does not wait for the smaller id to begin.
       for (const link of links.values())

@@ -14,7 +14,8 @@ t.test('events that fit are found across spans, in either order', async (t) => {
     head,
     read: () => [],
     entityVersion: () => 0,
-    *pages({ after = 0 as Position, until = head, limit }: ReadFilter, { reverse }: PageOptions = {}) {
+    pages: () => [].values(),
+    *stored({ after = 0 as Position, until = head, limit }: ReadFilter, { reverse }: PageOptions = {}) {
       looks.push(until - after);
       const found = fitting.filter((position) => position > after && position <= until);
       if (reverse === true) found.reverse();

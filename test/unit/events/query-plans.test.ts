@@ -135,6 +135,8 @@ useAll<Omit<Log, 'origin' | 'head' | 'writes' | 'subscribe' | 'indexed'>>({
   appending: () => atOnce(log.appending([agentStarted], operator)),
   read: () => filters.map(log.read),
   pages: () => filters.map((filter) => [...log.pages(filter, { reverse: true })]),
+  stored: () => filters.map((filter) => [...log.stored(filter)]),
+  check: () => log.read({ limit: 1 }).map(log.check),
   rows: () => [...log.rows({})],
   receiving: () => [1, 2].map(() => atOnce(log.receiving(far.origin, keyOf(2), fromFar))),
   recalling: () => atOnce(log.recalling('key')),

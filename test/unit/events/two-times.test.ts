@@ -1,7 +1,7 @@
 /** The changes whose two times lie on different sides of a moment, against a scan of the whole log. */
 import { join } from 'node:path';
 import t from 'tap';
-import type { AnyEvent } from '../../../events/envelope.ts';
+import type { StoredEvent } from '../../../events/envelope.ts';
 import type { Log } from '../../../events/log/contract.ts';
 import { atOnce } from '../../../events/slices.ts';
 import { lateLines } from '../../../events/text/late-text.ts';
@@ -47,7 +47,7 @@ for (let second = 1; second <= SECONDS; second += 1) {
   atOnce(log.receiving(host.origin, keyOf(index + 1), missing));
 }
 
-const positions = (events: readonly AnyEvent[]) =>
+const positions = (events: readonly StoredEvent[]) =>
   events.map(({ position }) => position).sort((a, b) => a - b);
 const found = (runs: readonly Run[]) => positions([...pagesOf(log, runs)].flat());
 const scanned = (wanted: (times: ReturnType<typeof timesOf>) => boolean) =>

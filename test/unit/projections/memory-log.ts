@@ -6,9 +6,9 @@ import { createWriteQueue } from '../../../events/log/write-queue.ts';
 type Row = { position: Position; digest: string; foldVersion: number; state: Uint8Array };
 
 /** What the projections need of a log, over an array; the real log has its own tests and is used beside it. */
-export class MemoryLog implements Pick<Log, 'pages' | 'subscribe' | 'head' | 'snapshots'> {
+export class MemoryLog implements Pick<Log, 'stored' | 'subscribe' | 'head' | 'snapshots'> {
   readonly events: AnyEvent[] = [];
-  readonly stored = new Map<string, Row>();
+  readonly kept = new Map<string, Row>();
   readonly #listeners = new Set<(events: readonly AnyEvent[]) => void>();
 
   get head(): Position {
@@ -23,7 +23,7 @@ export class MemoryLog implements Pick<Log, 'pages' | 'subscribe' | 'head' | 'sn
     for (const listener of this.#listeners) listener(placed);
   }
 
-  *pages(filter: Parameters<Log['pages']>[0]): IterableIterator<readonly AnyEvent[]> {
+  *stored(filter: Parameters<Log['stored']>[0]): IterableIterator<readonly AnyEvent[]> {
     const { after = 0, until = Number.POSITIVE_INFINITY, limit = 512 } = filter;
     for (let from: number = after; from < Math.min(until, this.events.length); from += limit)
       yield this.events.slice(from, Math.min(from + limit, until));
@@ -60,7 +60,7 @@ export class MemoryLog implements Pick<Log, 'pages' | 'subscribe' | 'head' | 'sn
   readonly timeWaypoints = this.waypoints;
 
   readonly snapshots: Log['snapshots'] = {
-    put: (name, row) => void this.stored.set(name, row),
-    latest: (name) => this.stored.get(name),
+    put: (name, row) => void this.kept.set(name, row),
+    latest: (name) => this.kept.get(name),
   };
 }

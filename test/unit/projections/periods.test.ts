@@ -11,8 +11,8 @@ import { peerIdOf } from '../../../events/proof/peer-id.ts';
 import { atOnce } from '../../../events/slices.ts';
 import { isoTime } from '../../../events/time/hlc.ts';
 import { lengthText } from '../../../events/time/period.ts';
-import type { ChainLog } from '../../../events/time/two-times.ts';
 import { driftAt } from '../../../projections/history/drift-history.ts';
+import type { EventSource } from '../../../projections/history/past.ts';
 import { type PeriodLog, periodsOf, verdictsAt } from '../../../projections/history/periods.ts';
 import { faultOfPeriod } from '../../../projections/verdict/verdict.ts';
 import { createDamper } from '../../../src/agent/damper.ts';
@@ -178,7 +178,7 @@ function createEntry(t: Test) {
         (one) =>
           `${secondOf(one.from)}-${secondOf(one.until)} ${one.traffic} ${one.cause}${one.protocols === 'all' ? '' : ' non-TCP'}`,
       ),
-    drift: async (second: number, of: PeriodLog & ChainLog = log) =>
+    drift: async (second: number, of: PeriodLog & EventSource = log) =>
       (await driftAt(of, ENTRY, { ms: began + second * 1_000 })).reconcilers[1],
   };
 }

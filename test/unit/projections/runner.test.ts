@@ -107,18 +107,18 @@ t.test('a snapshot is written as events come, and the next start uses it', async
   const first = make();
   first.start();
   log.append(h.events);
-  t.equal(log.stored.size, 0, 'never in the tick of the append');
+  t.equal(log.kept.size, 0, 'never in the tick of the append');
   clock.runAll();
-  t.equal(log.stored.size, 0, 'nor at once');
-  for (let wait = 0; wait < 500 && log.stored.size === 0; wait += 1) await sleep(10);
-  t.equal(log.stored.get('views')?.position, h.events.length);
+  t.equal(log.kept.size, 0, 'nor at once');
+  for (let wait = 0; wait < 500 && log.kept.size === 0; wait += 1) await sleep(10);
+  t.equal(log.kept.get('views')?.position, h.events.length);
   h.add(peer(1), 'service.updated', service, { name: 'tail' });
   log.append(h.events.slice(-1));
   const digest = first.digest();
 
   let read = 0;
-  const pages = log.pages.bind(log);
-  log.pages = function* (filter) {
+  const pages = log.stored.bind(log);
+  log.stored = function* (filter) {
     for (const page of pages(filter)) {
       read += page.length;
       yield page;
@@ -141,13 +141,13 @@ t.test('a snapshot of another fold, damaged, or of a longer log is not used', as
   log.append(h.events.slice(-1));
   first.stop();
   const digest = first.digest();
-  const good = log.stored.get('views');
+  const good = log.kept.get('views');
   if (!good) throw new Error('no snapshot');
   const flipped = Uint8Array.from(good.state);
   flipped[flipped.length >> 1] = (flipped[flipped.length >> 1] ?? 0) ^ 1;
   // Whole, and of another state: whoever believed one would show nothing.
   storeSnapshot(log.snapshots, new Fold(), good.position);
-  const other = log.stored.get('views') ?? good;
+  const other = log.kept.get('views') ?? good;
   for (const bad of [
     { ...other, foldVersion: good.foldVersion + 1 },
     { ...other, foldVersion: good.foldVersion - 1 },
@@ -155,7 +155,7 @@ t.test('a snapshot of another fold, damaged, or of a longer log is not used', as
     { ...good, state: new Uint8Array(0) },
     { ...good, position: 10_000 as Position },
   ]) {
-    log.stored.set('views', bad);
+    log.kept.set('views', bad);
     const next = make();
     next.start();
     t.equal(next.digest(), digest);

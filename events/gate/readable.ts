@@ -1,19 +1,23 @@
 import { isDeepStrictEqual } from 'node:util';
-import { versionOf } from '../../events/catalogue.ts';
-import type { AnyEvent } from '../../events/envelope.ts';
-import { isCidr } from '../../events/net/cidr.ts';
-import { type Choice, checkPorts, isNarrowed } from '../../events/net/route-choice.ts';
-import { canonicalIp, faultOfUplinks } from '../../events/net/uplinks.ts';
+import { versionOf } from '../catalogue.ts';
+import type { AnyEvent, StoredEvent } from '../envelope.ts';
+import { isCidr } from '../net/cidr.ts';
+import { type Choice, checkPorts, isNarrowed } from '../net/route-choice.ts';
+import { canonicalIp, faultOfUplinks } from '../net/uplinks.ts';
 
 /**
- * An event that the fold counts and does not read: one of a version newer than ours, whose data may mean something else, and one
- * with an address or a port that is none. No decision makes such a one, but a member signs what it likes, and a single rule that the kernel
- * refuses keeps a host from all the others.
+ * Why the data of an event must not be read. `newer`: this version does not know the type or its version, so no schema was checked.
+ * `malformed`: an address or a port is invalid. No decision makes such an event, and one rule that the kernel refuses keeps a host
+ * from all the others.
  */
-export const readable = (event: AnyEvent): AnyEvent =>
-  event.version > (versionOf(event.type) ?? event.version) || !hasRealAddresses(event)
-    ? ({ ...event, type: 'newer' } as unknown as AnyEvent)
-    : event;
+export function faultOf(event: StoredEvent): 'newer' | 'malformed' | undefined {
+  if (event.version > (versionOf(event.type) ?? 0)) return 'newer';
+  return hasRealAddresses(event as AnyEvent) ? undefined : 'malformed';
+}
+
+/** For a fold, which counts an unreadable event in the version of its entity: such an event gets a type that no code knows. */
+export const readable = (event: StoredEvent): AnyEvent =>
+  (faultOf(event) === undefined ? event : { ...event, type: 'newer' }) as AnyEvent;
 
 function hasRealAddresses({ type, data }: AnyEvent): boolean {
   switch (type) {
