@@ -4,7 +4,7 @@ const MOST_KEYS = 1_000;
 const MOST_VALUES = 150_000;
 
 /** The limit that a JSON text exceeds, as the end of a sentence. Does not check the syntax. */
-export function exceededJsonLimit(text: string): string | undefined {
+export function exceededJsonLimit(text: string, mostValues = MOST_VALUES): string | undefined {
   const outerKeys: number[] = [];
   let keys = 0;
   let values = 0;
@@ -27,7 +27,7 @@ export function exceededJsonLimit(text: string): string | undefined {
         if (++keys > MOST_KEYS) return `has an object with more than ${MOST_KEYS} keys`;
         break;
       case ',':
-        if (++values > MOST_VALUES) return `has more than ${MOST_VALUES} values`;
+        if (++values > mostValues) return `has more than ${mostValues} values`;
         break;
     }
   }

@@ -113,6 +113,10 @@ const FRESH_MS = 10_000;
 /** A person notices. */
 const LONG_WAIT_MS = 1_000;
 const PAGE = 500;
+/** Another member's list ends here. The agent bounds each page, but only the client sees them all. */
+const MAX_MEMBER_PAGES = 2_000;
+/** For a list that is held in memory: its items, and the time for all its pages. */
+const MAX_MEMBER_LIST = { bytes: 256 * 1_048_576, ms: 120_000 };
 
 function parseBody(answer: Answer, base: string): unknown {
   if (answer.text === '') return undefined;
@@ -148,6 +152,11 @@ function refusal(status: number, body: unknown, base: string): Failure {
   );
 }
 
+const endless = (key: string): Failure =>
+  connectionFailure(
+    `the member's list of ${key} does not end. Run the command on that host, and check its agent.`,
+  );
+
 const withQuery = (path: string, query: Query | undefined): string => {
   const search = new URLSearchParams();
   for (const [name, value] of Object.entries(query ?? {}))
@@ -168,6 +177,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
   let tokenFetchedAt = Number.NEGATIVE_INFINITY;
   let scopes: readonly string[] = [];
   let toldInstead = false;
+  let bytesRead = 0;
   let recoveryToken = authority.kind === 'recovery' ? authority.token : '';
 
   /** Those that have answered in plain HTTP. */
@@ -366,7 +376,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
     return withoutCredentials(failure, why);
   };
 
-  /** `Body` is taken on trust: the agent's tests check its answers against the schemas that `Client` is typed by. */
+  /** `Body` is taken on trust: tests check the agent's own answers against the schemas, and the agent checks those of other members. */
   const call = async <Body>(method: Request['method'], path: string, how: CallOptions = {}) => {
     const send = async () => {
       const request = await requestOf(method, path, how);
@@ -382,6 +392,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
       throw connectionFailure(
         `this CLI cannot read the agent's answer to ${method} ${path}. Compare 'arctic version' on both.`,
       );
+    bytesRead += answer.text.length;
     return { status, body: body as Body };
   };
   const bodyOf =
@@ -398,6 +409,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
   ): AsyncGenerator<Item> {
     let cursor: string | undefined;
     let read = 0;
+    let count = 0;
     const progress = startProgress(deps, `reading ${key}`);
     try {
       do {
@@ -413,6 +425,9 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
         progress.report(`${read} ${key} read`);
         const next = page['next_cursor'];
         cursor = typeof next === 'string' && next !== '' && next !== cursor ? next : undefined;
+        count += 1;
+        const isEndless = cursor !== undefined && (items.length === 0 || count >= MAX_MEMBER_PAGES);
+        if (isEndless && options.forwardTo !== undefined) throw endless(key);
       } while (cursor !== undefined);
     } finally {
       progress.end();
@@ -437,7 +452,12 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
     pages,
     async list<Item>(path: string, key: string, query?: Query) {
       const rows: Item[] = [];
-      for await (const row of pages<Item>(path, key, query)) rows.push(row);
+      const [bytes, ms] = [bytesRead + MAX_MEMBER_LIST.bytes, clock.monotonic() + MAX_MEMBER_LIST.ms];
+      const bound = (): void => {
+        if (options.forwardTo !== undefined && (bytesRead > bytes || clock.monotonic() > ms))
+          throw endless(key);
+      };
+      for await (const row of pages<Item>(path, key, query, bound)) rows.push(row);
       return rows;
     },
     async open(path, how = {}) {

@@ -282,6 +282,17 @@ async function reportOf(client: Client, host: Client, since: string | undefined)
   return { cluster, services, activity };
 }
 
+/** A member speaks for its end of a service. The name and the entry are those that the asked host knows. */
+function asKnownHere(far: Report, own: Report): Report {
+  if (far.services instanceof Refusal || own.services instanceof Refusal) return far;
+  const known = new Map(own.services.map((one) => [one.id, one]));
+  const services = far.services.map((row) => {
+    const { name, source_peer_id } = known.get(row.id) ?? { ...row, name: row.id };
+    return { ...row, name, source_peer_id };
+  });
+  return { ...far, services };
+}
+
 const asJson = (report: Report): Immutable<Static<typeof Status>> => ({
   cluster: report.cluster,
   services: report.services instanceof Refusal ? null : report.services,
@@ -306,7 +317,7 @@ export const status: Run = async (context, input) => {
   const { cluster, services, activity } = own;
   const members = membersAmong(cluster.peers).filter(({ is_local }) => all || is_local);
   const hosts = await askMembers(client, members, async (far, { is_local }) =>
-    is_local ? own : reportOf(client, far, since),
+    is_local ? own : asKnownHere(await reportOf(client, far, since), own),
   );
   const answers: Immutable<Static<typeof StatusOfAll>['members']> = hosts.map((one) => ({
     ...one,

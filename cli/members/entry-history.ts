@@ -54,8 +54,11 @@ export async function withEntries(
   });
   const [replies, exitReplies] = [all.slice(0, own.entries.length), all.slice(own.entries.length)];
   const known = new Set(own.events.map(({ id }) => id));
-  const news = (answer: History | null) =>
-    (own.network === null ? (answer?.events ?? []) : []).filter(({ id }) => !known.has(id));
+  // A member speaks only for itself.
+  const news = (answer: History | null, name: string) =>
+    (own.network === null ? (answer?.events ?? []) : []).filter(
+      ({ id, origin_name }) => !known.has(id) && origin_name === name,
+    );
   const far = replies.flatMap(({ is_local, name, answer }) =>
     is_local || answer?.periods === undefined ? [] : { name, answer },
   );
@@ -63,12 +66,12 @@ export async function withEntries(
     ...member,
     error: answer !== null && answer.periods === undefined ? TOO_OLD : error,
     late: answer?.late ?? null,
-    events: news(answer),
+    events: news(answer, member.name),
   }));
   const exits = exitReplies.map(({ answer, error, ...member }) => ({
     ...member,
     error: error === TOO_OLD || (answer !== null && answer.exits === undefined) ? COUNTS_NOTHING : error,
-    events: news(answer).filter(
+    events: news(answer, member.name).filter(
       ({ id }) => !entries.some(({ events }) => events.some((one) => one.id === id)),
     ),
   }));

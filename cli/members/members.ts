@@ -44,8 +44,10 @@ export async function askMembers<T>(
       if (!member.is_local) await far.get('/v1/cluster/identity', { open: true, timeoutMs });
       return { ...member, answer: await ask(far, member), error: null };
     } catch (error) {
-      if (!(error instanceof Failure)) throw error;
-      return { ...member, answer: null, error: reasonOf(error) };
+      if (error instanceof Failure) return { ...member, answer: null, error: reasonOf(error) };
+      if (member.is_local) throw error;
+      // An agent before 1.8 forwards answers unchecked.
+      return { ...member, answer: null, error: 'its answer cannot be read' };
     }
   }
   const replies: Reply<T>[] = [];

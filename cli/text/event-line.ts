@@ -40,7 +40,7 @@ export function eventLine(row: ListedEvent, names: Names, style: Style): string 
   return [
     show(row, 'position').padStart(6),
     style.dim(eventTime(row)),
-    `${origin}/${actor}`,
+    printable(`${origin}/${actor}`),
     `${sentence(row, names)}${style.yellow(lostText(row))}${style.dim(overrideText(row))}${style.yellow(delayText(row))}`,
   ].join('  ');
 }

@@ -22,6 +22,21 @@ export function* endsEver(log: Log, services?: readonly string[]) {
   return { entries, exits };
 }
 
+/** By service: the sides, `entry` and `exit`, that a peer has had at any time. */
+export function* sidesEver(log: Log, peer: string): Work<ReadonlyMap<string, ReadonlySet<string>>> {
+  const sides = new Map<string, Set<string>>();
+  for (const page of log.pages({ types: SETTINGS })) {
+    for (const { entity, data } of page) {
+      const add = (side: string) => sides.set(entity, (sides.get(entity) ?? new Set<string>()).add(side));
+      if ('source_peer_id' in data && data.source_peer_id === peer) add('entry');
+      if ('target_peer_id' in data && data.target_peer_id === peer) add('exit');
+      if ('fallback_peer_ids' in data && data.fallback_peer_ids.includes(peer)) add('exit');
+    }
+    yield;
+  }
+  return sides;
+}
+
 /** The crashes of this host while it was an exit of the service. */
 export function* crashesAsExit(log: Log, entity: string): Work<readonly AnyEvent[]> {
   const events: AnyEvent[] = [];

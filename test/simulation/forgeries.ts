@@ -18,7 +18,16 @@ import { seededRandom } from './virtual-clock.ts';
 const MAX_CPU_MS = 20_000;
 /** The thief writes this into the data of its events. Only an export may show it. */
 const MARK = 'FORGED';
-const JUNK = [null, 7, MARK, `${MARK}\u001b]0;x\u0007`, [], [null], { toString: null }, { name: MARK }];
+const JUNK: readonly unknown[] = [
+  null,
+  7,
+  MARK,
+  `${MARK}\u001b]0;x\u0007`,
+  [],
+  [null],
+  { toString: null },
+  { name: MARK },
+];
 
 export async function readForgeries(t: Test, seed: number, count: number): Promise<void> {
   const random = seededRandom(seed);

@@ -12,6 +12,8 @@ import { PROXY_HEADERS } from '../http/proxy.ts';
 import type { Holding } from '../limits/held-bytes.ts';
 import { operationOf } from '../schemas/operations.ts';
 import { HOP_HEADER, writeHop } from './hop.ts';
+import { ANSWER_TIMEOUT_MS, checkAnswer } from './member-answer.ts';
+import { PROOF_HEADER, writeProof } from './site-proof.ts';
 
 /** Headers that belong to one connection (RFC 9110 7.6.1), or that we set anew. */
 const NOT_FORWARDED = new Set([
@@ -30,7 +32,6 @@ const NOT_FORWARDED = new Set([
   HOP_HEADER,
   ...PROXY_HEADERS,
 ]);
-const ANSWER_TIMEOUT_MS = 60_000;
 const WAY_TEXT: Partial<Record<Way['by'], string>> = {
   held: 'over the connection that it holds',
   member: 'through another member',
@@ -63,7 +64,7 @@ function proofFor(context: ApiContext, peer: PeerView, request: FastifyRequest):
   };
 }
 
-/** Sends the request on to a member, as the caller, and streams its answer back. */
+/** Sends the request on to a member, as the caller, and passes its checked answer back. */
 export async function forwardTo(
   context: ApiContext,
   peer: PeerView,
@@ -80,9 +81,14 @@ export async function forwardTo(
   try {
     const answer = await answerOf(context, peer, reply, address, await readBody(request, holding), proof);
     await answered?.(answer.headers);
-    reply.code(answer.statusCode).headers(endToEnd(answer.headers));
     reply.raw.once('close', () => answer.body.destroy());
-    return reply.send(answer.body);
+    const { headers, body } = await checkAnswer(context, peer, request, {
+      status: answer.statusCode,
+      headers: endToEnd(answer.headers),
+      length: Number(answer.headers['content-length']),
+      body: answer.body,
+    });
+    return reply.code(answer.statusCode).headers(headers).send(body);
   } finally {
     holding?.end();
   }
@@ -125,6 +131,10 @@ async function answerOf(
     url: request.url,
     requestId: request.id,
   });
+  if (isLimited(context.views, context.identity.peerId))
+    headers[PROOF_HEADER] = writeProof(context.identity, headers, body);
+  // The size of a compressed answer says nothing about the memory that it needs.
+  if (peer.role !== undefined) delete headers['accept-encoding'];
   let failure: unknown;
   for (const endpoint of endpoints) {
     try {
@@ -135,8 +145,8 @@ async function answerOf(
         dispatcher: (peer.role && context.limitedDispatcher) ?? context.dispatcher,
         signal,
         headersTimeout: ANSWER_TIMEOUT_MS,
-        // Event streams are silent for as long as nothing happens.
-        bodyTimeout: 0,
+        // A full member's stream may be silent for any time.
+        bodyTimeout: peer.role === undefined ? 0 : ANSWER_TIMEOUT_MS,
       });
     } catch (error) {
       signal.throwIfAborted();

@@ -1,0 +1,192 @@
+/**
+ * Another member's answer is input. The agent that forwarded the request checks it here, for the command line, the console and every
+ * other client. A full member may change the whole cluster anyway, so its large answers and its streams pass as they are.
+ */
+import { Readable } from 'node:stream';
+import type { FastifyRequest } from 'fastify';
+import { type TSchema, Type } from 'typebox';
+import type { Dispatcher } from 'undici';
+import { ArcticError } from '../../../events/errors.ts';
+import { exceededJsonLimit } from '../../../events/json-limits.ts';
+import { inSlices, nextSlice } from '../../../events/slices.ts';
+import { printable } from '../../../events/text/describe.ts';
+import type { PeerView } from '../../../projections/views.ts';
+import type { ApiContext } from '../context.ts';
+import { ListedEvent } from '../schemas/events.ts';
+import { LineTest } from '../schemas/line-test.ts';
+import { operationOf } from '../schemas/operations.ts';
+import { fitsSchema } from './answer-schema.ts';
+import { keepOwnEnd } from './own-end.ts';
+
+type Headers = Record<string, string | string[]>;
+
+export interface MemberAnswer {
+  readonly status: number;
+  readonly headers: Headers;
+  /** NaN if the member did not state it. */
+  readonly length: number;
+  readonly body: Dispatcher.ResponseData['body'];
+}
+
+const MIB = 1_048_576;
+/** Of JSON. A service with 50,000 routes has 10 MB and 600,000 values. */
+const MAX_JSON_BYTES = 16 * MIB;
+const MAX_VALUES = 1_000_000;
+/** Of one server-sent event, and of the answers of a full member that are checked. */
+const MAX_SMALL_BYTES = MIB;
+/** Of an export or the metrics. */
+const MAX_STREAM_BYTES = 2_048 * MIB;
+/** For all of a JSON answer, and for the silence of a stream. An event stream sends a keepalive every 15 s. */
+export const ANSWER_TIMEOUT_MS = 60_000;
+/** A line test sends its head at once, and its result minutes later. */
+const TEST_TIMEOUT_MS = 600_000;
+
+/** A limited member sets no cookie, redirect or policy in the name of this agent. */
+const PASSED_HEADERS =
+  /^(content-(type|disposition)|etag|vary|retry-after|allow|www-authenticate|x-accel-buffering)$/;
+const Refusal = Type.Object({ error: Type.String(), code: Type.Optional(Type.String()) });
+const AnyObject = Type.Object({});
+
+class BadAnswer extends Error {}
+
+/** The answer as the caller gets it. Throws UNAVAILABLE for one that is not an agent's. */
+export async function checkAnswer(
+  context: ApiContext,
+  peer: PeerView,
+  request: FastifyRequest,
+  answer: MemberAnswer,
+): Promise<{ readonly headers: Headers; readonly body: Readable | string }> {
+  try {
+    return await checked(context, peer, request, answer);
+  } catch (cause) {
+    answer.body.on('error', () => {}).destroy();
+    const why = cause instanceof BadAnswer ? cause.message : 'broke off, or is too large';
+    throw new ArcticError(
+      'UNAVAILABLE',
+      `the answer of ${peer.name} was discarded: it ${why}. Run the command on that host, and check its agent.`,
+      [],
+      { cause },
+    );
+  }
+}
+
+async function checked(context: ApiContext, peer: PeerView, request: FastifyRequest, answer: MemberAnswer) {
+  const isLimited = peer.role !== undefined;
+  const { status, body } = answer;
+  const operation = operationOf(request.method, request.routeOptions.url ?? '');
+  const type = String(answer.headers['content-type']).split(';')[0] ?? '';
+  const isJson = type === 'application/json';
+  const isEmpty = request.method === 'HEAD' || status === 204 || status === 304;
+  const isPacked = answer.headers['content-encoding'] !== undefined;
+  const isSmall = !isPacked && answer.length <= MAX_SMALL_BYTES;
+  if (!isLimited && (isEmpty || !isJson || !isSmall)) return answer;
+
+  const headers = Object.fromEntries(
+    Object.entries(answer.headers).filter(([name]) => !isLimited || PASSED_HEADERS.test(name)),
+  );
+  if (isPacked) throw new BadAnswer('is compressed, although the request did not allow that');
+  if (isEmpty) return { headers, body: '' };
+  const told = operation?.answers[status];
+  const media = told && ('content' in told ? told.content : { 'application/json': { schema: told } });
+  const schema: TSchema | undefined = status >= 400 && !told && isJson ? Refusal : media?.[type]?.schema;
+  if (schema === undefined && !isLimited) return answer;
+  if (schema === undefined) throw new BadAnswer(`has an unexpected status (${status}) or media type`);
+
+  async function clean(text: string, against: TSchema): Promise<string> {
+    const excess = exceededJsonLimit(text, MAX_VALUES);
+    if (excess !== undefined) throw new BadAnswer(excess);
+    const plain = withoutControls(text, isLimited);
+    await nextSlice();
+    const value = parse(plain);
+    await nextSlice();
+    if (!fitsSchema(against, value, isLimited)) throw new BadAnswer('does not fit the schema of the API');
+    if (!isLimited) return plain;
+    await inSlices(keepOwnEnd(value, peer, { log: context.log, nameOf: context.directory.nameOf }));
+    return JSON.stringify(value);
+  }
+
+  if (!isJson) {
+    const isOfEvents = request.routeOptions.url === '/v1/events';
+    const pieces =
+      type === 'text/event-stream'
+        ? eventsOf(body, (data, name) => clean(data, isOfEvents ? ListedEvent : schemaOfTest(name)))
+        : textOf(body);
+    return { headers, body: Readable.from(pieces, { objectMode: false }) };
+  }
+  const limitMs = operation?.id === 'testLine' ? TEST_TIMEOUT_MS : ANSWER_TIMEOUT_MS;
+  const cancel = context.clock.after(limitMs, () =>
+    body.destroy(new BadAnswer(`took over ${limitMs / 1_000} s`)),
+  );
+  // All answers of one member together, because a stranger can have some requests forwarded too.
+  const holding = context.heldBytes.begin({ key: `answers of ${peer.id}`, stranger: false });
+  try {
+    const chunks: Buffer[] = [];
+    let size = 0;
+    for await (const chunk of body) {
+      size += chunk.length;
+      if (size > MAX_JSON_BYTES) throw new BadAnswer(`is larger than ${MAX_JSON_BYTES / MIB} MiB`);
+      if (isLimited) holding.grow(size);
+      chunks.push(chunk);
+      // A sender of single bytes must not fill the heap with buffers.
+      if (chunks.length > 4_096) chunks.push(Buffer.concat(chunks.splice(0)));
+    }
+    return { headers, body: await clean(Buffer.concat(chunks).toString(), schema) };
+  } finally {
+    cancel();
+    holding.end();
+  }
+}
+
+const schemaOfTest = (event: string | undefined): TSchema =>
+  event === 'result' ? LineTest : event === 'error' ? Refusal : AnyObject;
+
+function parse(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    throw new BadAnswer('is not JSON');
+  }
+}
+
+/** Replaces the characters in the strings of a JSON text that could steer a terminal. A line break could forge a line of the output. */
+const withoutControls = (json: string, isOneLine: boolean): string =>
+  json.replaceAll(/\\(?:u[0-9a-f]{4}|.)|[^\0-~]/gi, (piece) => {
+    const character = piece.startsWith('\\') ? String(parse(`"${piece}"`)) : piece;
+    if (character === '\n' || character === '\t') return isOneLine ? ' ' : piece;
+    return printable(character) === character ? piece : '\ufffd';
+  });
+
+/** An export or the metrics. An honest one has no control character but its line ends, so it still verifies. */
+async function* textOf(body: AsyncIterable<Buffer>): AsyncGenerator<string> {
+  const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
+  let size = 0;
+  for await (const chunk of body) {
+    size += chunk.length;
+    if (size > MAX_STREAM_BYTES) throw new BadAnswer('is too large');
+    yield decoder.decode(chunk, { stream: true }).replaceAll(/[^\P{Cc}\r\n]/gu, '\ufffd');
+  }
+}
+
+/** Writes each server-sent event anew from its checked parts. A bad one ends the stream. */
+async function* eventsOf(
+  body: AsyncIterable<Buffer>,
+  clean: (data: string, name: string | undefined) => Promise<string>,
+): AsyncGenerator<string> {
+  const decoder = new TextDecoder();
+  let rest = '';
+  for await (const chunk of body) {
+    const blocks = (rest + decoder.decode(chunk, { stream: true })).split('\n\n');
+    rest = blocks.pop() ?? '';
+    if (rest.length > MAX_SMALL_BYTES) throw new BadAnswer('has too large an event');
+    // The caller learns at once that it is connected.
+    if (blocks.length === 0) yield '\n';
+    for (const block of blocks) {
+      const data = /^data: ([^\n]*)/m.exec(block)?.[1];
+      const fields = block
+        .split('\n')
+        .filter((line) => /^(id: \d{1,15}|event: [\w.]{1,64}|retry: 1000)$/.test(line));
+      const name = fields.find((line) => line.startsWith('event: '))?.slice(7);
+      yield [...fields, data === undefined ? ':' : `data: ${await clean(data, name)}`, '\n'].join('\n');
+    }
+  }
+}
