@@ -1,6 +1,7 @@
 import type { ClientId, PeerId, RouteKey, ServiceId } from '../events/brand.ts';
-import { bootstrapName, type NameOf } from '../events/text/describe.ts';
-import type { Views } from './views.ts';
+import { bootstrapName, type NameOf, printable } from '../events/text/describe.ts';
+import { siteName } from '../events/text/free-name.ts';
+import type { CredentialView, Views } from './views.ts';
 
 /** The current names of services, peers and credentials, and the numbers of routes. */
 export const namesIn =
@@ -10,9 +11,19 @@ export const namesIn =
     if (id.startsWith('svc_')) return views.services.get(id as ServiceId)?.name;
     if (id.startsWith('peer_')) return views.peers.get(id as PeerId)?.name;
     const credential = views.credentials.get(id as ClientId);
-    const host = credential?.bootstrap_of && views.peers.get(credential.bootstrap_of);
-    return credential?.name ?? (host && bootstrapName(host.name));
+    if (credential?.site === undefined || credential.name === undefined)
+      return credentialName(views, credential);
+    return printable(siteName(views.peers.get(credential.site)?.name ?? credential.site, credential.name));
   };
+
+/** Without the name of its site. */
+export function credentialName(
+  views: Pick<Views, 'peers'>,
+  credential: CredentialView | undefined,
+): string | undefined {
+  const host = credential?.bootstrap_of && views.peers.get(credential.bootstrap_of);
+  return credential?.name ?? (host && bootstrapName(host.name));
+}
 
 /** What people call a service; its id once it is gone. */
 export const nameOfService = (views: Views, id: string): string =>

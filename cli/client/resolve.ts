@@ -81,10 +81,14 @@ export async function serviceId(wanted: string, client: Client): Promise<string>
 export async function credentialId(wanted: string, client: Client): Promise<string> {
   if (wanted.startsWith('cli_')) return wanted;
   const rows = await client.list('/v1/credentials', 'credentials');
+  // A limited member can give its own credential any name.
+  const isOfCluster = rows.some(({ name, site }) => name === wanted && !site);
   return pick(
     'credential',
     wanted,
-    rows.map(({ client_id, name }) => ({ id: client_id, name: name ?? client_id })),
+    rows
+      .filter(({ site }) => !isOfCluster || !site)
+      .map(({ client_id, name }) => ({ id: client_id, name: name ?? client_id })),
   );
 }
 

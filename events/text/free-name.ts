@@ -1,7 +1,8 @@
 /** The name, or the first that goes on from it and is not taken. */
-export function freeName(name: string, taken: readonly string[]): string {
+export function freeName(name: string, taken: readonly string[] | ((name: string) => boolean)): string {
+  const isTaken = typeof taken === 'function' ? taken : (one: string) => taken.includes(one);
   let free = name;
-  for (let number = 2; taken.includes(free); number += 1) free = `${name.slice(0, 58)}-${number}`;
+  for (let number = 2; isTaken(free); number += 1) free = `${name.slice(0, 58)}-${number}`;
   return free;
 }
 
@@ -20,6 +21,10 @@ export const shapeOf = (name: string): string =>
     .replaceAll(/[\p{M}\p{C}\p{Z}\p{Default_Ignorable_Code_Point}]/gu, '')
     .replaceAll(/\p{Pd}/gu, '-')
     .replaceAll(/[^ -~]/gu, (letter) => LOOKALIKES.get(letter) ?? letter);
+
+/** A name that passes for an id, or hides or reorders characters. */
+export const looksReserved = (name: string): boolean =>
+  /\p{C}/u.test(name) || /^(svc|peer|cli|rte)_/.test(shapeOf(name));
 
 /** A limited member names its own credentials, so such a name begins with that of the member. */
 export const siteName = (site: string, name: string): string => `${site}/${name}`;

@@ -165,11 +165,13 @@ export function createDirectory(log: Pick<LogReader, 'pages'>, views: Views): Di
       return { matches: [], suggestion: null };
     if (!isId(text)) await readNames();
     const all = (await Promise.all(KINDS[as].map((kind) => candidates[kind](text)))).flat();
-    const rank = ({ former_name, gone }: Thing): number =>
-      Number(former_name !== undefined) * 2 + Number(gone);
+    const credentialOf = (id: string) => views.credentials.get(id as ClientId);
+    const rank = ({ id, former_name, gone }: Thing): number =>
+      Number(former_name !== undefined) * 4 + Number(gone) * 2 + Number(credentialOf(id)?.site !== undefined);
     const matches = all
       .flatMap((one) => {
         if (one.kind === 'route' || one.id === text || one.name === text) return [one];
+        if (credentialOf(one.id)?.name === text) return [one];
         return hasHad(one.id, text) ? [{ ...one, former_name: text }] : [];
       })
       .sort((a, b) => rank(a) - rank(b));

@@ -3,7 +3,7 @@ import { choiceOf } from '../../events/net/route-choice.ts';
 import { addedValues } from '../../events/service-settings.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
-import { namesIn } from '../../projections/names.ts';
+import { credentialName } from '../../projections/names.ts';
 import type { CredentialView, LockView, PeerView, RouteView, ServiceView } from '../../projections/views.ts';
 import { requireLicense } from '../commands/gate.ts';
 import { licenseStateAt, nextLicenseChange } from '../commands/license-state.ts';
@@ -219,7 +219,7 @@ export const routeResource = (route: RouteView) => ({
 
 export const credentialResource = (context: ApiContext, credential: CredentialView) => ({
   client_id: credential.client_id,
-  name: namesIn(context.views)(credential.client_id) ?? null,
+  name: credentialName(context.views, credential) ?? null,
   scopes: credential.scopes,
   license_id: credential.license_id,
   site: credential.site ?? null,

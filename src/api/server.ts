@@ -19,7 +19,7 @@ import { createCredentialUse } from './auth/credential-use.ts';
 import { createGatekeeper } from './auth/gatekeeper.ts';
 import { oauthEndpoints } from './auth/oauth.ts';
 import { createRefusals } from './auth/refusals.ts';
-import { noteLastSeq } from './auth/site-requests.ts';
+import { noteBody, noteLastSeq, requireSignedBody } from './auth/site-requests.ts';
 import { factsOf } from './conditions.ts';
 import type { ApiContext, App } from './context.ts';
 import { auditEndpoints } from './handlers/audit.ts';
@@ -137,6 +137,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
       if (method !== 'HEAD' && !route.schema?.hide) described.push({ method, route, operation });
     }
   });
+  app.addHook('preValidation', requireSignedBody);
   app.addHook('preSerialization', serialise);
   app.addHook('onSend', noteLastSeq(context));
   app.addHook('onSend', represent);
@@ -285,6 +286,7 @@ function createFastify(
   const parseJson = app.getDefaultJsonParser('error', 'error');
   app.removeContentTypeParser('text/plain');
   app.addContentTypeParser('application/json', { parseAs: 'string' }, (request, body, done) => {
+    noteBody(request, body as string);
     // Clients that always send the header also send it with nothing.
     if (body === '') return done(null, undefined);
     const excess = exceededJsonLimit(body as string);

@@ -4,7 +4,8 @@ import { ArcticError } from '../../events/errors.ts';
 import { HandshakeError, otherReason } from '../../events/reasons/peer.ts';
 import type { Consent } from '../../events/roles/consent.ts';
 import { atOnce } from '../../events/slices.ts';
-import { freeName } from '../../events/text/free-name.ts';
+import { bootstrapName } from '../../events/text/describe.ts';
+import { freeName, looksReserved, shapeOf } from '../../events/text/free-name.ts';
 import { hasLocks } from '../../projections/locks.ts';
 import { isLimited } from '../../projections/roles.ts';
 import type { PeerView, Views } from '../../projections/views.ts';
@@ -45,15 +46,20 @@ export function vacated(views: Views, { replaces }: AdmissionTerms): Views {
   return old ? withPeer(views, { ...old, membership: 'removed' }) : views;
 }
 
-/** A limited member cannot rename itself. A member at its own address is what it was before it was set up anew. */
+/**
+ * A limited member cannot rename itself, and its name must not pass for that of another member or actor. It may have the name of a
+ * limited member at its address: that is the same host, set up anew.
+ */
 function nameApart(views: Views, { name, address }: PeerCandidate): string | null {
-  const others = views.peers.list().filter((peer) => isMember(peer) && peer.address !== address);
-  return (
-    name &&
-    freeName(
-      name,
-      others.map((peer) => peer.name),
-    )
+  if (name === null) return null;
+  const members = views.peers
+    .list()
+    .filter((peer) => isMember(peer) && (peer.address !== address || peer.role === undefined))
+    .flatMap((peer) => [peer.name, bootstrapName(peer.name)]);
+  const actors = views.credentials.list().flatMap((one) => (!one.site && !one.revoked && one.name) || []);
+  const taken = new Set([...members, ...actors, 'system', 'recovery'].map(shapeOf));
+  return freeName(looksReserved(name) ? 'site' : name, (one) =>
+    [one, bootstrapName(one)].some((shown) => taken.has(shapeOf(shown))),
   );
 }
 

@@ -2,7 +2,7 @@ import type { ClientId, PeerId } from '../../events/brand.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { newClientId } from '../../events/ids.ts';
-import { namesIn } from '../../projections/names.ts';
+import { credentialName } from '../../projections/names.ts';
 import type { CredentialView, Views } from '../../projections/views.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { requireFeature } from './features.ts';
@@ -52,11 +52,19 @@ export function decideCreateCredential(
   const created: AnyNewEvent = isNewer
     ? { type: 'credential.issued', entity: clientId, data: { ...data, scopes: [...scopes] } }
     : { type: 'credential.created', entity: clientId, data: { ...data, scopes: released, shared: false } };
-  return { events: [created, ...namingEvents(views, clientId, command.name)], result: clientId };
+  return {
+    events: [created, ...namingEvents(views, clientId, command.name, context.localPeer)],
+    result: clientId,
+  };
 }
 
 /** The event that gives a credential this name; none without a name, or if it has the name already. */
-export function namingEvents(views: Views, clientId: ClientId, name: string | undefined): AnyNewEvent[] {
+export function namingEvents(
+  views: Views,
+  clientId: ClientId,
+  name: string | undefined,
+  local?: PeerId,
+): AnyNewEvent[] {
   if (name === undefined || name === views.credentials.get(clientId)?.name) return [];
   if (/^(system$|recovery$|cli_|peer_|\s)|\s$|\p{C}/iu.test(name)) {
     const message =
@@ -65,19 +73,21 @@ export function namingEvents(views: Views, clientId: ClientId, name: string | un
       { pointer: '/name', message },
     ]);
   }
-  const nameOf = namesIn(views);
+  // The names that limited members have chosen do not bind the others.
+  const isBinding = ({ site }: CredentialView): boolean => site === undefined || site === local;
   const other = views.credentials
     .list()
     .find(
       (one) =>
         !one.revoked &&
+        isBinding(one) &&
         one.client_id !== clientId &&
-        nameOf(one.client_id)?.toLowerCase() === name.toLowerCase(),
+        credentialName(views, one)?.toLowerCase() === name.toLowerCase(),
     );
   if (other !== undefined) {
     throw new ArcticError(
       'ALREADY_EXISTS',
-      `credential ${other.client_id} is already named '${nameOf(other.client_id)}'; choose another name.`,
+      `credential ${other.client_id} is already named '${credentialName(views, other)}'; choose another name.`,
     );
   }
   return [{ type: 'credential.named', entity: clientId, data: { name } }];
@@ -99,7 +109,7 @@ export function decideRenameCredential(
       `cannot rename credential ${clientId}: it has scopes that yours lacks (${wider.join(', ')}).`,
     );
   }
-  return { events: namingEvents(views, clientId, name), result: null };
+  return { events: namingEvents(views, clientId, name, context.localPeer), result: null };
 }
 
 /** @throws ArcticError NOT_FOUND */

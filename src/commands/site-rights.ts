@@ -5,9 +5,10 @@ import type { AnyNewEvent } from '../../events/envelope.ts';
 import { addsRoute } from '../../events/log/outline.ts';
 import { destinationOf, isWithin } from '../../events/net/route-choice.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
+import { looksReserved, shapeOf } from '../../events/text/free-name.ts';
 import type { Views } from '../../projections/views.ts';
-import { limitedRefusal } from './gate.ts';
 import { requiringUnlocked } from './locks.ts';
+import { limitedRefusal, requireLicense } from './gate.ts';
 import { requirePeer } from './peers.ts';
 
 /** Linux connects these addresses to its own loopback. An exit dials them only for a route that names them. */
@@ -56,6 +57,35 @@ function commandFor(event: AnyNewEvent): string | undefined {
     default:
       return undefined;
   }
+}
+
+/** A site holds no more services than the license has left, so all sites together leave the last ones to the full members. */
+function requireShare(views: Views, site: PeerId): void {
+  const own = views.services.list().filter(({ source_peer_id }) => source_peer_id === site).length;
+  const free = requireLicense(views).max_services - views.services.size;
+  if (own >= free)
+    throw limitedRefusal(
+      views,
+      site,
+      `has used its share of the license: services that begin there: ${own}, free: ${free}`,
+    );
+}
+
+/** Operators choose a service by its name, its id or the beginning of its id. */
+function requireOwnName(views: Views, site: PeerId, id: string, name: string): void {
+  if (name === id) return;
+  const shape = shapeOf(name);
+  const other = views.services
+    .list()
+    .find((one) => one.id !== id && one.source_peer_id !== site && shapeOf(one.name) === shape);
+  if (other !== undefined)
+    throw limitedRefusal(views, site, `may not choose a name that looks like that of service ${other.name}`);
+  if (looksReserved(name))
+    throw limitedRefusal(
+      views,
+      site,
+      'may not choose a name that begins like an id or has invisible characters',
+    );
 }
 
 /** Judges the events that a full member has decided on for a site. */
@@ -109,6 +139,8 @@ export function* requiringSiteRights(views: Views, site: PeerId, events: readonl
         const data: Readonly<Record<string, unknown>> = event.data;
         if ((data['source_peer_id'] ?? site) !== site)
           throw refuse(`may have only services that begin at ${name}`);
+        if (event.type === 'service.created') requireShare(views, site);
+        if (typeof data['name'] === 'string') requireOwnName(views, site, event.entity, data['name']);
         const service = views.services.get(event.entity as ServiceId);
         // Behind another exit the same addresses are other hosts, to which no full member has granted a route.
         const moves = 'target_peer_id' in data || 'fallback_peer_ids' in data;

@@ -57,6 +57,7 @@ export function testLicense(fields: Partial<LicenseDocumentView> = {}): LicenseD
 export interface NodeOptions {
   readonly license?: LicenseDocumentView;
   readonly version?: string;
+  readonly name?: string | undefined;
   readonly heartbeat?: number;
   readonly rests?: boolean;
   readonly pushAllLimit?: number;
@@ -126,12 +127,14 @@ export class Node {
     },
   };
   readonly #version: string;
+  readonly #name: string;
   readonly #world: Surroundings;
   readonly #clock: Clock;
   #generation = 0;
 
   constructor(world: Surroundings, index: number, options: NodeOptions) {
     this.#world = world;
+    this.#name = options.name ?? `host-${index}`;
     this.#version = options.version ?? 'v1.4.0';
     this.index = index;
     this.address = `10.0.${index >> 8}.${index & 255}:8080`;
@@ -193,7 +196,7 @@ export class Node {
         data: {
           peer_id: this.peerId,
           public_key: Buffer.from(this.signer.publicKey).toString('base64'),
-          name: `host-${this.index}`,
+          name: this.#name,
           address: this.address,
           endpoints: [`http://${this.address}`],
           api_access: 'open',
@@ -251,7 +254,7 @@ export class Node {
         transport,
         ...(world.light === undefined ? {} : { security: lightSecurity(world.light) }),
         profile: () => ({
-          name: `host-${this.index}`,
+          name: this.#name,
           address: this.address,
           endpoints: [`http://${this.address}`],
           version: this.#version,

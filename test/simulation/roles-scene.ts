@@ -25,9 +25,9 @@ export function rolesScene(seed: number) {
     return result;
   }
 
-  function host(version = 'v1.7.0', skew = 0): Node {
+  function host(version = 'v1.7.0', skew = 0, name?: string): Node {
     world.time.advance(10);
-    const node = world.add({ version });
+    const node = world.add({ version, name });
     node.skew = skew;
     node.bootstrap();
     node.skew = 0;

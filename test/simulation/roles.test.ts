@@ -264,3 +264,15 @@ t.test('roles need a closed cluster, v1.7 on all members, and one full member', 
   t.match(world.tryJoin(host('v1.6.0'), hq.address, invite(hq, {})), { message: /knows no roles/ });
   t.match(world.tryJoin(hq, host('v1.6.0').address), { message: /knows no roles/ });
 });
+
+t.test('a limited host gets no name of a member, whatever its clock and its spelling', async (t) => {
+  const { hq, second, host, join, settle } = rolesScene(8);
+  const taken = hq.views.peers.get(hq.peerId)?.name ?? '';
+  const names = () => second.views.peers.list().map(({ name }) => name);
+  for (const name of [taken, taken.toUpperCase(), taken.replace('o', '\u043e'), 'system']) {
+    const thief = host('v1.7.0', 50_000, name);
+    join(thief, LIMITED);
+    settle();
+    t.match(second.views.peers.get(thief.peerId)?.name, new RegExp(`^${name}-\\d$`), names().join());
+  }
+});

@@ -103,10 +103,10 @@ export function createGatekeeper(context: ApiContext) {
     ) {
       throw suspended(license);
     }
-    if (site !== undefined) {
+    if (signed !== undefined && site !== undefined) {
       if (isLimited(views, localPeer))
         throw limitedRefusal(views, localPeer, 'decides nothing for other members');
-      request.caller = siteCaller(site, request, access, address);
+      request.caller = await siteCaller(signed, request, access, address);
       return undefined;
     }
     if (access.scope === 'none') return undefined;

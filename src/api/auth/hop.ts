@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto';
 import type { PeerId } from '../../../events/brand.ts';
 import type { Clock } from '../../../events/clock.ts';
 import { ArcticError } from '../../../events/errors.ts';
@@ -25,6 +26,11 @@ interface Hop {
   readonly requestId: string;
 }
 
+export interface SignedHop extends Pick<Hop, 'from' | 'at' | 'address'> {
+  /** The same for every copy of the request, however its header is spelled. */
+  readonly id: string;
+}
+
 const messageOf = (hop: Hop): Uint8Array =>
   Buffer.from(
     [LABEL, hop.from, hop.to, hop.at, hop.address, hop.method, hop.url, hop.requestId].join('\n'),
@@ -44,7 +50,7 @@ export function readHop(
   header: string,
   request: { readonly method: string; readonly url: string; readonly id: string },
   deps: { readonly views: Views; readonly clock: Clock; readonly localPeer: PeerId },
-): { readonly from: PeerId; readonly address: string } {
+): SignedHop {
   const [from, at, address, signature, ...rest] = header.split(' ');
   const peerId = parsePeerId(from);
   const peer = peerId && deps.views.peers.get(peerId);
@@ -74,5 +80,6 @@ export function readHop(
       `the header X-Arctic-Hop is not a member's signature of this request; clocks more than ${MAX_SKEW_MS / 1_000} s apart cause this too.`,
     );
   }
-  return { from: peer.id, address };
+  const id = hash('sha256', Buffer.from(signature, 'base64url'), 'base64url');
+  return { from: peer.id, at: Number(at), address, id };
 }

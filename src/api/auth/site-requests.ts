@@ -6,23 +6,38 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { PeerId } from '../../../events/brand.ts';
 import { ArcticError } from '../../../events/errors.ts';
+import { supports } from '../../../events/features.ts';
 import { parseClientId } from '../../../events/ids.ts';
 import { fullMembers } from '../../../projections/roles.ts';
 import type { PeerView } from '../../../projections/views.ts';
 import { limitedRefusal } from '../../commands/gate.ts';
+import { requirePeer } from '../../commands/peers.ts';
 import type { ApiContext, Caller } from '../context.ts';
 import { createRateLimit } from '../limits/rate-limit.ts';
 import type { Access } from '../schemas/operation.ts';
 import { forwardTo } from './forward.ts';
+import type { SignedHop } from './hop.ts';
+import { CLIENT_HEADER, digestOfBody, PROOF_HEADER, readProof } from './site-proof.ts';
+import { createUsedHops } from './used-hops.ts';
 
-/** Of the request: the credential that the site has checked. */
-const CLIENT_HEADER = 'x-arctic-site-client';
 /** Of the answer: the number of the full member's last event. */
 const SEQ_HEADER = 'x-arctic-seq';
 /** The operator's next command reads from this host, so the answer waits this long for the change to arrive. */
 const ARRIVAL_MS = 5_000;
 /** Events that one site can make one full member write: 2,000 at once, then 2,000 a day. */
 const BUDGET = { burst: 2_000, perSecond: 2_000 / 86_400, maxKeys: 100_000 } as const;
+
+/** Requests of one site. They bound the hops that are remembered. */
+const REQUESTS = { burst: 4_000, perSecond: 20, maxKeys: 100_000 } as const;
+
+/** The digest that a site has signed, and that of the body which came. */
+const bodies = new WeakMap<FastifyRequest, { readonly signed: string; received: string }>();
+
+const unsigned = (why: string) =>
+  new ArcticError(
+    'UNAUTHORIZED',
+    `the request of a limited member ${why}. Nothing was changed; send it again.`,
+  );
 
 /** The oldest that answers, so that two requests do not race. */
 function decidingMember({ views, peerSide, identity }: ApiContext): PeerView {
@@ -67,11 +82,34 @@ function arrival({ log, clock }: ApiContext, origin: PeerId, seq: number): Promi
 }
 
 /** The full member's side. The result gives the caller of a request that a limited member has signed. */
-export function createSiteDesk({ views, clock }: ApiContext) {
+export function createSiteDesk({ views, clock, log }: ApiContext) {
   const budget = createRateLimit(BUDGET, { clock });
-  return (site: PeerId, request: FastifyRequest, access: Access, address: string): Caller => {
+  const requests = createRateLimit(REQUESTS, { clock });
+  const hops = createUsedHops({ log, clock });
+  return async (
+    hop: SignedHop,
+    request: FastifyRequest,
+    access: Access,
+    address: string,
+  ): Promise<Caller> => {
+    const site = hop.from;
     if (access.forSites === undefined)
       throw limitedRefusal(views, site, 'may ask other members only about services');
+    const { name, public_key, agent_version } = requirePeer(views, site);
+    // Only the site itself can state an older version. That gains it nothing, because it may sign any body.
+    if (supports(agent_version, 'siteProofs') || request.headers[PROOF_HEADER] !== undefined) {
+      const signed = readProof(public_key, request.headers);
+      if (signed === undefined) throw unsigned('lacks the signature of its body and headers');
+      bodies.set(request, { signed, received: digestOfBody('') });
+    }
+    const isChange = access.forSites === 'change';
+    if (hops.has(hop, isChange)) throw unsigned('counts once, and this one was received before');
+    if (requests.take(site) > 0)
+      throw new ArcticError(
+        'RATE_LIMITED',
+        `${name} sends more than ${REQUESTS.perSecond} requests a second; try again later.`,
+      );
+    await hops.add(hop, isChange);
     const named = parseClientId(request.headers[CLIENT_HEADER]);
     return {
       kind: 'site',
@@ -88,6 +126,18 @@ export function createSiteDesk({ views, clock }: ApiContext) {
       },
     };
   };
+}
+
+/** The parser of JSON calls this with the text that it got. */
+export function noteBody(request: FastifyRequest, body: string): void {
+  const digests = bodies.get(request);
+  if (digests !== undefined) digests.received = digestOfBody(body);
+}
+
+/** `preValidation`: also runs for a request whose body was left out. */
+export async function requireSignedBody(request: FastifyRequest): Promise<void> {
+  const digests = bodies.get(request);
+  if (digests?.received !== digests?.signed) throw unsigned('has another body than the member signed');
 }
 
 /** `onSend`: tells the site how far it has to catch up. */

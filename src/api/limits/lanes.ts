@@ -133,19 +133,23 @@ function laneOf({ query, headers, routeOptions }: FastifyRequest, usual: LaneNam
 
 /** The result puts a route into the lane of its operation. A request waits after it is authorised and before its body is read. */
 export function createLanes(deps: Deps): (route: RouteOptions, operation: Operation) => void {
-  const lanes = new Map<LaneName, ReturnType<typeof createLane>>();
-  return (route, { lane: usual }) => {
-    if (usual === undefined) return;
+  const lanes = new Map<string, ReturnType<typeof createLane>>();
+  return (route, { lane: usual, forSites }) => {
+    if (usual === undefined && forSites === undefined) return;
     const laneFor = (request: FastifyRequest) => {
-      const name = laneOf(request, usual);
-      const lane = lanes.get(name) ?? createLane(name, deps);
-      lanes.set(name, lane);
+      const site = request.caller?.site?.id;
+      const name = site === undefined ? usual && laneOf(request, usual) : 'site';
+      if (name === undefined) return undefined;
+      const lane = lanes.get(site ?? name) ?? createLane(name, deps);
+      lanes.set(site ?? name, lane);
       return lane;
     };
     const { handler } = route;
-    const enter = async (request: FastifyRequest, reply: FastifyReply) => laneFor(request).enter(reply);
+    const enter = async (request: FastifyRequest, reply: FastifyReply) => laneFor(request)?.enter(reply);
     route.preParsing = [route.preParsing ?? [], enter].flat();
-    route.handler = (request, reply) =>
-      laneFor(request).run(reply, () => handler.call(request.server, request, reply));
+    route.handler = (request, reply) => {
+      const handle = () => handler.call(request.server, request, reply);
+      return laneFor(request)?.run(reply, handle) ?? handle();
+    };
   };
 }

@@ -15,6 +15,8 @@ export const LANES = {
   past: { slots: 2, waitSeconds: 20, of: 'requests for past states' },
   export: { slots: 4, waitSeconds: 20, of: 'exports and checks of the whole log' },
   stream: { slots: 100, waitSeconds: 8, of: 'event streams' },
+  /** Each limited member has one of its own, for all its requests. */
+  site: { slots: 2, waitSeconds: 20, of: 'requests of one limited member' },
 } as const;
 
 export type LaneName = keyof typeof LANES;

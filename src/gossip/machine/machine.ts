@@ -27,6 +27,7 @@ import { type Clones, createClones } from './clones.ts';
 import { cannotChange, type JoinCommand, type MachineDeps, once, SYSTEM } from './core.ts';
 import { createExchange } from './exchange.ts';
 import { createForks } from './forks.ts';
+import { givenNames, mayTakeName } from './given-names.ts';
 import { createHearsay } from './hearsay.ts';
 import { createHistory, lagOf } from './history.ts';
 import { createHolding } from './holding.ts';
@@ -282,7 +283,16 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     clockReason,
   });
 
+  let namesDue = true;
+  const reviewNames = (): void => {
+    if (!namesDue || isLimited(views, identity.peerId) || appendReason() !== undefined) return;
+    namesDue = false;
+    const events = givenNames(deps);
+    if (events.length > 0) record(events);
+  };
+
   const onAppended = (events: readonly AnyEvent[]): void => {
+    namesDue ||= events.some(mayTakeName);
     ownHistory.appended(events);
     history.appended(events);
     exchange.note(events);
@@ -298,6 +308,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     clock.after(0, () => {
       flushDue = false;
       if (!running || leaving) return;
+      reviewNames();
       exchange.flush();
       if (membership.review()) membership.tick();
     });
@@ -320,6 +331,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
       forks.review();
       orphans.review();
     }
+    reviewNames();
     witnessing.tick();
     reach.tick();
     sightings.tick();
