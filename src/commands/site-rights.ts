@@ -7,8 +7,8 @@ import { destinationOf, isWithin } from '../../events/net/route-choice.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
 import { looksReserved, shapeOf } from '../../events/text/free-name.ts';
 import type { Views } from '../../projections/views.ts';
-import { requiringUnlocked } from './locks.ts';
 import { limitedRefusal, requireLicense } from './gate.ts';
+import { requiringUnlocked } from './locks.ts';
 import { requirePeer } from './peers.ts';
 
 /** Linux connects these addresses to its own loopback. An exit dials them only for a route that names them. */

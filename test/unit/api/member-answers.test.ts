@@ -112,8 +112,8 @@ t.test('the answers of a limited member', async (t) => {
   await t.test('a member speaks only for its own end of its own services', async (t) => {
     const since = new Date(hq.clock.now()).toISOString();
     const deviations = [
-      { side: 'entry', outcome: 'unencrypted', count: 111, since },
-      { side: 'exit', outcome: 'unencrypted', count: 222, since },
+      { side: 'entry', outcome: 'unencrypted', count: 111, since, sample: null, suspect: null },
+      { side: 'exit', outcome: 'unencrypted', count: 222, since, sample: null, suspect: null },
     ];
     rule = (path, honest) => {
       if (path !== '/v1/services') return honest;

@@ -1,5 +1,6 @@
 import t from 'tap';
 import type { PeerId, Position, ServiceId } from '../../../events/brand.ts';
+import { checkForm } from '../../../events/gate/gate.ts';
 import type { LogReader } from '../../../events/log/contract.ts';
 import { createChanges } from '../../../projections/history/change.ts';
 import { desiredThen } from '../../../projections/history/desired-then.ts';
@@ -36,6 +37,8 @@ function logOf(history: History): LogReader {
     chain: memory.chain,
     chains: memory.chains,
     pages,
+    stored: pages,
+    check: checkForm,
     head: events.length as Position,
     positionAt: (ms: number) =>
       (events.findLast((event) => Number.parseInt(event.hlc, 16) <= ms)?.position ?? 0) as Position,

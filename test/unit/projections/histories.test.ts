@@ -122,15 +122,17 @@ t.test('an event of a newer peer is stored, relayed and shown, and changes nothi
     'as it was written',
   );
   t.match(atOnce(relayed.receiving(newer.origin, keyOf(2), overTheWire(range))), { kind: 'appended' });
-  t.equal(foldDigest(ours.read({})), foldDigest([]), 'nothing of it is guessed');
+  const stored = [...ours.stored({})].flat() as AnyEvent[];
+  t.same(ours.read({}), [], 'no reader gets it');
+  t.equal(foldDigest(stored), foldDigest([]), 'nothing of it is guessed');
   const fold = new Fold();
-  for (const event of ours.read({})) fold.apply(event);
+  for (const event of stored) fold.apply(event);
   t.equal(fold.forks.size, 0, 'nor is anything of its origin left out for it');
   t.equal(ours.entityVersion('svc_01JD0000000000000000000009'), 1);
   t.doesNotThrow(() => expectTypes(['tariff.changed', 'route.added'], ours), 'it can be looked for');
   t.throws(() => expectTypes(['tariff.changes'], ours), { code: 'INVALID_REQUEST' });
   t.same(
-    ours.read({}).map((event) => describeEvent(event)),
+    stored.map((event) => describeEvent(event)),
     [
       'tariff.changed of tar_1 (of a newer Arctic): currency=EUR, per_gb=2',
       'service.created of svc_01JD0000000000000000000009 (version 9, of a newer Arctic): name=x, shape=round',

@@ -63,8 +63,8 @@ let read = 0;
 /** The log, counting the events that are read. */
 const counting = (source: Log): Log => ({
   ...source,
-  *pages(filter, options) {
-    for (const page of source.pages(filter, options)) {
+  *stored(filter, options) {
+    for (const page of source.stored(filter, options)) {
       read += page.length;
       yield page;
     }
