@@ -87,6 +87,7 @@ export async function withEntries(
     ...far.flatMap(({ name, answer }) => answer.access.filter(({ source_peer }) => source_peer === name)),
   ];
   const hubs = await hubsOf(client, query, own, replies, exitReplies);
+  noteSilent(context, hubs.replies, 'the way through hubs of the traffic that entered at');
   noteSilent(
     context,
     [...new Map(hubs.unknown.map(({ entry: name, detail }) => [name, { name, error: detail }])).values()],
@@ -125,21 +126,19 @@ async function hubsOf(
 ) {
   const answering = (replies: readonly Reply<History>[]) =>
     replies.filter(({ answer }) => answer?.periods !== undefined);
-  const all = await Promise.all(
-    matches
-      .filter(({ kind }) => kind === 'service')
-      .flatMap(({ id }) =>
-        answering(entries).map(({ peer_id, is_local }) =>
-          askHubs(
-            client,
-            is_local ? client : client.member(peer_id),
-            { service_id: id, since, until },
-            answering(exits),
-          ),
-        ),
-      ),
+  const services = matches.filter(({ kind }) => kind === 'service');
+  const asked = services.length === 0 ? [] : answering(entries);
+  const replies = await askMembers(client, asked, (entry) =>
+    Promise.all(
+      services.map(({ id }) => askHubs(client, entry, { service_id: id, since, until }, answering(exits))),
+    ),
   );
-  return { periods: all.flatMap(({ periods }) => periods), unknown: all.flatMap(({ unknown }) => unknown) };
+  const all = replies.flatMap(({ answer }) => answer ?? []);
+  return {
+    replies,
+    periods: all.flatMap(({ periods }) => periods),
+    unknown: all.flatMap(({ unknown }) => unknown),
+  };
 }
 
 /** The hosts whose own state `access` shows. The asked host stands in for an entry that gave no answer. */
