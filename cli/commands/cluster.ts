@@ -126,8 +126,8 @@ export const init: Run = async (context, input) => {
 export const resume: Run = async (context) => {
   const client = await context.hostClient();
   await context.confirm(
-    `Accept changes on ${await askedHostText(client)} without a member? If a member with newer events of that host returns, ` +
-      'the host must be bootstrapped again and loses its changes since the backup.',
+    `Accept changes on ${await askedHostText(client)} without the members that have not answered? ` +
+      'If one returns with newer events of that host, the history forks, and the changes of one side are lost.',
   );
   const answer = await client.post('/v1/cluster/resume', { body: {} });
   await context.output.either(answer, () =>

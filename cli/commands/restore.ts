@@ -143,7 +143,7 @@ export const restore: Run = async (context, input) => {
       ],
     );
     note(
-      "This host refuses changes until it has fetched its newer events from a member. If no member is left, run 'arctic cluster resume'.",
+      "This host refuses changes until its members have returned its newer events; 'arctic status' names the silent ones. If they are gone for good, run 'arctic cluster resume'.",
     );
     if (occupant !== 'same' && address !== undefined)
       note(await signInAfterRestore({ context, url, configDir }, wasActive || starts));

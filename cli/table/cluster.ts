@@ -61,13 +61,31 @@ export const CLUSTER: Group = {
     },
     {
       name: 'cluster resume',
-      summary: 'Let a restored host accept changes when no member is left.',
+      summary: 'Let a restored host accept changes without the members that are gone.',
       description:
-        'A restored host refuses changes until it has fetched its newer events from a member. Use this command ' +
-        'only if all other members are permanently lost. If a member returns with such events, the history forks.',
-      examples: [{ line: 'arctic cluster resume', says: 'after restoring the last host of a cluster' }],
+        "A restored host refuses changes until its members have answered, and 'arctic status' names the silent ones. Use this " +
+        'command only if those are permanently lost. If one returns with newer events of this host, the history forks.',
+      examples: [{ line: 'arctic cluster resume', says: 'a branch is gone for good' }],
       json: { api: 'Resumed' },
       load: async () => (await import('../commands/cluster.ts')).resume,
+    },
+    {
+      name: 'cluster rewind',
+      summary: "End a fork of this host's own history.",
+      description:
+        'A host that was changed after its return to a snapshot has two histories. This command drops the changes made since ' +
+        'that return, lists them, and restarts the agent, which then fetches the history that the members hold. The former ' +
+        'log is kept in DATA_DIR. Limited members that hold the dropped changes rewind by themselves. A rewind resets open connections.',
+      flags: [
+        {
+          name: 'members',
+          type: 'boolean',
+          summary: "Keep this host's history, and drop that of the members. Only on the only full member.",
+        },
+      ],
+      examples: [{ line: 'arctic cluster rewind', says: "when 'arctic doctor' reports own-history-forked" }],
+      json: { api: 'Rewound' },
+      load: async () => (await import('../commands/rewind.ts')).rewind,
     },
     {
       name: 'cluster init',

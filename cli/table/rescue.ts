@@ -31,7 +31,7 @@ export const RESTORE: Group = {
         'Verifies the whole backup, then moves the existing files aside. It stops and restarts the systemd unit; ' +
         'stop any other agent yourself. On a new machine it also brings back the settings and the certificate, starts ' +
         'the unit, and creates a credential for you. The agent refuses changes until it has fetched its newer events ' +
-        "from a member. If no member is left, run 'arctic cluster resume'.",
+        "from its members. If some are gone for good, run 'arctic cluster resume'.",
       args: [{ name: 'FILE', required: true, summary: "Archive of 'arctic backup'.", completes: 'file' }],
       flags: [
         {

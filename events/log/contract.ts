@@ -69,6 +69,14 @@ export type PinnedChain = ChainHead & { readonly publicKey: string };
 /** From which of its `config` sequence numbers on nothing of an origin counts, because it signed two histories. */
 export type Forks = ReadonlyMap<PeerId, number>;
 
+/** The `config` events of one origin from a number on, which a rewound log leaves out. */
+export interface Cut {
+  readonly origin: PeerId;
+  readonly seq: number;
+  /** Values of `meta` that change with it. */
+  readonly meta: Readonly<Record<string, string>>;
+}
+
 export interface PageOptions {
   /** Newest first. */
   readonly reverse?: boolean;

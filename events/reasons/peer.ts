@@ -13,6 +13,8 @@ const TEXTS = {
   silent: 'it does not answer',
   unverified: 'its answers do not verify',
   stopped: 'the peer announced that it stops',
+  receives_nothing: 'it answers, but the changes of this host do not arrive there',
+  other_history: 'it holds another history of this host, so it receives no changes',
   same_private_address: 'it does not answer, and this host has the same private address',
   invalid_signature: 'invalid signature',
   license_mismatch: 'license mismatch',

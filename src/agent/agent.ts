@@ -2,6 +2,7 @@
 import { release } from 'node:os';
 import { join } from 'node:path';
 import type { Logger } from 'pino';
+import type { Cut } from '../../events/log/contract.ts';
 import { loadGuard } from '../host/cleanup.ts';
 import { prepareDirectories, requireNetAdmin } from '../host/requirements.ts';
 import { loadFault } from '../installation.ts';
@@ -27,10 +28,12 @@ export interface StartOptions {
   readonly protocols?: readonly number[];
   /** Keeps connections through a restart. Without it a stop resets them. */
   readonly store?: DescriptorStore | undefined;
+  /** See `MachineDeps.rewind`. */
+  readonly rewind?: (cut: Cut) => string;
 }
 
 export interface RunningAgent {
-  stop(reason: string): Promise<void>;
+  stop(reason: string, options?: { readonly handsOver: boolean }): Promise<void>;
 }
 
 /** Starts every part of the agent. Throws an ArcticError that says what is wrong; then nothing is left running. */
@@ -63,7 +66,7 @@ async function assemble(
   options: StartOptions,
 ): Promise<RunningAgent> {
   const core = await openCore(settings, logger, undo, options.verify ?? 'tail');
-  const peering = await wirePeering(core, options.protocols);
+  const peering = await wirePeering(core, options);
   const handover = wireHandover(core, options.store);
   const measuring = wireMeasurements(core);
   const engines = await startEngines(core, peering, handover);
@@ -108,10 +111,10 @@ async function assemble(
   }
 
   return {
-    async stop(reason) {
+    async stop(reason, { handsOver } = { handsOver: true }) {
       logger.info({ reason }, 'stopping');
       recordStop(reason);
-      handover.allow();
+      if (handsOver) handover.allow();
       await undo.run();
       logger.info('stopped');
     },

@@ -11,7 +11,7 @@ import { createTunnelEngine } from '../engines/iptun/engine.ts';
 import { createDataPlaneTries } from '../engines/reach/port-probes.ts';
 import { createTunnelPort } from '../engines/reach/tunnel-port.ts';
 import type { TproxyEngine } from '../engines/tproxy/contract.ts';
-import { createGossip, type GossipService } from '../gossip/gossip.ts';
+import { createGossip, type GossipDeps, type GossipService } from '../gossip/gossip.ts';
 import { createHistoryMark } from '../gossip/history-mark.ts';
 import type { Report } from '../gossip/machine/core.ts';
 import { createMembershipWatch } from '../gossip/membership-watch.ts';
@@ -29,7 +29,10 @@ import { watchWaitingFlows } from './waiting-flows.ts';
 
 export type Peering = Awaited<ReturnType<typeof wirePeering>>;
 
-export async function wirePeering(core: Core, protocols: readonly number[] | undefined) {
+export async function wirePeering(
+  core: Core,
+  { protocols, rewind }: Pick<GossipDeps, 'protocols' | 'rewind'>,
+) {
   const { settings, logger, undo, clock, random, version, addon, kernel } = core;
   const { identity, log, projections, views, licenseTrust } = core;
   const scheme: 'http' | 'https' = settings.tls === undefined ? 'http' : 'https';
@@ -142,6 +145,7 @@ export async function wirePeering(core: Core, protocols: readonly number[] | und
         onSilent: uplinks.race.doubt,
       },
       uplinkHosts,
+      rewind,
       ...(protocols === undefined ? {} : { protocols }),
       dataPlane: { ...tries.plane, inUse: addresses.inUse },
     },

@@ -7,10 +7,11 @@ import { mayPass } from '../host/requirements.ts';
 import { loadFault } from '../installation.ts';
 import { loadAddon } from '../native/addon.ts';
 import { readSettings } from '../settings.ts';
-import { type RunningAgent, type StartOptions, startAgent } from './agent.ts';
+import type { RunningAgent, StartOptions } from './agent.ts';
 import { type DescriptorStore, openDescriptorStore } from './descriptor-store.ts';
 import { boundHeapGrowth, returnFreedMemory } from './heap.ts';
 import { createLogger, PRIORITY, writesToJournal } from './logging.ts';
+import { startRuns } from './runs.ts';
 import { reportToSystemd } from './systemd-notify.ts';
 
 /** Between two starts where the first was refused for what may pass. The unit gives up after five ends in ten seconds. */
@@ -67,7 +68,7 @@ export async function runAgent(
       stream: process.stderr,
       journal,
     });
-    agent = await startAgent(settings, logger, { ...options, store });
+    agent = await startRuns(settings, logger, { ...options, store });
   } catch (error) {
     store?.closeUnclaimed();
     releaseTermination();

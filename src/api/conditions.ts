@@ -145,6 +145,7 @@ export function factsOf(context: ApiContext): Facts {
     membership: {
       local: own?.membership ?? 'member',
       ...(own?.forked_at === undefined ? {} : { forkedAt: own.forked_at }),
+      foundForkAt: context.peerSide.ownFork(),
       ...(hold === undefined ? {} : { hold }),
       setAside: views.peers
         .list()
@@ -160,7 +161,7 @@ export function factsOf(context: ApiContext): Facts {
       .filter((peer) => isMember(peer) && peer.id !== identity.peerId)
       .map((peer) => {
         const status = peerStatus(context, peer);
-        const { unwritable, stalled } = context.peerSide.observed(peer.id);
+        const { unwritable, stalled, forked } = context.peerSide.observed(peer.id);
         const rewrote = rewrites.get(peer.id);
         return {
           id: peer.id,
@@ -183,6 +184,7 @@ export function factsOf(context: ApiContext): Facts {
           rewrote: rewrote || null,
           unwritable: unwritable === true,
           stalled: stalled ?? null,
+          reportsFork: forked === true,
           heardBy: status.heard_by,
           reachedBy: status.reached_by,
         };

@@ -10,6 +10,7 @@ import { licenseStateAt, nextLicenseChange } from '../commands/license-state.ts'
 import { forkedReason, isMember, setAsideReason } from '../commands/peers.ts';
 import { interfaceNameOf } from '../commands/services.ts';
 import type { Path } from '../desired-state/contract.ts';
+import type { PeerObservation } from '../gossip/contract.ts';
 import type { Finding } from '../health/contract.ts';
 import type { ApiContext } from './context.ts';
 import { lazyList } from './http/json.ts';
@@ -21,10 +22,16 @@ type TunnelsNow = ReturnType<TunnelSide['stats']>['peers'];
 const ownFingerprint = ({ options: { tls } }: ApiContext): string | null =>
   tls === undefined ? null : new X509Certificate(tls.cert).fingerprint256;
 
+/** A peer that answers but receives nothing is not shown as active. */
+const shownOf = (observed: PeerObservation): PeerObservation =>
+  observed.state === 'active' && observed.cut_off !== undefined
+    ? { ...observed, state: 'unreachable', reason: observed.cut_off.text, reason_code: observed.cut_off.code }
+    : observed;
+
 /** Resources as SPEC section 4 has them: what the log says, joined with what this host observes. */
 export function peerResource(context: ApiContext, peer: PeerView) {
   const isLocal = peer.id === context.identity.peerId;
-  const observed = context.peerSide.observed(peer.id);
+  const observed = shownOf(context.peerSide.observed(peer.id));
   return {
     id: peer.id,
     name: peer.name,
@@ -91,7 +98,7 @@ function reasonOf(
 /** A peer as `cluster status` shows it. */
 export function peerStatus(context: ApiContext, peer: PeerView) {
   const resource = peerResource(context, peer);
-  const observed = context.peerSide.observed(peer.id);
+  const observed = shownOf(context.peerSide.observed(peer.id));
   const { log, projections } = context;
   return {
     ...resource,

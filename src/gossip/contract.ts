@@ -2,7 +2,7 @@ import type { PeerId } from '../../events/brand.ts';
 import type { Actor } from '../../events/envelope.ts';
 import type { InventoryItem } from '../../events/inventory.ts';
 import type { DataEndpoint, DataPort } from '../../events/net/data-ports.ts';
-import type { PeerReasonCode } from '../../events/reasons/peer.ts';
+import type { PeerReason, PeerReasonCode } from '../../events/reasons/peer.ts';
 import type { AdmissionTerms } from '../commands/contract.ts';
 
 /** What the API, the agent and the engines see of the peer-to-peer side. */
@@ -32,6 +32,14 @@ export interface Gossip {
    * @throws ArcticError while a member holds newer events of this host, or has not been tried yet
    */
   resume(context: { readonly actor: Actor; readonly correlationId: string }): boolean;
+  /**
+   * Ends a fork of this host's own history. `host`: the agent starts again without its own version. `members`: they drop theirs.
+   * @throws ArcticError when a full member has published the fork
+   */
+  rewind(
+    who: 'host' | 'members',
+    context: { readonly actor: Actor; readonly correlationId: string },
+  ): Rewound;
   /** One round with everybody, now: handshakes that are due, digests, pulls. Resolves when done or after `timeoutMs`. */
   sync(timeoutMs?: number): Promise<void>;
   clones(): CloneReport;
@@ -45,6 +53,13 @@ export interface Gossip {
   handle(request: PeerRequest): Promise<PeerResponse>;
   /** Tells the peers we go, before `stop`. */
   leave(): Promise<void>;
+}
+
+export interface Rewound {
+  /** The number of the first event that is dropped; null without a fork. */
+  readonly from_seq: number | null;
+  /** The directory that gets the present log; null when this host drops nothing. */
+  readonly aside: string | null;
 }
 
 /** Both fields are null when the other agent is too old to list its cluster. */
@@ -91,6 +106,10 @@ export interface PeerObservation {
   /** This host if it hears the peer, else the members that do. Null or absent: unknown. */
   readonly heard_by?: readonly PeerId[] | null;
   readonly stalled?: Stall;
+  /** The peer reports a second history of its own. */
+  readonly forked?: boolean;
+  /** Why the peer receives no changes, although it answers. */
+  readonly cut_off?: PeerReason | undefined;
   /** How requests reach the peer's API. Null or absent: they do not. */
   readonly reached_by?: 'direct' | 'held' | 'member' | null;
   /** The members that pass them on. */

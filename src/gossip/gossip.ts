@@ -70,6 +70,7 @@ export interface GossipDeps {
     readonly onSilent?: (host: string) => void;
   };
   readonly uplinkHosts?: MachineDeps['uplinkHosts'];
+  readonly rewind?: MachineDeps['rewind'];
   /** Another way to the peers than HTTP, in tests. */
   readonly transport?: HttpTransport;
 }
@@ -101,6 +102,7 @@ export interface GossipService extends Gossip {
   wake(peer: PeerId): void;
   /** Why `config` events must not be appended here now; undefined while they may. */
   holdReason(): string | undefined;
+  ownFork: Machine['ownFork'];
   /** Throws UNAVAILABLE with that reason. To be asked before every write. */
   requireAppendable(): void;
 }
@@ -180,6 +182,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
       ...(deps.protocols === undefined ? {} : { protocols: deps.protocols }),
       ...(deps.dataPlane === undefined ? {} : { dataPlane: deps.dataPlane }),
       ...(deps.uplinkHosts && { uplinkHosts: deps.uplinkHosts }),
+      ...(deps.rewind && { rewind: deps.rewind }),
       ...(deps.witness === undefined ? {} : { witness: deps.witness }),
       ...(deps.damp === undefined ? {} : { damp: deps.damp }),
       ...(deps.mark === undefined ? {} : { mark: deps.mark }),
@@ -266,6 +269,8 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
     clones: machine.clones.report,
     reconnect: () => transport.reconnect(),
     resume: machine.resume,
+    rewind: machine.rewind,
+    ownFork: machine.ownFork,
     observed: (peer) => machine.observed(peer),
     held,
     findWay: (peer) => new Promise<Way>((resolve) => writes.whenFree(() => machine.findWay(peer, resolve))),

@@ -115,6 +115,10 @@ const State = Type.Object({
   projection: Type.Union([Hash, Type.Null()]),
   /** The sender could not store the last events that it received. */
   unwritable: Type.Optional(Type.Boolean()),
+  /** The sender has found a second history of its own, and waits for its operator. */
+  forked: Type.Optional(Type.Boolean()),
+  /** The first events of the sender's histories that were given up, by number and hash (machine/rewind.ts). */
+  abandoned: Type.Optional(Type.Array(Type.Tuple([Seq, Hash]), { maxItems: 64 })),
   /** The sender cannot dial the receiver, and asks it to hold connections. */
   hold: Type.Optional(Type.Boolean()),
   /** Peers that the sender cannot reach, not even through a member. Even an empty list asks for `passes`. */

@@ -205,6 +205,17 @@ export const REACH_ANSWERING = 2 * REACH_LIMIT;
 export const LAST_WAIT = 18_000;
 /** How long the side that was asked to join holds on to the other one until the log says that it is a member, ms. */
 export const JOIN_LIMIT = 30_000;
+/**
+ * A stranger that calls itself a member (machine/recall.ts): how many at once, and the requests of each within JOIN_LIMIT. The
+ * parts of the largest transaction take 40. Both limits begin again after RECALL_PROGRESS verified events.
+ */
+export const MAX_RECALLS = 4;
+export const RECALL_REQUESTS = 64;
+export const RECALL_PROGRESS = 100;
+/** How long a stranger is refused after its history did not admit it, ms: above its UNKNOWN_TRIES, after which it asks to join. */
+export const recallHoldDown = (heartbeat: number): number => 60 * heartbeat;
+/** Within this time a member that has lost this host dials it again, ms: `retryUnreachable`, its jitter and a handshake. */
+export const dialIn = (heartbeat: number): number => 8 * heartbeat;
 /** Refused joins that become events each minute. Further ones reach only the agent's log, so a stranger cannot fill the disk. */
 export const REFUSALS_A_MINUTE = 10;
 /** How long a host reports a clone after its last probe, ms; a clone probes every 30 s. */

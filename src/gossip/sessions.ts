@@ -24,6 +24,8 @@ export interface Session {
   sent: number;
   /** The other side has shown that it holds the session too; until then nothing is sent under it. */
   confirmed: boolean;
+  /** The peer is no member yet. The session carries no traffic. */
+  readonly isProbation?: boolean;
   /** Monotonic time at which it ends; undefined while it is the current one. */
   endsAt: number | undefined;
 }
@@ -116,16 +118,18 @@ export function createSessions(deps: { readonly local: PeerId; readonly monotoni
   };
 
   const carrierSession = (session: Session | undefined): CarrierKey | undefined =>
-    session && {
-      sessionId: session.id,
-      peerId: session.peerId,
-      key: session.keys.carrier,
-      initiator: session.side === 'initiator',
-      version: session.version,
-      resumes: supports(session.version, 'resumption'),
-      chacha: supports(session.version, 'chacha'),
-      paths: supports(session.version, 'uplinks'),
-    };
+    session === undefined || session.isProbation
+      ? undefined
+      : {
+          sessionId: session.id,
+          peerId: session.peerId,
+          key: session.keys.carrier,
+          initiator: session.side === 'initiator',
+          version: session.version,
+          resumes: supports(session.version, 'resumption'),
+          chacha: supports(session.version, 'chacha'),
+          paths: supports(session.version, 'uplinks'),
+        };
 
   return {
     add(session) {

@@ -250,6 +250,8 @@ export interface TrustFacts {
 }
 
 export interface MembershipFacts {
+  /** The number at which this host itself has found a second history of its own. */
+  readonly foundForkAt?: number | undefined;
   /** What this host is to its cluster. */
   readonly local: 'member' | 'left' | 'removed' | 'set_aside';
   /** Its key signed two histories: from this event of its own on nothing of it counts. */
@@ -294,6 +296,8 @@ export interface PeerFacts {
   readonly unwritable?: boolean;
   /** Null: events pass. Only the agent can tell. */
   readonly stalled?: Stall | null;
+  /** It has found a second history of its own, which no member has published. */
+  readonly reportsFork?: boolean;
   /** Ids of the members that hear it. Null or absent: unknown. */
   readonly heardBy?: readonly string[] | null;
   /** Of its agent. Null or absent: unknown. */

@@ -14,6 +14,7 @@ import { examineLightly } from './light.ts';
 export interface MemoryLog extends GossipLog {
   /** Everything held, by position. */
   readonly events: readonly AnyEvent[];
+  readonly stored: ReadonlyMap<string, string>;
   /** The log as it was at a position: what a restored backup holds. */
   before(position: number): readonly AnyEvent[];
 }
@@ -23,6 +24,7 @@ export function createMemoryLog(
   options: {
     readonly origin: PeerId;
     readonly restored?: readonly AnyEvent[];
+    readonly meta?: ReadonlyMap<string, string>;
     /** Takes content and signatures as they are (light.ts). */
     readonly light?: boolean;
   },
@@ -32,7 +34,7 @@ export function createMemoryLog(
   const ids = createIds(deps);
   const events: AnyEvent[] = [...(options.restored ?? [])];
   const chains = new Map<string, AnyEvent[]>();
-  const meta = new Map<string, string>();
+  const meta = new Map(options.meta);
   const keys = new Map<string, ReturnType<typeof publicKeyObject>>();
   const listeners = new Set<(events: readonly AnyEvent[]) => void>();
   const chain = (of: PeerId, stream: Stream): AnyEvent[] => {
@@ -75,6 +77,7 @@ export function createMemoryLog(
   return {
     origin,
     events,
+    stored: meta,
     get head() {
       return events.length as Position;
     },

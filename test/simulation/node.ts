@@ -1,7 +1,8 @@
-import type { ClusterId, CustomerId, LicenseId, PeerId } from '../../events/brand.ts';
+import type { ClusterId, CustomerId, LicenseId, PeerId, Position } from '../../events/brand.ts';
 import type { Clock, Random } from '../../events/clock.ts';
 import type { AnyEvent, AnyNewEvent, StoredEvent } from '../../events/envelope.ts';
 import { createIds } from '../../events/ids.ts';
+import type { Cut } from '../../events/log/contract.ts';
 import { createSigner, type Signer } from '../../events/proof/ed25519.ts';
 import { peerIdOf } from '../../events/proof/peer-id.ts';
 import { Fold } from '../../projections/fold.ts';
@@ -88,6 +89,12 @@ const following = (fold: () => Fold): Views => ({
   },
 });
 
+export interface Disk {
+  readonly events: readonly AnyEvent[];
+  readonly meta: ReadonlyMap<string, string>;
+  readonly marked: Mark | undefined;
+}
+
 /** What a host needs of the world it lives in. */
 interface Surroundings {
   readonly time: VirtualTime;
@@ -118,6 +125,7 @@ export class Node {
   views = new Fold();
   machine: Machine | undefined;
   reports: string[] = [];
+  rewinds = 0;
   /** Beside the log: a restored copy of the log leaves it as it is. */
   marked: Mark | undefined;
   readonly #mark: HistoryMark = {
@@ -160,10 +168,10 @@ export class Node {
     return this.machine;
   }
 
-  #openLog(restored: readonly AnyEvent[]): MemoryLog {
+  #openLog(restored: readonly AnyEvent[], meta: ReadonlyMap<string, string> = new Map()): MemoryLog {
     const deps = { signer: this.signer, clock: this.#clock, random: this.#world.random };
     const log = createMemoryLog(
-      { origin: this.peerId, restored, light: this.#world.light !== undefined },
+      { origin: this.peerId, restored, meta, light: this.#world.light !== undefined },
       deps,
     );
     this.views = new Fold(undefined, this.trusts);
@@ -250,6 +258,10 @@ export class Node {
         verify: world.light === undefined ? verifyRaw : lightVerify,
         log: this.log,
         mark: this.#mark,
+        rewind: (cut) => {
+          clock.after(0, () => this.#rewind(cut));
+          return 'aside';
+        },
         views,
         transport,
         ...(world.light === undefined ? {} : { security: lightSecurity(world.light) }),
@@ -283,9 +295,40 @@ export class Node {
 
   /** The host comes back with the log as it was at `position`. */
   restore(position: number): void {
+    this.revert({ events: this.log.before(position), meta: new Map(), marked: this.marked });
+  }
+
+  /** Everything on the host's disk now. */
+  disk(): Disk {
+    return { events: [...this.log.events], meta: new Map(this.log.stored), marked: this.marked };
+  }
+
+  /** Stops the host, and puts that on its disk. */
+  revert({ events, meta, marked }: Disk): void {
     this.kill();
-    this.log = this.#openLog(this.log.before(position));
+    this.log = this.#openLog(events, meta);
+    this.marked = marked;
     this.#digest = undefined;
+  }
+
+  /** As `arctic restore` on a new machine. */
+  restoreBackup(backup: Disk): void {
+    this.revert({ ...backup, marked: undefined });
+    const data = { backup_created_at: '2026-01-01T00:00:00.000Z', position: this.log.head };
+    this.append({ type: 'log.restored', entity: this.peerId, data });
+    this.start();
+  }
+
+  #rewind({ origin, seq, meta }: Cut): void {
+    const events = this.log.events
+      .filter((event) => event.stream !== 'config' || event.origin !== origin || event.seq < seq)
+      .map((event, index) => ({ ...event, position: (index + 1) as Position }));
+    this.rewinds += 1;
+    this.restoreBackup({
+      events,
+      meta: new Map([...this.log.stored, ...Object.entries(meta)]),
+      marked: undefined,
+    });
   }
 
   #digest: { readonly head: number; readonly text: string } | undefined;

@@ -12,7 +12,8 @@ import { type Node, SYSTEM_CONTEXT, World } from './world.ts';
 
 export const REACH = ['10.2.0.0/16'];
 
-export function rolesScene(seed: number) {
+/** `isAlone`: `second` stays outside, so `hq` is the only full member. */
+export function rolesScene(seed: number, { isAlone = false } = {}) {
   const world = new World(seed);
   const { random } = world;
   const clock = world.time.clock(() => 0);
@@ -49,7 +50,8 @@ export function rolesScene(seed: number) {
   }
 
   const [hq, second] = [host(), host()];
-  world.join(hq, second);
+  if (isAlone) second.kill();
+  else world.join(hq, second);
   run(hq, (views, at) => decideAdmission(views, true, at));
 
   return {

@@ -126,7 +126,7 @@ export class World {
 
   post(from: Node, options: PostOptions, done: (outcome: PostOutcome) => void): void {
     const { time, random } = this;
-    const endpoint = options.endpoints[0] ?? '';
+    const endpoint = options.endpoints.find((one) => this.#at(one) !== undefined) ?? '';
     const to = this.#at(endpoint);
     const slow = from.slowness + (to?.slowness ?? 0);
     const delay = () =>

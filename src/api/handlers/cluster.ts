@@ -1,4 +1,4 @@
-import { actorName } from '../../../events/text/describe.ts';
+import { actorName, describeEvent } from '../../../events/text/describe.ts';
 import { namesIn } from '../../../projections/names.ts';
 import {
   decideAcquireLock,
@@ -12,12 +12,13 @@ import { evaluate } from '../../health/evaluate.ts';
 import { factsOf } from '../conditions.ts';
 import { type ApiContext, type App, actorOf, commandOf, emptyBody } from '../context.ts';
 import { conditionResource, licenseResource, lockResource, peerStatus } from '../resources.ts';
-import { AcquireLockBody, InitBody } from '../schemas/cluster.ts';
+import { AcquireLockBody, InitBody, RewindBody } from '../schemas/cluster.ts';
 import { overUplinks } from '../traffic/paths.ts';
 import { resumptionOf } from '../traffic/traffic.ts';
 
 /** How long `cluster sync` waits for the gossip round; the round itself goes on. */
 const SYNC_TIMEOUT_MS = 10_000;
+const MAX_DROPPED = 100;
 
 export function clusterEndpoints(app: App, context: ApiContext): void {
   const { views, executor, identity, options, log, projections, clock } = context;
@@ -80,6 +81,17 @@ export function clusterEndpoints(app: App, context: ApiContext): void {
   app.post('/v1/cluster/resume', (request) => {
     const { actor, correlationId } = commandOf(request);
     return { resumed: context.peerSide.resume({ actor, correlationId }) };
+  });
+
+  app.post('/v1/cluster/rewind', { preValidation: emptyBody, schema: { body: RewindBody } }, (request) => {
+    const { actor, correlationId } = commandOf(request);
+    const rewound = context.peerSide.rewind(request.body.members ? 'members' : 'host', {
+      actor,
+      correlationId,
+    });
+    const from = rewound.aside === null ? null : rewound.from_seq;
+    const dropped = from === null ? [] : log.chain(identity.peerId, 'config', from, MAX_DROPPED);
+    return { ...rewound, dropped: dropped.map((event) => describeEvent(event, namesIn(views))) };
   });
 
   const lockAnswer = () => {

@@ -111,3 +111,25 @@ export const Resumed = Type.Object(
   { resumed: Type.Boolean({ description: 'False: the host was not waiting for a member.' }) },
   strict,
 );
+export const RewindBody = Type.Object(
+  {
+    members: Type.Optional(
+      Type.Boolean({ description: "Keep this host's history, and drop that of the members." }),
+    ),
+  },
+  strict,
+);
+export const Rewound = Type.Object(
+  {
+    from_seq: Type.Union([Type.Integer({ minimum: 1 }), Type.Null()], {
+      description: 'The number of the first dropped event. Null: the host knows no second history.',
+    }),
+    aside: Type.Union([Type.String(), Type.Null()], {
+      description: 'The directory that keeps the present log. Null: this host drops nothing.',
+    }),
+    dropped: Type.Array(Type.String(), {
+      description: 'The first 100 events that this host drops, in words.',
+    }),
+  },
+  strict,
+);

@@ -1,6 +1,14 @@
 import { Type } from 'typebox';
 import { ChangesAnswer } from './changes.ts';
-import { ClusterIdentity, ClusterStatus, InitAnswer, LockAnswer, Resumed, Triggered } from './cluster.ts';
+import {
+  ClusterIdentity,
+  ClusterStatus,
+  InitAnswer,
+  LockAnswer,
+  Resumed,
+  Rewound,
+  Triggered,
+} from './cluster.ts';
 import { Credential, NewCredential, RotatedCredential, SharedCredential } from './credentials.ts';
 import { Drift, DriftThen } from './drift.ts';
 import { EventList, EventWithOutcome } from './events.ts';
@@ -367,10 +375,17 @@ export const OPERATIONS = {
   },
   'POST /v1/cluster/resume': {
     id: 'resumeChanges',
-    summary: 'Let a restored host accept changes when no member is left',
+    summary: 'Let a restored host accept changes without the members that have not answered',
     scope: 'admin',
     suspended: true,
     answers: { 200: Resumed },
+  },
+  'POST /v1/cluster/rewind': {
+    id: 'rewindHistory',
+    summary: "End a fork of this host's own history by dropping one of the two",
+    scope: 'admin',
+    suspended: true,
+    answers: { 200: Rewound },
   },
   'POST /v1/cluster/sync': {
     id: 'syncCluster',

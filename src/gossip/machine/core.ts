@@ -3,7 +3,7 @@ import type { Clock, Random } from '../../../events/clock.ts';
 import type { Actor, AnyNewEvent } from '../../../events/envelope.ts';
 import { ArcticError } from '../../../events/errors.ts';
 import type { InventoryItem } from '../../../events/inventory.ts';
-import type { Log } from '../../../events/log/contract.ts';
+import type { Cut, Log } from '../../../events/log/contract.ts';
 import type { Witness } from '../../../events/proof/witness.ts';
 import type { Work } from '../../../events/slices.ts';
 import type { LicenseDocumentView, Views } from '../../../projections/views.ts';
@@ -34,6 +34,11 @@ export interface MachineDeps {
   readonly write?: (job: Work) => void;
   /** How far this host has signed, kept beside the log; without it a restored copy of the log is only noticed by its peers. */
   readonly mark?: HistoryMark;
+  /**
+   * Starts the agent again, after this tick, with a log that lacks these events. Returns the directory for the present log.
+   * @throws ArcticError when the log cannot be replaced
+   */
+  readonly rewind?: (cut: Cut) => string;
   /** Takes the events of a flapping peer out of those that are about to be appended. */
   readonly damp?: (events: readonly AnyNewEvent[]) => readonly AnyNewEvent[];
   /** Makes and judges checkpoints; without it none are exchanged. */

@@ -3,7 +3,7 @@ import type { AnyEvent } from '../../../events/envelope.ts';
 import type { Work } from '../../../events/slices.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import type { PeerView } from '../../../projections/views.ts';
-import type { Batch, Reply, Request, State, Vector } from '../messages.ts';
+import type { Batch, Parcel, Reply, Request, State, Vector } from '../messages.ts';
 import {
   CLAIM_FOR,
   FAN_OUT,
@@ -15,16 +15,18 @@ import {
   relayRounds,
 } from '../parameters.ts';
 import type { CallResult } from './channel.ts';
+import { createCopies } from './copies.ts';
 import { type MachineDeps, once } from './core.ts';
 import { followGap } from './gap.ts';
 import type { Hearsay } from './hearsay.ts';
 import { type Applied, type History, lagOf, tipsOf } from './history.ts';
 import { type Link, partners, sample } from './links.ts';
 import type { Rest } from './rest.ts';
+import type { Rewinds } from './rewind.ts';
 import type { Tip } from './tips.ts';
 import { createTransfer, type TransferDeps } from './transfer.ts';
 
-export interface ExchangeDeps extends TransferDeps {
+export interface ExchangeDeps extends Omit<TransferDeps, 'withholds'> {
   readonly machine: MachineDeps;
   readonly history: History;
   readonly links: ReadonlyMap<PeerId, Link>;
@@ -33,6 +35,9 @@ export interface ExchangeDeps extends TransferDeps {
   readonly pushAllLimit: number;
   readonly heartbeat: number;
   readonly hearsay: Pick<Hearsay, 'stateFor' | 'told'>;
+  readonly rewinds: Pick<Rewinds, 'stateFor' | 'told'>;
+  /** A peer has returned events of this host that its log lacked. */
+  readonly onReturned: () => void;
   readonly rest: Pick<Rest, 'proposes' | 'pinged' | 'ponged'>;
   /** How long a member must hold on to events of a removed peer before they are taken in, ms. */
   readonly beyondPatience: number;
@@ -54,16 +59,30 @@ export interface Exchange {
   ping(link: Link, done: (result: CallResult) => void): void;
   /** Answers a request of the peer. */
   answering(link: Link, request: Request): Work<Reply>;
+  /** Stores the transactions of the wanted origins that a push completes. */
+  receiving(link: Link, parcel: Parcel, isWanted?: (origin: PeerId) => boolean): Work<readonly Received[]>;
+  /** See copies.ts. */
+  withholds(link: Link): boolean;
   /** The peer says it holds this many of our own events. */
   remembers(link: Link, seq: number): void;
   /** How many of this host's own events another host holds and this one does not. */
   forgotten(): number;
 }
 
+interface Received {
+  readonly origin: PeerId;
+  /** The number of the batch's last event. */
+  readonly last: number;
+  readonly outcome: Applied;
+}
+
 export function createExchange(deps: ExchangeDeps): Exchange {
   const { history, links } = deps;
   const { identity, random, report, log } = deps.machine;
-  const transfer = createTransfer(deps);
+  const copies = createCopies(deps.machine, history, (link) =>
+    markDirty(link, identity.peerId, link.heldOfOurs + 1),
+  );
+  const transfer = createTransfer({ ...deps, withholds: copies.withholds });
   /** Origins being pulled and since when, so that no range is fetched from two peers at once unless the first is slow. */
   const claims = new Map<PeerId, number>();
   const claimed = (): ReadonlySet<PeerId> => {
@@ -88,12 +107,18 @@ export function createExchange(deps: ExchangeDeps): Exchange {
     projection: projectionDigest(),
     ...(unwritable ? { unwritable } : {}),
     ...deps.hearsay.stateFor(link),
+    ...deps.rewinds.stateFor(link),
   });
 
   const noteState = (link: Link, remote: State): void => {
     const now = deps.machine.clock.monotonic();
     link.remote = remote;
     deps.hearsay.told(link, remote);
+    deps.rewinds.told(link, remote);
+    if (remote.digest === history.digest()) {
+      copies.same(link);
+      link.compared = true;
+    }
     link.differsSince = remote.digest === history.digest() ? undefined : (link.differsSince ?? now);
     // Most differences end within a heartbeat, and need no search through every origin.
     link.gap =
@@ -148,6 +173,10 @@ export function createExchange(deps: ExchangeDeps): Exchange {
     if (last !== undefined) raise(link, origin, last.seq, last.hash);
     try {
       const outcome = yield* history.applying(link.peer, batch, by === 'pull' ? granted(link) : undefined);
+      if (origin === identity.peerId) {
+        copies.sent(link, last?.seq ?? 0, outcome);
+        if (outcome.kind === 'appended' && outcome.events.length > 0) deps.onReturned();
+      }
       if (outcome.kind === 'refused')
         report('warn', 'events of a peer were refused', {
           from: link.peer,
@@ -166,6 +195,17 @@ export function createExchange(deps: ExchangeDeps): Exchange {
     } finally {
       receivingFrom = undefined;
     }
+  }
+
+  function* receiving(link: Link, parcel: Parcel, isWanted = (_: PeerId) => true): Work<readonly Received[]> {
+    const received: Received[] = [];
+    for (const batch of transfer.accept(link, parcel)) {
+      const origin = batch.origin as PeerId;
+      if (!isWanted(origin)) continue;
+      const outcome = yield* applying(link, batch, 'push');
+      received.push({ origin, last: batch.events.at(-1)?.seq ?? 0, outcome });
+    }
+    return received;
   }
 
   /** Fetches range after range until nothing is wanted or nothing moves. */
@@ -214,7 +254,8 @@ export function createExchange(deps: ExchangeDeps): Exchange {
     for (const [origin, from] of link.dirty ?? []) {
       const theirs = link.known.get(origin)?.seq ?? 0;
       const after = Math.max(theirs, from - 1);
-      if (origin !== link.peer && history.held(origin) > after) wants.push([origin, after]);
+      if (origin !== link.peer && history.held(origin) > after && !copies.withholds(link, origin))
+        wants.push([origin, after]);
     }
     link.dirty = undefined;
     return wants;
@@ -285,6 +326,7 @@ export function createExchange(deps: ExchangeDeps): Exchange {
 
   const learn = (link: Link, tips: ReadonlyMap<PeerId, Tip>): void => {
     for (const [origin, tip] of tips) raise(link, origin, tip.seq, tip.hash);
+    if (tips.has(identity.peerId)) copies.shown(link, tips.get(identity.peerId));
     if (history.wants(link.peer, tips, claimed()).length > 0) pull(link, () => {});
   };
 
@@ -354,6 +396,7 @@ export function createExchange(deps: ExchangeDeps): Exchange {
         return done('same', result);
       }
       if (reply.added !== undefined) {
+        copies.shown(link, tipsOf(reply.added).get(identity.peerId));
         link.known.agree(sent);
         for (const [origin, tip] of tipsOf(reply.added)) raise(link, origin, tip.seq, tip.hash);
         return pull(link, () => done('differs', result));
@@ -362,12 +405,14 @@ export function createExchange(deps: ExchangeDeps): Exchange {
         // The peer is where we were a moment ago: it lacks exactly what came since.
         const added = history.addedSince(reply.state.digest);
         if (added === undefined || added.length === 0) return done('differs', result);
+        copies.same(link);
         return supply(link, added, () => done('differs', result));
       }
       const theirs = tipsOf(reply.vector);
       link.known.reset(history.tips(), theirs);
       noteBeyond(link, theirs);
       noteDispute(link, theirs.get(identity.peerId));
+      copies.shown(link, theirs.get(identity.peerId));
       pull(link, () => {
         if (lagOf(history.tips(), link.known) === 0) return done('differs', result);
         supply(link, history.vector(), () => done('differs', result));
@@ -386,6 +431,8 @@ export function createExchange(deps: ExchangeDeps): Exchange {
   return {
     compare,
     ping,
+    receiving,
+    withholds: copies.withholds,
     remembers(link, seq) {
       if (seq > history.held(identity.peerId)) raise(link, identity.peerId, seq, '');
     },
@@ -444,22 +491,15 @@ export function createExchange(deps: ExchangeDeps): Exchange {
             return { kind: 'pong', state: own, rest: true };
           if (same || request.recent?.includes(own.digest)) return { kind: 'pong', state: own };
           const added = history.addedSince(request.state.digest);
-          return added === undefined
-            ? { kind: 'pong', state: own, vector: history.vector() }
-            : { kind: 'pong', state: own, added };
+          if (added === undefined) return { kind: 'pong', state: own, vector: copies.vectorFor(link) };
+          copies.same(link);
+          return { kind: 'pong', state: own, added };
         }
         case 'push': {
-          const batches = transfer.accept(link, request);
-          let gap = false;
-          for (const batch of batches) {
-            const outcome = yield* applying(link, batch, 'push');
-            gap ||= outcome.kind === 'gap' || outcome.kind === 'unknown';
-          }
-          if (gap) deps.machine.clock.after(0, () => pull(link, () => {}));
-          return {
-            kind: 'ack',
-            have: batches.map((batch) => [batch.origin, history.held(batch.origin as PeerId)]),
-          };
+          const received = yield* receiving(link, request);
+          if (received.some(({ outcome }) => outcome.kind === 'gap' || outcome.kind === 'unknown'))
+            deps.machine.clock.after(0, () => pull(link, () => {}));
+          return { kind: 'ack', have: received.map(({ origin }) => [origin, history.held(origin)]) };
         }
         case 'offer': {
           const tips = tipsOf(request.vector);
@@ -484,10 +524,14 @@ export function createExchange(deps: ExchangeDeps): Exchange {
     forgotten() {
       const own = history.held(identity.peerId);
       let most = own;
-      // The mere word of a limited member must not keep this host from writing.
-      for (const link of links.values())
+      const now = deps.machine.clock.monotonic();
+      for (const link of links.values()) {
+        if (link.partsAt !== undefined) continue;
         if (!isLimited(deps.machine.views, link.peer))
           most = Math.max(most, link.known.get(identity.peerId)?.seq ?? 0);
+        // The mere word of a limited member keeps this host from writing only until the events could have come.
+        else if (now < (link.claimsUntil ?? now)) most = Math.max(most, link.heldOfOurs);
+      }
       return most - own;
     },
   };

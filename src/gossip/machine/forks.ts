@@ -3,11 +3,14 @@ import type { EventData } from '../../../events/catalogue.ts';
 import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
 import type { ReceiveOutcome } from '../../../events/log/contract.ts';
 import { canonicalJson, eventPreimage } from '../../../events/proof/canonical.ts';
+import { isLimited } from '../../../projections/roles.ts';
+import type { AbandonedHistories } from './abandoned.ts';
 import type { MachineDeps } from './core.ts';
 
 export interface ForksDeps {
   readonly machine: MachineDeps;
   readonly record: (events: readonly AnyNewEvent[]) => void;
+  readonly abandoned: Pick<AbandonedHistories, 'of'>;
   readonly holdReason: () => string | undefined;
   /** Milliseconds within which one of several members that found the same speaks first. */
   readonly patience: number;
@@ -25,6 +28,10 @@ export interface Forks {
   endOf(origin: PeerId): number;
   /** Evidence came in. True when the place where the histories part is still to be found. */
   found(origin: PeerId, outcome: Extract<ReceiveOutcome, { kind: 'equivocation' }>): boolean;
+  /** The fork of this host's own history, as this host has found it. */
+  own(): Readonly<Finding> | undefined;
+  /** The other history of this host is given up. */
+  forgetOwn(): void;
   /** A removal, an admission or a fork may have come in. */
   changed(): void;
   /** To be called on every tick. */
@@ -49,7 +56,7 @@ const MOST_BODY = 16_384;
 /** Events looked at together for the start of a transaction. */
 const STRIDE = 500;
 
-const evidenceKey = (origin: PeerId): string => `gossip.equivocation.${origin}`;
+export const evidenceKey = (origin: PeerId): string => `gossip.equivocation.${origin}`;
 
 /** The event as evidence: signed and small enough, it carries its own proof. */
 function branchOf(event: AnyEvent): Claim['first'] {
@@ -66,12 +73,15 @@ export function createForks(deps: ForksDeps): Forks {
   /** Monotonic time at which this host speaks, unless somebody else did before. */
   const due = new Map<PeerId, number>();
   let stale = true;
+  /** A limited host cannot publish a fork. It keeps passing on the history that it holds, which is the proof for those that can. */
+  const judges = (origin: PeerId): boolean =>
+    origin === identity.peerId || !isLimited(views, identity.peerId);
 
   for (const event of log.read({ types: ['origin.quarantined'] })) {
     if (event.type !== 'origin.quarantined') continue;
     const origin = event.data.origin as PeerId;
     const stored = log.meta.get(evidenceKey(origin));
-    const evidence = stored === undefined ? undefined : JSON.parse(stored);
+    const evidence = stored && judges(origin) ? JSON.parse(stored) : undefined;
     if (evidence === undefined) continue;
     findings.set(origin, {
       seq: evidence.seq ?? event.data.seq,
@@ -122,9 +132,7 @@ export function createForks(deps: ForksDeps): Forks {
         seq,
         first: first.id,
         second: second.id,
-        remedy:
-          "find out who else holds that host's key or restored its database, remove the peer with `arctic peers delete`, " +
-          'bootstrap the host again (it comes back under a new id), and repeat its changes since the fork',
+        remedy: "'arctic doctor' names the steps",
       },
     );
   };
@@ -173,11 +181,20 @@ export function createForks(deps: ForksDeps): Forks {
 
   return {
     endOf,
+    own: () => findings.get(identity.peerId),
+    forgetOwn() {
+      log.meta.set(evidenceKey(identity.peerId), '');
+      findings.delete(identity.peerId);
+    },
     changed() {
       stale = true;
     },
     found(origin, { seq, held, offered }) {
       const exact = held.seq === offered.seq && held.prev_hash === offered.prev_hash;
+      // Until the place is known, this may be a history that was given up.
+      const mayBeAbandoned =
+        origin === identity.peerId && !exact && deps.abandoned.of(origin).some((one) => one.seq <= seq);
+      if (!judges(origin) || mayBeAbandoned) return !exact;
       const before = findings.get(origin);
       const finding: Finding = {
         // A limited member must not withdraw the changes that it made as a full one by signing a second history.

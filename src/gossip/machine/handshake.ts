@@ -393,6 +393,7 @@ function agreeKeys(
 export interface PendingHandshake {
   readonly party: HandshakeParty & { readonly peer_id: PeerId };
   readonly intent: Hello['intent'];
+  readonly to: Hello['to'];
   readonly transcript: Uint8Array;
   readonly keys: PairKeys;
   readonly offset: number;
@@ -406,6 +407,8 @@ export function answerHello(
   hello: Hello,
   remoteAddress: string,
   deps: MachineDeps,
+  /** The sender is unknown here, and may prove that it is a member (recall.ts). */
+  isRecalled = false,
 ): { readonly failure: HandshakeFailure } | { readonly answer: Answer; readonly pending: PendingHandshake } {
   const from = localParty(deps);
   if (from === undefined) return { failure: FAILURES.remoteNotBootstrapped };
@@ -418,7 +421,7 @@ export function answerHello(
   if (refusal !== undefined) return { failure: refusal };
   const peer = hello.from.peer_id as PeerId;
   const membership = deps.views.peers.get(peer)?.membership;
-  if (hello.intent === 'member' && membership !== 'member' && membership !== 'set_aside')
+  if (hello.intent === 'member' && membership !== 'member' && membership !== 'set_aside' && !isRecalled)
     return { failure: FAILURES.unknownPeer };
   const ephemeral = agreementOf(deps).createEphemeral(deps.random.bytes(32));
   const unsigned: HandshakeAnswer = {
@@ -442,6 +445,7 @@ export function answerHello(
     pending: {
       party: { ...hello.from, peer_id: peer },
       intent: hello.intent,
+      to: hello.to,
       transcript,
       keys,
       offset: hello.time - deps.clock.now(),

@@ -7,6 +7,7 @@ import { LIMITED_EVENT_BYTES } from '../../../events/roles/standing.ts';
 import type { Work } from '../../../events/slices.ts';
 import type { Batch, Vector } from '../messages.ts';
 import { PULL_BYTES, PULL_EVENTS, PUSH_ALL_LIMIT, RECENT_DIGESTS, RECENT_FOR } from '../parameters.ts';
+import type { AbandonedHistories } from './abandoned.ts';
 import type { MachineDeps } from './core.ts';
 import type { Forks } from './forks.ts';
 import { createRecentEvents, type RecentEvent, recentOf } from './recent-events.ts';
@@ -19,6 +20,8 @@ export type Applied =
   | { readonly kind: 'unknown' }
   /** The origin's history ends before these events (removed, or forked). */
   | { readonly kind: 'closed' }
+  /** The events belong to a history that was given up, and `first` begins it. */
+  | { readonly kind: 'abandoned'; readonly first: Tip }
   /** The log could not be written. */
   | { readonly kind: 'unwritten' };
 
@@ -26,6 +29,10 @@ export type Applied =
 export interface History {
   tips(): TipTable;
   tip(origin: PeerId): Tip | undefined;
+  /** The event that the log holds under a number, whether it stands or not. */
+  tipAt(origin: PeerId, seq: number): Tip | undefined;
+  /** The end of an origin's history has moved without an event. */
+  reconsider(): void;
   /** This host holds another event under the number of that tip. */
   contradicts(origin: PeerId, theirs: Tip): boolean;
   vector(): Vector;
@@ -84,7 +91,8 @@ const MOST_QUESTIONS = 64;
 
 export function createHistory(
   deps: MachineDeps,
-  forks: Pick<Forks, 'endOf' | 'found'>,
+  forks: Pick<Forks, 'endOf' | 'found' | 'own'>,
+  abandoned: Pick<AbandonedHistories, 'of'>,
   /** Peers with which a join is under way. */
   joining: ReadonlySet<PeerId>,
 ): History {
@@ -106,6 +114,7 @@ export function createHistory(
 
   const recentEvents = createRecentEvents();
   const tipAt = (origin: PeerId, seq: number): Tip | undefined => {
+    if (seq < 1) return undefined;
     const recent = recentEvents.get(origin, seq);
     if (recent !== undefined) return { seq, hash: recent.hash };
     const event = log.range(origin, seq, 1, true)[0];
@@ -233,6 +242,11 @@ export function createHistory(
       if (event.seq <= last) yield recentOf(event);
   }
 
+  const reconsider = (): void => {
+    standing = undefined;
+    digest = undefined;
+  };
+
   /** Whole answers towards the fork: the newest events first, then halves. */
   const nextQuestion = (search: Search): number => {
     const { common, differs, asked } = search;
@@ -244,6 +258,8 @@ export function createHistory(
   return {
     tips: current,
     tip: tipOf,
+    tipAt,
+    reconsider,
     contradicts,
     vector: () =>
       origins.flatMap((origin) => {
@@ -261,6 +277,14 @@ export function createHistory(
         const search = searches.get(origin);
         if (search?.peer === from && search.asked < MOST_QUESTIONS) {
           wanted.push([origin, nextQuestion(search)]);
+          continue;
+        }
+        // Only the exact place lets this host end its own fork, so that search begins again after any interruption.
+        const isSought = origin === deps.identity.peerId && forks.own()?.exact === false;
+        if (isSought && tip.hash !== '' && tipAt(origin, tip.seq)?.hash !== tip.hash) {
+          const begun: Search = { peer: from, common: 0, differs: tip.seq, asked: 0 };
+          searches.set(origin, begun);
+          wanted.push([origin, nextQuestion(begun)]);
           continue;
         }
         const have = held(origin);
@@ -309,6 +333,13 @@ export function createHistory(
     *applying(from, batch, granted = NONE) {
       const origin = batch.origin as PeerId;
       const events = withinSize(origin, batch.events as unknown as readonly AnyEvent[]);
+      // An origin may return to a history that it had given up.
+      const isOffered = ({ seq, hash }: Tip) => events[seq - (events[0]?.seq ?? 0)]?.hash === hash;
+      const first = from === origin ? undefined : abandoned.of(origin).find(isOffered);
+      if (first !== undefined && tipAt(origin, first.seq)?.hash !== first.hash) {
+        searches.delete(origin);
+        return { kind: 'abandoned', first };
+      }
       // In a burst an event comes from its author and from whoever was compared with meanwhile.
       if (
         events.length > 0 &&
@@ -320,7 +351,13 @@ export function createHistory(
       const last = events.at(-1);
       if (last === undefined) return { kind: 'closed' };
       const search = searches.get(origin);
-      const limit = granted.has(origin) ? lastOf(origin) : limitOf(origin);
+      // Past a fork of this host, its own events show where the histories part.
+      const isOwn = origin === deps.identity.peerId;
+      const limit = isOwn
+        ? lastBeforeRemoval(origin)
+        : granted.has(origin)
+          ? lastOf(origin)
+          : limitOf(origin);
       // A search for a fork reads past the end, which must not let a limited member store more.
       const isSearching =
         search?.peer === from && last.seq <= (views.roles().terms.get(origin)?.lastSeq ?? last.seq);
@@ -330,8 +367,7 @@ export function createHistory(
           ? ({ kind: 'closed' } as const)
           : yield* receiving(origin, events);
       if (outcome.kind === 'equivocation') {
-        standing = undefined;
-        digest = undefined;
+        reconsider();
         const differs = Math.min(search?.differs ?? Number.POSITIVE_INFINITY, outcome.seq);
         if (!forks.found(origin, outcome)) searches.delete(origin);
         else if (search?.peer === from) search.differs = differs;
@@ -375,8 +411,7 @@ export function createHistory(
       // A removal moves the end of another origin's history.
       for (const event of config)
         if (event.type.startsWith('peer.')) past.at(-1)?.changed.add(event.entity as PeerId);
-      standing = undefined;
-      digest = undefined;
+      reconsider();
     },
   };
 }

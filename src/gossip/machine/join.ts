@@ -242,7 +242,9 @@ export function join(
 
   /** Own-history rule: a host that forgot events of its own fetches them before it appends. Why it still may not, when that failed. */
   const catchUp = (link: Link, next: (hold: string | undefined) => void): void => {
-    const hold = deps.holdReason();
+    // A peer that the returned events name needs no admission.
+    const isMember = deps.machine.views.peers.get(link.peer)?.membership === 'member';
+    const hold = isMember ? undefined : deps.holdReason();
     if (hold === undefined || clock.monotonic() >= lastWait) {
       next(hold);
     } else {

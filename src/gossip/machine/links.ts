@@ -9,6 +9,7 @@ import type { Gap } from './gap.ts';
 import { Known } from './known.ts';
 import type { Parts } from './parts.ts';
 import type { Skew } from './skew.ts';
+import type { Tip } from './tips.ts';
 
 /** What this host knows of its relation with one peer. Only the machine's own parts change it. */
 export interface Link {
@@ -76,6 +77,13 @@ export interface Link {
   compared: boolean;
   /** How many of this host's events the peer held at the last handshake, whether they stand or not. */
   heldOfOurs: number;
+  /** Monotonic time until which a limited member's word for more of them keeps this host from writing. Set once in a run. */
+  claimsUntil: number | undefined;
+  /** Whether those events are a beginning of this host's own history (copies.ts), and else the first that is not. */
+  copy: 'unchecked' | 'same' | 'other';
+  partsAt: Tip | undefined;
+  /** An event of this host that the peer lacks, and since when (monotonic ms). */
+  lacks: { readonly seq: number; readonly since: number } | undefined;
   /** Monotonic time since which the peer's tips show a fork of this host's own history. */
   disputesSince: number | undefined;
   pinging: boolean;
@@ -93,6 +101,8 @@ export interface Link {
   refused: boolean;
   /** Endpoint that answered last: tried first. */
   lastEndpoint: string | undefined;
+  /** See former-endpoints.ts. */
+  formerEndpoint: string | undefined;
   /** An address that the log does not list, at which `peers add` found the peer. */
   foundAt: string | undefined;
   /** Address and endpoints at the last look, to notice an update. */
@@ -160,6 +170,10 @@ export const createLink = (peer: PeerId): Link => ({
   attempted: false,
   compared: false,
   heldOfOurs: 0,
+  claimsUntil: undefined,
+  copy: 'unchecked',
+  partsAt: undefined,
+  lacks: undefined,
   disputesSince: undefined,
   pinging: false,
   nextPingAt: 0,
@@ -171,6 +185,7 @@ export const createLink = (peer: PeerId): Link => ({
   hurriedPings: 0,
   refused: false,
   lastEndpoint: undefined,
+  formerEndpoint: undefined,
   foundAt: undefined,
   endpointsKey: '',
   known: new Known(),

@@ -21,10 +21,12 @@ import {
   SKEW_LIMIT,
 } from '../parameters.ts';
 import { createSessions, type Sessions } from '../sessions.ts';
+import { createAbandoned } from './abandoned.ts';
 import { acceptanceOf } from './acceptance.ts';
 import { type CallResult, createChannel } from './channel.ts';
 import { type Clones, createClones } from './clones.ts';
 import { cannotChange, type JoinCommand, type MachineDeps, once, SYSTEM } from './core.ts';
+import { cutOffOf, followDelivery } from './delivery.ts';
 import { createExchange } from './exchange.ts';
 import { createForks } from './forks.ts';
 import { givenNames, mayTakeName } from './given-names.ts';
@@ -40,9 +42,11 @@ import { clockHoldReason } from './own-clock.ts';
 import { createOwnHistory, type OwnHistory } from './own-history.ts';
 import { createProbation } from './probation.ts';
 import { createReach, type Reach } from './reach.ts';
+import { createRecall } from './recall.ts';
 import { createReception } from './reception.ts';
 import { createRemovals } from './removals.ts';
 import { createRest } from './rest.ts';
+import { createRewinds, type Rewinds } from './rewind.ts';
 import { createSightings } from './sightings.ts';
 import { createWays, faultOf, type Ways } from './ways.ts';
 import { createWitnessing } from './witness.ts';
@@ -86,6 +90,9 @@ export interface Machine {
   /** Why this host must not append `config` events now; undefined when it may: by the own-history rule and by its clock. */
   holdReason(): string | undefined;
   resume: OwnHistory['resume'];
+  rewind: Rewinds['rewind'];
+  /** The number at which this host has found a second history of its own. */
+  ownFork(): number | undefined;
   renewSessions(): void;
   /** See `Membership.hurry`. */
   hurry(peer: PeerId): boolean;
@@ -150,14 +157,17 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     }
   };
 
+  const abandoned = createAbandoned(deps);
   const forks = createForks({
     machine: deps,
+    abandoned,
     record,
     holdReason: () => appendReason(),
     patience: heartbeat,
     searchFor: forkSearch(heartbeat),
   });
-  const history = createHistory(deps, forks, joining);
+  const history = createHistory(deps, forks, abandoned, joining);
+  const rewinds = createRewinds({ machine: deps, forks, history, abandoned });
 
   const holding = createHolding(
     { machine: deps, links, hurry: (link) => membership.hurry(link) },
@@ -205,6 +215,8 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     takesParts: (peer) => supports(sessions.forSending(peer)?.version, 'transactionParts'),
     heartbeat,
     hearsay,
+    rewinds,
+    onReturned: () => ownHistory.returned(),
     rest,
     pushAllLimit,
     beyondPatience: beyondPatience(heartbeat),
@@ -217,7 +229,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     },
   });
   const membership = createMembership(
-    { machine: deps, sessions, links, exchange, rest, ways, hearsay, call, record, joining },
+    { machine: deps, sessions, links, exchange, history, rest, ways, hearsay, call, record, joining },
     { heartbeat, handshakeTimeout },
   );
 
@@ -227,6 +239,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     exchange,
     forks,
     record,
+    heartbeat,
     disputeLimit: forkReport(heartbeat),
     isBehindItself: () => heldUntil(identity.peerId) !== null,
   });
@@ -256,6 +269,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
       record,
       holdReason,
       running: () => running,
+      withholds: exchange.withholds,
       forked: () => forks.endOf(deps.identity.peerId) < Number.POSITIVE_INFINITY,
     },
     { heartbeat },
@@ -266,6 +280,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
   const reception = createReception({
     joinHold,
     probation: createProbation(deps, sessions),
+    recall: createRecall({ machine: deps, sessions, links, exchange }, heartbeat),
     machine: deps,
     ids,
     channel,
@@ -321,6 +336,9 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     ways.tick();
     hearsay.tick();
     membership.tick();
+    const own = { origin: identity.peerId, seq: history.held(identity.peerId) };
+    for (const link of links.values())
+      link.lacks = link.lost ? undefined : followDelivery(link, own, clock.monotonic());
     holding.tick();
     joinHold.review();
     ownHistory.review();
@@ -461,6 +479,8 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
         changes_held_until: heldUntil(peer),
         certificate: link.certificate ?? null,
         unwritable: link.remote?.unwritable === true,
+        forked: link.remote?.forked === true,
+        cut_off: cutOffOf(link, clock.monotonic() - contactLifetime(heartbeat, links.size)),
         heard_by: hearsay.heardBy(link),
         ...(gap &&
           lasted >= contactLifetime(heartbeat, links.size) && {
@@ -479,6 +499,8 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     },
     holdReason: appendReason,
     resume: ownHistory.resume,
+    rewind: rewinds.rewind,
+    ownFork: () => forks.own()?.seq,
     hurry(peer) {
       const link = links.get(peer);
       return running && !leaving && link !== undefined && membership.hurry(link);

@@ -8,6 +8,7 @@ import type { HandshakeFailure } from '../failures.ts';
 import { isHeldEndpoint } from '../held/endpoint.ts';
 import type { Request } from '../messages.ts';
 import {
+  dialIn,
   GREETINGS,
   HANDSHAKE_PAUSES,
   HANDSHAKE_PENDING,
@@ -31,9 +32,11 @@ import type { CallResult } from './channel.ts';
 import type { MachineDeps } from './core.ts';
 import { createDetection, type Detection } from './detection.ts';
 import type { Exchange } from './exchange.ts';
+import { createFormerEndpoints } from './former-endpoints.ts';
 import { type Agreement, initiate } from './handshake.ts';
 import type { Hearsay } from './hearsay.ts';
-import { createLink, isPartner, joinedAt, type Link, partners } from './links.ts';
+import type { History } from './history.ts';
+import { createLink, endpointsOf, isPartner, joinedAt, type Link, partners } from './links.ts';
 import type { Rest } from './rest.ts';
 import { nextSkew, type SkewBounds } from './skew.ts';
 import type { Ways } from './ways.ts';
@@ -43,6 +46,7 @@ export interface MembershipDeps {
   readonly sessions: Sessions;
   readonly links: Map<PeerId, Link>;
   readonly exchange: Pick<Exchange, 'compare'>;
+  readonly history: Pick<History, 'held'>;
   readonly rest: Pick<Rest, 'wake' | 'wakeAll'>;
   readonly ways: Pick<Ways, 'attempt' | 'canHold'>;
   readonly hearsay: Pick<Hearsay, 'mayBeIndirect' | 'isUnrelated' | 'stopped'>;
@@ -91,6 +95,8 @@ export interface Membership extends Pick<Detection, 'vouched' | 'suspectedBy' | 
 
 const reasonFor = ({ reason, text }: HandshakeFailure): PeerReason => ({ code: reason.code, text });
 
+const BEFORE_RESTORE: readonly PeerReason['code'][] = ['not_bootstrapped', 'invalid_signature'];
+
 /** How long a contact waits for one under way to end, ms. */
 const BUSY_PAUSE = 50;
 
@@ -105,6 +111,7 @@ export function createMembership(
   let reviewed: readonly PeerView[] | undefined;
   let joiningThen = 0;
 
+  const former = createFormerEndpoints(machine);
   const jitter = (ms: number): number => ms * (0.9 + 0.2 * random.fraction());
   const viewOf = (link: Link) => views.peers.get(link.peer);
   const live = (link: Link): Session | undefined => {
@@ -114,7 +121,9 @@ export function createMembership(
 
   const setUnreachable = (link: Link, reason: PeerReason, failure?: HandshakeFailure): void => {
     // A final refusal is not authenticated either, so it does not silence a peer for ever.
-    const pause = retryUnreachable(heartbeat) * (failure?.retry === false ? 10 : 1);
+    // An empty agent, or one with another key, often stands at a peer's address just before the peer is restored there.
+    const isFinal = failure?.retry === false && !BEFORE_RESTORE.includes(reason.code);
+    const pause = retryUnreachable(heartbeat) * (isFinal ? 10 : 1);
     // A spoke of a star would otherwise dial every other spoke twice a minute.
     const rarely = isIndirect(link) ? redialPause(heartbeat, Math.max(0, link.tries - HANDSHAKE_TRIES)) : 0;
     link.nextTryAt = clock.monotonic() + jitter(Math.max(pause, rarely));
@@ -234,7 +243,9 @@ export function createMembership(
   );
 
   const noteEndpoint = (link: Link, endpoint: string | undefined): void => {
-    if (endpoint !== undefined && !isHeldEndpoint(endpoint)) link.lastEndpoint = endpoint;
+    if (endpoint === undefined || isHeldEndpoint(endpoint)) return;
+    link.lastEndpoint = endpoint;
+    former.answered(link, endpoint);
   };
 
   const observe: Membership['observe'] = (link, result) => {
@@ -293,6 +304,11 @@ export function createMembership(
     link.provenKey = viewOf(link)?.public_key ?? party.public_key;
     link.certificate = credentials.certificate;
     link.heldOfOurs = credentials.holds;
+    link.copy = credentials.holds === 0 ? 'same' : 'unchecked';
+    link.partsAt = undefined;
+    if (credentials.holds > deps.history.held(identity.peerId)) link.claimsUntil ??= now + dialIn(heartbeat);
+    // A peer that has forgotten this host (recall.ts) pulls nothing, so the events are sent to it.
+    if (credentials.members.length === 0) link.inboundAt = undefined;
     link.renew = false;
     if (initiator) dropStale(link);
     link.tries = 0;
@@ -385,6 +401,7 @@ export function createMembership(
     let link = links.get(peer);
     if (link === undefined) {
       link = createLink(peer);
+      former.load(link);
       links.set(peer, link);
     }
     return link;
@@ -491,7 +508,10 @@ export function createMembership(
         if (link.endpointsKey !== '' && link.endpointsKey !== key && link.state === 'unreachable')
           revive(link);
         if (link.endpointsKey !== key) link.foundAt = joinedAt(machine, view);
-        if (link.endpointsKey !== '' && link.endpointsKey !== key) link.direct = false;
+        if (link.endpointsKey !== '' && link.endpointsKey !== key) {
+          link.direct = false;
+          former.changed(link, endpointsOf(view, link));
+        }
         link.endpointsKey = key;
         // Both sides learn of each other at about the same time; the smaller id goes first. Not at a start: the others believe in
         // sessions that are gone with the process, and would not.

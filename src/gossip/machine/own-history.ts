@@ -1,11 +1,12 @@
 import type { PeerId } from '../../../events/brand.ts';
 import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
-import { SETTLE_LIMIT } from '../parameters.ts';
+import { isLimited } from '../../../projections/roles.ts';
+import { dialIn, SETTLE_LIMIT } from '../parameters.ts';
 import { cannotChange, type JoinContext, type MachineDeps, type Mark } from './core.ts';
 import type { Exchange } from './exchange.ts';
 import type { Forks } from './forks.ts';
 import { isPartner, type Link, partners } from './links.ts';
-import { createRestore, GIVE_UP, MOST_NAMED, resumed } from './restore.ts';
+import { createRestore, GIVE_UP, listNames, resumed } from './restore.ts';
 
 export interface OwnHistoryDeps {
   readonly machine: MachineDeps;
@@ -15,6 +16,7 @@ export interface OwnHistoryDeps {
   readonly record: (events: readonly AnyNewEvent[]) => void;
   /** How long a peer's tips alone keep this host from writing, ms. They prove no fork. */
   readonly disputeLimit: number;
+  readonly heartbeat: number;
   /** Peers hold events of this host that are dated in the future of its clock, and wait for it. */
   readonly isBehindItself: () => boolean;
 }
@@ -31,6 +33,8 @@ export interface OwnHistory {
   appended(events: readonly AnyEvent[]): void;
   /** Why this host must not append `config` events now; undefined when it may. */
   holdReason(): string | undefined;
+  /** A peer has returned events of this host that its log lacked. */
+  returned(): void;
   /** Records the end of a restore. */
   review(): void;
   /** See `Gossip.resume`. */
@@ -49,7 +53,9 @@ export function createOwnHistory(deps: OwnHistoryDeps): OwnHistory {
   /** What the mark counts and the log lacks, until it is back. */
   let missing = marked !== undefined && marked.seq > own ? marked : undefined;
 
-  const restore = createRestore(deps.machine, links);
+  const restore = createRestore(deps.machine, links, dialIn(deps.heartbeat));
+  /** The mark knows of no peer, and none has proved it wrong. */
+  let wasAlone = marked?.peers.length === 0 && knownAtStart.size === 0;
 
   const save = (): void => {
     // A mark written from a backup would vouch for that backup at the next start.
@@ -106,14 +112,15 @@ export function createOwnHistory(deps: OwnHistoryDeps): OwnHistory {
     const strangers = missing.peers.filter(
       ({ id }) => views.peers.get(id) === undefined && links.get(id)?.compared !== true,
     );
-    if (strangers.length > 0) {
-      const addresses = strangers.slice(0, MOST_NAMED).map(({ address }) => address);
-      return `${what}; the database does not list these peers, so add one again: arctic peers add ${addresses.join(' (or ')}${')'.repeat(addresses.length - 1)}; ${GIVE_UP}`;
-    }
+    if (strangers.length > 0)
+      return (
+        `${what}; the database does not list the peers at ${listNames(strangers.map(({ address }) => address))}, and waits for them to dial in. ` +
+        `If they cannot dial this host, run 'arctic peers add ${strangers[0]?.address}'; ${GIVE_UP}`
+      );
     const silent = missing.peers.filter(({ id }) => links.get(id)?.compared === false);
     if (silent.length > 0) {
-      const names = silent.slice(0, MOST_NAMED).map(({ id }) => views.peers.get(id)?.name ?? id);
-      return `${what}; still to answer: ${names.join(', ')} (remove a lost peer with 'arctic peers delete' on another member; ${GIVE_UP})`;
+      const names = silent.map(({ id }) => views.peers.get(id)?.name ?? id);
+      return `${what}; still to answer: ${listNames(names)}; ${GIVE_UP}`;
     }
     if (exchange.forgotten() > 0) return `${what}${slowClock()}`;
     giveUp('every peer was asked');
@@ -123,10 +130,11 @@ export function createOwnHistory(deps: OwnHistoryDeps): OwnHistory {
   const forkReason = (): string | undefined => {
     const end = forks.endOf(identity.peerId);
     if (end === Number.POSITIVE_INFINITY) return undefined;
-    return (
-      `this host's key signed two histories (a second host with its key, or a restored copy of its database), so all hosts ` +
-      `ignore its events from number ${end} on; remove it from the cluster and bootstrap it again`
-    );
+    const what =
+      "this host's key signed two histories (a second host with its key, or a restored copy of its database)";
+    return views.peers.get(identity.peerId)?.forked_at === undefined
+      ? `${what}, so its changes from number ${end} on do not reach all members; run 'arctic cluster rewind' on this host`
+      : `${what}, so all hosts ignore its events from number ${end} on; remove it from the cluster and bootstrap it again`;
   };
 
   const fetchingReason = (): string | undefined => {
@@ -141,7 +149,14 @@ export function createOwnHistory(deps: OwnHistoryDeps): OwnHistory {
     const starting = phase === 'new' && knownAtStart.size > 0;
     if (!starting && (phase === 'new' || clock.monotonic() - startedAt > SETTLE_LIMIT)) return undefined;
     // Peers that joined since then have met this host as it is now.
-    const open = [...links.values()].filter((link) => knownAtStart.has(link.peer) && !link.attempted).length;
+    const known = [...links.values()].filter((link) => knownAtStart.has(link.peer));
+    // A failed dial says nothing about a branch behind NAT. It dials in within a heartbeat.
+    const expectsCalls =
+      clock.monotonic() - startedAt < 1.5 * deps.heartbeat &&
+      known.every(({ heardAt }) => heardAt === undefined);
+    const open = known.filter(
+      (link) => !link.attempted || (expectsCalls && isLimited(views, link.peer)),
+    ).length;
     return open === 0 && !starting
       ? undefined
       : `this host has just started and compares its log with its peers' (still to answer: ${open})`;
@@ -150,8 +165,7 @@ export function createOwnHistory(deps: OwnHistoryDeps): OwnHistory {
   const holdReason = (): string | undefined => {
     const reason = forkReason() ?? missingReason();
     if (reason !== undefined || views.cluster().cluster_id === undefined) return reason;
-    const wasAlone = marked?.peers.length === 0 && knownAtStart.size === 0;
-    return (wasAlone ? undefined : restore.holdReason()) ?? fetchingReason();
+    return (wasAlone ? undefined : restore.holdReason(own, startedAt)) ?? fetchingReason();
   };
 
   return {
@@ -174,6 +188,11 @@ export function createOwnHistory(deps: OwnHistoryDeps): OwnHistory {
       if (others || last !== undefined || events.some(({ type }) => type === 'log.resumed')) save();
     },
     holdReason,
+    returned() {
+      wasAlone = false;
+      // The mark accounts for the events that it counts.
+      if (own > (marked?.seq ?? 0)) restore.reverted();
+    },
     review() {
       if (restore.isPending() && holdReason() === undefined)
         deps.record([resumed(identity.peerId, restore.comparedWith() ?? null)]);

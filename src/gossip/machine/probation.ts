@@ -21,11 +21,32 @@ export interface Probation {
   answer(session: Session, request: Request): Reply | undefined;
 }
 
-const EMPTY: Reply = {
+export const EMPTY: Reply = {
   kind: 'pong',
   state: { digest: '0'.repeat(64), head: 0, projection: null },
   vector: [],
 };
+
+/** A session that is never confirmed, so this host sends no request under it. `now` is monotonic ms. */
+export function openProbation(
+  { party, side, keys, offset }: Agreement,
+  sessions: Sessions,
+  now: number,
+): Session {
+  const session = newSession({
+    peerId: party.peer_id,
+    version: party.version,
+    side,
+    keys,
+    offset,
+    establishedAt: now,
+    confirmed: false,
+    isProbation: true,
+    endsAt: now + JOIN_LIMIT,
+  });
+  sessions.add(session);
+  return session;
+}
 
 export function createProbation(
   { clock, identity }: Pick<MachineDeps, 'clock' | 'identity'>,
@@ -33,21 +54,8 @@ export function createProbation(
 ): Probation {
   const verdicts = new WeakMap<Session, Verdict>();
   return {
-    begin({ party, side, keys, offset }, verdict) {
-      const now = clock.monotonic();
-      const session = newSession({
-        peerId: party.peer_id,
-        version: party.version,
-        side,
-        keys,
-        offset,
-        establishedAt: now,
-        confirmed: false,
-        endsAt: now + JOIN_LIMIT,
-      });
-      sessions.add(session);
-      verdicts.set(session, verdict);
-    },
+    begin: (agreement, verdict) =>
+      void verdicts.set(openProbation(agreement, sessions, clock.monotonic()), verdict),
     covers: (session) => verdicts.has(session),
     answer(session, request) {
       if (request.kind === 'ping') return EMPTY;

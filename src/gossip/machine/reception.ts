@@ -5,6 +5,7 @@ import { FAILURES, type HandshakeFailure, statusOf } from '../failures.ts';
 import {
   type Accepted,
   type Confirm,
+  type Credentials,
   GOSSIP_PATH,
   HANDSHAKE_PATH,
   type Hello,
@@ -31,6 +32,7 @@ import type { Link } from './links.ts';
 import type { Membership } from './membership.ts';
 import { createPendingHandshakes } from './pending.ts';
 import type { Reach } from './reach.ts';
+import type { Recall } from './recall.ts';
 import type { Sightings } from './sightings.ts';
 import type { Witnessing } from './witness.ts';
 
@@ -41,6 +43,7 @@ export interface ReceptionDeps extends InboundJoinDeps {
   readonly membership: Membership;
   readonly witnessing: Witnessing;
   readonly reach: Reach;
+  readonly recall: Recall;
   readonly sightings: Sightings;
   readonly links: ReadonlyMap<PeerId, Link>;
   readonly joining: Set<PeerId>;
@@ -69,7 +72,7 @@ const refusal = (failure: HandshakeFailure): PeerResponse =>
   respond(statusOf(failure), { error: failure.text, code: failure.code, reason: failure.reason.code });
 
 export function createReception(deps: ReceptionDeps): Reception {
-  const { machine, membership, exchange, channel, links, joining } = deps;
+  const { machine, membership, exchange, channel, links, joining, recall } = deps;
   const { clock, report } = machine;
   const pending = createPendingHandshakes();
   const judge = createInboundJoin(deps);
@@ -77,7 +80,8 @@ export function createReception(deps: ReceptionDeps): Reception {
   const onHello = (hello: Hello, remoteAddress: string): PeerResponse => {
     if (!pending.admits(remoteAddress)) return refusal(FAILURES.busy);
     if (deps.clones.isOwnProbe(hello)) return refusal(FAILURES.self);
-    const result = answerHello(hello, remoteAddress, machine);
+    const isRecalled = recall.admits(hello, hello.from.peer_id as PeerId, remoteAddress);
+    const result = answerHello(hello, remoteAddress, machine, isRecalled);
     if ('failure' in result) {
       report('info', result.failure.text, { peer: hello.from.peer_id, address: remoteAddress });
       return refusal(result.failure);
@@ -102,15 +106,18 @@ export function createReception(deps: ReceptionDeps): Reception {
     if ('failure' in result) return refuse(result.failure);
     if (own === undefined) return refuse(FAILURES.remoteNotBootstrapped);
     const { agreement } = result;
+    const accept = (credentials: Credentials): Accepted => ({
+      kind: 'accepted',
+      session: agreement.keys.sessionId,
+      sealed: sealCredentials(agreement.keys, 'responder', clock.now(), credentials),
+    });
+    if (recall.admits(waiting, party.peer_id, remoteAddress))
+      return respond(200, accept(recall.begin(agreement, remoteAddress)));
     const outcome = judge(waiting, agreement);
     if ('failure' in outcome) return refuse(outcome.failure);
     if (outcome.kind === 'preview') own.inventory = outcome.inventory;
     if (outcome.kind === 'host') own.consent = consentTo(machine.identity, party.peer_id);
-    const accepted: Accepted = {
-      kind: 'accepted',
-      session: agreement.keys.sessionId,
-      sealed: sealCredentials(agreement.keys, 'responder', clock.now(), own),
-    };
+    const accepted = accept(own);
     if (outcome.kind === 'preview') agreement.keys.erase();
     if (outcome.kind === 'preview' || outcome.kind === 'probation') return respond(200, accepted);
     if (waiting.intent === 'join') {
@@ -188,8 +195,10 @@ export function createReception(deps: ReceptionDeps): Reception {
         code: 'FORBIDDEN',
       });
     if (opened === 'unknown') return noSession();
-    if (deps.probation.covers(opened.session)) {
-      const reply = deps.probation.answer(opened.session, opened.request);
+    if (opened.session.isProbation) {
+      const reply = deps.probation.covers(opened.session)
+        ? deps.probation.answer(opened.session, opened.request)
+        : yield* recall.answering(opened.session, opened.request);
       return reply === undefined
         ? noSession()
         : { status: 200, headers: SEALED_HEADERS, body: opened.answer(reply) };

@@ -1,11 +1,15 @@
 import type { PeerId } from '../../../events/brand.ts';
 import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
+import { isLimited } from '../../../projections/roles.ts';
+import type { PeerView } from '../../../projections/views.ts';
 import type { MachineDeps } from './core.ts';
 import { type Link, partners } from './links.ts';
 
-export const GIVE_UP = "if no member is left, run 'arctic cluster resume'";
+export const GIVE_UP = "if they are gone for good, run 'arctic cluster resume'";
 /** Peers named in a refusal; the others follow once one answers. */
-export const MOST_NAMED = 3;
+export const MOST_NAMED = 10;
+/** Set while a host without `log.restored` catches up. */
+const REVERTED_KEY = 'gossip.reverted';
 
 export const resumed = (local: PeerId, member: PeerId | null): AnyNewEvent => ({
   type: 'log.resumed',
@@ -13,36 +17,78 @@ export const resumed = (local: PeerId, member: PeerId | null): AnyNewEvent => ({
   data: { caught_up_with: member },
 });
 
-/**
- * The time between `log.restored` and `log.resumed`. A new machine has no history mark, so only a member can tell which events
- * the host signed after its backup. The state is in the log and survives restarts.
- */
-export function createRestore(machine: MachineDeps, links: ReadonlyMap<PeerId, Link>) {
-  let pending = false;
-  const appended = (events: readonly AnyEvent[]): void => {
-    for (const { type } of events)
-      if (type === 'log.restored' || type === 'log.resumed') pending = type === 'log.restored';
-  };
-  appended(machine.log.read({ types: ['log.restored', 'log.resumed'] }));
+export const listNames = (names: readonly string[]): string =>
+  names.slice(0, MOST_NAMED).join(', ') +
+  (names.length > MOST_NAMED ? ` and ${names.length - MOST_NAMED} more` : '');
 
-  /** A member whose log was compared with ours in this run. */
-  const comparedWith = (): PeerId | undefined =>
-    partners(machine).find(({ id }) => links.get(id)?.compared)?.id;
+/**
+ * The time between a return to an older state and `log.resumed`. Only members can tell which events the host has signed since,
+ * and any one of them may hold too few: it was offline, or it was stolen and hides its removal. So the host hears them all.
+ * The state is stored, and survives restarts.
+ *
+ * @param dialIn ms within which a member that this host has forgotten dials it
+ */
+export function createRestore(machine: MachineDeps, links: ReadonlyMap<PeerId, Link>, dialIn: number) {
+  const { clock, identity, log, views } = machine;
+  let isRestored = false;
+  let isReverted = Boolean(log.meta.get(REVERTED_KEY));
+  const isRestore = (events: readonly AnyEvent[]): boolean =>
+    events.reduce((is, { type }) => type === 'log.restored' || (is && type !== 'log.resumed'), isRestored);
+  isRestored = isRestore(log.read({ types: ['log.restored', 'log.resumed'] }));
+
+  function setReverted(value: boolean): void {
+    isReverted = value;
+    try {
+      log.meta.set(REVERTED_KEY, value ? '1' : '');
+    } catch (error) {
+      machine.report('warn', 'could not store that this host catches up', { reason: String(error) });
+    }
+  }
+
+  /** The member was compared in this run, and holds no event of this host that is still to come. */
+  const hasAnswered = (link: Link | undefined, own: number): boolean =>
+    link !== undefined && (link.partsAt !== undefined || (link.compared && link.heldOfOurs <= own));
+
+  /** A full member answers for the members that only it reaches. */
+  const isHeard = ({ id }: PeerView, own: number): boolean =>
+    hasAnswered(links.get(id), own) ||
+    (links.get(id)?.through ?? []).some(
+      (third) => !isLimited(views, third) && hasAnswered(links.get(third), own),
+    );
 
   return {
-    appended,
-    comparedWith,
-    isPending: (): boolean => pending,
-    holdReason(): string | undefined {
-      if (!pending || comparedWith() !== undefined) return undefined;
-      const names = partners(machine)
-        .map(({ name }) => name)
-        .slice(0, MOST_NAMED);
-      const waiting = names.length === 0 ? 'the backup names none' : `no answer from ${names.join(', ')}`;
-      return (
-        `this host was restored from a backup and must first fetch its newer events from a member (${waiting}); ` +
-        `to reach a member that joined or moved later, run 'arctic peers add HOST:PORT'; ${GIVE_UP}`
-      );
+    appended(events: readonly AnyEvent[]): void {
+      isRestored = isRestore(events);
+      if (isReverted && events.some(({ type }) => type === 'log.resumed')) setReverted(false);
+    },
+    /** A peer has returned events of this host that nothing here knew of. */
+    reverted(): void {
+      if (!isRestored && !isReverted) setReverted(true);
+    },
+    comparedWith: (): PeerId | undefined => partners(machine).find(({ id }) => links.get(id)?.compared)?.id,
+    isPending: (): boolean => isRestored || isReverted,
+    /** `own`: the events of this host in its log. `startedAt`: monotonic ms. */
+    holdReason(own: number, startedAt: number): string | undefined {
+      if (!isRestored && !isReverted) return undefined;
+      const what = `this host ${isRestored ? 'was restored from a backup' : 'went back to an older state'}, and members may hold newer events of it`;
+      const all = partners(machine);
+      const full = all.filter(({ id }) => !isLimited(views, id));
+      if (all.length === 0)
+        return (
+          `${what}; it knows no member yet, and waits for one to dial in. If no member can dial this host, run ` +
+          `'arctic peers add HOST:PORT' with the address of one; ${GIVE_UP}`
+        );
+      // Branches do not reach each other, and the events of a limited host travel through full members.
+      const silent = (isLimited(views, identity.peerId) ? full : all).filter((one) => !isHeard(one, own));
+      if (silent.length > 0)
+        return (
+          `${what}; no answer from ${listNames(silent.map(({ name }) => name))}. ` +
+          `Members dial in by themselves, and 'arctic peers add HOST:PORT' finds one that has moved; ${GIVE_UP}`
+        );
+      const left = full.length > 0 ? 0 : Math.ceil((startedAt + dialIn - clock.monotonic()) / 1_000);
+      return left > 0
+        ? `${what}; it waits ${left} s more for members that it has forgotten to dial in`
+        : undefined;
     },
   };
 }

@@ -11,14 +11,19 @@ type Wants = [PeerId, number][];
 export interface TransferDeps {
   readonly history: Pick<History, 'batches'>;
   readonly call: (link: Link, request: Request, done: (result: CallResult) => void) => void;
+  /** The peer must not get the events of this origin now. */
+  readonly withholds: (link: Link, origin: PeerId) => boolean;
   readonly takesParts: (peer: PeerId) => boolean;
 }
 
 /** Moves whole transactions between two peers, in as many messages as they need. */
-export function createTransfer({ history, call, takesParts }: TransferDeps) {
+export function createTransfer({ history, call, takesParts, withholds }: TransferDeps) {
   function pack(link: Link, wants: Wants): Parcel {
     const inParts = takesParts(link.peer);
-    const batches = history.batches(wants, inParts);
+    const batches = history.batches(
+      wants.filter(([origin]) => !withholds(link, origin)),
+      inParts,
+    );
     const last = batches.at(-1)?.events.at(-1);
     const more = inParts && last !== undefined && 'signature' in last && last.signature === null;
     return more ? { batches, more } : { batches };

@@ -9,6 +9,7 @@ import { leaveStandby, redialPause, requestTimeout, WAY_SEARCH, wayLifetime } fr
 import type { Sessions } from '../sessions.ts';
 import type { CallResult, Channel } from './channel.ts';
 import type { MachineDeps } from './core.ts';
+import { withFormer } from './former-endpoints.ts';
 import { endpointsOf, type Link } from './links.ts';
 import { withUplinks } from './uplink-endpoints.ts';
 
@@ -92,7 +93,9 @@ export function createWays(deps: WaysDeps, { heartbeat }: { readonly heartbeat: 
     holdAskedAt !== undefined ||
     clock.monotonic() - (suspectSince ?? Infinity) > heartbeat;
 
-  const addressesOf = (link: Link): readonly string[] => {
+  const addressesOf = (link: Link): readonly string[] => withFormer(declaredOf(link), link);
+
+  const declaredOf = (link: Link): readonly string[] => {
     const uplinks = uplinksOf(link);
     if (uplinks !== undefined) {
       const all = [

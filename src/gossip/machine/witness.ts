@@ -14,6 +14,8 @@ export interface WitnessingDeps {
   readonly record: (events: readonly AnyNewEvent[]) => void;
   readonly holdReason: () => string | undefined;
   readonly running: () => boolean;
+  /** The peer may hold another history of this host, and must not see this one. */
+  readonly withholds: (link: Link) => boolean;
   /** Whether this host is known to have signed two histories. */
   readonly forked: () => boolean;
 }
@@ -104,7 +106,7 @@ export function createWitnessing(deps: WitnessingDeps, options: { readonly heart
   };
 
   const show = (link: Link, size: number, note: string): void => {
-    if (witness === undefined) return;
+    if (witness === undefined || deps.withholds(link)) return;
     shown.set(link.peer, { size, again: clock.monotonic() + retryWitness(options.heartbeat) });
     deps.call(link, { kind: 'witness', note }, (result) => {
       const reply = result.ok ? result.reply : undefined;

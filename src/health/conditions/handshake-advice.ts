@@ -38,6 +38,12 @@ export function handshakeRemedy(
   const { id, address, scheme } = peer;
   const alive = (code === 'invalid_signature' || code === 'not_bootstrapped') && mayBeAlive(peer, facts);
   if (alive) return alive;
+  if (code === 'other_history')
+    return `A limited member of v1.8 or later drops that history by itself, so upgrade ${peer.name} if it is older. Otherwise run 'arctic doctor' there.`;
+  if (code === 'receives_nothing')
+    return `Run 'arctic doctor' on ${peer.name}, and check that large packets pass in both directions.`;
+  if (code === 'unknown_peer' || code === 'catching_up')
+    return `${peer.name} may have been restored from a backup. This host keeps dialing it, and returns its events. 'arctic status' on ${peer.name} shows the progress.`;
   if (code === 'same_private_address')
     return `Check the peer's line and its agent: two sites can use one private address. Only if this host has replaced it, run 'arctic peers delete ${id}'.`;
   if (code === 'license_mismatch')

@@ -1,12 +1,24 @@
 import { splitAddress } from '../../../events/net/address.ts';
+import { MAX_SKEW_MS } from '../../../events/time/hlc.ts';
 import type { Condition } from '../contract.ts';
-import type { Facts } from '../facts.ts';
+import type { Facts, PeerFacts } from '../facts.ts';
 import { curlOf, handshakeRemedy, mayBeAlive, successorOf } from './handshake-advice.ts';
 import { ofContacts, ofPeers, ofPeersWith } from './of-peers.ts';
 
 const namesOf = (ids: readonly string[] | null | undefined, { peers = [] }: Facts): string =>
   [...new Set(ids)].map((id) => peers.find((one) => one.id === id)?.name ?? id).join(', ') ||
   'another member';
+
+/** The peer answers but receives nothing, and another condition names the cause. */
+function isExplained(peer: PeerFacts, { membership }: Facts): boolean {
+  if (peer.reasonCode !== 'other_history' && peer.reasonCode !== 'receives_nothing') return false;
+  // Only the agent knows the causes, and a check from outside gets its conditions.
+  if (peer.stalled === undefined || (membership?.forkedAt ?? membership?.foundForkAt) !== undefined)
+    return true;
+  const hasCause =
+    peer.stalled !== null || peer.unwritable === true || Math.abs(peer.clockSkewMs ?? 0) > MAX_SKEW_MS;
+  return peer.reasonCode === 'receives_nothing' && hasCause;
+}
 
 export const PEER_CONDITIONS: readonly Condition[] = [
   {
@@ -35,20 +47,27 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     summary: "This host's key signed two histories.",
     symptoms: ['Nothing can be changed on this host'],
     dependsOn: ['left-cluster'],
-    detect: ({ membership }) =>
-      membership &&
-      (membership.forkedAt === undefined
-        ? []
-        : [
-            {
-              text:
-                `this host's key signed two histories: all hosts ignore its events from number ${membership.forkedAt} on, ` +
-                'and this host refuses changes.',
-              remedy:
-                'Find the cloned machine or the restored database that has its key. Then run ' +
-                "'arctic peers delete PEER_ID' on another member, bootstrap this host again, and add it.",
-            },
-          ]),
+    detect({ membership }) {
+      if (membership === undefined) return undefined;
+      const { forkedAt, foundForkAt } = membership;
+      if (forkedAt !== undefined)
+        return [
+          {
+            text: `this host's key signed two histories: all hosts ignore its events from number ${forkedAt} on, and this host refuses changes.`,
+            remedy:
+              'Find the cloned machine or the restored database that has its key. Then run ' +
+              "'arctic peers delete PEER_ID' on another full member, bootstrap this host again, and add it.",
+          },
+        ];
+      if (foundForkAt === undefined) return [];
+      return [
+        {
+          text: `this host's key signed two histories: a member holds other events from number ${foundForkAt} on, so this host refuses changes.`,
+          remedy:
+            "Stop any copy of this machine. Then run 'arctic cluster rewind' here: it takes the members' history, and lists the changes to repeat.",
+        },
+      ];
+    },
   },
   {
     code: 'changes-refused',
@@ -65,7 +84,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
             {
               text: `nothing can be changed on this host now: ${membership.hold}.`,
               remedy:
-                'Follow the step that the message names, or wait if it names none. Other members still accept changes.',
+                "Follow the step that the message names, or wait if it names none. Without a credential that this host knows, add '--recovery-token-file /etc/arctic/recovery.token'.",
             },
           ]),
   },
@@ -115,7 +134,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     dependsOn: ['peer-name-unresolved', 'peer-routing-loop', 'left-cluster'],
     detect: ofContacts((peer, facts) => {
       const { id, name, address, state, reason, tried } = peer;
-      if (state !== 'unreachable') return undefined;
+      if (state !== 'unreachable' || isExplained(peer, facts)) return undefined;
       const why = reason ?? tried?.api ?? 'it does not answer';
       const code = reason === null ? tried?.apiCode : peer.reasonCode;
       if (peer.reachedBy === 'member') {
@@ -163,16 +182,20 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     summary: 'A peer signed two histories.',
     symptoms: ['Nothing can be changed on this host'],
     dependsOn: [],
-    detect: ofPeers(({ id, name, address, reason, forkedAt }) =>
-      forkedAt !== undefined
-        ? {
-            text: `peer ${name} (${address}) ${reason}.`,
-            remedy:
-              'Find the cloned machine or the restored database that has its key. Then run ' +
-              `'arctic peers delete ${id}', bootstrap that host again, add it with --replace ${id}, and repeat its changes since the fork.`,
-          }
-        : undefined,
-    ),
+    detect: ofPeers(({ id, name, address, reason, forkedAt, reportsFork }) => {
+      if (forkedAt !== undefined)
+        return {
+          text: `peer ${name} (${address}) ${reason}.`,
+          remedy:
+            'Find the cloned machine or the restored database that has its key. Then, on a full member, run ' +
+            `'arctic peers delete ${id}', bootstrap that host again, add it with --replace ${id}, and repeat its changes since the fork.`,
+        };
+      if (!reportsFork) return undefined;
+      return {
+        text: `peer ${name} (${address}) has found a second history of its own, and refuses changes.`,
+        remedy: `Nothing is to be done on this host. On ${name}, run 'arctic cluster rewind'.`,
+      };
+    }),
   },
   {
     code: 'peer-rewrote-past',
@@ -189,7 +212,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
               `peer ${name} (${address}) signed a checkpoint over its first ${rewrote.size} events that contradicts the events it sent ` +
               `this host: it changed its past. The evidence is in event ${rewrote.event}.`,
             remedy:
-              "Its database was altered, or its key was copied. Run 'arctic log verify' there, then " +
+              "Its database was altered, or its key was copied. Run 'arctic doctor' and 'arctic log verify' there. Then, on a full member, run " +
               `'arctic peers delete ${id}', and bootstrap that host again.`,
           },
     ),

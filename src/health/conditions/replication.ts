@@ -32,7 +32,14 @@ export const REPLICATION_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary: 'A peer answers, but changes do not pass between it and this host.',
     symptoms: ['Applied state does not match the database'],
-    dependsOn: ['peer-unreachable', 'peer-unwritable', 'peer-clock-skew', 'peer-changes-held'],
+    dependsOn: [
+      'peer-unreachable',
+      'peer-unwritable',
+      'peer-clock-skew',
+      'peer-changes-held',
+      'own-history-forked',
+      'peer-forked',
+    ],
     detect: ofPeersWith('stalled', ({ name, stalled }) => {
       if (stalled == null) return undefined;
       const [behind, ahead] =

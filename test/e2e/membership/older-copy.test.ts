@@ -6,7 +6,7 @@ import t from 'tap';
 import { createCluster, eventually, obtainToken } from '../scenes/cluster.ts';
 
 t.test(
-  'a copy that knows no peer refuses changes until one is added again',
+  'a copy that knows no peer, and that none can dial, refuses changes until one is added again',
   { timeout: 300_000 },
   async (t) => {
     const cluster = await createCluster({ join: false });
@@ -40,6 +40,10 @@ t.test(
     await eventually('the service arrives', async () => (await names()).includes('before'));
 
     await agent.stop();
+    // As behind NAT: a member that could dial this host would return the events by itself.
+    const closed =
+      'table inet closed { chain out { type filter hook output priority 0; oifname != lo tcp dport 8080 reject; }; }';
+    await cluster.lab.exec('entry', ['nft', closed]);
     for (const name of readdirSync(dataDir).filter(isDatabase)) rmSync(join(dataDir, name));
     cpSync(copy, dataDir, { recursive: true });
     agent = await cluster.lab.startAgent('exit');

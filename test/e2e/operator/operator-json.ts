@@ -236,6 +236,7 @@ const HOST: readonly JsonRun[] = [
   { command: 'cluster status' },
   { command: 'cluster sync' },
   { command: 'cluster resume', argv: put('--yes') },
+  { command: 'cluster rewind', argv: put('--yes') },
   { command: 'cluster lock' },
   { command: 'cluster unlock', argv: put('--yes') },
   { command: 'cluster init', argv: put('--force', '--yes') },

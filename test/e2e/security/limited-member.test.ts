@@ -175,7 +175,7 @@ t.test('a limited member', { timeout: 300_000 }, async (t) => {
       initCluster: [['/v1/cluster/init', { force: true }]],
       bootstrap: [['/v1/bootstrap', { license }]],
     };
-    const ofItself = ['leaveCluster', 'createCredential', 'resumeChanges', 'writeAsPeer'];
+    const ofItself = ['leaveCluster', 'createCredential', 'resumeChanges', 'rewindHistory', 'writeAsPeer'];
     for (const [name, operation] of Object.entries(OPERATIONS)) {
       const [method = ''] = name.split(' ');
       if (method === 'GET' || 'transient' in operation || ofItself.includes(operation.id)) continue;

@@ -166,6 +166,8 @@ export function createHarness(
     },
     sync: async () => void messages.push('gossip'),
     holdReason: () => undefined,
+    ownFork: () => undefined,
+    rewind: () => ({ from_seq: 1, aside: null }),
     findWay: async () => ({ by: 'address' }),
     observed: () => ({
       state: listen.peerState?.() ?? 'active',

@@ -56,6 +56,8 @@ const DECLARED: readonly (readonly [step: RegExp, sql: RegExp, reason: string])[
 const EXEMPT = [
   // Runs once on a log of format 1, and reads all of it.
   'events/log/migrate.ts',
+  // Runs once after a fork, while no agent runs, and copies all of the log.
+  'events/log/rewind.ts',
   // Not on the log. The tests in `test/unit/measurements` hold this file to its budget.
   'src/measurements/file.ts',
 ];

@@ -81,6 +81,7 @@ t.test('unfinished handshakes', async (t) => {
       remoteAddress,
       startedAt,
       intent: 'join',
+      to: null,
       offset: 0,
       transcript: new Uint8Array(),
       party: { peer_id: 'peer_x' as PeerId } as PendingHandshake['party'],

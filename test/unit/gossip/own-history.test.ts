@@ -31,7 +31,7 @@ t.test(
     world.time.advance(600_000);
     t.match(
       b.running.holdReason(),
-      /20 of its own events are missing.*still to answer: host-0 \(remove a lost peer with 'arctic peers delete'.*arctic cluster resume/,
+      /20 of its own events are missing.*still to answer: host-0; if they are gone for good, run 'arctic cluster resume/,
       'not even after ten minutes alone',
     );
     world.groups = undefined;
@@ -142,28 +142,32 @@ t.test('who left, and is put back to before that, writes nothing until its peers
   t.equal(forks(a, b), 0);
 });
 
-t.test('a copy that knows no peer any more writes nothing until one is added again', async (t) => {
-  const { world, a, b } = cluster(2);
-  b.write('known-to-a');
-  t.ok(world.until(() => world.converged(), 10_000));
-  b.restore(3);
-  b.start();
-  t.equal(b.views.peers.get(a.peerId), undefined);
-  world.time.advance(600_000);
-  t.match(b.running.holdReason(), new RegExp(`arctic peers add ${a.address}`));
-  const stranger = world.add();
-  stranger.bootstrap();
-  stranger.start();
-  t.match(
-    world.tryJoin(b, stranger.address),
-    { code: 'UNAVAILABLE', message: /^handshake failed: this database is older.*arctic cluster resume/ },
-    'a member that does not hold them is no help, and the refusal says why',
-  );
-  stranger.kill();
-  t.equal(world.tryJoin(b, a.address), a.peerId);
-  t.ok(world.until(() => world.converged() && allowed(b)(), 10_000));
-  t.equal(forks(a, b), 0);
-});
+t.test(
+  'a copy that knows no peer, and that none can dial, writes nothing until one is added again',
+  async (t) => {
+    const { world, a, b } = cluster(2);
+    b.write('known-to-a');
+    t.ok(world.until(() => world.converged(), 10_000));
+    world.undialable.add(`${a.index}>${b.index}`);
+    b.restore(3);
+    b.start();
+    t.equal(b.views.peers.get(a.peerId), undefined);
+    world.time.advance(600_000);
+    t.match(b.running.holdReason(), new RegExp(`arctic peers add ${a.address}`));
+    const stranger = world.add();
+    stranger.bootstrap();
+    stranger.start();
+    t.match(
+      world.tryJoin(b, stranger.address),
+      { code: 'UNAVAILABLE', message: /^handshake failed: this database is older.*arctic cluster resume/ },
+      'a member that does not hold them is no help, and the refusal says why',
+    );
+    stranger.kill();
+    t.equal(world.tryJoin(b, a.address), a.peerId);
+    t.ok(world.until(() => world.converged() && allowed(b)(), 10_000));
+    t.equal(forks(a, b), 0);
+  },
+);
 
 t.test('two hosts put back to before they met come together again', async (t) => {
   const { world, a, b } = cluster(2);

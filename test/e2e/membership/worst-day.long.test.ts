@@ -1,0 +1,146 @@
+/** The only full member of branches behind NAT goes back in time. One branch runs 1.7.0, and nobody touches a branch. */
+import { cpSync, readdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import t from 'tap';
+import { arcticCommand } from '../../../ops/lab/agent.ts';
+import { SERVER_NETWORK } from '../../../ops/lab/lab.ts';
+import { releaseCommand } from '../../../ops/lab/release.ts';
+import { callerOf, createCluster, eventually, type Member } from '../scenes/cluster.ts';
+import { operator } from '../scenes/operator.ts';
+import { serveSourceEcho } from '../scenes/source-echo.ts';
+
+t.test('the head office of a star', { timeout: 900_000 }, async (t) => {
+  const released = await releaseCommand('1.7.0');
+  const cluster = await createCluster({
+    agents: ['entry', 'exit', 'shop'],
+    lines: { entry: 'cgnat', shop: 'cgnat' },
+    join: false,
+    env: { HEARTBEAT_SECONDS: '1' },
+    programOf: async ({ name }) => (name === 'entry' ? released : arcticCommand()),
+  });
+  const { lab, member } = cluster;
+  t.teardown(() => lab.destroy());
+  const [entry, hq, shop] = [member(0), member(1), member(2)];
+  const { dataDir, configDir, host } = hq.agent;
+  const run = operator(cluster, 1);
+  const atHq = (...argv: string[]) =>
+    run(...argv, '--recovery-token-file', join(configDir, 'recovery.token'));
+  const get = async (by: Member, path: string) => JSON.parse(await callerOf(by)('GET', path));
+  const servicesOf = async (by: Member): Promise<string[]> =>
+    (await get(by, '/v1/services')).services.map(({ name }: { name: string }) => name).sort();
+  const until = (what: string, check: () => Promise<boolean>) =>
+    eventually(what, () => check().catch(() => false), 90_000);
+  const conditionOf = async (by: Member, wanted: string) =>
+    (await get(by, '/v1/cluster/status')).conditions.find(({ code }: { code: string }) => code === wanted);
+  const create = (name: string) =>
+    until(`${name} is accepted`, async () => {
+      const argv = ['--name', name, '--source-peer', 'shop', '--target-peer', 'exit'];
+      return (await atHq('services', 'create', ...argv)).code === 0;
+    });
+  const everywhere = (...names: string[]) =>
+    until(`all hosts have ${names}`, async () =>
+      (await Promise.all([entry, hq, shop].map(servicesOf))).every((all) => `${all}` === `${names.sort()}`),
+    );
+  const setLine = (site: string, state: 'up' | 'down') =>
+    lab.exec('core', [
+      'ip',
+      'route',
+      state === 'up' ? 'del' : 'add',
+      'blackhole',
+      lab.host(site).address.ipv4,
+    ]);
+  const replaceDisk = (from?: string) =>
+    lab.restartAgent('exit', async () => {
+      rmSync(dataDir, { recursive: true });
+      if (from === undefined) t.match(await run('restore', backup, '--yes'), { code: 0 });
+      else cpSync(from, dataDir, { recursive: true });
+    });
+  const takeSnapshot = async (name: string): Promise<string> => {
+    const path = join(host.directory, name);
+    await lab.restartAgent('exit', async () => cpSync(dataDir, path, { recursive: true }));
+    return path;
+  };
+
+  const backup = join(host.directory, 'first.tar.gz');
+  t.match(await atHq('cluster', 'close'), { code: 0 });
+  t.match(await run('backup', backup, '--yes'), { code: 0 });
+  for (const index of [0, 2]) {
+    const invited = await atHq(
+      'peers',
+      'invite',
+      '--role',
+      'limited',
+      '--reach',
+      SERVER_NETWORK.ipv4,
+      '--json',
+    );
+    t.match(await operator(cluster, index)('peers', 'add', JSON.parse(invited.stdout).token), { code: 0 });
+  }
+  await atHq('services', 'create', '--name', 'main', '--source-peer', 'entry', '--target-peer', 'exit');
+  await atHq('routes', 'add', '--service', 'main', '--priority', '100', '--dest-cidr', SERVER_NETWORK.ipv4);
+  const isCarried = await serveSourceEcho(lab);
+  t.ok(await isCarried('tcp'));
+  await everywhere('main');
+
+  await t.test(
+    'returns from a backup that is older than every branch, through the one of 1.7.0',
+    async (t) => {
+      await setLine('shop', 'down');
+      await replaceDisk();
+      t.ok(await isCarried('tcp'));
+      await until('the silent branch is named', async () =>
+        /no answer from shop\./.test((await conditionOf(hq, 'changes-refused')).text),
+      );
+      await setLine('shop', 'up');
+      await create('one');
+      await everywhere('main', 'one');
+    },
+  );
+
+  await t.test('is changed after a snapshot, notices it, and rewinds', async (t) => {
+    const snapshot = await takeSnapshot('snapshot');
+    await setLine('shop', 'down');
+    await create('two');
+    await until('entry has it', async () => (await servicesOf(entry)).includes('two'));
+    await setLine('entry', 'down');
+    await replaceDisk(snapshot);
+    await setLine('shop', 'up');
+    await create('lost');
+    await until('shop has the second history', async () => (await servicesOf(shop)).includes('lost'));
+    await setLine('entry', 'up');
+    await until(
+      'the fork is noticed',
+      async () => (await conditionOf(hq, 'own-history-forked')) !== undefined,
+    );
+    t.match(await atHq('services', 'delete', 'one', '--yes'), { stderr: /arctic cluster\s+rewind/ });
+    t.match(await atHq('peers', 'list'), { stdout: /entry +\S+ +unreachable/ });
+    await until('shop points to the head office', async () =>
+      /On exit, run 'arctic cluster rewind'/.test((await conditionOf(shop, 'peer-forked')).remedy),
+    );
+
+    const rewound = await atHq('cluster', 'rewind', '--yes');
+    t.match(rewound, { code: 0, stdout: /service lost created/ });
+    await create('three');
+    await everywhere('main', 'one', 'two', 'three');
+    t.match(await run('events', 'list', '--db', /--db (\S+)/.exec(rewound.stdout)?.[1] ?? ''), {
+      stdout: /lost/,
+    });
+  });
+
+  t.ok(await isCarried('tcp'));
+  t.ok(await isCarried('udp'));
+  t.ok(readdirSync(shop.agent.dataDir).some((name) => name.startsWith('before-restore-')));
+  for (const one of [entry, hq, shop]) {
+    const roles = (await get(one, '/v1/peers')).peers.map(
+      (peer: { name: string; role: string }) => `${peer.name} ${peer.role}`,
+    );
+    t.same(roles.sort(), ['entry limited', 'exit full', 'shop limited']);
+    await until(`${one.agent.host.name} is well`, async () => {
+      const { conditions } = await get(one, '/v1/cluster/status');
+      return !conditions.some(({ code }: { code: string }) =>
+        /fork|rewrote|refused|stalled|guard/.test(code),
+      );
+    });
+  }
+  for (const index of [1, 2]) t.match(await operator(cluster, index)('log', 'verify', '--full'), { code: 0 });
+});
