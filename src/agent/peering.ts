@@ -185,6 +185,7 @@ export async function wirePeering(
         await gossip.stop();
       });
       await undo.start('location', location);
+      await undo.start('watch for stranding', uplinks.watch(gossip));
       await undo.start(
         'waiting flows',
         watchWaitingFlows({ clock: core.writerClock, engine, gossip, location }),

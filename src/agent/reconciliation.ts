@@ -189,5 +189,6 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
   }
   projections.bus.on('changed', (name) => name === 'peers' && followPeers());
   deps.addresses.onChanged(followPeers);
+  deps.uplinks.onInputs(followPeers);
   return reconcilers;
 }

@@ -2,12 +2,16 @@
 import type { Socket } from 'node:net';
 import type { PeerId } from '../../events/brand.ts';
 import { splitAddress } from '../../events/net/address.ts';
-import { canonicalIp, endsOfPath, uplinksOf } from '../../events/net/uplinks.ts';
+import { canonicalIp, type Declared, endsOfPath, uplinksOf } from '../../events/net/uplinks.ts';
 import { uplinkMark } from '../../projections/desired/marks.ts';
+import { fullMembers, isLimited } from '../../projections/roles.ts';
+import { isMember } from '../commands/peers.ts';
 import { observed } from '../desired-state/observed.ts';
 import { pathsTo, uplinksTo } from '../desired-state/paths.ts';
+import type { Gossip } from '../gossip/contract.ts';
+import { formerUplinks, watchStranding } from '../host/stranding.ts';
 import { createUplinkRace } from '../host/uplink-race.ts';
-import { NO_UPLINKS } from '../reconcilers/uplinks/contract.ts';
+import { NO_UPLINKS, type OwnUplinks, type UplinkState } from '../reconcilers/uplinks/contract.ts';
 import { createUplinksReconciler } from '../reconcilers/uplinks.ts';
 import type { Core } from './core.ts';
 
@@ -15,11 +19,23 @@ export type Uplinks = Awaited<ReturnType<typeof wireUplinks>>;
 
 /** The routing is in place before the agent's first packet, and until its last. */
 export async function wireUplinks(
-  { settings, logger, undo, clock, kernel, identity, views }: Core,
+  { settings, logger, undo, clock, kernel, identity, log, views }: Core,
   resolved: (host: string) => readonly string[],
 ) {
   const own = observed(NO_UPLINKS);
-  const desired = () => uplinksOf(views.peers.get(identity.peerId) ?? {});
+  const declared = () => uplinksOf(views.peers.get(identity.peerId) ?? {});
+  /** This host's declarations so far, while it is stranded. */
+  let history: readonly Declared[] | undefined;
+  /** The former uplinks that are routed for gossip. No traffic of a service takes them. */
+  let former = NO_UPLINKS;
+  const inputListeners = new Set<() => void>();
+  const desired = () => [...declared(), ...formerUplinks(declared(), history ?? [])];
+  function routed(all: OwnUplinks): void {
+    const isDeclared = ({ name }: UplinkState) => declared().some((one) => one.name === name);
+    const uplinks = all.uplinks.filter(isDeclared);
+    former = { ...all, uplinks: all.uplinks.filter((one) => !isDeclared(one)) };
+    own.set(uplinks.length === 0 ? NO_UPLINKS : { ...all, uplinks });
+  }
   const peerAddresses = () =>
     views.peers
       .list()
@@ -31,7 +47,7 @@ export async function wireUplinks(
       .flatMap((ip) => canonicalIp(ip) ?? []);
   const reconciler = createUplinksReconciler(
     { apiPort: settings.apiPort },
-    { kernel, desired, peerAddresses, routed: own.set },
+    { kernel, desired, peerAddresses, routed },
   );
   if (!settings.observeOnly) {
     undo.add('routing of uplinks', () => reconciler.cleanup('all'));
@@ -55,6 +71,8 @@ export async function wireUplinks(
     clock,
     contenders: (ip) =>
       uplinksTo(own.current(), ip).map(({ number, standby }) => ({ mark: uplinkMark(number), standby })),
+    detours: (ip) =>
+      history?.length ? [0, ...uplinksTo(former, ip).map(({ number }) => number)].map(uplinkMark) : [],
   });
   undo.add('race of uplinks', race.stop);
 
@@ -62,7 +80,38 @@ export async function wireUplinks(
     reconciler,
     /** The reconciler needs a pass when this text changes. */
     inputs: () => (desired().length === 0 ? '' : JSON.stringify([desired(), peerAddresses()])),
+    onInputs: (listener: () => void): void => void inputListeners.add(listener),
     race,
+    /** Lets gossip use other lines while it reaches no member. */
+    watch(gossip: Pick<Gossip, 'observed' | 'sync'>) {
+      const self = identity.peerId;
+      return watchStranding({
+        clock,
+        isReached() {
+          // Changes come from full members.
+          const members = isLimited(views, self) ? fullMembers(views) : views.peers.list().filter(isMember);
+          const others = members.filter(({ id }) => id !== self);
+          return others.length === 0 || others.some(({ id }) => gossip.observed(id).reached_by != null);
+        },
+        isInUse: race.hasDetour,
+        changed(isStranded) {
+          const wasDetoured = Boolean(history?.length);
+          history = isStranded
+            ? log
+                .read({ entity: self, types: ['peer.uplinks_set'] })
+                .flatMap((event) => (event.type === 'peer.uplinks_set' ? [event.data] : []))
+            : undefined;
+          if (history?.length)
+            logger.warn(
+              "no member answers, so gossip also tries the host's own routing and its former uplinks",
+            );
+          else if (wasDetoured) logger.info('gossip uses only the declared uplinks again');
+          else return;
+          for (const listener of inputListeners) listener();
+          if (isStranded) void gossip.sync();
+        },
+      });
+    },
     /** The address of each uplink of the peer that this host may dial. */
     hostsOf(peer: PeerId, inUse: string | undefined) {
       const ends = endsOf(peer);

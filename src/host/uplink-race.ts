@@ -7,6 +7,7 @@ import type { Clock } from '../../events/clock.ts';
 export interface Contender {
   readonly mark: number;
   readonly standby: boolean;
+  readonly isDetour?: boolean;
 }
 
 interface Connection {
@@ -38,9 +39,11 @@ export interface UplinkRaceDeps {
   readonly clock: Pick<Clock, 'after'>;
   /** The uplinks that can send to this address now. Empty: the host's own routing decides. */
   readonly contenders: (address: string) => readonly Contender[];
+  /** The marks of other ways, while the uplinks reach no member (stranding.ts). They are used and left like standbys. */
+  readonly detours?: (address: string) => readonly number[];
 }
 
-export function createUplinkRace<C extends Connection>({ clock, contenders }: UplinkRaceDeps) {
+export function createUplinkRace<C extends Connection>({ clock, contenders, detours }: UplinkRaceDeps) {
   const destinations = new Map<string, Destination<C>>();
   const timers = new Set<() => void>();
   /** The last winner starts first, so that a dead uplink delays only one connection. */
@@ -56,7 +59,13 @@ export function createUplinkRace<C extends Connection>({ clock, contenders }: Up
   function inOrder(host: string, address: string): (Contender & { readonly tier: number })[] {
     const doubtsOf = ({ mark }: Contender) =>
       destinations.get(host)?.doubts.filter((one) => one === mark).length ?? 0;
-    return contenders(address)
+    const declared = contenders(address);
+    // Without uplinks the first detour, the host's own routing, is the ordinary way.
+    const others = (detours?.(address) ?? []).map((mark, at) => {
+      const isDetour = declared.length + at > 0;
+      return { mark, standby: isDetour, isDetour };
+    });
+    return [...declared, ...others]
       .map((one) => ({ ...one, tier: doubtsOf(one) >= 2 ? 2 : Number(one.standby) }))
       .sort(
         (a, b) =>
@@ -162,6 +171,8 @@ export function createUplinkRace<C extends Connection>({ clock, contenders }: Up
         .filter(({ mark, standby }) => !standby || !hasActive || inUse.includes(mark))
         .map(({ mark }) => mark);
     },
+    hasDetour: (): boolean =>
+      [...destinations.values()].some(({ open }) => [...open.values()].some(({ isDetour }) => isDetour)),
     stop(): void {
       for (const cancel of timers) cancel();
       timers.clear();
