@@ -1,5 +1,6 @@
 /** Makes the service, and finds out whether it works. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isWithin } from '../../events/net/route-choice.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import type { Finding } from '../../src/health/contract.ts';
 import type { Service } from '../answers.ts';
@@ -38,7 +39,7 @@ function strandedBy(kept: readonly Succession[]): Obstacle | undefined {
   return (
     one && {
       text: `the old peer ${one.old.name} is still part of ${serviceNames(one.services)}, and carries nothing.`,
-      remedy: replaceCommand(one),
+      remedy: `${one.successor.is_local && one.successor.role === 'limited' ? 'On a full member, run: ' : ''}${replaceCommand(one)}`,
     }
   );
 }
@@ -93,6 +94,8 @@ export async function findOutcome(
     wanted.prove && fault === undefined ? await prove(work, { id, name }, wanted.prove) : undefined;
   const [cause] = causesIn(findings);
   const destinations = wanted.destination.split(',');
+  const leftOut = otherFamily(sites, destinations);
+  const reach = peers.find(({ is_local }) => is_local)?.reach;
   return {
     ...host,
     service: {
@@ -102,7 +105,9 @@ export async function findOutcome(
       exit: wanted.targetName,
       destinations,
       onFailure: service.on_failure === 'reject' ? 'reject' : 'direct',
-      leftOut: otherFamily(sites, destinations),
+      leftOut,
+      mayNotRoute:
+        !!reach && (service.locked || !leftOut.every((cidr) => reach.some((one) => isWithin(cidr, one)))),
       isLimited: around.peers.some(({ is_local, role }) => is_local && role === 'limited'),
       hasReverse: services.some(
         (one) => one.source_peer_id === wanted.target && one.target_peer_id === sites.self,

@@ -17,6 +17,8 @@ export interface Made {
   readonly hasReverse?: boolean;
   /** This host may not make the way back. */
   readonly isLimited?: boolean;
+  /** This host may not add the routes for `leftOut`: the service is locked, or they are beyond its reach. */
+  readonly mayNotRoute?: boolean;
 }
 
 /** A fault of the configuration that setup has found itself. */
@@ -99,11 +101,19 @@ function failureOf({ name, service, findings, obstacle, proof, fault, line }: Ou
 }
 
 /** The traffic between the two sites that the service does not take. */
-function gapsOf({ name, exit, onFailure, leftOut = [], hasReverse, isLimited }: Made): readonly string[] {
+function gapsOf({
+  name,
+  exit,
+  onFailure,
+  leftOut = [],
+  hasReverse,
+  isLimited,
+  mayNotRoute,
+}: Made): readonly string[] {
   const service = shellWord(name);
   return [
     leftOut.length > 0 &&
-      `Traffic to ${leftOut.join(', ')} behind ${exit} goes directly, NOT encrypted. To carry it: arctic routes add --service ${service} --priority 100 --dest-cidr ${leftOut.join()}`,
+      `Traffic to ${leftOut.join(', ')} behind ${exit} goes directly, NOT encrypted. To carry it${mayNotRoute ? ', on a full member' : ''}: arctic routes add --service ${service} --priority 100 --dest-cidr ${leftOut.join()}`,
     onFailure === 'reject' &&
       hasReverse === false &&
       `Traffic that ${exit}'s site begins is NOT encrypted. To carry it${isLimited ? ', on a full member' : ''}: arctic services reverse ${service}`,
