@@ -24,7 +24,7 @@ import { mergeNotice, unknownIfOlder } from '../text/merge-notice.ts';
 import { pathTables } from '../text/paths.ts';
 import { lineText, withServices } from '../text/peer-line.ts';
 import { reachedColumn, reachedText } from '../text/reached.ts';
-import { oldPeer, replacedText, revokedLine, succeed, warnOfKept } from './replace.ts';
+import { noteUplinks, oldPeer, replacedText, revokedLine, succeed, warnOfKept } from './replace.ts';
 
 export const paintState = (state: string, style: Style): string => {
   if (state === 'active') return style.green(state);
@@ -145,6 +145,7 @@ export const add: Run = async (context, input) => {
   let row = await client.post('/v1/peers', { body: { ...body, approved } });
   if (replacesAtOnce)
     context.terminal.note(replacedText(context, { deleted: old.id, successor: row, services }));
+  if (replacesAtOnce) noteUplinks(context, old, row);
   const done = replacesAtOnce
     ? undefined
     : await succeed(context, client, row, { old: old ?? (await findOld()), isNewHere, name, asks });

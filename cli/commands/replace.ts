@@ -24,6 +24,7 @@ import {
 import { fold } from '../output/output.ts';
 import { printable } from '../output/terminal.ts';
 import { untilTrue } from '../setup/background.ts';
+import { uplinksCommand } from '../text/paths.ts';
 
 type Removed = Answer<'DELETE /v1/peers/:id'>;
 type Replaced = Answer<'POST /v1/peers/:id/replace'>;
@@ -101,6 +102,16 @@ export function replacedText(
 const replacedLines = (context: Context, answer: Replaced): string =>
   `${replacedText(context, answer)}\n${revokedLine(answer)}`;
 
+/** An older agent passes no uplinks on, and an older successor takes none. */
+export function noteUplinks({ terminal }: Context, old: Peer, successor: Peer): void {
+  if (old.uplinks?.length && !successor.uplinks?.length)
+    terminal.note(
+      printable(
+        `Note: the old peer had uplinks. Once the new host runs v1.7 or later, run: ${uplinksCommand(successor.name, old)}`,
+      ),
+    );
+}
+
 interface Joined {
   /** The values of --replace and --name. */
   readonly old: Peer | undefined;
@@ -128,6 +139,7 @@ export async function succeed(
     );
     terminal.note(replacedLines(context, answer).trimEnd());
     warnOfKept(context, answer);
+    noteUplinks(context, from, answer.successor);
     return answer;
   };
   if (old !== undefined) {
@@ -181,6 +193,7 @@ export const replace: Run = async (context, input) => {
   const answer = await requestReplace(client, old, successor);
   await context.output.either(answer, () => replacedLines(context, answer));
   warnOfKept(context, answer);
+  noteUplinks(context, old, answer.successor);
   await rememberPeers(context, client, await client.list('/v1/peers', 'peers'));
   return EXIT.success;
 };
