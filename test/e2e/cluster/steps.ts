@@ -12,6 +12,7 @@ import {
   WORKLOADS,
   workloadOf,
 } from './plan.ts';
+import { steal } from './thief.ts';
 import {
   type Effect,
   pathOf,
@@ -208,6 +209,14 @@ export const STEPS = {
     holds: () => 'intruder',
     effects: (site) => [`intruded ${site}`],
     run: intrude,
+  }),
+  'send requests and answers outside the rights': step<Site>({
+    ...onAgent,
+    targets: ['shop', 'depot'],
+    weight: 1,
+    lasts: false,
+    effects: (site) => [`restarted ${site}`],
+    run: async (world, site) => (await steal(world, site)).map(world.complain),
   }),
 } satisfies Record<string, Step>;
 
