@@ -11,6 +11,7 @@ import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import { show } from '../fields.ts';
+import { escaped } from '../output/terminal.ts';
 import { openCursor } from '../parse/event-cursor.ts';
 import {
   emptyHint,
@@ -99,7 +100,7 @@ export const list: Run = async (context, input) => {
       // One array, written as it arrives: a log may be larger than memory.
       if (format === 'yaml') await context.output.either([row], () => '');
       else if (format === 'json')
-        context.terminal.data(`${shown === 0 ? '[' : ','}\n  ${JSON.stringify(row)}`);
+        context.terminal.data(`${shown === 0 ? '[' : ','}\n  ${escaped(JSON.stringify(row))}`);
       else await print(row);
       if (++shown >= most) break;
     }

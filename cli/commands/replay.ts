@@ -1,4 +1,5 @@
 import { EXIT } from '../../events/errors.ts';
+import { printable } from '../../events/text/describe.ts';
 import type { Directory } from '../../projections/history/directory.ts';
 import type { ProjectionName } from '../../projections/projection-names.ts';
 import type { verifyFolds } from '../../projections/verify-log.ts';
@@ -183,7 +184,7 @@ const valueText = (value: unknown): string =>
   value === null || value === undefined
     ? 'nothing'
     : typeof value === 'string'
-      ? value
+      ? printable(value)
       : JSON.stringify(value);
 
 const rowText = (row: Row | null): string =>

@@ -1,5 +1,5 @@
 import type { Style } from './style.ts';
-import { printable, type Terminal } from './terminal.ts';
+import { escaped, printable, type Terminal } from './terminal.ts';
 
 export type Format = 'table' | 'json' | 'yaml';
 
@@ -175,7 +175,7 @@ export interface Output {
 
 export function createOutput(terminal: Terminal, format: Format, style: Style): Output {
   const machine = async (value: unknown) => {
-    if (format === 'json') return terminal.data(`${JSON.stringify(value, null, 2)}\n`);
+    if (format === 'json') return terminal.data(escaped(`${JSON.stringify(value, null, 2)}\n`));
     const { toYaml } = await import('./yaml-writer.ts');
     terminal.data(toYaml(value));
   };
@@ -195,13 +195,13 @@ export function createOutput(terminal: Terminal, format: Format, style: Style): 
     },
     async either(value, text) {
       if (format !== 'table') return machine(value);
-      terminal.data(text());
+      terminal.data(escaped(text()));
     },
     renderTable: (rows, columns) => renderTable(rows, columns, terminal.columns, style),
     renderFields: (fields) => renderFields(fields, terminal.columns, style),
     async line(value, text) {
-      if (format === 'json') return terminal.data(`${JSON.stringify(value)}\n`);
-      if (format === 'table') return terminal.data(text());
+      if (format === 'json') return terminal.data(escaped(`${JSON.stringify(value)}\n`));
+      if (format === 'table') return terminal.data(escaped(text()));
       terminal.data('---\n');
       return machine(value);
     },

@@ -117,4 +117,11 @@ export function processTerminal(env: Environment): Terminal {
 /** Text from elsewhere, safe for a terminal: control characters (escape sequences among them) become `?`. */
 export const printable = (text: string): string =>
   // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what is looked for
-  text.replace(/[\u0000-\u0008\u000b-\u001f\u007f-\u009f]/g, '?');
+  text.replace(/[\u0000-\u0008\u000b-\u001f\u007f-\u009f\u202a-\u202e\u2066-\u2069]/g, '?');
+
+/** Escapes the controls that JSON leaves as they are: C1, and those that turn a line around. A JSON text keeps its value. */
+export const escaped = (text: string): string =>
+  text.replace(
+    /[\u007f-\u009f\u202a-\u202e\u2066-\u2069]/g,
+    (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );

@@ -2,7 +2,7 @@
 import { type ScalarTag, type SchemaOptions, stringify } from 'yaml';
 
 /** YAML 1.1 forbids these characters, or reads them as line breaks. */
-const MUST_ESCAPE = /[\u007f-\u009f\u2028\u2029\ufeff\ufffe\uffff]/g;
+const MUST_ESCAPE = /[\u007f-\u009f\u2028-\u202e\u2066-\u2069\ufeff\ufffe\uffff]/g;
 /** Text that `compat` leaves plain and some parser misreads: special keys, symbols, dates, grouped digits, tabs, line breaks. */
 const MUST_QUOTE = /^(=|<<|[-+]?\d[\d,._]*,[\d,._]*|yes|no|on|off|true|false|null)$|^:|^\d{4}-\d|[\t\n]/i;
 

@@ -54,11 +54,19 @@ export function createGate(local: PeerId): Gate {
   }
 
   function checkLimited(event: StoredEvent, standing: Standing): Entry {
-    const { origin, entity, actor } = event;
+    const { origin, entity, actor, data } = event;
     // The origin chooses the actor too, and could name an operator of another host.
     const isOwnActor = actor.id === null || actor.id === origin || ownersOf(actor.id, standing).has(origin);
     const ownActor: Actor = { kind: 'peer', id: origin, address: null };
-    const signed = isOwnActor ? event : { ...event, actor: ownActor };
+    // A fold goes by the entity. A sentence would name the peer or credential in the data.
+    const subject = ['peer_id', 'client_id'].find(
+      (field) => field in data && Reflect.get(data, field) !== entity,
+    );
+    const signed = {
+      ...event,
+      ...(!isOwnActor && { actor: ownActor }),
+      ...(subject !== undefined && { data: { ...data, [subject]: entity } }),
+    };
     const meaning = meaningOf(standing, event);
     const others = meaning === 'credential' ? ownersOf(entity, standing) : undefined;
     const isForeign = others !== undefined && others.size > 0 && !others.has(origin);

@@ -18,6 +18,7 @@ import { seededRandom } from './virtual-clock.ts';
 const MAX_CPU_MS = 20_000;
 /** The thief writes this into the data of its events. Only an export may show it. */
 const MARK = 'FORGED';
+const OWN_CLIENT = `cli_${'7'.repeat(26)}`;
 const JUNK: readonly unknown[] = [
   null,
   7,
@@ -82,6 +83,21 @@ export async function readForgeries(t: Test, seed: number, count: number): Promi
       actor: pick([system, { kind: 'client', id: admin, address: null }]),
     };
   }
+  /** Events that count, with text that would steer a terminal, and with the head office as the subject of their data. */
+  const credential = {
+    ...samples.find(({ type }) => type === 'credential.created')?.data,
+    client_id: admin,
+    shared: false,
+  };
+  const facts = [
+    { type: 'credential.created', entity: OWN_CLIENT, data: credential },
+    { type: 'credential.named', entity: OWN_CLIENT, data: { name: 'a\u009b2J\u202e' } },
+    {
+      type: 'peer.updated',
+      entity: thief.peerId,
+      data: { version: 'v1.8.0\u001b[2J\n', endpoints: ['http://[\u001b\u009b'] },
+    },
+  ].map((fact) => ({ ...fact, version: 1, actor: system }));
   const ids = createIds({ clock: hq.clock, random });
   let prev_hash = GENESIS_HASH;
   const events = Array.from({ length: count }, (_, index) => {
@@ -90,7 +106,7 @@ export async function readForgeries(t: Test, seed: number, count: number): Promi
       ...place,
       hlc: formatHlc(hq.clock.now(), 0),
       correlation_id: `cor_${index}`,
-      ...forge(index),
+      ...(facts[count - 1 - index] ?? forge(index)),
     };
     prev_hash = hashOf(event as AnyEvent);
     return { ...event, hash: prev_hash, signature: signTransaction(thief, prev_hash) } as AnyEvent;
@@ -152,6 +168,8 @@ export async function readForgeries(t: Test, seed: number, count: number): Promi
     const faults: string[] = [];
     const expect = (what: string, isAnswered: boolean, text: string): void => {
       if (!isAnswered) faults.push(`${what}: ${text.slice(-300)}`);
+      if (!what.startsWith('/') && /[^\P{Cc}\n]|\u202e/u.test(text))
+        faults.push(`${what} has a control character`);
       if (text.includes(MARK)) faults.push(`${what} shows ${text.substr(text.indexOf(MARK) - 150, 200)}`);
     };
     writeFileSync(
@@ -172,7 +190,11 @@ export async function readForgeries(t: Test, seed: number, count: number): Promi
     }
     t.same(faults, [], `every reader answers ${when}, and shows no forged data`);
     const asAdmin = await arctic('events', 'list', '--origin', thief.peerId);
-    t.notMatch(asAdmin, /\/hq-admin/, 'no event of the thief reads as that of an operator');
+    t.notMatch(
+      asAdmin,
+      /\/hq-admin|hq-admin created/,
+      'no event of the thief passes for one of the head office',
+    );
 
     const exports = { jsonl: [], csv: [], report: [], annotated: ['--annotate'] };
     for (const [name, more] of Object.entries(exports)) {

@@ -9,8 +9,8 @@ import type { MachineDeps } from './core.ts';
 
 const NAMING = ['peer.registered', 'peer.admitted', 'peer.updated'];
 
-export const mayTakeName = ({ type }: AnyEvent): boolean =>
-  type === 'peer.registered' || type === 'peer.limited';
+export const mayTakeName = ({ views }: Pick<MachineDeps, 'views'>, event: AnyEvent): boolean =>
+  (event.type === 'peer.registered' || event.type === 'peer.limited') && !views.roles().ignores(event);
 
 export function givenNames({ log, views }: Pick<MachineDeps, 'log' | 'views'>): readonly AnyNewEvent[] {
   return limitedMembers(views).flatMap(({ id, name }): AnyNewEvent[] => {

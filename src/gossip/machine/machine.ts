@@ -307,7 +307,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
   };
 
   const onAppended = (events: readonly AnyEvent[]): void => {
-    namesDue ||= events.some(mayTakeName);
+    namesDue ||= events.some((event) => mayTakeName(deps, event));
     ownHistory.appended(events);
     history.appended(events);
     exchange.note(events);
