@@ -1,4 +1,4 @@
-import { actorName, describeEvent } from '../../../events/text/describe.ts';
+import { actorName } from '../../../events/text/describe.ts';
 import { namesIn } from '../../../projections/names.ts';
 import {
   decideAcquireLock,
@@ -91,7 +91,7 @@ export function clusterEndpoints(app: App, context: ApiContext): void {
     });
     const from = rewound.aside === null ? null : rewound.from_seq;
     const dropped = from === null ? [] : log.chain(identity.peerId, 'config', from, MAX_DROPPED);
-    return { ...rewound, dropped: dropped.map((event) => describeEvent(event, namesIn(views))) };
+    return { ...rewound, dropped: dropped.map((event) => tellEvent(log.check(event), namesIn(views))) };
   });
 
   const lockAnswer = () => {
