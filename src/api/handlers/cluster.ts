@@ -1,4 +1,5 @@
 import { actorName } from '../../../events/text/describe.ts';
+import { tellEvent } from '../../../events/text/narration.ts';
 import { namesIn } from '../../../projections/names.ts';
 import {
   decideAcquireLock,

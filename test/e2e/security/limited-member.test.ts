@@ -297,7 +297,7 @@ t.test('a limited member', { timeout: 300_000 }, async (t) => {
       'the shop agrees',
       async () => (await ask(shop, 'GET', `/v1/services/${till}`)).name === 'till',
     );
-    const refusal = /taken.*refused: its host is a limited member/s;
+    const refusal = /service\.updated of till.*refused: its host is a limited member/s;
     t.match((await atHq('history', 'till')).stdout.replace(/\s+/g, ' '), refusal);
     t.match(await callerOf(hq)('GET', '/v1/timeline/events'), refusal);
     t.match(await callerOf(hq)('GET', '/v1/audit?format=report'), refusal);
