@@ -6,6 +6,7 @@ import { SETTING_NAMES } from '../../src/settings.ts';
 import type { Context } from '../context.ts';
 import { Refusal, toFailure } from '../failure.ts';
 import { shellWord } from '../output/shell-word.ts';
+import { withCredential } from '../text/advice.ts';
 import type { Work } from './answers.ts';
 import { recoverCredentials } from './carry-out.ts';
 import { installAgent, systemctl } from './install.ts';
@@ -33,7 +34,8 @@ export async function signInAfterRestore(
 ): Promise<string> {
   const { context, url, configDir } = work;
   const { clock, terminal } = context;
-  const flag = `--recovery-token-file ${shellWord(join(configDir, 'recovery.token'))}`;
+  const tokenFile = join(configDir, 'recovery.token');
+  const flag = `--recovery-token-file ${shellWord(tokenFile)}`;
   const byHand =
     `Until you have a credential here, add ${flag} to each command. ` +
     `After the host has caught up, create one: 'arctic credentials create --update-config ${flag}'`;
@@ -52,7 +54,8 @@ export async function signInAfterRestore(
       terminal.status(
         isWaiting ? 'waiting for the members to dial in (Ctrl-C leaves the agent running) ...' : '',
       );
-      if (!isWaiting) return `${toFailure(error).message} ${byHand}`;
+      if (!isWaiting)
+        return `${withCredential(toFailure(error).message, { text: () => tokenFile })} ${byHand}`;
     }
   }
 }

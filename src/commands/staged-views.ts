@@ -191,6 +191,12 @@ export function stageViews(base: Views): StagedViews {
           const row = peers.get(entity as PeerId);
           const { version: _, ...settings } = event.data as EventData['peer.updated'];
           if (row !== undefined) peers.put(row.id, { ...row, ...settings });
+        } else if (event.type === 'peer.limited' || event.type === 'peer.raised') {
+          const { role: _role, reach: _reach, ...row } = peers.get(entity as PeerId) as PeerView;
+          peers.put(
+            row.id,
+            event.type === 'peer.raised' ? row : { ...row, role: 'limited', reach: event.data.reach },
+          );
         } else if (type === 'peer.removed') {
           const row = peers.get(entity as PeerId);
           if (row !== undefined) peers.put(row.id, { ...row, membership: 'removed' });

@@ -1,5 +1,5 @@
 /** The recipes of ops/docs/backup.md, under systemd with the package: a head office and three limited branches behind NAT. */
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import t from 'tap';
 import { createLab } from '../../../ops/lab/lab.ts';
@@ -121,7 +121,6 @@ t.test('the worst day', { timeout: 2_400_000 }, async (t) => {
   await t.test("without a backup, a branch's configuration rebuilds the cluster", async (t) => {
     await destroy('hq');
     writeFileSync(join(shared, 'cluster.yaml'), await machines.ship.sh('arctic compose export'));
-    t.comment(readFileSync(join(shared, 'cluster.yaml'), 'utf8'));
     await hq.sh(install);
     await setUpHeadOffice();
     for (const site of BRANCHES)

@@ -107,3 +107,19 @@ t.test('every full member must know locks', async (t) => {
     /locked services: peer rome runs 1\.7/,
   );
 });
+
+t.test('one transaction changes a role and a service', async (t) => {
+  const { send, runs, shop, own } = await cluster(t);
+  const change = (peer: object, service: object) =>
+    send('POST', '/v1/changes', {
+      changes: [
+        { kind: 'update_peer', id: shop, ...peer },
+        { kind: 'update_service', id: own, ...service },
+      ],
+    });
+  t.match(await change({ reach: ['10.9.0.0/16'] }, { locked: true }), { status: 200 });
+  t.same((await send('GET', `/v1/peers/${shop}`)).body.reach, ['10.9.0.0/16']);
+  runs(shop, '1.8.0');
+  t.match(await change({ role: 'full' }, { locked: false }), { status: 200 });
+  t.equal((await send('GET', `/v1/peers/${shop}`)).body.role, 'full');
+});
