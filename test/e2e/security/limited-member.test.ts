@@ -300,7 +300,10 @@ t.test('a limited member', { timeout: 300_000 }, async (t) => {
     const refusal = /service\.updated of till.*refused: its host is a limited member/s;
     t.match((await atHq('history', 'till')).stdout.replace(/\s+/g, ' '), refusal);
     t.match(await callerOf(hq)('GET', '/v1/timeline/events'), refusal);
-    t.match(await callerOf(hq)('GET', '/v1/audit?format=report'), refusal);
+    t.match(
+      await callerOf(hq)('GET', '/v1/audit?format=report'),
+      /taken.*refused: its host is a limited member/,
+    );
     const read = await hq.agent.request('GET', `/v1/services/${till}`, { token: hq.token });
     const headers = { 'if-match': String(read.headers['etag']) };
     const body = { bandwidth_limit_mbps: 5 };
