@@ -33,8 +33,8 @@ interface Attempt {
   readonly verified: Map<string, number>;
   requestsLeft: number;
   hasPushed: boolean;
-  /** Events wait for this host's clock or disk, so the stranger is not at fault. */
-  isDelayed: boolean;
+  /** The number of this host's events that the stranger says it holds. */
+  readonly holds: number;
 }
 
 /** Strangers that are remembered for their hold-down. */
@@ -50,15 +50,17 @@ export function createRecall(
   heartbeat: number,
 ): Recall {
   const { sessions, links, exchange } = deps;
-  const { clock, identity, report, views } = deps.machine;
+  const { clock, identity, log, report, views } = deps.machine;
   const attempts = new Map<Session, Attempt>();
   const failedAt = new Map<PeerId, number>();
 
   function end(session: Session): undefined {
-    const { hasPushed, isDelayed } = attempts.get(session) ?? {};
+    const attempt = attempts.get(session);
     attempts.delete(session);
     sessions.end(session, 'renewed');
-    if (!hasPushed || isDelayed || views.peers.get(session.peerId) !== undefined) return;
+    if (!attempt?.hasPushed || views.peers.get(session.peerId) !== undefined) return;
+    // A lost line, a slow clock or a full disk may have kept the rest of the history out.
+    if (attempt.link.copy !== 'other' && attempt.holds > (log.versionVector()[identity.peerId] ?? 0)) return;
     failedAt.delete(session.peerId);
     failedAt.set(session.peerId, clock.monotonic());
     const [oldest] = failedAt.keys();
@@ -69,7 +71,6 @@ export function createRecall(
     const have: [string, number][] = [];
     const isWanted = (origin: PeerId) => origin === identity.peerId || !isLimited(views, origin);
     for (const { origin, last, outcome } of yield* exchange.receiving(attempt.link, parcel, isWanted)) {
-      attempt.isDelayed ||= outcome.kind === 'ahead' || outcome.kind === 'unwritten';
       if (outcome.kind !== 'appended') continue;
       const seq = last - outcome.ignored;
       have.push([origin, seq]);
@@ -94,14 +95,14 @@ export function createRecall(
       return attempts.size < MAX_RECALLS && [...attempts.values()].every((one) => one.network !== network);
     },
     begin(agreement, remoteAddress) {
-      const { license } = agreement.credentials;
+      const { license, holds } = agreement.credentials;
       attempts.set(openProbation(agreement, sessions, clock.monotonic()), {
         link: createLink(agreement.party.peer_id),
         network: networkOf(remoteAddress),
         verified: new Map(),
         requestsLeft: RECALL_REQUESTS,
         hasPushed: false,
-        isDelayed: false,
+        holds,
       });
       // A member compares only the ids of its partner's license.
       const license_id = views.license()?.license_id ?? license.license_id;
