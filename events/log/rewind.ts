@@ -52,7 +52,7 @@ function copyChain(present: LogReader, log: Log, origin: PeerId, publicKey: stri
 }
 
 /**
- * Writes a log to the new file `to`: the present one up to the first event of the cut, the later `config` events of all other
+ * Writes a log to the new file `to`: the present one up to the first event of the cut, the later `config` events of its other
  * origins, and `log.restored`. Later local events stay behind, as at a restore. No agent may have the log open.
  */
 export function writeRewound(from: string, to: string, cut: Cut, deps: LogDeps): void {
@@ -70,7 +70,8 @@ export function writeRewound(from: string, to: string, cut: Cut, deps: LogDeps):
         actor: { kind: 'system', id: null, address: null },
         correlationId: newCorrelationId(createIds(deps)),
       });
-      for (const { origin, stream, publicKey } of present.chains())
+      // An origin that appears only later may owe its admission and its limit to the dropped events.
+      for (const { origin, stream, publicKey } of log.chains())
         if (stream === 'config' && origin !== cut.origin) copyChain(present, log, origin, publicKey);
     } finally {
       log.close();

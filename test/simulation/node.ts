@@ -320,9 +320,13 @@ export class Node {
   }
 
   #rewind({ origin, seq, meta }: Cut): void {
-    const events = this.log.events
-      .filter((event) => event.stream !== 'config' || event.origin !== origin || event.seq < seq)
-      .map((event, index) => ({ ...event, position: (index + 1) as Position }));
+    const before = this.log.before((this.log.range(origin, seq, 1)[0]?.position ?? 0) - 1);
+    const others = new Set(before.map((event) => event.origin).filter((one) => one !== origin));
+    const later = this.log.events.slice(before.length);
+    const events = [
+      ...before,
+      ...later.filter((event) => event.stream === 'config' && others.has(event.origin)),
+    ].map((event, index) => ({ ...event, position: (index + 1) as Position }));
     this.rewinds += 1;
     this.restoreBackup({
       events,

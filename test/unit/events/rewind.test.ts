@@ -22,32 +22,38 @@ for (const [whose, before] of [
   ['far', 3],
   ['far', 1_500],
 ] as const)
-  t.test(`a rewound log lacks the ${whose} events after number ${before}, and no other change`, async (t) => {
-    const directory = temporaryDirectory(t);
-    const [from, to, clock] = [join(directory, 'a.db'), join(directory, 'b.db'), setClock()];
-    const [own, far] = [
-      openHost({ path: from, clock }),
-      openHost({ path: join(directory, 'far.db'), n: 2, clock }),
-    ];
-    for (const count of [before, 100, 1]) {
-      const routes = Array.from({ length: count }, (_, n) => routeAdded(n + 1));
-      own.append([agentStarted, ...routes], operator);
-      atOnce(own.receiving(far.origin, keyOf(2), far.append(routes, operator)));
-    }
-    own.meta.set('kept', 'old');
-    own.meta.set('changed', 'old');
-    const [vector, head] = [own.versionVector(), own.head];
-    own.close();
-    far.close();
+  t.test(
+    `a rewound log lacks the ${whose} events after number ${before}, and keeps the others`,
+    async (t) => {
+      const directory = temporaryDirectory(t);
+      const [from, to, clock] = [join(directory, 'a.db'), join(directory, 'b.db'), setClock()];
+      const [own, far] = [
+        openHost({ path: from, clock }),
+        openHost({ path: join(directory, 'far.db'), n: 2, clock }),
+      ];
+      for (const count of [before, 100, 1]) {
+        const routes = Array.from({ length: count }, (_, n) => routeAdded(n + 1));
+        own.append([agentStarted, ...routes], operator);
+        atOnce(own.receiving(far.origin, keyOf(2), far.append(routes, operator)));
+      }
+      own.meta.set('kept', 'old');
+      own.meta.set('changed', 'old');
+      const [vector, head] = [own.versionVector(), own.head];
+      const late = openHost({ path: join(directory, 'late.db'), n: 3, clock });
+      atOnce(own.receiving(late.origin, keyOf(3), late.append([routeAdded(1)], operator)));
+      late.close();
+      own.close();
+      far.close();
 
-    const { origin } = whose === 'own' ? own : far;
-    const deps = { signer: createSigner(seedOf(1)), clock, random: systemRandom, onError: t.error };
-    writeRewound(from, to, { origin, seq: before + 1, meta: { changed: 'new' } }, deps);
-    t.equal(verifyLog({ path: to }).fault, undefined);
-    const [former, rewound] = [openHost({ path: from, clock }), openHost({ path: to, clock })];
-    t.teardown(() => void [former.close(), rewound.close()]);
-    t.equal(former.head, head);
-    t.same(rewound.versionVector(), { ...vector, [origin]: before });
-    t.same(['kept', 'changed'].map(rewound.meta.get), ['old', 'new']);
-    t.equal(rewound.read({ types: ['log.restored'] }).length, 1);
-  });
+      const { origin } = whose === 'own' ? own : far;
+      const deps = { signer: createSigner(seedOf(1)), clock, random: systemRandom, onError: t.error };
+      writeRewound(from, to, { origin, seq: before + 1, meta: { changed: 'new' } }, deps);
+      t.equal(verifyLog({ path: to }).fault, undefined);
+      const [former, rewound] = [openHost({ path: from, clock }), openHost({ path: to, clock })];
+      t.teardown(() => void [former.close(), rewound.close()]);
+      t.equal(former.head, head + 1);
+      t.same(rewound.versionVector(), { ...vector, [origin]: before }, 'and nothing of a later origin');
+      t.same(['kept', 'changed'].map(rewound.meta.get), ['old', 'new']);
+      t.equal(rewound.read({ types: ['log.restored'] }).length, 1);
+    },
+  );

@@ -194,3 +194,53 @@ t.test('wrong addresses of the head office strand no branch, also after a restar
     t.ok(world.until(() => holds(shop, label), 12_000));
   }
 });
+
+t.test('nor does an address at which another agent answers', async (t) => {
+  const { world, hq, host, branch, change } = starScene(8);
+  const [shop, { address }] = [branch(), host()];
+  hq.append({ type: 'peer.updated', entity: hq.peerId, data: { address, endpoints: [`http://${address}`] } });
+  world.time.advance(5_000);
+  for (const isRestarted of [false, true]) {
+    if (isRestarted) {
+      shop.kill();
+      shop.start();
+    }
+    const label = change(hq);
+    t.ok(world.until(() => holds(shop, label), 12_000));
+  }
+});
+
+t.test('a line that fails in the middle of a long history delays its return only that long', async (t) => {
+  const { world, hq, offline, branch, change } = starScene(9);
+  const backup = hq.disk();
+  for (let i = 0; i < 1_100; i += 1) change(hq);
+  const shop = branch();
+  hq.restoreBackup(backup);
+  world.time.advance(60_000, () => (hq.log.versionVector()[hq.peerId] ?? 0) > 100);
+  offline.add(shop);
+  world.time.advance(35_000);
+  t.equal(hq.views.peers.get(shop.peerId), undefined);
+  offline.clear();
+  t.ok(world.until(() => world.converged(), 20_000));
+});
+
+t.test('a branch that was admitted only in the dropped history does not bring the fork back', async (t) => {
+  const { world, hq, offline, branch, change, accepts, untilAccepts } = starScene(10);
+  const shop = branch();
+  const snapshot = hq.disk();
+  change(hq);
+  world.time.advance(5_000);
+  offline.add(shop);
+  hq.revert(snapshot);
+  hq.start();
+  world.time.advance(20_000);
+  const late = branch();
+  offline.clear();
+  world.time.advance(20_000);
+  hq.running.rewind('host', SYSTEM_CONTEXT);
+  world.time.advance(10);
+  t.ok(untilAccepts(hq));
+  world.time.advance(200_000, () => !accepts(hq));
+  t.ok(accepts(hq));
+  t.equal(hq.views.peers.get(late.peerId), undefined);
+});
