@@ -11,12 +11,13 @@ import {
   type Service,
   SITES,
   type Site,
+  serviceNamed,
   sitesOf,
   WORKLOADS,
   type Workload,
   workloadOf,
 } from './plan.ts';
-import { lasted, type Story } from './story.ts';
+import { isLost, lasted, type Story } from './story.ts';
 import { between, PLANES, type Plane } from './witness.ts';
 
 /** An answer may differ from the witnesses for so many seconds around a change: the entry reviews its exits once a second. */
@@ -27,6 +28,7 @@ const DETECTION_S = 25;
 const ALIVE_MS = 12_000;
 /** The kernel's counts are read at intervals, and a count ends after some quiet seconds. */
 const COUNT_LAG_MS = 15_000;
+const PASS_MS = 4_000;
 const MOMENTS = 24;
 
 /** The part that a verdict and a period share. */
@@ -85,6 +87,8 @@ function agrees({ question, workload, ms, claims }: Said, plane: Plane, story: S
   if (seen === undefined || isBeside) return true;
   // A hub joins two carried connections before its own rules are in place.
   if (workload.services.length > 1 && own.some(({ cause }) => cause === 'agent_starting')) return true;
+  // An older log cannot tell which services the kept guard refuses.
+  if (seen === 'blocked' && sites.some((site) => lasted(story, `rebuilt ${site}`, ms, 0))) return true;
   // An agent records its stop first, and carries traffic until it has ended.
   if (seen === 'carried' && own.some(({ cause }) => cause === 'agent_stopped')) return isStopping(story, ms);
   if (said === 'unknown')
@@ -93,8 +97,10 @@ function agrees({ question, workload, ms, claims }: Said, plane: Plane, story: S
       workload.services.slice(1).some(({ entry }) => wasStopped(story, entry, ms))
     );
   // An outage is one period for all protocols. The tunnel may return a little before TCP does.
+  const isMisled = sites.some((site) => lasted(story, `misled ${site}`, ms, 0));
   const isEarly = plane === 'udp' && own.some(({ cause }) => cause === 'exit_down');
-  if (seen === 'carried') return said === 'carried' || (isEarly && isNews(story, sites, ms, true));
+  if (seen === 'carried')
+    return said === 'carried' || (isEarly && (isNews(story, sites, ms, true) || isMisled));
   if (seen === 'direct') return own.some(({ traffic }) => traffic === 'direct');
   return (
     timeline.age(ms) <= DETECTION_S ||
@@ -103,9 +109,25 @@ function agrees({ question, workload, ms, claims }: Said, plane: Plane, story: S
   );
 }
 
-export const contradictions = (answers: readonly Said[], story: Story): string[] =>
+/** The times at which each host's rules have changed. */
+export type Passes = ReadonlyMap<Site, readonly number[]>;
+
+export async function passesOf({ call }: Cluster, { began }: Story): Promise<Passes> {
+  const path = `/v1/events?since=${isoTime(began)}&type=reconcile.applied&limit=1000`;
+  const of = async (site: Site) =>
+    (await call<Answer<'GET /v1/events'>>(site, 'GET', path)).events
+      .filter(({ data }) => /firewall|iptun/.test((data as { reconciler: string }).reconciler))
+      .map(({ time }) => Date.parse(time));
+  return new Map(await Promise.all(SITES.map(async (site) => [site, await of(site)] as const)));
+}
+
+/** An answer follows the agent's decision. A starved host needs seconds to bring it into the kernel. */
+const isBeforePass = ({ workload, ms }: Said, passes: Passes): boolean =>
+  workload.services.some(({ entry }) => passes.get(entry)?.some((at) => at > ms && at - ms < PASS_MS));
+
+export const contradictions = (answers: readonly Said[], story: Story, passes: Passes): string[] =>
   answers.flatMap((said) =>
-    PLANES.filter((plane) => !agrees(said, plane, story)).map(
+    PLANES.filter((plane) => !agrees(said, plane, story) && !isBeforePass(said, passes)).map(
       (plane) =>
         `${story.when(said.ms)}: ${said.question} says ${said.claims.map(claimText).join() || 'carried'} of ${said.workload.name}; ` +
         `its ${plane} was ${story.timeline(said.workload, plane).at(said.ms, 0)}`,
@@ -126,6 +148,7 @@ async function askMap({ call, ids }: Cluster, { name, entry }: Service, through:
     entry,
   );
   const row = observations.find(({ id }) => id === ids[name]);
+  if (row === undefined && query === '') throw new Error(`${entry} does not know ${name} yet`);
   const protocols = row?.state === 'degraded' ? 'non_tcp' : 'all';
   return claimsOf(verdictIn(row) ?? (row?.traffic && { traffic: row.traffic, protocols }));
 }
@@ -163,7 +186,7 @@ function momentsOf(story: Story, workload: Workload): number[] {
   for (let ms = story.began + 500; ms < story.ended; ms += 1_000)
     if (fatesAt(ms).some((fate, plane) => fate !== undefined && fate !== fatesAt(ms + 1_000)[plane]))
       moments.push(ms);
-  return moments.slice(0, MOMENTS);
+  return moments.filter((ms) => !isLost(story, sitesOf(workload), ms)).slice(0, MOMENTS);
 }
 
 const periodsOf = async ({ call }: Cluster, site: Site, name: string, since: number, through = site) =>
@@ -269,6 +292,10 @@ export async function unfoundedPeriods(cluster: Cluster, story: Story): Promise<
       for (const period of periods.filter(({ counted }) => counted !== undefined)) {
         const [from, until] = [Date.parse(period.from), Date.parse(period.until ?? isoTime(story.ended))];
         const isSeen = (ms: number) =>
+          isLost(story, [site], ms) ||
+          // The client was reset when its entry died. The exit hears of that when the entry is back.
+          (period.counted?.side === 'exit' &&
+            lasted(story, `killed ${serviceNamed(name).entry}`, ms, 0, 45_000)) ||
           between(story.notes(workloadOf(name)), ms - COUNT_LAG_MS, ms + COUNT_LAG_MS).some(
             ({ kind, words }) =>
               period.traffic === 'direct'
@@ -286,11 +313,12 @@ export async function unfoundedPeriods(cluster: Cluster, story: Story): Promise<
 }
 
 /** No rule matches while no agent runs. */
-export async function matchesWithoutAgent({ call }: Cluster, { effects, when }: Story): Promise<string[]> {
+export async function matchesWithoutAgent({ call }: Cluster, story: Story): Promise<string[]> {
+  const { effects, when } = story;
   const wrong: string[] = [];
   for (const { effect, from } of effects) {
     const [how, site] = effect.split(' ') as [string, Site];
-    if (how !== 'stopped' && how !== 'killed') continue;
+    if ((how !== 'stopped' && how !== 'killed') || isLost(story, [site], from)) continue;
     const ms = from + 2_500;
     if (!(await call<Answer<'GET /v1/drift'>>(site, 'GET', `/v1/drift?at=${isoTime(ms)}`)).drift)
       wrong.push(`${when(ms)}: drift says matched on ${site}`);

@@ -58,6 +58,7 @@ const byLostPeer = ({ host, sites }: Alarm, had: Had) =>
 /** A path that is used only by UDP dies with it, and the agents cannot tell at which end. */
 const byThatLine = ({ host, sites: [owner = host], uplinks }: Alarm, had: Had) =>
   [owner, ...partnersOf(owner)].some((site) => had(`no UDP ${site}`)) ||
+  had(`misled ${owner}`) ||
   uplinks.some((uplink) => had(`cut ${owner}/${uplink}`));
 /** After an outage of the far end's lines, the standby may be the first to answer. */
 const byLostPath = (_: Alarm, had: Had) =>
@@ -65,6 +66,8 @@ const byLostPath = (_: Alarm, had: Had) =>
   partnersOf('shop').some((site) => had(`no UDP ${site}`)) ||
   (['hq', 'dr'] as const).some((site) => linesOf(site).every((line) => had(`cut ${line}`)));
 const byTampering = ({ host }: Alarm, had: Had) => had(`tampered ${host}`);
+const byRebuild = ({ host }: Alarm, had: Had) => had(`rebuilt ${host}`);
+const byOwnFork = ({ host }: Alarm, had: Had) => had(`forked ${host}`);
 const isDirect = (alarm: Alarm, had: Had) =>
   byOutage(alarm, had) || byTampering(alarm, had) || alarm.services.some((name) => had(`unrouted ${name}`));
 
@@ -72,6 +75,12 @@ const isDirect = (alarm: Alarm, had: Had) =>
 const CAUSES: Readonly<Record<string, (alarm: Alarm, had: Had) => boolean>> = {
   'agent.crashed': ({ host }, had) => had(`killed ${host}`),
   'drift.found': byTampering,
+  'changes-refused': byRebuild,
+  'guard-kept': byRebuild,
+  'own-history-forked': byOwnFork,
+  'origin.quarantined': byOwnFork,
+  'peer-forked': ({ sites }, had) => sites.some((site) => had(`forked ${site}`)),
+  'uplink-missing': ({ host, sites: [owner = host] }, had) => had(`misled ${owner}`),
   'peer.unreachable': byLostPeer,
   'peer-unreachable': byLostPeer,
   'peer-pending': byLostPeer,
@@ -109,6 +118,7 @@ function resetsExplained(name: string, had: Had): boolean {
       had(`stopped ${site}`) ||
       had(`killed ${site}`) ||
       had(`tampered ${site}`) ||
+      had(`misled ${site}`) ||
       (workload.servers.length !== 1 && wasSilent(had, site)),
   );
 }

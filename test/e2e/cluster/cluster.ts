@@ -1,5 +1,5 @@
 /** Builds the hosts of plan.ts, and sets their agents up as a person does: with the wizard, at a terminal. */
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Test } from 'tap';
 import { parse } from 'yaml';
@@ -9,7 +9,9 @@ import { createNat } from '../../../ops/lab/nat.ts';
 import { lanHostOf } from '../../../ops/lab/topology.ts';
 import { hostOf } from '../scenes/bare-hosts.ts';
 import { eventually, obtainToken } from '../scenes/cluster.ts';
+import type { Person } from '../scenes/terminal.ts';
 import { operate, SUMMARY } from '../setup/usual-way.ts';
+import { type Copy, copyState } from './copies.ts';
 import { addressesAt, LAN, routesOf, SERVICES, SITES, type Site, WORKLOADS, workloadOf } from './plan.ts';
 
 /** An emulated line is a TUN device, which the wizard does not offer as an uplink. So only a site with one line has it. */
@@ -65,6 +67,12 @@ async function runWizard(t: Test, lab: Lab, program: readonly string[], site: Si
   return host;
 }
 
+async function enterUntilEnd(person: Person): Promise<void> {
+  const presses = setInterval(() => person.press('enter'), 1_000);
+  const code = await person.leaves(240_000).finally(() => clearInterval(presses));
+  if (code !== 0) throw new Error(`setup failed:\n${person.screen()}`);
+}
+
 export type Cluster = Awaited<ReturnType<typeof createWizardCluster>>;
 
 export async function createWizardCluster(t: Test, program: readonly string[]) {
@@ -100,7 +108,10 @@ export async function createWizardCluster(t: Test, program: readonly string[]) {
     const env = { ADVERTISE_ADDRESS: undefined, ...values };
     agents[site] = await lab.startAgent(site, { env, program, tls: true, descriptorStore: true });
   }
-  for (const site of SITES) {
+  const peers = {} as Record<Site, string>;
+  const copies = {} as Record<Site, Copy[]>;
+  /** Puts an agent that the test can stop in the place of the wizard's. */
+  async function takeOver(site: Site): Promise<void> {
     const { env } = hosts[site];
     const pid = Number(readFileSync(join(env['DATA_DIR'] ?? '', 'agent.pid'), 'utf8'));
     process.kill(pid, 'SIGTERM');
@@ -113,9 +124,16 @@ export async function createWizardCluster(t: Test, program: readonly string[]) {
     const config = parse(readFileSync(join(env['XDG_CONFIG_HOME'] ?? '', 'arctic/config.yaml'), 'utf8'));
     const { client_id, client_secret } = config.clusters[config.current_cluster];
     tokens[site] = await obtainToken(agents[site], client_id, client_secret);
+    peers[site] = (await call<{ peer_id: string }>(site, 'GET', '/v1/cluster/identity')).peer_id;
+    copies[site] = [await copyState({ agents, arctic }, site)];
+  }
+  /** On a bare machine, with Enter for every question. */
+  async function replace(site: Site, token: string): Promise<void> {
+    rmSync(hosts[site].env['XDG_CONFIG_HOME'] ?? '', { recursive: true });
+    await enterUntilEnd(hosts[site].setup('--join', token));
+    await takeOver(site);
   }
 
-  const peers = {} as Record<Site, string>;
   /** A request of the site's own operator. `to`: the member to which its agent passes the request on. */
   async function call<T>(site: Site, method: string, path: string, body?: unknown, to = site): Promise<T> {
     const headers = to === site ? {} : { 'x-arctic-peer': peers[to] };
@@ -124,8 +142,9 @@ export async function createWizardCluster(t: Test, program: readonly string[]) {
       throw new Error(`${method} ${path} on ${site}: ${answer.status} ${answer.text}`);
     return JSON.parse(answer.text || '{}');
   }
-  for (const site of SITES)
-    peers[site] = (await call<{ peer_id: string }>(site, 'GET', '/v1/cluster/identity')).peer_id;
+  for (const site of SITES) await takeOver(site);
+  const firstBackup = join(hosts.hq.env['HOME'] ?? '', 'arctic-root/first-backup.tar.gz');
+  copies.hq = copies.hq.flatMap((copy) => [{ ...copy, backup: firstBackup }, copy]);
 
   const ids: Record<string, string> = {};
   for (const { name, entry, exits, policy } of SERVICES) {
@@ -135,5 +154,5 @@ export async function createWizardCluster(t: Test, program: readonly string[]) {
     ids[name] = (await call<{ id: string }>('hq', 'POST', '/v1/services', settings)).id;
     await call('hq', 'POST', `/v1/services/${ids[name]}/routes`, { routes: routesOf(workloadOf(name)) });
   }
-  return { lab, nat, agents, peers, ids, start, call, arctic };
+  return { lab, nat, agents, peers, ids, copies, start, replace, call, arctic };
 }

@@ -21,14 +21,16 @@ import {
   askThen,
   contradictions,
   matchesWithoutAgent,
+  passesOf,
   unfoundedPeriods,
   wrongClients,
 } from './answers.ts';
 import { falseAlarms, needlessOutages, needlessResets, presentAlarms } from './causes.ts';
 import { createWizardCluster } from './cluster.ts';
-import { SERVICES, WORKLOADS } from './plan.ts';
+import { SERVICES, sitesOf, WORKLOADS, type Workload } from './plan.ts';
+import { raisedRoles } from './recovery.ts';
 import { drawSchedule, type Planned, plannedText, play } from './schedule.ts';
-import { type Story, storyOf } from './story.ts';
+import { lasted, type Story, storyOf } from './story.ts';
 import { between, PLANES, startWitness, type Witness } from './witness.ts';
 import { inForce } from './world.ts';
 
@@ -66,9 +68,13 @@ async function untilNone(
   }
 }
 
+const isRebuilt = (story: Story, workload: Workload, ms: number): boolean =>
+  sitesOf(workload).some((site) => lasted(story, `rebuilt ${site}`, ms, 0, LAST_ANSWER_MS));
+
 const readable = (story: Story): string[] =>
   WORKLOADS.flatMap((workload) => {
     const isGuarded = (ms: number) =>
+      !isRebuilt(story, workload, ms) &&
       workload.services.every(({ name }) =>
         story.guarded.get(name)?.some(({ from, until }) => ms >= from + LAST_ANSWER_MS && ms < until),
       );
@@ -81,6 +87,8 @@ const wrongBytes = (story: Story): string[] =>
   WORKLOADS.flatMap((workload) =>
     between(story.notes(workload), story.began, Infinity)
       .filter(({ kind }) => kind === 'wrong')
+      // A bare gateway has lost its NAT entries, and Linux gives a clashing direct answer another port.
+      .filter(({ ms, words }) => !(words[0] === 'sender' && isRebuilt(story, workload, ms)))
       .map(({ ms, words }) => `${story.when(ms)}: ${workload.name}: wrong ${words.join(' ')}`),
   );
 
@@ -111,15 +119,17 @@ export async function live(t: Test, schedule: readonly Planned[], release?: Rele
 
   const story = storyOf(played, witness);
   const { answers, differences } = await askLater(cluster, story);
+  const passes = await passesOf(cluster, story);
   const breaches = {
     'nothing is readable under reject': readable(story),
     'no byte is wrong': wrongBytes(story),
     'no branch gets beyond its rights': played.complaints,
+    'no role is raised': await raisedRoles(cluster),
     'all traffic is carried again': lost,
     'traffic takes any way that is left': needlessOutages(story),
     'no connection is reset without a cause': needlessResets(story),
-    'answers about the present agree with the witnesses': contradictions(then, story),
-    'answers about the past agree with the witnesses': contradictions(answers, story),
+    'answers about the present agree with the witnesses': contradictions(then, story, passes),
+    'answers about the past agree with the witnesses': contradictions(answers, story, passes),
     'an answer does not depend on the question': differences,
     'every period has a witness': await unfoundedPeriods(cluster, story),
     'drift knows when no agent ran': await matchesWithoutAgent(cluster, story),

@@ -77,7 +77,7 @@ export async function play(cluster: Cluster, schedule: readonly Planned[]): Prom
   );
   const complaints: string[] = [];
   const queues = new Map<string, Promise<unknown>>();
-  const world: Omit<World, 'lasts' | 'fraction'> = {
+  const world: Omit<World, 'lasts' | 'fraction' | 'since'> = {
     ...cluster,
     complain: (text) => complaints.push(text),
     cut: new Set(),
@@ -92,20 +92,28 @@ export async function play(cluster: Cluster, schedule: readonly Planned[]): Prom
       if (isGuarded) spans.push({ from: Date.now(), until: Infinity });
     },
   };
-  await Promise.all(
-    schedule.map(async ({ name, target, at, seconds, seed }) => {
-      const random = seededRandom(seed);
-      const step = STEPS[name];
-      await sleep(at * 1_000);
-      await world.inTurn(step.holds(target), async () => {
-        const from = Date.now();
-        await step.run(
-          { ...world, lasts: () => sleep(seconds * 1_000), fraction: () => random.fraction() },
-          target,
-        );
-        effects.push(...step.effects(target).map((effect) => ({ effect, from, until: Date.now() })));
-      });
-    }),
-  );
+  async function perform({ name, target, seconds, seed }: Planned): Promise<void> {
+    const random = seededRandom(seed);
+    const begun = STEPS[name].effects(target).map((effect) => ({ effect, from: Date.now() }));
+    const own: Pick<World, 'lasts' | 'fraction' | 'since'> = {
+      lasts: () => sleep(seconds * 1_000),
+      fraction: () => random.fraction(),
+      since: (effect, from) => begun.push({ effect, from }),
+    };
+    await STEPS[name].run({ ...world, ...own }, target);
+    effects.push(...begun.map((one) => ({ ...one, until: Date.now() })));
+  }
+  const running: Promise<void>[] = [];
+  for (const [index, planned] of schedule.entries()) {
+    const { holds, isAlone } = STEPS[planned.name];
+    await sleep((planned.at - (schedule[index - 1]?.at ?? 0)) * 1_000);
+    if (isAlone) await Promise.all(running);
+    const done = world.inTurn(holds(planned.target), () => perform(planned));
+    // The failure is thrown below.
+    done.catch(() => undefined);
+    running.push(done);
+    if (isAlone) await done;
+  }
+  await Promise.all(running);
   return { began, effects, guarded, complaints };
 }

@@ -12,6 +12,14 @@ import {
   WORKLOADS,
   workloadOf,
 } from './plan.ts';
+import {
+  forkHeadOffice,
+  nameWrongUplink,
+  replaceHost,
+  restoreBackup,
+  revertToSnapshot,
+  takeCopy,
+} from './recovery.ts';
 import { steal } from './thief.ts';
 import {
   type Effect,
@@ -31,6 +39,8 @@ export interface Step<Target extends string = string> {
   readonly weight: number;
   /** False for a step that is over at once. */
   readonly lasts: boolean;
+  /** It waits for the end of all earlier steps, and delays all later ones. */
+  readonly isAlone?: boolean;
   /** Steps that hold the same thing do not overlap. */
   holds(target: Target): string;
   effects(target: Target): readonly Effect[];
@@ -63,6 +73,9 @@ const onService = {
 };
 const onAgent = { targets: SITES, lasts: true, holds: (site: Site) => `agent ${site}` };
 const onKernel = { targets: SITES, lasts: false, holds: (site: Site) => `kernel ${site}` };
+const cutOff = (site: Site) => linesOf(site).map((line) => `cut ${line}` as const);
+const rebuilt = (site: Site) => [`killed ${site}`, `rebuilt ${site}`] as const;
+const recovery = { ...onAgent, weight: 1, lasts: false, isAlone: true, effects: rebuilt };
 const ENTRIES = [...new Set(SERVICES.map(({ entry }) => entry))];
 
 export const STEPS = {
@@ -98,7 +111,7 @@ export const STEPS = {
     weight: 2,
     lasts: true,
     holds: (site) => `lines ${site}`,
-    effects: (site) => linesOf(site).map((line) => `cut ${line}` as const),
+    effects: cutOff,
     run: (world, site) => whileCut(world, linesOf(site)),
   }),
   'block UDP': step<Site>({
@@ -217,6 +230,34 @@ export const STEPS = {
     lasts: false,
     effects: (site) => [`restarted ${site}`],
     run: async (world, site) => (await steal(world, site)).map(world.complain),
+  }),
+  'take a backup and a snapshot': step<Site>({
+    ...onAgent,
+    weight: 2,
+    lasts: false,
+    effects: () => [],
+    run: takeCopy,
+  }),
+  'restore a backup on a new machine': step<Site>({
+    ...onAgent,
+    weight: 2,
+    effects: rebuilt,
+    run: restoreBackup,
+  }),
+  'revert to a snapshot': step<Site>({ ...recovery, run: revertToSnapshot }),
+  'revert to a snapshot, and change it out of reach': step<Site>({
+    ...recovery,
+    targets: ['hq'],
+    effects: (site) => [...rebuilt(site), ...cutOff(site), `forked ${site}`],
+    run: forkHeadOffice,
+  }),
+  'replace the host': step<Site>({ ...recovery, targets: ['shop', 'depot', 'dr'], run: replaceHost }),
+  'name a wrong uplink, and take it back': step<Site>({
+    ...onAgent,
+    targets: ['shop', 'depot'],
+    weight: 1,
+    effects: (site) => [`misled ${site}`, `restarted ${site}`, ...cutOff(site)],
+    run: nameWrongUplink,
   }),
 } satisfies Record<string, Step>;
 

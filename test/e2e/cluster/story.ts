@@ -1,5 +1,5 @@
 /** The facts of one run: the course of its schedule, and the notes of the witnesses. */
-import type { Workload } from './plan.ts';
+import type { Site, Workload } from './plan.ts';
 import type { Played } from './schedule.ts';
 import { type Note, type Plane, timelineOf, type Witness } from './witness.ts';
 import type { Effect } from './world.ts';
@@ -38,3 +38,7 @@ export const lasted = (
   after = before,
 ): boolean =>
   effects.some((one) => one.effect === effect && ms >= one.from - before && ms <= one.until + after);
+
+/** Whether one of these hosts has lost its record of a moment. A period that lasted until then may be gone too. */
+export const isLost = (played: Played, sites: readonly Site[], ms: number): boolean =>
+  sites.some((site) => lasted(played, `lost ${site}`, ms, 12_000, 3_000));

@@ -10,6 +10,8 @@ import { endsOf, type Site, serviceNamed } from './plan.ts';
 /** An effect of a step, by which it explains what agents and clients record (causes.ts). */
 export type Effect =
   | `${'stopped' | 'killed' | 'restarted' | 'tampered' | 'filtered' | 'no UDP' | 'forgotten' | 'intruded'} ${Site}`
+  /** `rebuilt`: the host knows older services, or none. `lost`: its own record of that time is gone. */
+  | `${'rebuilt' | 'lost' | 'misled' | 'forked'} ${Site}`
   | `cut ${string}`
   | `${'changed' | 'unrouted'} ${string}`;
 
@@ -22,6 +24,8 @@ export interface World extends Cluster {
   guard(service: string, isGuarded: boolean): void;
   /** Reports something that the step itself has witnessed, and that must not happen. */
   complain(text: string): void;
+  /** Adds an effect that began before the step, and ends with it. */
+  since(effect: Effect, ms: number): void;
   /** The step's own seeded numbers, from 0 to below 1. */
   fraction(): number;
   readonly cut: Set<string>;
