@@ -99,7 +99,7 @@ export const restore: Run = async (context, input) => {
       dataDir,
       `before-restore-${new Date(context.clock.now()).toISOString().replaceAll(/[:.]/g, '-')}`,
     );
-    const address = await recordRestore(path, key, manifest.created_at, context.clock);
+    const address = await recordRestore(path, key, manifest.created_at, context.clock, occupant === 'none');
     const wasActive = await withUnitStopped(context, () => {
       // Held while files change places: an agent that is started meanwhile must not see half of it.
       const lock = lockLog(logPath);

@@ -9,7 +9,7 @@ import { isThisHost } from '../client/this-host.ts';
 import type { AgentSettings } from '../config/agent-settings.ts';
 
 /**
- * Appends `log.restored`, which makes the agent refuse changes until it has caught up.
+ * Appends `log.restored`, which makes the agent refuse changes until it has caught up. A new machine has no guard yet.
  * @returns the address of the peer in the backup; undefined before bootstrap
  */
 export async function recordRestore(
@@ -17,6 +17,7 @@ export async function recordRestore(
   identity: Identity,
   backupCreatedAt: string,
   clock: Clock,
+  isNewMachine: boolean,
 ): Promise<string | undefined> {
   const { openLog } = await import('../../events/log/log.ts');
   const { peerId } = identity;
@@ -31,6 +32,7 @@ export async function recordRestore(
           entity: peerId,
           data: { backup_created_at: backupCreatedAt, position: log.head },
         },
+        ...(isNewMachine ? [{ type: 'guard.lifted', entity: peerId, data: {} } as const] : []),
       ],
       {
         actor: { kind: 'system', id: null, address: null },

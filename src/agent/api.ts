@@ -1,5 +1,6 @@
 /** Wires the REST API to the parts that it reports on. */
 
+import { existsSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { hostname } from 'node:os';
 import { Server as TlsServer } from 'node:tls';
@@ -9,6 +10,7 @@ import { createApi } from '../api/server.ts';
 import { isMember } from '../commands/peers.ts';
 import { isHeldEndpoint } from '../gossip/held/endpoint.ts';
 import { hostFacts } from '../health/host.ts';
+import { guardPath } from '../host/saved-guard.ts';
 import { installedPath } from '../installation.ts';
 import { createMarkedConnector } from '../kernel/marked-connector.ts';
 import { createLineTester } from '../line-test/tester.ts';
@@ -112,7 +114,7 @@ export function wireApi(
       reconcilers,
       detours: failover.detours.current,
       isClone: core.isClone.current,
-      guardedAtStart: rejectingServices(core.views),
+      guardedAtStart: existsSync(guardPath(settings.configDir)) ? rejectingServices(core.views) : new Set(),
       exits: failover,
       networks,
       coveringRoutes,

@@ -9,7 +9,7 @@ import type { Peering } from './peering.ts';
 
 export function wirePaths(
   core: Core,
-  { uplinks, addresses }: Peering,
+  { uplinks, addresses, gossip }: Peering,
   { counts, pathReports }: Engines,
   record: Core['record'],
 ) {
@@ -23,6 +23,7 @@ export function wirePaths(
     reports: pathReports,
     isBeside: (peer) =>
       uplinks.state().length > 0 && uplinks.pathsTo(peer, addresses.inUse(peer)?.ip)?.[0]?.mark === MARK.own,
+    hasStopped: (peer) => gossip.observed(peer).reason_code === 'stopped',
     record(events) {
       for (const { entity: peerId, type } of events) {
         const count = (switches.get(peerId + type)?.count ?? 0) + 1;

@@ -243,14 +243,14 @@ function uplinkFacts({ views, paths, identity }: ApiContext): readonly UplinkFac
   return views.peers
     .list()
     .filter(isMember)
-    .flatMap(({ id, name, agent_version }) => {
+    .flatMap(({ id, name, agent_version, registered }) => {
       const isLocal = id === identity.peerId;
       return paths.uplinksOf(id).map((one) => ({
         ...one,
         peerId: id,
         peer: name,
         isLocal,
-        isIgnored: !isLocal && !supports(agent_version, 'uplinks'),
+        isIgnored: !isLocal && registered && !supports(agent_version, 'uplinks'),
       }));
     });
 }

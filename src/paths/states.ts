@@ -36,6 +36,8 @@ export interface Sight {
   readonly reports: readonly Report[];
   /** False for an older peer, towards which the spare paths stay untried. */
   readonly triesAll: boolean;
+  /** The peer has announced its stop, and closes its paths one after the other. */
+  readonly isStopping?: boolean;
 }
 
 type Side = 'uplink' | 'peer_uplink';
@@ -99,7 +101,7 @@ function signsOf(last: Tracked | undefined, reports: readonly Report[], received
 /** Paths are known by the names of their ends, because a new declaration renumbers them. */
 export function track(
   before: readonly Tracked[],
-  { peerId, own, theirs, reports, triesAll }: Sight,
+  { peerId, own, theirs, reports, triesAll, isStopping }: Sight,
   time: { readonly now: number; readonly monotonic: number },
 ): Tracked[] {
   const byNumber = [...groupBy(reports, ({ number }) => number)].sort(([a], [b]) => a - b);
@@ -156,6 +158,7 @@ export function track(
       openingSince,
     };
   });
+  if (isStopping) return paths;
   return paths.map((path) => ({ ...path, blamed: blamedBy(path, paths, time.monotonic) }));
 }
 

@@ -20,6 +20,7 @@ export interface PathWatchDeps {
   readonly reports: () => readonly Report[];
   /** The host reaches this peer without an uplink, as on its LAN. That path says nothing about any uplink. */
   readonly isBeside: (peer: PeerId) => boolean;
+  readonly hasStopped: (peer: PeerId) => boolean;
   /** Must not throw. */
   readonly record: (events: readonly AnyNewEvent[]) => void;
 }
@@ -38,6 +39,7 @@ export function createPathWatch({
   own,
   reports,
   isBeside,
+  hasStopped,
   record,
 }: PathWatchDeps): PathWatch {
   let known = new Map<string, readonly Tracked[]>();
@@ -52,10 +54,11 @@ export function createPathWatch({
     const events = [...groupBy(reports(), ({ peerId }) => peerId)].flatMap(([peerId, reports]) => {
       if (isBeside(peerId as PeerId)) return [];
       const triesAll = knowsUplinks(peerId);
+      const isStopping = hasStopped(peerId as PeerId);
       const last = before.get(peerId) ?? [];
       known.set(
         peerId,
-        track(last, { peerId, own: own(), theirs: declaredBy(peerId), reports, triesAll }, time),
+        track(last, { peerId, own: own(), theirs: declaredBy(peerId), reports, triesAll, isStopping }, time),
       );
       return switchesBetween(last, to(peerId));
     });

@@ -41,6 +41,7 @@ function scene(agent_version = '1.7.0', own: object = {}, theirs: object = {}) {
     reports: [report(1, 'up'), report(2, 'up', false)],
     fault: null as UplinkFault | null,
     looks: 0,
+    hasStopped: false,
   };
   const told: string[] = [];
   const watch = createPathWatch({
@@ -57,6 +58,7 @@ function scene(agent_version = '1.7.0', own: object = {}, theirs: object = {}) {
       );
     },
     isBeside: () => false,
+    hasStopped: () => world.hasStopped,
     record: (events) =>
       told.push(...events.map((one) => describeEvent({ ...one, version: 1 } as AnyEvent, String))),
   });
@@ -127,6 +129,14 @@ t.test('the last words of a stopping peer blame no line', async (t) => {
   await during(5_000, report(1, 'up'), report(2, 'up'));
   await during(2_000, report(1, 'down'), report(2, 'up'));
   await during(20_000, report(1, 'down'), report(2, 'up', true, IDLE));
+  t.strictSame(states(), ['unknown', 'carrying']);
+});
+
+t.test('a peer that has announced its stop blames no line, however long it takes', async (t) => {
+  const { world, during, states } = scene('1.7.0', { uplinks: ['wan1', 'wan2'], standby_uplinks: [] });
+  await during(5_000, report(1, 'up'), report(2, 'up'));
+  world.hasStopped = true;
+  await during(8_000, report(1, 'down'), report(2, 'up'));
   t.strictSame(states(), ['unknown', 'carrying']);
 });
 
