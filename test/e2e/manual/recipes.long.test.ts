@@ -165,7 +165,14 @@ t.test('backup.md', LIMIT, async (t) => {
   await run('london', page.take('arctic backup'));
   await run('london', 'arctic services update sydney-london --bandwidth-limit 900; arctic cluster sync');
   await run('london', 'systemctl stop arctic; rm /opt/tillered/arctic.db*');
-  const person = type('london', page.take('arctic restore'));
+  // ../package/worst-day.long.test.ts follows both recipes on new machines. Here the host has only lost its log.
+  page.take('arctic compose export');
+  const places = {
+    'apt install': ': ',
+    'first-backup.tar.gz': '/var/backups/arctic.tar.gz',
+    'arctic status': '',
+  };
+  const person = type('london', page.take('arctic restore', places));
   t.teardown(() => person.end());
   await person.answer(/\[y\/N\]/, 'y');
   t.equal(await person.leaves(), 0, person.screen());
