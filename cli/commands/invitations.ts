@@ -78,7 +78,7 @@ export const list: Run = async (context) => {
         ? [
             {
               title: 'REPLACES',
-              value: (row: { readonly replaces: string | null }) => names.get(row.replaces ?? '') ?? '-',
+              value: (row: { readonly replaces?: string | null }) => names.get(row.replaces ?? '') ?? '-',
               shrinkTo: 8,
             },
           ]

@@ -28,7 +28,9 @@ export const Invitation = Type.Object(
     client_name: Nullable(Type.String()),
     role: RoleField,
     reach: Reach,
-    replaces: Nullable(PeerIdField, { description: 'The peer whose place the invited host takes.' }),
+    replaces: Type.Optional(
+      Nullable(PeerIdField, { description: 'The peer whose place the invited host takes. Since 1.8.' }),
+    ),
     used_by: Nullable(PeerIdField),
     created_at: Time,
     expires_at: Time,

@@ -11,6 +11,7 @@ for (const role of ['entry', 'exit'] as const)
     const [atSite, atHq] = [callerOf(site), callerOf(hq)];
     const { peer_id } = site.identity;
     await atHq('PUT', '/v1/cluster/admission', { invitation_required: true });
+    await atHq('POST', '/v1/invitations', {});
     await atHq('PUT', `/v1/peers/${peer_id}`, { role: 'limited', reach: ['0.0.0.0/0', '::/0'] });
     await agree();
     const { id } = JSON.parse(
