@@ -11,7 +11,6 @@ import {
   type Service,
   SITES,
   type Site,
-  serviceNamed,
   sitesOf,
   WORKLOADS,
   type Workload,
@@ -28,6 +27,7 @@ const DETECTION_S = 25;
 const ALIVE_MS = 12_000;
 /** The kernel's counts are read at intervals, and a count ends after some quiet seconds. */
 const COUNT_LAG_MS = 15_000;
+const OUTAGE_MS = 90_000;
 const PASS_MS = 4_000;
 const MOMENTS = 24;
 
@@ -291,16 +291,15 @@ export async function unfoundedPeriods(cluster: Cluster, story: Story): Promise<
         );
       for (const period of periods.filter(({ counted }) => counted !== undefined)) {
         const [from, until] = [Date.parse(period.from), Date.parse(period.until ?? isoTime(story.ended))];
+        // An exit hears only after the outage that the entry has reset a client.
+        const lagMs =
+          period.traffic === 'failed' && period.counted?.side === 'exit' ? OUTAGE_MS : COUNT_LAG_MS;
         const isSeen = (ms: number) =>
           isLost(story, [site], ms) ||
-          // The client was reset when its entry died. The exit hears of that when the entry is back.
-          (period.counted?.side === 'exit' &&
-            lasted(story, `killed ${serviceNamed(name).entry}`, ms, 0, 45_000)) ||
-          between(story.notes(workloadOf(name)), ms - COUNT_LAG_MS, ms + COUNT_LAG_MS).some(
-            ({ kind, words }) =>
-              period.traffic === 'direct'
-                ? kind === 'clear'
-                : /blocked|reset|stalled/.test(words[0] ?? '') || (kind === 'calls' && words[0] !== words[2]),
+          between(story.notes(workloadOf(name)), ms - lagMs, ms + COUNT_LAG_MS).some(({ kind, words }) =>
+            period.traffic === 'direct'
+              ? kind === 'clear'
+              : /blocked|reset|stalled/.test(words[0] ?? '') || (kind === 'calls' && words[0] !== words[2]),
           );
         if (until < from || !isSeen(from) || !isSeen(until))
           wrong.push(
