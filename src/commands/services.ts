@@ -56,6 +56,7 @@ export function decideCreateService(
     ...canonical(command),
   } as Settings;
   checkRules(views, id, settings, new Set(Object.keys(settings)));
+  if (settings.locked) requireLocksPossible(views, context);
   // Agents from before on_failure can read the event as long as its default is left out.
   const fields = RELEASED_FIELDS.filter((field) => field !== 'on_failure' || settings[field] !== 'direct');
   const added = Object.keys(addedValues(settings));
@@ -79,6 +80,7 @@ export function decideUpdateService(
     ).map(({ field }) => field),
   );
   if (changed.size > 0) checkRules(views, id, settings, changed);
+  if (settings.locked && changed.has('locked')) requireLocksPossible(views, context);
   requireNarrowingAtNewEnds(views, service, settings);
   return {
     events: [...eventsOf('service.updated', id, settings, changed), ...flowEvents(id, effect)],
@@ -164,8 +166,6 @@ function checkRules(views: Views, id: ServiceId, settings: Settings, changed: Re
     throw new ArcticError('INVALID_REQUEST', `${first.pointer.slice(1)} ${first.message}.`, faults);
   }
   requireSupport(views, settings, changed);
-  // A site may send its request to any full member.
-  if (settings.locked && changed.has('locked')) requireFeature(fullMembers(views), 'serviceLocks');
   if (changed.has('name')) {
     const other = views.services.list().find((one) => one.id !== id && one.name === settings.name);
     if (other !== undefined) {
@@ -195,6 +195,14 @@ const sameAddress = (
         addressOf(one[field]) === addressOf(settings[field]),
     );
 };
+
+/** A site may send its request to any full member. This host's own version may not be in the log yet, as after a restore. */
+function requireLocksPossible(views: Views, { localPeer }: DecisionContext): void {
+  requireFeature(
+    fullMembers(views).filter(({ id }) => id !== localPeer),
+    'serviceLocks',
+  );
+}
 
 function requireSupport(views: Views, settings: Settings, changed: ReadonlySet<string>): void {
   for (const setting of ADDED_SETTINGS) {

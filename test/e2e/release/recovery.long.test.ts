@@ -70,6 +70,11 @@ t.test('after the loss of a head office of 1.7.0', { timeout: 1_800_000 }, async
   await t.test('a site of 1.7 obeys a lock', async (t) => {
     t.match(await run('hq', 'services update shop-hq --locked'), /Locked: +yes/);
     t.match(await run('hq', 'services list'), /shop-hq .* L /);
+    await eventually(
+      'the restored host announces its version',
+      async () => !/1\.7/.test((await json('hq', 'peers get hq')).agent_version),
+      90_000,
+    );
     t.match(
       (await attempt('shop', 'services update shop-hq --on-failure direct')).stderr,
       /locked service shop-hq/,
