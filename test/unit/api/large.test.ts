@@ -59,10 +59,10 @@ t.test('the activity joins a request across blocks, and reads a whole block once
     ],
   };
   t.has(await changes(created), expected);
-  const reads = t.capture(agent.log, 'pages', agent.log.pages);
+  const reads = t.capture(agent.log, 'stored', agent.log.stored);
   t.has(await changes(created), expected);
   t.equal(
-    reads.args().filter(([{ types, entity }]) => !types && !entity).length,
+    reads.args().filter(([{ types, entity, limit }]) => !types && !entity && limit !== 1).length,
     2,
     'the two partial blocks',
   );
