@@ -1,7 +1,7 @@
 /** The recent changes of the configuration, as one host received them. */
 
 import type { Position } from '../../events/brand.ts';
-import type { StoredEvent } from '../../events/envelope.ts';
+import type { Entry, StoredEvent } from '../../events/envelope.ts';
 import { isChecked } from '../../events/gate/gate.ts';
 import type { ReadFilter } from '../../events/log/contract.ts';
 import type { Work } from '../../events/slices.ts';
@@ -40,6 +40,9 @@ const isChange = ({ stream, type }: StoredEvent): boolean =>
     ? !type.startsWith('cluster.lock_')
     : type === 'log.restored' || type === 'agent.started';
 
+/** A limited member's own bootstrap changes nothing in the cluster that it joins. */
+const isOfJoining = (entry: Entry): boolean => !isChecked(entry) && entry.reason === 'joining';
+
 /** The changes in a stretch of the log. A run is a series of events of one type and request. */
 interface Tally {
   count: number;
@@ -76,7 +79,7 @@ export function createRecentChanges(log: History, nameOf: NameOf, contested: Con
     const tally: Tally = { count: 0, runs: [] };
     for (const page of log.stored({ after, until }, { reverse: true })) {
       for (const event of page) {
-        if (!isChange(event) || isDefaultOfNewRoutes(log, event)) continue;
+        if (!isChange(event) || isOfJoining(log.check(event)) || isDefaultOfNewRoutes(log, event)) continue;
         const kind = `${event.type} ${event.correlation_id}`;
         extend(tally, {
           count: 1,
