@@ -77,7 +77,9 @@ function requireOwnName(views: Views, site: PeerId, id: string, name: string): v
   const shape = shapeOf(name);
   const other = views.services
     .list()
-    .find((one) => one.id !== id && one.source_peer_id !== site && shapeOf(one.name) === shape);
+    .find(
+      (one) => one.id !== id && (one.locked || one.source_peer_id !== site) && shapeOf(one.name) === shape,
+    );
   if (other !== undefined)
     throw limitedRefusal(views, site, `may not choose a name that looks like that of service ${other.name}`);
   if (looksReserved(name))

@@ -123,3 +123,8 @@ t.test('one transaction changes a role and a service', async (t) => {
   t.match(await change({ role: 'full' }, { locked: false }), { status: 200 });
   t.equal((await send('GET', `/v1/peers/${shop}`)).body.role, 'full');
 });
+
+t.test("a site's own service cannot pass for its locked one", async (t) => {
+  const { own, asSite } = await cluster(t);
+  await t.rejects(asSite({ kind: 'update_service', id: own, settings: { name: 'TILL' } }), /looks like/);
+});
