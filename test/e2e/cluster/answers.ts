@@ -1,4 +1,6 @@
 /** Asks the agents about moments, while they last and afterwards, and compares each answer with the witnesses. */
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Answer } from '../../../cli/answers.ts';
 import { OUTCOMES } from '../../../events/deviation.ts';
@@ -29,6 +31,7 @@ const ALIVE_MS = 12_000;
 const COUNT_LAG_MS = 15_000;
 const OUTAGE_MS = 90_000;
 const PASS_MS = 4_000;
+const PASS = /^time=(\S+) .*reconciler=(?:firewall|iptun) msg=applied/gm;
 const MOMENTS = 24;
 
 /** The part that a verdict and a period share. */
@@ -112,13 +115,16 @@ function agrees({ question, workload, ms, claims }: Said, plane: Plane, story: S
 /** The times at which each host's rules have changed. */
 export type Passes = ReadonlyMap<Site, readonly number[]>;
 
-export async function passesOf({ call }: Cluster, { began }: Story): Promise<Passes> {
-  const path = `/v1/events?since=${isoTime(began)}&type=reconcile.applied&limit=1000`;
-  const of = async (site: Site) =>
-    (await call<Answer<'GET /v1/events'>>(site, 'GET', path)).events
-      .filter(({ data }) => /firewall|iptun/.test((data as { reconciler: string }).reconciler))
-      .map(({ time }) => Date.parse(time));
-  return new Map(await Promise.all(SITES.map(async (site) => [site, await of(site)] as const)));
+/** From the agents' own output, which outlives a restore. */
+export function passesOf({ lab }: Cluster): Passes {
+  const of = (site: Site) => {
+    const { directory } = lab.host(site);
+    return readdirSync(directory)
+      .filter((name) => name.endsWith('.log'))
+      .flatMap((name) => [...readFileSync(join(directory, name), 'utf8').matchAll(PASS)])
+      .map(([, time = '']) => Date.parse(time));
+  };
+  return new Map(SITES.map((site) => [site, of(site)]));
 }
 
 /** An answer follows the agent's decision. A starved host needs seconds to bring it into the kernel. */

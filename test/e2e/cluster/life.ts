@@ -119,7 +119,7 @@ export async function live(t: Test, schedule: readonly Planned[], release?: Rele
 
   const story = storyOf(played, witness);
   const { answers, differences } = await askLater(cluster, story);
-  const passes = await passesOf(cluster, story);
+  const passes = passesOf(cluster);
   const breaches = {
     'nothing is readable under reject': readable(story),
     'no byte is wrong': wrongBytes(story),

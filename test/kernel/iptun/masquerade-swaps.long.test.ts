@@ -66,7 +66,7 @@ async function checkSwaps(
     firewall: { services, transparent_exit: false, classes: desiredOf(routes).classes },
     tproxy: { entries: [], exits: [], routes: new Map() },
   };
-  const frame = compileTunnelRuleset(desired, false);
+  const frame = compileTunnelRuleset(desired, false, {}, {}, { exact: [mark], classes: [] });
   if (frame === undefined) throw new Error('no table');
   const table = withRoutes(frame, desired.firewall, mark);
   await kernel.nft.replaceTable(table);
