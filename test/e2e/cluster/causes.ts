@@ -137,7 +137,7 @@ const hadAt =
   (effect) =>
     lasted(story, effect, ms, 3_000, AFTERMATH_MS);
 
-export async function falseAlarms({ call, peers, ids }: Cluster, story: Story): Promise<string[]> {
+export async function falseAlarms({ call, siteOfPeer, ids }: Cluster, story: Story): Promise<string[]> {
   const wrong: string[] = [];
   for (const host of SITES) {
     const path = `/v1/events?since=${isoTime(story.began)}&type=${TYPES}&limit=1000`;
@@ -148,7 +148,9 @@ export async function falseAlarms({ call, peers, ids }: Cluster, story: Story): 
       const alarm = {
         code: data.code ?? event.type,
         host,
-        sites: SITES.filter((site) => site !== host && (words.includes(site) || words.includes(peers[site]))),
+        sites: SITES.filter(
+          (site) => site !== host && words.some((word) => (siteOfPeer.get(word) ?? word) === site),
+        ),
         services: Object.keys(ids).filter((name) => words.includes(name) || words.includes(ids[name] ?? '')),
         uplinks: words.filter((word) => word.startsWith('wan')),
       };

@@ -109,6 +109,8 @@ export async function createWizardCluster(t: Test, program: readonly string[]) {
     agents[site] = await lab.startAgent(site, { env, program, tls: true, descriptorStore: true });
   }
   const peers = {} as Record<Site, string>;
+  /** Also of the peers that were replaced. */
+  const siteOfPeer = new Map<string, Site>();
   const copies = {} as Record<Site, Copy[]>;
   /** Puts an agent that the test can stop in the place of the wizard's. */
   async function takeOver(site: Site): Promise<void> {
@@ -125,6 +127,7 @@ export async function createWizardCluster(t: Test, program: readonly string[]) {
     const { client_id, client_secret } = config.clusters[config.current_cluster];
     tokens[site] = await obtainToken(agents[site], client_id, client_secret);
     peers[site] = (await call<{ peer_id: string }>(site, 'GET', '/v1/cluster/identity')).peer_id;
+    siteOfPeer.set(peers[site], site);
     copies[site] = [await copyState({ agents, arctic }, site)];
   }
   /** On a bare machine, with Enter for every question. */
@@ -154,5 +157,5 @@ export async function createWizardCluster(t: Test, program: readonly string[]) {
     ids[name] = (await call<{ id: string }>('hq', 'POST', '/v1/services', settings)).id;
     await call('hq', 'POST', `/v1/services/${ids[name]}/routes`, { routes: routesOf(workloadOf(name)) });
   }
-  return { lab, nat, agents, peers, ids, copies, start, replace, call, arctic };
+  return { lab, nat, agents, peers, siteOfPeer, ids, copies, start, replace, call, arctic };
 }
