@@ -104,7 +104,7 @@ export const restore: Run = async (context, input) => {
       // Held while files change places: an agent that is started meanwhile must not see half of it.
       const lock = lockLog(logPath);
       try {
-        // What can fail comes first.
+        // Writing the settings can fail, so it comes before the renames.
         writeRestoration(restoration, configDir, aside);
         putInPlace(work, dataDir, aside);
         markBackup(dataDir, origin);

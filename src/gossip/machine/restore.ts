@@ -7,7 +7,7 @@ import { type Link, partners } from './links.ts';
 
 export const GIVE_UP = "if they are gone for good, run 'arctic cluster resume'";
 /** Peers named in a refusal; the others follow once one answers. */
-export const MOST_NAMED = 10;
+export const MAX_NAMED = 10;
 /** Set while a host without `log.restored` catches up. */
 const REVERTED_KEY = 'gossip.reverted';
 
@@ -18,8 +18,8 @@ export const resumed = (local: PeerId, member: PeerId | null): AnyNewEvent => ({
 });
 
 export const listNames = (names: readonly string[]): string =>
-  names.slice(0, MOST_NAMED).join(', ') +
-  (names.length > MOST_NAMED ? ` and ${names.length - MOST_NAMED} more` : '');
+  names.slice(0, MAX_NAMED).join(', ') +
+  (names.length > MAX_NAMED ? ` and ${names.length - MAX_NAMED} more` : '');
 
 /**
  * The time between a return to an older state and `log.resumed`. Only members can tell which events the host has signed since,
