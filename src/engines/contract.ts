@@ -39,10 +39,40 @@ export interface EnginePath {
   readonly ip?: string;
   /** One of its uplinks is metered: it carries traffic only while no other path works. */
   readonly standby: boolean;
+  /** Of a standby: the paths to all peers that use its metered line. They share one budget for probes. Absent: 1. */
+  readonly sharers?: number;
+}
+
+/** The last failure that an engine has seen on a path. */
+export type PathCause =
+  /** Packets leave, and nothing returns. */
+  | 'silent'
+  /** This host's kernel has no route or source address for it. */
+  | 'no_route'
+  /** This host's own firewall drops the packets. */
+  | 'filtered'
+  /** The packets wait in the queue of this host's interface. */
+  | 'stalled'
+  /** A reset or an ICMP error answers. */
+  | 'refused'
+  /** Something answers that does not hold the peer's key, such as a portal. */
+  | 'foreign'
+  /** Small packets pass, and not even the least full size does. */
+  | 'size';
+
+/** A judge's evidence on one transport of one path. Ages are in ms. */
+export interface PathEvidence {
+  /** Since the last authenticated datagram or frame of the peer. Null: never. */
+  readonly heardAgo?: number | null;
+  /** While the phase is `suspect` or `down`: since the first try that has failed, and the last cause. */
+  readonly failingFor?: number;
+  readonly cause?: PathCause;
+  /** The longest IP packet that passes, if that is less than the route's MTU. */
+  readonly narrowedTo?: number;
 }
 
 /** One transport on one path, as an engine sees it now. */
-export interface PathReport {
+export interface PathReport extends PathEvidence {
   readonly peerId: string;
   readonly number: number;
   readonly transport: 'tcp' | 'kcp' | 'tunnel';
