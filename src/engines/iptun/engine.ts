@@ -201,7 +201,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     epoch: state.keyring.epoch,
     aead: aegis && totals?.opensAegis === true ? AEGIS_128L : keyringOptions.aead,
     endpoint: state.paths.endpoint(totals),
-    paths: state.paths.reports(state.peerId),
+    paths: state.paths.reports(state.peerId, clock.monotonic()),
     heardAt: state.liveness.heardAt,
     phase: state.liveness.phase,
     mtu: state.fit.mtu,

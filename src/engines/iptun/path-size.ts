@@ -2,7 +2,7 @@
  * Finds the longest datagram that reaches a peer by sending padded probes (RFC 8899). Pure. The kernel learns of a narrow hop only
  * by ICMP, which many paths filter.
  */
-import { payloadOf, UNKNOWN_FIT } from './socket.ts';
+import { outerHeaders, payloadOf, UNKNOWN_FIT } from './socket.ts';
 
 /** Ethernet, PPPoE, and common tunnels and clouds. 1344 and 1364 are the least that carry a packet of 1,280 bytes inside. */
 const COMMON_MTUS = [1500, 1492, 1476, 1460, 1450, 1436, 1420, 1400, 1380, 1364, 1344, 1280];
@@ -38,6 +38,11 @@ export class PathSize {
   /** UDP payload, bytes. */
   get largest(): number {
     return Math.min(this.#allowed, this.#found);
+  }
+
+  /** The longest IP packet that passes, if probes have found less than the route's MTU. */
+  get narrowedTo(): number | undefined {
+    return this.#found < this.#allowed ? this.#found + outerHeaders(this.#address) : undefined;
   }
 
   /** The peer's address, and the MTU that the kernel knows for it. */

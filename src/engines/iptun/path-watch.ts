@@ -5,7 +5,7 @@
  *
  * A path behind a long queue stalls, but the peer is still heard on it. Any answer ends each of these states.
  */
-import type { Phase } from '../contract.ts';
+import { isFailing, type PathEvidence, type Phase } from '../contract.ts';
 import { ECHO, type PathTotals } from './totals.ts';
 
 /** Satellite and mobile lines have gaps of up to 300 ms. Two more echoes get their chance after one. */
@@ -20,7 +20,7 @@ const LONGEST_QUEUE_MS = 3_000;
 /** The longest round trip lengthens that silence for this long. */
 const PEAK_MS = 60_000;
 /** A dead path is suspect for this long, and then down. */
-const SUSPECT_MS = 5_000;
+const SUSPECT_MS = 2_000;
 /** Only the peer can open a path without an address. The others wait so long for it, and it is down after the second time. */
 const OPENING_MS = 2_000;
 const UNOPENED_MS = 130_000;
@@ -65,6 +65,7 @@ export class PathWatch {
   #samples = 0;
   #peak = { rtt: 0, at: NEVER };
   #diedAt = NEVER;
+  #failedAt: number | undefined;
   #proof = PROOF_MS;
   #provenAt = NEVER;
   #probedAt = NEVER;
@@ -138,6 +139,14 @@ export class PathWatch {
     this.dead = true;
     this.#proof = now - this.#provenAt < RELAPSE_MS ? Math.min(2 * this.#proof, MOST_PROOF_MS) : PROOF_MS;
     this.#diedAt = now;
+    this.#failedAt = first;
+  }
+
+  evidence(now: number): PathEvidence {
+    return {
+      heardAgo: this.heardAt === NEVER ? null : now - this.heardAt,
+      ...(isFailing(this.phase) && { failingFor: now - (this.#failedAt ?? this.#begunAt), cause: 'silent' }),
+    };
   }
 
   /** Makes an echo due. */

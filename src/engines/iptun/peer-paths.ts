@@ -221,11 +221,11 @@ export class PeerPaths {
     return totals?.paths.find(({ number }) => number === calls.number)?.endpoint ?? calls.endpoint.to;
   }
 
-  reports(peerId: string): PathReport[] | undefined {
+  reports(peerId: string, now: number): PathReport[] | undefined {
     const steering = this.#steering;
     if (steering === undefined) return undefined;
     const falls = this.#calls === this.#zero && addressOf(this.#zero) !== undefined;
-    return [...this.#further, ...(falls ? [this.#zero] : [])].map(({ number, totals, credit }) => {
+    return [...this.#further, ...(falls ? [this.#zero] : [])].map(({ number, totals, credit, size }) => {
       const { phase, carries, rttMs } = steering.of(number);
       return {
         peerId,
@@ -234,6 +234,8 @@ export class PeerPaths {
         phase,
         carries,
         rttMs,
+        ...steering.evidence(number, now),
+        ...(size.narrowedTo !== undefined && { narrowedTo: size.narrowedTo }),
         sentBytes: totals.sentWireBytes,
         receivedBytes: totals.receivedWireBytes + credit.receivedWireBytes,
         ...(totals.receivedDatagrams > 0 && totals.endpoint && { remoteIp: totals.endpoint.address }),

@@ -80,7 +80,7 @@ export function pathMtu(
 }
 
 /** IP and UDP headers outside. */
-const outerHeaders = (address: string): number => (isIPv4(address) ? 20 + 8 : 40 + 8);
+export const outerHeaders = (address: string): number => (isIPv4(address) ? 20 + 8 : 40 + 8);
 /** Our header, the tag, and the header of one record (native/tunnel/datagram.h). */
 const TUNNEL_HEADERS = 16 + 16 + 4;
 /** IPv6 inside needs as much (RFC 8200); where the path carries less the kernel fragments outside. */

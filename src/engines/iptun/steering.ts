@@ -7,7 +7,7 @@
  * A peer before 1.7 answers to wherever its newest datagram came from. So it gets one path at a time, the first that works, and a
  * probe on that path follows each probe on another.
  */
-import type { Phase } from '../contract.ts';
+import type { PathEvidence, Phase } from '../contract.ts';
 import { PathWatch } from './path-watch.ts';
 import { Scout } from './scout.ts';
 import type { PathTotals } from './totals.ts';
@@ -99,6 +99,10 @@ export class Steering {
       rttMs: way?.watch.works ? (way.watch.delay ?? null) : null,
       bytesPerSecond: way?.scout.rate ?? 0,
     };
+  }
+
+  evidence(number: number, now: number): PathEvidence {
+    return (!this.#mute && this.#ways.find(({ path }) => path.number === number)?.watch.evidence(now)) || {};
   }
 
   /** No verdict is near, so until a count changes one `update` a second is enough. */

@@ -162,7 +162,7 @@ export function createSite({ lines, exitLines = [], older = false }: SiteOptions
   }
 
   const callsOf = (side: Side): number => (side === 'exit' && older ? returnPath.number : ends[side].calls);
-  const reportsOf = (side: Side) => ends[side].paths.reports('peer') ?? [];
+  const reportsOf = (side: Side) => ends[side].paths.reports('peer', now) ?? [];
   const sides = older ? (['site'] as const) : (['site', 'exit'] as const);
 
   return {
