@@ -167,6 +167,7 @@ export function wireEnforcement(
     hub: desired.hub,
     async start(): Promise<void> {
       await undo.start('network watch', networkWatch);
+      addresses.onChanged(networkWatch.refresh);
       undo.add(
         'paths',
         gossip.onPathsChanged(() => usesRoles(views) && networkWatch.refresh()),

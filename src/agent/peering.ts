@@ -46,6 +46,7 @@ export async function wirePeering(
   let certificate = settings.tls && fingerprintOf(settings.tls.cert);
   const addresses: PeerAddresses = wirePeerAddresses(core, {
     listed: (peer) => gossip.dataEndpoints(peer),
+    uplinks: () => uplinks.state(),
     probe: (peer, at, proved): void => tries.probe(peer, { address: at.ip, port: at.tproxy_port }, proved),
   });
   const { resolver } = addresses;

@@ -6,8 +6,10 @@ import type { Resolver } from '../kernel/contract.ts';
 
 export interface ResolverDeps {
   readonly clock: Pick<Clock, 'monotonic'>;
-  /** All addresses of a name, in the system's order. Rejects if there is none. */
-  readonly lookup: (host: string) => Promise<readonly string[]>;
+  /** All addresses of a name. Rejects if there is none. `known` is the address that comes first so far. */
+  readonly lookup: (host: string, known: string | undefined) => Promise<readonly string[]>;
+  /** The addresses from before this start. */
+  readonly remembered?: ReadonlyMap<string, readonly string[]>;
   /** The addresses of a name, or their order, have changed. */
   readonly changed: (host: string) => void;
   /** A `refresh` has failed. */
@@ -23,11 +25,14 @@ interface Name {
   /** Outlives a failed lookup, so an outage of the name server takes no peer away. */
   addresses: readonly string[];
   askedAt: number;
+  failure?: string | undefined;
   asking?: Promise<void> | undefined;
 }
 
-export function createResolver({ clock, lookup, changed, failed }: ResolverDeps): Resolver {
+export function createResolver({ clock, lookup, remembered, changed, failed }: ResolverDeps): Resolver {
   const names = new Map<string, Name>();
+  for (const [host, addresses] of remembered ?? [])
+    names.set(host, { addresses, askedAt: Number.NEGATIVE_INFINITY });
   const known: Resolver['known'] = (host) => (isIP(host) === 0 ? (names.get(host)?.addresses ?? []) : [host]);
 
   function store(host: string, name: Name, addresses: readonly string[]): void {
@@ -44,8 +49,13 @@ export function createResolver({ clock, lookup, changed, failed }: ResolverDeps)
     }
     if (name.asking !== undefined) return name.asking;
     name.askedAt = clock.monotonic();
-    name.asking = lookup(host)
+    name.asking = lookup(host, name.addresses[0])
+      .catch((error: NodeJS.ErrnoException) => {
+        name.failure = error.code ?? 'EAI_FAIL';
+        throw error;
+      })
       .then((found) => {
+        name.failure = undefined;
         // Name servers rotate their answers, so known addresses keep their order.
         const kept = name.addresses.filter((address) => found.includes(address));
         store(host, name, [...new Set([...kept, ...found])]);
@@ -56,21 +66,21 @@ export function createResolver({ clock, lookup, changed, failed }: ResolverDeps)
     return name.asking;
   }
 
+  function refresh(host: string): void {
+    const name = names.get(host);
+    const isRecent = name && (name.asking !== undefined || clock.monotonic() - name.askedAt < REFRESH_MS);
+    if (isIP(host) === 0 && !isRecent) ask(host).catch((error: unknown) => failed(host, error));
+  }
+
   return {
     known,
+    refresh,
     async lookup(host) {
-      try {
-        if (isIP(host) === 0) await ask(host);
-      } catch (error) {
-        if (known(host).length === 0) throw error;
-      }
+      if (known(host).length === 0) await ask(host);
+      else refresh(host);
       return known(host);
     },
-    refresh(host) {
-      const name = names.get(host);
-      const isRecent = name && (name.asking !== undefined || clock.monotonic() - name.askedAt < REFRESH_MS);
-      if (isIP(host) === 0 && !isRecent) ask(host).catch((error: unknown) => failed(host, error));
-    },
+    failure: (host) => names.get(host)?.failure,
     prefer(host, address) {
       const name = names.get(host);
       if (name?.addresses.includes(address)) store(host, name, [...new Set([address, ...name.addresses])]);

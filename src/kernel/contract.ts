@@ -239,12 +239,14 @@ export interface Address {
 
 /** Gives the IP addresses of a host, in the order to try. An IP address gives itself. */
 export interface Resolver {
-  /** Asks now, and falls back on the last answer. Rejects if there never was one. */
+  /** Gives the last answer at once, and refreshes it. Without one it waits for a lookup, and rejects if that fails. */
   lookup(host: string): Promise<readonly string[]>;
   /** The last answer; empty before the first. */
   known(host: string): readonly string[];
   /** Asks in the background, unless that has just been done. */
   refresh(host: string): void;
+  /** The error code of the name's last lookup, such as `ENOTFOUND` or `EAI_AGAIN`; undefined unless that has failed. */
+  failure(host: string): string | undefined;
   /** This address has worked, and comes first from now on. */
   prefer(host: string, address: string): void;
 }

@@ -28,7 +28,9 @@ function scene(hosts: readonly string[], names: Record<string, readonly string[]
     clock,
     async lookup(host) {
       world.lookups += 1;
-      return world.names[host] ?? Promise.reject(new Error('EAI_AGAIN'));
+      return (
+        world.names[host] ?? Promise.reject(Object.assign(new Error('EAI_AGAIN'), { code: 'EAI_AGAIN' }))
+      );
     },
     changed: (host): void => choice.resolved(host),
     failed() {},
@@ -190,9 +192,15 @@ t.test('a name', async (t) => {
   t.equal(world.ip(), A, 'is looked up until it resolves');
 
   world.names = { 'exit.example': [B, A] };
-  t.same(await world.resolver.lookup('exit.example'), [A, B], 'keeps its order');
+  const refreshed = async () => {
+    await world.pass(3_000);
+    await world.resolver.lookup('exit.example');
+    await turn();
+    return [world.resolver.known('exit.example'), world.resolver.failure('exit.example')];
+  };
+  t.same(await refreshed(), [[A, B], undefined], 'keeps its order');
   world.names = {};
-  t.same(await world.resolver.lookup('exit.example'), [A, B], 'outlives its name server');
+  t.same(await refreshed(), [[A, B], 'EAI_AGAIN'], 'outlives its name server');
 
   world.passes = (ip) => ip !== A;
   world.doubt();

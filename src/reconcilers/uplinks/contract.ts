@@ -7,6 +7,8 @@ export interface UplinkState extends Uplink {
   readonly fault: UplinkFault | null;
   /** The best address of each family that it can send, IPv4 first. */
   readonly addresses: readonly string[];
+  /** Its gateways. A link-local one has the interface as its zone. */
+  readonly routers?: readonly string[];
 }
 
 /** The uplinks of this host, once their routing is in place. */

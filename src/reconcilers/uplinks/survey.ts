@@ -119,6 +119,9 @@ export function findUplink(uplink: Uplink, host: HostRouting): FoundUplink {
 export const stateOf = ({ link: _, ways, ...uplink }: FoundUplink): UplinkState => ({
   ...uplink,
   addresses: ways.flatMap(({ addresses }) => addresses.slice(0, 1).map(({ cidr }) => addressOf(cidr))),
+  routers: ways.flatMap(
+    ({ gateway }) => gateway?.replace(/^fe[89ab].:.*/, (ip) => `${ip}%${uplink.device}`) ?? [],
+  ),
 });
 
 /**
