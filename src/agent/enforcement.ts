@@ -30,7 +30,7 @@ export type Enforcement = ReturnType<typeof wireEnforcement>;
 
 export function wireEnforcement(
   core: Core,
-  { gossip, addresses, uplinks, location: { isClone } }: Peering,
+  { gossip, addresses, uplinks, enginePaths, location: { isClone } }: Peering,
   { engine, tunnel }: Engines,
   handover: Handover,
 ) {
@@ -95,6 +95,7 @@ export function wireEnforcement(
     gossip,
     addresses,
     uplinks,
+    enginePaths,
     engine,
     tunnel,
     record,

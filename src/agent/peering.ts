@@ -22,6 +22,7 @@ import {
 } from '../kernel/marked-connector.ts';
 import { watchBusyPeers } from './busy-peers.ts';
 import type { Core } from './core.ts';
+import { wireEnginePaths } from './engine-paths.ts';
 import { createLocation, type Location } from './location.ts';
 import { type PeerAddresses, wirePeerAddresses } from './peer-addresses.ts';
 import { wireUplinks } from './uplinks.ts';
@@ -143,7 +144,7 @@ export async function wirePeering(
       sockets: {
         connect: createMarkedConnector(socketsFor(true)),
         dial: (target) => dialMarked(sockets, target),
-        onSilent: uplinks.race.doubt,
+        judge: uplinks.race.judge,
       },
       uplinkHosts,
       rewind,
@@ -169,6 +170,7 @@ export async function wirePeering(
     gossip,
     addresses,
     uplinks,
+    enginePaths: wireEnginePaths(core, { uplinks, addresses, gossip, probe: tries.probe }),
     location,
     tunnel,
     advertise,

@@ -1,4 +1,3 @@
-import { isIP } from 'node:net';
 import type { PeerId } from '../../events/brand.ts';
 import type { Clock, Random } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
@@ -23,6 +22,7 @@ import { passable, together } from '../reconcilers/pass.ts';
 import { createReconcilers, type ReconcilersDeps } from '../reconcilers/runner.ts';
 import { createTproxyReconciler } from '../reconcilers/tproxy.ts';
 import type { Settings } from '../settings.ts';
+import type { EnginePaths } from './engine-paths.ts';
 import type { PeerAddresses } from './peer-addresses.ts';
 import type { Uplinks } from './uplinks.ts';
 
@@ -38,6 +38,7 @@ export interface ReconciliationDeps {
   readonly gossip: Pick<GossipService, 'observed' | 'onPathsChanged'>;
   readonly addresses: Pick<PeerAddresses, 'of' | 'onChanged'>;
   readonly uplinks: Uplinks;
+  readonly enginePaths: EnginePaths;
   readonly engine: TproxyEngine;
   readonly tunnel: TunnelEngine;
   readonly record: (events: readonly AnyNewEvent[]) => void;
@@ -64,11 +65,7 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
     const at = deps.addresses.of(peer) ?? deps.gossip.observed(peer).dialed_at;
     return at && { host: at.ip ?? at.host, port: at[port] };
   };
-  const pathsOf = (peer: PeerId) => {
-    if (deps.uplinks.state().length === 0 && views.peers.get(peer)?.uplinks === undefined) return undefined;
-    const host = endpointFor('tproxy_port')(peer)?.host ?? '';
-    return deps.uplinks.pathsTo(peer, isIP(host) === 0 ? undefined : host);
-  };
+  const pathsOf = deps.enginePaths.to;
   const tproxy = createTproxyReconciler({
     hub: desired.hub,
     engine,
@@ -93,6 +90,7 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
           deps.gossip.onPathsChanged(() => listener('peers')),
           deps.addresses.onChanged(() => listener('peers')),
           deps.uplinks.onChanged(() => listener('peers')),
+          deps.enginePaths.onChanged(() => listener('peers')),
         ];
         return () => {
           for (const end of ends) end();

@@ -1,5 +1,5 @@
 /** Wires the routing of this host's uplinks, and the paths that follow from them. */
-import type { Socket } from 'node:net';
+import { isIPv6, type Socket } from 'node:net';
 import type { PeerId } from '../../events/brand.ts';
 import { splitAddress } from '../../events/net/address.ts';
 import { canonicalIp, type Declared, endsOfPath, uplinksOf } from '../../events/net/uplinks.ts';
@@ -112,18 +112,22 @@ export async function wireUplinks(
         },
       });
     },
-    /** The address of each uplink of the peer that this host may dial. */
+    /** The addresses of each uplink of the peer that this host may dial: one of each family. */
     hostsOf(peer: PeerId, inUse: string | undefined) {
       const ends = endsOf(peer);
-      return (pathsTo(own.current(), ends, inUse) ?? []).flatMap(({ number, ip }) => {
+      return (pathsTo(own.current(), ends, inUse) ?? []).flatMap(({ number, candidates }) => {
         const end = ends[endsOfPath(number).theirs - 1];
-        return ip !== undefined && end?.addresses.includes(ip) ? [{ ip, standby: end.standby }] : [];
+        const [first = ''] = candidates;
+        return [first, candidates.find((ip) => isIPv6(ip) !== isIPv6(first)) ?? ''].flatMap((ip) =>
+          end?.addresses.includes(ip) ? [{ ip, standby: end.standby }] : [],
+        );
       });
     },
     /** The declared uplinks of this host: usable or why not, and their addresses. */
     state: () => own.current().uplinks,
     onChanged: own.onChanged,
     /** `inUse`: the address at which the peer is dialed. Undefined while neither host has uplinks. */
-    pathsTo: (peer: PeerId, inUse: string | undefined) => pathsTo(own.current(), endsOf(peer), inUse),
+    pathsTo: (peer: PeerId, inUse: string | undefined, listed?: readonly string[]) =>
+      pathsTo(own.current(), endsOf(peer), inUse, listed),
   };
 }

@@ -20,7 +20,7 @@ export interface AddressChoiceDeps {
   readonly clock: Pick<Clock, 'after' | 'monotonic'>;
   /** The recorded address first. Empty for an unknown peer. */
   readonly listed: (peer: PeerId) => readonly DataEndpoint[];
-  readonly resolver: Omit<Resolver, 'lookup'>;
+  readonly resolver: Pick<Resolver, 'known' | 'refresh' | 'prefer'>;
   /** Reports each transport over which the holder of the peer's session key answers. Ends by itself. */
   readonly probe: (peer: PeerId, at: Resolved, proved: (over: DataPort['protocol']) => void) => void;
   /** A search has moved the traffic. `from` is undefined if no name had resolved before. */

@@ -1,9 +1,12 @@
 /** The paths from the uplinks of this host to those of a peer. Pure. */
 import { isIPv6 } from 'node:net';
+import type { PeerId } from '../../events/brand.ts';
 import { isWithin } from '../../events/net/route-choice.ts';
-import { pathNumber } from '../../events/net/uplinks.ts';
+import { pathNumber, uplinksOf } from '../../events/net/uplinks.ts';
 import { uplinkMark } from '../../projections/desired/marks.ts';
+import { exitsOf } from '../../projections/desired/relevant.ts';
 import { isPrivate } from '../../projections/desired/site-networks.ts';
+import type { Views } from '../../projections/views.ts';
 import type { EnginePath } from '../engines/contract.ts';
 import type { OwnUplinks, UplinkState } from '../reconcilers/uplinks/contract.ts';
 import { leadsToPeers } from './choose-address.ts';
@@ -36,15 +39,21 @@ function isBesideUplinks({ networks }: OwnUplinks, ip: string): boolean {
   return longest?.byUplink === false;
 }
 
+/** A path with the addresses that may lead to its far end. The first is its `ip`. */
+export interface PlannedPath extends EnginePath {
+  readonly candidates: readonly string[];
+}
+
 /**
- * Undefined while neither host has uplinks. `inUse` is the address at which the peer is dialed without them. It belongs to the
- * uplink that has announced it, and otherwise to the first one, as a port forward.
+ * Undefined while neither host has uplinks. `inUse` is the address at which the peer is dialed without them, and `listed` are its
+ * others. Each belongs to the uplink that has announced it, and otherwise to the first one, as a port forward.
  */
 export function pathsTo(
   own: OwnUplinks,
   peer: readonly End[],
   inUse: string | undefined,
-): EnginePath[] | undefined {
+  listed: readonly string[] = [],
+): PlannedPath[] | undefined {
   if (own.uplinks.length === 0 && peer.length === 0) return undefined;
   const [near, far] = [own.uplinks, peer].map((ends) => (ends.length > 0 ? ends : [UNDECLARED])) as [
     End[],
@@ -53,13 +62,13 @@ export function pathsTo(
   const owner = far.find(({ addresses }) => inUse !== undefined && addresses.includes(inUse)) ?? far[0];
   if (inUse !== undefined && isBesideUplinks(own, inUse)) {
     const number = pathNumber(near[0]?.number ?? 0, owner?.number ?? 0);
-    return [{ number, mark: uplinkMark(0), ip: inUse, standby: false }];
+    return [{ number, mark: uplinkMark(0), ip: inUse, standby: false, candidates: [inUse] }];
   }
+  const mayLead = (ip: string): boolean => leadsToPeers(ip) && !isBesideUplinks(own, ip);
   // A private address beside a public one is behind NAT.
   const mayDial = (ip: string): boolean =>
-    leadsToPeers(ip) &&
-    !isBesideUplinks(own, ip) &&
-    (isPublic(ip) || inUse === undefined || !isPublic(inUse));
+    mayLead(ip) && (isPublic(ip) || inUse === undefined || !isPublic(inUse));
+  const unannounced = listed.filter((ip) => !far.some(({ addresses }) => addresses.includes(ip)));
   const isOtherFamily = (ip: string): number => Number(isIPv6(ip) !== isIPv6(inUse ?? ''));
 
   // As after a mistyped name. The first uplink then stands for the host's own routing.
@@ -70,17 +79,37 @@ export function pathsTo(
     const canSend = (ip: string): boolean => from.addresses.length === 0 || hasFamilyOf(from, ip);
     const taken = new Set([inUse]);
     return far.map((to) => {
-      const announced = to.addresses
-        .filter((ip) => !taken.has(ip) && mayDial(ip))
+      const known = [...to.addresses, ...(to === owner ? unannounced : [])]
+        .filter((ip) => !taken.has(ip) && mayLead(ip))
         .sort((a, b) => isOtherFamily(a) - isOtherFamily(b));
-      const ip = [...(to === owner && inUse !== undefined ? [inUse] : []), ...announced].find(canSend);
+      const likely = [...(to === owner && inUse !== undefined ? [inUse] : []), ...known.filter(mayDial)];
+      const ip = likely.find(canSend);
       taken.add(ip);
       return {
         number: pathNumber(from.number, to.number),
         mark: uplinkMark(isStranded && from === near[0] ? 0 : from.number),
         ...(ip !== undefined && { ip }),
         standby: from.standby || to.standby,
+        candidates: ip === undefined ? [] : [...new Set([...likely, ...known])].filter(canSend),
       };
     });
   });
+}
+
+/** For each member, the paths that one of its uplinks has to all peers with which it shares a service. */
+export function pathsPerUplink(views: Pick<Views, 'peers' | 'services'>): ReadonlyMap<string, number> {
+  const counts = new Map<string, number>();
+  const pairs = new Set<string>();
+  const count = (host: PeerId, partner: PeerId): void => {
+    if (pairs.has(`${host} ${partner}`)) return;
+    pairs.add(`${host} ${partner}`);
+    const ends = Math.max(1, uplinksOf(views.peers.get(partner) ?? {}).length);
+    counts.set(host, (counts.get(host) ?? 0) + ends);
+  };
+  for (const service of views.services.list())
+    for (const exit of exitsOf(views, service)) {
+      count(service.source_peer_id, exit);
+      count(exit, service.source_peer_id);
+    }
+  return counts;
 }

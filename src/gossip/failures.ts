@@ -102,6 +102,12 @@ export const ignoresInvitations = (peer: {
 export const transportFailure = (fault: TransportFault): HandshakeFailure =>
   failed('HANDSHAKE_FAILED', peerReason(fault), fault !== 'not_arctic' && fault !== 'too_large');
 
+/** A portal, a proxy or another agent at the same private address answers like this. */
+export const mayBeForeign = ({ reason }: HandshakeFailure): boolean =>
+  ['not_arctic', 'malformed', 'not_ready', 'busy', 'invalid_signature', 'not_bootstrapped'].includes(
+    reason.code,
+  );
+
 /** A refusal of the pure admission decision, in the handshake's words. */
 export function admissionFailure(error: ArcticError): HandshakeFailure {
   switch (error.code) {

@@ -18,7 +18,7 @@ import { verifyRaw } from '../identity/handshake-keys.ts';
 import { createAdmission } from './admission.ts';
 import { allowanceOf } from './allowance.ts';
 import type { Gossip, Way } from './contract.ts';
-import { createHeldConnections, type Dial } from './held/connections.ts';
+import { createHeldConnections, type Dial, type HeldDeps } from './held/connections.ts';
 import type { HeldConnections } from './held/contract.ts';
 import { inventoryDigest, newItems } from './inventory.ts';
 import type { GossipLog, HistoryMark, JoinCommand, MachineDeps, Profile, Report } from './machine/core.ts';
@@ -67,7 +67,7 @@ export interface GossipDeps {
   readonly sockets?: {
     readonly dial: Dial;
     readonly connect: buildConnector.connector;
-    readonly onSilent?: (host: string) => void;
+    readonly judge?: HeldDeps['judge'];
   };
   readonly uplinkHosts?: MachineDeps['uplinkHosts'];
   readonly rewind?: MachineDeps['rewind'];
@@ -128,6 +128,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
         views,
         localPeer: identity.peerId,
         dial: sockets.dial,
+        judge: sockets.judge,
         machine: () => machine,
         onHeld: (peer) => writes.whenFree(() => machine.ways.held(peer)),
       },
@@ -135,7 +136,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
   const transport =
     deps.transport ??
     createHttpTransport(
-      sockets && held && { connect: held.connector(sockets.connect), onSilent: sockets.onSilent },
+      sockets && held && { connect: held.connector(sockets.connect), judge: sockets.judge },
     );
   const ids = createIds({ clock, random });
   const pathListeners = new Set<() => void>();

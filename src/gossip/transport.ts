@@ -1,5 +1,8 @@
-import { Agent, type buildConnector, errors, request } from 'undici';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import type { Socket } from 'node:net';
+import { Agent, type buildConnector, type DiagnosticsChannel, errors, request } from 'undici';
 import { authorityOf } from '../../events/net/endpoint.ts';
+import type { Delivery } from '../kernel/contract.ts';
 import type { TransportFault } from './failures.ts';
 import type { PostOutcome, Transport } from './machine/core.ts';
 import { MAX_BODY } from './parameters.ts';
@@ -15,6 +18,8 @@ export interface HttpTransport extends Transport {
 const CONNECTIONS = 4;
 /** Idle connections are kept longer than a default heartbeat, so that a quiet cluster does not reconnect, ms. */
 const KEEP_ALIVE = 30_000;
+
+const SENT = 'undici:client:sendHeaders';
 
 const BY_CODE: Readonly<Record<string, TransportFault>> = {
   ECONNREFUSED: 'refused',
@@ -53,11 +58,19 @@ function faultOf(error: unknown): TransportFault {
 export function createHttpTransport(
   options: {
     /** Another way to open connections, such as one that marks its sockets. */ readonly connect?: buildConnector.connector;
-    /** A request to this host has timed out. Called while its connection is still open. */
-    readonly onSilent?: ((host: string) => void) | undefined;
+    /** Gets the result of each request that has left. True: another uplink is worth a try at once. */
+    readonly judge?: ((socket: Socket, delivery: Delivery) => boolean) | undefined;
   } = {},
 ): HttpTransport {
-  const { onSilent } = options;
+  const { judge } = options;
+  /** The connection that each body has taken. undici tells that in no other way. */
+  const sockets = new WeakMap<object, Socket>();
+  const onSent = (message: unknown): void => {
+    const { request, socket } = message as DiagnosticsChannel.ClientSendHeadersMessage;
+    const body: unknown = Reflect.get(request, 'body');
+    if (Buffer.isBuffer(body)) sockets.set(body, socket);
+  };
+  subscribe(SENT, onSent);
   const createAgent = () =>
     new Agent({
       connections: CONNECTIONS,
@@ -73,23 +86,27 @@ export function createHttpTransport(
     endpoint: string,
     options: Parameters<Transport['post']>[0],
   ): Promise<PostOutcome> => {
-    const signal = AbortSignal.timeout(options.timeoutMs);
-    const silent = () => onSilent?.(new URL(endpoint).hostname.replace(/^\[|\]$/g, ''));
-    signal.addEventListener('abort', silent);
+    const pool = agent;
+    const sent = Buffer.from(options.body.buffer, options.body.byteOffset, options.body.byteLength);
+    const tell = (delivery: Delivery): boolean => {
+      const socket = sockets.get(sent);
+      return socket !== undefined && !pool.destroyed && judge?.(socket, delivery) === true;
+    };
     try {
       const response = await request(new URL(options.path, endpoint), {
-        dispatcher: agent,
+        dispatcher: pool,
         method: 'POST',
         headers: { 'content-type': options.contentType },
-        body: options.body,
-        signal,
+        body: sent,
+        signal: AbortSignal.timeout(options.timeoutMs),
       });
       const body = new Uint8Array(await response.body.arrayBuffer());
-      return { kind: 'answer', status: response.statusCode, body, endpoint };
+      const { statusCode: status } = response;
+      return { kind: 'answer', status, body, endpoint, judge: (isPeer) => tell(isPeer ? 'peer' : 'foreign') };
     } catch (error) {
-      return { kind: 'fault', fault: faultOf(error) };
-    } finally {
-      signal.removeEventListener('abort', silent);
+      const fault = faultOf(error);
+      if (!tell(fault === 'not_arctic' ? 'foreign' : 'none')) return { kind: 'fault', fault };
+      return postOnce(endpoint, { ...options, body: options.renew?.() ?? options.body });
     }
   };
 
@@ -120,6 +137,7 @@ export function createHttpTransport(
       agent = createAgent();
     },
     async close() {
+      unsubscribe(SENT, onSent);
       await agent.destroy();
     },
   };

@@ -1,8 +1,9 @@
 /**
  * Opens the agent's own connections through whichever uplink answers, as Happy Eyeballs does with addresses (RFC 8305).
- * Sockets and time are passed in.
+ * A portal accepts connections sooner than any peer, so the answers on them decide the order. Sockets and time are passed in.
  */
 import type { Clock } from '../../events/clock.ts';
+import type { Delivery } from '../kernel/contract.ts';
 
 export interface Contender {
   readonly mark: number;
@@ -15,8 +16,8 @@ interface Connection {
   once(event: 'close', listener: () => void): unknown;
 }
 
-/** Gives up when the signal aborts. */
-type Open<C> = (mark: number, signal: AbortSignal) => Promise<C>;
+/** Gives up when the signal aborts. Calls `connected` if a TLS handshake follows. */
+type Open<C> = (mark: number, signal: AbortSignal, connected: () => void) => Promise<C>;
 
 /** Between the starts of two uplinks, ms. */
 const STAGGER_MS = 250;
@@ -24,15 +25,24 @@ const STAGGER_MS = 250;
 const STANDBY_AFTER_MS = 1_250;
 /** While a standby has connections, the active uplinks are tried so often, ms. */
 const LEAVE_EVERY_MS = 20_000;
-/** An uplink on which a request timed out comes later for so long, ms. */
-const DOUBT_MS = 30_000;
+/** An uplink with so many strikes comes behind the standbys. A lost request is one strike, and a foreign answer is all of them. */
+const STRIKES = 2;
+/** The strikes towards a host are forgotten so long after the last one, ms. */
+const FORGET_MS = 600_000;
 
-/** The state of the connections to one host. It is forgotten with the last of them, and with the last doubt. */
+/** The state of the connections to one host. It is forgotten with the last of them, and with the last strike. */
 interface Destination<C> {
-  readonly open: Map<C, Contender & { readonly isPooled: boolean }>;
-  /** One mark for each timeout. */
-  readonly doubts: number[];
+  readonly open: Set<C>;
+  /** By mark. The uplink that has failed last comes last. */
+  readonly strikes: Map<number, number>;
+  cancelForget?: () => void;
   cancelLeave?: (() => void) | undefined;
+}
+
+interface Way extends Contender {
+  readonly host: string;
+  readonly address: string;
+  readonly isPooled: boolean;
 }
 
 export interface UplinkRaceDeps {
@@ -45,8 +55,10 @@ export interface UplinkRaceDeps {
 
 export function createUplinkRace<C extends Connection>({ clock, contenders, detours }: UplinkRaceDeps) {
   const destinations = new Map<string, Destination<C>>();
+  /** Outlives a connection, which may close before its answer is judged. Those that the race has closed are missing. */
+  const ways = new WeakMap<C, Way>();
   const timers = new Set<() => void>();
-  /** The last winner starts first, so that a dead uplink delays only one connection. */
+  /** The uplink that has last delivered starts first, so that a dead one delays only one connection. */
   let favourite: number | undefined;
 
   function after(ms: number, run: () => void): () => void {
@@ -55,10 +67,9 @@ export function createUplinkRace<C extends Connection>({ clock, contenders, deto
     return () => void (timers.delete(cancel) && cancel());
   }
 
-  /** A modem may accept connections for a line that is dead. After two timeouts such an uplink comes behind the standbys. */
   function inOrder(host: string, address: string): (Contender & { readonly tier: number })[] {
-    const doubtsOf = ({ mark }: Contender) =>
-      destinations.get(host)?.doubts.filter((one) => one === mark).length ?? 0;
+    const strikes = destinations.get(host)?.strikes ?? new Map<number, number>();
+    const struck = [...strikes.keys()];
     const declared = contenders(address);
     // Without uplinks the first detour, the host's own routing, is the ordinary way.
     const others = (detours?.(address) ?? []).map((mark, at) => {
@@ -66,11 +77,11 @@ export function createUplinkRace<C extends Connection>({ clock, contenders, deto
       return { mark, standby: isDetour, isDetour };
     });
     return [...declared, ...others]
-      .map((one) => ({ ...one, tier: doubtsOf(one) >= 2 ? 2 : Number(one.standby) }))
+      .map((one) => ({ ...one, tier: (strikes.get(one.mark) ?? 0) >= STRIKES ? 2 : Number(one.standby) }))
       .sort(
         (a, b) =>
           a.tier - b.tier ||
-          doubtsOf(a) - doubtsOf(b) ||
+          struck.indexOf(a.mark) - struck.indexOf(b.mark) ||
           Number(b.mark === favourite) - Number(a.mark === favourite),
       );
   }
@@ -82,15 +93,18 @@ export function createUplinkRace<C extends Connection>({ clock, contenders, deto
       let cancel = (): void => {};
       let isWon = false;
       let first: unknown;
+      const startNextIn = (ms: number): void => {
+        cancel();
+        if (waiting.length > 0 && !isWon) cancel = after(ms, startNext);
+      };
       const startNext = (): void => {
         cancel();
         const one = waiting.shift();
         if (one === undefined) return void (running.size === 0 && reject(first));
         const attempt = new AbortController();
         running.add(attempt);
-        if (waiting.length > 0)
-          cancel = after(waiting[0]?.tier === one.tier ? STAGGER_MS : STANDBY_AFTER_MS, startNext);
-        open(one.mark, attempt.signal).then(
+        startNextIn(waiting[0]?.tier === one.tier ? STAGGER_MS : STANDBY_AFTER_MS);
+        open(one.mark, attempt.signal, () => startNextIn(STANDBY_AFTER_MS)).then(
           (connection) => {
             running.delete(attempt);
             if (isWon) return void connection.destroy();
@@ -110,35 +124,80 @@ export function createUplinkRace<C extends Connection>({ clock, contenders, deto
     });
   }
 
+  function destinationOf(host: string): Destination<C> {
+    const destination: Destination<C> = destinations.get(host) ?? { open: new Set(), strikes: new Map() };
+    destinations.set(host, destination);
+    return destination;
+  }
+
   function forgetIfIdle(host: string, destination: Destination<C>): void {
-    if (destination.open.size > 0 || destination.doubts.length > 0) return;
+    if (destination.open.size > 0 || destination.strikes.size > 0) return;
     destination.cancelLeave?.();
     if (destinations.get(host) === destination) destinations.delete(host);
   }
 
+  const waysOf = ({ open }: Destination<C>): Way[] => [...open].flatMap((one) => ways.get(one) ?? []);
+
+  function close({ open }: Destination<C>, which: (way: Way) => boolean): void {
+    for (const connection of [...open]) {
+      const way = ways.get(connection);
+      if (way && which(way) && ways.delete(connection)) connection.destroy();
+    }
+  }
+
+  /** An active uplink that connects gets the next request. The other connections stay on the standby until that one is answered. */
   function leaveStandbys(host: string, address: string, destination: Destination<C>, open: Open<C>): void {
-    const metered = () => [...destination.open].filter(([, { standby }]) => standby);
-    if (destination.cancelLeave !== undefined || metered().length === 0) return;
+    if (destination.cancelLeave !== undefined || !waysOf(destination).some(({ standby }) => standby)) return;
     destination.cancelLeave = after(LEAVE_EVERY_MS, async () => {
-      const active = inOrder(host, address).filter(({ tier }) => tier === 0);
-      const [probe] = await race(active, open).catch(() => []);
+      const active = inOrder(host, address).filter(({ standby }) => !standby);
+      const [probe, winner] = await race(active, open).catch(() => []);
       probe?.destroy();
       destination.cancelLeave = undefined;
-      if (probe === undefined) leaveStandbys(host, address, destination, open);
-      else for (const [connection] of metered()) connection.destroy();
+      if (winner !== undefined) {
+        destination.strikes.delete(winner.mark);
+        favourite = winner.mark;
+        close(destination, ({ standby, isPooled }) => standby && isPooled);
+      }
+      leaveStandbys(host, address, destination, open);
     });
   }
 
+  function delivered({ host, mark, standby }: Way): void {
+    favourite = mark;
+    const destination = destinations.get(host);
+    if (destination === undefined) return;
+    // An uplink that delivers after its strikes shows that the peer was at fault.
+    if (destination.strikes.has(mark)) destination.strikes.clear();
+    if (!standby) close(destination, (way) => way.standby);
+    forgetIfIdle(host, destination);
+  }
+
+  function strike({ host, mark }: Way, count: number): void {
+    const destination = destinationOf(host);
+    const { strikes } = destination;
+    const sum = (strikes.get(mark) ?? 0) + count;
+    strikes.delete(mark);
+    strikes.set(mark, sum);
+    destination.cancelForget?.();
+    destination.cancelForget = after(FORGET_MS, () => {
+      strikes.clear();
+      forgetIfIdle(host, destination);
+    });
+    // They would fail one by one.
+    close(destination, (way) => way.isPooled && way.mark === mark);
+  }
+
+  const allWays = (): Way[] => [...destinations.values()].flatMap(waysOf);
+
   return {
-    /** `host` is the name or address in the URL. `isPooled`: the connection may be closed after a timeout of any other. */
+    /** `host` is the name or address in the URL. `isPooled`: the connection may be closed after a failure of any other. */
     async open(host: string, address: string, open: Open<C>, isPooled: boolean): Promise<C | undefined> {
       const order = inOrder(host, address);
       if (order.length === 0) return undefined;
       const [connection, winner] = await race(order, open);
-      favourite = winner.mark;
-      const destination: Destination<C> = destinations.get(host) ?? { open: new Map(), doubts: [] };
-      destinations.set(host, destination);
-      destination.open.set(connection, { ...winner, isPooled });
+      const destination = destinationOf(host);
+      ways.set(connection, { ...winner, host, address, isPooled });
+      destination.open.add(connection);
       connection.once('close', () => {
         destination.open.delete(connection);
         forgetIfIdle(host, destination);
@@ -146,33 +205,24 @@ export function createUplinkRace<C extends Connection>({ clock, contenders, deto
       leaveStandbys(host, address, destination, open);
       return connection;
     },
-    /** A request to this host is about to time out. Closes the pooled connections, which would time out one by one. */
-    doubt(host: string): void {
-      const destination = destinations.get(host);
-      if (destination === undefined) return;
-      const pooled = [...destination.open].filter(([, { isPooled }]) => isPooled);
-      for (const mark of new Set(pooled.map(([, one]) => one.mark))) {
-        destination.doubts.push(mark);
-        after(DOUBT_MS, () => {
-          destination.doubts.shift();
-          forgetIfIdle(host, destination);
-        });
-      }
-      for (const [connection] of pooled) connection.destroy();
+    /** Takes the result of a request on a connection. True after a foreign answer, if another uplink is worth a try at once. */
+    judge(connection: C, delivery: Delivery): boolean {
+      const way = ways.get(connection);
+      if (way === undefined) return false;
+      if (delivery === 'peer') delivered(way);
+      else strike(way, delivery === 'foreign' ? STRIKES : 1);
+      return delivery === 'foreign' && inOrder(way.host, way.address).some(({ tier }) => tier < 2);
     },
     /** The marks for a probe: the active uplinks, and a standby that is in use. */
     marksTo(address: string): number[] {
-      const inUse = [...destinations.values()].flatMap(({ open }) =>
-        [...open.values()].map(({ mark }) => mark),
-      );
+      const inUse = allWays().map(({ mark }) => mark);
       const all = contenders(address);
       const hasActive = all.some(({ standby }) => !standby);
       return all
         .filter(({ mark, standby }) => !standby || !hasActive || inUse.includes(mark))
         .map(({ mark }) => mark);
     },
-    hasDetour: (): boolean =>
-      [...destinations.values()].some(({ open }) => [...open.values()].some(({ isDetour }) => isDetour)),
+    hasDetour: (): boolean => allWays().some(({ isDetour }) => isDetour),
     stop(): void {
       for (const cancel of timers) cancel();
       timers.clear();

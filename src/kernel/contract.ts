@@ -530,3 +530,6 @@ export class KernelError extends Error {
     this.path = path;
   }
 }
+
+/** The result of a request on one of the agent's own connections: the peer's authenticated answer, another answer, or none. */
+export type Delivery = 'peer' | 'foreign' | 'none';

@@ -23,7 +23,7 @@ export interface MarkedConnectorOptions {
     | ((
         host: string,
         address: string,
-        open: (mark: number, signal: AbortSignal) => Promise<Socket>,
+        open: (mark: number, signal: AbortSignal, connected: () => void) => Promise<Socket>,
       ) => Promise<Socket | undefined>)
     | undefined;
   readonly resolver: Pick<Resolver, 'lookup' | 'prefer'>;
@@ -57,10 +57,13 @@ export async function dialMarked(
   let first: unknown;
   for (const address of await options.resolver.lookup(host)) {
     try {
-      const openWith = (mark: number, signal?: AbortSignal) =>
-        open({ ...options, mark }, address, port, signal);
-      const socket = (await options.byUplink?.(host, address, openWith)) ?? (await openWith(options.mark));
-      const ready = target.protocol === 'https:' ? await secure(options, socket, host) : socket;
+      const openWith = async (mark: number, signal?: AbortSignal, connected?: () => void) => {
+        const socket = await open({ ...options, mark }, address, port, signal);
+        if (target.protocol !== 'https:') return socket;
+        connected?.();
+        return secure(options, socket, host);
+      };
+      const ready = (await options.byUplink?.(host, address, openWith)) ?? (await openWith(options.mark));
       if (first !== undefined) options.resolver.prefer(host, address);
       return ready;
     } catch (error) {

@@ -69,9 +69,14 @@ export function createDataPlaneTries(ports: DataPlane['ports'], deps: DataPlaneT
   };
 
   /** Skips a way that has no route. */
-  const onEachWay = (addresses: readonly string[], port: number, run: (way: Way) => void): void => {
+  const onEachWay = (
+    addresses: readonly string[],
+    port: number,
+    run: (way: Way) => void,
+    only?: number,
+  ): void => {
     for (const address of new Set(addresses))
-      for (const mark of deps.marksTo(address))
+      for (const mark of only === undefined ? deps.marksTo(address) : [only])
         try {
           run({ address, port, mark });
         } catch (error) {
@@ -96,15 +101,22 @@ export function createDataPlaneTries(ports: DataPlane['ports'], deps: DataPlaneT
   };
 
   /** Ends by itself. An earlier end would be a failed handshake to the peer. */
-  const probe = (peer: PeerId, target: Target, proved: (over: DataPort['protocol']) => void): void => {
+  const probe = (
+    peer: PeerId,
+    target: Target & { readonly mark?: number },
+    proved: (over: DataPort['protocol']) => void,
+  ): void => {
     const end = (): void => {
       probes.delete(end);
       for (const stop of stops) stop();
     };
     const stops = [clock.after(PATIENCE, end)];
     probes.add(end);
-    onEachWay([target.address], target.port, (way) =>
-      tryCarriers(peer, way, stops, (over, reached) => reached && proved(over)),
+    onEachWay(
+      [target.address],
+      target.port,
+      (way) => tryCarriers(peer, way, stops, (over, reached) => reached && proved(over)),
+      target.mark,
     );
   };
 

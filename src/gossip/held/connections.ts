@@ -8,6 +8,7 @@ import type { PeerId } from '../../../events/brand.ts';
 import type { Clock } from '../../../events/clock.ts';
 import { authorityOf, schemeOf } from '../../../events/net/endpoint.ts';
 import type { Views } from '../../../projections/views.ts';
+import type { Delivery } from '../../kernel/contract.ts';
 import { createChannel, type Opened } from '../machine/channel.ts';
 import type { Transport } from '../machine/core.ts';
 import type { Machine } from '../machine/machine.ts';
@@ -35,6 +36,8 @@ export interface HeldDeps {
   readonly views: Views;
   readonly localPeer: PeerId;
   readonly dial: Dial;
+  /** Gets the result of a request on a dialed connection. True: another uplink is worth a try at once. */
+  readonly judge?: ((socket: Socket, delivery: Delivery) => boolean) | undefined;
   readonly machine: () => Pick<Machine, 'sessions' | 'ways' | 'observed'>;
   /** The peer has left a spare of a new generation. */
   readonly onHeld: (peer: PeerId) => void;
@@ -99,6 +102,7 @@ export function createHeldConnections(
           () => done({ kind: 'fault', fault: 'reset' }),
         );
       channelOver({ post }).call(peer, [HELD_TARGET], request, 0, (result) => {
+        if (result.ok || result.fault !== 'no_session') deps.judge?.(socket, result.ok ? 'peer' : 'none');
         if (!result.ok || result.reply.kind !== 'granted')
           reject(noWay(`${nameOf(peer)} did not accept the connection`));
         else if (result.reply.refused === undefined) resolve(result.reply);

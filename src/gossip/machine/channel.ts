@@ -34,7 +34,7 @@ export function createChannel(
   const timely = (session: Session, time: number): boolean =>
     Math.abs(time - deps.clock.now() - session.offset) <= REQUEST_TIME_WINDOW;
 
-  return {
+  const channel: Channel = {
     call(peer, endpoints, request, timeoutMs, done) {
       const session = sessions.forSending(peer);
       if (session === undefined || endpoints.length === 0) return done({ ok: false, fault: 'no_session' });
@@ -58,17 +58,22 @@ export function createChannel(
         (outcome) => {
           if (outcome.kind === 'fault') return done({ ok: false, fault: outcome.fault, session });
           if (outcome.status === 401) return done({ ok: false, fault: 'no_session', session });
+          const invalid = { ok: false, fault: 'invalid', session } as const;
+          if (sessions.find(session.id) === undefined) return done(invalid);
+          const foreign = (): void =>
+            outcome.judge?.(false) ? channel.call(peer, endpoints, request, timeoutMs, done) : done(invalid);
           const header = outcome.status === 200 ? sealedHeader(outcome.body) : undefined;
-          if (header?.sessionId !== session.id || sessions.find(session.id) === undefined)
-            return done({ ok: false, fault: 'invalid', session });
+          if (header?.sessionId !== session.id) return foreign();
           const opened = open(
             session.keys.gossip[other(session)],
             header,
             { role: 'answer', method: 'POST', path, inReplyTo: sealed.counter },
             outcome.body,
           );
-          const reply = opened === undefined ? undefined : readReply(opened.value);
-          if (reply === undefined) return done({ ok: false, fault: 'invalid', session });
+          if (opened === undefined) return foreign();
+          outcome.judge?.(true);
+          const reply = readReply(opened.value);
+          if (reply === undefined) return done(invalid);
           const skew = boundsOf(deps.clock.now() - header.time, deps.clock.monotonic() - startedAt);
           done({ ok: true, reply, session, skew, endpoint: outcome.endpoint });
         },
@@ -98,4 +103,5 @@ export function createChannel(
       };
     },
   };
+  return channel;
 }

@@ -162,7 +162,14 @@ export interface PostOptions {
 }
 
 export type PostOutcome =
-  | { readonly kind: 'answer'; readonly status: number; readonly body: Uint8Array; readonly endpoint: string }
+  | {
+      readonly kind: 'answer';
+      readonly status: number;
+      readonly body: Uint8Array;
+      readonly endpoint: string;
+      /** Tells the uplink whether the peer has given this answer. True: it has not, and another uplink is worth a try at once. */
+      readonly judge?: (isPeer: boolean) => boolean;
+    }
   | { readonly kind: 'fault'; readonly fault: TransportFault };
 
 /** The way to other agents. `done` is called exactly once, never before `post` returns. */

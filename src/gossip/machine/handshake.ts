@@ -22,6 +22,7 @@ import {
   ignoresInvitations,
   ignoresLocks,
   ignoresRoles,
+  mayBeForeign,
   remoteFailure,
   transportFailure,
 } from '../failures.ts';
@@ -211,9 +212,11 @@ export function initiate(
   const from = localParty(deps);
   /** Endpoints of a member that are still to try: another agent may answer at its private address. */
   let untried: readonly string[] = [];
+  let judge: ((isPeer: boolean) => boolean) | undefined;
   const fail = (failure: HandshakeFailure, peer?: PeerId): void => {
     const failed = { ok: false, failure, peer } as const;
-    if (failure.retry || untried.length === 0) done(failed);
+    if (mayBeForeign(failure) && judge?.(false)) initiate(options, deps, done);
+    else if (failure.retry || untried.length === 0) done(failed);
     else initiate({ ...options, endpoints: untried }, deps, (result) => done(result.ok ? result : failed));
   };
   if (from === undefined) {
@@ -246,6 +249,7 @@ export function initiate(
         timeoutMs: options.timeoutMs,
       },
       (outcome) => {
+        judge = outcome.kind === 'answer' ? outcome.judge : undefined;
         if (outcome.kind === 'fault') return fail(transportFailure(outcome.fault), options.expected);
         if (options.expected !== undefined)
           untried = endpoints
@@ -267,6 +271,8 @@ export function initiate(
     const checked = checkAnswer(options, deps, hello, answer, ephemeral.agree);
     if ('failure' in checked) return fail(checked.failure, peer);
     const { keys, transcript } = checked;
+    judge?.(true);
+    judge = undefined;
     const credentials = localCredentials(deps, peer, signTranscript(deps.identity, 'initiator', transcript));
     if (credentials === undefined) return fail(FAILURES.unavailable, peer);
     const prevented = options.beforeConfirm?.(peer);

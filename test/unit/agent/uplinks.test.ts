@@ -2,13 +2,17 @@
 
 import { EventEmitter } from 'node:events';
 import t from 'tap';
+import type { PeerId } from '../../../events/brand.ts';
+import { DEFAULT_PORTS } from '../../../events/net/data-ports.ts';
 import { uplinksOf } from '../../../events/net/uplinks.ts';
 import { uplinkFault } from '../../../events/reasons/uplink.ts';
 import { uplinkMark } from '../../../projections/desired/marks.ts';
-import type { PeerView } from '../../../projections/views.ts';
+import type { PeerView, Views } from '../../../projections/views.ts';
 import { createUplinkAnnouncement } from '../../../src/commands/uplink-announcement.ts';
-import { pathsTo } from '../../../src/desired-state/paths.ts';
+import { createPathAddresses } from '../../../src/desired-state/path-addresses.ts';
+import { pathsPerUplink, pathsTo } from '../../../src/desired-state/paths.ts';
 import { createUplinkRace } from '../../../src/host/uplink-race.ts';
+import type { Delivery } from '../../../src/kernel/contract.ts';
 import { NO_UPLINKS, type OwnUplinks } from '../../../src/reconcilers/uplinks/contract.ts';
 import { VirtualClock } from '../reconcilers/virtual-clock.ts';
 
@@ -92,12 +96,19 @@ function raceOn(trips: number[]) {
     await clock.advance(7_000);
     return dialed;
   }
-  return { clock, race, tried, dial };
+  /** The marks that a request takes until it ends. `answers`: the result on each uplink. */
+  async function request(...answers: Delivery[]): Promise<number[]> {
+    const connection = await dial();
+    if (connection === undefined) return [];
+    const isRepeated = race.judge(connection, answers[connection.mark - 1] ?? 'peer');
+    return [connection.mark, ...(isRepeated ? await request(...answers) : [])];
+  }
+  return { clock, race, tried, dial, request };
 }
 
 t.test('a dead uplink delays one connection, and a slow line wakes no standby', async (t) => {
-  const { dial, tried } = raceOn([Infinity, 700, 50]);
-  t.same([(await dial())?.mark, (await dial())?.mark], [2, 2]);
+  const { request, tried } = raceOn([Infinity, 700, 50]);
+  t.same([await request(), await request()], [[2], [2]]);
   t.same(tried, [1, 2, 2, 1]);
   t.equal(await raceOn([Infinity, Infinity, Infinity]).dial(), undefined);
 });
@@ -117,13 +128,81 @@ t.test('a standby serves while nothing else works, and is left within a minute',
 });
 
 t.test('a modem that accepts connections for a dead line loses its place', async (t) => {
-  const { dial, race } = raceOn([1, Infinity, 50]);
-  const marks = [];
-  for (let round = 0; round < 3; round += 1) {
-    marks.push((await dial())?.mark);
-    race.doubt('peer');
-  }
-  t.same(marks, [1, 1, 3]);
+  const { request } = raceOn([1, Infinity, 50]);
+  t.same([await request('none'), await request('none'), await request('none')], [[1], [1], [3]]);
+});
+
+t.test('a portal costs no request, also beside a slow line, and is used again once it is gone', async (t) => {
+  const trips = [1, 700, 50];
+  const { request, clock } = raceOn(trips);
+  t.same([await request('foreign'), await request('foreign')], [[1, 2], [2]]);
+  trips[1] = Infinity;
+  t.same(await request('foreign'), [3]);
+  await clock.advance(30_000);
+  t.same(await request('foreign'), [1, 3], 'the standby stays');
+  await clock.advance(30_000);
+  t.same(await request(), [1]);
+});
+
+t.test('a peer that has failed on all uplinks is found again on the one that works', async (t) => {
+  const { request } = raceOn([1, 30, 50]);
+  t.same(await request('foreign', 'foreign', 'foreign'), [1, 2, 3]);
+  const tries = [];
+  for (let round = 0; round < 3; round += 1) tries.push(...(await request('foreign', 'peer', 'foreign')));
+  t.same(tries, [1, 2, 2]);
+});
+
+t.test('each path finds the address that works over it', async (t) => {
+  const [A, V6, INSIDE] = ['192.0.2.1', '2001:db8::1', '10.7.0.1'];
+  const own = host(['10.0.1.2 2001:db8:7::2', '10.0.2.2 2001:db8:8::2', '10.0.3.2']);
+  const planned = pathsTo(own, [], V6, [V6, INSIDE, A]) ?? [];
+  t.same(
+    planned.map(({ candidates }) => candidates),
+    [
+      [V6, A, INSIDE],
+      [V6, A, INSIDE],
+      [A, INSIDE],
+    ],
+  );
+  const clock = new VirtualClock();
+  const reaches = [[V6, A], [A], [INSIDE]];
+  let probes = 0;
+  const addresses = createPathAddresses({
+    clock,
+    changed() {},
+    moved() {},
+    probe(_, { address, mark }, proved) {
+      probes += 1;
+      if (reaches[mark - uplinkMark(1)]?.includes(address))
+        for (const over of ['tcp', 'udp'] as const) clock.after(50, () => proved(over));
+    },
+  });
+  const peer = 'peer_1' as PeerId;
+  const chosen = () => planned.map((path) => addresses.of(peer, path, DEFAULT_PORTS).ip);
+  t.same(chosen(), [V6, V6, A]);
+  await clock.advance(5_000);
+  t.same(chosen(), [V6, A, INSIDE]);
+  probes = 0;
+  await clock.advance(3_600_000);
+  t.equal(probes, 0, 'at rest');
+  reaches[0] = [A];
+  addresses.review(peer, 0x10, true);
+  await clock.advance(5_000);
+  t.same(chosen(), [A, A, INSIDE]);
+});
+
+t.test('an uplink has one path for each uplink of each partner', async (t) => {
+  const peers = { shop: [], hq: ['wan1', 'wan2'], dr: [] };
+  const service = (from: string, to: string, ...fallback_peer_ids: string[]) => ({
+    source_peer_id: from,
+    target_peer_id: to,
+    fallback_peer_ids,
+  });
+  const views = {
+    peers: { get: (id: keyof typeof peers) => ({ membership: 'member', uplinks: peers[id] }) },
+    services: { list: () => [service('shop', 'hq', 'dr'), service('hq', 'shop'), service('shop', 'hq')] },
+  } as unknown as Views;
+  t.same(Object.fromEntries(pathsPerUplink(views)), { shop: 3, hq: 1, dr: 1 });
 });
 
 t.test('an address that keeps changing is announced seldom, and its last value arrives', async (t) => {

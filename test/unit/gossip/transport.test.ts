@@ -9,8 +9,8 @@ t.test('after a silent endpoint the next one gets a fresh body', async (t) => {
   const listeners: RequestListener[] = [() => {}, (request, answer) => request.pipe(answer)];
   const servers = listeners.map((listener) => createServer(listener).listen(0, '127.0.0.1'));
   await Promise.all(servers.map((server) => once(server, 'listening')));
-  const silent: string[] = [];
-  const transport = createHttpTransport({ onSilent: (host) => silent.push(host) });
+  const judged: string[] = [];
+  const transport = createHttpTransport({ judge: (_, delivery) => judged.push(delivery) === 0 });
   t.teardown(() => transport.close().then(() => servers.map((server) => server.close())));
   const post = {
     endpoints: servers.map((server) => `http://127.0.0.1:${(server.address() as AddressInfo).port}`),
@@ -22,5 +22,6 @@ t.test('after a silent endpoint the next one gets a fresh body', async (t) => {
   };
   const outcome = await new Promise<PostOutcome>((resolve) => transport.post(post, resolve));
   t.equal(outcome.kind === 'answer' && Buffer.from(outcome.body).toString(), 'fresh');
-  t.same(silent, ['127.0.0.1']);
+  if (outcome.kind === 'answer') outcome.judge?.(true);
+  t.same(judged, ['none', 'peer']);
 });
