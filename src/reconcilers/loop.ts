@@ -373,6 +373,8 @@ export class ReconcileLoop {
   }
 }
 
-/** Another program's commit came between observing and applying: look again, nothing is wrong. */
+/** Another program's commit, or the end of an interface or gateway, came between observing and applying: look again, nothing is wrong. */
 const isStale = (error: unknown): boolean =>
-  error instanceof Error && 'code' in error && error.code === 'ESTALE';
+  error instanceof Error &&
+  'code' in error &&
+  ['ESTALE', 'ENODEV', 'ENETDOWN', 'ENETUNREACH'].includes(String(error.code));

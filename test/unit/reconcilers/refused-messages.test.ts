@@ -2,6 +2,7 @@
  * Each errno at each message, also within a transaction: what was refused is done by a later pass, nothing is left half done,
  * and what could not be got over at once is told with the message it is about.
  */
+import { constants } from 'node:os';
 import t from 'tap';
 import { peer } from '../projections/history.ts';
 import { ERRNOS, held, makeHost } from './fake-host.ts';
@@ -71,3 +72,16 @@ for (const moment of ['started', 'changed'] as const)
     );
     if (moment === 'started') t.ok(explained > runs / 3, `${explained} of ${runs} were told`);
   });
+
+t.test('an interface that vanishes during a pass is no failure', async (t) => {
+  const { sent, held: wanted } = (await undisturbed()).started;
+  const host = await makeHost();
+  host.kernel.messages.refuse(
+    sent.findIndex((subject) => subject.startsWith('add route')),
+    constants.errno.ENODEV,
+  );
+  await host.runner.reconcilers.start();
+  await host.runner.clock.advance(1_000);
+  t.same([told(host, 'ENODEV'), await held(host.kernel)], [false, wanted]);
+  await host.runner.reconcilers.stop();
+});
