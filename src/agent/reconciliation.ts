@@ -173,7 +173,7 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
               tproxy.digest(desired.digest('tproxy')),
             ]),
           wakesOn: ['iptun', 'firewall', 'tproxy', 'peers'],
-          watches: ['nftables', 'rule', 'route', 'link', 'sysctl'],
+          watches: ['nftables', 'rule', 'route', 'link', 'address', 'sysctl'],
         },
       ],
     },

@@ -1,6 +1,6 @@
 import { inSlices } from '../../events/slices.ts';
 import { memoLast } from '../../projections/desired/memo.ts';
-import type { TunnelConfig, TunnelDevice, TunnelEngine } from '../engines/iptun/contract.ts';
+import type { TunnelConfig, TunnelEngine } from '../engines/iptun/contract.ts';
 import { oncePerTick } from '../engines/once-per-tick.ts';
 import type { IpFamily, Kernel, KernelFeatures } from '../kernel/contract.ts';
 import { hostWord } from '../kernel/nft/expressions.ts';
@@ -21,6 +21,7 @@ import {
   marksOfServices,
   restingMarks,
 } from './iptun/desired.ts';
+import { compareDevices, type ObservedDevices } from './iptun/devices.ts';
 import { type ObservedClamps, observeClamps } from './iptun/mss-clamps.ts';
 import { TESTING } from './iptun/openers.ts';
 import {
@@ -62,10 +63,7 @@ export interface IptunDeps {
   readonly pause: (ms: number) => Promise<void>;
 }
 
-export interface ObservedIptun {
-  readonly devices: ReadonlyMap<string, TunnelDevice>;
-  /** Links that are up, by index. */
-  readonly links: ReadonlyMap<number, string>;
+export interface ObservedIptun extends ObservedDevices {
   readonly routing: ObservedTunnelRouting;
   readonly tables: ObservedTables;
   readonly parameters: readonly Difference[];
@@ -189,12 +187,15 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
     if (desired.iptun.peers.length === 0) mss = undefined;
     else if (scope === 'full' || mss === undefined || applied?.iptun !== desired.iptun)
       mss = await observeClamps(kernel.nft, mss);
-    const links = (await kernel.rt.links()).filter((link) => link.up);
+    // In one tick with the request, because the engine changes an MTU at any time.
+    const devices = engine.devices();
+    const links = await kernel.rt.links();
     const { wanted, newLinks } = await parametersFor(desired, families);
     return {
       families,
-      devices: engine.devices(),
-      links: new Map(links.map((link) => [link.index, link.name])),
+      devices,
+      links,
+      addresses: devices.size === 0 ? [] : await kernel.rt.addresses(),
       parameters: await differingParameters(kernel, wanted, newLinks),
       routing: await observeTunnelRouting(
         kernel,
@@ -305,16 +306,8 @@ const routingFor = ({ iptun }: DesiredTunnels, observed: ObservedIptun, devices:
 
 /** The differences of devices, kernel parameters and routing. */
 function compareHost(desired: DesiredTunnels, observed: ObservedIptun): readonly Difference[] {
-  const up = new Map(
-    [...observed.devices].filter(([, { index, name }]) => observed.links.get(index) === name),
-  );
-  return [
-    ...desired.iptun.peers
-      .filter(({ peer_id }) => !up.has(peer_id))
-      .map(({ mark }) => ({ item: `device ${deviceName(mark)}`, desired: 'up', observed: null })),
-    ...observed.parameters,
-    ...routingFor(desired, observed, up).differences,
-  ];
+  const { differences, usable } = compareDevices(desired.iptun.peers, observed);
+  return [...differences, ...observed.parameters, ...routingFor(desired, observed, usable).differences];
 }
 
 /** Takes table, policy routing and kernel parameters of the tunnels away; for a host whose agent need not run any more. */

@@ -120,6 +120,8 @@ export interface TunnelStats {
 export interface TunnelDevice {
   readonly name: string;
   readonly index: number;
+  /** As the paths allow it now. */
+  readonly mtu: number;
 }
 
 export interface TunnelEngine {

@@ -1,5 +1,5 @@
 /** TUN devices. They live as long as their descriptors: a dead agent leaves none behind, and its marked packets go directly. */
-import type { Rtnetlink } from '../../kernel/contract.ts';
+import type { Link, Rtnetlink } from '../../kernel/contract.ts';
 import { type NativeAddon, systemCall } from '../../native/addon.ts';
 
 /** linux/if_tun.h */
@@ -11,7 +11,7 @@ const IFF_TUN_EXCL = 0x8000;
  * The IPv4 dummy address (RFC 7600 4.8). The kernel takes a packet's source for spoofed on a device that has no address, also where
  * `rp_filter` is only loose, as distributions set it.
  */
-const DUMMY_ADDRESS = '192.0.0.8/32';
+export const DUMMY_ADDRESS = '192.0.0.8/32';
 /** RT_SCOPE_HOST (linux/rtnetlink.h): never chosen for what leaves this host. */
 const SCOPE_HOST = 254;
 
@@ -29,6 +29,22 @@ export interface HeldDevice {
 
 export function closeDevice(addon: NativeAddon, { fd, queues }: Pick<HeldDevice, 'fd' | 'queues'>): void {
   for (const one of [fd, ...queues]) addon.close(one);
+}
+
+export const aliasOf = (peerId: string): string => `arctic:tunnel:${peerId}`;
+
+/** False for a device that is gone, renamed or enslaved. It has to be made anew. */
+export const isIntact = (link: Link | undefined, name: string): link is Link =>
+  link?.name === name && link.masterIndex === undefined;
+
+/** Also repairs a device that another program has changed. */
+export async function setUpDevice(
+  rt: Pick<Rtnetlink, 'setLink' | 'addAddress'>,
+  index: number,
+  { peerId, mtu }: { readonly peerId: string; readonly mtu: number },
+): Promise<void> {
+  await rt.setLink(index, { alias: aliasOf(peerId), mtu, up: true });
+  await rt.addAddress(index, DUMMY_ADDRESS, undefined, SCOPE_HOST);
 }
 
 /** Makes the device, with offloads, an alias that names the peer, and the MTU; leaves it up. Throws SystemCallError or KernelError. */
@@ -53,9 +69,7 @@ export async function openDevice(
     while (several && queues.length < wanted.threads) queues.push(open(IFF_MULTI_QUEUE));
     const udpFrames = systemCall('TUNSETOFFLOAD', addon.tunnelPrepareTun(fd), wanted.name) === 1;
     const index = systemCall('if_nametoindex', addon.interfaceIndex(wanted.name), wanted.name);
-    await rt.setLink(index, { alias: `arctic:tunnel:${wanted.peerId}`, mtu: wanted.mtu });
-    await rt.addAddress(index, DUMMY_ADDRESS, undefined, SCOPE_HOST);
-    await rt.setLink(index, { up: true });
+    await setUpDevice(rt, index, wanted);
     return { name: wanted.name, index, fd, queues, token: wanted.token, udpFrames };
   } catch (error) {
     closeDevice(addon, { fd, queues });

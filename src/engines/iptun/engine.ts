@@ -1,5 +1,5 @@
 import { inSlices } from '../../../events/slices.ts';
-import type { Rtnetlink } from '../../kernel/contract.ts';
+import type { Link, Rtnetlink } from '../../kernel/contract.ts';
 import { type LineAtlas, type NativeAddon, systemCall } from '../../native/addon.ts';
 import type { Phase, UsageRow } from '../contract.ts';
 import type {
@@ -10,7 +10,7 @@ import type {
   TunnelPeer,
   TunnelPolicy,
 } from './contract.ts';
-import { closeDevice, type HeldDevice, openDevice } from './device.ts';
+import { closeDevice, type HeldDevice, isIntact, openDevice, setUpDevice } from './device.ts';
 import { type Carried, defaultAead, Keyring } from './keyring.ts';
 import { Liveness } from './liveness.ts';
 import { PeerPaths } from './peer-paths.ts';
@@ -300,10 +300,14 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     await rt.deleteLink(device.index);
   }
 
-  async function hold(state: PeerState, wanted: TunnelPeer, present: ReadonlySet<number>): Promise<void> {
+  async function hold(
+    state: PeerState,
+    wanted: TunnelPeer,
+    present: ReadonlyMap<number, Link>,
+  ): Promise<void> {
     const { device } = state;
-    if (device !== undefined && device.name === wanted.device && present.has(device.index)) {
-      await rt.setLink(device.index, { up: true, mtu: state.fit.mtu });
+    if (device !== undefined && isIntact(present.get(device.index), wanted.device)) {
+      await setUpDevice(rt, device.index, { peerId: wanted.peerId, mtu: state.fit.mtu });
       return;
     }
     if (device !== undefined) {
@@ -358,7 +362,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
         setPolicy(state, policy, await inSlices(encodePolicy(policy, state.policy, serviceNumber)));
     }
     for (const state of leaving) await release(state);
-    const present = keepsDevices ? undefined : new Set((await rt.links()).map((link) => link.index));
+    const present = keepsDevices ? undefined : new Map((await rt.links()).map((link) => [link.index, link]));
     const now = clock.monotonic();
     for (const peer of next.peers) {
       const state = stateOf(peer.peerId);
@@ -425,8 +429,8 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
 
     devices() {
       const held = new Map<string, TunnelDevice>();
-      for (const { peerId, device } of states.values())
-        if (device !== undefined) held.set(peerId, { name: device.name, index: device.index });
+      for (const { peerId, device, fit } of states.values())
+        if (device !== undefined) held.set(peerId, { name: device.name, index: device.index, mtu: fit.mtu });
       return held;
     },
 

@@ -76,7 +76,16 @@ t.test('what others change is put back, and what is no longer wanted goes', asyn
   t.ok((await lab.reconcile('entry')).includes('device arctun2bcd'));
   await entry.exec('ip', 'link', 'set', 'arctun2bcd', 'down');
   t.ok((await lab.reconcile('entry')).includes('device arctun2bcd'));
-  t.strictSame(await lab.reconcile('entry'), []);
+  for (const [change, item] of [
+    ['address flush dev arctun2bcd', 'address 192.0.0.8/32 of arctun2bcd'],
+    ['link set arctun2bcd mtu 9000', 'MTU of arctun2bcd'],
+    ['link set arctun2bcd alias other', 'alias of arctun2bcd'],
+    ['link set arctun2bcd down; ip link set arctun2bcd name other up', 'device arctun2bcd'],
+  ] as const) {
+    await entry.exec('sh', '-c', `ip ${change}`);
+    t.ok((await lab.reconcile('entry')).includes(item), change);
+    t.strictSame(await lab.reconcile('entry'), []);
+  }
   t.match(await ping(client, SERVER.v4), { received: 3 });
 
   t.not((await lab.reconcile('entry', NOTHING_DESIRED)).length, 0);

@@ -8,6 +8,7 @@ import type { LocalNetwork } from '../../../projections/desired/local-networks.t
 import { createProjections } from '../../../projections/runner.ts';
 import { observed } from '../../../src/desired-state/observed.ts';
 import type { TunnelConfig, TunnelDevice, TunnelEngine } from '../../../src/engines/iptun/contract.ts';
+import { setUpDevice } from '../../../src/engines/iptun/device.ts';
 import { encodePolicy } from '../../../src/engines/iptun/snapshot.ts';
 import type { TproxyConfig } from '../../../src/engines/tproxy/contract.ts';
 import { changedRules } from '../../../src/engines/tproxy/native-commands.ts';
@@ -54,8 +55,11 @@ async function makeHost() {
   const tunnel = {
     async configure(config: TunnelConfig) {
       engines.tunnel = config;
-      for (const { peerId, device } of config.peers)
-        if (!devices.has(peerId)) devices.set(peerId, kernel.addDevice({ name: device, up: true }));
+      for (const { peerId, device } of config.peers) {
+        const link = devices.get(peerId) ?? kernel.addDevice({ name: device });
+        devices.set(peerId, link);
+        await setUpDevice(kernel.rt, link.index, { peerId, mtu: link.mtu });
+      }
     },
     configured: () => engines.tunnel,
     devices: () => devices,
