@@ -175,10 +175,16 @@ t.test('a lost or refused table reads as unknown, and comes back', async (t) => 
   for (let round = 0; round < 2; round += 1, state.now += 60_000) t.equal(await counts.take([]), null);
   t.equal(state.warnings.length, 1);
   await holder.stop();
-  for (const cause of ['the refusal', 'a flush']) {
+  for (const [cause, next] of [
+    ['the refusal', 'flush ruleset'],
+    ['a flush', 'flush table inet arctic_lines'],
+    ['empty chains', 'add table inet other'],
+  ] as const) {
     t.equal(await counts.take([]), null, `the reading with ${cause}`);
     await echo('entry', ipv4, THEIRS);
     t.strictSame(await sent(), [['b', 1]], `the one after ${cause}`);
-    await nft('flush ruleset');
+    await nft(next);
   }
+  await echo('entry', ipv4, THEIRS);
+  t.strictSame(await sent(), [['b', 1]], 'the table of another program costs no reading');
 });

@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../../events/clock.ts';
 import type { DataPort } from '../../../events/net/data-ports.ts';
 import type { Kernel, NftChange, NftSet, NftTable } from '../../kernel/contract.ts';
+import { canonicalTable } from '../../kernel/nft/canonical.ts';
 import { textOfAddress } from '../../kernel/rt/cidr.ts';
 import {
   COUNT_SETS,
@@ -58,10 +59,18 @@ function changesOf(before: NftTable, after: NftTable): NftChange[] {
   return [...ofSets, ...ofChains];
 }
 
+/** Without the counts. */
+const configurationOf = ({ chains, sets }: NftTable) => [
+  chains,
+  sets.filter((set) => set.timeoutMs === undefined),
+];
+
 export function createLineCounts(options: LineCountsOptions, deps: LineCountsDeps) {
   const { clock, kernel, logger } = deps;
   const { nft } = kernel;
   let table: { held: NftTable; owned: boolean; grow: Growth; growDevices: Growth } | undefined;
+  /** The generation of nftables at the last comparison. */
+  let checkedAt: number | undefined;
   let owners: Owners = new Map();
   /** By interface: read, and not yet taken. */
   let onDevices = new Map<string, Bytes>();
@@ -87,13 +96,18 @@ export function createLineCounts(options: LineCountsOptions, deps: LineCountsDep
     return result;
   }
 
-  const exists = async (): Promise<boolean> =>
-    (await nft.listTables()).some(
-      ({ family, name }) => family === LINES_TABLE.family && name === LINES_TABLE.name,
+  /** Without the owner flag another program may change or delete the table. */
+  async function isIntact(held: NftTable): Promise<boolean> {
+    if (checkedAt !== undefined && (await nft.isOursSince(checkedAt))) return true;
+    const { generation, table: there } = await nft.readTable(LINES_TABLE.family, LINES_TABLE.name);
+    checkedAt = generation;
+    return (
+      there !== undefined && isDeepStrictEqual(configurationOf(there), configurationOf(canonicalTable(held)))
     );
+  }
 
   async function follow(): Promise<void> {
-    if (table?.owned === false && !(await exists())) [table, hasGap] = [undefined, true];
+    if (table?.owned === false && !(await isIntact(table.held))) [table, hasGap] = [undefined, true];
     const now = clock.monotonic();
     if (last !== undefined || (failure !== undefined && now - failure.at < RETRY_MS)) return;
     owners = ownersOf(deps.places(), owners, now);
