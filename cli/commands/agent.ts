@@ -45,6 +45,13 @@ const inWords = (steps: readonly Step[]): string[] => steps.map((step) => `${ste
 /** By flag: the jobs that run instead of the agent. */
 const JOBS: Readonly<Record<string, (context: Context) => Promise<readonly string[]>>> = {
   cleanup: async (context) => inWords(await cleanUp(context)),
+  async 'release-rules'(context) {
+    const { releaseRules } = await import('../../src/host/cleanup.ts');
+    const settings = readAgentSettings(context.env);
+    if (settings.settings?.observeOnly === true) return ['released no rules: OBSERVE_ONLY is set'];
+    await releaseRules(settings);
+    return ['released the routing rules to the next agent'];
+  },
   async 'load-guard'(context) {
     const { loadGuard } = await import('../../src/host/cleanup.ts');
     const settings = readAgentSettings(context.env);

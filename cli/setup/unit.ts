@@ -65,7 +65,7 @@ export function renderUnit(options: UnitOptions, template: string = unitTemplate
   const { program, environmentFile, dataDir, configDir, environment } = options;
   const directories = [dataDir, configDir].map(quoteWord).join(' ');
   const lines = template
-    .replace(/(?<=^Exec\w+=)\S+ agent/gm, () => program.map(quoteArgument).join(' '))
+    .replace(/(?<=^Exec\w+=.*)\/usr\/bin\/arctic agent/gm, () => program.map(quoteArgument).join(' '))
     // One path to the end of the line: quotes would be part of it, and systemd would leave the file out.
     .replace(/^EnvironmentFile=.*$/m, () => `EnvironmentFile=-${escapeSpecifiers(environmentFile)}`)
     .replace(/^(RequiresMountsFor|ReadWritePaths)=.*$/gm, (_, name) => `${name}=${directories}`);

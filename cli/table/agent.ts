@@ -27,6 +27,11 @@ export const AGENT: Group = {
           summary: "Remove Arctic's kernel state and exit. Stop the agent first.",
         },
         {
+          name: 'release-rules',
+          type: 'boolean',
+          summary: 'Let an older version manage the routing rules of a killed agent, then exit.',
+        },
+        {
           name: 'load-guard',
           type: 'boolean',
           summary: 'Load the saved guard of services with on_failure reject, then exit.',

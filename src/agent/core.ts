@@ -16,6 +16,7 @@ import { loadTrustRoots } from '../identity/trust-roots.ts';
 import { createKernel } from '../kernel/kernel.ts';
 import { loadAddon } from '../native/addon.ts';
 import { loadRelayAddon } from '../native/relay/addon.ts';
+import { releaseRouting } from '../reconcilers/release-routing.ts';
 import type { Settings } from '../settings.ts';
 import { readVersion } from '../version.ts';
 import { createDamper } from './damper.ts';
@@ -88,6 +89,7 @@ export async function openCore(settings: Settings, logger: Logger, undo: Unwindi
 
   const kernel = createKernel({ addon });
   await undo.start('kernel', kernel);
+  if (!settings.observeOnly) undo.add('routing rules', () => releaseRouting(kernel.rt));
   const kernelFacts = await judgeKernel(settings, kernel, logger);
 
   return {

@@ -1,4 +1,4 @@
-/** The jobs of `arctic agent` that change the kernel while no agent runs: `--cleanup`, `--load-guard` and `--lift-guard`. */
+/** The jobs of `arctic agent` that change the kernel while no agent runs: `--cleanup`, `--release-rules`, `--load-guard` and `--lift-guard`. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { systemClock, systemRandom } from '../../events/clock.ts';
@@ -15,6 +15,7 @@ import type { SysctlMemory } from '../reconcilers/firewall/sysctls.ts';
 import { createFirewallReconciler } from '../reconcilers/firewall.ts';
 import { removeTunnels } from '../reconcilers/iptun.ts';
 import { createNetworkReconciler } from '../reconcilers/network.ts';
+import { releaseRouting } from '../reconcilers/release-routing.ts';
 import { createUplinksReconciler } from '../reconcilers/uplinks.ts';
 import type { Settings } from '../settings.ts';
 import { requireNetAdmin } from './requirements.ts';
@@ -121,6 +122,24 @@ export const liftGuard = ({ dataDir, configDir }: Directories): Promise<readonly
     return [...table, ...(await removeSavedGuard(configDir))];
   });
 
+const uplinksOf = (kernel: Kernel) =>
+  createUplinksReconciler(
+    { apiPort: 0 },
+    { kernel, desired: NOTHING, peerAddresses: NOTHING, routed: () => undefined },
+  );
+
+/** Leaves the routing of a killed agent as a stop would have. Throws while an agent runs. */
+export const releaseRules = ({ dataDir }: Directories): Promise<void> =>
+  withKernel(async (kernel) => {
+    const held = openMemory(dataDir);
+    try {
+      await uplinksOf(kernel).cleanup('all');
+      await releaseRouting(kernel.rt);
+    } finally {
+      held.release();
+    }
+  });
+
 /** Removes the tables, policy routing and interfaces of ours, and puts kernel parameters back. Gives what it did. */
 export function cleanUpKernel({ dataDir, configDir }: Directories): Promise<readonly Cleaned[]> {
   return withoutAgent(dataDir, async (kernel, { memory, lacking }) => {
@@ -130,10 +149,7 @@ export function cleanUpKernel({ dataDir, configDir }: Directories): Promise<read
         { kernel, desired: NOTHING, serviceName: (id) => id, memory },
       ),
       createNetworkReconciler({ parentInterface: undefined }, { kernel, desired: NOTHING }),
-      createUplinksReconciler(
-        { apiPort: 0 },
-        { kernel, desired: NOTHING, peerAddresses: NOTHING, routed: () => undefined },
-      ),
+      uplinksOf(kernel),
     ];
     await kernel.nft.deleteTable(LINES_TABLE.family, LINES_TABLE.name);
     await removeTunnels({ kernel, memory });

@@ -214,6 +214,8 @@ export interface Link {
   readonly hardwareType?: number;
   /** Of its bond or bridge. */
   readonly masterIndex?: number;
+  /** MACVLAN_MODE_*, unless it is `bridge`. */
+  readonly macvlanMode?: number;
 }
 
 /** Group of the devices `createMacvlan` makes: tells one whose alias was not set any more, because its maker was killed. */
@@ -251,7 +253,15 @@ export interface Resolver {
   prefer(host: string, address: string): void;
 }
 
-export interface Route {
+/** The attributes of a route besides its next hop. */
+export interface RouteOptions {
+  /** The preferred source address. */
+  readonly source?: string;
+  /** RTA_METRICS in hex: MTU, advertised MSS, initial windows, congestion control, their locks, and any that a later kernel adds. */
+  readonly metrics?: string;
+}
+
+export interface Route extends RouteOptions {
   readonly family: IpFamily;
   readonly table: number;
   readonly type: 'unicast' | 'local' | 'blackhole' | 'unreachable' | 'throw' | 'other';
@@ -262,6 +272,8 @@ export interface Route {
   readonly oif: number | undefined;
   /** Only if there are several. */
   readonly nextHops?: readonly Pick<Route, 'gateway' | 'oif'>[];
+  /** Of its next-hop object, whose gateways and interfaces stand above. */
+  readonly nextHopId?: number;
   readonly metric: number;
   readonly protocol: number;
 }
@@ -316,8 +328,8 @@ export interface Rtnetlink {
     change: { readonly up?: boolean; readonly mtu?: number; readonly alias?: string },
   ): Promise<void>;
   /**
-   * From here on: adding what is there already, and deleting what is not, succeeds and changes nothing. Adding a route
-   * that differs from the one in its place (same destination and metric) fails with EEXIST.
+   * From here on: adding what is there already, and deleting what is not, succeeds and changes nothing. A route
+   * replaces the one in its place (same destination and metric) without a gap.
    */
   deleteLink(index: number): Promise<void>;
   /** One that is there gets this metric. `scope` as in linux/rtnetlink.h; default 0, valid everywhere. */
@@ -329,7 +341,7 @@ export interface Rtnetlink {
   deleteRule(rule: RuleRequest): Promise<void>;
 }
 
-export interface RouteRequest {
+export interface RouteRequest extends RouteOptions {
   readonly family: IpFamily;
   readonly table: number;
   readonly type: 'unicast' | 'local' | 'unreachable' | 'throw';
@@ -339,7 +351,7 @@ export interface RouteRequest {
   readonly onLink?: true;
   readonly oif?: number;
   readonly metric?: number;
-  /** RTPROT_*, who made it; Arctic unless given. */
+  /** RTPROT_*, who made it; `kernel` unless given. */
   readonly protocol?: number;
 }
 
@@ -356,6 +368,8 @@ export interface RuleRequest {
   /** Of TCP. */
   readonly sourcePort?: number;
   readonly iif?: string;
+  /** As of a route. Two rules that differ only in this are two rules. */
+  readonly protocol?: number;
 }
 
 /**

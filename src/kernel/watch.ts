@@ -53,6 +53,8 @@ const ROUTE_MESSAGES: ReadonlyMap<number, Subsystem> = new Map([
   [RTM.deleteAddress, 'address'],
   [RTM.newRoute, 'route'],
   [RTM.deleteRoute, 'route'],
+  [RTM.newNextHop, 'route'],
+  [RTM.deleteNextHop, 'route'],
   [RTM.newRule, 'rule'],
   [RTM.deleteRule, 'rule'],
   [RTM.newNetconf, 'sysctl'],

@@ -2,6 +2,7 @@ import { groupBy } from '../../events/group-by.ts';
 import { inSlices, isPause, mapping, type Work } from '../../events/slices.ts';
 import type { DesiredInterface } from '../../projections/desired/contract.ts';
 import type { Address, ClaimsState, Kernel, Link, NftTable, Route } from '../kernel/contract.ts';
+import { ARCTIC_PROTOCOL } from '../kernel/rt/schema.ts';
 import type { Difference, Reconciler } from './contract.ts';
 import {
   type AddressStep,
@@ -160,7 +161,10 @@ export const createNetworkReconciler = (
     observe,
     plan: (desired, observed) => inSlices(planNetwork(desired, observed, options.parentInterface)),
     async apply(plan) {
-      await removeSources(rt, plan.sources.remove);
+      const { add, remove } = plan.sources;
+      // A rule that an earlier agent has left goes after its successor has come.
+      const released = remove.rules.filter(({ protocol }) => protocol === ARCTIC_PROTOCOL);
+      await removeSources(rt, { ...remove, rules: remove.rules.filter((rule) => !released.includes(rule)) });
       if (plan.answers?.table !== undefined) await nft.replaceTable(plan.answers.table);
       else if (plan.answers !== undefined) await nft.deleteTable(ARP_TABLE.family, ARP_TABLE.name);
       try {
@@ -168,7 +172,8 @@ export const createNetworkReconciler = (
       } catch (error) {
         throw await explainDevice(error, rt);
       }
-      await addSources(rt, plan.sources.add);
+      await addSources(rt, add);
+      await removeSources(rt, { routes: [], rules: released });
     },
     async cleanup(scope) {
       await claims.hold([], new Set());
@@ -284,7 +289,7 @@ function* planNetwork(
       differences.push({
         item: `interface ${one.name}`,
         desired: description,
-        observed: `${link.kind ?? 'device'} on ${nameOf(observed.links, link.parentIndex)}, ${link.mac}`,
+        observed: `${link.kind ?? 'device'} on ${nameOf(observed.links, link.parentIndex)}, ${link.mac}${link.macvlanMode === undefined ? '' : ', not in bridge mode'}`,
         service_id,
       });
     } else keep(one, link);
@@ -309,7 +314,10 @@ function* planNetwork(
 }
 
 const isWrongDevice = (link: Link, one: DesiredInterface, parent: Link): boolean =>
-  link.kind !== 'macvlan' || link.mac !== one.mac || !standsOn(link, parent);
+  link.kind !== 'macvlan' ||
+  link.macvlanMode !== undefined ||
+  link.mac !== one.mac ||
+  !standsOn(link, parent);
 
 const nameOf = (links: readonly Link[], index: number | undefined): string =>
   links.find((link) => link.index === index)?.name ?? 'nothing';

@@ -1,6 +1,6 @@
 import type { IpFamily, PolicyRule, RuleRequest } from '../kernel/contract.ts';
-import { ARCTIC_PROTOCOL } from '../kernel/rt/schema.ts';
 import type { Difference } from './contract.ts';
+import { isOwnRule, isReleased } from './ownership.ts';
 
 /** Priorities of our rules while nobody else's come first; both reconcilers have three in a row. */
 export const PRIORITIES = { delivery: 92, tunnel: 95 } as const;
@@ -14,7 +14,7 @@ const LOWEST = 10;
  */
 export function advanceOf(rules: readonly PolicyRule[]): number {
   const others = rules
-    .filter(({ protocol, priority }) => protocol !== ARCTIC_PROTOCOL && priority > 0)
+    .filter((rule) => !isOwnRule(rule) && rule.priority > 0)
     .map(({ priority }) => priority);
   return Math.min(Math.max(0, LAST + 1 - Math.min(...others)), PRIORITIES.delivery - 1 - LOWEST);
 }
@@ -36,6 +36,7 @@ export const passSourceChecks = (
 ];
 
 export const isSameRule = (there: PolicyRule, asked: RuleRequest): boolean =>
+  !isReleased(there) &&
   there.family === asked.family &&
   there.priority === asked.priority &&
   there.table === asked.table &&
@@ -62,7 +63,7 @@ export function planRules(wanted: readonly RuleRequest[], observed: readonly Pol
     const found = observed.find((one) => left.has(one) && isSameRule(one, rule));
     return found === undefined || !left.delete(found);
   });
-  const deleteRules = [...left].filter(({ protocol }) => protocol === ARCTIC_PROTOCOL).map(toRuleRequest);
+  const deleteRules = [...left].filter(isOwnRule).map(toRuleRequest);
   const named = (
     rule: RuleRequest,
     counterparts: readonly RuleRequest[],
@@ -79,11 +80,12 @@ export function planRules(wanted: readonly RuleRequest[], observed: readonly Pol
 
 /** Asks for what is there, to have it deleted. */
 export function toRuleRequest(rule: PolicyRule): RuleRequest {
-  const { family, priority, table, goto, fwmark, fwmask, source, sourcePort, iif } = rule;
+  const { family, priority, table, goto, fwmark, fwmask, source, sourcePort, iif, protocol } = rule;
   return {
     family,
     priority,
     table,
+    protocol,
     ...(goto === undefined ? {} : { goto }),
     ...(fwmark === undefined ? {} : { fwmark }),
     ...(fwmask === undefined ? {} : { fwmask }),

@@ -5,16 +5,16 @@ import { UPLINK_TABLES } from '../../projections/desired/marks.ts';
 import type { Kernel, Route, RouteRequest } from '../kernel/contract.ts';
 import { canonicalCidr } from '../kernel/rt/cidr.ts';
 import { isSameRoute } from '../kernel/rt/encode.ts';
-import { ARCTIC_PROTOCOL } from '../kernel/rt/schema.ts';
+import { ARCTIC_PROTOCOL, KERNEL_PROTOCOL } from '../kernel/rt/schema.ts';
 import type { Plan, Reconciler } from './contract.ts';
 import { readIpFamilies } from './ip-families.ts';
 import { addressOf } from './network/addresses.ts';
 import { addSources, describeRoute, removeSources, type SourceRouting } from './network/source-routing.ts';
-import { toRouteRequest } from './policy-routes.ts';
+import { hasSameOptions, notReplaced, toRouteRequest } from './policy-routes.ts';
 import { planRules } from './policy-rules.ts';
 import { NO_UPLINKS, type OwnUplinks } from './uplinks/contract.ts';
 import { findUplink, type HostRouting, isDefault, stateOf } from './uplinks/survey.ts';
-import { type Answering, BARRIER_PROTOCOL, networksOf, uplinkRouting } from './uplinks/tables.ts';
+import { type Answering, networksOf, uplinkRouting } from './uplinks/tables.ts';
 
 export interface UplinksDeps {
   readonly kernel: Pick<Kernel, 'rt' | 'sysctl'>;
@@ -36,7 +36,7 @@ export interface UplinksPlan extends Plan {
 /** Each of the host's routes may need a copy for each uplink. With this many, a plan takes some tens of milliseconds. */
 const MOST_ROUTES = 1_000;
 /** RTPROT_KERNEL, RTPROT_RA and RTPROT_DHCP describe the host's own networks. */
-const ALWAYS_READ = [2, 9, 16, ARCTIC_PROTOCOL, BARRIER_PROTOCOL];
+const ALWAYS_READ = [KERNEL_PROTOCOL, 9, 16, ARCTIC_PROTOCOL];
 const NOTHING: Observed = {
   families: [],
   links: [],
@@ -127,11 +127,8 @@ export function createUplinksReconciler(
 
   /** A rule goes after its successor has come, and no rule leads to an empty table. */
   async function apply({ add, remove, own }: UplinksPlan): Promise<void> {
-    const isReplaced = (old: RouteRequest) =>
-      add.routes.some((one) => one.table === old.table && one.destination === old.destination);
-    await removeSources(rt, { rules: [], routes: remove.routes.filter(isReplaced) });
     await addSources(rt, add);
-    await removeSources(rt, { ...remove, routes: remove.routes.filter((old) => !isReplaced(old)) });
+    await removeSources(rt, remove);
     routed(own);
   }
 
@@ -159,14 +156,19 @@ function planRoutes(wanted: readonly RouteRequest[], routes: readonly Route[]) {
     const { type, table, protocol } = there;
     if (!UPLINK_TABLES.includes(table) || type === 'blackhole' || type === 'other') continue;
     const asked = missing.get(keyOf(there));
-    if (asked !== undefined && protocol === (asked.protocol ?? ARCTIC_PROTOCOL) && isSameRoute(there, asked))
+    if (
+      asked !== undefined &&
+      protocol === KERNEL_PROTOCOL &&
+      isSameRoute(there, asked) &&
+      hasSameOptions(there, asked)
+    )
       missing.delete(keyOf(there));
-    else remove.push({ ...toRouteRequest(there, type), protocol });
+    else remove.push(toRouteRequest(there, type));
   }
   const add = [...missing.values()];
   const differences = [
     ...add.map((route) => ({ item: describeRoute(route), desired: 'present', observed: null })),
     ...remove.map((route) => ({ item: describeRoute(route), desired: null, observed: 'present' })),
   ];
-  return { add, remove, differences };
+  return { add, remove: notReplaced(remove, add), differences };
 }

@@ -1,4 +1,5 @@
 /** Links, addresses, routes and policy rules in memory, as one network namespace holds them. */
+import { isDeepStrictEqual } from 'node:util';
 import {
   type Address,
   type IpFamily,
@@ -14,7 +15,8 @@ import {
 } from '../../src/kernel/contract.ts';
 import { canonicalCidr, networkOf, parseCidr } from '../../src/kernel/rt/cidr.ts';
 import { isSameRoute } from '../../src/kernel/rt/encode.ts';
-import { ARCTIC_PROTOCOL } from '../../src/kernel/rt/schema.ts';
+import { ARCTIC_PROTOCOL, KERNEL_PROTOCOL } from '../../src/kernel/rt/schema.ts';
+import { optionsOf } from '../../src/reconcilers/policy-routes.ts';
 
 const LOOPBACK_MTU = 65_536;
 const ETHERNET_MTU = 1500;
@@ -227,16 +229,14 @@ export function createFakeNetwork(hasIpv6Off: (device: string) => boolean = () =
             each.destination === route.destination &&
             each.metric === route.metric,
         );
-        if (rival !== undefined) {
-          if (isSameRoute(rival, request)) return;
-          throw new KernelError('EEXIST', 17, subject, 'another route to the same destination exists');
-        }
+        if (isDeepStrictEqual(rival, route)) return;
+        removeWhere(routes, (each) => each === rival);
         routes.push(route);
         changed('route');
       },
       deleteRoute: async (request) => {
         message(`delete route ${request.destination} from table ${request.table}`);
-        const protocol = request.protocol ?? ARCTIC_PROTOCOL;
+        const protocol = request.protocol ?? KERNEL_PROTOCOL;
         const gone = (route: Route) => route.protocol === protocol && isSameRoute(route, request);
         if (removeWhere(routes, gone)) changed('route');
       },
@@ -290,7 +290,8 @@ function routeOf(request: RouteRequest): Route {
     gateway: request.gateway,
     oif: request.oif,
     metric: request.metric ?? (ipv6 ? IPV6_METRIC : 0),
-    protocol: request.protocol ?? ARCTIC_PROTOCOL,
+    protocol: request.protocol ?? KERNEL_PROTOCOL,
+    ...optionsOf(request),
   };
 }
 
@@ -306,7 +307,7 @@ function ruleOf(request: RuleRequest): PolicyRule {
     source: request.source === undefined ? undefined : canonicalCidr(request.source),
     ...(request.sourcePort !== undefined && { sourcePort: request.sourcePort }),
     iif: request.iif,
-    protocol: ARCTIC_PROTOCOL,
+    protocol: request.protocol ?? KERNEL_PROTOCOL,
   };
 }
 
@@ -322,6 +323,7 @@ function isSameRule(a: PolicyRule, b: PolicyRule): boolean {
     'sourcePort',
     'destination',
     'iif',
+    'protocol',
   ] as const;
   return keys.every((key) => a[key] === b[key]);
 }

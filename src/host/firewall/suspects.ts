@@ -3,13 +3,13 @@ import type { Outcome, SampleFlow, Side, Suspect } from '../../../events/deviati
 import { MARK } from '../../../projections/desired/contract.ts';
 import type { NftExpression } from '../../kernel/contract.ts';
 import { META_KEYS } from '../../kernel/nft/expressions.ts';
-import { ARCTIC_PROTOCOL } from '../../kernel/rt/schema.ts';
 import { addressBits, word } from '../../kernel/rule-walk/bits.ts';
 import type { Refusal, Walk } from '../../kernel/rule-walk/chains.ts';
 import type { Host } from '../../kernel/rule-walk/host.ts';
 import { newPacket, type Packet } from '../../kernel/rule-walk/packet.ts';
 import { walk } from '../../kernel/rule-walk/walk.ts';
 import { BEHIND_FILTERS, PRIORITY } from '../../reconcilers/firewall/hooks.ts';
+import { isOwnRule } from '../../reconcilers/ownership.ts';
 import { ruleName } from './names.ts';
 import { createFirewallReader, type FirewallDeps } from './reader.ts';
 import { endOf, TUNNEL, walkFromTunnel } from './traffic.ts';
@@ -65,10 +65,8 @@ export function createSuspects(deps: FirewallDeps) {
 
   async function earlierRoutingRule({ source }: SampleFlow): Promise<string | undefined> {
     const rules = await rt.rules(source.includes(':') ? 'ipv6' : 'ipv4');
-    const ours = rules.findIndex(({ protocol, table }) => protocol === ARCTIC_PROTOCOL && table !== 0);
-    const first = rules
-      .slice(0, Math.max(0, ours))
-      .find(({ protocol, priority }) => protocol !== ARCTIC_PROTOCOL && priority > 0);
+    const ours = rules.findIndex((rule) => isOwnRule(rule) && rule.table !== 0);
+    const first = rules.slice(0, Math.max(0, ours)).find((rule) => !isOwnRule(rule) && rule.priority > 0);
     return first && `the routing rule with priority ${first.priority}, which comes before the agent's`;
   }
 

@@ -9,6 +9,7 @@ import {
   IFF_LOWER_UP,
   IFF_UP,
   type linkSchema,
+  MACVLAN_MODE_BRIDGE,
   ROUTE_TYPES,
   routeSchema,
   type ruleSchema,
@@ -25,6 +26,8 @@ export function readLink(value: Of<typeof linkSchema>, { bytes, start }: Receive
   const flags = readHost32(bytes, start + 8);
   const parent = value.link === undefined || value.link <= 0 ? undefined : value.link;
   const elsewhere = parent !== undefined && value.linkNamespace !== undefined;
+  const mode =
+    value.info?.data && 'mode' in value.info.data ? Number(value.info.data.mode) : MACVLAN_MODE_BRIDGE;
   return {
     index,
     name: value.name ?? '',
@@ -39,6 +42,7 @@ export function readLink(value: Of<typeof linkSchema>, { bytes, start }: Receive
     group: value.group ?? 0,
     hardwareType: readHost16(bytes, start + 2),
     ...(value.master ? { masterIndex: value.master } : {}),
+    ...(mode !== MACVLAN_MODE_BRIDGE && { macvlanMode: mode }),
   };
 }
 
@@ -95,6 +99,7 @@ export function readAnyRoute(
   if (family === undefined) return undefined;
   const type = bytes.readUInt8(start + 7);
   const names = Object.keys(ROUTE_TYPES) as (keyof typeof ROUTE_TYPES)[];
+  const source = textOfAddress(value.preferredSource);
   const nextHops = value.multipath === undefined ? undefined : readNextHops(value.multipath);
   return {
     family,
@@ -104,9 +109,18 @@ export function readAnyRoute(
     gateway: gatewayOf(value),
     oif: nextHops?.[0]?.oif ?? value.oif,
     ...(nextHops && { nextHops }),
+    ...(value.nextHopId !== undefined && { nextHopId: value.nextHopId }),
+    ...(source !== undefined && { source }),
+    ...(value.metrics && { metrics: value.metrics }),
     metric: value.metric ?? 0,
     protocol: bytes.readUInt8(start + 5),
   };
+}
+
+/** RTAX_MTU among the `metrics` of a route. */
+export function mtuOf(metrics: string): number | undefined {
+  const bytes = Buffer.from(metrics, 'hex');
+  return decodeAttributes({ mtu: [2, 'u32'] } as const, bytes, 0, bytes.length).mtu;
 }
 
 const FIB_RULE_INVERT = 2;

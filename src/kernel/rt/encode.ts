@@ -3,7 +3,7 @@ import { writeHost16, writeHost32 } from '../../native/byte-order.ts';
 import type { Route, RouteRequest, RuleRequest } from '../contract.ts';
 import type { Of } from '../netlink/codec.ts';
 import { canonicalCidr, familyNumber, hexOfAddress, networkOf, parseCidr } from './cidr.ts';
-import { ARCTIC_PROTOCOL, ROUTE_TYPES, type routeSchema, type ruleSchema } from './schema.ts';
+import { KERNEL_PROTOCOL, ROUTE_TYPES, type routeSchema, type ruleSchema } from './schema.ts';
 
 const RT_SCOPE_UNIVERSE = 0;
 const RT_SCOPE_LINK = 253;
@@ -57,7 +57,7 @@ export function routeScope(route: RouteRequest): number {
 export function routeHeader(route: RouteRequest, scope: number): Buffer {
   const { prefixLength } = parseCidr(route.destination);
   const table = shortTable(route.table);
-  const protocol = route.protocol ?? ARCTIC_PROTOCOL;
+  const protocol = route.protocol ?? KERNEL_PROTOCOL;
   const type = ROUTE_TYPES[route.type];
   const header = eightBytes(familyNumber(route.family), prefixLength, 0, 0, table, protocol, scope, type);
   if (route.onLink) writeHost32(header, RTNH_F_ONLINK, 8);
@@ -81,6 +81,8 @@ export function routeValue(route: RouteRequest): Of<typeof routeSchema> {
     oif: route.oif,
     ...gatewayValue(route),
     metric: route.metric,
+    preferredSource: route.source && hexOfAddress(route.source),
+    metrics: route.metrics,
     table: route.table,
   };
 }
@@ -118,6 +120,6 @@ export function ruleValue(rule: RuleRequest): Of<typeof ruleSchema> {
       ipProtocol: IPPROTO_TCP,
       sourcePorts: rule.sourcePort * 0x1_0001,
     }),
-    protocol: ARCTIC_PROTOCOL,
+    protocol: rule.protocol ?? KERNEL_PROTOCOL,
   };
 }

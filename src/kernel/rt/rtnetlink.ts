@@ -29,7 +29,6 @@ import { readAddress, readAnyRoute, readLink, readRoute, readRule } from './deco
 import {
   addressHeader,
   eightBytes,
-  isSameRoute,
   linkHeader,
   RT_SCOPE_NOWHERE,
   routeHeader,
@@ -38,6 +37,7 @@ import {
   ruleHeader,
   ruleValue,
 } from './encode.ts';
+import { lacksNextHop, NEXT_HOP_HEADER, nextHopSchema, withNextHops } from './next-hops.ts';
 import {
   ARCTIC_PROTOCOL,
   addressSchema,
@@ -150,7 +150,20 @@ export function openRtnetlink(addon: NativeAddon, netnsPath: string | undefined)
       for (const route of part)
         if (filter.table === undefined || route.table === filter.table) found.push(route);
     }
-    return found;
+    return resolveNextHops(found);
+  }
+
+  async function resolveNextHops(found: Route[]): Promise<Route[]> {
+    if (!found.some(lacksNextHop)) return found;
+    const objects = await list(
+      RTM.getNextHop,
+      NEXT_HOP_HEADER,
+      'list next hops',
+      nextHopSchema,
+      {},
+      (one) => one,
+    );
+    return withNextHops(found, objects);
   }
 
   /** Asks for one object. Undefined if the kernel answers with one of the errors in `absent`. */
@@ -181,7 +194,8 @@ export function openRtnetlink(addon: NativeAddon, netnsPath: string | undefined)
     const head = { type: RTM.getRoute, header, subject: `find the route to ${address}` };
     // No route, or one of the types unreachable, prohibit and blackhole.
     const absent = ['ENETUNREACH', 'EHOSTUNREACH', 'EACCES', 'EINVAL'];
-    return get(head, routeSchema, { destination }, readAnyRoute, absent);
+    const route = await get(head, routeSchema, { destination }, readAnyRoute, absent);
+    return route && (await resolveNextHops([route]))[0];
   }
 
   async function rules(family?: IpFamily): Promise<PolicyRule[]> {
@@ -259,14 +273,8 @@ export function openRtnetlink(addon: NativeAddon, netnsPath: string | undefined)
 
   async function addRoute(route: RouteRequest): Promise<void> {
     const subject = `add route ${route.destination} to table ${route.table}`;
-    const flags = NLM_F_CREATE | NLM_F_EXCL;
     const header = routeHeader(route, routeScope(route));
-    if (await change(RTM.newRoute, flags, header, subject, routeSchema, routeValue(route), ['EEXIST']))
-      return;
-    // EEXIST only means same destination and metric.
-    const there = await routes({ family: route.family, table: route.table });
-    if (there.some((each) => isSameRoute(each, route))) return;
-    throw new KernelError('EEXIST', 17, subject, 'another route to the same destination exists');
+    await change(RTM.newRoute, NLM_F_CREATE | NLM_F_REPLACE, header, subject, routeSchema, routeValue(route));
   }
 
   async function deleteRoute(route: RouteRequest): Promise<void> {

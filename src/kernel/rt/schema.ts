@@ -18,6 +18,9 @@ export const RTM = {
   deleteRule: 33,
   getRule: 34,
   newNetconf: 80,
+  newNextHop: 104,
+  deleteNextHop: 105,
+  getNextHop: 106,
 } as const;
 
 export const RTNLGRP = {
@@ -30,6 +33,7 @@ export const RTNLGRP = {
   ipv6Rule: 19,
   ipv4Netconf: 24,
   ipv6Netconf: 25,
+  nextHop: 32,
 } as const;
 
 export const linkSchema = {
@@ -70,11 +74,14 @@ export const routeSchema = {
   oif: [4, 'u32'],
   gateway: [5, 'hex'],
   metric: [6, 'u32'],
+  preferredSource: [7, 'hex'],
+  metrics: [8, 'hex'],
   /** struct rtnexthop: length u16, flags u8, weight u8, interface s32, attributes; one for each next hop. */
   multipath: [9, 'hex'],
   table: [15, 'u32'],
   /** struct rtvia: family u16, address. */
   via: [18, 'hex'],
+  nextHopId: [30, 'u32'],
 } as const satisfies Schema;
 
 export const ruleSchema = {
@@ -95,8 +102,10 @@ export const ruleSchema = {
 
 export const MACVLAN_MODE_BRIDGE = 4;
 
-/** RTPROT_* of routes, rules and addresses that are Arctic's; in the range left to programs (rtnetlink.h). */
+/** RTPROT_* of Arctic's addresses, and of its routes and rules while no agent runs; in the range left to programs (rtnetlink.h). */
 export const ARCTIC_PROTOCOL = 200;
+/** RTPROT_KERNEL, which network managers leave alone. */
+export const KERNEL_PROTOCOL = 2;
 
 /** net_device_flags: administratively up. */
 export const IFF_UP = 0x1;

@@ -4,15 +4,16 @@
  */
 import { MARK } from '../../../projections/desired/contract.ts';
 import type { PolicyRule, RuleRequest } from '../../kernel/contract.ts';
-import { ARCTIC_PROTOCOL } from '../../kernel/rt/schema.ts';
+import { isOwnRule } from '../ownership.ts';
 
 const OUR_BITS = MARK.kindMask | MARK.numberMask;
 
 /** A rule that tests the whole first byte either names Arctic's marks on purpose, or never matches them. */
-function mayMistake({ fwmark = 0, fwmask = 0, inverted, protocol }: PolicyRule): boolean {
+function mayMistake(rule: PolicyRule): boolean {
+  const { fwmark = 0, fwmask = 0, inverted } = rule;
   const tested = fwmask & MARK.ours;
   return (
-    protocol !== ARCTIC_PROTOCOL &&
+    !isOwnRule(rule) &&
     !inverted &&
     (fwmark & fwmask & OUR_BITS) !== 0 &&
     tested >>> 0 !== MARK.ours &&
@@ -27,8 +28,8 @@ export function skipsFor(rules: readonly PolicyRule[]): readonly RuleRequest[] {
   const skips: RuleRequest[] = [];
   let run: { readonly first: number; readonly last: number } | undefined;
   for (const rule of rules) {
-    const { family, priority, protocol } = rule;
-    if (protocol === ARCTIC_PROTOCOL && isSkip(rule)) continue;
+    const { family, priority } = rule;
+    if (isOwnRule(rule) && isSkip(rule)) continue;
     if (priority > 0 && mayMistake(rule)) run = { first: run?.first ?? priority, last: priority };
     else if (run !== undefined && priority > run.last) {
       const mark = { fwmark: MARK.service, fwmask: MARK.ours };

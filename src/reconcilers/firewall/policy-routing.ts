@@ -7,9 +7,9 @@ import type {
   RouteRequest,
   RuleRequest,
 } from '../../kernel/contract.ts';
-import { ARCTIC_PROTOCOL } from '../../kernel/rt/schema.ts';
 import type { Difference } from '../contract.ts';
-import { ANYWHERE, toRouteRequest } from '../policy-routes.ts';
+import { isOwnRoute, isOwnRule, isReleased } from '../ownership.ts';
+import { ANYWHERE, notReplaced, toRouteRequest } from '../policy-routes.ts';
 import { advanceOf, PRIORITIES, passSourceChecks, planRules } from '../policy-rules.ts';
 import { skipsFor } from './foreign-mark-rules.ts';
 
@@ -52,7 +52,7 @@ export async function observeRouting(
   const routes: Route[] = [];
   // Those of an older version had no mark where they did nothing.
   const around = (rule: PolicyRule): boolean =>
-    isOurs(rule) && rule.table === 0 && (rule.fwmark === undefined || rule.fwmark === fwmark);
+    isOwnRule(rule) && rule.table === 0 && (rule.fwmark === undefined || rule.fwmark === fwmark);
   for (const family of families) {
     const all = await kernel.rt.rules(family);
     advance.set(family, advanceOf(all));
@@ -93,13 +93,13 @@ export function planRouting(families: readonly IpFamily[], observed: ObservedRou
     observed.rules,
   );
   differences.push(...rules.differences);
-  for (const route of routes.filter(isOurs)) {
+  for (const route of routes.filter(isOwnRoute)) {
     if (route.type !== 'local' && route.type !== 'unicast') continue;
     const request = toRouteRequest(route, route.type);
     deleteRoutes.push(request);
     differences.push({ item: describeRoute(request), desired: null, observed: `${route.type} route` });
   }
-  return { ...rules, differences, addRoutes, deleteRoutes };
+  return { ...rules, differences, addRoutes, deleteRoutes: notReplaced(deleteRoutes, addRoutes) };
 }
 
 /** A rule goes after the one that takes its place is there: connections that are open go on. */
@@ -110,10 +110,8 @@ export async function applyRouting(kernel: Pick<Kernel, 'rt'>, plan: RoutingPlan
   for (const rule of plan.deleteRules) await kernel.rt.deleteRule(rule);
 }
 
-/** What others put in our place is theirs, and does no harm beside ours. */
-const isOurs = ({ protocol }: { readonly protocol: number }): boolean => protocol === ARCTIC_PROTOCOL;
-
 const isSameRoute = (there: Route, asked: RouteRequest): boolean =>
+  !isReleased(there) &&
   there.family === asked.family &&
   there.type === asked.type &&
   there.destination === asked.destination &&

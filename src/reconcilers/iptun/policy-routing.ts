@@ -8,9 +8,9 @@ import type {
   RouteRequest,
   RuleRequest,
 } from '../../kernel/contract.ts';
-import { ARCTIC_PROTOCOL } from '../../kernel/rt/schema.ts';
 import type { Difference } from '../contract.ts';
-import { ANYWHERE, toRouteRequest } from '../policy-routes.ts';
+import { isOwnRoute, isOwnRule } from '../ownership.ts';
+import { ANYWHERE, hasSameOptions, toRouteRequest } from '../policy-routes.ts';
 import { advanceOf, PRIORITIES, passSourceChecks, planRules } from '../policy-rules.ts';
 import { deviceName } from './desired.ts';
 
@@ -66,18 +66,16 @@ export async function observeTunnelRouting(
   for (const family of families) {
     const all = await kernel.rt.rules(family);
     advance.set(family, advanceOf(all));
-    const ours = all.filter(
-      ({ protocol, table, fwmark = 0 }) =>
-        protocol === ARCTIC_PROTOCOL &&
-        (fwmark & MARK.kindMask) >>> 0 === MARK.tunnel &&
-        !UPLINK_TABLES.includes(table),
-    );
+    const ours = all
+      .filter(isOwnRule)
+      .filter(
+        ({ table, fwmark = 0 }) =>
+          (fwmark & MARK.kindMask) >>> 0 === MARK.tunnel && !UPLINK_TABLES.includes(table),
+      );
     rules.push(...ours);
     const tables = ours.map(({ table }) => table).filter((table) => table !== 0);
     for (const table of new Set([...marks, ...tables]))
-      routes.push(
-        ...(await kernel.rt.routes({ family, table })).filter((route) => route.protocol === ARCTIC_PROTOCOL),
-      );
+      routes.push(...(await kernel.rt.routes({ family, table })).filter(isOwnRoute));
   }
   const checksMarks = (await kernel.sysctl.read('net.ipv4.conf.all.src_valid_mark')) === '1';
   return { checksMarks, rules, advance, routes };
@@ -101,7 +99,8 @@ export function planTunnelRouting(
           one.table === table &&
           one.oif === index &&
           one.destination === ANYWHERE[family] &&
-          one.type === 'unicast',
+          one.type === 'unicast' &&
+          hasSameOptions(one),
       );
       if (route !== undefined) routes.delete(route);
       else {

@@ -4,7 +4,8 @@ import type { Kernel, PolicyRule, Route, RouteRequest, RuleRequest } from '../..
 import { networkOf, parseCidr } from '../../kernel/rt/cidr.ts';
 import { ARCTIC_PROTOCOL } from '../../kernel/rt/schema.ts';
 import type { Difference } from '../contract.ts';
-import { ANYWHERE, toRouteRequest } from '../policy-routes.ts';
+import { isOwnRule } from '../ownership.ts';
+import { ANYWHERE, describeOptions, hasSameOptions, notReplaced, toRouteRequest } from '../policy-routes.ts';
 import { describeRule, isSameRule, toRuleRequest } from '../policy-rules.ts';
 import { addressOf } from './addresses.ts';
 
@@ -39,9 +40,7 @@ export async function observeSources(
   rt: Kernel['rt'],
   desired: readonly DesiredInterface[],
 ): Promise<ObservedSources> {
-  const rules = (await rt.rules()).filter(
-    (rule) => rule.priority === SOURCE_PRIORITY && rule.protocol === ARCTIC_PROTOCOL,
-  );
+  const rules = (await rt.rules()).filter((rule) => rule.priority === SOURCE_PRIORITY && isOwnRule(rule));
   // Also those that an earlier version numbered otherwise.
   const tables = new Set([...desired.map(tableOf), ...rules.map(({ table }) => table)]);
   const routes: Route[] = [];
@@ -65,12 +64,13 @@ export function sourceRouting(
     const { family, prefixLength } = parseCidr(cidr);
     const length = family === 'ipv4' ? 32 : 128;
     routes.push({ family, table, type: 'unicast', destination: networkOf(cidr), oif: linkIndex });
-    const gateway = gateways.find(
-      (route) =>
-        route.family === family &&
-        route.gateway !== undefined &&
-        networkOf(`${route.gateway}/${prefixLength}`) === networkOf(cidr),
-    )?.gateway;
+    const { gateway, metrics } =
+      gateways.find(
+        (route) =>
+          route.family === family &&
+          route.gateway !== undefined &&
+          networkOf(`${route.gateway}/${prefixLength}`) === networkOf(cidr),
+      ) ?? {};
     if (gateway !== undefined)
       routes.push({
         family,
@@ -79,6 +79,7 @@ export function sourceRouting(
         destination: ANYWHERE[family],
         gateway,
         oif: linkIndex,
+        ...(metrics !== undefined && { metrics }),
       });
     rules.push({ family, priority: SOURCE_PRIORITY, table, source: `${addressOf(cidr)}/${length}` });
     // Accepted sockets name the service they serve, and whether the client came in by its interface.
@@ -91,7 +92,8 @@ export function sourceRouting(
         fwmask: (MARK.kindMask | MARK.numberMask) >>> 0,
       });
   }
-  return { routes, rules };
+  // No network manager deletes the routes of a device that it does not manage.
+  return { routes: routes.map((route) => ({ ...route, protocol: ARCTIC_PROTOCOL })), rules };
 }
 
 /** Pure. `wanted` by service, for the interfaces that are there. */
@@ -132,7 +134,7 @@ export function planSources(
     differences.push({ item: describeRoute(route), desired: null, observed: 'present' });
   for (const rule of remove.rules)
     differences.push({ item: describeRule(rule), desired: null, observed: 'present' });
-  return { add, remove, differences };
+  return { add, remove: { ...remove, routes: notReplaced(remove.routes, add.routes) }, differences };
 }
 
 /** Rules come after the routes they lead to, and go before them. */
@@ -153,11 +155,12 @@ export const allSources = async (rt: Kernel['rt']): Promise<SourceRouting> => ({
 });
 
 const isSameRoute = (there: Route, asked: RouteRequest): boolean =>
+  hasSameOptions(there, asked) &&
   there.family === asked.family &&
   there.table === asked.table &&
   there.destination === asked.destination &&
   there.gateway === asked.gateway &&
   there.oif === asked.oif;
 
-export const describeRoute = ({ type, destination, gateway, table }: RouteRequest): string =>
-  `route ${type === 'unicast' ? '' : `${type} `}${destination}${gateway === undefined ? '' : ` via ${gateway}`} table ${table}`;
+export const describeRoute = ({ type, destination, gateway, table, ...options }: RouteRequest): string =>
+  `route ${type === 'unicast' ? '' : `${type} `}${destination}${gateway === undefined ? '' : ` via ${gateway}`}${describeOptions(options)} table ${table}`;

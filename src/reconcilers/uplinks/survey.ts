@@ -2,11 +2,11 @@
 
 import type { Uplink } from '../../../events/net/uplinks.ts';
 import { type UplinkFault, type UplinkFaultCode, uplinkFault } from '../../../events/reasons/uplink.ts';
-import type { Address, IpFamily, Link, PolicyRule, Route } from '../../kernel/contract.ts';
+import type { Address, IpFamily, Link, PolicyRule, Route, RouteOptions } from '../../kernel/contract.ts';
 import { canonicalCidr, networkOf, parseCidr } from '../../kernel/rt/cidr.ts';
-import { ARCTIC_PROTOCOL } from '../../kernel/rt/schema.ts';
 import { addressOf } from '../network/addresses.ts';
-import { ANYWHERE } from '../policy-routes.ts';
+import { isOwnRoute } from '../ownership.ts';
+import { ANYWHERE, optionsOf } from '../policy-routes.ts';
 import type { UplinkState } from './contract.ts';
 
 export interface HostRouting {
@@ -25,6 +25,8 @@ export interface Way {
   readonly family: IpFamily;
   readonly oif: number;
   readonly gateway: string | undefined;
+  /** Of the host's default route through it. */
+  readonly options: RouteOptions;
   /** The best first. */
   readonly addresses: readonly Address[];
 }
@@ -44,8 +46,7 @@ const NOT_ROUTED = /^(127\.|169\.254\.|::1\/|fe[89ab].:|ff..:)/;
 
 const hopsOf = (route: Route) => route.nextHops ?? [route];
 export const isDefault = ({ destination, family }: Route): boolean => destination === ANYWHERE[family];
-const isHosts = ({ protocol, table }: Route): boolean =>
-  protocol !== ARCTIC_PROTOCOL && table !== LOCAL_TABLE;
+const isHosts = (route: Route): boolean => !isOwnRoute(route) && route.table !== LOCAL_TABLE;
 
 function contains(network: string, address: string): boolean {
   const { family, prefixLength } = parseCidr(network);
@@ -67,12 +68,20 @@ export function isPreferredInterface({ family, oif }: Way, host: HostRouting): b
   return best?.table === MAIN_TABLE && hopsOf(best).some((hop) => hop.oif === oif);
 }
 
-/** The networks that the host reaches on this interface without a gateway. */
-export const neighboursOf = ({ family, oif }: Way, host: HostRouting): string[] =>
+/** The host's routes to the networks on this interface. */
+export const neighboursOf = ({ family, oif }: Way, host: HostRouting): Route[] =>
   host.routes
     .filter((route) => route.family === family && route.oif === oif && route.type === 'unicast')
-    .filter((route) => (route.gateway ?? route.nextHops) === undefined && isHosts(route) && !isDefault(route))
-    .map(({ destination }) => destination);
+    .filter(
+      (route) => (route.gateway ?? route.nextHops) === undefined && isHosts(route) && !isDefault(route),
+    );
+
+/** The host's routes to single networks through the gateway of this way. */
+export const routesThrough = ({ family, oif, gateway }: Way, host: HostRouting): Route[] =>
+  [...host.routes, ...(host.toPeers?.values() ?? [])]
+    .flatMap((route) => (route?.family === family && route.type === 'unicast' ? [route] : []))
+    .filter((route) => isHosts(route) && !isDefault(route))
+    .filter((route) => hopsOf(route).some((hop) => hop.oif === oif && hop.gateway === gateway));
 
 function wayOf(uplink: Uplink, link: Link, family: IpFamily, host: HostRouting): Way | 'address' | 'route' {
   const addresses = host.addresses
@@ -80,18 +89,23 @@ function wayOf(uplink: Uplink, link: Link, family: IpFamily, host: HostRouting):
     .filter(({ cidr, duplicate }) => !duplicate && !NOT_ROUTED.test(cidr))
     .sort((a, b) => rank(a) - rank(b));
   if (addresses.length === 0) return 'address';
-  const way = { family, oif: link.index, addresses };
-  if (uplink.gateway !== undefined) {
-    const gateway = addressOf(canonicalCidr(uplink.gateway));
-    if (parseCidr(gateway).family !== family) return 'address';
-    const beside = addresses.filter(({ cidr }) => contains(cidr, gateway));
-    return { ...way, gateway, addresses: beside.length > 0 ? beside : addresses };
-  }
-  const hop = defaultRoutes(host, family)
-    .flatMap(hopsOf)
-    .find(({ oif }) => oif === link.index);
-  if (hop === undefined && !POINT_TO_POINT.includes(link.hardwareType ?? 0)) return 'route';
-  return { ...way, gateway: hop?.gateway };
+  const declared = uplink.gateway && addressOf(canonicalCidr(uplink.gateway));
+  if (declared !== undefined && parseCidr(declared).family !== family) return 'address';
+  const onLink = defaultRoutes(host, family).flatMap((route) =>
+    hopsOf(route).flatMap(({ oif, gateway }) => (oif === link.index ? [{ route, gateway }] : [])),
+  );
+  const hop = onLink.find(({ gateway }) => declared === undefined || gateway === declared);
+  if ((hop ?? declared) === undefined && !POINT_TO_POINT.includes(link.hardwareType ?? 0)) return 'route';
+  const options = optionsOf(hop?.route);
+  const beside = addresses.filter(({ cidr }) => declared !== undefined && contains(cidr, declared));
+  const isSource = ({ cidr }: Address) => Number(addressOf(cidr) === options.source);
+  return {
+    family,
+    oif: link.index,
+    gateway: declared ?? hop?.gateway,
+    options,
+    addresses: (beside.length > 0 ? beside : addresses).sort((a, b) => isSource(b) - isSource(a)),
+  };
 }
 
 /** A global address before a unique local one, and a lasting one before a temporary or deprecated one. */

@@ -9,10 +9,9 @@ import { markOf, uplinkMark } from '../../../projections/desired/marks.ts';
 import { PRIVATE } from '../../../projections/desired/site-networks.ts';
 import type { IpFamily, RouteRequest, RuleRequest } from '../../kernel/contract.ts';
 import { canonicalCidr, networkOf, parseCidr } from '../../kernel/rt/cidr.ts';
-import { ARCTIC_PROTOCOL } from '../../kernel/rt/schema.ts';
 import { addressOf } from '../network/addresses.ts';
 import type { SourceRouting } from '../network/source-routing.ts';
-import { ANYWHERE } from '../policy-routes.ts';
+import { ANYWHERE, hasSameOptions, optionsOf } from '../policy-routes.ts';
 import { advanceOf, PRIORITIES } from '../policy-rules.ts';
 import type { OwnUplinks } from './contract.ts';
 import {
@@ -22,6 +21,7 @@ import {
   isPreferredInterface,
   isThroughUplink,
   neighboursOf,
+  routesThrough,
   specificRoutes,
   type Way,
 } from './survey.ts';
@@ -32,21 +32,13 @@ const LAST_METRIC = 4_096;
 const REVERSE_PATH_PRIORITY = 32_765;
 
 /**
- * A killed agent leaves its rules, and an agent before 1.7 may start next. That one removes each rule whose mark has the kind
- * `tunnel`, whatever its mask. So every rule here has that kind, in bits that its mask ignores. No other kind uses an uplink's number.
+ * Every rule here has the kind `tunnel`, in bits that its mask ignores, as those of 1.7 have. No other kind uses an uplink's number.
  */
 const ANY_MARK = { fwmark: MARK.tunnel, fwmask: 0 } as const;
 const ownMark = (mark: number) => ({
   fwmark: markOf(MARK.tunnel, mark & MARK.numberMask),
   fwmask: markOf(MARK.kindMask & ~(MARK.own ^ MARK.tunnel), MARK.numberMask),
 });
-/**
- * The older agent also empties the rule's table, but can delete only unicast routes. It would report any other route of
- * Arctic's protocol as drift for ever. Without a rule such a route has no effect.
- */
-export const BARRIER_PROTOCOL = ARCTIC_PROTOCOL + 1;
-const withProtocol = (route: RouteRequest): RouteRequest =>
-  route.type === 'unicast' ? route : { ...route, protocol: BARRIER_PROTOCOL };
 
 export interface Answering {
   readonly apiPort: number;
@@ -81,15 +73,32 @@ export function networksOf(uplinks: readonly FoundUplink[], host: HostRouting): 
   return all.filter(({ cidr, byUplink }) => !byUplink || isCovered(cidr));
 }
 
-function routesOf({ number, ways }: FoundUplink, family: IpFamily, networks: Networks, host: HostRouting) {
+function routesOf(
+  { number, ways }: FoundUplink,
+  family: IpFamily,
+  networks: Networks,
+  host: HostRouting,
+  /** The networks to which the host's routing leads through an uplink. */
+  inForce: ReadonlySet<string>,
+) {
   const base = { family, table: uplinkMark(number) };
   const way = ways.find((one) => one.family === family);
   const routes = new Map<string, RouteRequest>();
   const put = (route: RouteRequest) => routes.has(route.destination) || routes.set(route.destination, route);
   // First, because two uplinks often have the same private network, and because a gateway must be known before its use.
-  if (way !== undefined)
-    for (const destination of neighboursOf(way, host))
-      put({ ...base, type: 'unicast', destination, oif: way.oif });
+  if (way !== undefined) {
+    for (const route of neighboursOf(way, host))
+      put({ ...base, type: 'unicast', destination: route.destination, oif: way.oif, ...optionsOf(route) });
+    // Only a route with other options than the default route needs a copy.
+    for (const route of routesThrough(way, host))
+      if (!hasSameOptions(route, way.options) && inForce.has(route.destination))
+        put({
+          ...base,
+          type: 'unicast',
+          destination: route.destination,
+          ...hopOf({ ...way, options: optionsOf(route) }),
+        });
+  }
   for (const { cidr: destination, byUplink } of [...networks, { cidr: ANYWHERE[family], byUplink: true }]) {
     if (parseCidr(destination).family !== family) continue;
     if (!byUplink) put({ ...base, type: 'throw', destination });
@@ -97,12 +106,13 @@ function routesOf({ number, ways }: FoundUplink, family: IpFamily, networks: Net
     else if (destination !== ANYWHERE[family]) put({ ...base, type: 'unreachable', destination });
   }
   const last = { ...base, type: 'unreachable', destination: ANYWHERE[family], metric: LAST_METRIC } as const;
-  return [last, ...routes.values()].map(withProtocol);
+  return [last, ...routes.values()];
 }
 
-const hopOf = ({ oif, gateway }: Way) =>
+const hopOf = ({ oif, gateway, options }: Way) =>
   ({
     oif,
+    ...options,
     ...(gateway !== undefined && { gateway, ...(!/^fe[89ab].:/.test(gateway) && { onLink: true as const }) }),
   }) as const;
 
@@ -140,7 +150,16 @@ export const uplinkRouting = (
   networks: Networks,
   host: HostRouting,
   answering: Answering,
-): SourceRouting => ({
-  routes: host.families.flatMap((family) => uplinks.flatMap((one) => routesOf(one, family, networks, host))),
-  rules: host.families.flatMap((family) => rulesOf(uplinks, family, host, answering)),
-});
+): SourceRouting => {
+  const inForce = new Set(
+    [...specificRoutes(host), ...(host.toPeers?.values() ?? [])].flatMap((route) =>
+      route !== undefined && isThroughUplink(route, uplinks) ? route.destination : [],
+    ),
+  );
+  return {
+    routes: host.families.flatMap((family) =>
+      uplinks.flatMap((one) => routesOf(one, family, networks, host, inForce)),
+    ),
+    rules: host.families.flatMap((family) => rulesOf(uplinks, family, host, answering)),
+  };
+};

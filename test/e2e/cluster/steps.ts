@@ -144,7 +144,12 @@ export const STEPS = {
     ...onKernel,
     weight: 1,
     effects: (site) => [`tampered ${site}`],
-    run: (world, site) => sh(world, site, 'ip rule flush protocol 200; ip -6 rule flush protocol 200'),
+    run: (world, site) =>
+      sh(
+        world,
+        site,
+        `for f in -4 -6; do ip $f rule | grep -E '0x41|lookup 1[01][0-9]{8}' | cut -d: -f1 | xargs -rn1 ip $f rule del pref; done`,
+      ),
   }),
   'start and stop a container engine': step<Site>({
     ...onKernel,

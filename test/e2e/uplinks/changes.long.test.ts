@@ -51,7 +51,7 @@ t.test(
     await agent.process.ended;
     t.match(await operator(site, 0)('agent', '--cleanup'), { code: 0 });
     const left = await site.lab.exec('entry', ['sh', '-c', 'ip rule; ip -6 rule; ip route show table all']);
-    t.notMatch(left.stdout, /proto 20[01]/);
+    t.notMatch(left.stdout, /proto 200|0x41|(lookup|table) (4100|1[01]\d{8})/);
   },
 );
 

@@ -3,6 +3,9 @@ import type { Test } from 'tap';
 import type { RouteRequest, RuleRequest } from '../../../src/kernel/contract.ts';
 import { type MakeSubject, nextNotice, refused } from './subject.ts';
 
+const isAdded = ({ protocol, priority }: { protocol: number; priority: number }): boolean =>
+  protocol === 2 && priority > 0 && priority < 32_766;
+
 export function routingCompliance(t: Test, make: MakeSubject): void {
   t.test('links: makes, marks, addresses and removes a MACVLAN', async (t) => {
     const { kernel, parentIndex, reader } = await make(t);
@@ -132,11 +135,11 @@ export function routingCompliance(t: Test, make: MakeSubject): void {
     }
     const ours = await kernel.rt.routes({ table: 1000 });
     t.match(ours, [
-      { family: 'ipv4', type: 'local', destination: '0.0.0.0/0', oif: lo, protocol: 200 },
-      { family: 'ipv6', type: 'local', destination: '::/0', oif: lo, protocol: 200 },
+      { family: 'ipv4', type: 'local', destination: '0.0.0.0/0', oif: lo, protocol: 2 },
+      { family: 'ipv6', type: 'local', destination: '::/0', oif: lo, protocol: 2 },
     ]);
     t.equal(ours.length, 2);
-    const found = (await kernel.rt.rules()).filter((rule) => rule.protocol === 200);
+    const found = (await kernel.rt.rules()).filter(isAdded);
     t.match(found, [
       { family: 'ipv4', priority: 100, table: 1000, fwmark: 0x77, fwmask: 0xffffffff },
       {
@@ -152,8 +155,8 @@ export function routingCompliance(t: Test, make: MakeSubject): void {
     ]);
     t.equal(found.length, 3, 'no rule twice');
     if (reader !== undefined) {
-      t.match(await reader.ip('rule', 'show'), /100:\s+from all fwmark 0x77 lookup 1000 proto 200/);
-      t.match(await reader.ip('-6', 'route', 'show', 'table', '1000'), /local default dev lo proto 200/);
+      t.match(await reader.ip('-d', 'rule', 'show'), /100:\s+from all fwmark 0x77 lookup 1000 proto kernel/);
+      t.match(await reader.ip('-6', 'route', 'show', 'table', '1000'), /local default dev lo proto kernel/);
     }
     await refused(
       t,
@@ -172,7 +175,7 @@ export function routingCompliance(t: Test, make: MakeSubject): void {
       for (const rule of rules) await kernel.rt.deleteRule(rule);
     }
     t.strictSame(await kernel.rt.routes({ table: 1000 }), []);
-    t.notOk((await kernel.rt.rules()).some((rule) => rule.protocol === 200));
+    t.notOk((await kernel.rt.rules()).some(isAdded));
     t.ok(
       (await kernel.rt.rules('ipv4')).some((rule) => rule.priority === 32766),
       'the rules of the host are left',
@@ -199,7 +202,7 @@ export function routingCompliance(t: Test, make: MakeSubject): void {
         { family, priority: 102, table: 0 },
       ];
       for (const rule of [...rules, ...rules]) await kernel.rt.addRule(rule);
-      const found = (await kernel.rt.rules(family)).filter(({ protocol }) => protocol === 200);
+      const found = (await kernel.rt.rules(family)).filter(isAdded);
       t.match(found, rules);
       t.equal(found.length, 2, 'no rule twice');
       await refused(
@@ -209,11 +212,11 @@ export function routingCompliance(t: Test, make: MakeSubject): void {
         /rule 100/,
       );
       if (reader !== undefined) {
-        const shown = await reader.ip(family === 'ipv4' ? '-4' : '-6', 'rule');
-        t.match(shown, /100:\s+from all fwmark 0x77\/0xff iif lo goto 102 proto 200\n102:\s+from all nop/);
+        const shown = await reader.ip(family === 'ipv4' ? '-4' : '-6', '-d', 'rule');
+        t.match(shown, /100:\s+from all fwmark 0x77\/0xff iif lo goto 102 proto kernel\n102:\s+from all nop/);
       }
       for (const rule of [...rules, ...rules]) await kernel.rt.deleteRule(rule);
-      t.notOk((await kernel.rt.rules(family)).some(({ protocol }) => protocol === 200));
+      t.notOk((await kernel.rt.rules(family)).some(isAdded));
     }
   });
 
@@ -230,12 +233,38 @@ export function routingCompliance(t: Test, make: MakeSubject): void {
     await kernel.rt.addRoute(route);
   });
 
-  t.test('routing: another route in the place of ours is refused, not adopted', async (t) => {
+  t.test('routing: another route in the place of ours is replaced', async (t) => {
     const { kernel, parentIndex } = await make(t);
     const lo = (await kernel.rt.links()).find((link) => link.name === 'lo')?.index ?? 0;
     const route = { family: 'ipv4', table: 100, type: 'local', destination: '10.5.0.0/16', oif: lo } as const;
     await kernel.rt.addRoute(route);
-    await refused(t, kernel.rt.addRoute({ ...route, oif: parentIndex }), 'EEXIST', /10\.5\.0\.0\/16/);
-    t.match(await kernel.rt.routes({ table: 100 }), [{ oif: lo }]);
+    await kernel.rt.addRoute({ ...route, oif: parentIndex });
+    const found = await kernel.rt.routes({ table: 100 });
+    t.strictSame(
+      found.map(({ oif }) => oif),
+      [parentIndex],
+    );
+  });
+
+  t.test('routing: a rule or a route changes its protocol', async (t) => {
+    const { kernel } = await make(t);
+    const lo = (await kernel.rt.links()).find((link) => link.name === 'lo')?.index ?? 0;
+    for (const [family, destination] of [
+      ['ipv4', '0.0.0.0/0'],
+      ['ipv6', '::/0'],
+    ] as const) {
+      const rule = { family, priority: 100, table: 100, fwmark: 1 };
+      for (const protocol of [200, 2]) {
+        await kernel.rt.addRule({ ...rule, protocol });
+        await kernel.rt.addRoute({ family, table: 100, type: 'local', destination, oif: lo, protocol });
+      }
+      await kernel.rt.deleteRule({ ...rule, protocol: 200 });
+      const rules = (await kernel.rt.rules(family)).filter(({ table }) => table === 100);
+      const routes = await kernel.rt.routes({ family, table: 100 });
+      t.strictSame(
+        [...rules, ...routes].map(({ protocol }) => protocol),
+        [2, 2],
+      );
+    }
   });
 }

@@ -23,7 +23,7 @@ t.test('no bit of a service number meets the routing rule of another program', a
   t.match(await sh('ip route get 10.1.0.2 mark 1'), /^local /, 'their own marks still meet the rule');
   t.match(
     await sh('ip rule'),
-    /\n999:.* fwmark 0x41000000\/0xff000000 goto 3000 /,
+    /\n999:.* fwmark 0x41000000\/0xff000000 goto 3000\n/,
     "a rule that names Arctic's mark holds",
   );
   await sh('ip rule delete priority 1000; ip rule delete priority 1001');

@@ -1,6 +1,7 @@
 /** Hosts on which others route, mark and filter too: what they have set up, before the agent or after it, keeps working with it. */
 import t from 'tap';
 import { assignNumbers } from '../../../projections/desired/marks.ts';
+import { releaseRouting } from '../../../src/reconcilers/release-routing.ts';
 import { exactly } from '../../patterns.ts';
 import { commandOf, obstaclesOf } from '../firewalls/survey.ts';
 import { joinByVeth, makeSpaces, mayMakeNamespaces } from '../netns.ts';
@@ -40,7 +41,7 @@ t.test('rules that others add without a priority, as wg-quick does, come behind 
   t.match(await lab.ask(lab.router, '10.2.0.1', '172.16.9.9'), /^service 1/);
   t.match(
     await ip('rule'),
-    /proto 200\n.*lookup main suppress_prefixlength 0\n.*lookup 51820\n.*lookup main/,
+    /fwmark 0x41.*\n.*lookup main suppress_prefixlength 0\n.*lookup 51820\n.*lookup main/,
   );
   await ip('rule', 'add', 'priority', '3', 'lookup', 'main', 'suppress_prefixlength', '0');
   await pass();
@@ -66,6 +67,26 @@ t.test('the rules of an older version are replaced, wherever they stand', async 
   const old = (await ip('rule')).split('\n').filter((line) => line.startsWith('410'));
   t.match(old, [/fwmark 0x7/], "another's stays");
   t.notMatch(await ip('-6', 'rule'), /^4100:/m);
+});
+
+t.test('a stop leaves the rules as older versions know them, and a start takes them over', async (t) => {
+  const lab = await makeLab(t);
+  const { pass } = firewallOf(lab);
+  await lab.startEngine();
+  await pass(desiredOf(ROUTES));
+  const shown = async () =>
+    (await lab.router.exec('sh', '-c', 'for f in -4 -6; do ip $f -d rule; ip $f route show table 4100; done'))
+      .split('\n')
+      .filter((line) => /0x41|^local/.test(line));
+  const running = await shown();
+  t.equal(running.filter((line) => line.includes('proto kernel')).length, 8);
+  await releaseRouting(lab.kernel.rt);
+  t.strictSame(
+    await shown(),
+    running.map((line) => line.replace('proto kernel', 'proto 200')),
+  );
+  await pass();
+  t.strictSame([await shown(), await pass()], [running, []]);
 });
 
 t.test('every service keeps its number beside kubelet and Calico, which act on bits of marks', async (t) => {

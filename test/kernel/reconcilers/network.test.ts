@@ -84,6 +84,12 @@ t.test('what is sent from its address, or for its clients, leaves by the interfa
   );
   t.strictSame((await pass()).differences, []);
 
+  await ip('route', 'change', 'default', 'via', '10.77.0.254', 'mtu', '1400');
+  await ip('link', 'set', NAME, 'type', 'macvlan', 'mode', 'private');
+  t.match((await pass()).differences, [{ observed: /not in bridge mode/ }]);
+  t.match(await ip('-d', 'link', 'show', NAME), /mode bridge/);
+  t.match(await ip('route', 'get', '8.8.8.8', 'from', '10.77.0.1'), /mtu 1400/, "the host's MTU");
+
   state.desired = [{ ...one, ipv4_cidr: '10.78.0.1/24' as Cidr }];
   await pass();
   t.strictSame((await pass()).differences, []);

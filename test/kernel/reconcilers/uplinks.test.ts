@@ -35,6 +35,7 @@ const DEFAULTS = [
 async function createHost(t: Test, commands: readonly string[], uplinks = ['wan1', 'wan2']) {
   const [netns] = await makeSpaces(t, 'uplinks');
   const ip = (...lines: string[]) => ipBatch(lines, netns.name);
+  await netns.exec('sysctl', '-qw', 'net.ipv4.nexthop_compat_mode=0');
   await ip(...commands);
   const kernel = createKernel({ netnsPath: netns.path });
   await kernel.start();
@@ -94,7 +95,7 @@ t.test("marks and answers take their uplink, and other traffic the host's routes
   t.same([await get(FAR), await get(`${from} ipproto tcp sport 22`)], [first, first]);
 
   await reconciler.cleanup('all');
-  t.notMatch(await netns.exec('sh', '-c', 'ip rule; ip -6 rule; ip route show table all'), /proto 20[01]/);
+  t.notMatch(await netns.exec('sh', '-c', 'ip rule; ip -6 rule; ip route show table all'), /11062640/);
 });
 
 t.test('a strict reverse path filter accepts packets on both uplinks', async (t) => {
@@ -183,6 +184,17 @@ const KINDS: Record<string, readonly [commands: string[], uplinks: string[], way
     ['wan1', 'wan2'],
     ['via 172.31.1.1 dev wan1', 'via inet6 fe80::1 dev wan2'],
   ],
+  'next-hop objects that the routes do not show': [
+    [
+      ...TWO_LINES,
+      'nexthop add id 1 via 192.0.2.1 dev wan1',
+      'nexthop add id 2 via 198.51.100.1 dev wan2',
+      'nexthop add id 3 group 2/1',
+      'route add default nhid 3',
+    ],
+    ['wan1', 'wan2'],
+    ['via 192.0.2.1 dev wan1', 'via 198.51.100.1 dev wan2'],
+  ],
   'no gateway': [
     [...TWO_LINES, 'route add default dev wan1'],
     ['wan1', 'wan2'],
@@ -194,6 +206,34 @@ for (const [name, [commands, uplinks, ways]] of Object.entries(KINDS))
     const { by } = await createHost(t, commands, uplinks);
     t.same([await by(1), await by(2)], ways);
   });
+
+t.test("an uplink's table has the options of the host's routes, and follows them", async (t) => {
+  const { netns, ip, pass, uplinks } = await createHost(t, [
+    ...TWO_LINES,
+    'address add 198.51.100.3/24 dev wan2',
+    'address add 2001:db8:2::3/64 dev wan2 nodad',
+    'route add default via 192.0.2.1 metric 1',
+    'route add default via 198.51.100.1 metric 2 src 198.51.100.3 mtu lock 1400 advmss 1300 initcwnd 20 congctl reno',
+    'route add ::/0 via fe80::1 dev wan2 src 2001:db8:2::3 mtu 1380 hoplimit 9',
+    'route add 10.9.9.9 via 198.51.100.1 mtu 1200',
+    'route change 198.51.100.0/24 dev wan2 mtu 1300',
+  ]);
+  const get = (uplink: number, to: string) =>
+    netns.exec('ip', 'route', 'get', to, 'mark', `${uplinkMark(uplink)}`);
+  t.match(await get(2, FAR), /src 198.51.100.3 .* mtu lock 1400 advmss 1300 initcwnd 20 congctl reno/s);
+  t.match(await get(2, FAR6), /src 2001:db8:2::3 .* mtu 1380 hoplimit 9/s);
+  t.match(await get(2, '10.9.9.9'), /mtu 1200/);
+  t.match(await get(2, '198.51.100.9'), /mtu 1300/);
+  t.notMatch((await get(1, FAR)) + (await get(1, '10.9.9.9')), /mtu|wan2/);
+  t.same(uplinks()[1]?.addresses, ['198.51.100.3', '2001:db8:2::3'], 'the peers learn that source');
+
+  await ip('route change default via 192.0.2.1 metric 1 mtu 1492', 'route change ::/0 via fe80::1 dev wan2');
+  t.match((await pass()).join(), /via 192.0.2.1 mtu 1492 table/);
+  t.match(await get(1, FAR), /mtu 1492/);
+  t.notMatch(await get(2, FAR6), /mtu/);
+  await ip(`route change default via 192.0.2.1 table ${uplinkMark(1)} proto kernel mtu 600`);
+  t.match(await pass(), [/mtu 1492/, /mtu 600/], 'a changed copy is drift');
+});
 
 t.test('drift is named and repaired', async (t) => {
   const { ip, pass, by, reconciler } = await createHost(t, [...TWO_LINES, ...DEFAULTS]);
