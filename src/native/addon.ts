@@ -68,16 +68,9 @@ export interface NativeAddon {
   /** Names a peer in the atlas, before the first snapshot that has it. */
   tunnelName(slot: number, peer: number, peerId: string): number;
   /** Sends a peer a datagram without records, which it answers (native/tunnel/table.h, Signal). */
-  tunnelProbe(
-    slot: number,
-    peer: number,
-    path: number,
-    size: number,
-    ticket: number,
-    toConfigured: 0 | 1,
-  ): number;
-  /** Writes the counters that have changed since it last did (engines/iptun/totals.ts) if they fit; answers the bytes they need. */
-  tunnelRead(slot: number, totals: Uint8Array): number;
+  tunnelProbe(slot: number, peer: number, path: number, size: number, ticket: number, target: number): number;
+  /** The counters that have changed since the last call, as `Reading` of src/engines/iptun/totals.ts in JSON. */
+  tunnelRead(slot: number): string;
   /** The payload since the last call, as `UsageRow[]` of src/engines/contract.ts, with numbers for services and peers. */
   tunnelTakeUsage(slot: number): string;
   /** Turns a TUN descriptor's checksum and segmentation offloads on; 1 with those of UDP, 0 without, or -errno. */

@@ -1,52 +1,68 @@
-/** The state of an entry's tunnel (src/engines/iptun/liveness.ts) on seeded lines, under a virtual clock. */
+/** The phase of a tunnel without uplinks (src/engines/iptun/judge.ts) on seeded lines, under a virtual clock. */
 import t from 'tap';
 import type { Phase } from '../../src/engines/contract.ts';
-import { Liveness } from '../../src/engines/iptun/liveness.ts';
+import type { Probe } from '../../src/engines/iptun/steering.ts';
+import { createSingle } from './tunnel/single.ts';
 import { seededRandom } from './virtual-clock.ts';
 
 const TICK_MS = 100;
-const SOUND = { lossOut: 0, lossBack: 0, moved: false };
+const SOUND = {
+  lossOut: 0,
+  lossBack: 0,
+  /** Only the configured address works. */
+  moved: false,
+  /** Datagrams are lost if they leave from this port. */
+  deadPort: '' as '' | 'own' | 'fresh',
+  /** The longest IP packet that passes. */
+  mtu: 1_500,
+};
 
 /** An idle tunnel to an exit that answers probes, and itself probes an entry that has been silent for 4 s. */
 function tunnel(seed: number) {
   const { fraction } = seededRandom(seed);
   const rtt = 10 + 600 * fraction() ** 2;
-  const liveness = new Liveness();
-  const answersAt: number[] = [];
-  let [now, answers, exitHeardAt] = [0, 0, 0];
+  const end = createSingle();
+  end.role = 'exit';
+  let [now, exitHeardAt] = [0, 0];
 
-  /** Answers when each phase first held, and how many probes left. With `moved`, only the configured address works. */
+  /** Answers when each phase first held, and how many probes left. */
   function run(ms: number, fault: Partial<typeof SOUND> = {}) {
     const line = { ...SOUND, ...fault };
     const first: Partial<Record<Phase, number>> = {};
-    let probes = 0;
+    let [probes, bytes] = [0, 0];
+    if (line.moved) end.count({ roams: 1 });
+    const answerAfter = ({ target, size }: Probe) => {
+      probes += 1;
+      bytes += size + 28;
+      if (target !== 'current') line.moved = false;
+      const isFresh = target === 'fresh' || (target === 'current' && end.totals().onFreshPort > 0);
+      if (line.moved || line.deadPort === (isFresh ? 'fresh' : 'own')) return undefined;
+      if (size + 28 > line.mtu || fraction() < line.lossOut) return undefined;
+      exitHeardAt = now;
+      return fraction() < line.lossBack ? undefined : rtt;
+    };
     for (let passed = 0; passed < ms; passed += TICK_MS, now += TICK_MS) {
-      for (; (answersAt[0] ?? Infinity) <= now; answersAt.shift()) {
-        answers += 1;
-        liveness.heard(now);
-      }
-      if (now % 1_000 === 0) {
-        if (!line.moved && now - exitHeardAt >= 4_000 && fraction() >= line.lossBack) liveness.heard(now);
-        liveness.review(answers, true);
-      }
-      for (const target of liveness.due(now, answers > 0)) {
-        probes += 1;
-        if (target === 'configured') line.moved = false;
-        if (line.moved || fraction() < line.lossOut) continue;
-        exitHeardAt = now;
-        if (fraction() >= line.lossBack) answersAt.push(now + rtt);
-      }
-      first[liveness.phase] ??= passed;
+      const isProbed = now % 1_000 === 0 && now - exitHeardAt >= 4_000;
+      if (isProbed && !line.moved && line.deadPort !== 'own' && fraction() >= line.lossBack) end.hear(now);
+      end.tick(now, answerAfter);
+      first[end.paths.phase] ??= passed;
     }
-    return { probes, up: Infinity, suspect: Infinity, down: Infinity, ...first };
+    return { probes, bytes, up: Infinity, suspect: Infinity, down: Infinity, ...first };
   }
   run(5_000 + 30_000 * fraction());
-  return { run, fraction };
+  const pause = (ms: number): void => {
+    now += ms;
+  };
+  return { run, pause, fraction, rtt, end };
 }
 
-function onEveryLine(name: string, holds: (one: ReturnType<typeof tunnel>) => Record<string, boolean>): void {
+function onEveryLine(
+  name: string,
+  holds: (one: ReturnType<typeof tunnel>) => Record<string, boolean>,
+  lines = 200,
+): void {
   t.test(name, async (t) => {
-    const broken = Array.from({ length: 200 }, (_, n) => n + 1).flatMap((seed) =>
+    const broken = Array.from({ length: lines }, (_, n) => n + 1).flatMap((seed) =>
       Object.entries(holds(tunnel(seed))).flatMap(([promise, kept]) =>
         kept ? [] : `seed ${seed}: ${promise}`,
       ),
@@ -59,7 +75,7 @@ onEveryLine('a sound tunnel stays up', ({ run }) => {
   const { suspect, down, probes } = run(300_000);
   return {
     'no doubt': Math.min(suspect, down) === Infinity,
-    'a probe in 3 s, and keepalives': probes <= 113,
+    'a probe in 3 s': probes <= 101,
   };
 });
 
@@ -68,15 +84,17 @@ for (const [name, fault] of [
   ['the way there', { lossOut: 1 }],
   ['the way back', { lossBack: 1 }],
 ] as const)
-  onEveryLine(`a block of ${name} is found, and so is its end`, ({ run, fraction }) => {
+  onEveryLine(`a block of ${name} is found, and so is its end`, ({ run, fraction, rtt, end }) => {
     const gap = run(6_000 * fraction(), fault);
     const after = run(10_000);
     const block = run(13_000 + 100_000 * fraction(), fault);
+    const { up } = run(10_000);
     return {
       'a gap under 6 s is not down': Math.min(gap.down, after.down) === Infinity,
       'suspect within 6 s': block.suspect <= 6_000,
       'down within 12 s': block.down <= 12_000,
-      'up within 5 s': run(10_000).up <= 5_000,
+      [`up after ${up} ms: the next probe, and two round trips`]: up <= 1_400 + 2 * rtt,
+      "on the tunnel's port": end.totals().onFreshPort === 0,
     };
   });
 
@@ -87,3 +105,61 @@ onEveryLine('a throttle that drops half in each direction is no outage', ({ run 
 onEveryLine('the address in use vanishes, and the configured one works', ({ run }) => ({
   'never down': run(60_000, { moved: true }).down === Infinity,
 }));
+
+const FEW = 20;
+
+onEveryLine(
+  'a pause of this host is no outage, even after a lost probe',
+  ({ run, pause }) => {
+    run(4_000, { lossOut: 1 });
+    pause(600_000);
+    return { 'never down': run(10_000).down === Infinity };
+  },
+  FEW,
+);
+
+onEveryLine(
+  "a stale translation is left for a fresh port, and the tunnel's port returns",
+  ({ run, end }) => {
+    const { down } = run(60_000, { deadPort: 'own' });
+    const hasMoved = end.totals().onFreshPort === 1 && end.paths.phase === 'up';
+    run(600_000);
+    return {
+      'never down': down === Infinity,
+      'it has moved': hasMoved,
+      'it has returned': end.totals().onFreshPort === 0,
+    };
+  },
+  FEW,
+);
+
+onEveryLine(
+  "an outage ends as soon behind a firewall that passes only the tunnel's port",
+  ({ run, fraction, rtt }) => {
+    run(13_000 + 100_000 * fraction(), { lossOut: 1 });
+    return { 'up again': run(10_000, { deadPort: 'fresh' }).up <= 1_400 + 2 * rtt };
+  },
+  FEW,
+);
+
+onEveryLine(
+  'a line that comes back narrower is fitted, and one that passes only small packets is down',
+  ({ run, end }) => {
+    const comesBackWith = (mtu: number) => {
+      run(8_000, { lossOut: 1 });
+      run(20_000, { mtu });
+      return `${end.paths.phase} ${end.paths.largest + 28}`;
+    };
+    const [narrow, least, small] = [1_420, 1_300, 600].map(comesBackWith);
+    const { bytes, up } = run(600_000, { mtu: 600 });
+    run(40_000);
+    return {
+      [`fitted: ${narrow}`]: narrow === 'up 1420',
+      [`the only path keeps what it can carry: ${least}`]: least === 'up 1280',
+      [`small: ${small}`]: small === 'down 1280' && up === Infinity,
+      [`${bytes} bytes in ten minutes`]: bytes < 60_000,
+      'wide again': end.paths.phase === 'up' && end.paths.largest === 1_472,
+    };
+  },
+  FEW,
+);

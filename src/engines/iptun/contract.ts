@@ -69,6 +69,8 @@ export interface TunnelPeerStats {
   /** Milliseconds since an authenticated datagram came, to the engine's tick; null for never. */
   readonly heardAgoMs: number | null;
   readonly phase: Phase;
+  /** Its best path passes only small packets. */
+  readonly isTooNarrow?: true;
   /**
    * For a peer that is configured with `paths`, and path 0 as well while it has to carry. The other fields sum them, and
    * `endpoint` is that of the calls.
@@ -135,7 +137,7 @@ export interface TunnelEngine {
   configured(): TunnelConfig;
   /** Devices the engine holds, by peer. */
   devices(): ReadonlyMap<string, TunnelDevice>;
-  /** Call once a second with this host's exits, and whether each answers probes. Only their tunnels can be down. */
+  /** Names this host's exits, and whether each answers probes. Only their tunnels can be down. */
   review(exits: ReadonlyMap<string, boolean>): void;
   stats(): TunnelStats;
   /** The payload since the last call. After a stop it still gives the last bytes. */

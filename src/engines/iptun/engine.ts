@@ -12,12 +12,14 @@ import type {
 } from './contract.ts';
 import { closeDevice, type HeldDevice, isIntact, openDevice, setUpDevice } from './device.ts';
 import { type Carried, defaultAead, Keyring } from './keyring.ts';
-import { Liveness } from './liveness.ts';
 import { PeerPaths } from './peer-paths.ts';
+import type { Role } from './peer-phase.ts';
 import { type PeerFacts, statsOf } from './peer-stats.ts';
+import { TARGETS } from './prober.ts';
 import { AEGIS_128L, encodePolicy, encodeSnapshot } from './snapshot.ts';
 import { type Fit, fitOf, openTunnelSocket, pathMtu, UNKNOWN_FIT } from './socket.ts';
-import { decodeTotals, type PeerTotals, sumOf } from './totals.ts';
+import type { Probe } from './steering.ts';
+import { type PeerTotals, type Reading, sumOf, updated } from './totals.ts';
 
 export interface TunnelOptions {
   /** UDP, both families. */
@@ -68,7 +70,11 @@ interface PeerState {
   policy: TunnelPolicy | undefined;
   fit: Fit;
   readonly paths: PeerPaths;
-  readonly liveness: Liveness;
+  role: Role;
+  /** By its last session: it tells paths apart. */
+  numbered: boolean;
+  /** Monotonic; undefined for never. */
+  heardAt: number | undefined;
   /** As of the last tick. */
   phase: Phase;
   totals: PeerTotals | undefined;
@@ -100,7 +106,6 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
   let refused = { foreign: 0, unknown: 0, forged: 0 };
   /** By number. A peer that nothing has happened to keeps its object, by which that is seen. */
   const counted = new Map<number, PeerTotals>();
-  let buffer = Buffer.alloc(4096);
   /** The threads lack a change, so the next tick publishes again. */
   let behind = false;
   let cancelTick = () => {};
@@ -132,7 +137,9 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       policy: undefined,
       fit: UNKNOWN_FIT,
       paths: new PeerPaths((to, mark) => pathMtu(addon, to, mark ?? options.ownMark)),
-      liveness: new Liveness(),
+      role: 'other',
+      numbered: false,
+      heardAt: undefined,
       phase: 'probing',
       totals: undefined,
     };
@@ -175,15 +182,11 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
   }
 
   function read(): void {
-    let needed = addon.tunnelRead(slot, buffer);
-    if (needed > buffer.length) {
-      buffer = Buffer.alloc(needed * 2);
-      needed = addon.tunnelRead(slot, buffer);
-    }
-    if (needed < 0) return;
-    const { peers, ...socketTotals } = decodeTotals(buffer.subarray(0, needed));
+    const reading: Reading | null = JSON.parse(addon.tunnelRead(slot));
+    if (reading === null) return;
+    const { peers, ...socketTotals } = reading;
     refused = socketTotals;
-    for (const peer of peers) counted.set(peer.id, peer);
+    for (const peer of peers) counted.set(peer.id, updated(counted.get(peer.id), peer));
   }
 
   function takeUsage(): UsageRow[] {
@@ -199,11 +202,12 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     device: state.device?.name ?? state.config?.device ?? '',
     since: state.keyring.since,
     epoch: state.keyring.epoch,
-    aead: aegis && totals?.opensAegis === true ? AEGIS_128L : keyringOptions.aead,
+    aead: aegis && totals?.opensAegis === 1 ? AEGIS_128L : keyringOptions.aead,
     endpoint: state.paths.endpoint(totals),
     paths: state.paths.reports(state.peerId, clock.monotonic()),
-    heardAt: state.liveness.heardAt,
-    phase: state.liveness.phase,
+    heardAt: state.heardAt,
+    phase: state.paths.phase,
+    isTooNarrow: state.paths.isTooNarrow,
     mtu: state.fit.mtu,
   });
 
@@ -213,16 +217,14 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     const after = counted.get(state.number);
     state.totals = after;
     if (after !== before) {
-      if (sumOf(after, 'sentPackets') !== sumOf(before, 'sentPackets')) state.liveness.sent(now);
-      if (sumOf(after, 'receivedDatagrams') !== sumOf(before, 'receivedDatagrams')) state.liveness.heard(now);
+      if (sumOf(after, 'receivedDatagrams') !== sumOf(before, 'receivedDatagrams')) state.heardAt = now;
       if (after) state.paths.count(after.paths);
     }
-    const silent = now - (state.liveness.heardAt ?? Number.NEGATIVE_INFINITY) > SILENT_MS;
+    const silent = now - (state.heardAt ?? Number.NEGATIVE_INFINITY) > SILENT_MS;
     if (unknownCame && silent) state.keyring.widen();
     const { changed, switched } = state.keyring.update(now, after ?? NOTHING_CARRIED);
-    // The peer learns that we have the session, and from where we speak.
-    if (switched || state.keyring.unheard(now)) state.liveness.greet();
-    if (switched) state.paths.greet();
+    if (switched) state.paths.renew();
+    else if (state.keyring.unheard(now)) state.paths.greet();
     return changed;
   }
 
@@ -231,6 +233,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     const unknownBefore = refused.unknown;
     if (states.size > 0) read();
     let dirty = false;
+    const due: [peer: number, probes: readonly Probe[]][] = [];
     for (const [peerId, state] of states) {
       if (look(state, now, refused.unknown > unknownBefore)) dirty = true;
       if (!wantedPeers.has(peerId) && state.keyring.empty) {
@@ -239,26 +242,24 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
         dirty = true;
       }
       if (state.config === undefined) continue;
-      if (state.paths.several && steer(state, now)) dirty = true;
-      if (fitDevice(state, now)) dirty = true;
+      const session = keys.current(peerId);
+      if (session !== undefined) state.numbered = session.paths === true;
+      const { changed, probes } = state.paths.steer(now, {
+        numbered: state.numbered,
+        answers: state.totals?.answersProbes === 1,
+        role: state.role,
+      });
+      if (fitDevice(state) || changed) dirty = true;
+      // Without a key the probes are lost, so a peer without a session fails like any other.
+      if (probes.length > 0 && state.keyring.send !== undefined) due.push([state.number, probes]);
+      const { phase } = state.paths;
+      if (phase === 'suspect' && state.phase !== phase) deps.doubt?.(peerId);
+      state.phase = phase;
     }
     if (dirty || behind) publishOrSay();
-    for (const state of states.values()) {
-      const { phase } = state.liveness;
-      if (phase === 'suspect' && state.phase !== phase) deps.doubt?.(state.peerId);
-      state.phase = phase;
-      if (state.keyring.send === undefined) continue;
-      const targets = state.liveness.due(now, (state.totals?.answers ?? 0) > 0);
-      for (const { path, size, ticket, toConfigured } of state.paths.due(now, targets))
-        addon.tunnelProbe(slot, state.number, path, size, ticket, toConfigured ? 1 : 0);
-    }
-  }
-
-  /** True when packets take other paths from now on. */
-  function steer(state: PeerState, now: number): boolean {
-    if (state.keyring.send === undefined) return false;
-    const numbered = keys.current(state.peerId)?.paths === true;
-    return state.paths.steer(now, { numbered, answers: (state.totals?.answers ?? 0) > 0 });
+    for (const [peer, probes] of due)
+      for (const { path, size, ticket, target } of probes)
+        addon.tunnelProbe(slot, peer, path, size, ticket, TARGETS.indexOf(target));
   }
 
   function publishOrSay(): void {
@@ -277,8 +278,8 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
   }
 
   /** Follows the paths' MTU; true when the largest datagram has changed. */
-  function fitDevice(state: PeerState, now: number): boolean {
-    const largest = state.paths.largest(now);
+  function fitDevice(state: PeerState): boolean {
+    const { largest } = state.paths;
     if (largest === state.fit.largestDatagram) return false;
     const fit = fitOf(largest);
     logger.info({ peer_id: state.peerId, largest_datagram: fit.largestDatagram, mtu: fit.mtu }, 'path MTU');
@@ -369,7 +370,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       if (present !== undefined) await hold(state, peer, present);
       state.config = peer;
       behind = true;
-      if (state.paths.configure(peer)) state.liveness.greet();
+      state.paths.configure(peer);
       look(state, now, false);
     }
     publish();
@@ -417,11 +418,9 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       ),
     }),
     review(exits) {
-      if (life === 'running' && slot >= 0) read();
-      for (const { peerId, number, config, liveness } of states.values()) {
-        const [probed, totals] = [config && exits.get(peerId), counted.get(number)];
-        if (probed === undefined) liveness.stopReviews();
-        else liveness.review(probed ? (totals?.answers ?? 0) : sumOf(totals, 'receivedDatagrams'), probed);
+      for (const state of states.values()) {
+        const answers = exits.get(state.peerId);
+        state.role = answers === undefined ? 'other' : answers ? 'exit' : 'mute';
       }
     },
 

@@ -1,8 +1,7 @@
-/** The paths to one peer as the engine keeps them: their endpoints and sizes, and with several of them their steering. */
+/** The paths to one peer as the engine keeps them: their endpoints, sizes and steering. */
 import { isIP } from 'node:net';
-import type { EnginePath, PathReport } from '../contract.ts';
+import type { EnginePath, PathReport, Phase } from '../contract.ts';
 import type { TunnelPeer } from './contract.ts';
-import type { ProbeTarget } from './liveness.ts';
 import { PathSize } from './path-size.ts';
 import type { SnapshotEndpoint, SnapshotPaths } from './snapshot.ts';
 import { type Probe, type SteeredPeer, Steering } from './steering.ts';
@@ -10,8 +9,6 @@ import { NO_TOTALS, type PathTotals, type PeerTotals } from './totals.ts';
 
 /** How often the kernel is asked for a path's MTU, ms. */
 const MTU_CHECK_MS = 5_000;
-/** How often paths at rest are steered, ms. A hub has many. */
-const REST_MS = 1_000;
 
 type Address = NonNullable<SnapshotEndpoint['to']>;
 
@@ -27,6 +24,7 @@ interface PathState {
   credit: Record<(typeof CREDITED)[number], number>;
 }
 
+const AT_REST = { changed: false, probes: [] };
 const CREDITED = ['receivedDatagrams', 'receivedWireBytes', 'receivedLoads'] as const;
 const addressOf = (path: PathState): Address | undefined => path.totals.endpoint ?? path.endpoint.to;
 
@@ -42,9 +40,8 @@ export class PeerPaths {
   readonly #all = new Map<number, PathState>();
   readonly #zero = this.#stateOf(0);
   #further: readonly PathState[] = [];
-  #steering: Steering | undefined;
+  readonly #steering = new Steering();
   #numbered = false;
-  #probes: Probe[] = [];
   /** The steering as it was last published. */
   #shown: SnapshotPaths | undefined;
   #restsUntil = Number.NEGATIVE_INFINITY;
@@ -53,12 +50,18 @@ export class PeerPaths {
     this.#mtuOf = mtuOf;
   }
 
-  get several(): boolean {
-    return this.#steering !== undefined;
+  /** Of the peer as a whole. */
+  get phase(): Phase {
+    return this.#steering.phase;
+  }
+
+  /** The path of the calls, which is the best one, passes only small packets. */
+  get isTooNarrow(): boolean {
+    return this.#calls.size.passes === 'small';
   }
 
   get #calls(): PathState {
-    return this.#further.find(({ number }) => number === this.#steering?.calls) ?? this.#zero;
+    return this.#further.find(({ number }) => number === this.#steering.calls) ?? this.#zero;
   }
 
   #stateOf(number: number): PathState {
@@ -75,16 +78,15 @@ export class PeerPaths {
     return state;
   }
 
-  /** True when an endpoint has changed. */
-  configure({ endpoint, paths }: Pick<TunnelPeer, 'endpoint' | 'paths'>): boolean {
-    let changed = false;
+  configure({ endpoint, paths }: Pick<TunnelPeer, 'endpoint' | 'paths'>): void {
+    const hadSeveral = this.#further.length > 0;
     const aim = (path: PathState, host = '', anew = false): void => {
       const { to, token } = path.endpoint;
       const wanted = endpoint && isIP(host) !== 0 ? { address: host, port: endpoint.port } : to;
       if (!anew && wanted?.address === to?.address && wanted?.port === to?.port) return;
       path.endpoint = { to: wanted, token: token + 1 };
       path.checkedAt = Number.NEGATIVE_INFINITY;
-      changed = true;
+      this.#steering.greet(path.number);
     };
     this.#further = (paths ?? [])
       .filter(({ number }) => number !== 0)
@@ -94,16 +96,9 @@ export class PeerPaths {
         path.config = config;
         return path;
       });
-    if (this.#further.length > 0) {
-      this.#steering ??= new Steering();
-    } else {
-      // Path 0 has not followed the peer meanwhile.
-      aim(this.#zero, endpoint?.host, this.several);
-      this.#steering = undefined;
-    }
+    // Path 0 has not followed the peer meanwhile.
+    if (this.#further.length === 0) aim(this.#zero, endpoint?.host, hadSeveral);
     this.#restsUntil = Number.NEGATIVE_INFINITY;
-    if (changed) this.greet();
-    return changed;
   }
 
   /** No service needs the peer any more. */
@@ -112,10 +107,16 @@ export class PeerPaths {
     this.#zero.endpoint = { ...this.#zero.endpoint, to: undefined };
   }
 
-  /** Makes an echo due on that path, or on all. */
-  greet(number?: number): void {
+  /** Makes an echo due on the path of the calls. */
+  greet(): void {
     this.#restsUntil = Number.NEGATIVE_INFINITY;
-    this.#steering?.greet(number);
+    this.#steering.greet(this.#steering.calls);
+  }
+
+  /** The peer should learn on every path that this host has a new session, and from where it speaks. */
+  renew(): void {
+    this.#restsUntil = Number.NEGATIVE_INFINITY;
+    this.#steering.renew();
   }
 
   count(paths: readonly PathTotals[]): void {
@@ -125,7 +126,6 @@ export class PeerPaths {
       const path = this.#stateOf(totals.number);
       if (totals.endpoint?.address !== path.totals.endpoint?.address)
         path.checkedAt = Number.NEGATIVE_INFINITY;
-      if (totals.sentPackets !== path.totals.sentPackets) path.size.sent();
       if (path === this.#zero && path !== calls && !this.#numbered)
         for (const count of CREDITED) {
           calls.credit[count] += totals[count] - path.totals[count];
@@ -135,72 +135,50 @@ export class PeerPaths {
     }
   }
 
-  /** True when the threads need a new snapshot. Its probes leave with the next `due`. */
-  steer(now: number, peer: SteeredPeer): boolean {
-    const steering = this.#steering;
-    if (steering === undefined || now < this.#restsUntil) return false;
+  /** Call it ten times a second. Answers the probes to send. `changed`: the threads first need a new snapshot. */
+  steer(now: number, peer: SteeredPeer): { readonly changed: boolean; readonly probes: readonly Probe[] } {
+    if (now < this.#restsUntil) return AT_REST;
     this.#numbered = peer.numbered;
     const paths = [...this.#further, this.#zero].map((path) => {
-      const totals = path.credit.receivedDatagrams > 0 ? credited(path) : path.totals;
-      const standby = path.config?.standby === true;
-      const waits = path.config !== undefined && path.config.ip === undefined;
-      return { number: path.number, standby, waits, hasEndpoint: addressOf(path) !== undefined, totals };
+      this.#route(path, now);
+      return {
+        number: path.number,
+        standby: path.config?.standby === true,
+        sharers: path.config?.sharers ?? 1,
+        waits: (path.config ? path.config.ip : path.endpoint.to) === undefined,
+        hasEndpoint: addressOf(path) !== undefined,
+        totals: path.credit.receivedDatagrams > 0 ? credited(path) : path.totals,
+        size: path.size,
+      };
     });
-    this.#probes = steering.update(now, paths, peer, this.largest(now));
-    // A hop that is too narrow would drop every train.
-    for (const { path, size } of this.#probes) if (size > 1_000) this.#stateOf(path).size.sent();
-    if (steering.rests(now)) this.#restsUntil = now + REST_MS;
+    const probes = this.#steering.update(now, paths, peer, this.largest);
+    this.#restsUntil = this.#steering.restsUntil;
     const [before, after] = [this.#shown, this.snapshot()];
     this.#shown = after;
-    return (
+    const changed =
       before?.calls !== after.calls ||
       before.numbered !== after.numbered ||
       after.further.some(({ takesBulk, bytesPerSecond }, at) => {
         const shown = before.further[at];
         return shown?.takesBulk !== takesBulk || shown.bytesPerSecond !== bytesPerSecond;
-      })
-    );
+      });
+    return { changed, probes };
   }
 
-  /** The longest datagram that all paths carry. */
-  largest(now: number): number {
-    const calls = this.#calls;
-    let largest = this.#largestOf(calls, now);
-    for (const path of this.#further)
-      if (path !== calls && addressOf(path) !== undefined)
-        largest = Math.min(largest, this.#largestOf(path, now));
+  /** The longest datagram that passes on all paths that carry. */
+  get largest(): number {
+    let { largest } = this.#calls.size;
+    for (const { number, size } of this.#further)
+      if (this.#steering.of(number).carries) largest = Math.min(largest, size.largest);
     return largest;
   }
 
-  #largestOf(path: PathState, now: number): number {
+  #route(path: PathState, now: number): void {
     const to = addressOf(path);
-    if (to !== undefined && now - path.checkedAt >= MTU_CHECK_MS) {
-      path.checkedAt = now;
-      const mtu = this.#mtuOf(to, path.config?.mark);
-      if (mtu !== undefined) path.size.routed(to.address, mtu);
-    }
-    return path.size.largest;
-  }
-
-  /** The probes to send now. `targets`: the empty ones that the peer's liveness asks for. */
-  due(now: number, targets: readonly ProbeTarget[]): Probe[] {
-    const calls = this.#calls;
-    const probes = this.#probes;
-    this.#probes = [];
-    if (calls === this.#zero) {
-      for (const target of targets)
-        probes.push({ path: 0, size: 0, ticket: 0, toConfigured: target === 'configured' });
-    } else if (targets.length > 0) {
-      // As an echo it also judges its path, so that one dead line cannot take the peer down.
-      this.greet(calls.number);
-    }
-    for (const path of this.#numbered && calls !== this.#zero ? this.#further : [calls])
-      for (const probe of path.size.due(now, path.totals.sized))
-        probes.push({ ...probe, path: path.number, toConfigured: false });
-    // A probe without an address would count as a dropped packet.
-    return probes.filter(({ path, toConfigured }) =>
-      toConfigured ? this.#stateOf(path).endpoint.to : addressOf(this.#stateOf(path)),
-    );
+    if (to === undefined || now - path.checkedAt < MTU_CHECK_MS) return;
+    path.checkedAt = now;
+    const mtu = this.#mtuOf(to, path.config?.mark);
+    if (mtu !== undefined) path.size.routed(to.address, mtu);
   }
 
   snapshot(): SnapshotPaths {
@@ -209,7 +187,7 @@ export class PeerPaths {
       numbered: this.#numbered,
       calls: this.#calls.number,
       further: this.#further.map(({ number, config, endpoint }) => {
-        const { carries = false, bytesPerSecond = 0 } = this.#steering?.of(number) ?? {};
+        const { carries, bytesPerSecond } = this.#steering.of(number);
         return { number, takesBulk: carries, mark: config?.mark ?? 0, bytesPerSecond, endpoint };
       }),
     };
@@ -223,18 +201,14 @@ export class PeerPaths {
 
   reports(peerId: string, now: number): PathReport[] | undefined {
     const steering = this.#steering;
-    if (steering === undefined) return undefined;
+    if (this.#further.length === 0) return undefined;
     const falls = this.#calls === this.#zero && addressOf(this.#zero) !== undefined;
     return [...this.#further, ...(falls ? [this.#zero] : [])].map(({ number, totals, credit, size }) => {
-      const { phase, carries, rttMs } = steering.of(number);
       return {
         peerId,
         number,
         transport: 'tunnel',
-        phase,
-        carries,
-        rttMs,
-        ...steering.evidence(number, now),
+        ...steering.verdict(number, now),
         ...(size.narrowedTo !== undefined && { narrowedTo: size.narrowedTo }),
         sentBytes: totals.sentWireBytes,
         receivedBytes: totals.receivedWireBytes + credit.receivedWireBytes,

@@ -21,6 +21,7 @@ export interface PeerFacts {
   readonly endpoint: { readonly address: string; readonly port: number } | undefined;
   readonly heardAt: number | undefined;
   readonly phase: TunnelPeerStats['phase'];
+  readonly isTooNarrow?: boolean;
   readonly paths?: TunnelPeerStats['paths'];
   readonly mtu: number;
 }
@@ -39,6 +40,7 @@ export function statsOf(facts: PeerFacts, totals: PeerTotals | undefined, now: n
         : `${endpoint.address.includes(':') ? `[${endpoint.address}]` : endpoint.address}:${endpoint.port}`,
     heardAgoMs: heardAt === undefined ? null : now - heardAt,
     phase: facts.phase,
+    ...(facts.isTooNarrow && { isTooNarrow: true }),
     ...(paths && { paths }),
     mtu: facts.mtu,
     sent: {
@@ -53,7 +55,7 @@ export function statsOf(facts: PeerFacts, totals: PeerTotals | undefined, now: n
       datagrams: sumOf(totals, 'receivedDatagrams'),
       wireBytes: sumOf(totals, 'receivedWireBytes'),
     },
-    lost: Math.max(0, totals?.lost ?? 0),
+    lost: totals?.lost ?? 0,
     dropped: {
       unready: totals?.droppedUnready ?? 0,
       socket: totals?.droppedSocket ?? 0,

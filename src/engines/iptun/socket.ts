@@ -85,6 +85,8 @@ export const outerHeaders = (address: string): number => (isIPv4(address) ? 20 +
 const TUNNEL_HEADERS = 16 + 16 + 4;
 /** IPv6 inside needs as much (RFC 8200); where the path carries less the kernel fragments outside. */
 const LEAST_MTU = 1280;
+/** The UDP payload that carries a packet of that size. */
+export const MIN_FULL_DATAGRAM = LEAST_MTU + TUNNEL_HEADERS;
 /** A jumbo path is used so far. */
 const LARGEST_MTU = 9000;
 

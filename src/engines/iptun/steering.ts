@@ -1,22 +1,37 @@
 /**
- * Chooses among the several paths to a peer, for this direction: one for the calls, those that may take bulk flows, and the probes
- * that keep the choice true. Pure. Times are ms. The threads place each bulk flow (native/tunnel/spread.h).
+ * Chooses among the paths to a peer, for this direction: one for the calls, those that may take bulk flows, and the probes that keep
+ * the choice true. Pure. Times are ms. The threads place each bulk flow (native/tunnel/spread.h).
  *
- * Path 0 is the last resort. It leads to where the peer was last heard without a number that this host knows.
+ * Path 0 is the only path of hosts without uplinks, and otherwise the last resort. It leads to where the peer was last heard without
+ * a number that this host knows.
  *
  * A peer before 1.7 answers to wherever its newest datagram came from. So it gets one path at a time, the first that works, and a
  * probe on that path follows each probe on another.
  */
-import type { PathEvidence, Phase } from '../contract.ts';
-import { PathWatch } from './path-watch.ts';
+import type { PathEvidence, PathReport, Phase } from '../contract.ts';
+import { Budget, standbyPeriod } from './budget.ts';
+import { Judge } from './judge.ts';
+import { type PathSize, SMALLEST_PROBE } from './path-size.ts';
+import { PeerPhase, type Role } from './peer-phase.ts';
+import { type Duty, Prober, type Target } from './prober.ts';
 import { Scout } from './scout.ts';
 import type { PathTotals } from './totals.ts';
 
 /**
- * Between echoes: on the other paths while one carries packets, on a peer's only path then, at rest (NATs forget a flow after
- * 30 s), and on a standby that is not needed. A path that carries packets gets one with each call of `update`.
+ * Between echoes: on the other paths while one carries packets, on a peer's only path then, on the path of the calls to an exit,
+ * and at rest (NATs forget a flow after 30 s). One of several paths that carries packets gets one with each call of `update`.
  */
-const PERIOD = { beside: 500, alone: 2_000, rest: 25_000, standby: 100_000 };
+const PERIOD = { beside: 500, alone: 2_000, exit: 3_000, rest: 25_000 };
+/**
+ * The path of the calls is also probed after this silence: under traffic, and at rest, where the entry's echo is then a second late.
+ * A NAT that has lost its state drops all that the peer sends, and only this end can mend that.
+ */
+const SILENCE_MS = { busy: 1_000, rest: 4_000 };
+/** The most between the echoes on that path while it is dead: to an exit, and to another peer. */
+const RETRY_MS = { exit: 1_000, other: 5_000 };
+/** Paths at rest are steered this often. A hub has many. A longer time between two calls of `update` is a pause of this host. */
+const REST_MS = 1_000;
+const MAX_STEP_MS = { awake: 250, resting: REST_MS + 250 };
 /** A path counts as carrying for this long after a packet. So an end that only replies also notices a death. */
 const CARRYING_MS = 250;
 /** A call's cost is the delay, plus 10 ms for each percent of loss, plus the time to send a video frame of this size. */
@@ -36,23 +51,28 @@ const SCOUTS_FROM = 24_000;
 /** Version 1.4 answers no probe, and sends a keepalive every 25 s. */
 const MUTE_MS = 30_000;
 
+const NEVER = Number.NEGATIVE_INFINITY;
+
 /** Which paths carry, best first. */
-const RANK = { active: 0, shaky: 1, standby: 2, unproven: 3, shakyStandby: 4, spare: 5, none: 6 };
+const RANK = { active: 0, shaky: 1, standby: 2, unproven: 3, shakyStandby: 4, spare: 5, narrow: 6, none: 7 };
 
 export interface SteeredPath {
   readonly number: number;
   readonly standby: boolean;
+  readonly sharers: number;
   readonly hasEndpoint: boolean;
   /** This host has no address of the peer for it, and only knows where the peer was heard. */
   readonly waits: boolean;
   readonly totals: PathTotals;
+  readonly size: PathSize;
 }
 
 export interface SteeredPeer {
   /** It tells paths apart. */
   readonly numbered: boolean;
-  /** It has answered a probe. */
+  /** Its datagrams say that it answers probes. */
   readonly answers: boolean;
+  readonly role: Role;
 }
 
 export interface Probe {
@@ -60,22 +80,31 @@ export interface Probe {
   /** Of the datagram; 0 for one without a ticket. */
   readonly size: number;
   readonly ticket: number;
-  readonly toConfigured: boolean;
+  readonly target: Target;
 }
-
-/** Header, ticket and tag. */
-const ECHO_BYTES = 40;
 
 interface Way {
   path: SteeredPath;
-  watch: PathWatch;
+  readonly judge: Judge;
+  readonly prober: Prober;
+  readonly budget: Budget;
   readonly scout: Scout;
   carriedAt: number;
+  /** It is a standby that lives on its budget. */
+  saves: boolean;
+  savedAt: number;
+}
+
+function wayOf(path: SteeredPath): Way {
+  const judge = new Judge(path.totals);
+  const prober = new Prober(judge, path.totals);
+  const [budget, scout] = [new Budget(), new Scout()];
+  return { path, judge, prober, budget, scout, carriedAt: NEVER, saves: false, savedAt: NEVER };
 }
 
 const packetsOf = ({ totals }: SteeredPath): number => totals.sentPackets + totals.receivedLoads;
-const costOf = ({ watch, scout }: Way): number =>
-  (watch.delay ?? 0) + watch.loss * LOSS_MS + (scout.rate === 0 ? 0 : (FRAME_BYTES * 1_000) / scout.rate);
+const costOf = ({ judge, scout }: Way): number =>
+  (judge.delay ?? 0) + judge.loss * LOSS_MS + (scout.rate === 0 ? 0 : (FRAME_BYTES * 1_000) / scout.rate);
 const least = (ways: readonly Way[], by: (way: Way) => number): Way | undefined =>
   ways.reduce<Way | undefined>((best, way) => (best && by(best) <= by(way) ? best : way), undefined);
 
@@ -87,98 +116,160 @@ export class Steering {
   #rank = RANK.none;
   #mute = false;
   #better: { readonly way: Way; readonly since: number } | undefined;
-  #movedAt = Number.NEGATIVE_INFINITY;
+  #movedAt = NEVER;
   #stay = STAY_MS;
-  #traffic = { at: Number.NEGATIVE_INFINITY, bytes: 0, heavy: false };
+  #traffic = { at: NEVER, bytes: 0, heavy: false };
 
-  of(number: number): { phase: Phase; carries: boolean; rttMs: number | null; bytesPerSecond: number } {
-    const way = this.#ways.find(({ path }) => path.number === number);
+  #peer = new PeerPhase();
+  #updatedAt: number | undefined;
+  #keepaliveAt = NEVER;
+  /** No verdict is near, so `update` need not be called before this time unless a count changes. */
+  restsUntil = NEVER;
+
+  /** Of the peer as a whole. */
+  get phase(): Phase {
+    return this.#peer.phase;
+  }
+
+  of(number: number): { carries: boolean; bytesPerSecond: number } {
+    const way = this.#find(number);
     return {
-      phase: way === undefined || this.#mute ? 'probing' : way.watch.phase,
       carries: number === this.calls || (way !== undefined && this.#bulk.includes(way)),
-      rttMs: way?.watch.works ? (way.watch.delay ?? null) : null,
       bytesPerSecond: way?.scout.rate ?? 0,
     };
   }
 
-  evidence(number: number, now: number): PathEvidence {
-    return (!this.#mute && this.#ways.find(({ path }) => path.number === number)?.watch.evidence(now)) || {};
-  }
-
-  /** No verdict is near, so until a count changes one `update` a second is enough. */
-  rests(now: number): boolean {
-    return this.#ways.every(({ watch, carriedAt }) => !watch.awaits && now - carriedAt > CARRYING_MS);
+  verdict(number: number, now: number): PathEvidence & Pick<PathReport, 'phase' | 'carries' | 'rttMs'> {
+    const { carries } = this.of(number);
+    const way = this.#mute ? undefined : this.#find(number);
+    if (way === undefined) return { phase: 'probing', carries, rttMs: null };
+    const { judge, path, savedAt } = way;
+    return {
+      phase: judge.phase,
+      // A standby also gets the packets for a peer that has stopped. It has taken over only once the peer is heard on it.
+      carries: carries && (!path.standby || judge.heardAt > savedAt),
+      rttMs: judge.works ? (judge.delay ?? null) : null,
+      ...judge.evidence(now),
+    };
   }
 
   /** Makes an echo due on that path, or on all. */
   greet(number?: number): void {
-    for (const { path, watch } of this.#ways) if (path.number === (number ?? path.number)) watch.greet();
+    this.#keepaliveAt = NEVER;
+    for (const { path, prober } of this.#ways) if (path.number === (number ?? path.number)) prober.greet();
+  }
+
+  /** The peer has a new session. If no path works, it may have restarted. */
+  renew(): void {
+    if (this.#rank === RANK.none) for (const { judge } of this.#ways) judge.retry();
+    this.greet();
   }
 
   /** Call it ten times a second, with path 0 last. `size`: the largest datagram. Answers the probes to send, in their order. */
   update(now: number, paths: readonly SteeredPath[], peer: SteeredPeer, size: number): Probe[] {
-    this.#ways = paths.map((path) => this.#observe(now, path, peer));
-    const spare = this.#ways.at(-1);
-    this.#mute = !peer.numbered && !peer.answers && now - (spare?.watch.heardAt ?? 0) < MUTE_MS;
+    const [last, rank] = [this.#updatedAt ?? now, this.#rank];
+    const step = Math.min(now - last, MAX_STEP_MS[this.restsUntil > last ? 'resting' : 'awake']);
+    this.#updatedAt = now;
+    const answers = this.#answers();
+    this.#ways = paths.map((path) => this.#observe(now, step, path, peer));
+    const spare = this.#ways.at(-1) as Way;
+    this.#mute = !peer.numbered && !peer.answers && now - spare.judge.heardAt < MUTE_MS;
     const calls = this.#mute ? spare : this.#choose(now, peer);
-    this.calls = calls?.path.number ?? 0;
+    // An older peer's datagrams do not name their path, so hearing it excuses no stall.
+    const left = calls.path.number === this.calls ? undefined : this.#find(this.calls);
+    if (!peer.numbered && left?.judge.stalled) left.judge.die(now);
+    this.calls = calls.path.number;
     const spreads = peer.numbered && (this.#rank === RANK.active || this.#rank === RANK.standby);
     this.#bulk = spreads ? this.#ways.filter((way) => this.#rankOf(way) === this.#rank) : [];
-    if (calls === undefined || this.#mute) return [];
-    return [...this.#echoes(now, calls, peer), ...this.#trains(now, size)];
+    if (rank === RANK.none && this.#rank < rank) this.#retry();
+    const isWell = this.#mute ? spare.judge.heardAt === now : this.#answers() > answers;
+    this.#peer.observe(step, peer.role, calls.judge, isWell, this.#mute);
+    const probes = this.#mute ? this.#keepalive(now, spare) : this.#probes(now, calls, peer, size);
+    const isAwake = ({ judge, path, carriedAt }: Way) =>
+      (judge.awaits && !this.#mute) || path.size.checks || now - carriedAt <= CARRYING_MS;
+    const dueAt = Math.min(...this.#ways.map(({ prober }) => (prober.dueAt > now ? prober.dueAt : Infinity)));
+    const awake = this.#ways.some(isAwake) || (this.#insists(calls, peer) && !this.#mute);
+    this.restsUntil = awake || probes.length > 0 ? now : Math.min(now + REST_MS, dueAt);
+    return probes;
   }
 
-  #observe(now: number, path: SteeredPath, { numbered }: SteeredPeer): Way {
-    const way = this.#ways.find((known) => known.path.number === path.number) ?? {
-      path,
-      watch: new PathWatch(now, path.totals),
-      scout: new Scout(),
-      carriedAt: Number.NEGATIVE_INFINITY,
-    };
-    if (packetsOf(path) !== packetsOf(way.path)) way.carriedAt = now;
+  #find(number: number): Way | undefined {
+    return this.#ways.find(({ path }) => path.number === number);
+  }
+
+  #answers(): number {
+    return this.#ways.reduce(
+      (sum, { path }) => sum + (path.size.passes === 'small' ? 0 : path.totals.echoes),
+      0,
+    );
+  }
+
+  /** The first path answers after an outage of all, so the others get a new chance. */
+  #retry(): void {
+    for (const { judge, prober } of this.#ways) {
+      if (judge.answers > 0) continue;
+      judge.retry();
+      if (judge.dead) prober.greet();
+    }
+  }
+
+  #observe(now: number, step: number, path: SteeredPath, { numbered }: SteeredPeer): Way {
+    const known = this.#find(path.number);
     // The last resort gets no echoes while it is not needed, so an older verdict on it is void.
-    if (path.number === 0 && this.#rank < RANK.spare) way.watch = new PathWatch(now, way.path.totals);
+    const isVoid = path.number === 0 && this.#rank < RANK.spare && known?.prober.dueAt !== NEVER;
+    const way = known === undefined || isVoid ? wayOf(path) : known;
+    const { totals, size, standby, sharers } = path;
+    const before = way.path.totals;
+    if (packetsOf(path) !== packetsOf(way.path)) way.carriedAt = now;
+    if (totals.sentPackets !== before.sentPackets) size.sent(totals.sentWireBytes - before.sentWireBytes);
+    if (standby) way.budget.charge(step, sharers, way.saves ? before : totals, totals, size.headers);
     way.path = path;
-    way.watch.observe(now, path.totals, path.hasEndpoint, numbered);
+    // A path that loses only the longest packets is better than none.
+    const isOnlyOne = () => !this.#ways.some((one) => one.judge.works && one.path.size.passes === 'all');
+    const fits = size.passes && (size.passes === 'all' || (size.passes === 'most' && isOnlyOne()));
+    const period = standby ? standbyPeriod(sharers) : PERIOD.rest;
+    const opensWithin = path.hasEndpoint ? undefined : numbered ? period : Infinity;
+    way.judge.observe(now, { totals, step, fits, opensWithin, numbered });
+    if (isVoid || (way.judge.phase === 'down' && way.judge.dead)) size.doubt();
     return way;
   }
 
   /** A standby must not win by answering first. */
   #awaitsActive(): boolean {
-    return this.#ways.some(({ path, watch }) => path.number !== 0 && !path.standby && watch.pending);
+    return this.#ways.some(({ path, judge }) => path.number !== 0 && !path.standby && judge.pending);
   }
 
-  #rankOf({ path, watch }: Way): number {
-    if (!watch.works) return RANK.none;
+  #rankOf({ path, judge }: Way): number {
+    if (!judge.works) return judge.answers > 0 ? RANK.narrow : RANK.none;
     if (path.number === 0) return RANK.spare;
-    const sound = watch.proven && !watch.stalled;
+    const sound = judge.proven && !judge.stalled;
     if (path.standby) {
       if (path.number !== this.calls && this.#awaitsActive()) return RANK.none;
       return sound ? RANK.standby : RANK.shakyStandby;
     }
     if (sound) return RANK.active;
-    return watch.proven || path.number === this.calls ? RANK.shaky : RANK.unproven;
+    return judge.proven || path.number === this.calls ? RANK.shaky : RANK.unproven;
   }
 
-  #choose(now: number, { numbered }: SteeredPeer): Way | undefined {
-    const current = this.#ways.find(({ path }) => path.number === this.calls);
+  #choose(now: number, { numbered }: SteeredPeer): Way {
+    const current = this.#find(this.calls);
     // One uplink's death ends several paths, and the verdict on the one in use comes first.
-    const rankOf = (way: Way) => (way !== current && way.watch.overdue > 1 ? RANK.none : this.#rankOf(way));
+    const rankOf = (way: Way) => (way !== current && way.judge.overdue > 1 ? RANK.none : this.#rankOf(way));
     this.#rank = Math.min(...this.#ways.map(rankOf));
     if (this.#rank === RANK.none) return this.#guess(now, current);
     const equals = this.#ways.filter((way) => rankOf(way) === this.#rank);
-    const best = numbered ? least(equals, costOf) : equals[0];
-    if (!numbered || best === undefined || current === undefined || !equals.includes(current)) return best;
+    const best = (numbered ? least(equals, costOf) : equals[0]) as Way;
+    if (!numbered || current === undefined || !equals.includes(current)) return best;
     return this.#isWorthMoving(now, current, best) ? best : current;
   }
 
   /** No path has an answer. The one on which the peer was last heard is the likeliest. */
-  #guess(now: number, current: Way | undefined): Way | undefined {
+  #guess(now: number, current: Way | undefined): Way {
     const open = this.#ways.filter(({ path }) => path.hasEndpoint && !(path.standby && this.#awaitsActive()));
-    const last = least(open, ({ watch }) => now - watch.heardAt);
+    const last = least(open, ({ judge }) => now - judge.heardAt);
     const stays =
-      current && last && open.includes(current) && current.watch.heardAt >= last.watch.heardAt - 1_000;
-    return stays ? current : (last ?? current ?? this.#ways[0]);
+      current && last && open.includes(current) && current.judge.heardAt >= last.judge.heardAt - 1_000;
+    return stays ? current : (last ?? current ?? (this.#ways.at(-1) as Way));
   }
 
   #isWorthMoving(now: number, from: Way, to: Way): boolean {
@@ -195,29 +286,71 @@ export class Steering {
     return true;
   }
 
-  #echoes(now: number, calls: Way, { numbered }: SteeredPeer): Probe[] {
-    const carrying = (way: Way) => now - way.carriedAt <= CARRYING_MS;
+  /** A peer that answers no probes. Its packets may have stopped because the address in use has vanished. */
+  #keepalive(now: number, { path, judge, carriedAt }: Way): Probe[] {
+    const isUnanswered = now - carriedAt <= PERIOD.alone && now - judge.heardAt >= PERIOD.alone;
+    if (now - this.#keepaliveAt < (isUnanswered ? PERIOD.alone : PERIOD.rest)) return [];
+    this.#keepaliveAt = now;
+    const targets: Target[] = isUnanswered ? ['configured', 'current'] : ['current'];
+    return targets.map((target) => ({ path: path.number, size: 0, ticket: 0, target }));
+  }
+
+  /** The phase of an exit is about to change, in either direction. */
+  #insists({ judge }: Way, { role }: SteeredPeer): boolean {
+    return role === 'exit' && (this.#peer.lost ? judge.works : judge.overdue > 0);
+  }
+
+  #dutyOf(now: number, way: Way, calls: Way, peer: SteeredPeer): Duty {
+    const { path, judge } = way;
+    const carrying = (one: Way) => now - one.carriedAt <= CARRYING_MS;
     const busy = this.#ways.some(carrying);
-    const periodOf = (way: Way): number => {
-      if (way.path.standby && (this.#rank <= RANK.shaky || this.#awaitsActive())) return PERIOD.standby;
-      if (way.watch.works && !way.watch.proven) return PERIOD.beside;
-      if (way.watch.works && calls.watch.works && calls.watch.overdue > 0) return 0;
-      if (!busy || (!numbered && way !== calls && this.#rank !== RANK.none)) return PERIOD.rest;
+    const isSpared = this.#rank <= RANK.shaky || this.#awaitsActive();
+    const isUseless = !judge.works && (this.#rank < RANK.narrow || this.#peer.lost);
+    way.saves = path.standby && !carrying(way) && (isSpared || isUseless);
+    if (way.saves) way.savedAt = now;
+    const periodOf = (): number => {
+      if (way.saves) return standbyPeriod(path.sharers);
+      if (way === calls && this.#insists(calls, peer)) return 0;
+      if (judge.works && !judge.proven) return PERIOD.beside;
+      if (judge.works && calls.judge.works && calls.judge.overdue > 0) return 0;
+      if (!busy || (!peer.numbered && way !== calls && this.#rank !== RANK.none)) return PERIOD.rest;
       if (this.#ways.length <= 2) return PERIOD.alone;
-      return way.watch.works && carrying(way) ? 0 : PERIOD.beside;
+      return judge.works && carrying(way) ? 0 : PERIOD.beside;
     };
-    const probes: Probe[] = [];
-    for (const way of [...this.#ways.filter((one) => one !== calls).reverse(), calls]) {
-      const { path, watch } = way;
-      if (!path.hasEndpoint || (path.number === 0 && this.#rank < RANK.spare)) continue;
-      const recalls = !numbered && way === calls && probes.length > 0 && !watch.stalled;
-      const ticket = watch.due(now, recalls ? 0 : periodOf(way), path.standby, path.waits);
-      if (ticket === undefined) continue;
-      // The address that the peer was last heard from can vanish.
-      for (const toConfigured of watch.dead ? [true, false] : [false])
-        probes.push({ path: path.number, size: ECHO_BYTES, ticket, toConfigured });
+    let [period, retry] = [periodOf(), Infinity];
+    if (way === calls && !way.saves) {
+      const silence = SILENCE_MS[busy ? 'busy' : 'rest'];
+      if (peer.role === 'exit') period = Math.min(period, PERIOD.exit);
+      if (now - judge.heardAt >= silence && !judge.dead) period = Math.min(period, silence);
+      retry = RETRY_MS[peer.role === 'exit' ? 'exit' : 'other'];
     }
-    return probes;
+    return {
+      period,
+      retry: Math.min(period, retry),
+      budget: way.saves ? way.budget : undefined,
+      waits: path.waits,
+      numbered: peer.numbered,
+    };
+  }
+
+  #probes(now: number, calls: Way, peer: SteeredPeer, largest: number): Probe[] {
+    const probes: Probe[] = [];
+    const recalls = !peer.numbered && !calls.judge.stalled;
+    for (const way of [...this.#ways.filter((one) => one !== calls).reverse(), calls]) {
+      const { path, judge, prober, budget } = way;
+      if (!path.hasEndpoint || (path.number === 0 && this.#rank < RANK.spare)) continue;
+      if (way === calls && recalls && probes.length > 0) prober.greet();
+      const { ticket = 0, targets = [] } =
+        prober.due(now, path.totals, this.#dutyOf(now, way, calls, peer)) ?? {};
+      // A NAT may let a probe in only just after the peer was heard.
+      const isOpen =
+        judge.answers > 0 && (peer.numbered ? now - judge.heardAt <= REST_MS : judge.overdue === 0);
+      const begins = isOpen && (!way.saves || budget.spares || path.size.passes === undefined);
+      for (const probe of path.size.due(now, path.totals.sized, begins))
+        probes.push({ ...probe, path: path.number, target: 'current' });
+      for (const target of targets) probes.push({ path: path.number, size: SMALLEST_PROBE, ticket, target });
+    }
+    return [...probes, ...this.#trains(now, largest)];
   }
 
   #trains(now: number, size: number): Probe[] {
@@ -227,15 +360,15 @@ export class Steering {
       this.#traffic = { at: now, bytes, heavy };
     }
     if (this.#bulk.length < 2) return [];
-    return this.#bulk.flatMap(({ path: { number, totals }, watch, scout }) => {
+    return this.#bulk.flatMap(({ path: { number, totals }, judge, scout }) => {
       const facts = {
         wanted: this.#traffic.heavy,
         hasCalls: number === this.calls,
-        rtt: watch.delay ?? 0,
+        rtt: judge.delay ?? 0,
         size,
       };
       const { cars = 0, ticket = 0 } = scout.due(now, totals, facts) ?? {};
-      return Array.from({ length: cars }, () => ({ path: number, size, ticket, toConfigured: false }));
+      return Array.from({ length: cars }, () => ({ path: number, size, ticket, target: 'current' as const }));
     });
   }
 }

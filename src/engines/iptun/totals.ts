@@ -1,5 +1,4 @@
-/** Decodes the counters of the native threads (native/tunnel/loop.cc, Loop::Read). All integers are u64, little-endian. */
-import { addressText } from '../../native/sockaddr.ts';
+/** The counters of the native threads. They arrive by name, and only when they have changed (native/tunnel/readings.h). */
 
 /** Added to a probe's ticket, these name its kind (native/tunnel/path.h). A probe without either tests a size. */
 export const ECHO = 2 ** 48;
@@ -24,7 +23,12 @@ export interface PathTotals {
   readonly train: number;
   readonly cars: number;
   readonly trainUs: number;
-  readonly endpoint: { readonly address: string; readonly port: number } | undefined;
+  /** The errno of the last echo, or 0. It is EAGAIN also while the socket's queue does not drain. */
+  readonly sendError: number;
+  /** 1 while it sends from another port than the tunnel's, and while any of its ends differs from the configured ones. */
+  readonly onFreshPort: number;
+  readonly roams: number;
+  readonly endpoint: { readonly address: string; readonly port: number } | null;
 }
 
 export const NO_TOTALS: PathTotals = {
@@ -42,7 +46,10 @@ export const NO_TOTALS: PathTotals = {
   train: 0,
   cars: 0,
   trainUs: 0,
-  endpoint: undefined,
+  sendError: 0,
+  onFreshPort: 0,
+  roams: 0,
+  endpoint: null,
 };
 
 /** The sum over all paths that a peer has had. */
@@ -66,93 +73,40 @@ export interface PeerTotals {
   readonly refused: number;
   readonly congested: number;
   readonly undelivered: number;
-  readonly tooBig: number;
-  readonly tunFaults: number;
-  /** The peer says it opens AEGIS-128L. */
-  readonly opensAegis: boolean;
-  readonly answers: number;
+  /** 1 if the peer's newest datagram says that it opens AEGIS-128L, and that it answers probes. */
+  readonly opensAegis: number;
+  readonly answersProbes: number;
   readonly paths: readonly PathTotals[];
   /** Datagrams by id of the key. */
   readonly sent: ReadonlyMap<number, number>;
   readonly received: ReadonlyMap<number, number>;
 }
 
-export interface Totals {
+type KeyCounts = readonly (readonly [keyId: number, datagrams: number])[];
+
+/** The first reading of a peer or a path has all of its counters. */
+export type PeerReading = Partial<Omit<PeerTotals, 'paths' | 'sent' | 'received'>> & {
+  readonly id: number;
+  readonly paths?: readonly (Partial<PathTotals> & { readonly number: number })[];
+  readonly sent?: KeyCounts;
+  readonly received?: KeyCounts;
+};
+
+export interface Reading {
   readonly foreign: number;
   readonly unknown: number;
   readonly forged: number;
-  /** Those that have changed since the last reading, or came with a snapshot since. */
-  readonly peers: readonly PeerTotals[];
+  readonly peers: readonly PeerReading[];
 }
 
-export function decodeTotals(bytes: Buffer): Totals {
-  let at = 0;
-  const next = (): number => {
-    const value = bytes.readBigInt64LE(at);
-    at += 8;
-    return Number(value);
-  };
-  const keys = (): ReadonlyMap<number, number> => {
-    const found = new Map<number, number>();
-    for (let left = next(); left > 0; left -= 1) found.set(next(), next());
-    return found;
-  };
-  const endpoint = (): PathTotals['endpoint'] => {
-    const port = next();
-    const raw = bytes.subarray(at, at + 16);
-    at += 16;
-    if (port === 0) return undefined;
-    const mapped = raw.subarray(0, 12).equals(MAPPED);
-    return { address: addressText(mapped ? raw.subarray(12) : raw), port };
-  };
-  const path = (): PathTotals => ({
-    number: next(),
-    sentPackets: next(),
-    sentDatagrams: next(),
-    sentWireBytes: next(),
-    receivedDatagrams: next(),
-    receivedWireBytes: next(),
-    receivedLoads: next(),
-    sized: next(),
-    echoes: next(),
-    echoed: next(),
-    rttUs: next(),
-    train: next(),
-    cars: next(),
-    trainUs: next(),
-    endpoint: endpoint(),
-  });
-  const foreign = next();
-  const unknown = next();
-  const forged = next();
-  const peers: PeerTotals[] = [];
-  for (let left = next(); left > 0; left -= 1) {
-    peers.push({
-      id: next(),
-      sentBytes: next(),
-      droppedUnready: next(),
-      droppedSocket: next(),
-      droppedLimit: next(),
-      droppedLine: next(),
-      receivedPackets: next(),
-      receivedBytes: next(),
-      lost: next(),
-      replayed: next(),
-      forged: next(),
-      malformed: next(),
-      refused: next(),
-      congested: next(),
-      undelivered: next(),
-      tooBig: next(),
-      tunFaults: next(),
-      opensAegis: next() === 1,
-      answers: next(),
-      paths: Array.from({ length: next() }, path),
-      sent: keys(),
-      received: keys(),
-    });
+/** A path without a change keeps its object. */
+export function updated(before: PeerTotals | undefined, reading: PeerReading): PeerTotals {
+  const paths = [...(before?.paths ?? [])];
+  for (const path of reading.paths ?? []) {
+    const at = paths.findIndex(({ number }) => number === path.number);
+    paths[at < 0 ? paths.length : at] = { ...(paths[at] ?? NO_TOTALS), ...path };
   }
-  return { foreign, unknown, forged, peers };
+  const keys = (name: 'sent' | 'received') =>
+    before && !reading[name] ? before[name] : new Map(reading[name]);
+  return { ...(before as PeerTotals), ...reading, paths, sent: keys('sent'), received: keys('received') };
 }
-
-const MAPPED = Buffer.from('00000000000000000000ffff', 'hex');

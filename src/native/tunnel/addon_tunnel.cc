@@ -51,16 +51,17 @@ int64_t Name(int slot, uint32_t peer, const std::string& name) {
   return loop ? 0 : -ENOENT;
 }
 
-// tunnelProbe(slot, peer, path, size, ticket, toConfigured): 0 or -errno.
-int64_t Probe(int slot, uint32_t peer, uint8_t path, uint16_t size, uint64_t ticket, bool to_configured) {
+// tunnelProbe(slot, peer, path, size, ticket, target): 0 or -errno.
+int64_t Probe(int slot, uint32_t peer, uint8_t path, uint16_t size, uint64_t ticket, uint8_t target) {
+  if (target > static_cast<uint8_t>(tunnel::Target::kFresh)) return -EINVAL;
   const auto loop = Loops::Find(slot);
-  return loop && loop->Probe(peer, path, size, ticket, to_configured) ? 0 : -ENOENT;
+  return loop && loop->Probe(peer, path, size, ticket, static_cast<tunnel::Target>(target)) ? 0 : -ENOENT;
 }
 
-// tunnelRead(slot, bytes): the length of the totals, which `bytes` holds only when it is that long.
-int64_t Read(int slot, Bytes bytes) {
+// tunnelRead(slot): the counters that have changed (readings.h), or null in JSON.
+std::string Read(int slot) {
   const auto loop = Loops::Find(slot);
-  return loop ? static_cast<int64_t>(loop->Read(bytes.data, bytes.length)) : -ENOENT;
+  return loop ? loop->Read() : "null";
 }
 
 std::string TakeUsage(int slot) {

@@ -27,8 +27,8 @@ Pace PaceOf(const Limit& limit) {
 
 }  // namespace
 
-Egress::Egress(int socket, bool aegis, size_t number, std::deque<TableSlot>* slots)
-    : number_(number), slots_(*slots), sender_(socket, aegis, number), pacer_(&sender_, number, slots) {}
+Egress::Egress(bool aegis, size_t number, std::deque<TableSlot>* slots)
+    : number_(number), slots_(*slots), sender_(aegis, number), pacer_(&sender_, number, slots) {}
 
 Egress::~Egress() {
   if (epoll_ >= 0) close(epoll_);
@@ -57,8 +57,6 @@ void Egress::Adopt() {
 
 void Egress::Abandon(const PeerEntry& entry) {
   epoll_ctl(epoll_, EPOLL_CTL_DEL, entry.tun->queue(number_), nullptr);
-  // All queues of a device fail together.
-  if (number_ == 0) Add(entry.peer->totals.tun_faults, 1);
 }
 
 void Egress::Run() {

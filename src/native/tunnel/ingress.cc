@@ -11,26 +11,32 @@
 
 namespace arctic::tunnel {
 
-Ingress::Ingress(int socket, bool aegis, SocketTotals* totals, TableSlot* egress, std::deque<Delivery>* deliveries)
-    : socket_(socket), aegis_(aegis), totals_(totals), egress_(egress), deliveries_(*deliveries), buffers_(kSlots * kBuffer) {
+Ingress::Ingress(Ports* ports, bool aegis, SocketTotals* totals, TableSlot* egress, std::deque<Delivery>* deliveries)
+    : ports_(*ports), aegis_(aegis), totals_(totals), egress_(egress), deliveries_(*deliveries), buffers_(kSlots * kBuffer) {
   for (size_t slot = kSlots; slot-- > 0;) free_.push_back(slot);
 }
 
 void Ingress::Run() {
-  pollfd watched[2] = {{socket_, POLLIN, 0}, {slot.fd(), POLLIN, 0}};
+  pollfd watched[3] = {{ports_.first(), POLLIN, 0}, {slot.fd(), POLLIN, 0}, {ports_.fresh(), POLLIN, 0}};
   size_t turns = 0;
   while (!slot.stopped()) {
-    if (sleeps_.Wait(-1, [&](int most) { return poll(watched, 2, most); }) < 0 && errno != EINTR) return;
+    if (sleeps_.Wait(-1, [&](int most) { return poll(watched, 3, most); }) < 0 && errno != EINTR) return;
     if ((watched[1].revents & POLLIN) != 0) slot.Drain();
     slot.Take(&table_);
-    if ((watched[0].revents & (POLLIN | POLLERR)) == 0) continue;
+    bool fresh = (watched[2].revents & POLLIN) != 0;
+    if ((watched[0].revents & (POLLIN | POLLERR)) == 0 && !fresh) continue;
     frames_since_sleep_ = 0;
     do {
-      Receive();
+      // Under a backlog the ports take turns at the free slots.
+      const bool fresh_first = turns % 2 == 0;
+      if (!fresh_first) Receive(nullptr);
+      if (std::exchange(fresh, true)) ports_.EachReadable([this](const auto& socket) { Receive(socket); });
+      if (fresh_first) Receive(nullptr);
+      turns += 1;
       Work();
       usage.Commit();
       // Wake-ups are expensive, and a backlog means that this thread is the bottleneck: one for each turn.
-      if (!deliveries_.empty()) deliveries_[turns++ % deliveries_.size()].Wake();
+      if (!deliveries_.empty()) deliveries_[turns % deliveries_.size()].Wake();
       entry_ = nullptr;
       slot.Take(&table_);
     } while (!waiting_.empty() && !slot.stopped());
@@ -38,7 +44,8 @@ void Ingress::Run() {
   }
 }
 
-void Ingress::Receive() {
+void Ingress::Receive(const std::shared_ptr<Socket>& fresh) {
+  const int socket = fresh ? fresh->fd : ports_.first();
   mmsghdr headers[kBatch];
   UdpEnvelope envelopes[kBatch];
   size_t overtaken = 0;
@@ -46,7 +53,7 @@ void Ingress::Receive() {
     const size_t room = std::min(kBatch, free_.size());
     for (size_t i = 0; i < room; ++i)
       headers[i] = {envelopes[i].ToReceive(buffers_.data() + free_[free_.size() - 1 - i] * kBuffer, kBuffer), 0};
-    const int got = recvmmsg(socket_, headers, static_cast<unsigned>(room), MSG_DONTWAIT, nullptr);
+    const int got = recvmmsg(socket, headers, static_cast<unsigned>(room), MSG_DONTWAIT, nullptr);
     if (got <= 0) return;
     const size_t count = static_cast<size_t>(got);
     size_t taken[kBatch];
@@ -55,7 +62,7 @@ void Ingress::Receive() {
       free_.pop_back();
     }
     for (size_t i = 0; i < count; ++i) {
-      const UdpArrival& message = messages_[taken[i]] = envelopes[i].Received(&headers[i]);
+      const Message& message = messages_[taken[i]] = {envelopes[i].Received(&headers[i]), fresh};
       if ((headers[i].msg_hdr.msg_flags & MSG_TRUNC) != 0) {
         Add(totals_->foreign, 1);
         free_.push_back(taken[i]);
@@ -95,7 +102,7 @@ void Ingress::Work() {
 }
 
 size_t Ingress::Datagrams(size_t at, bool overtaking) {
-  const UdpArrival& message = messages_[at];
+  const Message& message = messages_[at];
   uint8_t* bytes = buffers_.data() + at * kBuffer;
   size_t others = 0;
   for (size_t i = 0; i < message.length; i += message.segment) {
@@ -130,7 +137,7 @@ bool Ingress::MayOpen(const uint8_t* bytes, size_t length) {
   return false;
 }
 
-void Ingress::Datagram(uint8_t* bytes, size_t length, const UdpArrival& arrival) {
+void Ingress::Datagram(uint8_t* bytes, size_t length, const Message& arrival) {
   DatagramHeader header;
   if (!Known(bytes, length, &header)) return;
   const auto [begin, end] = table_->receiving.equal_range(header.index);
@@ -171,10 +178,11 @@ void Ingress::Datagram(uint8_t* bytes, size_t length, const UdpArrival& arrival)
       entry.peer->opens_aegis.store((header.flags & kCanAegis) != 0, std::memory_order_relaxed);
       entry.peer->answers_probes.store((header.flags & kCanAnswer) != 0, std::memory_order_relaxed);
       entry.peer->gives_receipts.store((header.flags & kGivesReceipts) != 0, std::memory_order_relaxed);
-      if (follows) path.Follow(arrival.path, socket_);
+      // Version 1.4 answers no probe, but its next datagram comes to the port that has reached it.
+      if (follows) path.Follow(arrival.path, arrival.fresh, (header.flags & (kAnswer | kCanAnswer)) != kCanAnswer);
     }
-    if ((header.flags & kProbe) != 0) return OnProbe(entry, header, arrival.path, bytes + kHeaderLength, text);
-    if ((header.flags & kAnswer) != 0) return OnAnswer(entry, header.flags, bytes + kHeaderLength, text);
+    if ((header.flags & kProbe) != 0) return OnProbe(entry, header, arrival, bytes + kHeaderLength, text);
+    if ((header.flags & kAnswer) != 0) return OnAnswer(entry, header, arrival, bytes + kHeaderLength, text);
     if (!entry.tun || text == 0) return;
     AddAlone(path.received_loads, 1);
     if (entry_ != &entry) unpacker_.Flush();
@@ -187,13 +195,15 @@ void Ingress::Datagram(uint8_t* bytes, size_t length, const UdpArrival& arrival)
   }
 }
 
-void Ingress::OnProbe(const PeerEntry& entry, const DatagramHeader& header, const UdpPath& from, const uint8_t* text, size_t length) {
+void Ingress::OnProbe(const PeerEntry& entry, const DatagramHeader& header, const Message& arrival, const uint8_t* text, size_t length) {
   Signal answer{0, kAnswer, kOverhead + kTicketLength, length < kTicketLength ? 0 : Load64(text)};
   const Path* listed = header.path == 0 ? nullptr : entry.Find(path::Turned(header.path));
   if (listed != nullptr) answer.path = listed->number;
-  else if (header.path != 0) answer.to = from;
+  else if (header.path != 0) answer.to = Ends{arrival.path, arrival.fresh};
   // A peer that cannot tell paths apart follows every datagram, so its answer takes the path in use.
   else if (!entry.numbered) answer.path = entry.paths[entry.calls].path->number;
+  // The path has just followed the probe. The peer's next datagram may come from another port, at which it hears nothing.
+  if (!answer.to) answer.to = entry.Find(answer.path)->ends();
   answer.flag |= header.flags & kReceipt;
   if ((header.flags & kReceipt) != 0 || (answer.ticket & kTrain) != 0) {
     if (length < kTicketLength) return Add(entry.peer->totals.malformed, 1);
@@ -205,15 +215,17 @@ void Ingress::OnProbe(const PeerEntry& entry, const DatagramHeader& header, cons
   egress_->Wake();
 }
 
-void Ingress::OnAnswer(const PeerEntry& entry, uint8_t flags, const uint8_t* text, size_t length) {
+void Ingress::OnAnswer(const PeerEntry& entry, const DatagramHeader& header, const Message& arrival, const uint8_t* text, size_t length) {
   const uint64_t ticket = length < kTicketLength ? 0 : Load64(text);
   const auto number = static_cast<PathNumber>(ticket >> kPathShift);
   Path* path = entry.Find(number);
   Receipt receipt;
   const bool whole = ReadReceipt(text, length, &receipt);
-  if ((flags & kReceipt) == 0) {
-    Add(entry.peer->answers, 1);
-    if (path != nullptr) path->answers.OnAnswer(OnPath(number, ticket), Microseconds(MonotonicNanoseconds()), receipt.arrived_us);
+  if ((header.flags & kReceipt) == 0) {
+    if (path == nullptr) return;
+    // Without a number the answer may have returned on the path in use, and then says nothing about another one's port.
+    if (header.path == 0 && number != 0 && (arrival.fresh || path == entry.paths[entry.calls].path.get())) path->FollowPort(arrival.fresh);
+    path->answers.OnAnswer(OnPath(number, ticket), Microseconds(MonotonicNanoseconds()), receipt.arrived_us);
   } else if (!whole) {
     Add(entry.peer->totals.malformed, 1);
   } else if (path != nullptr) {

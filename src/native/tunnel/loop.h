@@ -21,20 +21,17 @@
 #include "delivery.h"
 #include "flows.h"
 #include "pacer.h"
+#include "ports.h"
+#include "readings.h"
 #include "sender.h"
 #include "table_slot.h"
 
 namespace arctic::tunnel {
 
-struct SocketTotals {
-  // Datagrams that are none of ours, name no key we hold, or do not open.
-  std::atomic<uint64_t> foreign{0}, unknown{0}, forged{0};
-};
-
 class Egress {
  public:
   // `slots`: of all egress threads, by number.
-  Egress(int socket, bool aegis, size_t number, std::deque<TableSlot>* slots);
+  Egress(bool aegis, size_t number, std::deque<TableSlot>* slots);
   ~Egress();
   void Run();
   Usage& usage() { return sender_.usage; }
@@ -78,7 +75,7 @@ class Egress {
 
 class Ingress : private Receiver {
  public:
-  Ingress(int socket, bool aegis, SocketTotals* totals, TableSlot* egress, std::deque<Delivery>* deliveries);
+  Ingress(Ports* ports, bool aegis, SocketTotals* totals, TableSlot* egress, std::deque<Delivery>* deliveries);
   void Run();
   TableSlot slot;
   Usage usage;
@@ -96,15 +93,20 @@ class Ingress : private Receiver {
   // Frames that this thread writes itself after a sleep: waking a delivery thread takes longer than so few writes.
   static constexpr size_t kMostDirect = 4;
 
-  // Takes what the socket has while there is room, and delivers what may overtake.
-  void Receive();
+  struct Message : UdpArrival {
+    // Null for the tunnel's port.
+    std::shared_ptr<Socket> fresh{};
+  };
+
+  // Takes what the socket has while there is room, and delivers what may overtake. Null: the socket of the tunnel's port.
+  void Receive(const std::shared_ptr<Socket>& fresh);
   // Delivers of what waits.
   void Work();
   // Delivers the datagrams of one kind; answers how many are of the other.
   size_t Datagrams(size_t slot, bool overtaking);
-  void Datagram(uint8_t* bytes, size_t length, const UdpArrival& arrival);
-  void OnProbe(const PeerEntry& entry, const DatagramHeader& header, const UdpPath& from, const uint8_t* text, size_t length);
-  void OnAnswer(const PeerEntry& entry, uint8_t flags, const uint8_t* text, size_t length);
+  void Datagram(uint8_t* bytes, size_t length, const Message& arrival);
+  void OnProbe(const PeerEntry& entry, const DatagramHeader& header, const Message& arrival, const uint8_t* text, size_t length);
+  void OnAnswer(const PeerEntry& entry, const DatagramHeader& header, const Message& arrival, const uint8_t* text, size_t length);
   // Whether it is a datagram of ours under a receiver index we gave; counted when not.
   bool Known(const uint8_t* bytes, size_t length, DatagramHeader* header);
   // Whether it is worth a look at its tag: known, and no replay. Counted when not.
@@ -114,7 +116,7 @@ class Ingress : private Receiver {
   void Deliver(const Packet& first, const iovec* parts, int count, size_t packets, size_t bytes) override;
 
   ShortSleeps sleeps_;
-  int socket_;
+  Ports& ports_;
   bool aegis_;
   SocketTotals* totals_;
   TableSlot* egress_;
@@ -126,11 +128,14 @@ class Ingress : private Receiver {
   Use use_;
   Unpacker unpacker_{this};
   std::vector<uint8_t> buffers_;
-  std::array<UdpArrival, kSlots> messages_{};
+  std::array<Message, kSlots> messages_{};
   // The slots that are free, and those that wait in the order of their arrival.
   std::vector<size_t> free_;
   std::deque<size_t> waiting_;
 };
+
+// Where a probe goes: by the ends that its path follows, to the configured endpoint, or there from a fresh port.
+enum class Target : uint8_t { kCurrent, kConfigured, kFresh };
 
 // All threads over one bound UDP socket, of which it holds its own descriptor.
 class Loop {
@@ -144,20 +149,20 @@ class Loop {
   bool SetPolicy(uint32_t id, const uint8_t* bytes, size_t length) { return builder_.SetPolicy(id, bytes, length); }
   void DropPolicy(uint32_t id) { builder_.DropPolicy(id); }
   void Name(uint32_t peer, std::string name) { builder_.Name(peer, std::move(name)); }
-  // Sends a probe (see Signal), perhaps to the configured endpoint. False when the peer or the path is not known.
-  bool Probe(uint32_t peer, PathNumber path, uint16_t size, uint64_t ticket, bool to_configured);
-  // Counters of the socket, and of the peers whose counters are others than at the last call or that came with a snapshot since, in the layout
-  // of src/engines/iptun/totals.ts; answers the bytes needed. When there is less room the next call answers for the same peers.
-  size_t Read(uint8_t* to, size_t room);
+  // Sends a probe (see Signal). False when the peer or the path is not known, or no fresh port can be opened.
+  bool Probe(uint32_t peer, PathNumber path, uint16_t size, uint64_t ticket, Target target);
+  // The counters that have changed since the last call, as JSON.
+  std::string Read() { return readings_.Take(totals_, builder_.known()); }
   // The payload since the last call, as JSON.
   std::string TakeUsage();
 
  private:
   void Publish(const std::shared_ptr<const Table>& table);
 
-  int socket_ = -1;
+  std::unique_ptr<Ports> ports_;
   bool running_ = false;
   SocketTotals totals_;
+  Readings readings_;
   TableBuilder builder_;
   std::deque<TableSlot> egress_slots_;
   std::deque<Egress> egress_;
@@ -173,8 +178,5 @@ class Loop {
 // The descriptor of a multi-queue device is detached, and serves only for writing. A write to an attached queue would move the
 // flow's other direction to that queue, ahead of its waiting packets.
 int PrepareTun(int fd);
-
-// Readies a bound UDP socket: GRO, ECN, local addresses, path MTU discovery. 0 or -errno.
-int PrepareSocket(int fd);
 
 }  // namespace arctic::tunnel

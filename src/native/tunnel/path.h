@@ -1,5 +1,5 @@
 // One way to a peer, with all that the threads keep for it. Every peer has path 0. The engine judges the paths by their counts
-// (src/engines/iptun/steering.ts), and names in each table those that carry packets.
+// (src/engines/iptun/judge.ts), and names in each table those that carry packets.
 #pragma once
 
 #include <array>
@@ -7,11 +7,13 @@
 #include <memory>
 #include <mutex>
 #include <utility>
+#include <vector>
 
 #include "../base/udp_path.h"
 #include "datagram.h"
 #include "gauge.h"
 #include "shaper.h"
+#include "socket.h"
 
 namespace arctic::tunnel {
 
@@ -85,10 +87,20 @@ class Answers {
   uint32_t train_began_ = 0;
 };
 
+// The addresses and ports of a path. One end always has the tunnel's port, so counters and firewalls recognise every datagram.
+struct Ends : UdpPath {
+  bool SameRemote(const UdpPath& other) const {
+    return remote.sin6_port == other.remote.sin6_port && IN6_ARE_ADDR_EQUAL(&remote.sin6_addr, &other.remote.sin6_addr);
+  }
+
+  // The socket of a fresh port (ports.h). Null for the tunnel's port.
+  std::shared_ptr<Socket> fresh{};
+};
+
 class Path {
  public:
-  Path(PathNumber number, std::shared_ptr<line::Ledger> ledger, size_t keeper)
-      : number(number), line(std::move(ledger), keeper) {}
+  Path(PathNumber number, std::shared_ptr<Socket> socket, std::shared_ptr<line::Ledger> ledger, size_t keeper)
+      : number(number), socket(std::move(socket)), line(std::move(ledger), keeper) {}
 
   Count sent() const { return {sent_datagrams.load(std::memory_order_relaxed), sent_bytes.load(std::memory_order_relaxed)}; }
   Count received() const {
@@ -96,35 +108,69 @@ class Path {
   }
 
   // The remote port is 0 while no endpoint is known.
-  UdpPath ends(bool configured = false) const {
+  Ends ends(bool configured = false) const {
     std::lock_guard<std::mutex> guard(mutex_);
-    return configured ? configured_ : ends_;
+    return configured ? Ends{configured_} : ends_;
   }
   // `mark`: 0 for that of the socket.
   void Configure(const sockaddr_in6& endpoint, uint32_t mark) {
     std::lock_guard<std::mutex> guard(mutex_);
-    ends_ = configured_ = {endpoint, {}, false, mark};
+    configured_ = {endpoint, {}, false, mark};
+    ends_ = {configured_};
+    moves += 1;
   }
-  void Follow(const UdpPath& seen, int socket) {
+  // The ends for a probe from a fresh port. The port of the last try closes, unless the path has moved there.
+  Ends Try(std::shared_ptr<Socket> fresh) {
     std::lock_guard<std::mutex> guard(mutex_);
-    ends_.Follow(seen, socket);
+    tried_ = std::move(fresh);
+    return {configured_, tried_};
+  }
+  // Takes the ends of an authenticated datagram. Any datagram returns the path to the tunnel's port, but only an `answer` moves
+  // it to the port that it tries. So the tunnel's port wins where both work.
+  void Follow(const UdpPath& seen, const std::shared_ptr<Socket>& fresh, bool answer) {
+    std::lock_guard<std::mutex> guard(mutex_);
+    if (fresh == ends_.fresh && ends_.SameRemote(seen) && IN6_ARE_ADDR_EQUAL(&ends_.local, &seen.local)) return;
+    if (fresh && fresh != ends_.fresh && !(answer && fresh == tried_)) return;
+    ends_.Follow(seen, socket->fd);
+    ends_.fresh = fresh;
+    moves += 1;
+  }
+  // The same for an answer that has no number of this path, and thus proves only the port.
+  void FollowPort(const std::shared_ptr<Socket>& fresh) {
+    std::lock_guard<std::mutex> guard(mutex_);
+    if (fresh == ends_.fresh || (fresh && fresh != tried_)) return;
+    ends_ = {configured_, fresh};
+    moves += 1;
   }
   void Unpin() {
     std::lock_guard<std::mutex> guard(mutex_);
-    ends_ = ends_.Unpinned();
+    ends_ = {ends_.Unpinned(), ends_.fresh};
+    moves += 1;
   }
 
   const PathNumber number;
+  // It sends from the tunnel's port.
+  const std::shared_ptr<Socket> socket;
   Line line;
   Answers answers;
   std::atomic<uint64_t> sent_packets{0}, sent_datagrams{0}, sent_bytes{0}, unsegmented_until_ns{0};
+  // The errno of the last echo, or 0. It is EAGAIN also while the socket's queue does not drain.
+  std::atomic<uint64_t> send_error{0};
+  // The first egress thread's: the bytes in that queue at the last echo, and the echoes in a row at which they had not fallen.
+  int queued = 0, undrained = 0;
+  // Counts the changes of the ends.
+  std::atomic<uint64_t> moves{0};
+  // For readings.h.
+  std::vector<uint64_t> last_read;
   // The ingress thread's cache line. A load is a datagram with records.
   alignas(64) std::atomic<uint64_t> received_datagrams{0};
   std::atomic<uint64_t> received_bytes{0}, received_loads{0};
 
  private:
   alignas(64) mutable std::mutex mutex_;
-  UdpPath ends_, configured_;
+  Ends ends_;
+  UdpPath configured_;
+  std::shared_ptr<Socket> tried_;
 };
 
 }  // namespace arctic::tunnel

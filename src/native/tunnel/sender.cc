@@ -1,7 +1,9 @@
 #include "sender.h"
 
 #include <errno.h>
+#include <linux/sockios.h>
 #include <string.h>
+#include <sys/ioctl.h>
 
 #include "../base/byte_order.h"
 #include "clock.h"
@@ -13,6 +15,19 @@ namespace {
 constexpr size_t kMostSegments = 64;
 constexpr size_t kMostRun = 65000;
 constexpr size_t kMostRuns = 64;
+// A busy queue that drains is shorter than before at one of so many echoes.
+constexpr int kUndrainedEchoes = 8;
+
+int SocketOf(const Path& path, const Ends& ends) { return (ends.fresh ? ends.fresh : path.socket)->fd; }
+
+// Call it before each echo. True if the path's packets stay in the queue of this host's interface.
+bool IsStalled(Path& path) {
+  int queued = 0;
+  ioctl(SocketOf(path, path.ends()), SIOCOUTQ, &queued);
+  path.undrained = queued > 0 && queued >= path.queued ? std::min(path.undrained + 1, kUndrainedEchoes) : 0;
+  path.queued = queued;
+  return path.undrained == kUndrainedEchoes;
+}
 
 }  // namespace
 
@@ -75,20 +90,23 @@ void Sender::Send(const PeerEntry& entry, Path& path, const Signal& signal) {
     Store64(text, OnPath(is_probe ? path.number : 0, signal.ticket));
   }
   if (is_echo) path.answers.OnProbe(signal.ticket, Microseconds(MonotonicNanoseconds()));
-  Flush(signal.to ? &*signal.to : nullptr);
+  if (!is_echo || signal.to) return Flush(signal.to ? &*signal.to : nullptr);
+  error_ = IsStalled(path) ? EAGAIN : 0;
+  Flush();
+  path.send_error = static_cast<uint64_t>(error_);
 }
 
-void Sender::Flush(const UdpPath* to) {
+void Sender::Flush(const Ends* to) {
   const auto& datagrams = packer_.datagrams();
   if (datagrams.empty()) return;
   usage.Commit();
   const PeerEntry& entry = *entry_;
   Totals& totals = entry.peer->totals;
   // Probes go on while an uplink is gone, and are no lost traffic.
-  const bool counts = packets_ > 0 || path_->number == 0;
+  const bool counts = packets_ > 0;
   Add(path_->sent_packets, std::exchange(packets_, 0));
   Add(totals.sent_bytes, std::exchange(bytes_, 0));
-  const UdpPath ends = to != nullptr ? *to : path_->ends();
+  const Ends ends = to != nullptr ? *to : path_->ends();
   const PathNumber number = entry.numbered ? path_->number : 0;
   SendKey* key = entry.send.get();
   SendCounter* counter = key == nullptr || ends.remote.sin6_port == 0 ? nullptr : key->counters[IndexOf(number)].get();
@@ -112,7 +130,7 @@ void Sender::Flush(const UdpPath* to) {
     header.counter += 1;
   }
   if (sealed) {
-    const size_t refused = SendRuns(ends);
+    const size_t refused = SendRuns(SocketOf(*path_, ends), ends);
     if (refused > 0 && counts) Add(totals.dropped_socket, refused);
     Add(path_->sent_datagrams, datagrams.size());
     Add(path_->sent_bytes, bytes);
@@ -124,7 +142,7 @@ void Sender::Flush(const UdpPath* to) {
   packer_.Start(entry.most_text);
 }
 
-size_t Sender::SendRuns(const UdpPath& ends) {
+size_t Sender::SendRuns(int socket, const UdpPath& ends) {
   const auto& datagrams = packer_.datagrams();
   const bool segments = path_->unsegmented_until_ns == 0 || MonotonicNanoseconds() >= path_->unsegmented_until_ns;
   mmsghdr messages[kMostRuns];
@@ -154,7 +172,7 @@ size_t Sender::SendRuns(const UdpPath& ends) {
     }
     size_t sent = 0;
     while (sent < made) {
-      const int done = sendmmsg(socket_, messages + sent, static_cast<unsigned>(made - sent), MSG_NOSIGNAL);
+      const int done = sendmmsg(socket, messages + sent, static_cast<unsigned>(made - sent), MSG_NOSIGNAL);
       if (done > 0) {
         sent += static_cast<size_t>(done);
         continue;
@@ -164,24 +182,28 @@ size_t Sender::SendRuns(const UdpPath& ends) {
       const Run& run = runs[sent];
       if (error == EIO) path_->unsegmented_until_ns = MonotonicNanoseconds() + kUnsegmentedUs * 1000;
       const bool too_big = error == EMSGSIZE || (error == EINVAL && run.count > 1);
-      if (too_big) Add(entry_->peer->totals.too_big, 1);
       // A run that does not fit the path, or a route that cannot segment: each by itself, cut by the kernel where it must.
-      if (ends.LostLocal(error) || (run.count > 1 && (too_big || error == EIO)))
-        refused += SendSingly(ends, run.first, run.count);
-      else
+      if (ends.LostLocal(error) || (run.count > 1 && (too_big || error == EIO))) {
+        refused += SendSingly(socket, ends, run.first, run.count);
+      } else {
         refused += run.count;
+        error_ = error;
+      }
       sent += 1;
     }
   }
   return refused;
 }
 
-size_t Sender::SendSingly(UdpPath ends, size_t first, size_t count) {
+size_t Sender::SendSingly(int socket, UdpPath ends, size_t first, size_t count) {
   const bool pinned = ends.pinned;
   size_t refused = 0;
   for (size_t i = first; i < first + count; ++i) {
     const Packer::Datagram& datagram = packer_.datagrams()[i];
-    if (SendUdp(socket_, &ends, packer_.at(datagram.offset), datagram.text + kOverhead, 0, datagram.tos) != 0) refused += 1;
+    const int error = SendUdp(socket, &ends, packer_.at(datagram.offset), datagram.text + kOverhead, 0, datagram.tos);
+    if (error == 0) continue;
+    refused += 1;
+    error_ = error;
   }
   if (pinned && !ends.pinned) path_->Unpin();
   return refused;

@@ -9,7 +9,7 @@ namespace arctic::tunnel {
 
 class Sender {
  public:
-  Sender(int socket, bool aegis, size_t thread) : socket_(socket), aegis_(aegis), thread_(thread) {}
+  Sender(bool aegis, size_t thread) : aegis_(aegis), thread_(thread) {}
 
   // Sets the path and the flags of the next packets. Waiting packets with others leave first. Flush before the table changes.
   void Aim(const PeerEntry& entry, Path& path, uint8_t flags) {
@@ -26,7 +26,7 @@ class Sender {
   void Append(const Segmenter& segments, const uint8_t* whole, Use use);
   void Append(const Shaper::Queued& packet);
   // `to`: instead of the endpoint that the path follows.
-  void Flush(const UdpPath* to = nullptr);
+  void Flush(const Ends* to = nullptr);
   void Send(const PeerEntry& entry, Path& path, const Signal& signal);
 
   Usage usage;
@@ -36,15 +36,16 @@ class Sender {
   uint8_t* Room(size_t length, bool needs_csum, uint8_t tos);
   void NoteUsage(Use use, const uint8_t* packet, size_t length);
   // These answer how many datagrams the socket has refused.
-  size_t SendRuns(const UdpPath& ends);
-  size_t SendSingly(UdpPath ends, size_t first, size_t count);
+  size_t SendRuns(int socket, const UdpPath& ends);
+  size_t SendSingly(int socket, UdpPath ends, size_t first, size_t count);
 
-  const int socket_;
   const bool aegis_;
   const size_t thread_;
   const PeerEntry* entry_ = nullptr;
   Path* path_ = nullptr;
   uint8_t flags_ = 0;
+  // The errno of the last datagram that a socket has refused.
+  int error_ = 0;
   Packer packer_;
   // The packets in `packer_`. The threads share the totals, so each adds to them once a send.
   size_t packets_ = 0, bytes_ = 0;

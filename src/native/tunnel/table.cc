@@ -67,7 +67,7 @@ size_t TableBuilder::List(PathNumber number, Known* known) const {
   while (at < known->paths.size() && known->paths[at].path->number != number) at += 1;
   if (at == known->paths.size()) {
     auto ledger = known->name.empty() ? std::make_shared<line::Ledger>() : atlas_->Of(path::NameOf(known->name, number));
-    known->paths.push_back({std::make_shared<Path>(number, std::move(ledger), known->peer->id % threads_)});
+    known->paths.push_back({std::make_shared<Path>(number, open_(), std::move(ledger), known->peer->id % threads_)});
   }
   known->paths[at].listed = true;
   return at;

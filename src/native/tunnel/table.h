@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <ctime>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -106,8 +107,6 @@ struct Totals {
   std::atomic<uint64_t> received_bytes{0};
   alignas(64) std::atomic<int64_t> lost{0};
   std::atomic<uint64_t> replayed{0}, forged{0}, malformed{0}, refused{0}, congested{0}, undelivered{0};
-  // Sends that were larger than the path allows, and TUN devices that failed.
-  std::atomic<uint64_t> too_big{0}, tun_faults{0};
 };
 
 // A datagram without records that waits for the first egress thread.
@@ -119,7 +118,7 @@ struct Signal {
   uint16_t size = 0;
   uint64_t ticket = 0;
   // Instead of the endpoint that the path follows.
-  std::optional<UdpPath> to{};
+  std::optional<Ends> to{};
   // For a receipt: the counts and the time at the probe's arrival.
   Count received{};
   int64_t arrived_at = 0;
@@ -135,8 +134,8 @@ class Peer {
   Strays strays;
   // As its newest datagram says.
   std::atomic<bool> opens_aegis{false}, answers_probes{false}, gives_receipts{false};
-  // How many probes it has answered.
-  std::atomic<uint64_t> answers{0};
+  // For readings.h.
+  std::vector<uint64_t> last_read;
 
   // `paths`: how many the peer has.
   void Queue(const Signal& signal, size_t paths) {
@@ -242,8 +241,13 @@ struct Table {
 // An endpoint is u16 port, 16 bytes address (IPv4 mapped), u32 scope, u32 token. It and the mark take effect with a new token.
 class TableBuilder {
  public:
-  explicit TableBuilder(size_t threads = 1, std::shared_ptr<line::Atlas> atlas = std::make_shared<line::Atlas>())
-      : threads_(threads), atlas_(std::move(atlas)) {}
+  // Gives a new path its socket.
+  using Opener = std::function<std::shared_ptr<Socket>()>;
+
+  explicit TableBuilder(
+      size_t threads = 1, std::shared_ptr<line::Atlas> atlas = std::make_shared<line::Atlas>(),
+      Opener open = [] { return std::make_shared<Socket>(-1); })
+      : threads_(threads), atlas_(std::move(atlas)), open_(std::move(open)) {}
 
   // 0 or -errno: -EINVAL for bytes that are no snapshot or change a key that is in use; then nothing has changed.
   int Build(const uint8_t* bytes, size_t length, std::shared_ptr<const Table>* table);
@@ -265,10 +269,8 @@ class TableBuilder {
     std::unordered_map<uint32_t, std::shared_ptr<SendKey>> sending;
     std::unordered_map<uint32_t, std::shared_ptr<ReceiveKey>> receiving;
     Limits limits;
-    // Digest of the counters that were read last; zero before.
-    uint64_t read = 0;
   };
-  std::unordered_map<uint32_t, Known>& known() { return known_; }
+  const std::unordered_map<uint32_t, Known>& known() const { return known_; }
 
  private:
   struct Endpoint {
@@ -284,6 +286,7 @@ class TableBuilder {
 
   size_t threads_;
   std::shared_ptr<line::Atlas> atlas_;
+  Opener open_;
   std::unordered_map<uint32_t, std::string> names_;
   std::unordered_map<uint32_t, Known> known_;
   std::unordered_map<uint32_t, std::shared_ptr<const Policy>> policies_;

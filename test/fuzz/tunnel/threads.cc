@@ -214,7 +214,6 @@ int main(int argc, char** argv) {
   const int delayer = Bind(&between);
   threads.emplace_back([&] { Delay(delayer, ports, done); });
   const time_t end = time(nullptr) + seconds;
-  std::vector<uint8_t> totals(1 << 16);
   bool has_usage = false;
   const auto has_receipts = [&] { return atlases[0]->Of("peer")->Outgoing(start).at > start; };
   // On a busy machine most probes outlive their key, so the first receipt may need more time.
@@ -224,8 +223,9 @@ int main(int argc, char** argv) {
           Snapshot(epoch % 7 == 6 ? std::vector<int>{-1} : tuns[i], between, static_cast<uint32_t>(i + 1), epoch, epoch % 5 >= 3);
       Require(loops[i].Apply(snapshot.data(), snapshot.size()) == 0, "apply");
       for (const uint64_t kind : {uint64_t{0}, Answers::kEcho, kTrain})
-        loops[i].Probe(1, static_cast<PathNumber>(epoch % 3 * 0x11), static_cast<uint16_t>(epoch * epoch * 13), kind + epoch, epoch % 4 == 0);
-      Require(loops[i].Read(totals.data(), totals.size()) <= totals.size(), "totals");
+        loops[i].Probe(1, static_cast<PathNumber>(epoch % 3 * 0x11), static_cast<uint16_t>(epoch * epoch * 13), kind + epoch,
+                       static_cast<Target>(epoch % 5 % 3));
+      Require(loops[i].Read().back() == '}', "totals");
       if (loops[i].TakeUsage() != "[]") has_usage = true;
     }
     usleep(20000);

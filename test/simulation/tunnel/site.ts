@@ -1,7 +1,7 @@
 /** A site with several lines and its exit, under a virtual clock. The paths' logic is real; the threads are a model of their counts. */
 import { endsOfPath, pathNumber } from '../../../events/net/uplinks.ts';
-import { Liveness } from '../../../src/engines/iptun/liveness.ts';
 import { PeerPaths } from '../../../src/engines/iptun/peer-paths.ts';
+import type { Target } from '../../../src/engines/iptun/prober.ts';
 import { ECHO, NO_TOTALS, type PathTotals, TRAIN } from '../../../src/engines/iptun/totals.ts';
 
 export interface Line {
@@ -12,6 +12,12 @@ export interface Line {
   standby?: boolean;
   /** It drops all that is sent before this time. */
   deadUntil?: number;
+  /** It drops all that this end sends. */
+  deafTo?: Side | undefined;
+  /** It drops longer IP packets. */
+  mtu?: number;
+  /** Its NAT drops the datagrams of the site's own port. */
+  stale?: boolean;
   /** By sender: until when its queue is busy. Lines that share a bottleneck share this object. */
   busy: { site: number; exit: number };
 }
@@ -23,15 +29,17 @@ interface Datagram {
   readonly size: number;
   readonly ticket?: number;
   readonly arrivedAt?: number;
+  /** The site's end of it is a fresh port. */
+  readonly fresh?: boolean;
   /** The prober's path, and the probe's time. */
   readonly probe?: { readonly path: number; readonly at: number };
 }
 
 const STEP_MS = 10;
 const NAT_MS = 30_000;
-/** Ethernet, IPv6 and UDP. */
-const HEADERS = 62;
-const HEARD_AT = { address: '192.0.2.1', port: 1 };
+/** IPv6 and UDP. */
+const HEADERS = 48;
+const HEARD_AT = { address: '2001:db8::1', port: 1 };
 
 export interface SiteOptions {
   readonly lines: readonly Line[];
@@ -39,10 +47,15 @@ export interface SiteOptions {
   readonly exitLines?: readonly Line[];
   /** The exit is a release before 1.7: it sends to wherever its newest datagram came from. */
   readonly older?: boolean;
+  /** The paths to all peers that use a standby. */
+  readonly sharers?: number;
+  /** The exit has addresses for its paths too, although the NAT lets it open none. */
+  readonly announced?: boolean;
 }
 
 /** The site is behind NAT, so only it has addresses for its paths. */
-export function createSite({ lines, exitLines = [], older = false }: SiteOptions, fraction: () => number) {
+export function createSite(options: SiteOptions, fraction: () => number) {
+  const { lines, exitLines = [], older = false, sharers, announced = false } = options;
   const far = exitLines.length > 0 ? exitLines.map((_, at) => at + 1) : [0];
   const numbers = lines.flatMap((_, at) => far.map((theirs) => pathNumber(at + 1, theirs)));
   const linesOf = (number: number): Line[] => {
@@ -52,6 +65,8 @@ export function createSite({ lines, exitLines = [], older = false }: SiteOptions
   let now = 1_000;
   const arrivals = new Map<number, (() => void)[]>();
   const natOpenUntil = new Map<number, number>();
+  /** The paths on which the exit has last heard a fresh port. */
+  const heardFresh = new Set<number>();
   const lastArrival = new Map<string, number>();
   /** Bytes of both directions, by line. */
   const wire = new Map<Line, number>();
@@ -67,7 +82,8 @@ export function createSite({ lines, exitLines = [], older = false }: SiteOptions
         number,
         mark: number,
         standby: linesOf(number).some(({ standby }) => standby),
-        ...(side === 'site' && { ip: HEARD_AT.address }),
+        sharers: sharers ?? far.length,
+        ...((side === 'site' || announced) && { ip: HEARD_AT.address }),
       })),
     });
     const counts = new Map(
@@ -78,10 +94,9 @@ export function createSite({ lines, exitLines = [], older = false }: SiteOptions
       paths,
       counts,
       tickAt,
-      liveness: new Liveness(),
       calls: 0,
       moves: 0,
-      answers: 0,
+      isHeard: false,
       counted: false,
       heardAt: now,
       pause: 0,
@@ -95,12 +110,16 @@ export function createSite({ lines, exitLines = [], older = false }: SiteOptions
     if (datagram.kind === 'packet') counts.sentPackets += 1;
     ends[from].counted = true;
     counts.sentWireBytes += datagram.size;
+    counts.sentDatagrams += 1;
     if (number === 0) return;
+    const fresh = datagram.fresh ?? (from === 'site' ? counts.onFreshPort > 0 : heardFresh.has(number));
     if (from === 'site') natOpenUntil.set(number, now + NAT_MS);
     let at = begun;
     for (const line of linesOf(number)) {
       wire.set(line, (wire.get(line) ?? 0) + datagram.size + HEADERS);
       if (now < (line.deadUntil ?? 0) || fraction() < line.loss) return;
+      if (line.deafTo === from || datagram.size + HEADERS > (line.mtu ?? Infinity) || (line.stale && !fresh))
+        return;
       line.busy[from] = Math.max(line.busy[from], begun) + (datagram.size * 8) / line.mbit / 1_000;
       at += line.busy[from] - begun + line.rttMs / 2 + line.jitterMs * fraction();
     }
@@ -109,7 +128,7 @@ export function createSite({ lines, exitLines = [], older = false }: SiteOptions
     lastArrival.set(from + number, at);
     counter += 1;
     const [step, sent] = [Math.max(Math.ceil(at / STEP_MS) * STEP_MS, now + STEP_MS), counter];
-    const arrive = () => receive(from === 'site' ? 'exit' : 'site', number, datagram, at, sent);
+    const arrive = () => receive(from === 'site' ? 'exit' : 'site', number, { ...datagram, fresh }, at, sent);
     arrivals.set(step, [...(arrivals.get(step) ?? []), arrive]);
   }
 
@@ -117,11 +136,14 @@ export function createSite({ lines, exitLines = [], older = false }: SiteOptions
     const end = ends[side];
     const counts = countsOf(side, older ? 0 : number);
     end.counted = true;
-    end.liveness.heard(now);
+    end.isHeard = true;
     counts.receivedDatagrams += 1;
     if (side === 'exit') counts.endpoint = HEARD_AT;
     if (side === 'exit' && sent > returnPath.counter) Object.assign(returnPath, { number, counter: sent });
-    const { kind, ticket = 0, probe, arrivedAt = 0 } = datagram;
+    const { kind, ticket = 0, probe, arrivedAt = 0, fresh } = datagram;
+    if (side === 'exit') heardFresh[fresh ? 'add' : 'delete'](number);
+    else if (!fresh || kind === 'answer')
+      countsOf(side, number).onFreshPort = countsOf(side, number).roams = Number(fresh);
     if (kind === 'probe')
       send(
         side,
@@ -135,7 +157,6 @@ export function createSite({ lines, exitLines = [], older = false }: SiteOptions
       end.heardAt = at;
     }
     if (kind !== 'answer' || probe === undefined) return;
-    end.answers += 1;
     const asked = countsOf(side, probe.path);
     if (ticket >= TRAIN) {
       if (asked.train !== ticket) [asked.train, asked.cars, asked.trainAt] = [ticket, 0, arrivedAt];
@@ -152,13 +173,15 @@ export function createSite({ lines, exitLines = [], older = false }: SiteOptions
     const end = ends[side];
     if (end.counted) end.paths.count([...end.counts.values()].map((counts) => ({ ...counts })));
     end.counted = false;
-    end.paths.steer(now, { numbered: !older, answers: end.answers > 0 });
+    const role = side === 'site' ? 'exit' : 'other';
+    const { probes } = end.paths.steer(now, { numbered: !older, answers: end.isHeard, role });
     const { calls } = end.paths.snapshot();
     if (calls !== end.calls) end.moves += 1;
     end.calls = calls;
-    if (side === 'site' && now % 1_000 < 100) end.liveness.review(end.answers, true);
-    for (const { path, size, ticket } of end.paths.due(now, end.liveness.due(now, end.answers > 0)))
-      send(side, path, { kind: 'probe', size, ticket, probe: { path, at: now } });
+    const portOf = (target: Target) =>
+      side === 'site' && target !== 'current' && { fresh: target === 'fresh' };
+    for (const { path, size, ticket, target } of probes)
+      send(side, path, { kind: 'probe', size, ticket, probe: { path, at: now }, ...portOf(target) });
   }
 
   const callsOf = (side: Side): number => (side === 'exit' && older ? returnPath.number : ends[side].calls);
@@ -168,12 +191,18 @@ export function createSite({ lines, exitLines = [], older = false }: SiteOptions
   return {
     now: () => now,
     /** Of the exit as a whole, at the site. */
-    phase: () => ends.site.liveness.phase,
+    phase: () => ends.site.paths.phase,
+    /** The longest IP packet that an end sends. */
+    mtuOf: (side: Side) => ends[side].paths.largest + HEADERS,
+    /** Both ends have a new session. */
+    renew() {
+      for (const { paths } of Object.values(ends)) paths.renew();
+    },
     /** The site's line that carries the calls of that end. */
     lineOf: (side: Side): Line | undefined => linesOf(callsOf(side))[0],
     /** Of all paths on this line, at both ends. */
-    reportsOn: (line: Line) =>
-      sides.flatMap(reportsOf).filter(({ number }) => linesOf(number).includes(line)),
+    reportsOn: (line: Line, at: readonly Side[] = sides) =>
+      at.flatMap(reportsOf).filter(({ number }) => linesOf(number).includes(line)),
 
     /** `talkers` send a packet of `size` bytes every 20 ms. `each` is called every 100 ms. */
     run(ms: number, talkers: readonly Side[] = [], each = () => {}, size = 200) {

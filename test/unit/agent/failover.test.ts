@@ -7,9 +7,9 @@ import { servicesNow } from '../../../src/api/verdicts.ts';
 import { createDesired } from '../../../src/desired-state/desired.ts';
 import { createFailover } from '../../../src/desired-state/failover.ts';
 import { observed } from '../../../src/desired-state/observed.ts';
-import { Liveness } from '../../../src/engines/iptun/liveness.ts';
 import { recurring } from '../../../src/engines/recurring.ts';
 import { marksOfServices } from '../../../src/reconcilers/iptun/desired.ts';
+import { createSingle } from '../../simulation/tunnel/single.ts';
 import { History, peer } from '../projections/history.ts';
 import { MemoryLog } from '../projections/memory-log.ts';
 import { VirtualClock } from '../reconcilers/virtual-clock.ts';
@@ -32,21 +32,25 @@ function createWorld({ answersProbes = true } = {}) {
 
   const down = { tcp: new Set<string>(), udp: new Set<string>(), answering: new Set<string>() };
   const line = { probes: 0, passesOneIn: 1 };
-  const tunnels = [paris, rome].map((peerId) => ({ peerId, liveness: new Liveness(), answers: 0 }));
+  const tunnels = [paris, rome].map((peerId) => ({ peerId, end: createSingle(answersProbes) }));
   recurring(clock, 100, () => {
-    for (const one of tunnels) {
-      const passes = !down.udp.has(one.peerId);
-      if (passes) one.liveness.heard(clock.monotonic());
-      if (one.liveness.due(clock.monotonic()).length === 0) continue;
-      line.probes += 1;
-      if (passes && line.probes % line.passesOneIn === 0) one.answers += 1;
+    for (const { peerId, end } of tunnels) {
+      const passes = !down.udp.has(peerId);
+      if (passes) end.hear(clock.monotonic());
+      end.tick(clock.monotonic(), ({ size }) => {
+        const isEcho = size <= 40;
+        if (isEcho && peerId === paris) line.probes += 1;
+        return passes && (!isEcho || peerId !== paris || line.probes % line.passesOneIn === 0)
+          ? 10
+          : undefined;
+      });
     }
   }).start();
-  const statsOf = ({ peerId, liveness }: (typeof tunnels)[number]) => ({
+  const statsOf = ({ peerId, end }: (typeof tunnels)[number]) => ({
     peerId,
     endpoint: '192.0.2.2:4500',
-    heardAgoMs: clock.monotonic() - (liveness.heardAt ?? 0),
-    phase: liveness.phase,
+    heardAgoMs: clock.monotonic() - (end.heardAt ?? 0),
+    phase: end.paths.phase,
   });
   const tcpFault = (exit: string) => (down.tcp.has(exit) ? 'TCP port 61000 cannot be reached' : null);
   const events: string[] = [];
@@ -61,11 +65,8 @@ function createWorld({ answersProbes = true } = {}) {
     answersProbes: () => answersProbes,
     tunnel: {
       review(exits) {
-        for (const { peerId, liveness, answers } of tunnels) {
-          const probed = exits.get(peerId);
-          if (probed === undefined) liveness.stopReviews();
-          else liveness.review(probed ? answers : (liveness.heardAt ?? 0), probed);
-        }
+        for (const { peerId, end } of tunnels)
+          end.role = exits.has(peerId) ? (answersProbes ? 'exit' : 'mute') : 'other';
       },
       stats: () => ({ port: 4500, peers: tunnels.map(statsOf) }) as never,
     },
@@ -110,9 +111,7 @@ t.test('an unreachable exit is bypassed, its tunnel only once that is silent too
   await clock.advance(5_000);
   t.strictSame(bypassed(), { tcp: [], udp: [] });
   t.equal(desired.digest('firewall'), digest);
-  // TCP is back before the tunnel has given its three answers.
-  const [back, silent, up] = ['service.reachable', 'service.tunnel_down', 'service.tunnel_up'];
-  t.strictSame(events, [back, silent, back, silent, up, up, 'tunnel.resumed']);
+  t.strictSame(events, ['service.reachable', 'service.reachable', 'tunnel.resumed'], 'both return together');
 });
 
 t.test('a service with reject is back once its exit answers, while the bypass is still held', async (t) => {

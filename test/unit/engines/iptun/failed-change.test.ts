@@ -25,7 +25,7 @@ async function startWith(t: Test, first: TunnelPeer) {
   let staged = false;
   const calls: Partial<NativeAddon> = {
     openTun: (name) => (name === BROKEN.device ? -EBUSY : 0),
-    tunnelRead: () => -1,
+    tunnelRead: () => 'null',
     tunnelTakeUsage: () => '[]',
     tunnelPolicy(_slot, number, encoded) {
       if (number === 1) staged = encoded !== undefined && encoded[8] !== 0xff;

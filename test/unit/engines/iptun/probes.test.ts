@@ -1,45 +1,60 @@
 import t from 'tap';
-import { Liveness } from '../../../../src/engines/iptun/liveness.ts';
 import { PathSize } from '../../../../src/engines/iptun/path-size.ts';
+import { createSingle } from '../../../simulation/tunnel/single.ts';
 
 const TICK_MS = 100;
 
-/** The probes of the first 20 s, as `time target`. */
-function probes(each: (liveness: Liveness, now: number) => void, answersProbes = false): string[] {
-  const liveness = new Liveness();
+/** The small probes of 30 s after a quiet start, as `time target`. `each` acts for the peer, and answers whether a probe passes. */
+function probes(each: (end: ReturnType<typeof createSingle>, now: number) => boolean, answersProbes = true) {
+  const end = createSingle(answersProbes);
   const sent: string[] = [];
-  for (let now = 0; now < 20_000; now += TICK_MS) {
-    each(liveness, now);
-    sent.push(...liveness.due(now, answersProbes).map((target) => `${now} ${target}`));
+  end.tick(-1_100, () => 10);
+  end.hear(-1_000);
+  for (let now = -1_000; now < 30_000; now += TICK_MS) {
+    const passes = now < 0 || each(end, now);
+    end.tick(now, ({ size, target }) => {
+      if (now >= 0 && size <= 40) sent.push(`${now} ${target}`);
+      return passes ? 10 : undefined;
+    });
   }
   return sent;
 }
+const send = (end: ReturnType<typeof createSingle>) =>
+  end.count({ sentPackets: end.totals().sentPackets + 1 });
 
-t.test('only a silent peer is probed, and its configured address only after the current one', async (t) => {
-  const answering = probes((liveness, now) => {
-    liveness.sent(now);
-    if (now % 500 === 0) liveness.heard(now);
-  });
-  t.strictSame(answering, []);
-  t.strictSame(
-    probes((liveness, now) => now === 0 && liveness.sent(now)),
-    ['1000 current', '2000 configured', '2000 current', '4000 configured', '4000 current'],
-  );
-  t.equal(
-    probes((liveness, now) => liveness.sent(now)).at(-2),
-    '16000 configured',
-    'as long as packets flow',
-  );
-});
+t.test(
+  'version 1.4 gets a keepalive, and its configured address only when packets stay unanswered',
+  async (t) => {
+    const answeredUntil = (last: number) =>
+      probes((end, now) => {
+        if (now <= 8_000) send(end);
+        if (now <= last) end.hear(now);
+        return true;
+      }, false);
+    t.strictSame(answeredUntil(30_000), ['24000 current']);
+    t.strictSame(answeredUntil(3_000), [
+      '5000 configured',
+      '5000 current',
+      '7000 configured',
+      '7000 current',
+      '9300 configured',
+      '9300 current',
+    ]);
+  },
+);
 
 t.test('an exit that only answers probes its entry after a silence, for as long as it lasts', async (t) => {
-  const heardUntil = (end: number) =>
-    probes((liveness, now) => {
-      if (now === 0) liveness.sent(now);
-      if (now <= end && now % 3_000 === 0) liveness.heard(now);
-    }, true).filter((probe) => probe.endsWith('current'));
-  t.strictSame(heardUntil(20_000), []);
-  t.strictSame(heardUntil(3_000).map(Number.parseFloat), [7_000, 8_000, 10_000, 13_000, 17_000]);
+  const heardUntil = (last: number) =>
+    probes((end, now) => {
+      if (now <= last && now % 3_000 === 0) end.hear(now);
+      return now <= last;
+    });
+  t.strictSame(heardUntil(30_000), ['23900 current']);
+  const silent = heardUntil(3_000);
+  t.equal(silent[0], '7000 current');
+  t.ok(Number.parseFloat(silent.at(-1) ?? '') > 25_000);
+  const fresh = silent.findIndex((probe) => probe.endsWith('fresh'));
+  t.strictSame(silent.slice(fresh, fresh + 2), ['9100 fresh', '9100 current'], 'the port in use comes last');
 });
 
 t.test('the size follows a path that drops long datagrams silently', async (t) => {
@@ -50,7 +65,7 @@ t.test('the size follows a path that drops long datagrams silently', async (t) =
   function run(seconds: number, arrives: (size: number, nth: number) => boolean): number {
     let count = 0;
     for (const end = now + seconds * 1000; now < end; now += TICK_MS) {
-      size.sent();
+      size.sent(200);
       for (const probe of size.due(now, answered)) {
         count += 1;
         if (arrives(probe.size, count)) answered = Math.max(answered, probe.ticket);
@@ -58,7 +73,6 @@ t.test('the size follows a path that drops long datagrams silently', async (t) =
     }
     return count;
   }
-  t.strictSame(size.due(now, answered), [], 'idle');
   t.strictSame([run(60, () => true), size.largest], [6, 1472], 'a sound path costs one probe in 10 s');
   run(60, (_, nth) => nth % 3 === 0);
   t.equal(size.largest, 1472, 'loss is not narrowness');
@@ -71,4 +85,6 @@ t.test('the size follows a path that drops long datagrams silently', async (t) =
   t.equal(size.largest, 1472, 'wide again');
   size.routed('192.0.2.1', 1300);
   t.equal(size.largest, 1272, "the kernel's MTU holds at once");
+  run(20, (one) => one <= 1272);
+  t.equal(size.passes, 'most', 'a longer packet needs fragments, which this path drops');
 });

@@ -1,0 +1,45 @@
+/** The tunnel's bytes on a standby at rest. One path is simulated, and stands for all that share the line. */
+import t from 'tap';
+import { DAY_MS, draws, FOREVER } from './tunnel/pairs.ts';
+
+for (const [name, fault, announced] of [
+  ['it works', {}, false],
+  ['only the site can open it', {}, true],
+  ['it is dead', { deadUntil: FOREVER }, true],
+  ['it works in one direction', { deafTo: 'exit' }, true],
+  ['it passes only small packets', { mtu: 600 }, false],
+  ['the exit is off', { deadUntil: FOREVER }, false],
+] as const)
+  t.test(`the paths of a standby share 1.5 MB a day: ${name}`, async (t) => {
+    for (const sharers of [3, 12]) {
+      const draw = draws(sharers);
+      const [active, standby] = [draw.line(), draw.line({ standby: true })];
+      const site = draw.site({ lines: [active, standby], sharers, announced });
+      site.run(10_000);
+      Object.assign(standby, fault);
+      if (name === 'the exit is off') Object.assign(active, fault);
+      site.run(sharers * 100_000);
+      let sound = true;
+      const watch = () => {
+        sound &&= site.now() % 1_000 > 0 || site.reportsOn(standby).every(({ phase }) => phase === 'up');
+      };
+      const ms = sharers * 200_000;
+      const daily = Math.round((sharers * site.run(ms, [], watch).bytesOn(standby) * DAY_MS) / ms);
+      t.ok(daily <= 1.5e6, `${sharers} paths: ${daily} bytes`);
+      if (Object.keys(fault).length === 0) t.ok(sound, 'it stays up');
+    }
+  });
+
+t.test('one of many paths finds a dead standby within two minutes', async (t) => {
+  const sharers = 12;
+  const foundAfter = Array.from({ length: sharers }, (_, path) => {
+    const draw = draws(1 + path);
+    const standby = draw.line({ standby: true });
+    const site = draw.site({ lines: [draw.line(), standby], sharers });
+    site.run(380_000);
+    standby.deadUntil = FOREVER;
+    site.run(120_000);
+    return site.reportsOn(standby, ['site'])[0]?.phase;
+  });
+  t.ok(foundAfter.includes('down'), foundAfter.join());
+});
