@@ -26,6 +26,7 @@ export const FEATURES = {
   historyScope: { since: '1.7.0', title: 'the scope history.read' },
   admissionTerms: { since: '1.8.0', title: 'a role or a replacement that is part of the admission' },
   serviceLocks: { since: '1.8.0', title: 'locked services' },
+  restingStandbys: { since: '1.8.0', title: 'one budget for the probes of a metered line' },
   siteProofs: { since: '1.8.0', title: 'signed bodies in the requests of limited members' },
 } as const satisfies Record<string, { readonly since: string; readonly title: string }>;
 

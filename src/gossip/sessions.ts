@@ -129,6 +129,7 @@ export function createSessions(deps: { readonly local: PeerId; readonly monotoni
           resumes: supports(session.version, 'resumption'),
           chacha: supports(session.version, 'chacha'),
           paths: supports(session.version, 'uplinks'),
+          rests: supports(session.version, 'restingStandbys'),
         };
 
   return {

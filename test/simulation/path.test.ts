@@ -32,7 +32,10 @@ function scenesOf<Outcome>(file: string, seeds: number, always: Promises<Outcome
 }
 
 type Shared = 'rtt' | 'faults' | 'pause' | 'shortestGapDown' | 'longestGapUp';
-type OverTcp = Record<Shared | 'links' | 'closed' | 'givenUp' | 'gone', number>;
+type OverTcp = Record<
+  Shared | 'links' | 'closed' | 'givenUp' | 'gone' | 'shortestGapShown' | 'longestGapHidden',
+  number
+>;
 type OverKcp = Record<Shared | 'left' | 'away', number>;
 
 const scene = scenesOf<OverTcp>('simulate', 60, {
@@ -44,6 +47,8 @@ const OUTAGES: Promises<OverTcp> = {
   'flows move again within 2.5 s and six round trips': ({ pause, rtt }) => pause <= 2_500 + 6 * rtt,
   'a gap under 10 s is not down': ({ shortestGapDown }) => shortestGapDown >= 10_000,
   'one of 13 s is': ({ longestGapUp }) => longestGapUp < 13_000,
+  'operators see no gap under 1.5 s': ({ shortestGapShown }) => shortestGapShown >= 1_500,
+  'they see one of 5 s': ({ longestGapHidden }) => longestGapHidden < 5_000,
 };
 
 scene('gaps that TCP gets over', 'blips', {
@@ -74,6 +79,33 @@ kcpScene('a NAT forgets the association, or the peer moves', 'moves', {
 kcpScene('UDP has a gap every few seconds', 'flaps', {
   'the flow moves ever less often': ({ left, faults }) => left <= 20 && faults > 200,
 });
+
+type Sizes = Record<'rtt' | 'rounds' | 'tooWide' | 'tooNarrow' | 'unshut' | 'named' | 'shut', number>;
+const sizeScene = scenesOf<Sizes>('size', 20, {});
+sizeScene('the narrowest hop changes', 'hops', {
+  'segments fit within 3 s and 14 round trips': ({ tooWide, rtt }) => tooWide <= 3_000 + 14 * rtt,
+  'they grow again within 17 minutes': ({ tooNarrow }) => tooNarrow <= 17 * 60_000,
+  'a path for handshakes alone is down within 30 s': ({ unshut }) => unshut <= 30_000,
+});
+sizeScene('a wide line loses up to 15 %, and raises doubts all the time', 'lossy', {
+  'it is hardly ever called narrow': ({ named }) => named < 0.01,
+  'it is never down': ({ shut }) => shut === 0,
+  'it gets a round of probes in 16 s at most': ({ rounds }) => rounds <= (6 * 3_600) / 16 + 5,
+});
+
+type AtRest = Record<'sharers' | 'bytes' | 'gap' | 'linked', number>;
+const restScene = scenesOf<AtRest>('rest', 8, {
+  'the line costs 2.5 MB a day at most': ({ bytes }) => bytes <= 2_500_000,
+});
+restScene('up to 200 paths share a standby', 'works', {
+  'one of up to 16 is probed every two minutes': ({ gap, sharers }) => sharers > 16 || gap <= 120,
+  'up to four always have a link': ({ linked, sharers }) => sharers > 4 || linked > 0.99,
+});
+restScene('the standby is dead', 'dead', {
+  'one of up to 16 is tried every two minutes': ({ gap, sharers }) => sharers > 16 || gap <= 120,
+});
+restScene('a portal takes every dial', 'portal', {});
+restScene('a NAT forgets every link', 'forgets', {});
 
 type Spread = Record<'flows' | 'moves' | 'detourMs' | 'ofBest' | 'ofSum' | 'slowest', number>;
 const spreadScene = scenesOf<Spread>('choice', 150, {

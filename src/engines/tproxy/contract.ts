@@ -157,6 +157,8 @@ export interface CarrierSession {
   readonly chacha?: boolean;
   /** The peer's agent has the feature `uplinks`, so it tells paths apart. */
   readonly paths?: boolean;
+  /** The peer's agent has the feature `restingStandbys`. */
+  readonly rests?: boolean;
 }
 
 export interface FlowCounters {

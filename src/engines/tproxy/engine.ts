@@ -175,7 +175,7 @@ export function createTproxyEngine(
       command({ kind: 'noSession', id: fromHex(sessionId) });
       return;
     }
-    const { peerId, key, initiator, resumes = false, chacha = false, paths = false } = session;
+    const { peerId, key, initiator, resumes = false, chacha = false, paths = false, rests = false } = session;
     const current = keys.current(peerId)?.sessionId === sessionId;
     known.set(peerId, resumes);
     command({
@@ -188,6 +188,7 @@ export function createTproxyEngine(
       resumes,
       chacha,
       paths,
+      rests,
     });
   }
 

@@ -22,6 +22,7 @@ interface Commands {
     resumes: boolean;
     chacha: boolean;
     paths: boolean;
+    rests: boolean;
   };
   noSession: { id: Buffer };
   retire: { id: Buffer; peerId: string; removed: boolean };
@@ -53,7 +54,11 @@ export const relayPeer = ({ peerId, host, port, paths = [] }: TproxyPeer) => ({
   peerId,
   address: addressBytes(host),
   port,
-  paths: paths.map(({ ip, ...path }) => ({ ...path, address: ip ? addressBytes(ip) : Buffer.alloc(0) })),
+  paths: paths.map(({ ip, sharers = 1, ...path }) => ({
+    ...path,
+    sharers,
+    address: ip ? addressBytes(ip) : Buffer.alloc(0),
+  })),
 });
 
 /** In place of a prefix length (`RuleClass::kAny`). */

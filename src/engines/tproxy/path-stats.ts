@@ -1,20 +1,24 @@
 /** The relay counts by path. These functions give the figures of each peer, and a report on each of its paths. Pure. */
-import { type PathReport, type Phase, pathKey } from '../contract.ts';
+import { type PathEvidence, type PathReport, type Phase, pathKey } from '../contract.ts';
 import type { KcpStats } from '../kcp/stats.ts';
 import type { Line } from '../line/contract.ts';
 import type { TproxyConfig, TproxyStats } from './contract.ts';
 
 type Carrier = TproxyStats['carriers'][string];
 
+type Judgement = PathEvidence & { readonly phase: Phase };
+
 interface Activity {
-  /** TCP as an exit sees it. */
-  readonly served: Phase;
+  /** As an entry sees it, and as an exit does. */
+  readonly dialedTcp: Judgement;
+  readonly servedTcp: Judgement;
+  readonly dialedKcp: Judgement;
+  /** By all associations on the path, whichever end has dialed them. `probing` without one. */
+  readonly servedKcp: Judgement;
   readonly carries: boolean;
   readonly receivedBytes: number;
   readonly remoteIp: string;
-  /** All associations on the path, whichever end has dialed them. `probing` without one. */
-  readonly kcp: Omit<PathReport, 'peerId' | 'number' | 'transport'>;
-  readonly dialedKcp: Phase;
+  readonly kcp: Pick<PathReport, 'carries' | 'rttMs' | 'sentBytes' | 'receivedBytes'>;
 }
 
 /** `carriers`, `kcp`, `lines` and `activity` have the keys of `pathKey`. Path 0 has no activity. */
@@ -111,21 +115,22 @@ function reportsOn(peerId: string, number: number, relay: Required<RelayStats>, 
   const { remoteIp, kcp } = activity;
   const path = { peerId, number, line: relay.lines[key] ?? {}, ...(remoteIp && { remoteIp }) };
   const enters = config.entries.some((one) => one.peerId === peerId || one.standbyPeerIds?.includes(peerId));
-  const phase = enters ? (links.phase ?? 'probing') : activity.served;
+  const tcp = enters ? activity.dialedTcp : activity.servedTcp;
   const reports: TproxyStats['paths'][number][] = [
     {
       ...path,
       transport: 'tcp',
-      phase,
-      carries: activity.carries && phase === 'up',
+      ...tcp,
+      carries: activity.carries && tcp.phase === 'up',
       rttMs: links.path?.rttMs || null,
       sentBytes: links.path?.bytesSent ?? 0,
       receivedBytes: activity.receivedBytes,
     },
   ];
   // An exit without an association cannot tell whether the entry wants one.
-  if (key in relay.kcp) reports.push({ ...path, ...kcp, transport: 'kcp', phase: activity.dialedKcp });
-  else if (kcp.phase !== 'probing') reports.push({ ...path, ...kcp, transport: 'kcp' });
+  const judged = key in relay.kcp ? activity.dialedKcp : activity.servedKcp;
+  if (key in relay.kcp || judged.phase !== 'probing')
+    reports.push({ ...path, ...kcp, ...judged, transport: 'kcp' });
   return reports;
 }
 

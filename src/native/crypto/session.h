@@ -18,6 +18,8 @@ struct Session {
   bool chacha = false;
   // The peer tells paths apart by their numbers.
   bool paths = false;
+  // The peer keeps the idle links and associations of a standby through long pauses (path/rest.h).
+  bool rests = false;
   bool retired = false;
   ~Session();
 

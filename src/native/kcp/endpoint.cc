@@ -12,6 +12,8 @@ namespace {
 
 constexpr int kMostRounds = 8;
 constexpr int kMostUnknown = 32;
+// HELLOs or knocks before a spare port is tried too, and HELLOs before a dial counts as failing.
+constexpr int kUsualTries = 3, kEagerTries = 6;
 // A standby is dialed so much later, or it would carry the first flows.
 constexpr int64_t kStandbyLateUs = 1'000'000;
 
@@ -25,9 +27,6 @@ Endpoint::~Endpoint() {
     batch_.Clear();
     line->association->Close(*now_us_, &batch_);
     SendBatch(line.get());
-  }
-  for (const int socket : sockets_) {
-    if (socket >= 0) close(socket);
   }
 }
 
@@ -53,10 +52,7 @@ void Endpoint::Datagram(uint8_t* bytes, size_t length, const UdpPath& from, int 
   if (!line->association->Receive(bytes, length, *now_us_, waited_us)) return;
   if (!line->confirmed) Confirm(line);
   // The peer is where its newest datagram came from.
-  if ((header.counter & kControlBit) == 0 && line->association->NewestFrom(header.counter)) {
-    line->path.Follow(from, socket);
-    line->socket = socket;
-  }
+  if ((header.counter & kControlBit) == 0 && line->association->NewestFrom(header.counter)) Follow(line, from, socket);
   Touch(BundleOf(*line));
   Touch(line);
   if (heard_.empty() || heard_.back() != line) heard_.push_back(line);
@@ -123,13 +119,13 @@ void Endpoint::OnHello(const uint8_t* bytes, size_t length, UdpPath from, int so
   DeriveSecrets(session->key, session->id, initiator, hello.nonce, welcome.nonce, &secrets);
   // Its first real round trip tells better; a long guess only means patience.
   Line* line = Add(session, path, from, socket, welcome.acceptor,
-                   std::make_unique<Association>(false, secrets.to_dialer, secrets.to_acceptor, hello.association, *now_us_, 200'000,
-                                                 SettingsFor(welcome.suite, path, bundle)));
+                   std::make_unique<Association>(false, secrets.to_dialer, secrets.to_acceptor, hello.association, *now_us_,
+                                                 200'000, SettingsFor(welcome.suite, path, bundle)));
   line->dialer_nonce = hello.nonce;
   EncodeWelcome(welcome, bytes, secrets, line->welcome);
   pending_ += 1;
   AwaitConfirmation(line);
-  SendUdp(socket, &line->path, line->welcome, sizeof line->welcome);
+  SendUdp(*line->socket, &line->path, line->welcome, sizeof line->welcome);
 }
 
 void Endpoint::AwaitConfirmation(Line* line) {
@@ -142,7 +138,7 @@ void Endpoint::AwaitConfirmation(Line* line) {
 void Endpoint::Knock(const Id& path, const UdpName& to, uint64_t token) {
   uint8_t knock[kHelloLength] = {static_cast<uint8_t>(Type::kKnock)};
   Store64(knock + 4, token);
-  SendOn(path, to, knock, sizeof knock);
+  SendOn(path, to, knock, sizeof knock, ports_.CountKnock(path, token) > kUsualTries);
 }
 
 void Endpoint::OnKnock(const uint8_t* bytes, size_t length, UdpPath from, int socket) {
@@ -165,7 +161,8 @@ void Endpoint::OnWelcome(const uint8_t* bytes, size_t length, UdpPath from, int 
   Secrets secrets;
   DeriveSecrets(dial->session->key, dial->session->id, dial->session->initiator, dial->nonce, welcome.nonce, &secrets);
   // The peer chooses AEGIS-128L only if it was offered.
-  if (!ProveWelcome(bytes, dial->hello, secrets) || (welcome.suite == Suite::kAegis128L && settings_.suite != welcome.suite)) return;
+  if (!ProveWelcome(bytes, dial->hello, secrets) || (welcome.suite == Suite::kAegis128L && settings_.suite != welcome.suite))
+    return;
   if (Bundle* bundle = dial->bundle.get()) {
     const uint64_t named = Load64(welcome.nonce.data());
     // The peer has lost the bundle, and its conversations with it.
@@ -190,7 +187,7 @@ void Endpoint::OnWelcome(const uint8_t* bytes, size_t length, UdpPath from, int 
     before->retiring = true;
     EndWhenEmpty(before);
   }
-  owner_->OnLineUp(dial->path.peer);
+  owner_->OnLineUp(dial->path);
 }
 
 std::shared_ptr<Holdings> Endpoint::HoldingsOf(const std::string& peer) {
@@ -263,8 +260,7 @@ Line* Endpoint::Add(std::shared_ptr<Session> session, const Id& path, const UdpP
   line->association->standby = route.standby;
   line->number = path.number;
   line->path.mark = route.mark;
-  line->path.Follow(from, socket);
-  line->socket = socket;
+  Follow(line, from, socket);
   return line;
 }
 
@@ -276,7 +272,8 @@ void Endpoint::Reroute() {
   }
 }
 
-void Endpoint::Want(const Id& path, const std::optional<UdpName>& to, std::shared_ptr<Session> session, bool probed, path::Kcp* state) {
+void Endpoint::Want(const Id& path, const std::optional<UdpName>& to, std::shared_ptr<Session> session, bool probed,
+                    path::Kcp* state) {
   std::unique_ptr<Dial>& dial = dials_[path];
   const bool known = dial != nullptr;
   if (!known) {
@@ -308,14 +305,17 @@ void Endpoint::Hurry(const Id& path, bool at_once) {
   Dial* dial = found->second.get();
   if (dial->asking) return SayHello(dial);
   // A NAT may have forgotten the line, and its own retransmissions have backed off.
-  if (dial->up != nullptr && path::Kcp::Doubts(dial->up->association->UnansweredFor(*now_us_))) Begin(dial);
+  if (dial->up == nullptr) return;
+  // That is likely for a standby, so its first timeout is enough.
+  const Association& line = *dial->up->association;
+  if (path::Kcp::Doubts(line.UnansweredFor(*now_us_)) || (line.standby && line.doubted)) Begin(dial);
 }
 
 void Endpoint::Unwant(const Id& path) {
   const auto found = dials_.find(path);
   if (found == dials_.end()) return;
   Line* line = found->second->up;
-  found->second->state->Restart();
+  found->second->state->Forget();
   dials_.erase(found);
   if (line == nullptr) return;
   line->retiring = true;
@@ -365,7 +365,10 @@ std::vector<Line*> Endpoint::LinesOf(const std::function<bool(const Line&)>& whi
 
 void Endpoint::Begin(Dial* dial) {
   dial->timer.Cancel();
-  if (dial->to && SocketFor(*dial->to) < 0) return dial->state->OnFailingFor(kNever);
+  if (dial->to && !ports_.Has(*dial->to)) {
+    dial->state->OnFault(*now_us_, *now_us_, path::Cause::kNoRoute);
+    return dial->state->OnFailingFor(kNever);
+  }
   if (dial->session == nullptr) return;
   dial->bundle = BundleFor(*dial);
   dial->name = FreshName();
@@ -390,11 +393,22 @@ void Endpoint::Begin(Dial* dial) {
 }
 
 void Endpoint::SayHello(Dial* dial) {
-  if (dial->up == nullptr) dial->state->OnFailingFor(*now_us_ - dial->began_at);
-  dial->attempts += 1;
-  dial->sent_at = *now_us_;
-  if (dial->to) SendOn(dial->path, *dial->to, dial->hello, sizeof dial->hello);
-  owner_->AskForKnock(dial->path, dial->token);
+  if (dial->attempts == 0) dial->began_at = *now_us_;
+  if (dial->up == nullptr) {
+    const int64_t failing_us = *now_us_ - dial->began_at;
+    dial->state->OnFailingFor(failing_us);
+    if (path::Kcp::Doubts(failing_us)) {
+      const Socket socket = dial->to ? ports_.Usual(dial->path, *dial->to) : nullptr;
+      dial->state->OnFault(dial->began_at, dial->sent_at, Ports::CauseOf(socket, dial->error));
+    }
+  }
+  const bool failing = dial->attempts >= kEagerTries || dial->state->phase() == path::Phase::kDown;
+  if (owner_->AllowsHello(dial->path, failing)) {
+    dial->attempts += 1;
+    dial->sent_at = *now_us_;
+    if (dial->to) dial->error = SendOn(dial->path, *dial->to, dial->hello, sizeof dial->hello, dial->attempts > kUsualTries);
+    owner_->AskForKnock(dial->path, dial->token);
+  }
   dial->timer.Set(timers_, *now_us_ + path::Kcp::HelloWait(dial->attempts), [this, dial] { SayHello(dial); });
 }
 
@@ -506,6 +520,7 @@ void Endpoint::Succeed(Line* line) {
     dial->up = nullptr;
     if (line->association->unusable()) {
       // Handshakes would get through, and nothing after them.
+      dial->state->OnFault(*now_us_, *now_us_, path::Cause::kSize);
       dial->state->OnFailingFor(kNever);
       if (!dial->asking) dial->timer.Set(timers_, *now_us_ + path::Kcp::kUnusableUs, [this, one = dial.get()] { Begin(one); });
       continue;

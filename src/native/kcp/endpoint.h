@@ -17,6 +17,7 @@
 #include "../crypto/session.h"
 #include "../path/state.h"
 #include "association.h"
+#include "ports.h"
 
 namespace arctic::kcp {
 
@@ -27,7 +28,11 @@ struct Line {
   std::unique_ptr<Association> association;
   path::Number number = 0;
   UdpPath path;
-  int socket = -1;
+  // It sends on `socket`. The peer's newest datagram has arrived on `heard_on`.
+  Socket socket;
+  int heard_on = -1;
+  // Of its last send.
+  int error = 0;
   int64_t unsegmented_until_us = 0;
   // The acceptor's, once the dialer has used the keys.
   bool confirmed = false;
@@ -63,9 +68,11 @@ class Owner {
   // Advances the endpoint's clock.
   virtual void ReadClock() = 0;
   // The association this host dials has come up.
-  virtual void OnLineUp(const std::string& peer) = 0;
+  virtual void OnLineUp(const Id& path) = 0;
   // A peer that cannot be dialed sends a knock with this token, if the relay has a way to ask it.
   virtual void AskForKnock(const Id& /*path*/, uint64_t /*token*/) {}
+  // Whether a metered line can afford a HELLO now. `failing`: earlier ones have had no answer.
+  virtual bool AllowsHello(const Id& /*path*/, bool /*failing*/) { return true; }
   // `opened`, `readable`, `writable` or `killed` of its bundle is not empty.
   virtual void OnStreams(Line* line) = 0;
   // It is over. If its bundle has no other lane, every stream has to be let go before this returns.
@@ -86,8 +93,12 @@ class Endpoint {
     handshake_us_ = handshake_us;
     most_handshakes_ = most_handshakes;
   }
-  // Opens both sockets; `watched` is called with each. 0 or errno.
-  int Listen(uint16_t port, int mark, const std::function<void(int)>& watched);
+  // 0 or errno.
+  int Listen(uint16_t port, int mark, Ports::Watcher watcher);
+  // Closes the sockets that are no longer needed. Call it now and then.
+  void Trim() {
+    ports_.Trim(*now_us_, [this](const Id& path) { return dials_.count(path) > 0; });
+  }
   struct Taken {
     // There may be more.
     bool more = false;
@@ -139,6 +150,8 @@ class Endpoint {
     uint8_t hello[kHelloLength] = {};
     int64_t began_at = 0, sent_at = 0;
     int attempts = 0;
+    // Of its last HELLO from the relay's port.
+    int error = 0;
     bool asking = false, probed = false;
     Line* up = nullptr;
     Timer timer;
@@ -173,9 +186,10 @@ class Endpoint {
   void EndWhenEmpty(Line* line);
   void Leave(Line* line);
   void SendBatch(Line* line);
-  int SocketFor(const UdpName& to) const;
   void Answer(const Id& path, const UdpPath& from, int socket, const uint8_t* bytes, size_t length);
-  void SendOn(const Id& path, const UdpName& to, const uint8_t* bytes, size_t length);
+  // Answers the error on the relay's port. With `spare` it also sends from a random port.
+  int SendOn(const Id& path, const UdpName& to, const uint8_t* bytes, size_t length, bool spare);
+  void Follow(Line* line, const UdpPath& from, int socket);
 
   Timers* timers_;
   const int64_t* now_us_;
@@ -183,7 +197,8 @@ class Endpoint {
   Settings settings_;
   int64_t handshake_us_ = 5'000'000;
   size_t most_handshakes_ = 512, pending_ = 0;
-  int sockets_[2] = {-1, -1};
+  // Before the lines, which hold its sockets.
+  Ports ports_;
   std::vector<uint8_t> buffers_;
   Batch batch_;
   std::unordered_map<uint32_t, std::unique_ptr<Line>> lines_;

@@ -9,7 +9,6 @@
 namespace arctic::kcp {
 namespace {
 
-constexpr int kSocketBuffer = 8 * 1024 * 1024;
 // Bytes that one socket may bring before others have their turn.
 constexpr size_t kReadBudget = 1024 * 1024;
 constexpr int64_t kMostPatienceUs = 1000;
@@ -18,72 +17,37 @@ constexpr int64_t kLongestWaitUs = 500'000;
 // Most segments and bytes of one UDP_SEGMENT send (Linux: UDP_MAX_SEGMENTS was 64 before 6.9).
 constexpr size_t kMostSegments = 45;
 
-void SetInt(int fd, int level, int option, int value) { setsockopt(fd, level, option, &value, sizeof value); }
-
-int OpenSocket(int family, uint16_t port, int mark) {
-  const int fd = socket(family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-  if (fd < 0) return -errno;
-  SetInt(fd, SOL_SOCKET, SO_MARK, mark);
-  for (const auto& [force, ordinary] : {std::pair{SO_SNDBUFFORCE, SO_SNDBUF}, std::pair{SO_RCVBUFFORCE, SO_RCVBUF}}) {
-    if (setsockopt(fd, SOL_SOCKET, force, &kSocketBuffer, sizeof kSocketBuffer) < 0) SetInt(fd, SOL_SOCKET, ordinary, kSocketBuffer);
-  }
-  SetInt(fd, SOL_UDP, UDP_GRO, 1);
-  SetInt(fd, SOL_SOCKET, SO_TIMESTAMP, 1);
-  // IP_PMTUDISC_PROBE: never in fragments, for whether a long datagram arrives tells how long the others may be (path_size.h).
-  sockaddr_storage address{};
-  address.ss_family = static_cast<sa_family_t>(family);
-  socklen_t length = sizeof(sockaddr_in);
-  if (family == AF_INET6) {
-    SetInt(fd, IPPROTO_IPV6, IPV6_V6ONLY, 1);
-    SetInt(fd, IPPROTO_IPV6, IPV6_RECVPKTINFO, 1);
-    SetInt(fd, IPPROTO_IPV6, IPV6_MTU_DISCOVER, IPV6_PMTUDISC_PROBE);
-    reinterpret_cast<sockaddr_in6&>(address).sin6_port = htons(port);
-    length = sizeof(sockaddr_in6);
-  } else {
-    SetInt(fd, IPPROTO_IP, IP_PKTINFO, 1);
-    SetInt(fd, IPPROTO_IP, IP_MTU_DISCOVER, IP_PMTUDISC_PROBE);
-    reinterpret_cast<sockaddr_in&>(address).sin_port = htons(port);
-  }
-  if (bind(fd, reinterpret_cast<sockaddr*>(&address), length) < 0) {
-    const int error = errno;
-    close(fd);
-    return -error;
-  }
-  return fd;
-}
-
 }  // namespace
 
-int Endpoint::Listen(uint16_t port, int mark, const std::function<void(int)>& watched) {
-  int error = 0;
-  for (int index = 0; index < 2; index += 1) {
-    const int fd = OpenSocket(index == 0 ? AF_INET : AF_INET6, port, mark);
-    if (fd < 0) {
-      // A host without IPv6 does without.
-      if (index == 0 || (fd != -EAFNOSUPPORT && fd != -EADDRNOTAVAIL)) error = -fd;
-      continue;
-    }
-    sockets_[index] = fd;
-    watched(fd);
-  }
+int Endpoint::Listen(uint16_t port, int mark, Ports::Watcher watcher) {
   buffers_.resize(static_cast<size_t>(kBatch) * kBuffer);
-  return error;
+  return ports_.Listen(port, mark, std::move(watcher));
 }
 
-int Endpoint::SocketFor(const UdpName& to) const { return sockets_[to.any.sa_family == AF_INET6 ? 1 : 0]; }
+void Endpoint::Follow(Line* line, const UdpPath& from, int socket) {
+  line->path.Follow(from, socket);
+  if (std::exchange(line->heard_on, socket) == socket) return;
+  line->socket = ports_.Answering({line->session->peer, line->number}, UdpName::Of(from.remote), socket);
+}
 
 void Endpoint::Answer(const Id& path, const UdpPath& from, int socket, const uint8_t* bytes, size_t length) {
   UdpPath way{{}, {}, false, owner_->RouteOf(path).mark};
   way.Follow(from, socket);
-  SendUdp(socket, &way, bytes, length);
+  SendUdp(*ports_.Answering(path, UdpName::Of(from.remote), socket), &way, bytes, length);
 }
 
-void Endpoint::SendOn(const Id& path, const UdpName& to, const uint8_t* bytes, size_t length) {
+// A firewall may pass only the relay's port, so that one is always tried, and first.
+int Endpoint::SendOn(const Id& path, const UdpName& to, const uint8_t* bytes, size_t length, bool spare) {
+  if (!ports_.Has(to)) return EADDRNOTAVAIL;
   UdpPath way{to.mapped(), {}, false, owner_->RouteOf(path).mark};
-  SendUdp(SocketFor(to), &way, bytes, length);
+  const int error = SendUdp(*ports_.Usual(path, to), &way, bytes, length);
+  if (const Socket other = spare ? ports_.Spare(path, to, *now_us_) : nullptr) SendUdp(*other, &way, bytes, length);
+  return error;
 }
 
 Endpoint::Taken Endpoint::Read(int socket) {
+  // Its last line may end meanwhile.
+  const Socket held = ports_.SpareOf(socket);
   mmsghdr messages[kBatch];
   UdpEnvelope envelopes[kBatch];
   const auto buffer = [this](int i) { return buffers_.data() + static_cast<size_t>(i) * kBuffer; };
@@ -143,7 +107,7 @@ void Endpoint::SendBatch(Line* line) {
       length += batch_.length(index + count);
       count += 1;
     }
-    const int error = SendUdp(line->socket, &line->path, at, length, count > 1 ? segment : 0);
+    const int error = line->error = SendUdp(*line->socket, &line->path, at, length, count > 1 ? segment : 0);
     // Any other error is a loss, which the protocol repairs.
     if (count > 1 && (error == EINVAL || error == EIO || error == EOPNOTSUPP)) {
       line->unsegmented_until_us = *now_us_ + kUnsegmentedUs;

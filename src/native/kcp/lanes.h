@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <limits>
+#include <utility>
 #include <vector>
 
 namespace arctic::kcp {
@@ -25,6 +26,8 @@ struct Lane {
 
   void* owner = nullptr;
   bool standby = false;
+  // Of a standby at rest: the time between its PINGs. Otherwise 0.
+  int64_t rest_us = 0;
   // Its timeout has passed without an acknowledgement.
   bool doubted = false;
   // The line's limit is known. It has carried enough for `rate` to be more than a guess.
@@ -72,8 +75,12 @@ class Lanes {
         lasting = lasting && lane->UnansweredFor(now_us) >= kGapUs + lane->srtt;
       }
     }
-    standing_in_ = !answering_ && (lasting || followed);
-    for (const Lane* lane : all_) answering_ = answering_ || (standing_in_ && !lane->doubted);
+    const bool stood_in = std::exchange(standing_in_, !answering_ && (lasting || followed));
+    for (Lane* lane : all_) {
+      answering_ = answering_ || (standing_in_ && !lane->doubted);
+      // A NAT has forgotten a lane that has rested, and only a datagram from behind it opens the way again.
+      if (standing_in_ && !stood_in && lane->standby) lane->want_ping = true;
+    }
     for (Lane* lane : all_) {
       if (Carries(*lane) && (!Carries(*lead_) || lane->Cost() < kTakeOver * lead_->Cost())) lead_ = lane;
     }
@@ -111,11 +118,14 @@ class Lanes {
     for (const Lane* lane : all_) least = std::min(least, lane->UnansweredFor(now_us));
     return least;
   }
-  // Pings the carrying lanes that have had no acknowledgement for so long. False if there is none.
+  // Pings the carrying lanes that have had no acknowledgement for so long. False if there is none. Beside a resting standby it
+  // also asks when the peer's data stops, because the peer may be unable to open that lane.
   bool AskQuiet(int64_t now_us, int64_t quiet_us) {
+    const bool rests = std::any_of(all_.begin(), all_.end(), [](const Lane* lane) { return lane->rest_us != 0; });
     bool asked = false;
     for (Lane* lane : all_) {
-      if (Carries(*lane) && lane->unanswered_since == kNever && now_us - lane->confirmed_at >= quiet_us)
+      const bool stopped = rests && lane->pushed_at > lane->confirmed_at && now_us - lane->heard_at >= kGapUs / 2;
+      if (Carries(*lane) && lane->unanswered_since == kNever && (stopped || now_us - lane->confirmed_at >= quiet_us))
         asked = lane->want_ping = true;
     }
     return asked;

@@ -49,6 +49,7 @@ void Association::AskLine(int64_t now_us) {
 // After a long rest only the dialer asks, often enough for a NAT that forgets in 30 s. The acceptor asks once that has stopped.
 int64_t Association::PingAt() const {
   const int64_t last = std::max(confirmed_at, pinged_at_), every = settings_.ping_every;
+  if (rest_us != 0 && in_flight_ == 0) return last + rest_us;
   if (last - moved_at_ < 6 * every || in_flight_ > 0) return last + every;
   return dialer_ ? last + 5 * every : std::max(last, heard_at) + 12 * every;
 }
@@ -283,7 +284,8 @@ int64_t Association::GroupDue() const {
 
 int64_t Association::NextAt(int64_t now_us) const {
   if (dead() || ended()) return kNever;
-  int64_t next = std::min({ack_at_, bundle_->ControlAt(*this), bundle_->AskAt(4 * Timeout()), loss_at_, path_.NextAt(kNever), in_flight_ > 0 ? timeout_at_ : kNever, PingAt()});
+  int64_t next = std::min({ack_at_, bundle_->ControlAt(*this), bundle_->AskAt(4 * Timeout()), loss_at_, path_.NextAt(kNever),
+                           in_flight_ > 0 ? timeout_at_ : kNever, PingAt()});
   if (group_open_) next = std::min(next, GroupDue());
   if (Probes()) next = std::min(next, probed_at_ + kProbeEveryUs);
   const bool declines = !want_ping && dry && bundle_->lanes.lead() != this;

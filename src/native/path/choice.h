@@ -14,10 +14,10 @@ namespace arctic::path {
 // From the best.
 enum class Rank : uint8_t { kWorks, kUntried, kStandby, kFails, kFailingStandby, kUnused };
 
-// `young`: its first dial may still succeed at once.
+// `young`: the peer's paths have just changed, so its next dial may succeed at once.
 inline Rank RankOf(Phase phase, bool standby, bool young) {
   if (standby) return phase == Phase::kUp ? Rank::kStandby : Rank::kFailingStandby;
-  return phase == Phase::kUp ? Rank::kWorks : phase == Phase::kProbing && young ? Rank::kUntried : Rank::kFails;
+  return phase == Phase::kUp ? Rank::kWorks : young ? Rank::kUntried : Rank::kFails;
 }
 
 struct Offer {

@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "../base/latest.h"
+#include "size.h"
 
 namespace arctic::path {
 
@@ -26,7 +27,11 @@ constexpr int64_t kRivalledOutageUs = 2 * kBeatUs;
 constexpr int64_t kAloneUs = 2 * kSecond;
 // Dials fail for so long before the path is down. A connection waits as long, so an agent that restarts is not passed by.
 constexpr int64_t kDownUs = 5 * kSecond;
-// A flow that never moves on any link is reset at last, as behind a path that drops large packets.
+// Operators see a path as down once nothing has come for so long after a failure. The gaps of a mobile line are shorter.
+constexpr int64_t kConfirmedUs = 4 * kSecond;
+// The peer's agent gets this time to answer a PING that its kernel has acknowledged. A proxy on the way acknowledges too.
+constexpr int64_t kMuteUs = kSecond;
+// A flow that never moves on any link is reset at last.
 constexpr uint8_t kMostStrikes = 5;
 // Each of the first strikes doubles the patience. Further ones count only while the flow makes no progress.
 constexpr uint8_t kDoublingStrikes = 3;
@@ -38,6 +43,16 @@ constexpr int64_t kRestUs = 10 * kSecond;
 constexpr int64_t kHurriedUs = kSecond * 9 / 10;
 
 enum class Phase : uint8_t { kProbing, kUp, kSuspect, kDown };
+
+// `PathCause` of src/engines/contract.ts.
+enum class Cause : uint8_t { kSilent, kNoRoute, kFiltered, kStalled, kRefused, kForeign, kSize };
+
+// A transport as operators see it. `failing_since` is 0 unless the phase is suspect or down.
+struct Finding {
+  Phase phase = Phase::kProbing;
+  int64_t failing_since = 0;
+  Cause cause = Cause::kSilent;
+};
 
 // The better of two paths' phases is that of their peer.
 inline Phase Better(Phase one, Phase other) {
@@ -54,7 +69,10 @@ class Transport {
 
   Phase phase() const { return phase_; }
 
-  void OnAnswer() { phase_ = Phase::kUp; }
+  void OnAnswer() {
+    phase_ = Phase::kUp;
+    fault_since_ = 0;
+  }
   void OnSilence() {
     Phase up = Phase::kUp;
     phase_.compare_exchange_strong(up, Phase::kSuspect);
@@ -65,9 +83,33 @@ class Transport {
   }
   // No link is left, and the dials begin anew.
   void Restart() { phase_ = Phase::kProbing; }
+  // Nothing that is known of the path holds any longer.
+  void Forget() {
+    Restart();
+    fault_since_ = 0;
+  }
+
+  // A try that began at `tried_at` has failed. The first of them began at `since`.
+  void OnFault(int64_t since, int64_t tried_at, Cause cause) {
+    int64_t none = 0;
+    fault_since_.compare_exchange_strong(none, since);
+    tried_at_ = std::max<int64_t>(tried_at_, tried_at);
+    cause_ = cause;
+  }
+  // `proven_at`: the peer's last authenticated word. A try before `renewed_at` says nothing about the present.
+  Finding Find(int64_t now, int64_t proven_at, int64_t renewed_at) const {
+    const Phase phase = phase_;
+    const int64_t since = fault_since_;
+    if (phase == Phase::kUp) return {phase};
+    if (since == 0 || tried_at_ < renewed_at) return {};
+    const bool confirmed = phase == Phase::kDown || now - std::max(since, proven_at) >= kConfirmedUs;
+    return {confirmed ? Phase::kDown : Phase::kSuspect, since, cause_};
+  }
 
  private:
   const int64_t down_us_;
+  std::atomic<int64_t> fault_since_{0}, tried_at_{0};
+  std::atomic<Cause> cause_{Cause::kSilent};
   std::atomic<Phase> phase_{Phase::kProbing};
 };
 
@@ -92,7 +134,7 @@ class Kcp : public Transport {
   static int64_t HelloWait(int attempts) { return attempts < 8 ? kSecond / 5 << attempts / 2 : 5 * kSecond; }
 };
 
-// A link on which the peer's kernel owes an acknowledgement.
+// A link on which the peer's kernel owes an acknowledgement, or its agent an answer.
 struct Silence {
   enum class Load {
     kNone,
@@ -122,25 +164,32 @@ class Tcp : private Transport {
  public:
   Tcp() : Transport(kDownUs) {}
 
-  using Transport::phase;
+  Phase phase() const { return size.shut() ? Phase::kDown : Transport::phase(); }
+  // Links can be made, whatever they carry.
+  bool reached() const { return Transport::phase() == Phase::kUp; }
+  // The last authenticated frame.
+  int64_t proven_at() const { return proven_; }
+  Finding Find(int64_t now, int64_t renewed_at) const { return Transport::Find(now, proven_, renewed_at); }
+  using Transport::Forget;
   // Nothing has come since the last outage was found.
   bool cut() const { return cut_at_ > heard_; }
   // When a link was last made, and when its dial began.
   int64_t made_at() const { return made_at_; }
   int64_t dialed_at() const { return dialed_at_; }
 
-  // A TCP link has brought something.
+  // An established link has brought bytes. On a thin line a whole frame takes seconds.
   void OnHeard(int64_t now) {
     if (Silent(now)) heard_since_.Note(now);
     heard_.Note(now);
-    alive_.Note(now);
   }
-  void OnDatagram(int64_t at) { alive_.Note(at); }
-  // A connection to or from the peer's port. One that began before the agent's end proves nothing.
-  void OnConnected(int64_t now, int64_t begun_at) {
-    if (begun_at < gone_at_) return;
-    alive_.Note(now);
-    ended_at_ = gone_at_ = 0;
+  // A frame has been authenticated. Nothing else shows that the peer lives: anybody on the way can accept a connection.
+  void OnProven(int64_t now) { proven_.Note(now); }
+  void OnDatagram(int64_t at) { datagram_.Note(at); }
+  // Either end has made a link, whose connection began at `begun_at`.
+  void OnLinked(int64_t now, int64_t begun_at) {
+    OnHeard(now);
+    OnProven(now);
+    linked_at_ = std::max<int64_t>(linked_at_, begun_at);
   }
   void OnMade(int64_t now, int64_t begun_at) {
     made_at_ = now;
@@ -154,31 +203,43 @@ class Tcp : private Transport {
     failing_since_ = 0;
   }
   // No link could be made. On a line that is only slow, handshakes time out too.
-  void OnFailed(int64_t now) {
+  void OnFailed(int64_t now, int64_t begun_at, Cause cause) {
     if (Slow(now) && survived_us_ >= kDownUs / 2) return;
     const std::lock_guard lock(mutex_);
+    OnFault(begun_at, begun_at, cause);
     if (failing_since_ == 0) failing_since_ = now;
     fault_at_ = now;
     OnFailingFor(now - failing_since_);
   }
-  // Idle links stand. Those to a vanished host do so until a PING finds out, so they count only once no dial has failed for long.
+  // Idle links stand. They count once one has answered, and no dial has failed for long.
   void OnIdleLinks(int64_t now) {
-    if (phase() != Phase::kUp && now - fault_at_ >= kForgottenUs) OnReached();
+    if (!reached() && proven_ > fault_at_ && now - fault_at_ >= kForgottenUs) OnReached();
   }
 
-  // An exit that ends its links and then refuses new ones is gone. A refusal after silence may come from any host on the way.
+  // An exit whose idle links end unprompted, and whose port then refuses a dial, is gone. A firewall or a NAT resets a link only
+  // in answer to a packet, and any host on the way may refuse. So only a link that was dialed to the same address counts.
   void OnEnded(int64_t now) {
-    if (now - alive_ < kLatelyUs) ended_at_ = now;
+    if (now - Alive() < kLatelyUs) ended_at_ = now;
+  }
+  // Somebody accepts a connection. Between two agents the exit's listener does, so its end may still follow.
+  void OnConnected(int64_t now) {
+    if (HasEnded(now)) ended_at_ = now;
   }
   void OnRefused(int64_t now) {
-    if (ended_at_ != 0 && now - ended_at_ < kLatelyUs / 2) gone_at_ = now;
+    if (HasEnded(now)) gone_at_ = sure_at_ = now;
   }
-  // A dialer says BYE before it closes an idle link, so a bare FIN is its kernel's. After a long silence it may be a proxy's.
+  // A dialer says BYE before it closes an idle link, so a bare FIN is its kernel's or a proxy's. A peer that lives dials again.
   void OnClosedWithoutBye(int64_t now) {
-    if (now - alive_ < kLatelyUs) gone_at_ = now;
+    if (now - Alive() >= kLatelyUs) return;
+    sure_at_ = now + kAloneUs;
+    gone_at_ = now;
   }
-  // The peer's agent has ended, and its flows with it. Data that was on its way still arrives.
-  bool GoneSince(int64_t since) const { return gone_at_ >= since && alive_ <= gone_at_ + kSecond; }
+  // The path leads elsewhere now, so the signs of its old links and its new dials do not add up.
+  void OnMoved() { ended_at_ = 0; }
+  // When this path showed that the peer's agent has ended, and its flows with it; or 0. It holds unless any path outlives it.
+  int64_t GoneAt(int64_t now) const { return now >= sure_at_ ? gone_at_.load() : 0; }
+  // Data that was on its way still arrives.
+  bool Outlives(int64_t at) const { return Alive() > at + kSecond || linked_at_ >= at; }
 
   // A link has answered after so long a silence. If others worked all the while, the line is slow, and such a silence is no
   // death.
@@ -206,7 +267,7 @@ class Tcp : private Transport {
       return doubted_.Due(now, 2 * kBeatUs) ? Verdict::kDoubt : Verdict::kWait;
     }
     if (link.load == Load::kNone && (!link.dialer || now - watched >= kWatchedUs)) return Verdict::kWait;
-    if (link.dialer && Silent(now)) return doubted_.Due(now, kBeatUs) ? Cut(now) : Verdict::kWait;
+    if (link.dialer && Silent(now)) return doubted_.Due(now, kBeatUs) ? Cut(now, link.since) : Verdict::kWait;
     if (link.load == Load::kFragile) return Verdict::kWait;
     if (link.load == Load::kNone) return link.doubted || late >= 2 * kAloneUs ? Verdict::kClose : Verdict::kWait;
     if (link.load == Load::kAnswer) return Verdict::kClose;
@@ -240,10 +301,11 @@ class Tcp : private Transport {
 
   // Whether this path has worked for a while since then. `first` keeps the first sign between the calls, and begins as 0.
   bool WorksSince(int64_t since, int64_t* first) const {
-    if (*first <= since && alive_ > since) *first = alive_;
-    return *first > since && alive_ - *first >= kDownUs;
+    if (*first <= since && Alive() > since) *first = Alive();
+    return *first > since && Alive() - *first >= kDownUs;
   }
 
+  Size size;
   // Another path to the peer is up, so this one is given up sooner.
   std::atomic<bool> rivalled{false};
   // When a flow last moved, needed the peer watched, and needed a new link.
@@ -252,6 +314,8 @@ class Tcp : private Transport {
   Latest opener_heard, dialed_in;
   // When the peer's flows here last needed a TCP link that works.
   Latest served;
+  // At an exit: since when a question or data has had no answer, while the entry was silent on all links.
+  Latest unanswered;
 
  private:
   static constexpr int64_t kLatelyUs = 10 * kSecond;
@@ -264,7 +328,10 @@ class Tcp : private Transport {
   bool Slow(int64_t now) const {
     return heard_since_ < survived_at_ && !Silent(now) && now - survived_at_ < kLatelyUs + 3 * survived_us_;
   }
-  Verdict Cut(int64_t now) {
+  int64_t Alive() const { return std::max<int64_t>(proven_, datagram_); }
+  bool HasEnded(int64_t now) const { return ended_at_ != 0 && now - ended_at_ < kLatelyUs / 2 && !Outlives(ended_at_); }
+  Verdict Cut(int64_t now, int64_t since) {
+    OnFault(since, now, Cause::kSilent);
     cut_at_ = fault_at_ = now;
     OnSilence();
     return Verdict::kOutage;
@@ -272,9 +339,9 @@ class Tcp : private Transport {
 
   std::mutex mutex_;
   int64_t failing_since_ = 0;
-  Latest heard_, heard_since_, alive_, doubted_, pinged_, asked_, probed_;
-  std::atomic<int64_t> made_at_{0}, dialed_at_{0}, fault_at_{0}, cut_at_{0}, ended_at_{0}, gone_at_{0}, survived_us_{0},
-      survived_at_{0};
+  Latest heard_, heard_since_, proven_, datagram_, doubted_, pinged_, asked_, probed_;
+  std::atomic<int64_t> made_at_{0}, dialed_at_{0}, fault_at_{0}, cut_at_{0}, ended_at_{0}, gone_at_{0}, sure_at_{0},
+      linked_at_{0}, survived_us_{0}, survived_at_{0};
 };
 
 // The resumable flows to one peer. With more than one round of dials serves, those at rest are left alone, as direct ones would

@@ -12,8 +12,9 @@ namespace arctic::relay {
 Loop::Loop(size_t index, Shared& shared)
     : shared_(shared),
       thread_(index, shared.counters, shared.events),
-      lines_(thread_, directory_, links_, flows_, [this](Peer* peer) { entry_.Redirect(peer); },
-             [this](const path::Id& path, uint64_t token) { callbacks_.AskForKnock(path, token); }),
+      lines_(
+          thread_, directory_, links_, flows_, [this](Peer* peer) { entry_.Redirect(peer); },
+          [this](const path::Id& path, uint64_t token) { callbacks_.AskForKnock(path, token); }),
       listeners_(thread_, [this](const SharedListener& listener, int fd, const sockaddr_storage& from) {
         if (listener.captured) return entry_.Accept(fd, from, listener.port);
         links_.Accept(fd, from);
@@ -116,6 +117,7 @@ void Loop::Inherit(Inheritance& inheritance) {
 void Loop::OnDialed(Link* link) {
   if (link->role == Link::Role::kCaller) return caller_.OnDialed(link);
   if (link->role == Link::Role::kProbe) return callbacks_.OnProbed(link);
+  if (link->role == Link::Role::kSizer) return sizer_.OnDialed(link);
   if (link->role == Link::Role::kCalledFor) return pool_.OnUnasked(link);
   pool_.OnDialed(link);
 }
@@ -139,6 +141,7 @@ bool Loop::OnCallFrame(Link* link, FrameType type, const uint8_t* payload) {
 }
 
 bool Loop::OnFrame(Link* link, FrameType type, const uint8_t* payload, size_t length) {
+  if (link->role == Link::Role::kSizer) return sizer_.OnFrame(link, type);
   if (!link->carrier()) return OnCallFrame(link, type, payload);
   if (!Dispatch(link, type, payload, length)) {
     // The peer would send the same on another link.
@@ -193,7 +196,14 @@ bool Loop::Dispatch(Link* link, FrameType type, const uint8_t* payload, size_t l
 
 void Loop::OnClosed(Link* link, Flow* flow, const char* reason) {
   if (link->role == Link::Role::kCaller || link->role == Link::Role::kTurning) return caller_.OnClosed(link);
+  if (link->role == Link::Role::kSizer) return sizer_.OnClosed(link);
   if (!link->carrier()) return callbacks_.OnClosed(link);
+  // Either end has given the link up. Only the sender can see that its data does not arrive.
+  if (flow != nullptr && reason != nullptr && link->bundle == nullptr &&
+      (link->watch.stuck_at != 0 || thread_.now() - link->heard_at >= path::kOutageUs)) {
+    flow->resume.failed_on = link->path->id.number;
+    if (link->sized_here()) link->path->tcp->size.Doubt(link->options.step);
+  }
   exit_.TakeEarly(link);
   resumption_.OnClosed(link);
   const bool over_kcp = link->bundle != nullptr, pooled = link->pooled();
@@ -205,7 +215,8 @@ void Loop::OnClosed(Link* link, Flow* flow, const char* reason) {
   if (reason != nullptr) {
     const char* how = lost || (over_kcp && !had_tail) ? "lost" : link->stage == Link::Stage::kEstablished ? "idle" : "handshake";
     const bool covered = link->peer != nullptr && link->peer->HasOtherUp(link->path) && !over_kcp;
-    if (lost || !(quit_ || covered)) thread_.Emit(how, {{"peer", link->peer == nullptr ? "" : link->peer->id}, {"reason", reason}});
+    if (lost || !(quit_ || covered))
+      thread_.Emit(how, {{"peer", link->peer == nullptr ? "" : link->peer->id}, {"reason", reason}});
   }
   if (lost && reason != nullptr && !quit_ && !flow->resume.given_up) flows_.NoteBroken(flow, reason);
   if (lost) flows_.Reset(flow, ECONNRESET);
@@ -273,7 +284,16 @@ void Loop::Obey(const Order& order) {
 
 void Loop::Apply(const Configuration& config) {
   const Directory::Changes changes = directory_.Apply(config, thread_.now());
+  for (Path* path : changes.untried) {
+    if (thread_.first()) {
+      // Its last links may be from an earlier declaration.
+      if (path->tcp->reached()) path->tcp->Forget();
+      Renew(path);
+    }
+    pool_.Redial(path);
+  }
   for (Path* path : changes.moved) {
+    if (thread_.first()) Renew(path);
     pool_.Retire([path](const Link* link) { return link->path == path; });
     pool_.Retry(path);
     callbacks_.Renew(path);
@@ -289,6 +309,14 @@ void Loop::Apply(const Configuration& config) {
   }
 }
 
+// The path may lead elsewhere now.
+void Loop::Renew(Path* path) {
+  path->tcp->OnMoved();
+  path->tcp->size.Forget();
+  path->counters->renewed.Note(thread_.now());
+  path->rest->Retry();
+}
+
 void Loop::Apply(const SetSession& given) {
   Peer* peer = directory_.PeerOf(given.peer);
   const bool renewed = peer->current == nullptr || peer->current->id != given.id;
@@ -297,7 +325,11 @@ void Loop::Apply(const SetSession& given) {
   if (!given.current) return;
   lines_.Renew(peer);
   for (auto& [number, path] : peer->paths) {
-    if (renewed) caller_.Renew(&path);
+    if (renewed && thread_.first()) {
+      path.counters->renewed.Note(thread_.now());
+      path.rest->Retry();
+      caller_.Renew(&path);
+    }
     pool_.Retry(&path);
   }
 }
@@ -345,6 +377,7 @@ void Loop::Apply(const SetPath& given) {
 void Loop::Beat() {
   thread_.After(&beating_, path::kBeatUs, [this] { Beat(); });
   liveness_.Check();
+  sizer_.Review();
   resumption_.Review();
   spreader_.Review();
   callbacks_.Review();

@@ -9,6 +9,7 @@
 #include "peer/callbacks.h"
 #include "peer/caller.h"
 #include "peer/liveness.h"
+#include "peer/sizer.h"
 #include "shared.h"
 
 namespace arctic::relay {
@@ -42,6 +43,7 @@ class Loop final : private Thread::Handler, private Links::Handler {
   void Apply(const SetSession& given);
   void Apply(const Retire& retire);
   void Apply(const SetPath& given);
+  void Renew(Path* path);
   void Adopt(Link* link);
   void Adopt(Flow* flow, Peer* peer);
   void Inherit(Inheritance& inheritance);
@@ -68,12 +70,13 @@ class Loop final : private Thread::Handler, private Links::Handler {
   Pool pool_{thread_, links_, flows_, training_, shared_.mail};
   Spreader spreader_{thread_, directory_, links_, flows_};
   Lines lines_;
-  Entry entry_{thread_, directory_, shared_.capacity, flows_, pool_, spreader_, lines_, shared_.mail, own_host_, shared_.destinations,
-               shared_.junction};
+  Entry entry_{thread_,      directory_, shared_.capacity,     flows_,          pool_, spreader_, lines_,
+               shared_.mail, own_host_,  shared_.destinations, shared_.junction};
   Exit exit_{thread_, directory_, shared_.capacity, links_, flows_, own_host_, shared_.dialed, shared_.junction};
   Callbacks callbacks_{thread_, directory_, links_, pool_, lines_, shared_.mail};
   Caller caller_{thread_, directory_, shared_.capacity, links_, lines_, pool_};
   Liveness liveness_{thread_, links_, flows_, congestion_, shared_.mail};
+  Sizer sizer_{thread_, directory_, links_, flows_};
   Resumption resumption_{thread_, directory_, links_, flows_, pool_, lines_, entry_, exit_, shared_.mail};
   Listeners listeners_;
   Pollable mailbox_{Pollable::Kind::kMail};

@@ -96,7 +96,8 @@ inline std::optional<Address> ReadAddress(Fields& in) {
 }
 
 inline void Read(Fields& in, PathSetting& to) {
-  in("number", to.number)("mark", to.mark)("standby", to.standby).Require("number", path::IsValid(to.number));
+  in("number", to.number)("mark", to.mark)("standby", to.standby)("sharers", to.sharers);
+  in.Require("number", path::IsValid(to.number));
   to.address = ReadAddress(in);
 }
 
@@ -121,7 +122,7 @@ inline void Read(Fields& in, ServiceRules& to) {
 
 inline void Read(Fields& in, SetSession& to) {
   in("id", to.id)("key", to.key)("peerId", to.peer)("initiator", to.initiator)("current", to.current);
-  in("resumes", to.resumes)("chacha", to.chacha)("paths", to.paths);
+  in("resumes", to.resumes)("chacha", to.chacha)("paths", to.paths)("rests", to.rests);
 }
 
 inline void Read(Fields& in, SetPath& to) {

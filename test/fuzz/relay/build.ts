@@ -38,7 +38,7 @@ export const DECODERS = [
 /** Associations of KCP, without their sockets. driver.cc needs the frames. */
 export const ASSOCIATIONS = [
   ...below('relay/wire'),
-  ...below('kcp', ['endpoint.cc', 'endpoint_sockets.cc']),
+  ...below('kcp', ['endpoint.cc', 'endpoint_sockets.cc', 'ports.cc']),
   ...below('line'),
   ...below('crypto'),
 ];

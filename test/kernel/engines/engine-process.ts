@@ -26,6 +26,7 @@ export type HostCall =
       readonly initiator: boolean;
       readonly resumes?: boolean;
       readonly paths?: boolean;
+      readonly rests?: boolean;
     }
   | { readonly verb: 'retire'; readonly sessionId: string; readonly reason: 'renewed' | 'removed' }
   | { readonly verb: 'stats' }

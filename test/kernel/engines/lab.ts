@@ -279,6 +279,7 @@ export async function startLab(
       initiator: true,
       resumes,
       paths: twoLines,
+      rests: twoLines,
     });
     await right?.call({
       verb: 'session',
@@ -288,6 +289,7 @@ export async function startLab(
       initiator: false,
       resumes,
       paths: twoLines,
+      rests: twoLines,
     });
     return sessionId;
   }

@@ -37,7 +37,8 @@ struct World {
   double loss = 0;
   std::vector<Link> links{};
   std::vector<Dial> dials{};
-  int64_t longest_pause = 0, shortest_gap_down = INT64_MAX, longest_gap_up = 0;
+  int64_t longest_pause = 0, shortest_gap_down = INT64_MAX, longest_gap_up = 0, shortest_gap_shown = INT64_MAX,
+          longest_gap_hidden = 0;
   int closed = 0, given_up = 0, faults = 0, gone = 0;
 
   int64_t Between(int64_t least, int64_t most) {
@@ -59,6 +60,7 @@ struct World {
   void Send(Link& link) {
     if (link.answer_at != 0 && now >= link.answer_at) {
       state.OnHeard(now);
+      state.OnProven(now);
       state.moved.Note(now);
       longest_pause = std::max(longest_pause, now - std::max(link.moved_at, gap_until));
       link.moved_at = now;
@@ -79,13 +81,13 @@ struct World {
       }
       const bool made = dial->done_at != 0 && now >= dial->done_at, failed = now - dial->begun_at >= 5 * kSecond;
       if (made) {
-        state.OnHeard(now);
+        state.OnLinked(now, dial->begun_at);
         state.OnMade(now, dial->begun_at);
         for (Link& link : links) {
           if (!link.open) link = {true, era, 0, 0, 0, 0, 0, link.moved_at, link.strikes};
         }
       } else if (failed) {
-        state.OnFailed(now);
+        state.OnFailed(now, dial->begun_at, Cause::kSilent);
       }
       dial = made || failed ? dials.erase(dial) : dial + 1;
     }
@@ -115,10 +117,13 @@ struct World {
     }
     if (state.Hurried(now) && state.DialDue(now)) dials.push_back({now, now, 0});
     // The other exit lies behind the same line.
-    if (now >= gap_until) rival.OnHeard(now);
+    if (now >= gap_until) rival.OnProven(now);
     const bool waits = !links[0].open && state.phase() != Phase::kUp;
     if (waits && rival.WorksSince(links[0].moved_at + kOutageUs, &rival_sign)) given_up += 1;
-    if (state.GoneSince(kStart)) gone += 1;
+    if (state.GoneAt(now) != 0) gone += 1;
+    const bool shown_down = state.Find(now, 0).phase == Phase::kDown;
+    if (shown_down) shortest_gap_shown = std::min(shortest_gap_shown, gap_until - fault_at);
+    if (!shown_down && now < gap_until) longest_gap_hidden = std::max(longest_gap_hidden, now - fault_at);
     if (state.phase() == Phase::kDown) shortest_gap_down = std::min(shortest_gap_down, gap_until - fault_at);
     if (state.phase() != Phase::kDown && now < gap_until) longest_gap_up = std::max(longest_gap_up, now - fault_at);
   }
@@ -134,8 +139,8 @@ struct World {
       for (Link& link : links) {
         if (link.open) Send(link);
       }
-      // A firewall may refuse dials during an outage.
-      if (now < gap_until && !dials.empty()) state.OnRefused(now);
+      // During an outage a firewall may refuse dials, and a portal may accept them.
+      if (now < gap_until && !dials.empty()) random() % 2 == 0 ? state.OnRefused(now) : state.OnConnected(now);
       if (now % kBeatUs == 0) Beat();
     }
   }
@@ -149,7 +154,8 @@ int main(int count, char** words) {
   world.Run();
   const auto ms = [](int64_t us) { return static_cast<long>(us / 1000); };
   printf(
-      R"({"rtt":%ld,"links":%zu,"faults":%d,"closed":%d,"givenUp":%d,"gone":%d,"pause":%ld,"shortestGapDown":%ld,"longestGapUp":%ld})",
+      R"({"rtt":%ld,"links":%zu,"faults":%d,"closed":%d,"givenUp":%d,"gone":%d,"pause":%ld,"shortestGapDown":%ld,"longestGapUp":%ld,)"
+      R"("shortestGapShown":%ld,"longestGapHidden":%ld})",
       ms(world.rtt), world.links.size(), world.faults, world.closed, world.given_up, world.gone, ms(world.longest_pause),
-      ms(world.shortest_gap_down), ms(world.longest_gap_up));
+      ms(world.shortest_gap_down), ms(world.longest_gap_up), ms(world.shortest_gap_shown), ms(world.longest_gap_hidden));
 }

@@ -45,6 +45,7 @@ struct PathSetting {
   uint32_t mark = 0;
   std::optional<Address> address;
   bool standby = false;
+  uint32_t sharers = 1;
 };
 
 struct PeerAddress {
@@ -66,7 +67,7 @@ struct SetSession {
   bool initiator = false;
   // Dial under this one from now on.
   bool current = false;
-  bool resumes = false, chacha = false, paths = false;
+  bool resumes = false, chacha = false, paths = false, rests = false;
 };
 struct NoSession {
   SessionId id{};
@@ -101,8 +102,8 @@ struct OwnVerdict {
 };
 struct StopAccepting {};
 struct ResetAll {};
-// Resets the flows of a service that match `chosen`, or all of them if it is empty. Spares a flow that is younger than `spared_ms`
-// and matches `allowed`.
+// Resets the flows of a service that match `chosen`, or all of them if it is empty. Spares a flow that is younger than
+// `spared_ms` and matches `allowed`.
 struct ResetFlows {
   std::string service;
   Rules chosen;

@@ -45,16 +45,37 @@ Json CarrierStats(const PathCounters& of) {
           {"path", path}};
 }
 
-Json PathActivity(const PathCounters& of) {
+Json Judgement(const path::Finding& found, int64_t proven_at, int64_t now_us) {
+  static constexpr const char* kCauses[] = {"silent", "no_route", "filtered", "stalled", "refused", "foreign", "size"};
+  const auto age = [now_us](int64_t at) { return Json(std::max<int64_t>(now_us - at, 0) / 1000); };
+  Json json{{"phase", NameOf(found.phase)}, {"heardAgo", proven_at == 0 ? nullptr : age(proven_at)}};
+  if (found.failing_since == 0) return json;
+  json.Set("failingFor", age(found.failing_since));
+  json.Set("cause", kCauses[static_cast<size_t>(found.cause)]);
+  return json;
+}
+
+Json PathActivity(const PathCounters& of, int64_t now_us) {
   const DatagramCounters& kcp = of.datagrams;
-  return {{"served", NameOf(of.served.phase())},
+  const auto over_tcp = [&](const path::Finding& found) {
+    Json json =
+        Judgement(of.tcp.size.shut() ? path::Finding{path::Phase::kDown, of.tcp.size.failing_since(), path::Cause::kSize} : found,
+                  of.tcp.proven_at(), now_us);
+    if (const uint16_t bytes = of.tcp.size.narrowed_to(); bytes != 0) json.Set("narrowedTo", bytes);
+    return json;
+  };
+  const auto over_kcp = [&](const path::Transport& state) {
+    return Judgement(state.Find(now_us, kcp.proven, of.renewed), kcp.proven, now_us);
+  };
+  return {{"dialedTcp", over_tcp(of.tcp.Find(now_us, of.renewed))},
+          {"servedTcp", over_tcp(of.served.Find(now_us, of.tcp.opener_heard, of.renewed))},
+          {"dialedKcp", over_kcp(of.kcp)},
+          {"servedKcp", over_kcp(kcp.state)},
           {"carries", of.carries.load()},
           {"receivedBytes", of.received},
           {"remoteIp", of.remote},
-          {"dialedKcp", NameOf(of.kcp.phase())},
           {"kcp",
-           {{"phase", NameOf(kcp.phase)},
-            {"carries", kcp.carries.load()},
+           {{"carries", kcp.carries.load()},
             {"rttMs", kcp.rtt_us == 0 ? nullptr : Millis(kcp.rtt_us)},
             {"sentBytes", kcp.sent},
             {"receivedBytes", kcp.received}}}};
@@ -62,7 +83,9 @@ Json PathActivity(const PathCounters& of) {
 
 Json KcpStats(const LineCounters& of, path::Phase phase) {
   // The relay itself leads flows past a suspect association, so the choice of the transport stays.
-  return {{"state", phase == path::Phase::kProbing ? "trying" : phase == path::Phase::kDown ? "unreachable" : "up"},
+  return {{"state", phase == path::Phase::kProbing ? "trying"
+                    : phase == path::Phase::kDown  ? "unreachable"
+                                                   : "up"},
           {"roundTripMs", Millis(of.rtt_us)},
           // What this host misses itself is known before the peer has reported on enough.
           {"loss", of.loss_ppm == 0 && of.samples == 0 ? Json(nullptr) : static_cast<double>(of.loss_ppm) / 1e6},
@@ -178,7 +201,7 @@ Json Counters::Stats(int64_t now_us) const {
   Json activity = Json::Object();
   for (const auto& [id, counters] : peers_) {
     carriers.Set(id, CarrierStats(*counters));
-    if (id.find('/') != std::string::npos) activity.Set(id, PathActivity(*counters));
+    if (id.find('/') != std::string::npos) activity.Set(id, PathActivity(*counters, now_us));
   }
   for (const auto& [id, counters] : lines_) kcp.Set(id, KcpStats(*counters, peers_.at(id)->kcp.phase()));
   for (const auto& [id, ledger] : atlas->All()) {

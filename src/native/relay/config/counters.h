@@ -11,13 +11,14 @@
 
 #include "../../base/usage.h"
 #include "../../line/ledger.h"
+#include "../../path/rest.h"
 #include "../../path/state.h"
 #include "json.h"
 
 namespace arctic::relay {
 
 // Upper bounds of the buckets of open latency, in microseconds; one more bucket is beyond. OPEN_BOUNDS in contract.ts.
-constexpr uint64_t kOpenBounds[] = {500,    1000,   2500,   5000,   10000,   25000,  50000,
+constexpr uint64_t kOpenBounds[] = {500,    1000,   2500,   5000,    10000,   25000,  50000,
                                     100000, 250000, 500000, 1000000, 2500000, 5000000};
 constexpr size_t kOpenBuckets = sizeof kOpenBounds / sizeof kOpenBounds[0] + 1;
 
@@ -56,7 +57,8 @@ struct DatagramCounters {
   std::atomic<uint64_t> sent{0}, received{0}, rtt_us{0};
   std::atomic<bool> carries{false};
   // That of the best line; probing without one.
-  std::atomic<path::Phase> phase{path::Phase::kProbing};
+  path::Transport state{path::kDownUs};
+  Latest proven;
 };
 
 // The bytes are those of this side's sending, retransmitted ones counted again; sampled, seconds behind.
@@ -73,6 +75,9 @@ struct PathCounters {
   path::Kcp kcp;
   // At an exit: whether the entry's links arrive, or this host's callbacks do.
   path::Transport served{path::kDownUs};
+  path::Rest rest;
+  // The peer's last new session, or its return from an outage of all paths. Earlier failures say nothing about the present.
+  Latest renewed;
   // These count only beside other paths.
   std::atomic<uint64_t> received{0};
   std::atomic<bool> carries{false};
@@ -91,8 +96,8 @@ struct PathCounters {
 
 // One peer over KCP; see src/engines/kcp/stats.ts.
 struct LineCounters {
-  std::atomic<uint64_t> rtt_us{0}, loss_ppm{0}, samples{0}, streams{0}, bandwidth{0}, parity{0}, sent{0},
-      sent_bytes{0}, received{0}, received_bytes{0}, missing{0}, recovered{0}, repeated{0}, repeated_bytes{0};
+  std::atomic<uint64_t> rtt_us{0}, loss_ppm{0}, samples{0}, streams{0}, bandwidth{0}, parity{0}, sent{0}, sent_bytes{0},
+      received{0}, received_bytes{0}, missing{0}, recovered{0}, repeated{0}, repeated_bytes{0};
 };
 
 // The memory of replays, and how often a flow has dropped data that it might need.

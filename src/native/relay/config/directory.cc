@@ -64,7 +64,8 @@ ServiceTable NextServices(ServiceTable before, std::vector<Service> services, Si
     if (state.config == nullptr || state.config->bits_per_second != service.bits_per_second) {
       // A change of the rate grants no new burst.
       const bool full = state.bucket == nullptr;
-      state.bucket = service.bits_per_second == 0 ? nullptr : std::make_shared<TokenBucket>(service.bits_per_second, full, now_us);
+      state.bucket =
+          service.bits_per_second == 0 ? nullptr : std::make_shared<TokenBucket>(service.bits_per_second, full, now_us);
     }
     state.config = std::make_shared<const Service>(std::move(service));
   }
@@ -90,16 +91,19 @@ path::Phase Peer::KcpPhase() const {
   return best;
 }
 
-bool Peer::GoneSince(int64_t since) const {
-  bool gone = false;
-  for (const auto& [number, path] : paths) {
-    if (path.tcp->GoneSince(since)) {
-      gone = true;
-    } else if (path.configured && path.tcp->phase() == path::Phase::kUp) {
-      return false;
-    }
-  }
-  return gone;
+bool Peer::GoneSince(int64_t since, int64_t now_us) const {
+  int64_t gone_at = 0;
+  for (const auto& [number, path] : paths) gone_at = std::max(gone_at, path.tcp->GoneAt(now_us));
+  if (gone_at == 0 || gone_at < since) return false;
+  return std::none_of(paths.begin(), paths.end(), [&](const auto& one) {
+    const path::Tcp& state = *one.second.tcp;
+    return state.Outlives(gone_at) ||
+           (one.second.configured && state.phase() == path::Phase::kUp && state.GoneAt(now_us) < since);
+  });
+}
+
+bool Peer::Works(const Path& path) const {
+  return (!warm || path.tcp->phase() == path::Phase::kUp) && (!served || path.counters->served.phase() == path::Phase::kUp);
 }
 
 bool Peer::HasOtherUp(const Path* path) const {
@@ -107,22 +111,31 @@ bool Peer::HasOtherUp(const Path* path) const {
                      [path](const Path* one) { return one != path && one->tcp->phase() == path::Phase::kUp; });
 }
 
-void Directory::Configure(Peer* peer, const PeerAddress& given, int64_t now_us, std::vector<Path*>* moved) {
+void Directory::Configure(Peer* peer, const PeerAddress& given, int64_t now_us, Changes* changes) {
+  std::vector<Path*>* moved = &changes->moved;
   const std::vector<Path*> before = std::exchange(peer->configured_paths, {});
-  const auto where = [](const Path* path) { return std::pair(path->address ? KeyOf(*path->address, path->port) : "", path->mark); };
+  const auto where = [](const Path* path) {
+    return std::pair(path->address ? KeyOf(*path->address, path->port) : "", path->mark);
+  };
   const PathSetting only{0, 0, given.address, false};
   for (const PathSetting& setting : given.paths.empty() ? std::vector{only} : given.paths) {
     Path* path = PathOf(peer, setting.number);
     const auto was = where(path);
-    const bool known = path->port != 0, kept = std::count(before.begin(), before.end(), path) > 0;
+    const bool known = path->port != 0;
     path->address = setting.address;
     path->port = given.port;
     path->mark = setting.mark;
     path->standby = setting.standby;
     path->configured = true;
-    if (!kept) path->configured_at = now_us;
+    path->sharers = setting.sharers;
     if (known && was != where(path)) moved->push_back(path);
     peer->configured_paths.push_back(path);
+  }
+  for (Path* path : peer->configured_paths) {
+    const bool kept = std::count(before.begin(), before.end(), path) > 0;
+    if (before == peer->configured_paths || (kept && path->tcp->reached())) continue;
+    path->configured_at = now_us;
+    if (!given.paths.empty()) changes->untried.push_back(path);
   }
   for (Path* path : before) {
     if (!path->configured) moved->push_back(path);
@@ -145,10 +158,12 @@ Directory::Changes Directory::Apply(const Configuration& config, int64_t now_us)
     peer->configured = peer->wanted = peer->warm = peer->served = false;
     for (auto& [number, path] : peer->paths) path.configured = false;
   }
+  uint32_t standbys = 0;
   for (const PeerAddress& given : config.peers) {
     Peer* peer = PeerOf(given.id);
     peer->configured = true;
-    Configure(peer, given, now_us, &changes.moved);
+    Configure(peer, given, now_us, &changes);
+    for (Path* path : peer->configured_paths) path->place = path->standby ? standbys++ : 0;
   }
   for (auto& [id, peer] : peers_) {
     if (!peer->configured) peer->configured_paths.clear();
@@ -200,6 +215,7 @@ Path* Directory::PathOf(Peer* peer, path::Number number) {
   path.ledger = counters_.atlas->Of(name);
   path.tcp = &path.counters->tcp;
   path.kcp = &path.counters->kcp;
+  path.rest = &path.counters->rest;
   return &path;
 }
 
@@ -214,9 +230,13 @@ std::shared_ptr<Session> Directory::AddSession(const SetSession& given) {
     session->resumes = given.resumes;
     session->chacha = given.chacha;
     session->paths = given.paths;
+    session->rests = given.rests;
     PeerOf(given.peer)->roster->AddSession(given.id);
   }
-  if (given.current) PeerOf(given.peer)->current = session;
+  if (given.current) {
+    PeerOf(given.peer)->current = session;
+    PeerOf(given.peer)->rests = session->rests;
+  }
   return session;
 }
 

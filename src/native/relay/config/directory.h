@@ -53,6 +53,11 @@ struct Peer {
   // First thread: the phases that TypeScript knows, and the direction of its busy flows.
   path::Phase told_tcp = path::Phase::kProbing, told_kcp = path::Phase::kProbing;
   bool sends_most = false;
+  // First thread: when an active path last worked, and whether all paths were down at the last look.
+  int64_t worked_at = 0;
+  bool cut_off = false;
+  // Its newest session lets standby paths rest.
+  bool rests = false;
 
   Path* PathOf(path::Number number) { return &paths.at(number); }
   bool TellsPaths() const { return current != nullptr && current->paths; }
@@ -64,8 +69,10 @@ struct Peer {
   // Over TCP and KCP: that of its best path.
   path::Phase TcpPhase() const;
   path::Phase KcpPhase() const;
-  // One path shows that its agent has ended, and no other is up. A provider may reset and refuse all connections of one uplink.
-  bool GoneSince(int64_t since) const;
+  // One path shows that its agent has ended, none has heard it since, and no other is up.
+  bool GoneSince(int64_t since, int64_t now_us) const;
+  // The path works for each of this host's roles towards the peer.
+  bool Works(const Path& path) const;
   bool HasOtherUp(const Path* path) const;
 };
 
@@ -77,9 +84,12 @@ class Directory {
     bool affect_flows = false;
     // Paths with a new address or mark, and those that have come or gone beside others.
     std::vector<Path*> moved;
+    // Paths that have come, and those that were failing when others came or went. Their uplinks may be others now.
+    std::vector<Path*> untried;
   };
 
-  Directory(Counters& counters, ByPeer<Roster>& rosters, ByPeer<PoolLedger>& pools) : counters_(counters), rosters_(rosters), pools_(pools) {}
+  Directory(Counters& counters, ByPeer<Roster>& rosters, ByPeer<PoolLedger>& pools)
+      : counters_(counters), rosters_(rosters), pools_(pools) {}
 
   Changes Apply(const Configuration& config, int64_t now_us);
   // Some peer has had another path than 0.
@@ -100,7 +110,7 @@ class Directory {
   std::shared_ptr<Session> RetireSession(const SessionId& id);
 
  private:
-  void Configure(Peer* peer, const PeerAddress& given, int64_t now_us, std::vector<Path*>* moved);
+  void Configure(Peer* peer, const PeerAddress& given, int64_t now_us, Changes* changes);
 
   Counters& counters_;
   ByPeer<Roster>& rosters_;

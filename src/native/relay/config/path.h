@@ -16,6 +16,8 @@ struct Path {
   // Otherwise it only takes the links that the peer dials.
   bool configured = false;
   bool standby = false;
+  // Of a standby: the paths on its metered line, and this host's standby paths before it.
+  uint32_t sharers = 1, place = 0;
   // First thread: this exit calls the peer back, and so keeps one idle link of its own (caller.h).
   bool witnessed = false;
   // Absent if only the peer can dial.
@@ -30,6 +32,8 @@ struct Path {
   std::shared_ptr<line::Ledger> ledger;
   path::Tcp* tcp = nullptr;
   path::Kcp* kcp = nullptr;
+  path::Rest* rest = nullptr;
+  // When it was configured, or last failed while the peer's paths changed.
   int64_t configured_at = 0;
 
   path::Rank Rank(int64_t now_us) const {

@@ -54,6 +54,8 @@ struct Continuity {
   // Spreader: its bytes at the last review, and the path for its next link.
   uint64_t reviewed_bytes = 0;
   std::optional<path::Number> moves_to;
+  // The path on which its last link fell silent.
+  std::optional<path::Number> failed_on;
   // When it last began to work on a link. `suspended_at` is 0 while it does.
   int64_t joined_at = 0, suspended_at = 0;
   // While it waits: the first sign of life of the exit that has replaced its own.

@@ -61,6 +61,10 @@ struct LinkWatch {
   bool sending = false;
   // When it first sent after it last heard; 0 once that is known to have arrived.
   int64_t unanswered_at = 0;
+  // When it first sent a PING after it last heard, and when it was first seen to repeat one segment in vain; or 0.
+  int64_t asked_at = 0, stuck_at = 0;
+  // Why its dial has failed.
+  path::Cause cause = path::Cause::kSilent;
   // Its silence at the last beat.
   int64_t overdue_us = 0;
   // When Watchdog first saw it stalled behind the peer's end.
@@ -74,6 +78,8 @@ struct LinkWatch {
 // The options of its socket as they were last set.
 struct LinkOptions {
   uint8_t dscp = 0;
+  // The size of its segments, if this host has made the connection.
+  path::Size::Step step = 0;
   // It has the congestion control of a short path, as every socket at first.
   bool short_path = true;
   // The kernel would close it with FIN, not RST.
@@ -97,6 +103,8 @@ struct Link : Pollable {
     // These become kTurned and kDialed when their handshake ends.
     kTurning,
     kProbe,
+    // It only tries a size of segments. The acceptor takes it for a carrier.
+    kSizer,
   };
   Link() : Pollable(Kind::kLink) {}
 
@@ -173,6 +181,8 @@ struct Link : Pollable {
   // It has the dialer's part in the format.
   bool dialer() const { return role != Role::kAccepted && role != Role::kTurned && role != Role::kCallee; }
   bool pooled() const { return dialer() && carrier() && bundle == nullptr; }
+  // A carrier whose TCP connection this host has made.
+  bool sized_here() const { return (role == Role::kDialed || role == Role::kTurned) && bundle == nullptr; }
   bool undecided() const { return early != nullptr || resume != nullptr; }
   bool in_use() const { return flow != nullptr || undecided() || refusing; }
   bool resumes() const { return stage == Stage::kEstablished && session->resumes; }

@@ -172,7 +172,7 @@ void Resumption::Review() {
 void Resumption::ReviewWaiting(Flow* flow) {
   Peer* peer = flow->resume.peer;
   const int64_t waited = thread_.now() - flow->resume.suspended_at;
-  const bool gone = peer->GoneSince(flow->resume.joined_at);
+  const bool gone = peer->GoneSince(flow->resume.joined_at, thread_.now());
   const bool entry = flow->side == Side::kEntry;
   const bool replaced = entry && flow->service->config->peer != peer->id;
   // No byte has left and none has come, so the flow is as good as a new connection.

@@ -66,13 +66,18 @@ void Watchdog::Check() {
     if (link->stalled && link->hangup && link->flow != nullptr) {
       // The peer waits only so long for a slow reader's flow to resume.
       if (link->watch.hangup_at == 0) link->watch.hangup_at = thread_.now();
-      const bool overdue = flows_.CanResume(link->flow) && thread_.now() - link->watch.hangup_at >= Micros(limits.resume_timeout) / 2;
+      const bool overdue =
+          flows_.CanResume(link->flow) && thread_.now() - link->watch.hangup_at >= Micros(limits.resume_timeout) / 2;
       if (overdue || thread_.now() - MovedAt(link->flow) >= unanswered) {
         links_.Close(link, "the peer closed the link");
         continue;
       }
     }
-    if (link->stage != Link::Stage::kEstablished || link->stream != nullptr || !link->carrier()) continue;
+    if (link->stage != Link::Stage::kEstablished || link->stream != nullptr) continue;
+    if (!link->carrier()) {
+      links_.ScheduleKeepalive(link, 1);
+      continue;
+    }
     const path::Crowd crowd{link->flow != nullptr && flows_.CanResume(link->flow) ? link->peer->roster->size() : 0};
     const bool checked = crowd.Probes(checks) && IsOfEarlierSession(link, thread_.now());
     checks += checked ? 1 : 0;
@@ -82,8 +87,10 @@ void Watchdog::Check() {
     if (!link->dialer()) {
       // An OPEN of the dialer, who may hear of a renewal later, can be on its way; and so can the end of the last flow to it.
       // The dialer may learn of a renewal later, and use the link meanwhile.
-      const int64_t patience = link->retiring ? Micros(limits.handshake_timeout) : silence;
-      if (!link->watch.sending && thread_.now() - std::max(link->heard_at, link->idle_since) >= patience) links_.Close(link, nullptr);
+      const int64_t patience =
+          link->retiring ? Micros(limits.handshake_timeout) : std::max(silence, 2 * link->path->rest->period());
+      if (!link->watch.sending && thread_.now() - std::max(link->heard_at, link->idle_since) >= patience)
+        links_.Close(link, nullptr);
       continue;
     }
     if (link->retiring) {
@@ -103,7 +110,8 @@ void Watchdog::Check() {
   for (const auto& [path, links] : idle) PingIdle(path, links);
 }
 
-// One link in each period shows that the peer is there. The others only have to stay open, until a link is lost. So does a standby's.
+// One link in each period shows that the peer is there. The others only have to stay open, until a link is lost. So does a
+// standby's.
 void Watchdog::PingIdle(Path* path, const std::vector<Link*>& links) {
   const int64_t now = thread_.now(), period = Micros(thread_.limits().ping_every);
   // The acceptor's own frames do not count: it does not learn that they arrive.
@@ -114,7 +122,8 @@ void Watchdog::PingIdle(Path* path, const std::vector<Link*>& links) {
   const int64_t due_before = std::max<int64_t>(now - Micros(thread_.limits().silence_timeout) / 3 * 2, path->counters->lost);
   for (Link* link : links) {
     if (link->dead || link->pinged_at > link->heard_at) continue;
-    if (used_at(link) >= due_before && !(polls && link == oldest)) continue;
+    const bool due = used_at(link) < due_before || (polls && link == oldest);
+    if (path->rest->rests(now) ? !path->rest->HasTurn(now, used_at(link)) : !due) continue;
     link->pinged_at = now;
     links_.Ping(link, 0);
   }
@@ -157,7 +166,8 @@ void Watchdog::CheckFlows() {
         continue;
       }
     }
-    if (idle > 0 && thread_.now() - flow->moved_at >= idle && thread_.now() - MovedAt(flow) >= idle && !flows_.AwaitsReader(flow)) {
+    if (idle > 0 && thread_.now() - flow->moved_at >= idle && thread_.now() - MovedAt(flow) >= idle &&
+        !flows_.AwaitsReader(flow)) {
       flow->service->counters->timed_out += 1;
       flows_.Reset(flow, ETIMEDOUT);
     } else if (keepalive > 0 && flow->fd >= 0 && thread_.now() - flow->begun_at >= keepalive / 4) {

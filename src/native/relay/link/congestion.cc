@@ -22,6 +22,15 @@ constexpr uint32_t kShortPathUs = 1000;
 // caches is copied at half the speed.
 constexpr int kLowWater = 1024 * 1024, kShortLowWater = 128 * 1024;
 
+// One timeout is ordinary loss.
+void NoteProgress(Link* link, const PathSample& path, int64_t now_us) {
+  if (path.timeouts < 2) {
+    link->watch.stuck_at = 0;
+  } else if (link->watch.stuck_at == 0) {
+    link->watch.stuck_at = now_us;
+  }
+}
+
 }  // namespace
 
 // A socket begins with the short path's choice: what BBR sets up for its pacing stays with a socket it is taken from.
@@ -71,6 +80,7 @@ void Congestion::NoteBulk(Link* link) {
 void Congestion::Follow(Link* link) {
   PathSample path;
   if (!SamplePath(link->fd, &path)) return;
+  NoteProgress(link, path, thread_.now());
   if (link->congestion.sent_at > 0) link->record = WholeSegments(path.mss);
   if (path.min_rtt_us == link->congestion.least_rtt_us) return;
   const uint32_t before = std::exchange(link->congestion.least_rtt_us, path.min_rtt_us);
@@ -87,6 +97,7 @@ bool Congestion::Count(Link* link, PathSample* sample) {
   PathSample& path = sample == nullptr ? own : *sample;
   if (link->peer == nullptr || !SamplePath(link->fd, &path)) return false;
   link->watch.sending = path.UnderWay();
+  NoteProgress(link, path, thread_.now());
   PathCounters& counters = *link->path->counters;
   counters.sent += path.bytes_sent - link->congestion.counted_sent;
   counters.retransmitted += path.bytes_retransmitted - link->congestion.counted_retransmitted;

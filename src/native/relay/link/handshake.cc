@@ -24,7 +24,7 @@ FrameType ConfirmationOf(Link::Role role) {
 
 }  // namespace
 
-Link* Links::Dial(Path* path, Link::Role role) {
+Link* Links::Dial(Path* path, Link::Role role, std::optional<path::Size::Step> step) {
   if (!path->address) {
     errno = EDESTADDRREQ;
     return nullptr;
@@ -37,6 +37,10 @@ Link* Links::Dial(Path* path, Link::Role role) {
   if (dialed.fd() < 0) return nullptr;
   Tune(dialed.fd());
   if (path->mark != 0) SetInt(dialed.fd(), SOL_SOCKET, SO_MARK, static_cast<int>(path->mark));
+  if (!step) step = path->tcp->size.step();
+  // The SYN announces it, so it also limits the peer's segments.
+  const int headers = path->address->width == 4 ? 40 : 60;
+  if (*step > 0) SetInt(dialed.fd(), IPPROTO_TCP, TCP_MAXSEG, path::Size::kPackets[*step] - headers);
   sockaddr_storage to;
   const socklen_t length = ToSockaddr(*path->address, path->port, &to);
   if (connect(dialed.fd(), reinterpret_cast<sockaddr*>(&to), length) < 0 && errno != EINPROGRESS) return nullptr;
@@ -46,7 +50,24 @@ Link* Links::Dial(Path* path, Link::Role role) {
   link->path = path;
   link->session = path->peer->current;
   link->role = role;
+  link->options.step = *step;
+  Charge(link, path::Rest::kSyns);
   return link;
+}
+
+// The entry pays for a link that it calls for.
+void Links::Charge(const Link* link, int64_t bytes) {
+  if (link->role != Link::Role::kTurning && link->role != Link::Role::kSizer) link->path->rest->Charge(thread_.now(), bytes);
+}
+
+void Links::NoteFailedDial(Link* link) {
+  PathSample path;
+  if (link->stage == Link::Stage::kConnect) {
+    if (link->watch.cause == path::Cause::kSilent && HasQueued(link->fd)) link->watch.cause = path::Cause::kStalled;
+  } else if (link->session != nullptr && (link->hangup || (SamplePath(link->fd, &path) && path.acknowledged))) {
+    // Somebody has taken the HELLO, and has not proved the key.
+    link->watch.cause = path::Cause::kForeign;
+  }
 }
 
 void Links::Accept(int fd, const sockaddr_storage& from) {
@@ -86,7 +107,8 @@ void Links::Tune(int fd) {
   // An end that waits behind data would not get through while the peer's window is shut.
   SetResetOnClose(fd, true);
   // Not TCP_USER_TIMEOUT: it also ends a connection whose window is shut, however well the peer answers, and so cuts a reader
-  // off that pauses. Liveness checks a link with data under way. Otherwise the kernel asks, often enough for a path that loses much.
+  // off that pauses. Liveness checks a link with data under way. Otherwise the kernel asks, often enough for a path that loses
+  // much.
   const int patience = static_cast<int>(thread_.limits().user_timeout / 1000), third = KeepIdle(thread_.limits());
   const int again = std::max(1, patience / 15);
   SetInt(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
@@ -152,8 +174,8 @@ void Links::ContinueHello(Link* link, std::shared_ptr<Session> session) {
 
 void Links::Agree(Link* link, bool dialer_is_initiator, const Nonce& acceptor, Suite suite) {
   Secrets secrets;
-  DeriveSecrets(link->session->id, link->session->key, dialer_is_initiator, link->dialer_nonce, acceptor, link->offered,
-                suite, &secrets, link->named);
+  DeriveSecrets(link->session->id, link->session->key, dialer_is_initiator, link->dialer_nonce, acceptor, link->offered, suite,
+                &secrets, link->named);
   const Key& ours = link->dialer() ? secrets.to_acceptor : secrets.to_dialer;
   const Key& theirs = link->dialer() ? secrets.to_dialer : secrets.to_acceptor;
   link->seal = std::make_unique<Direction>(ours, Direction::Use::kSeal, suite);
@@ -172,14 +194,16 @@ bool Links::Confirmed(Link* link, FrameType type, const uint8_t* payload) {
   const std::vector<Path*>& configured = link->peer->configured_paths;
   if (type != FrameType::kConfirm && !link->session->paths && !configured.empty()) link->path = configured[0];
   sockaddr_storage remote;
-  if (socklen_t length = sizeof remote; link->path->id.number != 0 && getpeername(link->fd, reinterpret_cast<sockaddr*>(&remote), &length) == 0) {
+  if (socklen_t length = sizeof remote;
+      link->path->id.number != 0 && getpeername(link->fd, reinterpret_cast<sockaddr*>(&remote), &length) == 0) {
     thread_.counters().SetRemote(link->path->counters.get(), RemoteText(remote));
   }
   congestion_.OnEstablished(link);
   memory_.Resize(link, 0);
-  link->path->tcp->OnConnected(thread_.now(), link->begun_at);
-  link->path->tcp->OnHeard(thread_.now());
+  link->path->tcp->OnLinked(thread_.now(), link->begun_at);
   if (link->dialer()) {
+    const bool carries = link->role != Link::Role::kCaller && link->role != Link::Role::kSizer;
+    if (carries && link->congestion.least_rtt_us >= kLongPathUs) link->path->tcp->size.OnLongPath();
     type = ConfirmationOf(link->role);
     Append(link, type, link->transcript.data(), link->transcript.size());
     Flush(link);

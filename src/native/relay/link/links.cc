@@ -20,15 +20,17 @@ void Links::OnEvents(Link* link) {
     if (!link->writable) return;
     const int error = PendingError(link->fd);
     if (error != 0) {
+      // EHOSTUNREACH also stands for a gateway that answers no ARP.
+      if (error != EHOSTUNREACH && error != ETIMEDOUT) link->watch.cause = path::Cause::kRefused;
       if (link->pooled()) {
-        if (error == ECONNREFUSED) link->path->tcp->OnRefused(thread_.now());
+        if (error == ECONNREFUSED && !link->retiring) link->path->tcp->OnRefused(thread_.now());
         if (!link->peer->HasOtherUp(link->path)) thread_.Emit("dial", {{"peer", link->peer->id}, {"error", error}});
       }
       Close(link, nullptr);
       return;
     }
-    // A private address may lead to another host.
-    if (link->pooled()) link->path->tcp->OnConnected(thread_.now(), link->begun_at);
+    if (link->pooled()) link->path->tcp->OnConnected(thread_.now());
+    Charge(link, path::Rest::kHandshake);
     if (link->session != nullptr) {
       StartHello(link);
     } else {
@@ -37,7 +39,6 @@ void Links::OnEvents(Link* link) {
     }
   }
   if (link->stage == Link::Stage::kAwaitSession && link->hangup) {
-    NoteEnd(link, false);
     Close(link, "the peer closed the link");
     return;
   }
@@ -78,13 +79,14 @@ void Links::Read(Link* link) {
     if (got > 0) {
       link->end += static_cast<size_t>(got);
       link->heard_at = thread_.now();
-      link->watch.unanswered_at = 0;
+      link->watch.unanswered_at = link->watch.asked_at = 0;
       link->watch.suspect = false;
       if (link->stage == Link::Stage::kEstablished && !link->hangup) {
         link->path->tcp->OnHeard(thread_.now());
         if (link->path->id.number != 0) link->path->counters->received += static_cast<uint64_t>(got);
         // An exit dials its call link.
-        if (link->role == Link::Role::kCaller || (link->carrier() && !link->dialer())) link->path->tcp->opener_heard.Note(thread_.now());
+        if (link->role == Link::Role::kCaller || (link->carrier() && !link->dialer()))
+          link->path->tcp->opener_heard.Note(thread_.now());
         if (link->role == Link::Role::kAccepted) link->path->tcp->dialed_in.Note(thread_.now());
       }
       balancer_.Note(link, static_cast<size_t>(got));
@@ -107,13 +109,11 @@ void Links::Read(Link* link) {
 
 // The peer's side has ended the connection.
 void Links::NoteEnd(Link* link, bool orderly) {
-  if (link->dialer() && !link->pooled()) return;
-  if (link->dialer()) return link->path->tcp->OnEnded(thread_.now());
-  // After an error that a send has taken, recv reports an end, too.
   PathSample path;
-  if (orderly && link->resumes() && link->flow == nullptr && SamplePath(link->fd, &path) && path.finished) {
-    link->path->tcp->OnClosedWithoutBye(thread_.now());
-  }
+  if (link->stage != Link::Stage::kEstablished || link->flow != nullptr || !SamplePath(link->fd, &path)) return;
+  if (link->role == Link::Role::kDialed && !link->retiring && path.acknowledged) link->path->tcp->OnEnded(thread_.now());
+  // After an error that a send has taken, recv reports an end, too.
+  if (!link->dialer() && orderly && link->resumes() && path.finished) link->path->tcp->OnClosedWithoutBye(thread_.now());
 }
 
 // Only a link with unfinished input has a buffer.
@@ -200,6 +200,8 @@ bool Links::Step(Link* link, size_t* budget, bool* progress) {
   }
   link->begin += length;
   *progress = true;
+  // A frame that has waited for a slow reader is no news.
+  if (link->stage == Link::Stage::kEstablished && !link->hangup) link->path->tcp->OnProven(link->heard_at);
   *budget -= std::min(*budget, header.length + (header.type == FrameType::kRekey ? kRekeyWork : kFrameWork));
   const uint8_t* payload = at + kHeaderLength;
   const bool allowed = link->stage == Link::Stage::kConfirm ? Confirmed(link, header.type, payload)
@@ -260,7 +262,9 @@ void Links::NoteSending(Link* link) {
   if (link->watch.unanswered_at == 0) link->watch.unanswered_at = thread_.now();
 }
 
-void Links::AppendRaw(Link* link, const uint8_t* bytes, size_t length) { link->out.insert(link->out.end(), bytes, bytes + length); }
+void Links::AppendRaw(Link* link, const uint8_t* bytes, size_t length) {
+  link->out.insert(link->out.end(), bytes, bytes + length);
+}
 
 void Links::Append(Link* link, FrameType type, const uint8_t* payload, size_t length) {
   if (link->owed && type != FrameType::kRekey) AppendOwed(link);
@@ -289,6 +293,8 @@ void Links::Append(Link* link, FrameType type, const uint8_t* payload, size_t le
 void Links::Ping(Link* link, uint64_t token) {
   uint8_t bytes[8];
   Store64(bytes, token);
+  if (link->watch.asked_at == 0) link->watch.asked_at = thread_.now();
+  if (link->flow == nullptr) Charge(link, path::Rest::kPing);
   Append(link, FrameType::kPing, bytes, sizeof bytes);
   Flush(link);
 }
@@ -410,6 +416,8 @@ void Links::Close(Link* link, const char* reason) {
     thread_.counters().refused_carriers += 1;
     capacity_.EndHandshake(link->source);
   }
+  if (link->dialer() && link->stage != Link::Stage::kEstablished) NoteFailedDial(link);
+  if (link->dialer() && link->watch.asked_at != 0) Charge(link, path::Rest::kLostLink);
   if (link->admitted) capacity_.EndLink(link->peer->id);
   capacity_.RemoveSocket();
   if (link->watch.sending) congestion_.Count(link);

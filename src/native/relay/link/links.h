@@ -8,7 +8,8 @@
 
 namespace arctic::relay {
 
-// The frames of a bulk flow that one read takes. The kernel answers each read with a window update, which costs both hosts a packet.
+// The frames of a bulk flow that one read takes. The kernel answers each read with a window update, which costs both hosts a
+// packet.
 constexpr size_t kFramesAtOnce = 4;
 
 class Links {
@@ -27,15 +28,21 @@ class Links {
 
   Links(Thread& thread, Handler& handler, Directory& directory, Capacity& capacity, Congestion& congestion, const Memory& memory,
         Balancer& balancer)
-      : thread_(thread), handler_(handler), directory_(directory), capacity_(capacity), congestion_(congestion), memory_(memory),
-        balancer_(balancer), buffers_(kInput, thread.count()) {}
+      : thread_(thread),
+        handler_(handler),
+        directory_(directory),
+        capacity_(capacity),
+        congestion_(congestion),
+        memory_(memory),
+        balancer_(balancer),
+        buffers_(kInput, thread.count()) {}
 
   const LinkSet& all() const { return links_; }
   // For a loop that may close links.
   std::vector<Link*> Snapshot() const { return {links_.begin(), links_.end()}; }
 
-  // Null with errno set if the dial fails at once.
-  Link* Dial(Path* path, Link::Role role = Link::Role::kDialed);
+  // Null with errno set if the dial fails at once. Without `step` its segments have the path's size.
+  Link* Dial(Path* path, Link::Role role = Link::Role::kDialed, std::optional<path::Size::Step> step = std::nullopt);
   void Accept(int fd, const sockaddr_storage& from);
   // Continues the handshakes that wait for this session; null if TypeScript does not know it.
   void OnSession(const SessionId& id, const std::shared_ptr<Session>& session);
@@ -90,6 +97,8 @@ class Links {
   void AppendOwed(Link* link);
   void NoteSending(Link* link);
   void NoteEnd(Link* link, bool orderly);
+  void NoteFailedDial(Link* link);
+  void Charge(const Link* link, int64_t bytes);
   void RekeyIfDue(Link* link);
   void Remove(Link* link, const char* reason);
 

@@ -56,7 +56,8 @@ void Callbacks::OnNews(const CallNews& news) {
 void Callbacks::Review() {
   const int64_t now = thread_.now();
   for (auto& [path, state] : states_) {
-    const int64_t patience = kMissedPings * std::max(CallEvery(*path), Micros(thread_.limits().handshake_timeout));
+    const int64_t usual = kMissedPings * std::max(CallEvery(*path), Micros(thread_.limits().handshake_timeout));
+    const int64_t patience = std::max(usual, 2 * path->rest->period());
     if (state.link != nullptr && now - state.link->heard_at >= patience) links_.Close(state.link, nullptr);
     if (!thread_.first()) continue;
     pool_.FailCalls(path, now - Micros(thread_.limits().handshake_timeout), SIZE_MAX, false);
@@ -73,7 +74,9 @@ void Callbacks::Decide(Path* path, State& state) {
     if (called) Switch(path, false);
     return;
   }
-  if ((held || called) && state.probe == nullptr && now >= state.probe_at && peer->current != nullptr) {
+  if ((held || called) && state.probe == nullptr && now >= state.probe_at && peer->current != nullptr &&
+      path->rest->Allows(path::Rest::kDirect, now, called)) {
+    path->rest->OnDial(path::Rest::kDirect, now);
     state.probe_at = now + (held ? kProbeEveryUs : kMostBackoffUs);
     state.probe = links_.Dial(path, Link::Role::kProbe);
   }
@@ -104,6 +107,7 @@ void Callbacks::Switch(Path* path, bool called) {
 void Callbacks::AskForKnock(const path::Id& id, uint64_t token) {
   const Path& path = *directory_.PathOf(id);
   if (path.counters->called == 0) return;
+  path.rest->Charge(thread_.now(), path::Rest::kCall + path::Rest::kHellos);
   if (const std::optional<size_t> to = path.pool->calls.AddKnock(token)) mail_.Send(*to, CallNews{CallNews::Kind::kWanted, id});
 }
 

@@ -1,5 +1,7 @@
 #include "caller.h"
 
+#include <errno.h>
+
 namespace arctic::relay {
 namespace {
 
@@ -45,6 +47,7 @@ void Caller::Renew(Path* path) {
 bool Caller::IsOverdue(const Path* path) const {
   const path::Tcp& state = *path->tcp;
   const int64_t now = thread_.now(), rtt_us = static_cast<int64_t>(path->counters->rtt_us);
+  if (path->rest->rests(now)) return false;
   if (path->peer->roster->has_missing()) return now - state.opener_heard >= path::kOutageUs + 2 * rtt_us;
   return now - state.served <= 2 * path::kBeatUs && state.Overdue(now, state.opener_heard, rtt_us);
 }
@@ -54,13 +57,24 @@ bool Caller::IsUrgent(const Path* path, const State& state) const {
   return state.answered && (IsOverdue(path) || thread_.now() - path->tcp->moved < path::kRestUs);
 }
 
+// Whether the entry's links arrive, or this host's callbacks do.
+void Caller::Judge(Path* path, const State& state, int64_t patience) {
+  const int64_t now = thread_.now(), unanswered = path->tcp->unanswered;
+  const int64_t heard = std::max<int64_t>(path->tcp->dialed_in, path->tcp->opener_heard);
+  path::Transport& served = path->counters->served;
+  const bool asked = unanswered != 0 && unanswered >= heard;
+  if (heard != 0 && now - heard < patience && !asked) return served.OnAnswer();
+  const int64_t since = asked ? unanswered : heard == 0 ? path->configured_at : heard + patience;
+  served.OnFault(std::min(since, now), std::max(asked ? unanswered : 0, now - patience), state.cause);
+  served.OnFailingFor(now - since);
+}
+
 void Caller::Review(Path* path, State& state) {
   const int64_t now = thread_.now(), dialed_in = path->tcp->dialed_in;
   // An idle entry polls once a period, at a check that comes three times as often. It polls a standby less often.
-  const int64_t patience = Micros(thread_.limits().ping_every) * (path->standby ? 10 : 5) / 3;
-  const int64_t heard = std::max<int64_t>(dialed_in, path->tcp->opener_heard);
-  const int64_t overdue_us = heard == 0 ? now - path->configured_at : now - heard - patience;
-  overdue_us < 0 ? path->counters->served.OnAnswer() : path->counters->served.OnFailingFor(overdue_us);
+  const int64_t usual = Micros(thread_.limits().ping_every) * (path->standby ? 10 : 5) / 3;
+  Judge(path, state, std::max(usual, path->rest->Patience()));
+  const int64_t patience = path->rest->rests(now) ? path->rest->Patience() : usual;
   if (state.missed_since != 0 && dialed_in > state.missed_since) HangUp(path, state);
   if (state.missed_since == 0) {
     if (now - dialed_in < patience && !IsOverdue(path)) return;
@@ -73,7 +87,8 @@ void Caller::Review(Path* path, State& state) {
     return;
   }
   // A dial that began in an outage would repeat its SYN only seconds later.
-  if (now >= state.dial_at && (state.dials.empty() || IsUrgent(path, state))) Dial(path, state, false);
+  if (now < state.dial_at || !(state.dials.empty() || IsUrgent(path, state))) return;
+  if (path->rest->Allows(path::Rest::kCallLink, now, state.backoff_us > kHurriedUs)) Dial(path, state, false);
 }
 
 // Only a packet from here finds out that a NAT has forgotten the link. While flows move, the entry may need it at any moment.
@@ -85,7 +100,7 @@ bool Caller::Works(Path* path, Link* link) {
     return now - link->pinged_at < (alone ? 4 : 1) * path::kOutageUs + 2 * int64_t{link->congestion.least_rtt_us};
   }
   const int64_t quiet = path->tcp->moved > link->heard_at ? kHurriedUs : CallEvery(*path);
-  if (now - link->heard_at >= quiet || IsOverdue(path)) {
+  if (path->rest->rests(now) ? path->rest->HasTurn(now, link->heard_at) : now - link->heard_at >= quiet || IsOverdue(path)) {
     link->pinged_at = std::max(now, link->heard_at + 1);
     links_.Ping(link, 0);
   }
@@ -98,6 +113,7 @@ void Caller::Dial(Path* path, State& state, bool only_active) {
   state.dial_at = thread_.now() + (IsUrgent(path, state) ? kHurriedUs : state.backoff_us);
   if (path->peer->current == nullptr) return thread_.Emit("want", {{"peer", path->peer->id}});
   if (!path->peer->current->resumes) return;
+  path->rest->OnDial(path::Rest::kCallLink, thread_.now());
   const uint32_t in_use = path->mark;
   // Path 0 borrows the uplinks in turn, and keeps the one that gets through.
   for (size_t left = path->configured ? 0 : path->peer->configured_paths.size(); left > 0; left -= 1) {
@@ -105,7 +121,11 @@ void Caller::Dial(Path* path, State& state, bool only_active) {
     path->mark = lender->mark;
     if (!only_active || !lender->standby) break;
   }
-  if (Link* link = links_.Dial(path, Link::Role::kCaller)) state.dials.insert(link);
+  if (Link* link = links_.Dial(path, Link::Role::kCaller)) {
+    state.dials.insert(link);
+  } else if (errno == ENETUNREACH || errno == EHOSTUNREACH || errno == EADDRNOTAVAIL) {
+    state.cause = path::Cause::kNoRoute;
+  }
   path->mark = in_use;
 }
 
@@ -122,6 +142,7 @@ void Caller::HangUp(Path* path, State& state) {
   state.missed_since = state.backoff_us = 0;
   state.turn = 0;
   state.answered = false;
+  state.cause = path::Cause::kSilent;
   for (Link* link : LinkSet(state.dials)) links_.Close(link, nullptr);
   if (state.link != nullptr) links_.Close(state.link, nullptr);
 }
@@ -143,6 +164,7 @@ void Caller::OnDialed(Link* link) {
     state.borrows_standby = lender->standby;
   }
   state.answered = true;
+  state.cause = path::Cause::kSilent;
   state.stale = link->session != link->peer->current;
   state.backoff_us = 0;
   SetWitness(link->path, !link->path->standby);
@@ -151,7 +173,9 @@ void Caller::OnDialed(Link* link) {
 void Caller::OnClosed(Link* link) {
   State& state = states_[link->path];
   if (link->role == Link::Role::kTurning) state.turning -= 1;
-  state.dials.erase(link);
+  // The NAT in front of an entry refuses, however well the line works.
+  const bool failed = state.dials.erase(link) > 0 && state.missed_since != 0;
+  if (failed) state.cause = link->watch.cause == path::Cause::kRefused ? path::Cause::kSilent : link->watch.cause;
   if (state.link == link) state.link = nullptr;
 }
 
@@ -160,6 +184,8 @@ void Caller::OnCall(Link* link, const Call& call) {
   State& state = states_[path];
   if (stopped_ || !path->peer->served) return;
   if (call.token != 0) lines_.Knock(path, call.token);
+  // The entry's calls then fail, so its flows leave the path.
+  if (path->tcp->size.shut()) return;
   uint16_t left = call.links;
   for (; left > 0 && path->peer->current != nullptr && state.turning < kMostTurning; left -= 1) {
     if (capacity_.AdmitLink(path->peer->id) != nullptr) break;

@@ -40,9 +40,12 @@ class Caller {
     // Towards an older entry: the uplink for the next dial, and whether the call link is on a standby.
     size_t turn = 0;
     bool borrows_standby = false;
+    // Of its last failed dial.
+    path::Cause cause = path::Cause::kSilent;
   };
 
   void Review(Path* path, State& state);
+  void Judge(Path* path, const State& state, int64_t patience);
   bool IsOverdue(const Path* path) const;
   bool IsUrgent(const Path* path, const State& state) const;
   bool Works(Path* path, Link* link);

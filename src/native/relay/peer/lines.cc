@@ -7,6 +7,8 @@ namespace {
 constexpr int kBusy = 16;
 constexpr int64_t kSoonUs = 700, kLeastPauseUs = 500;
 constexpr int64_t kReviewEveryUs = 200'000;
+// TCP and the tunnel probe a resting standby. Its association is only asked so seldom, to end one whose peer has left.
+constexpr int64_t kRestingTurns = 120;
 // An accepted conversation that brings no OPEN.
 constexpr int64_t kOpenWithinUs = 10'000'000;
 
@@ -33,18 +35,29 @@ void Lines::Listen(const ListenDatagrams& listen) {
   settings.most_streams = thread_.limits().most_flows;
   settings.suite = thread_.limits().suite;
   endpoint_->Configure(settings, Micros(thread_.limits().handshake_timeout), thread_.limits().most_handshakes);
-  const int error = endpoint_->Listen(listen.port, static_cast<int>(thread_.limits().own_mark), [this](int fd) {
-    datagram_sockets_.push_back(std::make_unique<DatagramSocket>());
-    datagram_sockets_.back()->fd = fd;
-    thread_.Watch(datagram_sockets_.back().get());
-  });
+  const int error = endpoint_->Listen(listen.port, static_cast<int>(thread_.limits().own_mark),
+                                      [this](int fd, bool watched) { Watch(fd, watched); });
   if (error != 0) thread_.Emit("datagrams", {{"port", listen.port}, {"error", error}});
   Want();
+}
+
+void Lines::Watch(int fd, bool watched) {
+  std::unique_ptr<DatagramSocket>& socket = datagram_sockets_[fd];
+  if (watched) {
+    socket = std::make_unique<DatagramSocket>();
+    socket->fd = fd;
+    return thread_.Watch(socket.get());
+  }
+  socket->look.Cancel();
+  thread_.Unwatch(socket.get());
+  thread_.Bury(socket.release());
+  datagram_sockets_.erase(fd);
 }
 
 // On a long path a flood of datagrams is taken once a millisecond: to be woken for each costs more than all the work they make.
 void Lines::OnDatagrams(DatagramSocket* socket) {
   const kcp::Endpoint::Taken taken = endpoint_->Read(socket->fd);
+  if (socket->dead) return;
   if (taken.more) {
     thread_.Queue(socket);
     return;
@@ -165,9 +178,18 @@ std::shared_ptr<Session> Lines::FindSession(const SessionId& id, bool ask) {
   return session;
 }
 
-void Lines::OnLineUp(const std::string& peer) {
+bool Lines::AllowsHello(const path::Id& id, bool failing) {
+  path::Rest& rest = *directory_.PathOf(id)->rest;
+  if (!rest.Allows(path::Rest::kHello, thread_.now(), failing)) return false;
+  rest.OnDial(path::Rest::kHello, thread_.now());
+  rest.Charge(thread_.now(), path::Rest::kHellos);
+  return true;
+}
+
+void Lines::OnLineUp(const path::Id& id) {
+  directory_.PathOf(id)->rest->Charge(thread_.now(), path::Rest::kAssociation);
   Review();
-  on_up_(directory_.PeerOf(peer));
+  on_up_(directory_.PeerOf(id.peer));
 }
 
 void Lines::OnStreams(kcp::Line* line) {
@@ -215,7 +237,7 @@ void Lines::Review() {
     for (const Path* path : peer->configured_paths) {
       if (const kcp::Line* line = endpoint_->UpTo(path->id)) {
         Count(path, *line->association);
-        path->kcp->OnUnansweredFor(line->association->UnansweredFor(thread_.now()));
+        Judge(path->kcp, *line);
       }
       // TCP has probably failed there too, and its own PINGs at rest would find out late.
       if (path->kcp->phase() == path::Phase::kSuspect && path->tcp->rivalled) path->tcp->watched.Note(thread_.now());
@@ -224,20 +246,32 @@ void Lines::Review() {
     if (std::exchange(peer->told_kcp, phase) != phase) thread_.Emit("kcp", {{"peer", id}, {"state", NameOf(phase)}});
   }
   if (directory_.has_uplinks()) CountPaths();
+  endpoint_->Trim();
+}
+
+void Lines::Judge(path::Transport* state, const kcp::Line& line) {
+  const int64_t now = thread_.now(), unanswered = line.association->UnansweredFor(now);
+  if (!path::Kcp::Doubts(unanswered)) return state->OnAnswer();
+  state->OnSilence();
+  state->OnFault(now - unanswered, now, kcp::Ports::CauseOf(line.socket, line.error));
 }
 
 void Lines::CountPaths() {
   struct Seen {
-    path::Phase phase = path::Phase::kProbing;
+    const kcp::Line* best = nullptr;
     bool carries = false;
   };
   std::map<const Path*, Seen> paths;
   for (kcp::Line* line : endpoint_->LinesOf([](const kcp::Line& one) { return one.confirmed && one.number != 0; })) {
-    const kcp::Association& association = *line->association;
+    kcp::Association& association = *line->association;
     const Path* path = directory_.PathOf({line->session->peer, line->number});
+    const int64_t rest_us = path->rest->rests(thread_.now()) ? kRestingTurns * path->rest->period() : 0;
+    if (std::exchange(association.rest_us, rest_us) != rest_us) endpoint_->Touch(association.bundle());
     DatagramCounters& counters = path->counters->datagrams;
+    counters.proven.Note(association.heard_at);
     counters.sent += association.totals().sent_bytes - std::exchange(line->counted_sent, association.totals().sent_bytes);
-    counters.received += association.totals().received_bytes - std::exchange(line->counted_received, association.totals().received_bytes);
+    counters.received +=
+        association.totals().received_bytes - std::exchange(line->counted_received, association.totals().received_bytes);
     counters.rtt_us = static_cast<uint64_t>(association.srtt);
     if (thread_.now() - association.heard_at < kReviewEveryUs) {
       const UdpName name = UdpName::Of(line->path.remote);
@@ -248,15 +282,17 @@ void Lines::CountPaths() {
     Seen& seen = paths[path];
     const bool answers = !path::Kcp::Doubts(association.UnansweredFor(thread_.now()));
     const kcp::Bundle& bundle = association.bundle();
-    seen.phase = Better(seen.phase, answers ? path::Phase::kUp : path::Phase::kSuspect);
+    if (seen.best == nullptr || answers) seen.best = line;
     // A standby alone in its bundle may have none of the flows.
     const bool needed = !path->standby || bundle.lanes.several() || bundle.streams() > 0;
     seen.carries = seen.carries || (answers && needed && bundle.lanes.Carries(association));
   }
   for (const auto& [id, peer] : directory_.peers()) {
     for (const auto& [number, path] : peer->paths) {
-      path.counters->datagrams.phase = paths[&path].phase;
-      path.counters->datagrams.carries = paths[&path].carries;
+      DatagramCounters& counters = path.counters->datagrams;
+      const Seen& seen = paths[&path];
+      seen.best == nullptr ? counters.state.Forget() : Judge(&counters.state, *seen.best);
+      counters.carries = seen.carries;
     }
   }
 }

@@ -48,11 +48,14 @@ class Lines : private kcp::Owner {
   std::shared_ptr<Session> FindSession(const SessionId& id, bool ask) override;
   kcp::Route RouteOf(const path::Id& id) override;
   void ReadClock() override { thread_.ReadClock(); }
-  void OnLineUp(const std::string& peer) override;
+  void OnLineUp(const path::Id& id) override;
+  bool AllowsHello(const path::Id& id, bool failing) override;
   void AskForKnock(const path::Id& path, uint64_t token) override { ask_(path, token); }
   void OnStreams(kcp::Line* line) override;
   void OnLineDown(kcp::Line* line, const char* reason) override;
   kcp::Line* LineTo(const Peer* peer);
+  void Watch(int fd, bool watched);
+  void Judge(path::Transport* state, const kcp::Line& line);
   void Pause(DatagramSocket* socket, int64_t us);
   void Review();
   void Count(const Path* path, const kcp::Association& association);
@@ -64,7 +67,7 @@ class Lines : private kcp::Owner {
   Flows& flows_;
   const std::function<void(Peer*)> on_up_;
   const KnockAsker ask_;
-  std::vector<std::unique_ptr<DatagramSocket>> datagram_sockets_;
+  std::map<int, std::unique_ptr<DatagramSocket>> datagram_sockets_;
   std::unique_ptr<kcp::Endpoint> endpoint_;
   Timer reviewing_;
 };

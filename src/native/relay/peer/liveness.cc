@@ -92,7 +92,7 @@ void Liveness::CheckStream(Link* link) {
   const int64_t confirmed_at = lanes.confirmed_at(), unanswered = lanes.UnansweredFor(now), rtt_us = lanes.lead()->srtt;
   ForPathsOf(link, [confirmed_at](path::Tcp& state) { state.OnDatagram(confirmed_at); });
   if (!IsReplaceable(link)) return;
-  const bool gone = link->peer->GoneSince(confirmed_at);
+  const bool gone = link->peer->GoneSince(confirmed_at, now);
   int64_t quiet_us = gone ? path::kSecond : path::kRestUs;
   ForPathsOf(link, [&](path::Tcp& state) { quiet_us = std::min(quiet_us, std::max(path::kSecond, state.QuietFor(now))); });
   if ((link->dialer() || gone) && lanes.AskQuiet(now, quiet_us)) link->endpoint->Touch(*link->bundle);
@@ -113,16 +113,38 @@ void Liveness::CheckLink(Link* link) {
   const int64_t now = thread_.now(), overdue = std::exchange(link->watch.overdue_us, 0);
   int64_t since = std::max(link->watch.unanswered_at, link->heard_at);
   PathSample sample;
-  if ((link->watch.sending || link->watch.unanswered_at != 0) && now - since >= link->path->tcp->OutageUs() &&
-      congestion_.Count(link, &sample)) {
+  path::Tcp& state = *link->path->tcp;
+  const bool quiet = (link->watch.sending || link->watch.unanswered_at != 0) && now - since >= state.OutageUs();
+  const int64_t mute_at = link->watch.asked_at + path::kMuteUs;
+  bool mute = link->watch.asked_at != 0 && now >= mute_at && OwesAnswer(link);
+  if ((quiet || mute || link->watch.stuck_at != 0) && congestion_.Count(link, &sample) && quiet) {
     since = sample.Owed() ? std::max(since, now - int64_t{sample.heard_ms} * 1000) : now;
     link->watch.unanswered_at = sample.UnderWay() ? since : 0;
   }
-  if (now - since < overdue) link->path->tcp->OnRecovered(now, overdue);
-  if (sample.Owed()) Judge(link, sample);
+  // On a thin line the PING is still on its way.
+  if (mute && sample.UnderWay() && int64_t{sample.heard_ms} * 1000 < path::kMuteUs) {
+    link->watch.asked_at = now;
+    mute = false;
+  }
+  // The peer's own small packets do not help data that does not arrive. Nor does an acknowledgement without an answer.
+  const bool stuck = link->watch.stuck_at != 0 && link->flow != nullptr && IsReplaceable(link);
+  if (stuck) since = std::min(since, link->watch.stuck_at);
+  if (mute) since = std::min(since, mute_at);
+  if (now - since < overdue) state.OnRecovered(now, overdue);
+  const bool loaded = link->flow != nullptr || link->training > 0;
+  if (link->sized_here() && loaded && (link->watch.stuck_at != 0 || mute)) state.size.Doubt(link->options.step);
+  if ((quiet && sample.Owed()) || stuck || mute) Judge(link, sample, since);
 }
 
-void Liveness::Judge(Link* link, const PathSample& sample) {
+// The peer reads a PING at once, unless a flow's data lies before it. That excuse ends when no link can be made either.
+bool Liveness::OwesAnswer(const Link* link) const {
+  if (!link->pooled() || !link->resumes() || link->stalled || !IsReplaceable(link)) return false;
+  const Flow* flow = link->flow;
+  const bool clear = link->tail == nullptr && (flow == nullptr || flow->suspended() || flow->resume.acknowledged == flow->said());
+  return clear || (!link->path->tcp->reached() && link->path->tcp->Silent(thread_.now()));
+}
+
+void Liveness::Judge(Link* link, const PathSample& sample, int64_t since) {
   using Load = path::Silence::Load;
   const int64_t now = thread_.now();
   path::Tcp& state = *link->path->tcp;
@@ -140,9 +162,12 @@ void Liveness::Judge(Link* link, const PathSample& sample) {
   silence.dialer = link->dialer() && watchable && (flow == nullptr || flow->resumable());
   silence.doubted = link->watch.suspect;
   silence.one_probe = sample.probes == 1;
-  silence.since = link->watch.unanswered_at;
+  silence.since = since;
   silence.rtt_us = sample.rtt_us;
   silence.sent_at = now - int64_t{sample.sent_ms} * 1000;
+  const bool asks_entry = link->role == Link::Role::kCaller || (!link->dialer() && link->carrier());
+  const bool late = !silence.one_probe && now - since >= path::kOutageUs + 2 * silence.rtt_us;
+  if (asks_entry && late && (flow != nullptr || link->watch.asked_at != 0) && state.Silent(now)) state.unanswered.Note(since);
   const Verdict verdict = state.Judge(silence, now, Micros(thread_.limits().user_timeout));
   switch (verdict) {
     case Verdict::kWait:
@@ -150,7 +175,7 @@ void Liveness::Judge(Link* link, const PathSample& sample) {
       return;
     case Verdict::kOutage:
     case Verdict::kDoubt:
-      return Report(link, verdict);
+      return Report(link, verdict, since);
     case Verdict::kClose:
       return links_.Close(link, kSilent);
     case Verdict::kTimeOut:
@@ -160,15 +185,15 @@ void Liveness::Judge(Link* link, const PathSample& sample) {
       // An entry at rest is silent for seconds. But its RESUME has shown that the line worked when this link fell silent.
       const bool stillborn = resume.count > 0 && silence.since - resume.joined_at < kBeatUs + 2 * silence.rtt_us;
       if ((!state.Silent(now) || stillborn) && ++resume.strikes > path::kMostStrikes) resume.given_up = true;
-      if (link->dialer() && state.AsksOthers(now)) Report(link, verdict);
+      if (link->dialer() && state.AsksOthers(now)) Report(link, verdict, since);
       links_.Close(link, kUnacknowledged);
     }
   }
 }
 
 // This thread acts at once, so that no flow of it resumes on a link that is about to be closed.
-void Liveness::Report(const Link* link, Verdict verdict) {
-  const int64_t since = verdict == Verdict::kOutage ? thread_.now() - link->path->tcp->OutageUs() : link->watch.unanswered_at;
+void Liveness::Report(const Link* link, Verdict verdict, int64_t since) {
+  if (verdict == Verdict::kOutage) since = thread_.now() - link->path->tcp->OutageUs();
   const LinksSilent silent{link->path->id, since, verdict};
   for (size_t to = 0; to < thread_.count(); to += 1) {
     if (to != thread_.index()) mail_.Send(to, silent);

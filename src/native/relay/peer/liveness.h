@@ -19,8 +19,9 @@ class Liveness {
  private:
   void CheckStream(Link* link);
   void CheckLink(Link* link);
-  void Judge(Link* link, const PathSample& sample);
-  void Report(const Link* link, path::Verdict verdict);
+  bool OwesAnswer(const Link* link) const;
+  void Judge(Link* link, const PathSample& sample, int64_t since);
+  void Report(const Link* link, path::Verdict verdict, int64_t since);
   bool IsReplaceable(const Link* link) const;
   void Ping(Link* link);
 

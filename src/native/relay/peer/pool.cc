@@ -7,14 +7,20 @@ namespace {
 
 constexpr long kChosenAmong = 16;
 constexpr int64_t kYoungUs = 1000 * 1000;
+// A standby that does not answer either is dialed without a budget for so many turns after the active paths have failed.
+constexpr int64_t kEagerTurns = 10;
+// A carrier's NAT may have forgotten a link that has been silent for so long.
+constexpr int64_t kStaleUs = 240 * path::kSecond;
 
 // Of those used last the one that has carried the fastest flow: its windows are the widest. One in training would hold
 // the flow back behind its PAD.
 std::deque<Link*>::iterator Best(std::deque<Link*>& idle) {
   const auto worse = [](const Link* one, const Link* other) {
-    return std::tuple(!one->watch.suspect, one->training == 0, one->congestion.worth) < std::tuple(!other->watch.suspect, other->training == 0, other->congestion.worth);
+    return std::tuple(!one->watch.suspect, one->training == 0, one->congestion.worth) <
+           std::tuple(!other->watch.suspect, other->training == 0, other->congestion.worth);
   };
-  return std::max_element(idle.rbegin(), idle.rbegin() + std::min(kChosenAmong, static_cast<long>(idle.size())), worse).base() - 1;
+  return std::max_element(idle.rbegin(), idle.rbegin() + std::min(kChosenAmong, static_cast<long>(idle.size())), worse).base() -
+         1;
 }
 
 // An exit's witness for an older entry is on path 0, whatever uplinks the exit has.
@@ -47,8 +53,10 @@ void Pool::Lease(Path* path, Flow* flow) {
   Stock& stock = StockOf(path);
   if (stock.idle.empty() || !stock.waiting.empty()) {
     flow->waits_for = path;
+    path->rest->Wake(thread_.now());
     // Resuming counts as a move, but a flow that has only resumed must not overtake those that still wait.
-    const bool rests = flow->resume.suspended_at - flow->moved_at >= path::kRestUs || (flow->patient && flow->moved_at == flow->resume.joined_at);
+    const bool rests = flow->resume.suspended_at - flow->moved_at >= path::kRestUs ||
+                       (flow->patient && flow->moved_at == flow->resume.joined_at);
     flow->patient = flow->suspended() && !flow->readable && rests;
     const auto ahead = [flow](const Flow* other) { return flow->patient || !other->patient; };
     stock.waiting.insert(std::partition_point(stock.waiting.begin(), stock.waiting.end(), ahead), flow);
@@ -115,13 +123,15 @@ void Pool::Offer(Stock& stock, Link* link) {
 void Pool::OnDialed(Link* link) {
   Stock& stock = StockOf(link->path);
   stock.path->counters->dialed += 1;
+  if (!stock.path->tcp->reached()) stock.path->rest->Retry();
   stock.path->tcp->OnMade(thread_.now(), link->begun_at);
   // The peer has lost its address or its use meanwhile. A thread that learns this late replaces the links that the others close.
   if (!Keeps(*stock.path) || (!stock.path->peer->wanted && !stock.path->witnessed)) link->retiring = true;
   // Offered first, or another thread would miss the link in the count and dial one more.
   Offer(stock, link);
   stock.ledger->EndDial();
-  if (!link->dead && !link->retiring && link->flow == nullptr && stock.path->peer->warm && !stock.ledger->Neediest()) training_.Start(link);
+  if (!link->dead && !link->retiring && link->flow == nullptr && stock.path->peer->warm && !stock.ledger->Neediest())
+    training_.Start(link);
   Refill(stock);
 }
 
@@ -143,13 +153,13 @@ void Pool::FailCalls(Path* path, int64_t before, size_t most, bool full) {
   if (count == 0) return;
   BackOff(stock);
   for (size_t left = count; left > 0; left -= 1) stock.ledger->RemoveLink(true);
-  NoteFailed(stock, count, full);
+  NoteFailed(stock, count, full, before, path::Cause::kSilent);
   if (full) stock.ledger->full_at = thread_.now();
 }
 
-void Pool::NoteFailed(Stock& stock, size_t count, bool full) {
+void Pool::NoteFailed(Stock& stock, size_t count, bool full, int64_t begun_at, path::Cause cause) {
   stock.path->counters->failed += count;
-  if (!full) return stock.path->tcp->OnFailed(thread_.now());
+  if (!full) return stock.path->tcp->OnFailed(thread_.now(), begun_at, cause);
   stock.path->counters->turned_away += count;
   stock.path->tcp->OnReached();
 }
@@ -160,13 +170,44 @@ void Pool::Beat(Peer* peer) {
     // A dial or call may be lost without a word, and takes as long to time out as a new flow waits.
     if (!StockOf(&path).waiting.empty()) Await(&path);
     if (!thread_.first() || !peer->wanted || (!path.configured && peer->configured)) continue;
-    if (!peer->configured || peer->current == nullptr) path.tcp->OnFailed(now);
+    if (!peer->configured || peer->current == nullptr) path.tcp->OnFailed(now, now, path::Cause::kSilent);
     if (path.counters->idle > 0) path.tcp->OnIdleLinks(now);
     path.tcp->rivalled = peer->HasOtherUp(&path);
   }
+  if (thread_.first()) ReviewStandbys(peer);
   if (!thread_.first() || !peer->wanted) return;
   const path::Phase phase = peer->TcpPhase();
   if (std::exchange(peer->told_tcp, phase) != phase) thread_.Emit("phase", {{"peer", peer->id}, {"state", NameOf(phase)}});
+}
+
+// A standby rests unless it carries flows, or may have to.
+void Pool::ReviewStandbys(Peer* peer) {
+  const int64_t now = thread_.now(), turn_us = Micros(thread_.limits().silence_timeout);
+  bool works = false, down = true;
+  for (const Path* path : peer->configured_paths) {
+    works = works || peer->Works(*path);
+    down = down && (peer->warm ? path->tcp->phase() : path->counters->served.phase()) == path::Phase::kDown;
+    peer->worked_at = std::max(peer->worked_at, !path->standby && peer->Works(*path) ? now : path->configured_at);
+  }
+  const bool returns = works && peer->cut_off;
+  peer->cut_off = down || (peer->cut_off && !works);
+  for (Path* path : peer->configured_paths) {
+    if (returns) {
+      path->counters->renewed.Note(now);
+      path->rest->Retry();
+    }
+    path->rest->Configure(path->standby && peer->rests ? turn_us : 0, path->sharers, path->place);
+    if (!path->standby) continue;
+    const PathCounters& counters = *path->counters;
+    const bool stands_in = peer->worked_at < now && (works || now - peer->worked_at < kEagerTurns * turn_us);
+    const bool used = counters.leased > 0 || counters.datagrams.carries || now - path->tcp->served <= path::kSecond;
+    if (stands_in || used || path->tcp->Hurried(now)) {
+      const bool rested = path->rest->rests(now);
+      path->rest->Wake(now);
+      if (rested) CloseSilent(path, now - kStaleUs);
+    }
+    Refill(StockOf(path));
+  }
 }
 
 void Pool::Await(Path* path) {
@@ -211,10 +252,12 @@ void Pool::OnClosed(Link* link, bool leased, bool lost) {
     Publish(stock);
   }
   const size_t others = stock.ledger->RemoveLink(!established);
-  // A peer that keeps our other links and closes a new one is full, not down.
-  const bool full = link->stage == Link::Stage::kWelcome && link->hangup && others > 0;
+  // A peer that keeps our other links and closes a new one is full, not down. A portal closes too, but those links then fall
+  // silent.
+  const bool full = link->stage == Link::Stage::kWelcome && link->hangup && link->heard_at == link->begun_at && others > 0 &&
+                    !stock.path->tcp->cut();
   if (full) stock.ledger->full_at = thread_.now();
-  if (!established && !link->retiring) NoteFailed(stock, 1, full);
+  if (!established && !link->retiring) NoteFailed(stock, 1, full, link->begun_at, link->watch.cause);
   Refill(stock);
 }
 
@@ -229,6 +272,13 @@ void Pool::Retry(Path* path) {
   stock.backoff.Cancel();
   stock.ledger->ResetBackoff();
   Refill(stock);
+}
+
+void Pool::Redial(Path* path) {
+  for (Link* link : links_.Snapshot()) {
+    if (!link->dead && link->path == path && link->pooled() && link->stage == Link::Stage::kConnect) Abandon(links_, link);
+  }
+  Retry(path);
 }
 
 void Pool::Hurry(Path* path) {
@@ -271,24 +321,36 @@ void Pool::CloseSilent(Path* path, int64_t since) {
 
 void Pool::Refill(Stock& stock) {
   if (!dialing_ || !Keeps(*stock.path)) return;
-  while (stock.ledger->BeginDial(stock.path->peer->WarmLinks(*stock.path, thread_.limits()), thread_.limits().most_links)) Dial(stock);
+  const Path& path = *stock.path;
+  const bool allowed =
+      path.rest->Allows(path::Rest::kLink, thread_.now(), path.tcp->phase() == path::Phase::kDown && !path.tcp->reached());
+  while (stock.ledger->BeginDial(allowed ? path.peer->WarmLinks(path, thread_.limits()) : 0, thread_.limits().most_links))
+    Dial(stock);
 }
 
 void Pool::Dial(Stock& stock) {
   Path* path = stock.path;
   const Peer* peer = path->peer;
+  const int64_t now = thread_.now();
+  path->rest->OnDial(path::Rest::kLink, now);
   if (peer->current == nullptr) {
     // TypeScript answers with the newest session, if there is one.
     thread_.Emit("want", {{"peer", peer->id}});
   } else if (path->counters->called != 0) {
-    if (const std::optional<size_t> to = stock.ledger->calls.Add(thread_.now())) mail_.Send(*to, CallNews{CallNews::Kind::kWanted, path->id});
+    path->rest->Charge(now, path::Rest::kCall + path::Rest::kSyns + path::Rest::kHandshake);
+    if (const std::optional<size_t> to = stock.ledger->calls.Add(thread_.now()))
+      mail_.Send(*to, CallNews{CallNews::Kind::kWanted, path->id});
     return;
   } else if (!path->address) {
-    path->tcp->OnFailed(thread_.now());
+    // Only the peer can open the path, and at rest it waits for its turn.
+    const int64_t awaited_at = std::max<int64_t>(path->tcp->proven_at(), path->counters->renewed);
+    const bool due = !path->rest->rests(now) || now - awaited_at >= path->rest->Patience();
+    if (due) path->tcp->OnFailed(now, now, path::Cause::kSilent);
   } else {
     if (links_.Dial(path) != nullptr) return;
     const int error = errno;
-    NoteFailed(stock, 1, error == EMFILE || error == ENFILE);
+    NoteFailed(stock, 1, error == EMFILE || error == ENFILE, now,
+               error == EPERM ? path::Cause::kFiltered : path::Cause::kNoRoute);
     if (!peer->HasOtherUp(path)) thread_.Emit("dial", {{"peer", peer->id}, {"error", error}});
   }
   BackOff(stock);

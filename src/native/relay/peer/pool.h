@@ -35,6 +35,8 @@ class Pool {
   void Review(Path* path);
   // The peer has a new session or address: ends the backoff.
   void Retry(Path* path);
+  // The path may lead over another uplink now: gives up the dials under way, too.
+  void Redial(Path* path);
   // These links carry no further flow.
   void Retire(const std::function<bool(Link*)>& which);
   // Flows need a link on this path: dials once a second in spite of the backoff, and ends that when a dial has succeeded.
@@ -76,7 +78,8 @@ class Pool {
   void Dial(Stock& stock);
   void BackOff(Stock& stock);
   // `full`: either host has no room.
-  void NoteFailed(Stock& stock, size_t count, bool full);
+  void NoteFailed(Stock& stock, size_t count, bool full, int64_t begun_at, path::Cause cause);
+  void ReviewStandbys(Peer* peer);
   bool Exchange(Stock& stock);
   bool Send(Stock& stock, Place place, size_t to);
 

@@ -13,6 +13,8 @@ constexpr int64_t kRateHoldsUs = 300 * kSecond, kFullHoldsUs = 2 * kSecond;
 // A flow stays so long before it moves for a better share, before its return from a standby, and before a trial. A trial that
 // fails costs seconds, but on a line as thin as a throttled SIM it can lose little.
 constexpr int64_t kLeastStayUs = kSecond, kStandbyStayUs = 10 * kSecond, kTrialStayUs = 60 * kSecond;
+// A new declaration's routes, and the first dials over them, take so long.
+constexpr int64_t kOpeningUs = 3 * kSecond;
 constexpr double kThinRate = 2e6 / 8;
 
 path::Offer OfferOf(const Path* path, bool with_new) {
@@ -34,7 +36,10 @@ std::vector<Path*> Spreader::BestOf(Peer* peer) const {
 
 Path* Spreader::Choose(Peer* peer, Flow* flow) {
   if (peer->configured_paths.size() < 2) return peer->configured_paths.empty() ? peer->PathOf(0) : peer->configured_paths[0];
-  const std::vector<Path*> paths = BestOf(peer);
+  std::vector<Path*> paths = BestOf(peer);
+  const std::optional<path::Number> failed = std::exchange(flow->resume.failed_on, std::nullopt);
+  const auto has_failed = [failed](const Path* path) { return path->id.number == failed; };
+  if (paths.size() > 1) paths.erase(std::remove_if(paths.begin(), paths.end(), has_failed), paths.end());
   const std::optional<path::Number> wanted = std::exchange(flow->resume.moves_to, std::nullopt);
   std::vector<path::Offer> offers;
   for (Path* path : paths) {
@@ -62,8 +67,12 @@ void Spreader::Measure(Path* path) {
   load.full = counters.least_rtt_us < kLongPathUs || ((view.flags & line::View::kFull) != 0 && now - view.at < kFullHoldsUs);
   load.delay_us = static_cast<double>(counters.least_rtt_us) * (1 + 20 * view.own_loss_ppm / 1e6);
   load.placed = 0;
+  const std::vector<Path*>& all = path->peer->configured_paths;
+  const bool opening =
+      std::any_of(all.begin(), all.end(), [now](const Path* one) { return now - one->configured_at < kOpeningUs; });
   // An exit knows no ranks, and sees where the entry puts its flows.
-  counters.carries = path->peer->warm ? !HasBetter(path) : !path->standby || now - path->tcp->served <= kSecond;
+  counters.carries = path->peer->warm ? !HasBetter(path) && (!path->standby || !opening || counters.leased > 0)
+                                      : !path->standby || now - path->tcp->served <= kSecond;
 }
 
 bool Spreader::MayMove(const Flow* flow, int64_t stay_us) const {

@@ -1,6 +1,7 @@
 #include "path_sample.h"
 
 #include <linux/inet_diag.h>
+#include <linux/sock_diag.h>
 #include <linux/tcp.h>
 #include <netinet/in.h>
 #include <string.h>
@@ -42,6 +43,8 @@ bool SamplePath(int fd, PathSample* sample) {
   sample->bytes_sent = info.tcpi_bytes_sent;
   sample->bytes_retransmitted = info.tcpi_bytes_retrans;
   sample->retransmissions = info.tcpi_total_retrans;
+  sample->timeouts = info.tcpi_snd_wnd == 0 ? 0 : info.tcpi_retransmits;
+  sample->acknowledged = info.tcpi_bytes_acked >= info.tcpi_bytes_sent - info.tcpi_bytes_retrans;
   sample->open = info.tcpi_ca_state == 0;
   sample->finished = info.tcpi_state == kCloseWait;
   tcp_cc_info state;
@@ -56,6 +59,12 @@ bool SamplePath(int fd, PathSample* sample) {
   sample->startup = state.bbr.bbr_pacing_gain == kStartupGain;
   sample->bandwidth = static_cast<uint64_t>(state.bbr.bbr_bw_hi) << 32 | state.bbr.bbr_bw_lo;
   return true;
+}
+
+bool HasQueued(int fd) {
+  uint32_t memory[SK_MEMINFO_VARS] = {};
+  socklen_t length = sizeof memory;
+  return getsockopt(fd, SOL_SOCKET, SO_MEMINFO, memory, &length) == 0 && memory[SK_MEMINFO_WMEM_ALLOC] > 0;
 }
 
 void RestartBbr(int fd) {

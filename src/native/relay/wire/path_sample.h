@@ -23,6 +23,10 @@ struct PathSample {
   // since without an answer, of a shut window or of a silent connection.
   uint32_t heard_ms = 0, sent_ms = 0, probes = 0;
   uint64_t rwnd_limited_us = 0, bytes_sent = 0, bytes_retransmitted = 0, retransmissions = 0;
+  // Retransmission timeouts since the last progress; 0 while the window is shut.
+  uint8_t timeouts = 0;
+  // The other end's kernel has acknowledged all that has left. Unlike `unacked`, it outlasts a reset.
+  bool acknowledged = false;
   // No loss is being repaired.
   bool open = false;
   // The peer has sent FIN, and no RST.
@@ -45,6 +49,9 @@ struct PathSample {
 
 // False when the kernel does not say.
 bool SamplePath(int fd, PathSample* sample);
+
+// Packets of the socket wait in this host, as in the queue of an interface.
+bool HasQueued(int fd);
 
 // BBR looks for the bandwidth anew, from the congestion window it has; nothing in flight is lost. A change of congestion
 // control and back is the only way to ask for that.

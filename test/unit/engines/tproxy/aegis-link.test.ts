@@ -73,6 +73,7 @@ t.test('handshake, PING and PONG', async (t) => {
       resumes: false,
       chacha: false,
       paths: false,
+      rests: false,
     },
     { kind: 'listen', fd, captured: false, port },
   ] satisfies RelayCommand[]) {

@@ -9,12 +9,16 @@ const links = (phase: string, rttMs: number) => ({
   path: { rttMs, leastRttMs: rttMs, bytesSent: 100, bytesRetransmitted: 1 },
 });
 const activity = (phase: string) => ({
-  served: phase,
+  ...Object.fromEntries(
+    ['dialedTcp', 'servedTcp', 'dialedKcp', 'servedKcp'].map((judge) => [
+      judge,
+      { phase: phase.replace('standby', 'up') },
+    ]),
+  ),
   carries: phase !== 'standby',
   receivedBytes: 7,
   remoteIp: '',
-  dialedKcp: phase,
-  kcp: { phase, carries: phase === 'up', rttMs: 1, sentBytes: 0, receivedBytes: 0 },
+  kcp: { carries: phase === 'up', rttMs: 1, sentBytes: 0, receivedBytes: 0 },
 });
 const line = (rateBits: number, fresh = true) => ({ in: { rateBits, fresh } });
 const paths = [0x10, 0x20].map((number) => ({ number, mark: 1, standby: false }));
