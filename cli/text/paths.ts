@@ -40,6 +40,9 @@ export function pathTables(
         { title: 'PATH', value: pathText },
         STATE,
         figure('ROUND TRIP', 1, ({ rtt_ms }) => roundTripText(rtt_ms)),
+        ...(paths.some(({ narrowed_to }) => narrowed_to)
+          ? [figure('MTU', 1, ({ narrowed_to }) => String(narrowed_to ?? '-'))]
+          : []),
         figure('RATE TO', 5, ({ line }) => pathRateText(line?.out)),
         figure('RATE FROM', 4, ({ line }) => pathRateText(line?.in)),
         figure('SENT', 3, ({ sent_bytes }) => sizeText(sent_bytes)),

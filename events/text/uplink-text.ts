@@ -38,3 +38,18 @@ export const roundTripText = (ms: number | null): string => (ms === null ? '-' :
 export const pathRateText = (
   line?: { readonly rate_mbps: number | null; readonly limit_found: boolean } | null,
 ): string => (line?.rate_mbps ? `${line.limit_found ? '' : '> '}${megabitsText(line.rate_mbps)}` : '-');
+
+/** Why a standby carries, by the paths to a peer or by a host's uplinks. */
+export function standbyReason(
+  all: readonly { readonly standby: boolean; readonly state: string; readonly reason_code?: string }[],
+): string {
+  const lacks = all
+    .filter(({ standby, state }) => !standby && state === 'carrying')
+    .map((one) => one.reason_code);
+  if (lacks.includes('no_tcp')) return 'no active path passes TCP';
+  return lacks.includes('no_udp')
+    ? 'no active path passes UDP'
+    : lacks.length > 0
+      ? 'the active paths fail for some traffic'
+      : 'no active path works';
+}

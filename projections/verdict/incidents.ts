@@ -77,7 +77,7 @@ const EXPLAINS: readonly (readonly [
   [['host-is-clone'], 'host', ['host_is_clone', ...STOPPED, ...AFTERMATH]],
   [['license-suspended'], 'host', ['license_suspended', ...STOPPED, ...AFTERMATH]],
   [['reconciler-failed'], 'host', ['pass_failed', 'service-failed']],
-  [['uplink-down'], 'host', ['uplink-standby-in-use']],
+  [['uplink-down', 'uplink-partial'], 'host', ['uplink-standby-in-use']],
   [['peer-set-aside'], 'peer', ['entry_removed', 'exit_removed']],
   [['peer-unreachable', 'peer-pending'], 'peer', ['peer-ports-closed', ...NO_EXIT]],
   [['peer-ports-closed'], 'peer', NO_EXIT],

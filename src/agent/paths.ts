@@ -1,6 +1,11 @@
 /** Wires the watch of the paths to the engines, the log and the metrics. */
 import type { PeerId } from '../../events/brand.ts';
+import { splitAddress } from '../../events/net/address.ts';
+import { schemeOf } from '../../events/net/endpoint.ts';
+import { endsOfPath } from '../../events/net/uplinks.ts';
 import { MARK } from '../../projections/desired/contract.ts';
+import { isBehindNat } from '../../projections/desired/site-networks.ts';
+import { createVisitor } from '../host/visit.ts';
 import { registerPathMetrics } from '../paths/metrics.ts';
 import { createPathWatch } from '../paths/watch.ts';
 import type { Core } from './core.ts';
@@ -9,12 +14,14 @@ import type { Peering } from './peering.ts';
 
 export function wirePaths(
   core: Core,
-  { uplinks, addresses, gossip }: Peering,
+  { uplinks, addresses, gossip, enginePaths }: Peering,
   { counts, pathReports }: Engines,
   record: Core['record'],
 ) {
   const { clock, views, identity, projections, registry } = core;
   const switches = new Map<string, { peerId: string; change: string; count: number }>();
+  const { resolver } = addresses;
+  const visit = createVisitor({ addon: core.addon, kernel: core.kernel, clock, resolver });
   const watch = createPathWatch({
     clock,
     views,
@@ -24,6 +31,22 @@ export function wirePaths(
     isBeside: (peer) =>
       uplinks.state().length > 0 && uplinks.pathsTo(peer, addresses.inUse(peer)?.ip)?.[0]?.mark === MARK.own,
     hasStopped: (peer) => gossip.observed(peer).reason_code === 'stopped',
+    isUnresolved: (peer) =>
+      gossip
+        .dataEndpoints(peer)
+        .slice(0, 1)
+        .some(({ host }) => resolver.failure(host) !== undefined),
+    async visit({ peerId, number }) {
+      const peer = views.peers.get(peerId as PeerId);
+      // Another host may answer at the private address of a peer behind NAT.
+      const path =
+        peer && !isBehindNat(peer) && enginePaths.to(peer.id)?.find((one) => one.number === number);
+      if (!path || path.ip === undefined) return undefined;
+      const device = uplinks.state()[endsOfPath(number).own - 1]?.device;
+      const { port } = splitAddress(peer.address);
+      return visit({ scheme: schemeOf(peer.endpoints), ip: path.ip, port, mark: path.mark, device });
+    },
+    review: enginePaths.review,
     record(events) {
       for (const { entity: peerId, type } of events) {
         const count = (switches.get(peerId + type)?.count ?? 0) + 1;

@@ -1,4 +1,5 @@
 /** The paths over uplinks as operators see them. Nothing here steers traffic: the engines switch by themselves, and much sooner. */
+import type { PathFaultCode } from '../../events/reasons/path.ts';
 import type { UplinkFaultCode } from '../../events/reasons/uplink.ts';
 import type { PathReport, Phase } from '../engines/contract.ts';
 import type { Line } from '../engines/line/contract.ts';
@@ -9,6 +10,11 @@ export type State = 'carrying' | 'ready' | 'down' | 'unknown';
 /** Only the relay has a model of the line. */
 export type Report = PathReport & { readonly line?: Line };
 
+export type FaultCode = UplinkFaultCode | PathFaultCode;
+
+/** The result of a request to the peer's API over one path (visits.ts). */
+export type Visit = 'answered' | 'portal' | 'foreign' | 'refused' | 'dropped_here' | 'silent';
+
 export interface Path {
   readonly peerId: string;
   /** The names of its ends. Null is the routing of a host without uplinks. */
@@ -16,8 +22,11 @@ export interface Path {
   readonly peer_uplink: string | null;
   readonly standby: boolean;
   readonly state: State;
-  /** Why it is down. */
+  /** Why it is down, or which protocol it lacks. */
   readonly reason: string | null;
+  readonly reason_code?: FaultCode;
+  /** The longest IP packet that passes, if that is less than the route's MTU. */
+  readonly narrowedTo?: number;
   /** Of the state, in milliseconds since the epoch. */
   readonly since: number;
   readonly transports: Partial<Record<PathReport['transport'], Phase>>;
@@ -32,8 +41,7 @@ export interface UplinkHealth {
   readonly standby: boolean;
   readonly state: State;
   readonly reason: string | null;
-  /** Set if the host's kernel shows the fault. */
-  readonly reason_code?: UplinkFaultCode;
+  readonly reason_code?: FaultCode;
 }
 
 export interface Paths {

@@ -1,27 +1,14 @@
-/** Joins the engines' reports into the state of each path and uplink, and finds the switches. Pure. */
+/** Derives the state of each path and uplink from the engines' judges, and finds the switches. Pure, and without timers. */
 
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { groupBy } from '../../events/group-by.ts';
 import { endsOfPath, type Uplink } from '../../events/net/uplinks.ts';
+import { pathFault } from '../../events/reasons/path.ts';
+import type { Reason } from '../../events/reasons/reason.ts';
 import type { UplinkFault } from '../../events/reasons/uplink.ts';
-import { isFailing } from '../engines/contract.ts';
-import type { Path, Report, State, UplinkHealth } from './contract.ts';
-
-/** A new state counts once it has lasted so long. The gaps of a satellite or mobile line end sooner. */
-const CONFIRM_MS = 2_000;
-/**
- * A path that has not answered for so long is down. An end that only waits for a dial would never find that out. The other end
- * probes every 25 s at rest, and a standby every 100 s.
- */
-const OPENING_MS = { active: 60_000, standby: 150_000 };
-
-/** An idle transport notices within this time that its path has died. */
-const DOUBT_MS = 30_000;
-
-/** An agent that stops closes its paths one after the other, and is heard on the last ones for up to this long. */
-const LAST_WORDS_MS = 3_000;
-
-const SILENT = 'the peer does not answer';
+import { standbyReason } from '../../events/text/uplink-text.ts';
+import { causeOf, isNear, isOfPeer } from './causes.ts';
+import type { FaultCode, Path, Report, State, UplinkHealth, Visit } from './contract.ts';
 
 export type End = Pick<Uplink, 'number' | 'name' | 'standby'> & {
   /** Why the host's kernel cannot use it. */
@@ -34,78 +21,65 @@ export interface Sight {
   readonly own: readonly End[];
   readonly theirs: readonly End[];
   readonly reports: readonly Report[];
-  /** False for an older peer, towards which the spare paths stay untried. */
-  readonly triesAll: boolean;
+  readonly visitOf: (number: number) => Visit | undefined;
   /** The peer has announced its stop, and closes its paths one after the other. */
-  readonly isStopping?: boolean;
+  readonly hasStopped: boolean;
+  readonly isUnresolved: boolean;
 }
 
 type Side = 'uplink' | 'peer_uplink';
 
 export interface Tracked extends Path {
+  readonly number: number;
   readonly hasWorked: boolean;
-  /** The state by the last reports alone. */
-  readonly reported: State;
-  /** Monotonic: since when the reports have shown another state than `state`, and since when they have shown none. */
-  readonly differsSince: number | undefined;
-  readonly openingSince: number | undefined;
-  /** When a transport began to fail, if none has heard the peer since. */
-  readonly silentSince: number | undefined;
-  /** Monotonic: the last look that brought a sign of life, and the first of the looks since which the path has not worked. */
-  readonly heardAt: number;
-  readonly failedAt: number | undefined;
-  /** A standby is probed seldom, so it proves nothing until it is heard after the last failure of an active path. */
-  readonly isStale: boolean;
-  /** When no path reached the peer, unless this one has worked since. It then gets the time to open again. */
-  readonly cutOffAt: number | undefined;
+  readonly reports: readonly Report[];
+  /** Monotonic: the first look that showed its present fault, or the last one at which no path worked. */
+  readonly faultyAt: number | undefined;
   /** The ends that are at fault. They stay so until the path works, even if the peer dies meanwhile. */
   readonly blamed: readonly Side[];
 }
 
 const works = ({ state }: Pick<Path, 'state'>): boolean => state === 'carrying' || state === 'ready';
-const openingMsOf = ({ standby }: Pick<Path, 'standby'>): number =>
-  OPENING_MS[standby ? 'standby' : 'active'];
 const endsOf = ({ uplink, peer_uplink }: Path) => ({ uplink, peer_uplink });
+const isUp = ({ phase }: Report): boolean => phase === 'up';
+const isDown = ({ phase }: Report): boolean => phase === 'down';
+const isHeardWithin = (ms: number) => (one: Report) => isUp(one) && (one.heardAgo ?? Infinity) < ms;
+/** The age of the newest failure among these. */
+const failingFor = (reports: readonly Report[]): number =>
+  Math.min(...reports.map((one) => one.failingFor ?? Infinity));
 
-/** One transport that answers is enough: a closed port has conditions of its own. */
-function stateOf(reports: readonly Report[]): State {
-  const up = reports.filter(({ phase }) => phase === 'up');
-  if (up.length > 0) return up.some(({ carries }) => carries) ? 'carrying' : 'ready';
-  return reports.some(({ phase }) => isFailing(phase)) ? 'down' : 'unknown';
+/**
+ * Undefined while no judge is sure. A busy transport finds a dead line long before an idle one, so the newer evidence wins.
+ * A transport that fails on all paths says nothing against the others: the peer may have closed its port.
+ */
+function delivers(reports: readonly Report[], ofPeer: readonly Report[]): boolean | undefined {
+  const down = reports.filter(isDown);
+  const telling = down.filter(({ transport }) =>
+    ofPeer.some((one) => one.transport === transport && isUp(one)),
+  );
+  if (reports.some(telling.length === 0 ? isUp : isHeardWithin(failingFor(telling)))) return true;
+  // The transport that has last worked is in doubt, and the others were down before.
+  const isOpen = (one: Report) => one.phase === 'suspect' && (one.heardAgo ?? Infinity) < failingFor(down);
+  return down.length === 0 || reports.some(isOpen) ? undefined : false;
 }
 
 function figuresOf(reports: readonly Report[]) {
   const trips = reports.flatMap(({ phase, rttMs }) => (phase === 'up' && rttMs !== null ? rttMs : []));
+  const sizes = reports.flatMap(({ narrowedTo }) => narrowedTo ?? []);
   return {
     transports: Object.fromEntries(reports.map(({ transport, phase }) => [transport, phase])),
     rttMs: trips.length === 0 ? null : Math.min(...trips),
     sentBytes: reports.reduce((sum, one) => sum + one.sentBytes, 0),
     receivedBytes: reports.reduce((sum, one) => sum + one.receivedBytes, 0),
     line: reports.find(({ line }) => line?.out ?? line?.in)?.line,
-  };
-}
-
-/** A busy transport finds a dead line long before an idle one, whose `up` then counts only with bytes that prove it. */
-function signsOf(last: Tracked | undefined, reports: readonly Report[], receivedBytes: number, now: number) {
-  const wasUp = ({ transport }: Report): boolean => last?.transports[transport] === 'up';
-  const isHeard =
-    receivedBytes > (last?.receivedBytes ?? receivedBytes) ||
-    reports.some((one) => !wasUp(one) && one.phase === 'up');
-  const fails = last?.state === 'carrying' && reports.some((one) => wasUp(one) && isFailing(one.phase));
-  return {
-    silentSince: fails ? now : isHeard ? undefined : last?.silentSince,
-    heardAt: isHeard ? now : (last?.heardAt ?? Number.NEGATIVE_INFINITY),
+    ...(sizes.length > 0 && { narrowedTo: Math.min(...sizes) }),
   };
 }
 
 /** Paths are known by the names of their ends, because a new declaration renumbers them. */
-export function track(
-  before: readonly Tracked[],
-  { peerId, own, theirs, reports, triesAll, isStopping }: Sight,
-  time: { readonly now: number; readonly monotonic: number },
-): Tracked[] {
-  const byNumber = [...groupBy(reports, ({ number }) => number)].sort(([a], [b]) => a - b);
-  const looks = byNumber.flatMap(([number, ofPath]) => {
+function looksOf(before: readonly Tracked[], { own, theirs, reports: all }: Sight) {
+  const byNumber = [...groupBy(all, ({ number }) => number)].sort(([a], [b]) => a - b);
+  return byNumber.flatMap(([number, reports]) => {
     const ends = endsOfPath(number);
     const near = own.find((one) => one.number === ends.own);
     const far = theirs.find((one) => one.number === ends.theirs);
@@ -113,63 +87,96 @@ export function track(
     if ((ends.own > 0 && !near) || (ends.theirs > 0 && !far)) return [];
     const [uplink, peer_uplink] = [near?.name ?? null, far?.name ?? null];
     const last = before.find((one) => one.uplink === uplink && one.peer_uplink === peer_uplink);
-
     const standby = Boolean(near?.standby || far?.standby);
-    const figures = figuresOf(ofPath);
-    const signs = signsOf(last, ofPath, figures.receivedBytes, time.monotonic);
-    const isSilent = signs.silentSince !== undefined && time.monotonic - signs.silentSince < DOUBT_MS;
-    const state: State = near?.fault || isSilent ? 'down' : stateOf(ofPath);
-    const failedAt = works({ state }) ? undefined : (last?.failedAt ?? time.monotonic);
-    return {
-      near,
-      last,
-      state,
-      path: { peerId, uplink, peer_uplink, standby, ...figures, ...signs, failedAt },
-    };
+    const verdict = near?.fault ? false : delivers(reports, all);
+    return { path: { number, uplink, peer_uplink, standby, reports }, fault: near?.fault, verdict, last };
   });
-  const lastFailure = Math.max(...looks.flatMap(({ path }) => (path.standby ? [] : (path.failedAt ?? []))));
-  const isCutOff = before.some(({ state }) => state === 'down') && !before.some(works);
-  const paths = looks.map(({ near, last, path, state: reported }) => {
-    const isStale = path.standby && path.heardAt <= lastFailure;
-    const cutOffAt = isCutOff ? time.monotonic : last && works(last) ? undefined : last?.cutOffAt;
-    const openingSince = reported === 'unknown' ? (last?.openingSince ?? time.monotonic) : undefined;
-    const isOverdue = time.monotonic - (openingSince ?? time.monotonic) >= openingMsOf(path);
-    const kept = last?.state ?? 'unknown';
-    const seen = reported !== 'unknown' ? reported : !isOverdue ? kept : triesAll ? 'down' : 'unknown';
-    const differsSince = seen === kept ? undefined : (last?.differsSince ?? time.monotonic);
-    const changes =
-      time.monotonic - (differsSince ?? time.monotonic) >= CONFIRM_MS && !(isStale && seen === 'carrying');
-    const state = changes ? seen : kept;
+}
+
+type Look = ReturnType<typeof looksOf>[number];
+
+/** An engine turns to a standby at the first doubt. That counts once the active paths are down, and the peer answers over it. */
+function isNeeded(report: Report, active: readonly Look[]): boolean {
+  const rivals = active.flatMap(({ path, verdict }) =>
+    verdict === false ? [] : path.reports.filter(({ transport }) => transport === report.transport),
+  );
+  const failed = active.flatMap(({ path }) => path.reports.filter(isDown));
+  return rivals.every(isDown) && isHeardWithin(failingFor(failed))(report);
+}
+
+function stateOf({ path, verdict, last }: Look, looks: readonly Look[]): State {
+  const active = looks.filter((one) => !one.path.standby);
+  const kept = last?.state ?? 'unknown';
+  if (verdict === false) return 'down';
+  // A path that nobody tries any more must not pass for the one in use.
+  const isLeft = path.reports.every(({ phase }) => phase === 'probing') || path.standby;
+  if (verdict === undefined)
+    return kept === 'carrying' && isLeft && active.some((one) => one.verdict) ? 'unknown' : kept;
+  const carrying = path.reports.filter((one) => isUp(one) && one.carries);
+  const counts = (one: Report): boolean => !path.standby || kept === 'carrying' || isNeeded(one, active);
+  return carrying.some(counts) ? 'carrying' : 'ready';
+}
+
+/** The transports that are down on a path that works, although another path has them. A port that is closed on all has its own condition. */
+function lackOf({ path, last }: Look, looks: readonly Look[]): Reason<FaultCode> | undefined {
+  const hadLack = last !== undefined && works(last) && last.reason !== null;
+  const worksElsewhere = ({ transport, failingFor = Infinity }: Report): boolean =>
+    looks.some((one) =>
+      one.path.reports.some((other) => other.transport === transport && isHeardWithin(failingFor)(other)),
+    );
+  const lost = path.reports.filter((one) => isDown(one) && (hadLack || worksElsewhere(one)));
+  if (lost.length === 0) return undefined;
+  if (lost.some(({ cause }) => cause === 'size')) return pathFault('size');
+  return pathFault(lost.some(({ transport }) => transport === 'tcp') ? 'no_tcp' : 'no_udp');
+}
+
+export function track(
+  before: readonly Tracked[],
+  sight: Sight,
+  time: { readonly now: number; readonly monotonic: number },
+): Tracked[] {
+  const looks = looksOf(before, sight);
+  const isReached = looks.some(({ verdict }) => verdict);
+  const paths = looks.map((look): Tracked => {
+    const { path, last } = look;
+    const state = stateOf(look, looks);
+    const failed = path.reports.filter(isDown);
+    const evidence = { ...sight, isReached, visit: sight.visitOf(path.number) };
+    const fault =
+      state !== 'down'
+        ? lackOf(look, looks)
+        : (look.fault ?? pathFault(causeOf({ ...evidence, causes: path.reports.map(({ cause }) => cause) })));
+    const age = state === 'down' && Number.isFinite(failingFor(failed)) ? Math.round(failingFor(failed)) : 0;
+    const isSame = fault !== undefined && last?.reason != null && works(last) === works({ state });
     return {
       ...path,
-      state,
-      reason:
-        state !== 'down' ? null : seen === 'down' ? (near?.fault?.text ?? SILENT) : (last?.reason ?? SILENT),
-      since: changes
-        ? time.now - Math.round(time.monotonic - (differsSince ?? 0))
-        : (last?.since ?? time.now),
+      ...figuresOf(path.reports),
       ...(state === 'down' && { rttMs: null, line: undefined }),
-      isStale,
-      cutOffAt,
-      blamed: state === 'down' ? (last?.blamed ?? []) : [],
-      reported,
+      peerId: sight.peerId,
+      state,
+      reason: fault?.text ?? null,
+      ...(fault && { reason_code: fault.code }),
+      since: state === last?.state ? last.since : Math.max(time.now - age, last?.since ?? 0),
       hasWorked: works({ state }) || last?.hasWorked === true,
-      differsSince: changes ? undefined : differsSince,
-      openingSince,
+      faultyAt: fault && (isSame && isReached ? last.faultyAt : time.monotonic),
+      blamed: isSame ? last.blamed : [],
     };
   });
-  if (isStopping) return paths;
   return paths.map((path) => ({ ...path, blamed: blamedBy(path, paths, time.monotonic) }));
 }
 
-/** A dead path blames an end only if its other end has been heard over another uplink since. So a dead peer blames no uplink. */
-function blamedBy(dead: Tracked, paths: readonly Tracked[], now: number): readonly Side[] {
-  if (dead.state !== 'down' || now - (dead.cutOffAt ?? -Infinity) < openingMsOf(dead)) return dead.blamed;
-  const alive = paths.filter(
-    (one) => works(one) && !one.isStale && one.heardAt > (dead.failedAt ?? now) + LAST_WORDS_MS,
+/** A fault blames an end only if its other end has been heard over another uplink since. So a dead peer blames no uplink. */
+function blamedBy(faulty: Tracked, paths: readonly Tracked[], now: number): readonly Side[] {
+  if (faulty.faultyAt === undefined || isOfPeer(faulty.reason_code)) return faulty.blamed;
+  if (isNear(faulty.reason_code)) return ['uplink'];
+  // A path that has not been tried since the peer's return has lost no transport.
+  const lost = faulty.reports.filter(isDown).map(({ transport }) => transport);
+  const isNews = isHeardWithin(now - faulty.faultyAt);
+  const alive = paths.filter(({ reports }) =>
+    reports.some((one) => lost.includes(one.transport) && isNews(one)),
   );
   const isAtFault = (side: Side, other: Side): Side[] =>
-    dead.blamed.includes(side) || alive.some((one) => one[side] !== null && one[other] === dead[other])
+    faulty.blamed.includes(side) || alive.some((one) => one[side] !== null && one[other] === faulty[other])
       ? [side]
       : [];
   return [...isAtFault('uplink', 'peer_uplink'), ...isAtFault('peer_uplink', 'uplink')];
@@ -179,7 +186,7 @@ function blamedBy(dead: Tracked, paths: readonly Tracked[], now: number): readon
 export function switchesBetween(before: readonly Tracked[], after: readonly Tracked[]): AnyNewEvent[] {
   const [entity] = [...after, ...before].map(({ peerId }) => peerId);
   if (entity === undefined) return [];
-  const carrying = after.filter(({ reported, isStale }) => reported === 'carrying' && !isStale);
+  const carrying = after.filter(({ state, reports }) => state === 'carrying' && reports.some(isUp));
   const event = (
     change: 'path_failed' | 'path_restored' | 'standby_began' | 'standby_ended',
     paths: readonly Path[],
@@ -203,17 +210,17 @@ export function switchesBetween(before: readonly Tracked[], after: readonly Trac
             one.uplink === path.uplink && one.peer_uplink === path.peer_uplink && one.hasWorked && was(one),
         ),
     );
-  const isDown = ({ state }: Path): boolean => state === 'down';
+  const isDead = ({ state }: Path): boolean => state === 'down';
   const [metered, wereMetered] = [after, before].map((paths) =>
     paths.filter(({ standby, state }) => standby && state === 'carrying'),
   ) as [Tracked[], Tracked[]];
   const hasReturned = metered.length === 0 && carrying.some(({ standby }) => !standby);
   return [
-    ...[...groupBy(turned(works, isDown), ({ reason }) => reason ?? SILENT)].flatMap(([reason, paths]) =>
+    ...[...groupBy(turned(works, isDead), ({ reason }) => reason ?? '')].flatMap(([reason, paths]) =>
       event('path_failed', paths, reason),
     ),
-    ...event('path_restored', turned(isDown, works), 'the peer answers again'),
-    ...event('standby_began', wereMetered.length === 0 ? metered : [], 'no active path works'),
+    ...event('path_restored', turned(isDead, works), 'the peer answers again'),
+    ...event('standby_began', wereMetered.length === 0 ? metered : [], standbyReason(after)),
     ...event('standby_ended', hasReturned ? wereMetered : [], 'an active path works again'),
   ];
 }
@@ -234,12 +241,24 @@ export function healthOf(
       (path) => path[side] === name && (path.state === 'down' ? path.blamed.includes(side) : isReached),
     );
   });
-  const isBlamed = evidence.some(({ state }) => state === 'down');
-  const states = evidence
-    .filter(({ isStale }) => !(isBlamed && isStale && !standby))
-    .map(({ state }) => state);
+  const dead = evidence.filter(({ state }) => state === 'down');
+  // An idle path notices late that its line has died.
+  const isCurrent = ({ state, reports }: Tracked): boolean =>
+    state === 'down' ||
+    reports.some(isHeardWithin(failingFor(dead.flatMap((one) => one.reports.filter(isDown))))) ||
+    dead.length === 0;
+  const current = evidence.filter(isCurrent);
   const state =
-    (['carrying', 'ready', 'unknown', 'down'] as const).find((one) => states.includes(one)) ?? 'unknown';
-  const silence = side === 'uplink' ? 'no peer answers over it' : 'the peer does not answer over it';
-  return { name, standby, state, reason: state === 'down' ? silence : null };
+    (['carrying', 'ready', 'unknown', 'down'] as const).find((one) =>
+      current.some((path) => path.state === one),
+    ) ?? 'unknown';
+  const shown = current.filter((path) => (state === 'down' ? path.state === 'down' : works(path)));
+  // One path with all transports clears the uplink.
+  const faulty = shown.every(({ blamed }) => blamed.includes(side)) ? shown : [];
+  const cause = faulty.find(({ reason_code: code }) => code !== 'silent' && !isOfPeer(code));
+  if (cause?.reason_code)
+    return { name, standby, state, reason: cause.reason, reason_code: cause.reason_code };
+  if (state !== 'down') return { name, standby, state, reason: null };
+  const reason = side === 'uplink' ? 'no peer answers over it' : 'the peer does not answer over it';
+  return { name, standby, state, reason, reason_code: 'silent' };
 }

@@ -6,9 +6,11 @@ import { supports } from '../../events/features.ts';
 import { groupBy } from '../../events/group-by.ts';
 import { uplinksOf } from '../../events/net/uplinks.ts';
 import type { Views } from '../../projections/views.ts';
+import { isFailing } from '../engines/contract.ts';
 import { recurring } from '../engines/recurring.ts';
 import type { Path, Paths, Report } from './contract.ts';
 import { type End, healthOf, switchesBetween, type Tracked, track } from './states.ts';
+import { createVisits, type VisitDeps } from './visits.ts';
 
 const LOOK_MS = 1_000;
 
@@ -21,6 +23,10 @@ export interface PathWatchDeps {
   /** The host reaches this peer without an uplink, as on its LAN. That path says nothing about any uplink. */
   readonly isBeside: (peer: PeerId) => boolean;
   readonly hasStopped: (peer: PeerId) => boolean;
+  readonly isUnresolved: (peer: PeerId) => boolean;
+  readonly visit: VisitDeps['visit'];
+  /** Gets each path at each look. */
+  readonly review: (peer: PeerId, number: number, isFailing: boolean) => void;
   /** Must not throw. */
   readonly record: (events: readonly AnyNewEvent[]) => void;
 }
@@ -40,28 +46,34 @@ export function createPathWatch({
   reports,
   isBeside,
   hasStopped,
+  isUnresolved,
+  visit,
+  review,
   record,
 }: PathWatchDeps): PathWatch {
   let known = new Map<string, readonly Tracked[]>();
   const declaredBy = (id: string) => uplinksOf(views.peers.get(id as PeerId) ?? {});
   const knowsUplinks = (id: string) => supports(views.peers.get(id as PeerId)?.agent_version, 'uplinks');
   const to = (id: string) => known.get(id) ?? [];
+  const visits = createVisits({ clock, visit });
 
   const looks = recurring(clock, LOOK_MS, () => {
     const time = { now: clock.now(), monotonic: clock.monotonic() };
     const before = known;
     known = new Map();
     const events = [...groupBy(reports(), ({ peerId }) => peerId)].flatMap(([peerId, reports]) => {
-      if (isBeside(peerId as PeerId)) return [];
-      const triesAll = knowsUplinks(peerId);
-      const isStopping = hasStopped(peerId as PeerId);
+      const peer = peerId as PeerId;
+      if (isBeside(peer)) return [];
       const last = before.get(peerId) ?? [];
-      known.set(
-        peerId,
-        track(last, { peerId, own: own(), theirs: declaredBy(peerId), reports, triesAll, isStopping }, time),
-      );
+      const ends = { peerId, own: own(), theirs: declaredBy(peerId) };
+      const ofPeer = { hasStopped: hasStopped(peer), isUnresolved: isUnresolved(peer) };
+      const visitOf = (number: number) => visits.of(peerId, number);
+      known.set(peerId, track(last, { ...ends, ...ofPeer, reports, visitOf }, time));
+      for (const path of to(peerId))
+        review(peer, path.number, Object.values(path.transports).some(isFailing));
       return switchesBetween(last, to(peerId));
     });
+    visits.follow([...known.values()].flat().filter(({ state }) => state === 'down'));
     if (events.length > 0) record(events);
   });
 

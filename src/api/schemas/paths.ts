@@ -10,7 +10,10 @@ const health = {
     description:
       '`ready`: it works, and is not needed now. `unknown`: it has not been tried, or not answered yet.',
   }),
-  reason: Nullable(Type.String(), { description: 'Why it is down.' }),
+  reason: Nullable(Type.String(), { description: 'Why it is down, or which protocol it lacks.' }),
+  reason_code: Type.Optional(
+    Type.String({ description: 'The stable code of the reason, such as `no_carrier` or `portal`.' }),
+  ),
 };
 const Phase = Type.Optional(Type.Enum(['probing', 'up', 'suspect', 'down']));
 const Bytes = Type.Integer({
@@ -22,9 +25,6 @@ export const UplinkHealth = Type.Object(
   {
     name: UplinkField,
     ...health,
-    reason_code: Type.Optional(
-      Type.String({ description: 'The stable code of a fault that the kernel shows, such as `no_carrier`.' }),
-    ),
   },
   strict,
 );
@@ -37,6 +37,11 @@ export const Path = Type.Object(
     since: Time,
     transports: Type.Object({ tcp: Phase, kcp: Phase, tunnel: Phase }, strict),
     rtt_ms: Nullable(Type.Number({ minimum: 0 })),
+    narrowed_to: Type.Optional(
+      Type.Integer({
+        description: "The longest IP packet that passes, if that is less than the route's MTU.",
+      }),
+    ),
     sent_bytes: Bytes,
     received_bytes: Bytes,
     line: Type.Optional(LineNow),

@@ -240,6 +240,9 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
   },
   'uplink-ignored': { uplinks: [{ ...UPLINK, isLocal: false, isIgnored: true }] },
   'uplink-down': { uplinks: [{ ...UPLINK, state: 'down', reason: 'wan1 has no carrier' }] },
+  'uplink-partial': {
+    uplinks: [{ ...UPLINK, reason: 'TCP passes, but UDP does not', reason_code: 'no_udp' }],
+  },
   'uplink-standby-down': {
     uplinks: [{ ...UPLINK, standby: true, isLocal: false, state: 'down', reason: 'silent' }],
   },

@@ -7,15 +7,14 @@ import { pathNumber, uplinksOf } from '../../../events/net/uplinks.ts';
 import { type UplinkFault, uplinkFault } from '../../../events/reasons/uplink.ts';
 import { describeEvent } from '../../../events/text/describe.ts';
 import type { PeerView, Views } from '../../../projections/views.ts';
-import type { Phase } from '../../../src/engines/contract.ts';
+import { isFailing, type Phase } from '../../../src/engines/contract.ts';
 import { createUplinkShares } from '../../../src/measurements/counts/uplinks.ts';
-import type { Report } from '../../../src/paths/contract.ts';
+import type { Report, Visit } from '../../../src/paths/contract.ts';
 import { createPathWatch } from '../../../src/paths/watch.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
 import { VirtualClock } from '../reconcilers/virtual-clock.ts';
 
-/** In place of a count: it grows at each look. */
-const BUSY = -1;
+/** A transport is heard at each look while it carries, and otherwise only when it comes up. */
 const IDLE = { receivedBytes: 0 };
 
 const report = (own: number, phase: Phase, carries = phase === 'up', more: Partial<Report> = {}): Report => ({
@@ -26,7 +25,7 @@ const report = (own: number, phase: Phase, carries = phase === 'up', more: Parti
   carries,
   rttMs: 20,
   sentBytes: 0,
-  receivedBytes: carries ? BUSY : 0,
+  receivedBytes: Number(carries),
   ...more,
 });
 
@@ -42,7 +41,23 @@ function scene(agent_version = '1.7.0', own: object = {}, theirs: object = {}) {
     fault: null as UplinkFault | null,
     looks: 0,
     hasStopped: false,
+    isUnresolved: false,
+    visit: undefined as Visit | undefined,
+    visits: 0,
   };
+  const judges = new Map<string, { phase?: Phase; heardAt?: number; failedAt?: number | undefined }>();
+  function withEvidence(one: Report): Report {
+    const [key, now] = [`${one.number} ${one.transport}`, clock.monotonic()];
+    const judge = judges.get(key) ?? {};
+    if (one.phase === 'up' && (one.receivedBytes > 0 || judge.phase !== 'up')) judge.heardAt = now;
+    judge.failedAt = isFailing(one.phase) ? (judge.failedAt ?? now) : undefined;
+    judges.set(key, { ...judge, phase: one.phase });
+    return {
+      ...one,
+      heardAgo: judge.heardAt === undefined ? null : now - judge.heardAt,
+      ...(judge.failedAt !== undefined && { failingFor: now - judge.failedAt + 1 }),
+    };
+  }
   const told: string[] = [];
   const watch = createPathWatch({
     clock,
@@ -53,12 +68,16 @@ function scene(agent_version = '1.7.0', own: object = {}, theirs: object = {}) {
     own: () => uplinksOf(self).map((one) => ({ ...one, fault: one.name === 'wan1' ? world.fault : null })),
     reports() {
       world.looks += 1;
-      return world.reports.map((one) =>
-        one.receivedBytes === BUSY ? { ...one, receivedBytes: world.looks } : one,
-      );
+      return world.reports.map(withEvidence);
     },
     isBeside: () => false,
     hasStopped: () => world.hasStopped,
+    isUnresolved: () => world.isUnresolved,
+    async visit() {
+      world.visits += 1;
+      return world.visit;
+    },
+    review() {},
     record: (events) =>
       told.push(...events.map((one) => describeEvent({ ...one, version: 1 } as AnyEvent, String))),
   });
@@ -83,8 +102,8 @@ t.test('each outage is told once, and no short gap', async (t) => {
     const expected = [];
     for (let round = 0; round < 20; round += 1) {
       const isLong = random.fraction() < 0.3;
-      const ms = isLong ? 3_100 + random.fraction() * 9_000 : random.fraction() * 1_900;
-      told.push(...(await during(ms, report(1, 'suspect'), report(2, 'up', isLong))));
+      const ms = isLong ? 3_100 + random.fraction() * 9_000 : random.fraction() * 4_000;
+      told.push(...(await during(ms, report(1, isLong ? 'down' : 'suspect'), report(2, 'up'))));
       told.push(...(await during(3_100 + random.fraction() * 3_000, ...WELL)));
       if (isLong)
         expected.push(
@@ -124,14 +143,6 @@ t.test('a dead peer is no dead line, although its standby was last seen alive', 
   t.strictSame(states(), ['down', 'carrying'], 'the standby answers, so the line is dead');
 });
 
-t.test('the last words of a stopping peer blame no line', async (t) => {
-  const { during, states } = scene('1.7.0', { uplinks: ['wan1', 'wan2'], standby_uplinks: [] });
-  await during(5_000, report(1, 'up'), report(2, 'up'));
-  await during(2_000, report(1, 'down'), report(2, 'up'));
-  await during(20_000, report(1, 'down'), report(2, 'up', true, IDLE));
-  t.strictSame(states(), ['unknown', 'carrying']);
-});
-
 t.test('a peer that has announced its stop blames no line, however long it takes', async (t) => {
   const { world, during, states } = scene('1.7.0', { uplinks: ['wan1', 'wan2'], standby_uplinks: [] });
   await during(5_000, report(1, 'up'), report(2, 'up'));
@@ -140,13 +151,13 @@ t.test('a peer that has announced its stop blames no line, however long it takes
   t.strictSame(states(), ['unknown', 'carrying']);
 });
 
-t.test('the paths to a peer that returns have the time to open', async (t) => {
+t.test('after the return of a peer only a new failure blames a line', async (t) => {
   const { during, states } = scene();
   await during(5_000, ...WELL);
   await during(60_000, report(1, 'down'), report(2, 'down'));
-  await during(100_000, report(1, 'up'), report(2, 'down'));
+  await during(100_000, report(1, 'up'), report(2, 'probing'));
   t.strictSame(states(), ['carrying', 'unknown']);
-  await during(60_000, report(1, 'up'), report(2, 'down'));
+  await during(5_000, report(1, 'up'), report(2, 'down'));
   t.strictSame(states(), ['carrying', 'down']);
 });
 
@@ -178,30 +189,76 @@ t.test('with two lines here and a standby there, only the dead line is blamed', 
   }
 });
 
-t.test('an idle transport vouches for a path only with bytes', async (t) => {
-  const kcp = (phase: Phase) => report(1, phase, true, { transport: 'kcp', ...IDLE });
+t.test('between two transports the newer evidence wins', async (t) => {
+  const kcp = (phase: Phase) => report(1, phase, true, { transport: 'kcp' });
   const tcp = report(1, 'up', true, IDLE);
+  const other = report(2, 'up', false, { transport: 'kcp' });
   const dead = scene();
-  await dead.during(5_000, kcp('up'), tcp);
-  t.match(await dead.during(3_000, kcp('suspect'), tcp), [/over wan1 failed/]);
-  t.strictSame(await dead.during(15_000, tcp), [], 'the busy one has given up');
+  await dead.during(5_000, kcp('up'), tcp, other);
+  t.match(await dead.during(3_000, kcp('down'), tcp, other), [/over wan1 failed/]);
 
   const blocked = scene();
   await blocked.during(5_000, kcp('up'), tcp);
   const told = await blocked.during(1_000, kcp('suspect'), tcp);
-  told.push(...(await blocked.during(9_000, kcp('down'), report(1, 'up', true, { receivedBytes: 1 }))));
+  told.push(...(await blocked.during(9_000, kcp('down'), report(1, 'up'), other)));
+  told.push(...(await blocked.during(2_000, kcp('down'), report(1, 'suspect'), other)));
   t.strictSame(told, [], 'only UDP is blocked');
 });
 
-t.test('a path that never opens is down, unless an older peer leaves it untried', async (t) => {
-  for (const [version, state] of [
-    ['1.7.0', 'down'],
-    ['1.6.0', 'unknown'],
-  ] as const) {
-    const { during, states } = scene(version);
-    t.strictSame(await during(160_000, report(1, 'up'), report(2, 'probing')), []);
-    t.strictSame(states(), ['carrying', state], version);
-  }
+t.test('a line without UDP carries, and says why its standby does too', async (t) => {
+  const { during, watch } = scene();
+  const tunnel = (own: number, phase: Phase, carries: boolean) =>
+    report(own, phase, carries, { transport: 'tunnel' });
+  await during(5_000, ...WELL, tunnel(1, 'up', true), tunnel(2, 'up', false));
+  t.strictSame(await during(5_000, ...WELL, tunnel(1, 'down', false), tunnel(2, 'up', true)), [
+    'standby to peer hub in use: no active path passes UDP; traffic uses wan1, lte0',
+  ]);
+  t.match(watch.uplinksOf('site'), [
+    { state: 'carrying', reason_code: 'no_udp' },
+    { state: 'carrying', reason: null },
+  ]);
+  await during(5_000, ...WELL, tunnel(1, 'up', true), tunnel(2, 'up', false));
+  await during(9_000, ...WELL, tunnel(1, 'down', false), tunnel(2, 'down', false));
+  t.match(watch.uplinksOf('site'), [{ reason: null }, { reason: null }], 'the peer has closed its port');
+});
+
+t.test('a dead path names the cause that was seen, and only a near cause blames a lone line', async (t) => {
+  // The evidence, the cause beside a path that works, the cause without one, and the line's state then.
+  for (const [seen, beside, alone, state] of [
+    [{}, 'silent', 'silent', 'unknown'],
+    [{ cause: 'no_route' }, 'no_route', 'no_route', 'down'],
+    [{ cause: 'filtered' }, 'own_filter', 'own_filter', 'down'],
+    [{ cause: 'stalled' }, 'stalled', 'stalled', 'down'],
+    [{ cause: 'size', visit: 'answered' }, 'size', 'size', 'unknown'],
+    [{ cause: 'foreign' }, 'foreign', 'foreign', 'unknown'],
+    [{ cause: 'refused', visit: 'refused' }, 'filter', 'agent', 'unknown'],
+    [{ visit: 'portal' }, 'portal', 'portal', 'down'],
+    [{ visit: 'answered' }, 'filter', 'filter', 'unknown'],
+    [{ visit: 'dropped_here' }, 'reverse_filter', 'reverse_filter', 'down'],
+    [{ isUnresolved: true }, 'silent', 'name', 'unknown'],
+  ] as const)
+    for (const other of ['up', 'down'] as const) {
+      const { during, watch, world } = scene('1.7.0', { uplinks: ['wan1', 'wan2'], standby_uplinks: [] });
+      await during(5_000, report(1, 'up'), report(2, 'up'));
+      Object.assign(world, seen);
+      await during(
+        70_000,
+        report(1, 'down', false, 'cause' in seen ? { cause: seen.cause } : {}),
+        report(2, other),
+      );
+      const [wan1] = watch.uplinksOf('site');
+      const name = `${JSON.stringify(seen)}, the other path is ${other}`;
+      if (other === 'up') t.same([wan1?.state, wan1?.reason_code, world.visits], ['down', beside, 2], name);
+      else t.same([watch.to('hub')[0]?.reason_code, wan1?.state], [alone, state], name);
+    }
+});
+
+t.test('a path that an older peer leaves untried is neither down nor in use', async (t) => {
+  const { during, states } = scene('1.6.0', { uplinks: ['wan1', 'wan2'], standby_uplinks: [] });
+  t.strictSame(await during(160_000, report(1, 'up'), report(2, 'probing')), []);
+  t.strictSame(states(), ['carrying', 'unknown']);
+  await during(5_000, report(1, 'probing'), report(2, 'up'));
+  t.strictSame(states(), ['unknown', 'carrying']);
 });
 
 t.test('a cluster without uplinks is not watched', async (t) => {
