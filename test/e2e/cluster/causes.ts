@@ -88,6 +88,7 @@ const CAUSES: Readonly<Record<string, (alarm: Alarm, had: Had) => boolean>> = {
   'peer.standby_began': byLostPath,
   'uplink-standby-in-use': byLostPath,
   'uplink-down': byThatLine,
+  'uplink-partial': byThatLine,
   'uplink-standby-down': byThatLine,
   'service.unreachable': byOutage,
   'service.tunnel_down': byOutage,
@@ -176,6 +177,8 @@ export const needlessResets = (story: Story): string[] =>
 
 /** The return to an exit that has flapped is delayed by up to this long in one schedule. */
 const HOLD_DOWN_MS = 90_000;
+/** A restart is too short for that. */
+const RESTART_MS = 20_000;
 /** The longest pause while another line takes over, and while another exit does. */
 const PAUSE_S = { line: 8, exit: 25 };
 
@@ -185,7 +188,8 @@ export const needlessOutages = (story: Story): string[] =>
     PLANES.flatMap((plane) => {
       const timeline = story.timeline(workload, plane);
       for (let ms = story.began; ms < story.ended; ms += 1_000) {
-        const had: Had = (effect) => lasted(story, effect, ms, 3_000, HOLD_DOWN_MS);
+        const had: Had = (effect) =>
+          lasted(story, effect, ms, 3_000, effect.startsWith('restarted') ? RESTART_MS : HOLD_DOWN_MS);
         const wasLost = (site: Site) => wasSilent(had, site) || (plane === 'udp' && had(`no UDP ${site}`));
         const hadNoWay = workload.services.some(
           ({ name, entry, exits }) =>

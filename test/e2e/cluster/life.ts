@@ -26,7 +26,7 @@ import {
   wrongClients,
 } from './answers.ts';
 import { falseAlarms, needlessOutages, needlessResets, presentAlarms } from './causes.ts';
-import { createWizardCluster } from './cluster.ts';
+import { type Cluster, createWizardCluster } from './cluster.ts';
 import { SERVICES, sitesOf, WORKLOADS, type Workload } from './plan.ts';
 import { raisedRoles } from './recovery.ts';
 import { drawSchedule, type Planned, plannedText, play } from './schedule.ts';
@@ -71,6 +71,15 @@ async function untilNone(
 const isRebuilt = (story: Story, workload: Workload, ms: number): boolean =>
   sitesOf(workload).some((site) => lasted(story, `rebuilt ${site}`, ms, 0, LAST_ANSWER_MS));
 
+/** Its NAT entries are lost while no agent runs. */
+const isBare = (story: Story, workload: Workload, ms: number): boolean =>
+  isRebuilt(story, workload, ms) ||
+  sitesOf(workload).some(
+    (site) =>
+      lasted(story, `forgotten ${site}`, ms, 0, LAST_ANSWER_MS) &&
+      (lasted(story, `stopped ${site}`, ms, 0) || lasted(story, `killed ${site}`, ms, 0)),
+  );
+
 const readable = (story: Story): string[] =>
   WORKLOADS.flatMap((workload) => {
     const isGuarded = (ms: number) =>
@@ -88,13 +97,12 @@ const wrongBytes = (story: Story): string[] =>
     between(story.notes(workload), story.began, Infinity)
       .filter(({ kind }) => kind === 'wrong')
       // A bare gateway has lost its NAT entries, and Linux gives a clashing direct answer another port.
-      .filter(({ ms, words }) => !(words[0] === 'sender' && isRebuilt(story, workload, ms)))
+      .filter(({ ms, words }) => !(words[0] === 'sender' && isBare(story, workload, ms)))
       .map(({ ms, words }) => `${story.when(ms)}: ${workload.name}: wrong ${words.join(' ')}`),
   );
 
 /** Gives the breaches of each rule, and the course of the traffic. */
-export async function live(t: Test, schedule: readonly Planned[], release?: Release) {
-  const cluster = await createWizardCluster(t, release ? await releaseCommand(release) : arcticCommand());
+async function live(cluster: Cluster, schedule: readonly Planned[]) {
   for (const { name } of SERVICES) await inForce(cluster, name);
   const witness = await startWitness(cluster.lab);
   const early = await untilNone(() => unwell(witness, 3_000, ['probe', 'calls']), Date.now() + RECOVERY_MS);
@@ -145,7 +153,7 @@ export async function live(t: Test, schedule: readonly Planned[], release?: Rele
       PLANES.map((plane) => `${`${one.name} ${plane}`.padEnd(11)}${story.timeline(one, plane).text()}`),
     ),
   ];
-  return { breaches, course, directory: cluster.lab.directory };
+  return { breaches, course };
 }
 
 function chosenSteps(schedule: readonly Planned[]): readonly Planned[] {
@@ -163,13 +171,12 @@ export function testSeeds(t: Test, seeds: readonly number[], steps: number): voi
         `CLUSTER_SEEDS=${seed} repeats it, and CLUSTER_STEPS=1,2 cuts it:`,
         ...schedule.map(plannedText),
       ];
-      const { breaches, course, directory } = await live(
-        t,
-        schedule,
-        CLUSTER_RELEASE as Release | undefined,
-      ).catch((error) => {
-        throw new Error([error.message, ...plan].join('\n'), { cause: error });
-      });
+      const program = CLUSTER_RELEASE ? await releaseCommand(CLUSTER_RELEASE as Release) : arcticCommand();
+      const cluster = await createWizardCluster(t, program);
+      const { breaches, course } = await live(cluster, schedule).catch((error) => ({
+        breaches: { 'every step ends': [String(error.stack)] },
+        course: [],
+      }));
       for (const [rule, all] of Object.entries(breaches))
         t.ok(all.length === 0, rule, {
           stack: '',
@@ -181,7 +188,7 @@ export function testSeeds(t: Test, seeds: readonly number[], steps: number): voi
       if (t.passing()) return;
       const kept = join(ROOT, '.lab', `cluster-${seed}`);
       rmSync(kept, { recursive: true, force: true });
-      cpSync(directory, kept, { recursive: true, filter: (path) => !lstatSync(path).isSocket() });
+      cpSync(cluster.lab.directory, kept, { recursive: true, filter: (path) => !lstatSync(path).isSocket() });
       t.fail(`the logs are in ${kept}`, {
         stack: '',
         at: null,

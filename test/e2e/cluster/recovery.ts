@@ -89,6 +89,7 @@ export async function forkHeadOffice(world: World): Promise<void> {
   const words = /arctic (cluster [a-z]+)/.exec(remedy)?.[1]?.split(' ') ?? [];
   await run(world, 'hq', ...words, '--yes');
   await untilWell(world, 'hq');
+  await change(`third-${Date.now()}`);
 }
 
 const untilSame = (world: World, site: Site) =>

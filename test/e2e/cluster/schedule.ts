@@ -86,6 +86,11 @@ export async function play(cluster: Cluster, schedule: readonly Planned[]): Prom
       queues.set(name, done);
       return done;
     },
+    async during(effect, job) {
+      const from = Date.now();
+      await job;
+      effects.push({ effect, from, until: Date.now() });
+    },
     guard(service, isGuarded) {
       const spans = guarded.get(service) ?? [];
       for (const span of spans) span.until = Math.min(span.until, Date.now());

@@ -1,5 +1,8 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Answer } from '../../../cli/answers.ts';
 import { findLine } from '../../../ops/lab/uplinks.ts';
 import { intrude } from './intruder.ts';
+import { LINE_FAULTS, type LineFault, PAIRED, redial, whileFaulty } from './lines.ts';
 import {
   LINES,
   linesOf,
@@ -64,6 +67,24 @@ async function whileDown(world: World, site: Site, signal: NodeJS.Signals): Prom
   await world.start(site);
 }
 
+const restart = (world: World, site: Site) =>
+  world.agents[site].process.stop(30_000).then(() => world.start(site));
+
+/** Longer than the rules allow for a restart. */
+const AFTER_RESTART_MS = 30_000;
+const onLine = { weight: 1, lasts: true, holds: (line: string) => `lines ${siteOf(line)}` };
+const lineSteps = Object.fromEntries(
+  Object.entries<LineFault>(LINE_FAULTS).map(([name, fault]) => [
+    name,
+    step<string>({
+      ...onLine,
+      targets: fault.targets,
+      effects: (line) => fault.effects ?? [`cut ${line}`],
+      run: (world, line) => whileFaulty(world, fault, line),
+    }),
+  ]),
+) as Record<keyof typeof LINE_FAULTS, Step>;
+
 const NAMES = SERVICES.map(({ name }) => name);
 const onService = {
   targets: NAMES,
@@ -96,7 +117,7 @@ export const STEPS = {
     weight: 2,
     lasts: false,
     effects: (site) => [`restarted ${site}`],
-    run: (world, site) => world.agents[site].process.stop(30_000).then(() => world.start(site)),
+    run: restart,
   }),
   'cut the line': step<string>({
     targets: LINES,
@@ -105,6 +126,49 @@ export const STEPS = {
     holds: (line) => `lines ${siteOf(line)}`,
     effects: (line) => [`cut ${line}`],
     run: (world, line) => whileCut(world, [line]),
+  }),
+  ...lineSteps,
+  'break the line, and restart an end': step<string>({
+    ...onLine,
+    targets: PAIRED,
+    weight: 3,
+    lasts: false,
+    effects: (line) => [`cut ${line}`],
+    run(world, line) {
+      const pick = <T>(list: readonly T[]) => list[Math.floor(world.fraction() * list.length)] as T;
+      const fault = pick(
+        Object.values<LineFault>(LINE_FAULTS).filter(({ targets }) => targets.includes(line)),
+      );
+      const site = pick(['hq', 'shop'] as const);
+      return whileFaulty(world, fault, line, async () => {
+        await sleep(3_000);
+        await world.inTurn(`agent ${site}`, () => world.during(`restarted ${site}`, restart(world, site)));
+        await sleep(AFTER_RESTART_MS);
+      });
+    },
+  }),
+  'let the router redial, and keep its translations': step<string>({
+    ...onLine,
+    targets: ['shop/wan0', 'shop/wan1', 'depot/wan0'],
+    lasts: false,
+    effects: (line) => [`cut ${line}`, `forgotten ${siteOf(line)}`],
+    run: redial,
+  }),
+  'clear the uplinks, and declare them again': step<Site>({
+    ...onLine,
+    targets: ['hq', 'shop'],
+    holds: (site) => `lines ${site}`,
+    effects: () => [],
+    async run(world, site) {
+      const call = (method: string, body?: object) =>
+        retried(`hq changes the uplinks of ${site}`, () =>
+          world.call<Answer<'GET /v1/peers/:id'>>('hq', method, `/v1/peers/${world.peers[site]}`, body),
+        );
+      const { uplinks, standby_uplinks } = await call('GET');
+      await call('PUT', { uplinks: [], standby_uplinks: [] });
+      await world.lasts();
+      await call('PUT', { uplinks, standby_uplinks });
+    },
   }),
   'cut both lines': step<Site>({
     targets: ['hq', 'shop'],
@@ -150,6 +214,12 @@ export const STEPS = {
         site,
         `for f in -4 -6; do ip $f rule | grep -E '0x41|lookup 1[01][0-9]{8}' | cut -d: -f1 | xargs -rn1 ip $f rule del pref; done`,
       ),
+  }),
+  "remove the tunnel's address": step<Site>({
+    ...onKernel,
+    weight: 1,
+    effects: (site) => [`tampered ${site}`],
+    run: (world, site) => sh(world, site, "ip address flush label 'arctun*'"),
   }),
   'start and stop a container engine': step<Site>({
     ...onKernel,

@@ -26,6 +26,8 @@ export interface World extends Cluster {
   complain(text: string): void;
   /** Adds an effect that began before the step, and ends with it. */
   since(effect: Effect, ms: number): void;
+  /** Adds an effect that lasts as long as this job. */
+  during(effect: Effect, job: Promise<unknown>): Promise<void>;
   /** The step's own seeded numbers, from 0 to below 1. */
   fraction(): number;
   readonly cut: Set<string>;
