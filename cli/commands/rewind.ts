@@ -13,7 +13,7 @@ export const rewind: Run = async (context, input) => {
       : `Drop the changes that ${host} has made since its history forked, and restart its agent? Open connections are reset.`,
   );
   const answer = await client.post('/v1/cluster/rewind', { body: { members } });
-  const { from_seq, aside, dropped } = answer;
+  const { from_seq, aside, dropped, unlisted } = answer;
   await context.output.either(answer, () =>
     from_seq === null
       ? 'This host knows no second history of its own. Nothing was changed.\n'
@@ -22,6 +22,7 @@ export const rewind: Run = async (context, input) => {
         : [
             "Dropped these changes. Repeat the wanted ones once 'arctic status' no longer reports changes-refused:",
             ...dropped.map((sentence) => `  ${printable(sentence)}`),
+            ...(unlisted ? [`  and ${unlisted} more`] : []),
             `The agent restarts and fetches the members' history. Its former log: arctic events list --db ${printable(aside)}/arctic.db`,
             '',
           ].join('\n'),

@@ -92,7 +92,11 @@ export function clusterEndpoints(app: App, context: ApiContext): void {
     });
     const from = rewound.aside === null ? null : rewound.from_seq;
     const dropped = from === null ? [] : log.chain(identity.peerId, 'config', from, MAX_DROPPED);
-    return { ...rewound, dropped: dropped.map((event) => tellEvent(log.check(event), namesIn(views))) };
+    return {
+      ...rewound,
+      dropped: dropped.map((event) => tellEvent(log.check(event), namesIn(views))),
+      unlisted: from === null ? 0 : (log.versionVector()[identity.peerId] ?? 0) - from + 1 - dropped.length,
+    };
   });
 
   const lockAnswer = () => {

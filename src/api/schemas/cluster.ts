@@ -130,6 +130,9 @@ export const Rewound = Type.Object(
     dropped: Type.Array(Type.String(), {
       description: 'The first 100 events that this host drops, in words.',
     }),
+    unlisted: Type.Optional(
+      Type.Integer({ minimum: 0, description: 'The number of further dropped events.' }),
+    ),
   },
   strict,
 );

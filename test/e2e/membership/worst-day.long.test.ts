@@ -120,6 +120,7 @@ t.test('the head office of a star', { timeout: 900_000 }, async (t) => {
 
     const rewound = await atHq('cluster', 'rewind', '--yes');
     t.match(rewound, { code: 0, stdout: /service lost created/ });
+    t.notMatch(rewound.stdout, /and -?\d+ more/);
     await create('three');
     await everywhere('main', 'one', 'two', 'three');
     t.match(await run('events', 'list', '--db', /--db (\S+)/.exec(rewound.stdout)?.[1] ?? ''), {
