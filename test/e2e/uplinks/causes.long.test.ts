@@ -4,7 +4,6 @@ import { findLine } from '../../../ops/lab/uplinks.ts';
 import { LINE_FAULTS } from '../cluster/lines.ts';
 import type { World } from '../cluster/world.ts';
 import { eventually } from '../scenes/cluster.ts';
-import { operator } from '../scenes/operator.ts';
 import { TWO_WIRES } from '../scenes/uplinks.ts';
 import { createSite, PATIENCE } from './site.ts';
 
@@ -56,7 +55,6 @@ t.test('a condition names the cause that was seen', LIMIT, async (t) => {
   ] as const) {
     const end = await begin();
     await shows(expected.source, warnings, expected);
-    t.comment((await operator(site, 0)('peers', 'get', exit)).stdout.split('\n\n').at(-1));
     await end();
     await shows('it ends', warnings, /^$/);
   }
