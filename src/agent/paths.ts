@@ -31,11 +31,12 @@ export function wirePaths(
     isBeside: (peer) =>
       uplinks.state().length > 0 && uplinks.pathsTo(peer, addresses.inUse(peer)?.ip)?.[0]?.mark === MARK.own,
     hasStopped: (peer) => gossip.observed(peer).reason_code === 'stopped',
-    isUnresolved: (peer) =>
-      gossip
-        .dataEndpoints(peer)
-        .slice(0, 1)
-        .some(({ host }) => resolver.failure(host) !== undefined),
+    isUnresolved(peer) {
+      const host = gossip.dataEndpoints(peer)[0]?.host ?? '';
+      const failure = resolver.failure(host);
+      // A dead line silences the name servers too.
+      return failure === 'ENOTFOUND' || (failure !== undefined && resolver.known(host).length === 0);
+    },
     async visit({ peerId, number }) {
       const peer = views.peers.get(peerId as PeerId);
       // Another host may answer at the private address of a peer behind NAT.
