@@ -119,7 +119,6 @@ function resetsExplained(name: string, had: Had): boolean {
       had(`stopped ${site}`) ||
       had(`killed ${site}`) ||
       had(`tampered ${site}`) ||
-      had(`misled ${site}`) ||
       (workload.servers.length !== 1 && wasSilent(had, site)),
   );
 }
