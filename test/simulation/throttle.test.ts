@@ -26,6 +26,8 @@ function pair(seed: number) {
     demand: Infinity,
     tcpPhase: 'up' as Phase,
     modelled: true,
+    /** Calls use up a policer on UDP, so KCP delivers nothing. */
+    calls: false,
   };
   const time = new VirtualTime();
   const carried = { in: 0, out: 0 };
@@ -53,6 +55,13 @@ function pair(seed: number) {
   selection.review();
 
   function step(): void {
+    if (state.calls && transport === 'kcp') {
+      rate = between(32e3, 90e3);
+      const starved = { rateBits: rate, limitFound: true, baseRttMs: rtt, full: true, congestionLoss: 0.75 };
+      line = { [way]: direction({ ...starved, queueMs: 0 }) };
+      time.advance(STEP_MS);
+      return;
+    }
     const limit = Math.min(state.bits, state[transport]) * between(0.85, 1.1);
     const moving = time.now - changedAt < 250 + 2 * rtt;
     const full = state.demand > limit;
@@ -133,6 +142,20 @@ onEveryLine(
     return { found, 'KCP is back': run(MINUTE).tcp < 0.3, 'the finding is gone': named() === undefined };
   },
 );
+
+onEveryLine('a transfer that calls starve on KCP takes TCP', ({ state, between, run, named }) => {
+  Object.assign(state, { calls: true, demand: 0 });
+  const idle = run(between(0, 2) < 1 ? 0 : between(1, 60) * MINUTE);
+  state.demand = Infinity;
+  const first = run(30_000);
+  const hour = run(60 * MINUTE);
+  return {
+    'calls alone cause few changes, and no finding': idle.changes <= 25 && !idle.named,
+    'it stands still for 12 s at most': first.tcp >= 0.6,
+    'TCP carries it': hour.tcp > 0.99,
+    'the throttle is named': named() !== undefined,
+  };
+});
 
 onEveryLine('a throttle that changes from UDP to TCP is left', ({ state, run, named }) => {
   state.kcp = state.bits / 10;

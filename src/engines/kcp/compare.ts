@@ -34,6 +34,8 @@ interface Load {
   readonly best: number;
   /** Looks in a row at which the line dropped packets without a queue. */
   readonly policed: number;
+  /** Looks in a row at which other datagrams left the transfers next to nothing. */
+  readonly starved: number;
   readonly trials: number;
 }
 
@@ -52,6 +54,8 @@ interface Trial {
   readonly policed: boolean;
   /** The last look had the rate that wins. */
   readonly ahead: boolean;
+  /** KCP was starved, so nothing showed whether a transfer waits. */
+  readonly starved?: boolean;
 }
 
 /** With the traffic of the last look. */
@@ -84,8 +88,11 @@ const RECENT_LOOKS = 15;
 /** The model keeps 16 ms in a queue that has room. */
 const NO_QUEUE_MS = 4;
 const POLICED_LOSS = 0.005;
+/** Calls do not yield to a policer. Beyond this loss KCP hardly delivers, so its connections take TCP for STARVED_MS. */
+const STARVED_LOSS = 0.2;
+const STARVED_MS = 300_000;
 
-const NO_LOAD: Load = { ms: 0, recent: [], best: 0, policed: 0, trials: 0 };
+const NO_LOAD: Load = { ms: 0, recent: [], best: 0, policed: 0, starved: 0, trials: 0 };
 const isPoliced = (load: Load): boolean => load.policed >= 2;
 
 /** Throttled KCP is better than TCP that is down. */
@@ -117,7 +124,13 @@ export function compare(
   if (!wantsKcp || traffic.tcp !== 'up') return next;
   for (const way of throttle ? [throttle.way] : (['in', 'out'] as const)) {
     const load = addLoad(last.loads[way], look(way), throttle);
-    if (load === undefined) continue;
+    if (load === undefined) {
+      const starved = !throttle && isStarved(line[way]) ? last.loads[way].starved + 1 : 0;
+      next = { ...next, loads: { ...next.loads, [way]: { ...last.loads[way], starved: starved % 2 } } };
+      if (starved < 2) continue;
+      const bits = line[way]?.rateBits ?? 0;
+      return { ...next, trial: { way, since: now, bits, policed: true, ahead: false, starved: true } };
+    }
     const toBeat = rateToBeat(load, throttle);
     const kept = toBeat === undefined ? load : { ...NO_LOAD, trials: load.trials + 1 };
     next = { ...next, loads: { ...next.loads, [way]: kept } };
@@ -126,6 +139,12 @@ export function compare(
   }
   return next;
 }
+
+const isStarved = (line: LineDirection | undefined): boolean =>
+  line?.full === true &&
+  line.rateBits < SLOW_BITS &&
+  line.queueMs < NO_QUEUE_MS &&
+  line.congestionLoss > STARVED_LOSS;
 
 /** Undefined if the look shows too little load to count. */
 function addLoad(before: Load, { line, bits, ms }: Look, throttle: Throttle | undefined): Load | undefined {
@@ -139,6 +158,7 @@ function addLoad(before: Load, { line, bits, ms }: Look, throttle: Throttle | un
     recent: [throttle ? bits : line.rateBits, ...before.recent].slice(0, RECENT_LOOKS),
     best: Math.max(before.best, bits),
     policed: drops ? before.policed + 1 : 0,
+    starved: 0,
     trials: before.trials,
   };
 }
@@ -166,13 +186,17 @@ function judgeTcp(state: Comparison, trial: Trial, { line, bits }: Look): Compar
   const { at } = state;
   const { way, policed } = trial;
   const ahead = bits > FASTER * trial.bits;
+  const isFresh = at - trial.since < 9_000 + 20 * (line?.baseRttMs ?? 0);
   if (ahead && (trial.ahead || bits > GROSS * trial.bits)) {
-    const throttle = { way, kcpBits: trial.bits, tcpBits: bits, confirmations: policed ? 1 : 0, at };
+    // The calls may have ended since.
+    const isSure = policed && (isFresh || !trial.starved);
+    const throttle = { way, kcpBits: trial.bits, tcpBits: bits, confirmations: isSure ? 1 : 0, at };
     return { ...state, trial: undefined, throttle };
   }
   // The model holds TCP to KCP's rate at first. Behind a policer it raises that rate only after seconds without loss.
-  const mayGrow =
-    bits > trial.bits * (policed ? 0.5 : 1.25) && at - trial.since < 9_000 + 20 * (line?.baseRttMs ?? 0);
+  const mayGrow = trial.starved
+    ? at - trial.since < STARVED_MS
+    : bits > trial.bits * (policed ? 0.5 : 1.25) && isFresh;
   return {
     ...state,
     trial: ahead || mayGrow || !hasSettled(trial, line, at) ? { ...trial, ahead } : undefined,
