@@ -7,8 +7,8 @@ import { loadAddon } from '../../../src/native/addon.ts';
 import { openDialer, openListener } from '../../../src/native/transparent.ts';
 import { until } from '../../unit/engines/tproxy/stream-ends.ts';
 import { connected, echo, echoLab, msOf, reportOn } from './echoes.ts';
-import type { Lab } from './lab.ts';
-import { lineOf } from './line.ts';
+import { type Lab, SERVER, SERVICES } from './lab.ts';
+import { lengthen, lineOf } from './line.ts';
 import { whenWarm } from './quiet.ts';
 
 t.jobs = 3;
@@ -107,6 +107,41 @@ scene('a firewall that resets links and refuses dials does not end a flow', asyn
   await sleep(1_000);
   await exit.exec('nft', 'delete table inet closed');
   t.equal(await echoed, true);
+});
+
+/** More downloads than there are idle links. Answers the errors that have ended them. */
+async function downloads(lab: Lab): Promise<readonly string[]> {
+  const errors: string[] = [];
+  await lab.serve(4, 5_001, (socket) => {
+    const timer = setInterval(() => socket.write('x'.repeat(3_000)), 20);
+    socket.on('close', () => clearInterval(timer));
+  });
+  const sockets = Array.from({ length: 24 }, () => lab.dial(SERVER.v4, 5_001));
+  for (const socket of sockets) socket.resume().on('error', ({ message }) => errors.push(message));
+  await until(() => sockets.every(({ bytesRead }) => bytesRead > 30_000), 'the downloads run');
+  await whenWarm(lab);
+  return errors;
+}
+
+scene('busy flows outlast such a firewall, and end with the exit', async (t) => {
+  const lab = await echoLab(t, 'tcp');
+  await lengthen(t, lab, 100, 5);
+  const errors = await downloads(lab);
+  await sleep(2_000);
+  const { exit } = lab.spaces;
+  await exit.exec(
+    'nft',
+    'table inet closed { chain in { type filter hook input priority 0; tcp dport 61000 reject with tcp reset; }; }',
+  );
+  await sleep(3_000);
+  await exit.exec('nft', 'delete table inet closed');
+  const flows = async () => (await lab.entry.stats()).services[SERVICES.plain.id]?.entry.detail;
+  await until(async () => (await flows())?.suspended === 0, 'no flow waits');
+  t.same(errors, []);
+  await whenWarm(lab);
+  await sleep(2_000);
+  await lab.exit.kill();
+  await t.resolves(until(() => errors.length === 24, 'all are reset', 5));
 });
 
 scene('a router that refuses dials does not end the flows of an exit that restarts behind it', async (t) => {

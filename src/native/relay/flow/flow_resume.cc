@@ -16,6 +16,8 @@ constexpr size_t kBulkRead = 48 * 1024;
 // More than all buffers and windows on the way. A flow gets there only while its ACKs wait behind data that is not read.
 constexpr uint64_t kMostRetained = 128 * 1024 * 1024;
 constexpr int64_t kLogEveryUs = 1000 * 1000;
+// The resets of all links of an agent that has ended arrive within this time.
+constexpr int64_t kWitnessUs = 50 * 1000;
 
 }  // namespace
 
@@ -201,7 +203,12 @@ bool Flows::Suspend(Flow* flow, const char* reason) {
   if (reason != nullptr && peer->roster->told_suspended.Due(thread_.now(), kLogEveryUs)) {
     thread_.Emit("suspended", {{"peer", peer->id}, {"reason", reason}});
   }
-  if (!frozen_) flow->owner->OnSuspended(flow);
+  // The last idle links show whether the exit has ended, if they stay untouched for a moment. The flow then waits for the beat.
+  const auto witnesses = [this](const Path* path) {
+    return path->counters->idle <= 2 && thread_.now() - path->counters->lost < kWitnessUs;
+  };
+  const bool waits = reason != nullptr && std::any_of(peer->configured_paths.begin(), peer->configured_paths.end(), witnesses);
+  if (!frozen_ && !(waits && flow->side == Side::kEntry)) flow->owner->OnSuspended(flow);
   return true;
 }
 

@@ -110,10 +110,23 @@ void Links::Read(Link* link) {
 // The peer's side has ended the connection.
 void Links::NoteEnd(Link* link, bool orderly) {
   PathSample path;
-  if (link->stage != Link::Stage::kEstablished || link->flow != nullptr || !SamplePath(link->fd, &path)) return;
-  if (link->role == Link::Role::kDialed && !link->retiring && path.acknowledged) link->path->tcp->OnEnded(thread_.now());
+  if (link->stage != Link::Stage::kEstablished || !SamplePath(link->fd, &path)) return;
+  const int64_t now = thread_.now();
+  if (link->role == Link::Role::kDialed && !link->retiring) {
+    PathCounters& counters = *link->path->counters;
+    // A firewall's reset may also answer a keepalive, or the acknowledgement of data. An idle link that has just had an answer
+    // has passed the firewall.
+    const int64_t lately = now - path::kBeatUs - 2 * int64_t{path.rtt_us};
+    const bool quiet =
+        link->heard_at < lately || (link->flow == nullptr && std::max(link->pinged_at, link->idle_since) >= lately);
+    const bool unprompted = quiet && path.acknowledged && path.probes == 0;
+    const bool only_witness = counters.idle == 0 && now - counters.lost >= path::kDownUs;
+    counters.lost.Note(now);
+    if (unprompted || only_witness) link->path->tcp->OnEnded(now);
+  }
   // After an error that a send has taken, recv reports an end, too.
-  if (!link->dialer() && orderly && link->resumes() && path.finished) link->path->tcp->OnClosedWithoutBye(thread_.now());
+  const bool bare_fin = orderly && path.finished && link->flow == nullptr;
+  if (!link->dialer() && link->resumes() && bare_fin) link->path->tcp->OnClosedWithoutBye(now);
 }
 
 // Only a link with unfinished input has a buffer.
