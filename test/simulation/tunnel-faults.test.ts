@@ -2,6 +2,9 @@
 import { BOTH, FOREVER, onEveryPair } from './tunnel/pairs.ts';
 import type { Line } from './tunnel/site.ts';
 
+/** With this seed, the line that only sends is the faster one, so an older exit answers nowhere else. */
+const ANSWERS_DRAWN_AWAY = [8];
+
 for (const older of [false, true])
   for (const deafTo of BOTH)
     onEveryPair(
@@ -26,6 +29,7 @@ for (const older of [false, true])
           'it is down': isDown || isBlind,
         };
       },
+      ANSWERS_DRAWN_AWAY,
     );
 
 onEveryPair('a narrow line is fitted, and narrows the tunnel only while it carries', (draw) => {

@@ -5,6 +5,7 @@ import { DAY_MS, draws, FOREVER } from './tunnel/pairs.ts';
 for (const [name, fault, announced] of [
   ['it works', {}, false],
   ['only the site can open it', {}, true],
+  ['it loses a tenth', { loss: 0.1 }, false],
   ['it is dead', { deadUntil: FOREVER }, true],
   ['it works in one direction', { deafTo: 'exit' }, true],
   ['it passes only small packets', { mtu: 600 }, false],

@@ -15,6 +15,8 @@ const SOUND = {
   deadPort: '' as '' | 'own' | 'fresh',
   /** The longest IP packet that passes. */
   mtu: 1_500,
+  /** Packets leave all the time. */
+  busy: false,
 };
 
 /** An idle tunnel to an exit that answers probes, and itself probes an entry that has been silent for 4 s. */
@@ -44,6 +46,7 @@ function tunnel(seed: number) {
     for (let passed = 0; passed < ms; passed += TICK_MS, now += TICK_MS) {
       const isProbed = now % 1_000 === 0 && now - exitHeardAt >= 4_000;
       if (isProbed && !line.moved && line.deadPort !== 'own' && fraction() >= line.lossBack) end.hear(now);
+      if (line.busy) end.count({ sentPackets: now, sentWireBytes: 10 * now });
       end.tick(now, answerAfter);
       first[end.paths.phase] ??= passed;
     }
@@ -107,6 +110,21 @@ onEveryLine('the address in use vanishes, and the configured one works', ({ run 
 }));
 
 const FEW = 20;
+
+onEveryLine(
+  'under traffic a block is found sooner, and heavy loss is no outage either',
+  ({ run }) => {
+    const lossy = run(300_000, { busy: true, lossOut: 0.5, lossBack: 0.5 });
+    run(10_000, { busy: true });
+    const { suspect, down } = run(20_000, { busy: true, lossOut: 1, lossBack: 1 });
+    return {
+      'never down': lossy.down === Infinity,
+      [`suspect after ${suspect} ms`]: suspect <= 4_000,
+      [`down after ${down} ms`]: down <= 10_000,
+    };
+  },
+  FEW,
+);
 
 onEveryLine(
   'a pause of this host is no outage, even after a lost probe',

@@ -5,7 +5,7 @@ import type { TunnelPeer } from './contract.ts';
 import { PathSize } from './path-size.ts';
 import type { SnapshotEndpoint, SnapshotPaths } from './snapshot.ts';
 import { type Probe, type SteeredPeer, Steering } from './steering.ts';
-import { NO_TOTALS, type PathTotals, type PeerTotals } from './totals.ts';
+import { NO_TOTALS, type PathTotals, type PeerTotals, packetsOf } from './totals.ts';
 
 /** How often the kernel is asked for a path's MTU, ms. */
 const MTU_CHECK_MS = 5_000;
@@ -120,10 +120,15 @@ export class PeerPaths {
   }
 
   count(paths: readonly PathTotals[]): void {
-    this.#restsUntil = Number.NEGATIVE_INFINITY;
     const calls = this.#calls;
+    const hasNoChoice = this.#further.length === 0 && this.phase === 'up';
     for (const totals of paths) {
       const path = this.#stateOf(totals.number);
+      if (totals === path.totals) continue;
+      // A hub has many busy peers. Their packets alone need no look at once.
+      const isRoutine =
+        hasNoChoice && totals.echoes === path.totals.echoes && packetsOf(totals) !== packetsOf(path.totals);
+      if (!isRoutine) this.#restsUntil = Number.NEGATIVE_INFINITY;
       if (totals.endpoint?.address !== path.totals.endpoint?.address)
         path.checkedAt = Number.NEGATIVE_INFINITY;
       if (path === this.#zero && path !== calls && !this.#numbered)

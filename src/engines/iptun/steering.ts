@@ -15,7 +15,7 @@ import { type PathSize, SMALLEST_PROBE } from './path-size.ts';
 import { PeerPhase, type Role } from './peer-phase.ts';
 import { type Duty, Prober, type Target } from './prober.ts';
 import { Scout } from './scout.ts';
-import type { PathTotals } from './totals.ts';
+import { type PathTotals, packetsOf } from './totals.ts';
 
 /**
  * Between echoes: on the other paths while one carries packets, on a peer's only path then, on the path of the calls to an exit,
@@ -48,6 +48,8 @@ const STAY_MS = 5_000;
 const MOST_STAY_MS = 160_000;
 /** Rates matter above this traffic, which a voice call does not reach, in bytes a second. */
 const SCOUTS_FROM = 24_000;
+/** An older peer's packets stay so long on each dead path: time for an echo with a long round trip. */
+const TURN_MS = 2_000;
 /** Version 1.4 answers no probe, and sends a keepalive every 25 s. */
 const MUTE_MS = 30_000;
 
@@ -102,7 +104,6 @@ function wayOf(path: SteeredPath): Way {
   return { path, judge, prober, budget, scout, carriedAt: NEVER, saves: false, savedAt: NEVER };
 }
 
-const packetsOf = ({ totals }: SteeredPath): number => totals.sentPackets + totals.receivedLoads;
 const costOf = ({ judge, scout }: Way): number =>
   (judge.delay ?? 0) + judge.loss * LOSS_MS + (scout.rate === 0 ? 0 : (FRAME_BYTES * 1_000) / scout.rate);
 const least = (ways: readonly Way[], by: (way: Way) => number): Way | undefined =>
@@ -117,6 +118,7 @@ export class Steering {
   #mute = false;
   #better: { readonly way: Way; readonly since: number } | undefined;
   #movedAt = NEVER;
+  #turnedAt = NEVER;
   #stay = STAY_MS;
   #traffic = { at: NEVER, bytes: 0, heavy: false };
 
@@ -185,12 +187,18 @@ export class Steering {
     const isWell = this.#mute ? spare.judge.heardAt === now : this.#answers() > answers;
     this.#peer.observe(step, peer.role, calls.judge, isWell, this.#mute);
     const probes = this.#mute ? this.#keepalive(now, spare) : this.#probes(now, calls, peer, size);
-    const isAwake = ({ judge, path, carriedAt }: Way) =>
-      (judge.awaits && !this.#mute) || path.size.checks || now - carriedAt <= CARRYING_MS;
-    const dueAt = Math.min(...this.#ways.map(({ prober }) => (prober.dueAt > now ? prober.dueAt : Infinity)));
-    const awake = this.#ways.some(isAwake) || (this.#insists(calls, peer) && !this.#mute);
-    this.restsUntil = awake || probes.length > 0 ? now : Math.min(now + REST_MS, dueAt);
+    this.restsUntil = probes.length > 0 ? now : now + this.#rest(now, calls, peer);
     return probes;
+  }
+
+  #rest(now: number, calls: Way, peer: SteeredPeer): number {
+    let rest = this.#insists(calls, peer) ? 0 : REST_MS;
+    for (const { judge, prober, path, carriedAt } of this.#ways) {
+      if ((judge.awaits && !this.#mute) || path.size.checks) return 0;
+      if (prober.dueAt > now) rest = Math.min(rest, prober.dueAt - now);
+      if (now - carriedAt <= CARRYING_MS) rest = Math.min(rest, this.#ways.length > 1 ? 0 : REST_MS / 2);
+    }
+    return rest;
   }
 
   #find(number: number): Way | undefined {
@@ -220,7 +228,7 @@ export class Steering {
     const way = known === undefined || isVoid ? wayOf(path) : known;
     const { totals, size, standby, sharers } = path;
     const before = way.path.totals;
-    if (packetsOf(path) !== packetsOf(way.path)) way.carriedAt = now;
+    if (packetsOf(totals) !== packetsOf(before)) way.carriedAt = now;
     if (totals.sentPackets !== before.sentPackets) size.sent(totals.sentWireBytes - before.sentWireBytes);
     if (standby) way.budget.charge(step, sharers, way.saves ? before : totals, totals, size.headers);
     way.path = path;
@@ -256,7 +264,7 @@ export class Steering {
     // One uplink's death ends several paths, and the verdict on the one in use comes first.
     const rankOf = (way: Way) => (way !== current && way.judge.overdue > 1 ? RANK.none : this.#rankOf(way));
     this.#rank = Math.min(...this.#ways.map(rankOf));
-    if (this.#rank === RANK.none) return this.#guess(now, current);
+    if (this.#rank === RANK.none) return this.#guess(now, current, numbered);
     const equals = this.#ways.filter((way) => rankOf(way) === this.#rank);
     const best = (numbered ? least(equals, costOf) : equals[0]) as Way;
     if (!numbered || current === undefined || !equals.includes(current)) return best;
@@ -264,8 +272,14 @@ export class Steering {
   }
 
   /** No path has an answer. The one on which the peer was last heard is the likeliest. */
-  #guess(now: number, current: Way | undefined): Way {
+  #guess(now: number, current: Way | undefined, numbered: boolean): Way {
     const open = this.#ways.filter(({ path }) => path.hasEndpoint && !(path.standby && this.#awaitsActive()));
+    if (!numbered && current?.judge.dead && now - current.carriedAt <= CARRYING_MS) {
+      // The packets draw all answers of an older peer onto their path, so each path gets them in turn.
+      if (now - this.#turnedAt < TURN_MS) return current;
+      this.#turnedAt = now;
+      return open[(open.indexOf(current) + 1) % open.length] ?? current;
+    }
     const last = least(open, ({ judge }) => now - judge.heardAt);
     const stays =
       current && last && open.includes(current) && current.judge.heardAt >= last.judge.heardAt - 1_000;

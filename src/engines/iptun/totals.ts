@@ -52,6 +52,9 @@ export const NO_TOTALS: PathTotals = {
   endpoint: null,
 };
 
+/** It changes whenever a path carries packets, in either direction. */
+export const packetsOf = (totals: PathTotals): number => totals.sentPackets + totals.receivedLoads;
+
 /** The sum over all paths that a peer has had. */
 export function sumOf(totals: PeerTotals | undefined, count: Exclude<keyof PathTotals, 'endpoint'>): number {
   return totals?.paths.reduce((sum, path) => sum + path[count], 0) ?? 0;

@@ -35,10 +35,10 @@ t.test(
     t.strictSame(answeredUntil(3_000), [
       '5000 configured',
       '5000 current',
-      '7000 configured',
-      '7000 current',
-      '9300 configured',
-      '9300 current',
+      '7100 configured',
+      '7100 current',
+      '9700 configured',
+      '9700 current',
     ]);
   },
 );
