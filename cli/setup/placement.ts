@@ -24,11 +24,16 @@ export const readSite = (destinations: readonly string[]): Promise<Site> =>
 
 type Network = Site['networks'][number];
 
-/** The networks on other interfaces than those that lead to the far networks. */
-const innerNetworks = ({ networks, ways }: Site): readonly Network[] =>
-  ways.every(({ device }) => device === undefined)
+const leadsFar = ({ ways }: Site, { device }: Network): boolean => ways.some((way) => way.device === device);
+
+/** The networks on other interfaces than those that lead to the far networks. Of several uplinks each can lead there. */
+function innerNetworks(site: Site): readonly Network[] {
+  const { networks, ways, defaultDevices = [] } = site;
+  const uplinks = defaultDevices.length > 1 ? defaultDevices : [];
+  return ways.every(({ device }) => device === undefined)
     ? []
-    : networks.filter(({ device }) => !ways.some((way) => way.device === device));
+    : networks.filter((network) => !leadsFar(site, network) && !uplinks.includes(network.device));
+}
 
 /** Forwarding is no evidence: the agent switches it on. */
 export function guessPlacement(site: Site): Placement {
@@ -40,7 +45,11 @@ const sentences = (text: string): readonly string[] => fold(text, COLUMNS).split
 
 /** For each far network, the address of this host that the clients should use. A host with an inner network has its clients there. */
 function nextHops(site: Site, destinations: readonly string[]) {
-  const candidates = [...innerNetworks(site), ...site.networks];
+  const candidates = [
+    ...innerNetworks(site),
+    ...site.networks.filter((one) => leadsFar(site, one)),
+    ...site.networks,
+  ];
   return destinations.flatMap((destination) => {
     const own = candidates.find(({ address }) => isIPv6(address) === destination.includes(':'));
     return own ? [{ destination, own }] : [];

@@ -166,6 +166,8 @@ export interface Site {
   /** The directly connected networks, without those of containers. */
   readonly networks: readonly { readonly device: string; readonly address: string; readonly cidr: string }[];
   readonly ways: readonly Way[];
+  /** The interfaces that have a default route, in any table. */
+  readonly defaultDevices?: readonly string[];
   /** `rp_filter` drops IPv4 packets from a source without a route. */
   readonly checksSources: boolean;
 }

@@ -77,7 +77,14 @@ export async function surveySite(options: SiteOptions, { kernel, comesBack }: Si
     };
   }
 
+  const defaults = (await rt.routes({ where: (prefixLength) => prefixLength === 0 }))
+    .filter(({ type }) => type === 'unicast')
+    .flatMap((route) => route.nextHops ?? [route]);
+
   return {
+    defaultDevices: links
+      .filter((link) => !isInternal(link) && defaults.some(({ oif }) => oif === link.index))
+      .map(({ name }) => name),
     networks: (await rt.addresses()).filter(hasNeighbours).flatMap(({ linkIndex, cidr }) => {
       const link = linkAt(linkIndex);
       return link?.up !== true || isInternal(link)

@@ -33,6 +33,15 @@ t.test('the step names the address that clients reach, in the family of each net
   t.same(commands(clientStep(site('eth1', LAN), 'self', { destinations })), []);
 });
 
+t.test("a second uplink is not the clients' network", async (t) => {
+  const modem = { device: 'lte0', address: '192.168.8.2', cidr: '192.168.8.0/24' };
+  const gateway = { ...site('eth0', PUBLIC, modem, LAN), defaultDevices: ['eth0', 'lte0'] };
+  const beside = { ...site('eth1', modem, LAN), defaultDevices: ['eth1', 'lte0'] };
+  t.same([gateway, beside].map(guessPlacement), ['gateway', 'beside']);
+  t.match(clientStep(gateway, 'gateway', { destinations: [FAR] })[0], '"via 10.1.0.10"');
+  t.match(commands(clientStep(beside, 'beside', { destinations: [FAR] })), [/via 10.1.0.10$/]);
+});
+
 t.test('the step leaves half of the screen to the verdict', async (t) => {
   const destinations = Array.from({ length: 30 }, (_, at) => `fd02:1111:2222:${at + 1000}::/64`);
   for (const placement of ['gateway', 'beside', 'self'] as const) {
