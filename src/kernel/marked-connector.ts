@@ -55,7 +55,9 @@ export async function dialMarked(
   const host = target.hostname.replace(/^\[|\]$/g, '');
   const port = Number(target.port) || (target.protocol === 'https:' ? 443 : 80);
   let first: unknown;
-  for (const address of await options.resolver.lookup(host)) {
+  const known = await options.resolver.lookup(host);
+  const addresses = new Set(known);
+  for (const address of addresses) {
     try {
       const openWith = async (mark: number, signal?: AbortSignal, connected?: () => void) => {
         const socket = await open({ ...options, mark }, address, port, signal);
@@ -68,6 +70,9 @@ export async function dialMarked(
       return ready;
     } catch (error) {
       first ??= error;
+      // A lookup in the background may have ended meanwhile.
+      if (address === known.at(-1))
+        for (const later of await options.resolver.lookup(host)) addresses.add(later);
     }
   }
   throw first ?? new Error(`${host} has no address`);

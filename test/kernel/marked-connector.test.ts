@@ -3,11 +3,11 @@ import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:https';
-import type { AddressInfo } from 'node:net';
+import { type AddressInfo, createServer as createTcpServer } from 'node:net';
 import { join } from 'node:path';
 import t from 'tap';
 import { Agent, request } from 'undici';
-import { createMarkedConnector } from '../../src/kernel/marked-connector.ts';
+import { createMarkedConnector, dialMarked } from '../../src/kernel/marked-connector.ts';
 import { loadAddon } from '../../src/native/addon.ts';
 
 const read = (name: string) => readFileSync(join(import.meta.dirname, '../unit/api/tls', name));
@@ -48,3 +48,22 @@ t.test('a certificate that no authority signed is taken from a member only', asy
   t.ok(Number(/ mss:(\d+)/.exec(accepted)?.[1]) <= 1220, "even the server's segments fit any path");
   t.match(shown, [/^([0-9A-F]{2}:){31}[0-9A-F]{2}$/, shown[0]]);
 });
+
+t.test(
+  'a dial that fails at the remembered address tries the one that a lookup has found meanwhile',
+  async (t) => {
+    const server = createTcpServer().listen(0, '127.0.0.1');
+    await once(server, 'listening');
+    t.teardown(() => server.close());
+    const answers = [['127.0.0.2'], ['127.0.0.1']];
+    const resolver = { lookup: async () => answers.shift() ?? [], prefer() {} };
+    const target = {
+      protocol: 'http:',
+      hostname: 'moved',
+      port: `${(server.address() as AddressInfo).port}`,
+    };
+    const socket = await dialMarked({ addon: loadAddon(), mark: 0, timeoutMs: 5_000, resolver }, target);
+    t.equal(socket.remoteAddress, '127.0.0.1');
+    socket.destroy();
+  },
+);
