@@ -129,7 +129,12 @@ export async function createLocation(core: Core, gossip: GossipService): Promise
   async function review(): Promise<boolean> {
     const before = sources();
     if (usableHere() !== undefined) ownSeenAt = clock.monotonic();
+    const former = addresses;
     addresses = await readAddresses(kernel.rt, settings.parentInterface);
+    // A member that reached an address of this host has passed no NAT, also when the host has lost that address since.
+    gossip.forgetSightings(
+      (host) => findAddress(former, host) !== undefined && findAddress(addresses, host) === undefined,
+    );
     if (stopped || !isMember(self())) return true;
     if (sources() !== before) gossip.reconnect();
     // A clone keeps asking, so that the original keeps reporting it.

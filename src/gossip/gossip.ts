@@ -87,6 +87,8 @@ export interface GossipService extends Gossip {
   findOriginal(limitMs: number): Promise<boolean>;
   /** The addresses at which members have reached this host. */
   sightings(): readonly Sighting[];
+  /** For addresses that this host no longer has. */
+  forgetSightings(isLost: (host: string) => boolean): void;
   /** Where traffic may go to a peer, the recorded address first. */
   dataEndpoints: Machine['dataEndpoints'];
   sourceOf: Machine['sourceOf'];
@@ -251,6 +253,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
     sync: (timeoutMs = SYNC_LIMIT) => within(timeoutMs, (done) => machine.round(done)),
     renewSessions: machine.renewSessions,
     sightings: machine.sightings,
+    forgetSightings: machine.forgetSightings,
     dataEndpoints: machine.dataEndpoints,
     sourceOf: machine.sourceOf,
     onPathsChanged(listener) {

@@ -82,6 +82,7 @@ export interface Machine {
   handling(request: PeerRequest): Work<PeerResponse>;
   observed(peer: PeerId): PeerObservation;
   sightings(): readonly Sighting[];
+  forgetSightings(isLost: (host: string) => boolean): void;
   dataEndpoints: Reach['listed'];
   /** The IP address from which the peer last dialed this host. */
   sourceOf(peer: PeerId): string | undefined;
@@ -382,6 +383,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     sessions,
     clones,
     sightings: sightings.all,
+    forgetSightings: sightings.forget,
     dataEndpoints: reach.listed,
     sourceOf: sightings.sourceOf,
     ways,

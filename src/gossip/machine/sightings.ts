@@ -23,6 +23,8 @@ export interface Sightings {
   /** The peer reaches this host at `host`; null: nowhere any more. */
   receive(link: Link, host: string | null): void;
   all(): readonly Sighting[];
+  /** Drops the sightings so far at such addresses. */
+  forget(isLost: (host: string) => boolean): void;
   tick(): void;
 }
 
@@ -104,6 +106,12 @@ export function createSightings(deps: SightingsDeps, options: { readonly heartbe
       if (host === null || isIP(host) === 0 || host.includes('%')) received.delete(link);
       else received.set(link, host);
       machine.pathsChanged?.();
+    },
+    forget(isLost) {
+      for (const link of links.values()) {
+        const host = received.get(link);
+        if (host !== undefined && isLost(host)) received.delete(link);
+      }
     },
     all: () =>
       [...links.values()].flatMap((link) => {
