@@ -13,7 +13,7 @@ export interface LineCounters {
 /** The result reads the counters without starting a process, so its moment is exact. */
 export async function watchLine(lab: Lab, host: string, device = 'wan0'): Promise<() => LineCounters> {
   // A process shows the counters of its host only after it has entered the namespace.
-  const { pid, output } = lab.spawn(host, ['sh', '-c', 'echo ready; exec sleep infinity']);
+  const { pid, output } = lab.spawn(host, ['sh', '-c', 'echo ready; exec sleep 1000000']);
   await until(`a reader of the counters on ${host}`, 10_000, () => output().includes('ready'));
   const { stdout } = await lab.exec(host, ['ip', 'link', 'show', device]);
   const header = stdout.includes('link/ether') ? ETHERNET_HEADER : 0;

@@ -171,12 +171,24 @@ t.test('a lost or refused table reads as unknown, and comes back', async (t) => 
   const { lab, state, counts, echo, sent, nft, ipv4 } = await scene(t, false);
   const holder = createKernel({ netnsPath: namespacePath(lab.host('entry').namespace) });
   await holder.start();
-  await holder.nft.replaceTable({ family: 'inet', name: 'arctic_lines', owned: true, sets: [], chains: [] });
-  for (let round = 0; round < 2; round += 1, state.now += 60_000) t.equal(await counts.take([]), null);
-  t.equal(state.warnings.length, 1);
+  // Only the owner flag (Linux 5.12) lets another program refuse the table.
+  if ((await holder.features()).nftOwner) {
+    await holder.nft.replaceTable({
+      family: 'inet',
+      name: 'arctic_lines',
+      owned: true,
+      sets: [],
+      chains: [],
+    });
+    for (let round = 0; round < 2; round += 1, state.now += 60_000) t.equal(await counts.take([]), null);
+    t.equal(state.warnings.length, 1);
+  } else {
+    await counts.follow();
+    await nft('delete table inet arctic_lines');
+  }
   await holder.stop();
   for (const [cause, next] of [
-    ['the refusal', 'flush ruleset'],
+    ['the loss', 'flush ruleset'],
     ['a flush', 'flush table inet arctic_lines'],
     ['empty chains', 'add table inet other'],
   ] as const) {

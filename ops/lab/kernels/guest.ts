@@ -4,11 +4,12 @@
  * The guest has no disk and no network card, and its clock counts instructions instead of the host's seconds. So the time limits
  * of tests and agents hold unchanged however slow the emulation is, and waiting costs nothing.
  */
-import { spawn } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { execFileSync, spawn } from 'node:child_process';
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { compile } from '../../test/compile.ts';
+import { compileTool } from '../build-tools.ts';
 import { ROOT } from '../lab.ts';
 import { programPath, requirePrograms } from '../packages.ts';
 import { debianKernel } from './debian.ts';
@@ -17,7 +18,7 @@ import { KERNELS } from './suites.ts';
 
 const QEMU = 'qemu-system-x86_64';
 /** Taken from this host; busybox provides the rest. */
-const PROGRAMS = ['ip', 'ss', 'tc', 'nft', 'ethtool', 'nsenter', 'env', 'bash', 'curl'];
+const PROGRAMS = ['ip', 'ss', 'tc', 'nft', 'ethtool', 'nsenter', 'env', 'bash', 'curl', 'python3', 'ping'];
 /** Packages that stay outside the bundles: SQLite's, and those that tap requires at run time. */
 const UNBUNDLED = [
   'better-sqlite3',
@@ -32,8 +33,24 @@ const UNBUNDLED = [
 /** The guest's time stamp counter ticks once an instruction. The kernel is told this rate, which is about that of a real core. */
 const INSTRUCTIONS_PER_MS = 4_000_000;
 
+/** Python's library, compiled where this host has it so: the guest's files have no dates, and Python would distrust its cache. */
+function pythonLibrary(): (readonly [guest: string, host: string])[] {
+  const ask = 'import sys, sysconfig; print(sysconfig.get_path("stdlib"), sys.implementation.cache_tag)';
+  const [directory = '', tag] = execFileSync(programPath('python3') ?? 'python3', ['-c', ask], {
+    encoding: 'utf8',
+  })
+    .trim()
+    .split(' ');
+  return filesBelow(directory)
+    .filter((path) => /\.(py|so)$/.test(path) && !/\/(test|lib2to3|config-[^/]*)\//.test(path))
+    .map((path) => {
+      const compiled = path.replace(/([^/]+)\.py$/, `__pycache__/$1.${tag}.pyc`);
+      return compiled !== path && existsSync(compiled) ? [`${path}c`, compiled] : [path, path];
+    });
+}
+
 /** The product, the tests and their programs, at the paths they have on this host. */
-function hostFiles(compiled: string): Map<string, string> {
+function hostFiles(compiled: string, tools: readonly string[]): Map<string, string> {
   const below = (directory: string, pattern = /./) =>
     filesBelow(join(ROOT, directory)).filter((path) => pattern.test(path));
   const programs = new Map([
@@ -42,18 +59,23 @@ function hostFiles(compiled: string): Map<string, string> {
     ...PROGRAMS.map((name) => [`/usr/bin/${name}`, programPath(name) ?? name] as const),
   ]);
   const addons = below('src/native/build', /Release\/\w+\.node$/);
+  const python = pythonLibrary();
+  const modules = python.flatMap(([path]) => (path.endsWith('.so') ? path : []));
   const unmoved = [
     ...addons,
-    ...librariesOf([...programs.values(), ...addons]),
+    ...librariesOf([...programs.values(), ...addons, ...modules, ...tools]),
+    ...below('test', /\.py$/),
     ...UNBUNDLED.flatMap((name) =>
       below(`node_modules/${name}`, /\.js(on)?$|Release\/better_sqlite3\.node$/),
     ),
     ...['dist', 'fixtures', 'ops'].flatMap((directory) => below(directory)),
+    // The guest has no compiler.
+    ...tools,
     ...filesBelow(compiled),
     join(ROOT, 'package.json'),
     '/etc/protocols',
   ].filter((path) => !path.endsWith('.map'));
-  return new Map([...programs, ...unmoved.map((path) => [path, path] as const)]);
+  return new Map([...programs, ...python, ...unmoved.map((path) => [path, path] as const)]);
 }
 
 /** True when the guest has run all of its plan. Its console goes to stderr. */
@@ -95,7 +117,7 @@ const work = mkdtempSync(join(ROOT, '.lab', `arctic-run-${process.pid}-`));
 try {
   const helpers = filesBelow(join(ROOT, 'test')).filter((path) => path.endsWith('-process.ts'));
   await compile(ROOT, [...tests, ...helpers], work);
-  const files = hostFiles(work);
+  const files = hostFiles(work, [await compileTool('linkemulator')]);
   for (const path of filesBelow(kernel.root)) files.set(path.slice(kernel.root.length), path);
   writeFileSync(join(work, 'plan'), [ROOT, work, ...tests, ''].join('\n'));
   files.set('/plan', join(work, 'plan')).set('/init', join(import.meta.dirname, 'init.sh'));

@@ -5,14 +5,21 @@ export const KERNELS: Readonly<Record<string, string>> = {
   '6.12': 'trixie',
 };
 
-/** The test files that run on each of them: netlink, firewall, network, tunnel, TPROXY, and two agents with a service. */
+/** The test files that run on each of them: netlink, firewall, marks, network, uplinks, tunnel, counts, TPROXY, and agents with a service. */
 export const KERNEL_SUITES: readonly string[] = [
   'test/kernel/compliance.test.ts',
   'test/kernel/reconcilers/firewall.test.ts',
   'test/kernel/reconcilers/network.test.ts',
+  'test/kernel/reconcilers/uplinks.test.ts',
+  'test/kernel/reconcilers/foreign-marks.test.ts',
+  'test/kernel/reconcilers/guard-marks.test.ts',
+  'test/kernel/line-counts.test.ts',
+  'test/kernel/iptun/border.test.ts',
   'test/kernel/iptun/paths.test.ts',
+  'test/kernel/iptun/uplinks.test.ts',
   'test/kernel/firewalls/invented.test.ts',
   'test/kernel/tproxy.test.ts',
   'test/e2e/services/admission.test.ts',
   'test/e2e/firewalls/gateway.test.ts',
+  'test/e2e/uplinks/death.test.ts',
 ];
