@@ -28,9 +28,11 @@ import {
   PACKAGED_UNITS,
   renderGuardUnit,
   renderUnit,
+  UDEV_RULES_PATH,
   UNIT_NAME,
   UNIT_PATH,
   unitPredatesGuard,
+  withUdevRules,
 } from './unit.ts';
 
 const MAN_PATH = '/usr/local/share/man/man1/arctic.1';
@@ -167,7 +169,7 @@ export function installUnit(options: Pick<InstallOptions, 'root' | 'settings'>):
   const places = placesUnder(root, settings, environmentFileOfUnit(root));
   const program = agentProgram();
   if (root === '') requireReadable(program);
-  const unit = renderUnit({ program, ...places });
+  const unit = withUdevRules(renderUnit({ program, ...places }));
   // The directories come first, because only a path that exists has a file system.
   const files = installFiles(options, places);
   const guard = renderGuardUnit({ program, ...places }, (name) => root === '' && mayNeedNetwork(name));
@@ -224,11 +226,18 @@ export function uninstallAgent(root: string, purge: boolean): readonly Step[] {
   const [data, config] = [place(dataDir), place(configDir)];
   const apart = dirname(place(file)) === config ? [] : [place(file)];
   const guard = removeBootGuard(root);
+  const udev = [join(root, UDEV_RULES_PATH)].filter(existsSync).map(remove);
   // The unit goes last, because a repeated purge finds the directories by it.
   const files = purge
     ? [...purgeDirectories(data, config), ...apart.map(remove)]
     : [data, config, ...apart].filter(existsSync).map((what) => ({ what, done: 'kept' as const }));
-  return [remove(join(root, UNIT_PATH)), optional(join(root, MAN_PATH), removeManual), ...guard, ...files];
+  return [
+    remove(join(root, UNIT_PATH)),
+    optional(join(root, MAN_PATH), removeManual),
+    ...guard,
+    ...udev,
+    ...files,
+  ];
 }
 
 export const unitIsActive = async (): Promise<boolean> =>

@@ -75,6 +75,18 @@ export function renderUnit(options: UnitOptions, template: string = unitTemplate
   return inHome ? lines.replace(/^ProtectHome=yes$/m, 'ProtectHome=read-only') : lines;
 }
 
+const UDEV_RULES = '80-arctic.rules';
+/** A reboot empties that directory, so a downgrade leaves no file for good. */
+export const UDEV_RULES_PATH = `/run/udev/rules.d/${UDEV_RULES}`;
+
+/** The package installs the udev rule that keeps network managers off the agent's devices. Elsewhere the unit does, outside its sandbox. */
+export function withUdevRules(unit: string): string {
+  if (installationKind() === 'debian') return unit;
+  const source = quoteArgument(installedPath(`ops/systemd/${UDEV_RULES}`));
+  const commands = [`install -D -m 644 ${source} ${UDEV_RULES_PATH}`, 'udevadm control --reload --timeout=2'];
+  return unit.replace(/^(?=ExecStart=)/m, () => commands.map((one) => `ExecStartPre=-+${one}\n`).join(''));
+}
+
 /** The boot guard's unit. It waits for its program, its settings and the firewalls, except for those that are `late`. */
 export function renderGuardUnit(options: UnitOptions, late: (pathOrUnit: string) => boolean): string {
   const early = (names: readonly string[]) =>

@@ -35,8 +35,8 @@ export async function createSite(t: Test, options: UplinkOptions) {
   }
 
   /** Starts a terminal, a download and a call. They have to last until the test ends. */
-  async function carry(transport_type: string) {
-    const service = { name: 'web', target_peer_id: idOf(1), transport_type, on_failure: 'reject' };
+  async function carry(transport_type: string, more: object = {}) {
+    const service = { name: 'web', target_peer_id: idOf(1), transport_type, on_failure: 'reject', ...more };
     const path = `/v1/services/${(await call(0, 'POST', '/v1/services', service)).id}`;
     await call(0, 'POST', `${path}/routes`, { routes: SERVER_ROUTES });
     for (const side of [0, 1])
