@@ -7,6 +7,7 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import type { Cidr, RouteKey, ServiceId } from '../../../events/brand.ts';
+import { until } from '../../../ops/lab/lab.ts';
 import { encodeChoice } from '../../../projections/desired/engine-choice.ts';
 import { type DesiredTunnels, deviceName } from '../../../src/reconcilers/iptun/desired.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
@@ -77,6 +78,13 @@ async function makeScene(t: Test, isTwoWay: boolean, isTracked: boolean) {
       'nft',
       `table inet deaf { chain c { type filter hook prerouting priority -500;
          iifname != wan0 meta l4proto != ipv6-icmp drop; icmpv6 type < 133 drop; }; }`,
+    );
+  // An older kernel takes up to a second to activate a link, and no packet here is sent twice.
+  for (const host of [client, entry, exit, vault])
+    await until(
+      'the links are active',
+      10_000,
+      async () => !(await host.exec('ip', 'link')).includes('NO-CARRIER'),
     );
   const desired = isTwoWay ? withServiceBack(desiredOf('entry')) : desiredOf('entry');
   await lab.reconcile('entry', desired);
