@@ -35,6 +35,8 @@ export interface Tracked extends Path {
   readonly reports: readonly Report[];
   /** Monotonic: the first look that showed its present fault, or the last one at which no path worked. */
   readonly faultyAt: number | undefined;
+  /** Of a standby: the reports of the transports that have sent nothing since the whole path was down. They are tried seldom. */
+  readonly untried: readonly Report[];
   /** The ends that are at fault. They stay so until the path works, even if the peer dies meanwhile. */
   readonly blamed: readonly Side[];
 }
@@ -79,7 +81,7 @@ function figuresOf(reports: readonly Report[]) {
 /** Paths are known by the names of their ends, because a new declaration renumbers them. */
 function looksOf(before: readonly Tracked[], { own, theirs, reports: all }: Sight) {
   const byNumber = [...groupBy(all, ({ number }) => number)].sort(([a], [b]) => a - b);
-  return byNumber.flatMap(([number, reports]) => {
+  return byNumber.flatMap(([number, given]) => {
     const ends = endsOfPath(number);
     const near = own.find((one) => one.number === ends.own);
     const far = theirs.find((one) => one.number === ends.theirs);
@@ -88,6 +90,9 @@ function looksOf(before: readonly Tracked[], { own, theirs, reports: all }: Sigh
     const [uplink, peer_uplink] = [near?.name ?? null, far?.name ?? null];
     const last = before.find((one) => one.uplink === uplink && one.peer_uplink === peer_uplink);
     const standby = Boolean(near?.standby || far?.standby);
+    // KCP does not probe a standby at rest, so its last failure there may be an hour old.
+    const isOld = (one: Report): boolean => standby && one.transport === 'kcp' && !isUp(one);
+    const reports = given.map((one): Report => (isOld(one) ? { ...one, phase: 'probing' } : one));
     const verdict = near?.fault ? false : delivers(reports, all);
     return { path: { number, uplink, peer_uplink, standby, reports }, fault: near?.fault, verdict, last };
   });
@@ -117,14 +122,26 @@ function stateOf({ path, verdict, last }: Look, looks: readonly Look[]): State {
   return carrying.some(counts) ? 'carrying' : 'ready';
 }
 
+const untriedOf = ({ path, last }: Look): readonly Report[] =>
+  path.reports.filter(
+    (one) =>
+      isDown(one) &&
+      last?.untried.some(
+        ({ transport, sentBytes }) => transport === one.transport && sentBytes === one.sentBytes,
+      ),
+  );
+
 /** The transports that are down on a path that works, although another path has them. A port that is closed on all has its own condition. */
-function lackOf({ path, last }: Look, looks: readonly Look[]): Reason<FaultCode> | undefined {
+function lackOf(look: Look, looks: readonly Look[]): Reason<FaultCode> | undefined {
+  const { path, last } = look;
   const hadLack = last !== undefined && works(last) && last.reason !== null;
   const worksElsewhere = ({ transport, failingFor = Infinity }: Report): boolean =>
     looks.some((one) =>
       one.path.reports.some((other) => other.transport === transport && isHeardWithin(failingFor)(other)),
     );
-  const lost = path.reports.filter((one) => isDown(one) && (hadLack || worksElsewhere(one)));
+  const lost = path.reports.filter(
+    (one) => isDown(one) && !untriedOf(look).includes(one) && (hadLack || worksElsewhere(one)),
+  );
   if (lost.length === 0) return undefined;
   if (lost.some(({ cause }) => cause === 'size')) return pathFault('size');
   return pathFault(lost.some(({ transport }) => transport === 'tcp') ? 'no_tcp' : 'no_udp');
@@ -159,6 +176,7 @@ export function track(
       since: state === last?.state ? last.since : Math.max(time.now - age, last?.since ?? 0),
       hasWorked: works({ state }) || last?.hasWorked === true,
       faultyAt: fault && (isSame && isReached ? last.faultyAt : time.monotonic),
+      untried: path.standby && state === 'down' ? failed : untriedOf(look),
       blamed: isSame ? last.blamed : [],
     };
   });

@@ -61,7 +61,8 @@ const claimText = ({ traffic, protocols, cause }: Claim) => `${traffic} (${proto
 const covers = (ms: number) => (one: Period) =>
   Date.parse(one.from) <= ms && (one.until === null || ms < Date.parse(one.until));
 
-const STOP_MS = 5_000;
+/** The farewell to a silent peer and the drain take 2 s each, and a starved host needs as much again. */
+const STOP_MS = 9_000;
 const isStopping = ({ effects }: Story, ms: number) =>
   effects.some(
     ({ effect, from }) => /^(stopped|restarted)/.test(effect) && ms >= from && ms < from + STOP_MS,

@@ -222,6 +222,32 @@ t.test('a line without UDP carries, and says why its standby does too', async (t
   t.match(watch.uplinksOf('site'), [{ reason: null }, { reason: null }], 'the peer has closed its port');
 });
 
+t.test('a standby lacks a protocol only after a try since its return', async (t) => {
+  const { during, watch } = scene();
+  const over = (transport: Report['transport'], own: number, phase: Phase, sentBytes = 0) =>
+    report(own, phase, own === 1, { transport, sentBytes });
+  const active = [report(1, 'up'), over('kcp', 1, 'up'), over('tunnel', 1, 'up')];
+  const lack = async (tcp: Phase, tunnel: Phase, sentBytes: number) => {
+    await during(
+      9_000,
+      ...active,
+      over('tcp', 2, tcp),
+      over('kcp', 2, 'down'),
+      over('tunnel', 2, tunnel, sentBytes),
+    );
+    return watch.uplinksOf('site')[1]?.reason_code;
+  };
+  t.strictSame(
+    [
+      await lack('down', 'down', 0),
+      await lack('up', 'down', 0),
+      await lack('up', 'down', 80),
+      await lack('up', 'up', 160),
+    ],
+    ['silent', undefined, 'no_udp', undefined],
+  );
+});
+
 t.test('a dead path names the cause that was seen, and only a near cause blames a lone line', async (t) => {
   // The evidence, the cause beside a path that works, the cause without one, and the line's state then.
   for (const [seen, beside, alone, state] of [
