@@ -119,7 +119,9 @@ void Links::NoteEnd(Link* link, bool orderly) {
     const int64_t lately = now - path::kBeatUs - 2 * int64_t{path.rtt_us};
     const bool quiet =
         link->heard_at < lately || (link->flow == nullptr && std::max(link->pinged_at, link->idle_since) >= lately);
-    const bool unprompted = quiet && path.acknowledged && path.probes == 0;
+    // The acknowledgement of a new link's CONFIRM is delayed.
+    const bool fresh = link->number == 0 && link->pinged_at == 0 && link->idle_since >= lately;
+    const bool unprompted = quiet && (path.acknowledged || fresh) && path.probes == 0;
     const bool only_witness = counters.idle == 0 && now - counters.lost >= path::kDownUs;
     counters.lost.Note(now);
     if (unprompted || only_witness) link->path->tcp->OnEnded(now);
