@@ -115,13 +115,14 @@ export async function wireUplinks(
     /** The addresses of each uplink of the peer that this host may dial: one of each family. */
     hostsOf(peer: PeerId, inUse: string | undefined) {
       const ends = endsOf(peer);
-      return (pathsTo(own.current(), ends, inUse) ?? []).flatMap(({ number, candidates }) => {
-        const end = ends[endsOfPath(number).theirs - 1];
-        const [first = ''] = candidates;
-        return [first, candidates.find((ip) => isIPv6(ip) !== isIPv6(first)) ?? ''].flatMap((ip) =>
-          end?.addresses.includes(ip) ? [{ ip, standby: end.standby }] : [],
-        );
-      });
+      const paths = pathsTo(own.current(), ends, inUse) ?? [];
+      return [false, true].flatMap((isOtherFamily) =>
+        paths.flatMap(({ number, ip: first = '', candidates }) => {
+          const end = ends[endsOfPath(number).theirs - 1];
+          const ip = candidates.find((one) => (isIPv6(one) !== isIPv6(first)) === isOtherFamily) ?? '';
+          return end?.addresses.includes(ip) ? [{ ip, standby: end.standby }] : [];
+        }),
+      );
     },
     /** The declared uplinks of this host: usable or why not, and their addresses. */
     state: () => own.current().uplinks,

@@ -4,7 +4,7 @@ import { Agent, type buildConnector, type DiagnosticsChannel, errors, request } 
 import { authorityOf } from '../../events/net/endpoint.ts';
 import type { Delivery } from '../kernel/contract.ts';
 import type { TransportFault } from './failures.ts';
-import type { PostOutcome, Transport } from './machine/core.ts';
+import type { PostOptions, PostOutcome, Transport } from './machine/core.ts';
 import { MAX_BODY } from './parameters.ts';
 
 export interface HttpTransport extends Transport {
@@ -18,6 +18,9 @@ export interface HttpTransport extends Transport {
 const CONNECTIONS = 4;
 /** Idle connections are kept longer than a default heartbeat, so that a quiet cluster does not reconnect, ms. */
 const KEEP_ALIVE = 30_000;
+
+/** An endpoint has so long to connect before the next one is dialed too, ms: TCP and TLS on a line of 600 ms. */
+const STAGGER_MS = 1_500;
 
 const SENT = 'undici:client:sendHeaders';
 
@@ -45,7 +48,6 @@ function faultOf(error: unknown): TransportFault {
     return (['refused', 'timeout'] as const).find((fault) => faults.includes(fault)) ?? faults[0] ?? 'reset';
   }
   if (!(error instanceof Error)) return 'reset';
-  if (error.name === 'TimeoutError') return 'timeout';
   const code = 'code' in error && typeof error.code === 'string' ? error.code : '';
   const known = BY_CODE[code];
   if (known !== undefined) return known;
@@ -63,12 +65,11 @@ export function createHttpTransport(
   } = {},
 ): HttpTransport {
   const { judge } = options;
-  /** The connection that each body has taken. undici tells that in no other way. */
-  const sockets = new WeakMap<object, Socket>();
+  /** By body: gets the connection that a request takes. undici tells that in no other way. */
+  const listeners = new WeakMap<object, (socket: Socket) => void>();
   const onSent = (message: unknown): void => {
     const { request, socket } = message as DiagnosticsChannel.ClientSendHeadersMessage;
-    const body: unknown = Reflect.get(request, 'body');
-    if (Buffer.isBuffer(body)) sockets.set(body, socket);
+    listeners.get(Reflect.get(request, 'body'))?.(socket);
   };
   subscribe(SENT, onSent);
   const createAgent = () =>
@@ -84,21 +85,29 @@ export function createHttpTransport(
 
   const postOnce = async (
     endpoint: string,
-    options: Parameters<Transport['post']>[0],
+    options: PostOptions,
+    attempt: { readonly signal: AbortSignal; readonly onSent: () => void },
   ): Promise<PostOutcome> => {
     const pool = agent;
     const sent = Buffer.from(options.body.buffer, options.body.byteOffset, options.body.byteLength);
-    const tell = (delivery: Delivery): boolean => {
-      const socket = sockets.get(sent);
-      return socket !== undefined && !pool.destroyed && judge?.(socket, delivery) === true;
-    };
+    let socket: Socket | undefined;
+    listeners.set(sent, (taken) => {
+      socket = taken;
+      attempt.onSent();
+    });
+    const tell = (delivery: Delivery): boolean =>
+      socket !== undefined && !pool.destroyed && judge?.(socket, delivery) === true;
+    // AbortSignal.any would let the collector take a timeout's signal.
+    const abort = new AbortController();
+    const timer = setTimeout(() => abort.abort(new errors.HeadersTimeoutError()), options.timeoutMs).unref();
+    attempt.signal.addEventListener('abort', () => abort.abort());
     try {
       const response = await request(new URL(options.path, endpoint), {
         dispatcher: pool,
         method: 'POST',
         headers: { 'content-type': options.contentType },
         body: sent,
-        signal: AbortSignal.timeout(options.timeoutMs),
+        signal: abort.signal,
       });
       const body = new Uint8Array(await response.body.arrayBuffer());
       const { statusCode: status } = response;
@@ -106,32 +115,62 @@ export function createHttpTransport(
     } catch (error) {
       const fault = faultOf(error);
       if (!tell(fault === 'not_arctic' ? 'foreign' : 'none')) return { kind: 'fault', fault };
-      return postOnce(endpoint, { ...options, body: options.renew?.() ?? options.body });
+      return postOnce(endpoint, { ...options, body: options.renew?.() ?? options.body }, attempt);
+    } finally {
+      clearTimeout(timer);
     }
   };
 
-  const post = async (options: Parameters<Transport['post']>[0]): Promise<PostOutcome> => {
+  /** The request leaves on the first connection that opens. An endpoint that fails hands it to the next. */
+  function post(options: PostOptions, done: (outcome: PostOutcome) => void): void {
     const pool = agent;
-    const dead = new Set<string>();
+    const running = new Map<AbortController, string>();
+    let waiting = [...options.endpoints];
     let first: PostOutcome | undefined;
     let isLate = false;
     let { body } = options;
-    for (const endpoint of options.endpoints) {
-      if (dead.has(authorityOf(endpoint))) continue;
-      if (isLate) body = options.renew?.() ?? body;
-      const outcome = await postOnce(endpoint, { ...options, body });
-      if (outcome.kind === 'answer' || pool.destroyed) return outcome;
-      if (BELOW_HTTP.has(outcome.fault)) dead.add(authorityOf(endpoint));
-      isLate = outcome.fault === 'timeout';
-      first ??= outcome;
+    let stagger: NodeJS.Timeout | undefined;
+    function keepOnly(kept: AbortController | undefined): void {
+      clearTimeout(stagger);
+      for (const [other, endpoint] of running) {
+        if (other === kept) continue;
+        running.delete(other);
+        other.abort();
+        waiting.push(endpoint);
+      }
     }
-    return first ?? { kind: 'fault', fault: 'no_route' };
-  };
+    function startNext(): void {
+      clearTimeout(stagger);
+      const dialed = [...running.values()].map(authorityOf);
+      const endpoint = waiting.find((one) => !dialed.includes(authorityOf(one)));
+      waiting = waiting.filter((one) => one !== endpoint);
+      if (endpoint === undefined) {
+        if (running.size === 0) done(first ?? { kind: 'fault', fault: 'no_route' });
+        return;
+      }
+      if (isLate && running.size === 0) body = options.renew?.() ?? body;
+      const attempt = new AbortController();
+      running.set(attempt, endpoint);
+      if (waiting.length > 0) stagger = setTimeout(startNext, STAGGER_MS);
+      const watch = { signal: attempt.signal, onSent: () => keepOnly(attempt) };
+      void postOnce(endpoint, { ...options, body }, watch).then((outcome) => {
+        if (!running.delete(attempt)) return;
+        if (outcome.kind === 'answer' || pool.destroyed) {
+          keepOnly(undefined);
+          return done(outcome);
+        }
+        if (BELOW_HTTP.has(outcome.fault))
+          waiting = waiting.filter((other) => authorityOf(other) !== authorityOf(endpoint));
+        isLate = outcome.fault === 'timeout';
+        first ??= outcome;
+        startNext();
+      });
+    }
+    queueMicrotask(startNext);
+  }
 
   return {
-    post(options, done) {
-      void post(options).then(done);
-    },
+    post,
     reconnect() {
       void agent.destroy();
       agent = createAgent();

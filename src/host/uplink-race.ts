@@ -23,6 +23,8 @@ type Open<C> = (mark: number, signal: AbortSignal, connected: () => void) => Pro
 const STAGGER_MS = 250;
 /** A standby waits so long for the active uplinks, ms: a repeated SYN on most lines, or the first on a line of 600 ms. */
 const STANDBY_AFTER_MS = 1_250;
+/** The same for an uplink with all strikes, ms. A portal answers for every address, so the peer's other addresses must get their turn. */
+const STRUCK_AFTER_MS = 3_500;
 /** While a standby has connections, the active uplinks are tried so often, ms. */
 const LEAVE_EVERY_MS = 20_000;
 /** An uplink with so many strikes comes behind the standbys. A lost request is one strike, and a foreign answer is all of them. */
@@ -93,9 +95,11 @@ export function createUplinkRace<C extends Connection>({ clock, contenders, deto
       let cancel = (): void => {};
       let isWon = false;
       let first: unknown;
-      const startNextIn = (ms: number): void => {
+      const startNextAfter = (tier: number | undefined): void => {
         cancel();
-        if (waiting.length > 0 && !isWon) cancel = after(ms, startNext);
+        const next = waiting[0]?.tier;
+        if (next === undefined || isWon) return;
+        cancel = after(next === tier ? STAGGER_MS : next < 2 ? STANDBY_AFTER_MS : STRUCK_AFTER_MS, startNext);
       };
       const startNext = (): void => {
         cancel();
@@ -103,8 +107,8 @@ export function createUplinkRace<C extends Connection>({ clock, contenders, deto
         if (one === undefined) return void (running.size === 0 && reject(first));
         const attempt = new AbortController();
         running.add(attempt);
-        startNextIn(waiting[0]?.tier === one.tier ? STAGGER_MS : STANDBY_AFTER_MS);
-        open(one.mark, attempt.signal, () => startNextIn(STANDBY_AFTER_MS)).then(
+        startNextAfter(one.tier);
+        open(one.mark, attempt.signal, () => startNextAfter(undefined)).then(
           (connection) => {
             running.delete(attempt);
             if (isWon) return void connection.destroy();
@@ -205,13 +209,16 @@ export function createUplinkRace<C extends Connection>({ clock, contenders, deto
       leaveStandbys(host, address, destination, open);
       return connection;
     },
-    /** Takes the result of a request on a connection. True after a foreign answer, if another uplink is worth a try at once. */
+    /** Takes the result of a request on a connection. True if a foreign answer has put its uplink behind another one. */
     judge(connection: C, delivery: Delivery): boolean {
       const way = ways.get(connection);
       if (way === undefined) return false;
+      const wasStruck = (destinations.get(way.host)?.strikes.get(way.mark) ?? 0) >= STRIKES;
       if (delivery === 'peer') delivered(way);
       else strike(way, delivery === 'foreign' ? STRIKES : 1);
-      return delivery === 'foreign' && inOrder(way.host, way.address).some(({ tier }) => tier < 2);
+      return (
+        delivery === 'foreign' && !wasStruck && inOrder(way.host, way.address).some(({ tier }) => tier < 2)
+      );
     },
     /** The marks for a probe: the active uplinks, and a standby that is in use. */
     marksTo(address: string): number[] {

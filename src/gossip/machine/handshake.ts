@@ -252,9 +252,7 @@ export function initiate(
         judge = outcome.kind === 'answer' ? outcome.judge : undefined;
         if (outcome.kind === 'fault') return fail(transportFailure(outcome.fault), options.expected);
         if (options.expected !== undefined)
-          untried = endpoints
-            .slice(endpoints.indexOf(outcome.endpoint) + 1)
-            .filter((other) => authorityOf(other) !== authorityOf(outcome.endpoint));
+          untried = endpoints.filter((other) => authorityOf(other) !== authorityOf(outcome.endpoint));
         const body = parseJson(outcome.body);
         if (outcome.status !== 200) return fail(remoteFailure(outcome.status, body), options.expected);
         next(body, outcome.endpoint);

@@ -144,6 +144,10 @@ t.test('a portal costs no request, also beside a slow line, and is used again on
   t.same(await request(), [1]);
 });
 
+t.test('a portal that answers for a dead address does not hold the request', async (t) => {
+  t.same(await raceOn([Infinity, Infinity, 1]).request('peer', 'peer', 'foreign'), [3, 3]);
+});
+
 t.test('a peer that has failed on all uplinks is found again on the one that works', async (t) => {
   const { request } = raceOn([1, 30, 50]);
   t.same(await request('foreign', 'foreign', 'foreign'), [1, 2, 3]);
