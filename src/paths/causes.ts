@@ -13,14 +13,20 @@ export interface Evidence {
   readonly isUnresolved: boolean;
 }
 
-export function causeOf({ causes, visit, isReached, hasStopped, isUnresolved }: Evidence): PathFaultCode {
+/** The causes that an engine proves by itself. */
+export function ownCauseOf(causes: Evidence['causes']): PathFaultCode | undefined {
   if (causes.includes('stalled')) return 'stalled';
   if (causes.includes('filtered')) return 'own_filter';
   if (causes.includes('no_route')) return 'no_route';
+  return causes.includes('size') ? 'size' : undefined;
+}
+
+export function causeOf({ causes, visit, isReached, hasStopped, isUnresolved }: Evidence): PathFaultCode {
+  const seen = ownCauseOf(causes);
+  if (seen) return seen;
   if (visit === 'dropped_here') return 'reverse_filter';
   if (visit === 'portal') return 'portal';
   if (hasStopped) return 'agent';
-  if (causes.includes('size')) return 'size';
   if (visit === 'answered') return 'filter';
   // The last known address may belong to another host by now.
   if (isUnresolved && !isReached) return 'name';

@@ -7,7 +7,7 @@ import { pathFault } from '../../events/reasons/path.ts';
 import type { Reason } from '../../events/reasons/reason.ts';
 import type { UplinkFault } from '../../events/reasons/uplink.ts';
 import { standbyReason } from '../../events/text/uplink-text.ts';
-import { causeOf, isNear, isOfPeer } from './causes.ts';
+import { causeOf, isNear, isOfPeer, ownCauseOf } from './causes.ts';
 import type { FaultCode, Path, Report, State, UplinkHealth, Visit } from './contract.ts';
 
 export type End = Pick<Uplink, 'number' | 'name' | 'standby'> & {
@@ -60,8 +60,11 @@ function delivers(reports: readonly Report[], ofPeer: readonly Report[]): boolea
     ofPeer.some((one) => one.transport === transport && isUp(one)),
   );
   if (reports.some(telling.length === 0 ? isUp : isHeardWithin(failingFor(telling)))) return true;
-  // The transport that has last worked is in doubt, and the others were down before.
-  const isOpen = (one: Report) => one.phase === 'suspect' && (one.heardAgo ?? Infinity) < failingFor(down);
+  // The tunnel has not been tried yet, or the transport that has last worked is only in doubt.
+  const isOpen = ({ transport, phase, heardAgo }: Report): boolean =>
+    phase === 'probing'
+      ? transport === 'tunnel'
+      : phase === 'suspect' && (heardAgo ?? Infinity) < failingFor(down);
   return down.length === 0 || reports.some(isOpen) ? undefined : false;
 }
 
@@ -143,7 +146,8 @@ function lackOf(look: Look, looks: readonly Look[]): Reason<FaultCode> | undefin
     (one) => isDown(one) && !untriedOf(look).includes(one) && (hadLack || worksElsewhere(one)),
   );
   if (lost.length === 0) return undefined;
-  if (lost.some(({ cause }) => cause === 'size')) return pathFault('size');
+  const seen = ownCauseOf(lost.map(({ cause }) => cause));
+  if (seen) return pathFault(seen);
   return pathFault(lost.some(({ transport }) => transport === 'tcp') ? 'no_tcp' : 'no_udp');
 }
 

@@ -279,6 +279,15 @@ t.test('a dead path names the cause that was seen, and only a near cause blames 
     }
 });
 
+t.test('a path that only the peer can open waits for its tunnel', async (t) => {
+  const { during, states } = scene();
+  const standby = (tunnel: Phase) => [report(2, 'down'), report(2, tunnel, false, { transport: 'tunnel' })];
+  await during(60_000, report(1, 'up'), ...standby('probing'));
+  t.strictSame(states(), ['carrying', 'unknown']);
+  await during(5_000, report(1, 'up'), ...standby('down'));
+  t.strictSame(states(), ['carrying', 'down']);
+});
+
 t.test('a path that an older peer leaves untried is neither down nor in use', async (t) => {
   const { during, states } = scene('1.6.0', { uplinks: ['wan1', 'wan2'], standby_uplinks: [] });
   t.strictSame(await during(160_000, report(1, 'up'), report(2, 'probing')), []);
