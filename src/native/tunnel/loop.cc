@@ -134,14 +134,13 @@ bool Loop::Probe(uint32_t peer, PathNumber path, uint16_t size, uint64_t ticket,
   const auto found = builder_.known().find(peer);
   if (!running_ || found == builder_.known().end()) return false;
   const std::vector<PathEntry>& paths = found->second.paths;
-  const auto one = std::find_if(paths.begin(), paths.end(), [path](const PathEntry& entry) { return entry.path->number == path; });
+  const auto one =
+      std::find_if(paths.begin(), paths.end(), [path](const PathEntry& entry) { return entry.path->number == path; });
   if (one == paths.end()) return false;
   Signal probe{path, kProbe, size, ticket};
-  if (target == Target::kConfigured) probe.to = one->path->ends(true);
-  if (target == Target::kFresh) {
-    probe.to = one->path->Try(ports_->OpenFresh());
-    if (!probe.to->fresh) return false;
-  }
+  const auto fresh = target == Target::kFresh ? ports_->OpenFresh() : nullptr;
+  if (target == Target::kFresh && !fresh) return false;
+  if (target != Target::kCurrent) probe.to.emplace(fresh ? one->path->Try(fresh) : one->path->ends(true));
   found->second.peer->Queue(probe, paths.size());
   egress_slots_[0].Wake();
   return true;
