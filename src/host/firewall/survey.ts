@@ -92,7 +92,9 @@ export async function surveyFirewall(options: SurveyOptions, deps: FirewallDeps)
     { protocol: 'udp', port: tunnel },
   ];
   // The listener for captured connections is no server.
-  const listening = (options.listening ?? []).filter(({ port }) => port !== (carrier ^ 1));
+  const servers = (options.listening ?? []).filter(({ port }) => port !== (carrier ^ 1));
+  // The tunnel has a socket on its port for each path.
+  const listening = [...new Map(servers.map((one) => [`${one.protocol} ${one.port}`, one])).values()];
   return firewall((host) => ({
     kernel: {
       closedInputs: closedInputs(host, ports, peers),
