@@ -13,6 +13,7 @@
 #include <string>
 
 #include "../crypto/aegis128l.h"
+#include "clock.h"
 
 namespace arctic::tunnel {
 namespace {
@@ -138,9 +139,11 @@ bool Loop::Probe(uint32_t peer, PathNumber path, uint16_t size, uint64_t ticket,
       std::find_if(paths.begin(), paths.end(), [path](const PathEntry& entry) { return entry.path->number == path; });
   if (one == paths.end()) return false;
   Signal probe{path, kProbe, size, ticket};
+  const int64_t now = Microseconds(MonotonicNanoseconds());
+  one->path->Expire(now);
   const auto fresh = target == Target::kFresh ? ports_->OpenFresh() : nullptr;
   if (target == Target::kFresh && !fresh) return false;
-  if (target != Target::kCurrent) probe.to.emplace(fresh ? one->path->Try(fresh) : one->path->ends(true));
+  if (target != Target::kCurrent) probe.to.emplace(fresh ? one->path->Try(fresh, now) : one->path->ends(true));
   found->second.peer->Queue(probe, paths.size());
   egress_slots_[0].Wake();
   return true;

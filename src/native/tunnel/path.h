@@ -120,10 +120,17 @@ class Path {
     moves += 1;
   }
   // The ends for a probe from a fresh port. The port of the last try closes, unless the path has moved there.
-  Ends Try(std::shared_ptr<Socket> fresh) {
+  Ends Try(std::shared_ptr<Socket> fresh, int64_t now) {
     std::lock_guard<std::mutex> guard(mutex_);
+    tried_at_ = now;
     tried_ = std::move(fresh);
     return {configured_, tried_};
+  }
+  // Closes a fresh port that the path has not used for a while. Times are microseconds.
+  void Expire(int64_t now) {
+    std::lock_guard<std::mutex> guard(mutex_);
+    if (ends_.fresh) tried_at_ = now;
+    if (now - tried_at_ > kTriedUs) tried_.reset();
   }
   // Takes the ends of an authenticated datagram. Any datagram returns the path to the tunnel's port, but only an `answer` moves
   // it to the port that it tries. So the tunnel's port wins where both work.
@@ -167,10 +174,14 @@ class Path {
   std::atomic<uint64_t> received_bytes{0}, received_loads{0};
 
  private:
+  // Longer than the time between two keepalives of a peer.
+  static constexpr int64_t kTriedUs = 30'000'000;
+
   alignas(64) mutable std::mutex mutex_;
   Ends ends_;
   UdpPath configured_;
   std::shared_ptr<Socket> tried_;
+  int64_t tried_at_ = 0;
 };
 
 }  // namespace arctic::tunnel

@@ -422,6 +422,30 @@ void FuzzPaths() {
   Numbering(bytes.data(), bytes.size());
 }
 
+// A path moves to a fresh port only by an answer there, returns by any datagram, and keeps no port that it does not use.
+void Moving() {
+  constexpr int64_t kMinute = 60'000'000;
+  Path path(0, std::make_shared<Socket>(-1), std::make_shared<arctic::line::Ledger>(), 0);
+  UdpPath seen;
+  seen.remote.sin6_port = 1;
+  path.Configure(seen.remote, 0);
+  auto fresh = std::make_shared<Socket>(-1);
+  const std::weak_ptr<Socket> open = fresh;
+  path.Follow(seen, fresh, true);
+  Require(!path.ends().fresh, "the port of another path is not taken");
+  path.Try(fresh, 0);
+  path.Follow(seen, fresh, false);
+  Require(!path.ends().fresh, "only an answer proves a port");
+  path.Follow(seen, std::exchange(fresh, nullptr), true);
+  path.Expire(kMinute);
+  Require(path.ends().fresh != nullptr, "the port in use stays");
+  path.Follow(seen, nullptr, false);
+  path.Expire(kMinute + 1);
+  Require(!path.ends().fresh && !open.expired(), "the path returns, and datagrams under way still arrive");
+  path.Expire(2 * kMinute);
+  Require(open.expired(), "an unused port closes");
+}
+
 // A flow that sends little goes first; one that fills queues does not, until all it had under way has arrived.
 void Overtaking() {
   Flows flows;
@@ -484,6 +508,7 @@ int main(int argc, char** argv) {
   randomness.seed(argc > 2 ? strtoull(argv[2], nullptr, 10) : 1);
   Aeads();
   Replays();
+  Moving();
   Overtaking();
   Contesting();
   LongRuns();
