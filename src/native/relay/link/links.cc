@@ -34,7 +34,8 @@ void Links::OnEvents(Link* link) {
     if (link->session != nullptr) {
       StartHello(link);
     } else {
-      // A probe of Pool::Hurry. It only waits for the peer's end.
+      // A probe of Pool::Hurry. The peer has ended its session, and its port is held for its next agent.
+      link->path->tcp->OnEnded(thread_.now());
       link->stage = Link::Stage::kAwaitSession;
     }
   }
@@ -112,19 +113,21 @@ void Links::NoteEnd(Link* link, bool orderly) {
   PathSample path;
   if (link->stage != Link::Stage::kEstablished || !SamplePath(link->fd, &path)) return;
   const int64_t now = thread_.now();
-  if (link->role == Link::Role::kDialed && !link->retiring) {
-    PathCounters& counters = *link->path->counters;
+  PathCounters& counters = *link->path->counters;
+  // An agent that stops ends its session first. Other retired links may lead to an earlier address.
+  const bool stops = link->peer->current == nullptr && link->begun_at >= counters.renewed;
+  if (link->role == Link::Role::kDialed && (!link->retiring || stops)) {
     // A firewall's reset may also answer a keepalive, or the acknowledgement of data. An idle link that has just had an answer
     // has passed the firewall.
     const int64_t lately = now - path::kBeatUs - 2 * int64_t{path.rtt_us};
-    const bool quiet =
-        link->heard_at < lately || (link->flow == nullptr && std::max(link->pinged_at, link->idle_since) >= lately);
+    const bool quiet = link->heard_at < lately - path::kSecond ||
+                       (link->flow == nullptr && std::max(link->pinged_at, link->idle_since) >= link->heard_at - (now - lately));
     // The acknowledgement of a new link's CONFIRM is delayed.
     const bool fresh = link->number == 0 && link->pinged_at == 0 && link->idle_since >= lately;
     const bool unprompted = quiet && (path.acknowledged || fresh) && path.probes == 0;
     const bool only_witness = counters.idle == 0 && now - counters.lost >= path::kDownUs;
     counters.lost.Note(now);
-    if (unprompted || only_witness) link->path->tcp->OnEnded(now);
+    if (unprompted || only_witness || stops) link->path->tcp->OnEnded(now);
   }
   // After an error that a send has taken, recv reports an end, too.
   const bool bare_fin = orderly && path.finished && link->flow == nullptr;
@@ -359,8 +362,9 @@ void Links::SendData(Link* link, const uint8_t* bytes, size_t length) {
     if (link->writable) sent = sendmsg(link->fd, &message, MSG_NOSIGNAL);
   } while (sent < 0 && errno == EINTR);
   if (sent < 0) {
-    if (errno != EAGAIN) {
-      Close(link, strerror(errno));
+    if (const int error = errno; error != EAGAIN) {
+      if (error == ECONNRESET) NoteEnd(link, false);
+      Close(link, strerror(error));
       return;
     }
     sent = 0;
@@ -388,8 +392,9 @@ void Links::Flush(Link* link) {
       link->sent += static_cast<size_t>(sent);
     } else if (errno == EAGAIN) {
       link->writable = false;
-    } else if (errno != EINTR) {
-      Close(link, strerror(errno));
+    } else if (const int error = errno; error != EINTR) {
+      if (error == ECONNRESET) NoteEnd(link, false);
+      Close(link, strerror(error));
       return;
     }
   }
