@@ -9,6 +9,7 @@ import t, { type Test } from 'tap';
 import type { Cidr, RouteKey, ServiceId } from '../../../events/brand.ts';
 import { until } from '../../../ops/lab/lab.ts';
 import { encodeChoice } from '../../../projections/desired/engine-choice.ts';
+import type { TunnelStats } from '../../../src/engines/iptun/contract.ts';
 import { type DesiredTunnels, deviceName } from '../../../src/reconcilers/iptun/desired.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
 import { tableOf } from '../../unit/projections/route-tables.ts';
@@ -87,9 +88,17 @@ async function makeScene(t: Test, isTwoWay: boolean, isTracked: boolean) {
       async () => !(await host.exec('ip', 'link')).includes('NO-CARRIER'),
     );
   const desired = isTwoWay ? withServiceBack(desiredOf('entry')) : desiredOf('entry');
+  /** An engine takes a new key at its next tick. */
+  async function agree(): Promise<void> {
+    await lab.agree();
+    await until('the tunnel is up', 20_000, async () => {
+      const { peers } = (await lab.hosts.entry.call({ verb: 'stats' })) as TunnelStats;
+      return peers[0]?.phase === 'up';
+    });
+  }
   await lab.reconcile('entry', desired);
   await lab.reconcile('exit');
-  await lab.agree();
+  await agree();
   const captures = await Promise.all([client, vault].map((host) => watch(t, host)));
   const device = deviceName(desiredOf('exit').iptun.peers[0]?.mark ?? 0);
   let sent = 0;
@@ -115,7 +124,7 @@ s.bind(('${source}', ${sourcePort})); s.sendto(b'?', ('${dest}', ${port}))`;
     async restart(): Promise<void> {
       await lab.restart('entry');
       await lab.reconcile('entry', desired);
-      await lab.agree();
+      await agree();
     },
     readRuleset: () => entry.exec('nft', 'list', 'ruleset'),
     differences: () => lab.reconcile('entry', desired),
