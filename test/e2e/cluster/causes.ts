@@ -105,8 +105,9 @@ const CAUSES: Readonly<Record<string, (alarm: Alarm, had: Had) => boolean>> = {
   'service-dials-fail': byOutageOnWay,
   'traffic-unencrypted': byTampering,
   'traffic-dropped': (alarm, had) => had(`filtered ${alarm.host}`) || byTampering(alarm, had),
+  // A client gives up on a lossy line before its connection has moved, and the exit may miss that end.
   'traffic-failed': (alarm, had) =>
-    byOutageOnWay(alarm, had) || alarm.services.some((name) => resetsExplained(name, had)),
+    had('lossy hq') || byOutageOnWay(alarm, had) || alarm.services.some((name) => resetsExplained(name, had)),
   'traffic-lingering': isDirect,
   'traffic-far-side': isDirect,
 };

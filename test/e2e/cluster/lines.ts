@@ -9,7 +9,7 @@ type End = () => Promise<unknown>;
 export interface LineFault {
   readonly targets: readonly string[];
   /** Absent: the line is as good as cut. */
-  readonly effects?: readonly Effect[];
+  effects?(line: string): readonly Effect[];
   begin(world: World, line: string): Promise<End>;
 }
 
@@ -93,13 +93,13 @@ export const LINE_FAULTS = {
     SPARED,
     ...bothWays(device, 'meta l4proto udp drop'),
   ]),
-  'lose most packets on the line': filtering(linesOf('hq'), (device) => [
-    SPARED,
-    ...bothWays(device, 'numgen random mod 100 < 70 drop'),
-  ]),
+  'lose most packets on the line': {
+    ...filtering(linesOf('hq'), (device) => [SPARED, ...bothWays(device, 'numgen random mod 100 < 70 drop')]),
+    effects: (line) => [`cut ${line}`, 'lossy hq'],
+  },
   'narrow the line without ICMP': {
     targets: LINES,
-    effects: [],
+    effects: () => [],
     async begin(world, line) {
       // The rule must see the packets of a wire.
       for (const one of LINES) await sh(world, siteOf(one), `ip link set ${deviceOf(one)} gso_max_segs 1`);

@@ -79,7 +79,7 @@ const lineSteps = Object.fromEntries(
     step<string>({
       ...onLine,
       targets: fault.targets,
-      effects: (line) => fault.effects ?? [`cut ${line}`],
+      effects: (line) => fault.effects?.(line) ?? [`cut ${line}`],
       run: (world, line) => whileFaulty(world, fault, line),
     }),
   ]),

@@ -11,7 +11,7 @@ import { endsOf, type Site, serviceNamed } from './plan.ts';
 export type Effect =
   | `${'stopped' | 'killed' | 'restarted' | 'tampered' | 'filtered' | 'no UDP' | 'forgotten' | 'intruded'} ${Site}`
   /** `rebuilt`: the host knows older services, or none. `lost`: its own record of that time is gone. */
-  | `${'rebuilt' | 'lost' | 'misled' | 'forked'} ${Site}`
+  | `${'rebuilt' | 'lost' | 'misled' | 'forked' | 'lossy'} ${Site}`
   | `cut ${string}`
   | `${'changed' | 'unrouted'} ${string}`;
 
