@@ -199,7 +199,13 @@ export function createMembership(
     link.tries = 0;
     link.refused = false;
     if (link.state !== 'active') {
-      if (link.state === 'unreachable') link.nextTryAt = 0;
+      if (link.state === 'unreachable') {
+        link.nextTryAt = 0;
+        // The engines seldom probe a dead standby. A new session makes them try at once.
+        link.renew ||= [identity.peerId, link.peer].some(
+          (id) => views.peers.get(id)?.standby_uplinks?.length,
+        );
+      }
       link.state = 'active';
       link.reason = null;
       link.vouchedUntil = 0;
@@ -309,7 +315,6 @@ export function createMembership(
     if (credentials.holds > deps.history.held(identity.peerId)) link.claimsUntil ??= now + dialIn(heartbeat);
     // A peer that has forgotten this host (recall.ts) pulls nothing, so the events are sent to it.
     if (credentials.members.length === 0) link.inboundAt = undefined;
-    link.renew = false;
     if (initiator) dropStale(link);
     link.tries = 0;
     noteEndpoint(link, endpoint);
@@ -328,6 +333,7 @@ export function createMembership(
       ]);
     }
     heard(link, skew);
+    link.renew = false;
     return session;
   };
 

@@ -244,3 +244,25 @@ t.test('a branch that was admitted only in the dropped history does not bring th
   t.ok(accepts(hq));
   t.equal(hq.views.peers.get(late.peerId), undefined);
 });
+
+t.test(
+  'a site with a standby returns from an outage with a new session, which wakes its paths',
+  async (t) => {
+    for (const standby_uplinks of [[], ['lte0']]) {
+      const { world, hq, offline, branch } = starScene(1);
+      const shop = branch();
+      const data = { uplinks: ['wan0'], standby_uplinks };
+      hq.log.append([{ type: 'peer.uplinks_set', entity: shop.peerId, data }], SYSTEM_CONTEXT);
+      world.time.advance(5_000);
+      const session = () => shop.running.sessions.current(hq.peerId)?.sessionId;
+      const before = session();
+      offline.add(shop);
+      world.time.advance(900_000);
+      offline.clear();
+      world.time.advance(60_000);
+      const after = session();
+      world.time.advance(120_000);
+      t.same([after !== before, session()], [standby_uplinks.length > 0, after]);
+    }
+  },
+);
