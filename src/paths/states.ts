@@ -7,6 +7,7 @@ import { pathFault } from '../../events/reasons/path.ts';
 import type { Reason } from '../../events/reasons/reason.ts';
 import type { UplinkFault } from '../../events/reasons/uplink.ts';
 import { standbyReason } from '../../events/text/uplink-text.ts';
+import { isFailing } from '../engines/contract.ts';
 import { causeOf, isNear, isOfPeer, ownCauseOf } from './causes.ts';
 import type { FaultCode, Path, Report, State, UplinkHealth, Visit } from './contract.ts';
 
@@ -194,9 +195,11 @@ function blamedBy(faulty: Tracked, paths: readonly Tracked[], now: number): read
   // A path that has not been tried since the peer's return has lost no transport.
   const lost = faulty.reports.filter(isDown).map(({ transport }) => transport);
   const isNews = isHeardWithin(now - faulty.faultyAt);
-  const alive = paths.filter(({ reports }) =>
-    reports.some((one) => lost.includes(one.transport) && isNews(one)),
-  );
+  const alive = paths.filter(({ reports }) => {
+    const same = reports.filter(({ transport }) => lost.includes(transport));
+    // Over a line that only receives, the peer is heard too.
+    return same.some(isNews) && !same.some(({ phase }) => isFailing(phase));
+  });
   const isAtFault = (side: Side, other: Side): Side[] =>
     faulty.blamed.includes(side) || alive.some((one) => one[side] !== null && one[other] === faulty[other])
       ? [side]

@@ -36,6 +36,8 @@ import { inForce } from './world.ts';
 
 /** The return to an exit that has flapped is delayed, and the delay doubles with each outage. */
 const RECOVERY_MS = 120_000;
+/** A dead standby is probed within its budget. */
+const STANDBY_MS = 240_000;
 /** An idle connection speaks every 12 s. */
 const CALM_MS = 14_000;
 /** A server keeps talking for a second to a caller that `reject` has stopped, and answers to direct packets pass. */
@@ -121,7 +123,7 @@ async function live(cluster: Cluster, schedule: readonly Planned[]) {
     deadline,
   );
   const recoveryS = Math.max(0, Math.round((Date.now() - CALM_MS - faultsEnded) / 1_000));
-  const lasting = await untilNone(() => presentAlarms(cluster), deadline);
+  const lasting = await untilNone(() => presentAlarms(cluster), faultsEnded + STANDBY_MS);
   isOver = true;
   const then = await asked;
 

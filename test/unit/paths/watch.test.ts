@@ -189,6 +189,22 @@ t.test('with two lines here and a standby there, only the dead line is blamed', 
   }
 });
 
+t.test('a line that only receives is no witness against the standby of a peer', async (t) => {
+  const { during, watch } = scene(
+    '1.7.0',
+    { standby_uplinks: [] },
+    { uplinks: ['dsl'], standby_uplinks: ['lte'] },
+  );
+  const path = (theirs: number, tcp: Phase, tunnel: Phase) =>
+    [report(1, tcp), report(1, tunnel, false, { transport: 'tunnel' })].map((one) => ({
+      ...one,
+      number: pathNumber(1, theirs),
+    }));
+  await during(5_000, ...path(1, 'up', 'up'), ...path(2, 'up', 'up'));
+  await during(9_000, ...path(1, 'up', 'down'), ...path(2, 'down', 'down'));
+  t.not(watch.uplinksOf('hub')[1]?.state, 'down');
+});
+
 t.test('between two transports the newer evidence wins', async (t) => {
   const kcp = (phase: Phase) => report(1, phase, true, { transport: 'kcp' });
   const tcp = report(1, 'up', true, IDLE);
