@@ -44,3 +44,14 @@ t.test('one of many paths finds a dead standby within two minutes', async (t) =>
   });
   t.ok(foundAfter.includes('down'), foundAfter.join());
 });
+
+t.test('a standby opens although the exit has learned the paths later than the site', async (t) => {
+  const draw = draws(1);
+  const standby = draw.line({ standby: true });
+  const site = draw.site({ lines: [draw.line(), standby], sharers: 3, learnsAt: 4_000 });
+  site.run(8_000);
+  t.same(
+    site.reportsOn(standby).map(({ phase }) => phase),
+    ['up', 'up'],
+  );
+});

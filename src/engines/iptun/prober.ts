@@ -117,7 +117,7 @@ export class Prober {
     if (judge.overdue > 0 && judge.awaits && !(judge.dead && budget?.lends === false)) return now;
     if (judge.dead)
       return this.#probedAt + (budget?.spares === false ? 2 * period : Math.min(retry, judge.failing / 4));
-    if (this.#unknownSince !== undefined && budget === undefined)
+    if (this.#unknownSince !== undefined && budget?.lends !== false)
       return this.#probedAt + Math.min(period, 1_000 + (now - this.#unknownSince) / 4);
     if (!this.#follows || period < FOLLOWS_FROM_MS) return this.#probedAt + period;
     return Math.max(this.#probedAt, this.#heardAt) + period + Math.min(period / 10, FOLLOWS_FROM_MS);

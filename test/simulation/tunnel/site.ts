@@ -51,11 +51,13 @@ export interface SiteOptions {
   readonly sharers?: number;
   /** The exit has addresses for its paths too, although the NAT lets it open none. */
   readonly announced?: boolean;
+  /** The exit learns the paths at this time, and answers on path 0 until then. */
+  readonly learnsAt?: number;
 }
 
 /** The site is behind NAT, so only it has addresses for its paths. */
 export function createSite(options: SiteOptions, fraction: () => number) {
-  const { lines, exitLines = [], older = false, sharers, announced = false } = options;
+  const { lines, exitLines = [], older = false, sharers, announced = false, learnsAt = 0 } = options;
   const far = exitLines.length > 0 ? exitLines.map((_, at) => at + 1) : [0];
   const numbers = lines.flatMap((_, at) => far.map((theirs) => pathNumber(at + 1, theirs)));
   const linesOf = (number: number): Line[] => {
@@ -134,7 +136,7 @@ export function createSite(options: SiteOptions, fraction: () => number) {
 
   function receive(side: Side, number: number, datagram: Datagram, at: number, sent: number): void {
     const end = ends[side];
-    const counts = countsOf(side, older ? 0 : number);
+    const counts = countsOf(side, older || now < learnsAt ? 0 : number);
     end.counted = true;
     end.isHeard = true;
     counts.receivedDatagrams += 1;
@@ -212,7 +214,8 @@ export function createSite(options: SiteOptions, fraction: () => number) {
       for (const until = now + ms; now < until; now += STEP_MS) {
         for (const arrive of arrivals.get(now) ?? []) arrive();
         arrivals.delete(now);
-        for (const side of sides) if (now % 100 === ends[side].tickAt) tick(side);
+        for (const side of sides)
+          if (now % 100 === ends[side].tickAt && (side === 'site' || now >= learnsAt)) tick(side);
         if (now % 100 === 0) each();
         for (const side of now % 20 === 0 ? talkers : []) {
           const [line] = linesOf(callsOf(side));
