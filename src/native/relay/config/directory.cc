@@ -95,6 +95,8 @@ bool Peer::GoneSince(int64_t since, int64_t now_us) const {
   int64_t gone_at = 0;
   for (const auto& [number, path] : paths) gone_at = std::max(gone_at, path.tcp->GoneAt(now_us));
   if (gone_at == 0 || gone_at < since) return false;
+  // A new session right after the sign is a successor's, so its links do not speak for the old flows.
+  if (agreed_at >= gone_at && agreed_at - gone_at < path::kDownUs) return true;
   return std::none_of(paths.begin(), paths.end(), [&](const auto& one) {
     const path::Tcp& state = *one.second.tcp;
     return state.Outlives(gone_at) ||
