@@ -119,8 +119,8 @@ void Endpoint::OnHello(const uint8_t* bytes, size_t length, UdpPath from, int so
   DeriveSecrets(session->key, session->id, initiator, hello.nonce, welcome.nonce, &secrets);
   // Its first real round trip tells better; a long guess only means patience.
   Line* line = Add(session, path, from, socket, welcome.acceptor,
-                   std::make_unique<Association>(false, secrets.to_dialer, secrets.to_acceptor, hello.association, *now_us_,
-                                                 200'000, SettingsFor(welcome.suite, path, bundle)));
+                   std::make_unique<Association>(false, secrets.to_dialer, secrets.to_acceptor, hello.association, *now_us_, 200'000,
+                                                 SettingsFor(welcome.suite, path, bundle)));
   line->dialer_nonce = hello.nonce;
   EncodeWelcome(welcome, bytes, secrets, line->welcome);
   pending_ += 1;
@@ -161,8 +161,7 @@ void Endpoint::OnWelcome(const uint8_t* bytes, size_t length, UdpPath from, int 
   Secrets secrets;
   DeriveSecrets(dial->session->key, dial->session->id, dial->session->initiator, dial->nonce, welcome.nonce, &secrets);
   // The peer chooses AEGIS-128L only if it was offered.
-  if (!ProveWelcome(bytes, dial->hello, secrets) || (welcome.suite == Suite::kAegis128L && settings_.suite != welcome.suite))
-    return;
+  if (!ProveWelcome(bytes, dial->hello, secrets) || (welcome.suite == Suite::kAegis128L && settings_.suite != welcome.suite)) return;
   if (Bundle* bundle = dial->bundle.get()) {
     const uint64_t named = Load64(welcome.nonce.data());
     // The peer has lost the bundle, and its conversations with it.
@@ -272,8 +271,7 @@ void Endpoint::Reroute() {
   }
 }
 
-void Endpoint::Want(const Id& path, const std::optional<UdpName>& to, std::shared_ptr<Session> session, bool probed,
-                    path::Kcp* state) {
+void Endpoint::Want(const Id& path, const std::optional<UdpName>& to, std::shared_ptr<Session> session, bool probed, path::Kcp* state) {
   std::unique_ptr<Dial>& dial = dials_[path];
   const bool known = dial != nullptr;
   if (!known) {

@@ -284,8 +284,7 @@ int64_t Association::GroupDue() const {
 
 int64_t Association::NextAt(int64_t now_us) const {
   if (dead() || ended()) return kNever;
-  int64_t next = std::min({ack_at_, bundle_->ControlAt(*this), bundle_->AskAt(4 * Timeout()), loss_at_, path_.NextAt(kNever),
-                           in_flight_ > 0 ? timeout_at_ : kNever, PingAt()});
+  int64_t next = std::min({ack_at_, bundle_->ControlAt(*this), bundle_->AskAt(4 * Timeout()), loss_at_, path_.NextAt(kNever), in_flight_ > 0 ? timeout_at_ : kNever, PingAt()});
   if (group_open_) next = std::min(next, GroupDue());
   if (Probes()) next = std::min(next, probed_at_ + kProbeEveryUs);
   const bool declines = !want_ping && dry && bundle_->lanes.lead() != this;

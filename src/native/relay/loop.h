@@ -70,8 +70,8 @@ class Loop final : private Thread::Handler, private Links::Handler {
   Pool pool_{thread_, links_, flows_, training_, shared_.mail};
   Spreader spreader_{thread_, directory_, links_, flows_};
   Lines lines_;
-  Entry entry_{thread_,      directory_, shared_.capacity,     flows_,          pool_, spreader_, lines_,
-               shared_.mail, own_host_,  shared_.destinations, shared_.junction};
+  Entry entry_{thread_, directory_, shared_.capacity, flows_, pool_, spreader_, lines_, shared_.mail, own_host_, shared_.destinations,
+               shared_.junction};
   Exit exit_{thread_, directory_, shared_.capacity, links_, flows_, own_host_, shared_.dialed, shared_.junction};
   Callbacks callbacks_{thread_, directory_, links_, pool_, lines_, shared_.mail};
   Caller caller_{thread_, directory_, shared_.capacity, links_, lines_, pool_};

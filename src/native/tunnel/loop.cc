@@ -135,8 +135,7 @@ bool Loop::Probe(uint32_t peer, PathNumber path, uint16_t size, uint64_t ticket,
   const auto found = builder_.known().find(peer);
   if (!running_ || found == builder_.known().end()) return false;
   const std::vector<PathEntry>& paths = found->second.paths;
-  const auto one =
-      std::find_if(paths.begin(), paths.end(), [path](const PathEntry& entry) { return entry.path->number == path; });
+  const auto one = std::find_if(paths.begin(), paths.end(), [path](const PathEntry& entry) { return entry.path->number == path; });
   if (one == paths.end()) return false;
   Signal probe{path, kProbe, size, ticket};
   const int64_t now = Microseconds(MonotonicNanoseconds());

@@ -102,8 +102,8 @@ struct OwnVerdict {
 };
 struct StopAccepting {};
 struct ResetAll {};
-// Resets the flows of a service that match `chosen`, or all of them if it is empty. Spares a flow that is younger than
-// `spared_ms` and matches `allowed`.
+// Resets the flows of a service that match `chosen`, or all of them if it is empty. Spares a flow that is younger than `spared_ms`
+// and matches `allowed`.
 struct ResetFlows {
   std::string service;
   Rules chosen;

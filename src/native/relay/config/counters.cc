@@ -83,9 +83,7 @@ Json PathActivity(const PathCounters& of, int64_t now_us) {
 
 Json KcpStats(const LineCounters& of, path::Phase phase) {
   // The relay itself leads flows past a suspect association, so the choice of the transport stays.
-  return {{"state", phase == path::Phase::kProbing ? "trying"
-                    : phase == path::Phase::kDown  ? "unreachable"
-                                                   : "up"},
+  return {{"state", phase == path::Phase::kProbing ? "trying" : phase == path::Phase::kDown ? "unreachable" : "up"},
           {"roundTripMs", Millis(of.rtt_us)},
           // What this host misses itself is known before the peer has reported on enough.
           {"loss", of.loss_ppm == 0 && of.samples == 0 ? Json(nullptr) : static_cast<double>(of.loss_ppm) / 1e6},

@@ -18,7 +18,7 @@
 namespace arctic::relay {
 
 // Upper bounds of the buckets of open latency, in microseconds; one more bucket is beyond. OPEN_BOUNDS in contract.ts.
-constexpr uint64_t kOpenBounds[] = {500,    1000,   2500,   5000,    10000,   25000,  50000,
+constexpr uint64_t kOpenBounds[] = {500,    1000,   2500,   5000,   10000,   25000,  50000,
                                     100000, 250000, 500000, 1000000, 2500000, 5000000};
 constexpr size_t kOpenBuckets = sizeof kOpenBounds / sizeof kOpenBounds[0] + 1;
 
@@ -96,8 +96,8 @@ struct PathCounters {
 
 // One peer over KCP; see src/engines/kcp/stats.ts.
 struct LineCounters {
-  std::atomic<uint64_t> rtt_us{0}, loss_ppm{0}, samples{0}, streams{0}, bandwidth{0}, parity{0}, sent{0}, sent_bytes{0},
-      received{0}, received_bytes{0}, missing{0}, recovered{0}, repeated{0}, repeated_bytes{0};
+  std::atomic<uint64_t> rtt_us{0}, loss_ppm{0}, samples{0}, streams{0}, bandwidth{0}, parity{0}, sent{0},
+      sent_bytes{0}, received{0}, received_bytes{0}, missing{0}, recovered{0}, repeated{0}, repeated_bytes{0};
 };
 
 // The memory of replays, and how often a flow has dropped data that it might need.

@@ -64,8 +64,7 @@ ServiceTable NextServices(ServiceTable before, std::vector<Service> services, Si
     if (state.config == nullptr || state.config->bits_per_second != service.bits_per_second) {
       // A change of the rate grants no new burst.
       const bool full = state.bucket == nullptr;
-      state.bucket =
-          service.bits_per_second == 0 ? nullptr : std::make_shared<TokenBucket>(service.bits_per_second, full, now_us);
+      state.bucket = service.bits_per_second == 0 ? nullptr : std::make_shared<TokenBucket>(service.bits_per_second, full, now_us);
     }
     state.config = std::make_shared<const Service>(std::move(service));
   }
@@ -116,9 +115,7 @@ bool Peer::HasOtherUp(const Path* path) const {
 void Directory::Configure(Peer* peer, const PeerAddress& given, int64_t now_us, Changes* changes) {
   std::vector<Path*>* moved = &changes->moved;
   const std::vector<Path*> before = std::exchange(peer->configured_paths, {});
-  const auto where = [](const Path* path) {
-    return std::pair(path->address ? KeyOf(*path->address, path->port) : "", path->mark);
-  };
+  const auto where = [](const Path* path) { return std::pair(path->address ? KeyOf(*path->address, path->port) : "", path->mark); };
   const PathSetting only{0, 0, given.address, false};
   for (const PathSetting& setting : given.paths.empty() ? std::vector{only} : given.paths) {
     Path* path = PathOf(peer, setting.number);

@@ -88,8 +88,7 @@ class Directory {
     std::vector<Path*> untried;
   };
 
-  Directory(Counters& counters, ByPeer<Roster>& rosters, ByPeer<PoolLedger>& pools)
-      : counters_(counters), rosters_(rosters), pools_(pools) {}
+  Directory(Counters& counters, ByPeer<Roster>& rosters, ByPeer<PoolLedger>& pools) : counters_(counters), rosters_(rosters), pools_(pools) {}
 
   Changes Apply(const Configuration& config, int64_t now_us);
   // Some peer has had another path than 0.

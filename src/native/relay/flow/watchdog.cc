@@ -66,8 +66,7 @@ void Watchdog::Check() {
     if (link->stalled && link->hangup && link->flow != nullptr) {
       // The peer waits only so long for a slow reader's flow to resume.
       if (link->watch.hangup_at == 0) link->watch.hangup_at = thread_.now();
-      const bool overdue =
-          flows_.CanResume(link->flow) && thread_.now() - link->watch.hangup_at >= Micros(limits.resume_timeout) / 2;
+      const bool overdue = flows_.CanResume(link->flow) && thread_.now() - link->watch.hangup_at >= Micros(limits.resume_timeout) / 2;
       if (overdue || thread_.now() - MovedAt(link->flow) >= unanswered) {
         links_.Close(link, "the peer closed the link");
         continue;
@@ -110,8 +109,7 @@ void Watchdog::Check() {
   for (const auto& [path, links] : idle) PingIdle(path, links);
 }
 
-// One link in each period shows that the peer is there. The others only have to stay open, until a link is lost. So does a
-// standby's.
+// One link in each period shows that the peer is there. The others only have to stay open, until a link is lost. So does a standby's.
 void Watchdog::PingIdle(Path* path, const std::vector<Link*>& links) {
   const int64_t now = thread_.now(), period = Micros(thread_.limits().ping_every);
   // The acceptor's own frames do not count: it does not learn that they arrive.
@@ -166,8 +164,7 @@ void Watchdog::CheckFlows() {
         continue;
       }
     }
-    if (idle > 0 && thread_.now() - flow->moved_at >= idle && thread_.now() - MovedAt(flow) >= idle &&
-        !flows_.AwaitsReader(flow)) {
+    if (idle > 0 && thread_.now() - flow->moved_at >= idle && thread_.now() - MovedAt(flow) >= idle && !flows_.AwaitsReader(flow)) {
       flow->service->counters->timed_out += 1;
       flows_.Reset(flow, ETIMEDOUT);
     } else if (keepalive > 0 && flow->fd >= 0 && thread_.now() - flow->begun_at >= keepalive / 4) {

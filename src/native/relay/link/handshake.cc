@@ -107,8 +107,7 @@ void Links::Tune(int fd) {
   // An end that waits behind data would not get through while the peer's window is shut.
   SetResetOnClose(fd, true);
   // Not TCP_USER_TIMEOUT: it also ends a connection whose window is shut, however well the peer answers, and so cuts a reader
-  // off that pauses. Liveness checks a link with data under way. Otherwise the kernel asks, often enough for a path that loses
-  // much.
+  // off that pauses. Liveness checks a link with data under way. Otherwise the kernel asks, often enough for a path that loses much.
   const int patience = static_cast<int>(thread_.limits().user_timeout / 1000), third = KeepIdle(thread_.limits());
   const int again = std::max(1, patience / 15);
   SetInt(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
@@ -174,8 +173,8 @@ void Links::ContinueHello(Link* link, std::shared_ptr<Session> session) {
 
 void Links::Agree(Link* link, bool dialer_is_initiator, const Nonce& acceptor, Suite suite) {
   Secrets secrets;
-  DeriveSecrets(link->session->id, link->session->key, dialer_is_initiator, link->dialer_nonce, acceptor, link->offered, suite,
-                &secrets, link->named);
+  DeriveSecrets(link->session->id, link->session->key, dialer_is_initiator, link->dialer_nonce, acceptor, link->offered,
+                suite, &secrets, link->named);
   const Key& ours = link->dialer() ? secrets.to_acceptor : secrets.to_dialer;
   const Key& theirs = link->dialer() ? secrets.to_dialer : secrets.to_acceptor;
   link->seal = std::make_unique<Direction>(ours, Direction::Use::kSeal, suite);
@@ -194,8 +193,7 @@ bool Links::Confirmed(Link* link, FrameType type, const uint8_t* payload) {
   const std::vector<Path*>& configured = link->peer->configured_paths;
   if (type != FrameType::kConfirm && !link->session->paths && !configured.empty()) link->path = configured[0];
   sockaddr_storage remote;
-  if (socklen_t length = sizeof remote;
-      link->path->id.number != 0 && getpeername(link->fd, reinterpret_cast<sockaddr*>(&remote), &length) == 0) {
+  if (socklen_t length = sizeof remote; link->path->id.number != 0 && getpeername(link->fd, reinterpret_cast<sockaddr*>(&remote), &length) == 0) {
     thread_.counters().SetRemote(link->path->counters.get(), RemoteText(remote));
   }
   congestion_.OnEstablished(link);

@@ -86,8 +86,7 @@ void Links::Read(Link* link) {
         link->path->tcp->OnHeard(thread_.now());
         if (link->path->id.number != 0) link->path->counters->received += static_cast<uint64_t>(got);
         // An exit dials its call link.
-        if (link->role == Link::Role::kCaller || (link->carrier() && !link->dialer()))
-          link->path->tcp->opener_heard.Note(thread_.now());
+        if (link->role == Link::Role::kCaller || (link->carrier() && !link->dialer())) link->path->tcp->opener_heard.Note(thread_.now());
         if (link->role == Link::Role::kAccepted) link->path->tcp->dialed_in.Note(thread_.now());
       }
       balancer_.Note(link, static_cast<size_t>(got));
@@ -280,9 +279,7 @@ void Links::NoteSending(Link* link) {
   if (link->watch.unanswered_at == 0) link->watch.unanswered_at = thread_.now();
 }
 
-void Links::AppendRaw(Link* link, const uint8_t* bytes, size_t length) {
-  link->out.insert(link->out.end(), bytes, bytes + length);
-}
+void Links::AppendRaw(Link* link, const uint8_t* bytes, size_t length) { link->out.insert(link->out.end(), bytes, bytes + length); }
 
 void Links::Append(Link* link, FrameType type, const uint8_t* payload, size_t length) {
   if (link->owed && type != FrameType::kRekey) AppendOwed(link);

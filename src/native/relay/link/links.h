@@ -8,8 +8,7 @@
 
 namespace arctic::relay {
 
-// The frames of a bulk flow that one read takes. The kernel answers each read with a window update, which costs both hosts a
-// packet.
+// The frames of a bulk flow that one read takes. The kernel answers each read with a window update, which costs both hosts a packet.
 constexpr size_t kFramesAtOnce = 4;
 
 class Links {
@@ -28,14 +27,8 @@ class Links {
 
   Links(Thread& thread, Handler& handler, Directory& directory, Capacity& capacity, Congestion& congestion, const Memory& memory,
         Balancer& balancer)
-      : thread_(thread),
-        handler_(handler),
-        directory_(directory),
-        capacity_(capacity),
-        congestion_(congestion),
-        memory_(memory),
-        balancer_(balancer),
-        buffers_(kInput, thread.count()) {}
+      : thread_(thread), handler_(handler), directory_(directory), capacity_(capacity), congestion_(congestion), memory_(memory),
+        balancer_(balancer), buffers_(kInput, thread.count()) {}
 
   const LinkSet& all() const { return links_; }
   // For a loop that may close links.

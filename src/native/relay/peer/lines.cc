@@ -270,8 +270,7 @@ void Lines::CountPaths() {
     DatagramCounters& counters = path->counters->datagrams;
     counters.proven.Note(association.heard_at);
     counters.sent += association.totals().sent_bytes - std::exchange(line->counted_sent, association.totals().sent_bytes);
-    counters.received +=
-        association.totals().received_bytes - std::exchange(line->counted_received, association.totals().received_bytes);
+    counters.received += association.totals().received_bytes - std::exchange(line->counted_received, association.totals().received_bytes);
     counters.rtt_us = static_cast<uint64_t>(association.srtt);
     if (thread_.now() - association.heard_at < kReviewEveryUs) {
       const UdpName name = UdpName::Of(line->path.remote);

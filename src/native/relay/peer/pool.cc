@@ -16,11 +16,9 @@ constexpr int64_t kStaleUs = 240 * path::kSecond;
 // the flow back behind its PAD.
 std::deque<Link*>::iterator Best(std::deque<Link*>& idle) {
   const auto worse = [](const Link* one, const Link* other) {
-    return std::tuple(!one->watch.suspect, one->training == 0, one->congestion.worth) <
-           std::tuple(!other->watch.suspect, other->training == 0, other->congestion.worth);
+    return std::tuple(!one->watch.suspect, one->training == 0, one->congestion.worth) < std::tuple(!other->watch.suspect, other->training == 0, other->congestion.worth);
   };
-  return std::max_element(idle.rbegin(), idle.rbegin() + std::min(kChosenAmong, static_cast<long>(idle.size())), worse).base() -
-         1;
+  return std::max_element(idle.rbegin(), idle.rbegin() + std::min(kChosenAmong, static_cast<long>(idle.size())), worse).base() - 1;
 }
 
 // An exit's witness for an older entry is on path 0, whatever uplinks the exit has.
@@ -55,8 +53,7 @@ void Pool::Lease(Path* path, Flow* flow) {
     flow->waits_for = path;
     path->rest->Wake(thread_.now());
     // Resuming counts as a move, but a flow that has only resumed must not overtake those that still wait.
-    const bool rests = flow->resume.suspended_at - flow->moved_at >= path::kRestUs ||
-                       (flow->patient && flow->moved_at == flow->resume.joined_at);
+    const bool rests = flow->resume.suspended_at - flow->moved_at >= path::kRestUs || (flow->patient && flow->moved_at == flow->resume.joined_at);
     flow->patient = flow->suspended() && !flow->readable && rests;
     const auto ahead = [flow](const Flow* other) { return flow->patient || !other->patient; };
     stock.waiting.insert(std::partition_point(stock.waiting.begin(), stock.waiting.end(), ahead), flow);
@@ -130,8 +127,7 @@ void Pool::OnDialed(Link* link) {
   // Offered first, or another thread would miss the link in the count and dial one more.
   Offer(stock, link);
   stock.ledger->EndDial();
-  if (!link->dead && !link->retiring && link->flow == nullptr && stock.path->peer->warm && !stock.ledger->Neediest())
-    training_.Start(link);
+  if (!link->dead && !link->retiring && link->flow == nullptr && stock.path->peer->warm && !stock.ledger->Neediest()) training_.Start(link);
   Refill(stock);
 }
 
