@@ -24,7 +24,7 @@ const IMPOSED: Readonly<Record<string, string>> = {
 
 /** Lines that forbid nothing, or what a lab cannot do without: the sources may lie under /root, the lab itself under /tmp. */
 const LEFT_OUT =
-  /^(Type|ExecStart|EnvironmentFile|FileDescriptorStoreMax|SyslogIdentifier|Restart\w*|Timeout\w*|Watchdog\w*|Limit\w*|UMask|ProtectHome|PrivateTmp|ProtectKernelModules)$/;
+  /^(Type|ExecStart|ExecStopPost|EnvironmentFile|FileDescriptorStoreMax|SyslogIdentifier|Restart\w*|Timeout\w*|Watchdog\w*|Limit\w*|UMask|ProtectHome|PrivateTmp|ProtectKernelModules)$/;
 
 /** Tried under systemd itself, in test/e2e/package/. */
 const NEED_SYSTEMD = /^(SystemCall\w*|ProtectKernelLogs|RestrictRealtime|RestrictSUIDSGID)$/;
