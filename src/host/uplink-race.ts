@@ -41,7 +41,7 @@ interface Destination<C> {
   cancelLeave?: (() => void) | undefined;
 }
 
-interface Way extends Contender {
+interface Binding extends Contender {
   readonly host: string;
   readonly address: string;
   readonly isPooled: boolean;
@@ -58,7 +58,7 @@ export interface UplinkRaceDeps {
 export function createUplinkRace<C extends Connection>({ clock, contenders, detours }: UplinkRaceDeps) {
   const destinations = new Map<string, Destination<C>>();
   /** Outlives a connection, which may close before its answer is judged. Those that the race has closed are missing. */
-  const ways = new WeakMap<C, Way>();
+  const bindings = new WeakMap<C, Binding>();
   const timers = new Set<() => void>();
   /** The uplink that has last delivered starts first, so that a dead one delays only one connection. */
   let favourite: number | undefined;
@@ -140,18 +140,20 @@ export function createUplinkRace<C extends Connection>({ clock, contenders, deto
     if (destinations.get(host) === destination) destinations.delete(host);
   }
 
-  const waysOf = ({ open }: Destination<C>): Way[] => [...open].flatMap((one) => ways.get(one) ?? []);
+  const bindingsOf = ({ open }: Destination<C>): Binding[] =>
+    [...open].flatMap((one) => bindings.get(one) ?? []);
 
-  function close({ open }: Destination<C>, which: (way: Way) => boolean): void {
+  function close({ open }: Destination<C>, which: (binding: Binding) => boolean): void {
     for (const connection of [...open]) {
-      const way = ways.get(connection);
-      if (way && which(way) && ways.delete(connection)) connection.destroy();
+      const binding = bindings.get(connection);
+      if (binding && which(binding) && bindings.delete(connection)) connection.destroy();
     }
   }
 
   /** An active uplink that connects gets the next request. The other connections stay on the standby until that one is answered. */
   function leaveStandbys(host: string, address: string, destination: Destination<C>, open: Open<C>): void {
-    if (destination.cancelLeave !== undefined || !waysOf(destination).some(({ standby }) => standby)) return;
+    if (destination.cancelLeave !== undefined || !bindingsOf(destination).some(({ standby }) => standby))
+      return;
     destination.cancelLeave = after(LEAVE_EVERY_MS, async () => {
       const active = inOrder(host, address).filter(({ standby }) => !standby);
       const [probe, winner] = await race(active, open).catch(() => []);
@@ -166,17 +168,17 @@ export function createUplinkRace<C extends Connection>({ clock, contenders, deto
     });
   }
 
-  function delivered({ host, mark, standby }: Way): void {
+  function delivered({ host, mark, standby }: Binding): void {
     favourite = mark;
     const destination = destinations.get(host);
     if (destination === undefined) return;
     // An uplink that delivers after its strikes shows that the peer was at fault.
     if (destination.strikes.has(mark)) destination.strikes.clear();
-    if (!standby) close(destination, (way) => way.standby);
+    if (!standby) close(destination, (binding) => binding.standby);
     forgetIfIdle(host, destination);
   }
 
-  function strike({ host, mark }: Way, count: number): void {
+  function strike({ host, mark }: Binding, count: number): void {
     const destination = destinationOf(host);
     const { strikes } = destination;
     const sum = (strikes.get(mark) ?? 0) + count;
@@ -188,10 +190,10 @@ export function createUplinkRace<C extends Connection>({ clock, contenders, deto
       forgetIfIdle(host, destination);
     });
     // They would fail one by one.
-    close(destination, (way) => way.isPooled && way.mark === mark);
+    close(destination, (binding) => binding.isPooled && binding.mark === mark);
   }
 
-  const allWays = (): Way[] => [...destinations.values()].flatMap(waysOf);
+  const allBindings = (): Binding[] => [...destinations.values()].flatMap(bindingsOf);
 
   return {
     /** `host` is the name or address in the URL. `isPooled`: the connection may be closed after a failure of any other. */
@@ -200,7 +202,7 @@ export function createUplinkRace<C extends Connection>({ clock, contenders, deto
       if (order.length === 0) return undefined;
       const [connection, winner] = await race(order, open);
       const destination = destinationOf(host);
-      ways.set(connection, { ...winner, host, address, isPooled });
+      bindings.set(connection, { ...winner, host, address, isPooled });
       destination.open.add(connection);
       connection.once('close', () => {
         destination.open.delete(connection);
@@ -211,25 +213,27 @@ export function createUplinkRace<C extends Connection>({ clock, contenders, deto
     },
     /** Takes the result of a request on a connection. True if a foreign answer has put its uplink behind another one. */
     judge(connection: C, delivery: Delivery): boolean {
-      const way = ways.get(connection);
-      if (way === undefined) return false;
-      const wasStruck = (destinations.get(way.host)?.strikes.get(way.mark) ?? 0) >= STRIKES;
-      if (delivery === 'peer') delivered(way);
-      else strike(way, delivery === 'foreign' ? STRIKES : 1);
+      const binding = bindings.get(connection);
+      if (binding === undefined) return false;
+      const wasStruck = (destinations.get(binding.host)?.strikes.get(binding.mark) ?? 0) >= STRIKES;
+      if (delivery === 'peer') delivered(binding);
+      else strike(binding, delivery === 'foreign' ? STRIKES : 1);
       return (
-        delivery === 'foreign' && !wasStruck && inOrder(way.host, way.address).some(({ tier }) => tier < 2)
+        delivery === 'foreign' &&
+        !wasStruck &&
+        inOrder(binding.host, binding.address).some(({ tier }) => tier < 2)
       );
     },
     /** The marks for a probe: the active uplinks, and a standby that is in use. */
     marksTo(address: string): number[] {
-      const inUse = allWays().map(({ mark }) => mark);
+      const inUse = allBindings().map(({ mark }) => mark);
       const all = contenders(address);
       const hasActive = all.some(({ standby }) => !standby);
       return all
         .filter(({ mark, standby }) => !standby || !hasActive || inUse.includes(mark))
         .map(({ mark }) => mark);
     },
-    hasDetour: (): boolean => allWays().some(({ isDetour }) => isDetour),
+    hasDetour: (): boolean => allBindings().some(({ isDetour }) => isDetour),
     stop(): void {
       for (const cancel of timers) cancel();
       timers.clear();

@@ -10,7 +10,7 @@ import { endOf, ownAddresses } from './firewall/traffic.ts';
 
 /** A lost SYN is repeated twice within this time, and a condition is recorded after it, ms. */
 const PATIENCE_MS = 3_500;
-const MOST_BYTES = 65_536;
+const MAX_BYTES = 65_536;
 
 export interface Destination {
   readonly scheme: 'http' | 'https';
@@ -32,7 +32,7 @@ export function createVisitor(deps: FirewallDeps & Pick<MarkedConnectorOptions, 
         mark,
         timeoutMs: PATIENCE_MS,
       }),
-      maxResponseSize: MOST_BYTES,
+      maxResponseSize: MAX_BYTES,
     });
     let isConnected = false;
     client.once('connect', () => {

@@ -29,15 +29,15 @@ const OPENING_MS = 2_000;
 const UNOPENED_MS = 30_000;
 /** A path that was dead must work so long before it is trusted. Each death within the third time doubles that. */
 const PROOF_MS = 3_000;
-const MOST_PROOF_MS = 24_000;
+const MAX_PROOF_MS = 24_000;
 const RELAPSE_MS = 120_000;
 /** An older peer answers on the path in use, so only a trial with traffic shows the way back. Each failed one pauses a call. */
-const MOST_BLIND_PROOF_MS = 600_000;
+const MAX_BLIND_PROOF_MS = 600_000;
 /** Echoes whose median is the delay, and over which the loss fades. */
 const DELAY_ECHOES = 15;
 const LOSS_ECHOES = 200;
 /** More than the threads remember. */
-const MOST_WAITING = 128;
+const MAX_WAITING = 128;
 
 const NEVER = Number.NEGATIVE_INFINITY;
 const { EAGAIN, ENOBUFS, EPERM } = constants.errno;
@@ -90,7 +90,7 @@ export class Judge {
   #samples = 0;
   #peak = { rtt: 0, at: NEVER };
   #proof = PROOF_MS;
-  #mostProof = MOST_PROOF_MS;
+  #maxProof = MAX_PROOF_MS;
   #provenAt = NEVER;
   #failedAt: number | undefined;
   /** Its death is older than the peer's return. */
@@ -114,7 +114,7 @@ export class Judge {
   /** The ticket of an echo that leaves now. */
   echo(now: number): number {
     this.#ticket += 1;
-    if (this.#waiting.push({ ticket: this.#ticket, at: now }) > MOST_WAITING) this.#waiting.shift();
+    if (this.#waiting.push({ ticket: this.#ticket, at: now }) > MAX_WAITING) this.#waiting.shift();
     return this.#ticket;
   }
 
@@ -132,7 +132,7 @@ export class Judge {
     if (totals.receivedDatagrams !== before.receivedDatagrams) this.heardAt = now;
     if (this.overdue > 0) this.failing += step;
     if (totals.echoes !== before.echoes) this.#answered(now, totals, totals.echoes - before.echoes);
-    this.#mostProof = numbered ? MOST_PROOF_MS : MOST_BLIND_PROOF_MS;
+    this.#maxProof = numbered ? MAX_PROOF_MS : MAX_BLIND_PROOF_MS;
     this.#judge(now);
     this.works = this.answers > 0 && fits !== false;
     this.proven = this.works && fits === true && now >= this.#provenAt;
@@ -194,6 +194,6 @@ export class Judge {
     if (this.dead) return;
     this.dead = true;
     this.answers = 0;
-    this.#proof = now - this.#provenAt < RELAPSE_MS ? Math.min(2 * this.#proof, this.#mostProof) : PROOF_MS;
+    this.#proof = now - this.#provenAt < RELAPSE_MS ? Math.min(2 * this.#proof, this.#maxProof) : PROOF_MS;
   }
 }
