@@ -193,15 +193,13 @@ const NPM_NODE_GYP = [
 ].find((path) => path !== undefined && existsSync(path));
 const OWN_NODE_GYP = join(MODULES, 'node-gyp', 'bin', 'node-gyp.js');
 
-async function nodeGyp(commands, directory, { variables = {}, logFile = LOG, early = false }) {
+async function nodeGyp(commands, directory, { variables = {}, logFile = LOG, early = false, gyp = [] }) {
   const program = !early && existsSync(OWN_NODE_GYP) ? OWN_NODE_GYP : NPM_NODE_GYP;
   const env = gypEnvironment({ ...process.env, ...variables, PATH: systemPath() });
   if (env.npm_config_nodedir === undefined && !commands.includes('build'))
     say(`this host has no headers for Node ${process.version} (Debian: libnode-dev); downloading them`);
-  await run(process.execPath, [program, ...commands, '--release', '--jobs=max', '-C', directory], {
-    env,
-    logFile,
-  });
+  const argv = [program, ...commands, '--release', '--jobs=max', '-C', directory, '--', ...gyp];
+  await run(process.execPath, argv, { env, logFile });
 }
 
 const STANDARD_HEADERS =
@@ -241,11 +239,12 @@ function sqliteLoads() {
   return spawnSync(process.execPath, ['-e', script], { cwd: ROOT, stdio: 'ignore' }).status === 0;
 }
 
-/** True for a binary that was compiled without plain-object-wrap.h, for example by npm, and needs it. */
-const sqliteMayAbort = () =>
-  readFileSync(join(sqliteDirectory(), 'build', 'Release', 'better_sqlite3.node')).includes(
-    'RemoveEnvironmentCleanupHook',
-  );
+/** True for a binary that npm compiled or downloaded: it needs plain-object-wrap.h and lacks it, or is not hardened. */
+function sqliteIsForeign() {
+  const build = join(sqliteDirectory(), 'build');
+  const binary = readFileSync(join(build, 'Release', 'better_sqlite3.node'));
+  return binary.includes('RemoveEnvironmentCleanupHook') || !existsSync(join(build, '.arctic-hardened'));
+}
 
 /** Marks a quick build of SQLite. node-gyp deletes it with the next build. */
 const quickMark = () => join(sqliteDirectory(), 'build', '.arctic-quick');
@@ -287,7 +286,7 @@ const LATER_STEPS = [
     doing: 'compiling SQLite',
     modes: [...WHOLE_BUILD, 'binaries'],
     needed: (mode) =>
-      !sqliteLoads() || sqliteMayAbort() || (!QUICK_SQLITE.includes(mode) && existsSync(quickMark())),
+      !sqliteLoads() || sqliteIsForeign() || (!QUICK_SQLITE.includes(mode) && existsSync(quickMark())),
     async act(mode) {
       const directory = sqliteDirectory();
       if (directory === undefined) throw new Error('npm could not install better-sqlite3');
@@ -300,7 +299,8 @@ const LATER_STEPS = [
       const level = quick ? '-O1' : '';
       const { CFLAGS = '', CXXFLAGS = '' } = process.env;
       const variables = { CFLAGS: `${level} ${CFLAGS}`, CXXFLAGS: `${level} ${CXXFLAGS} -include ${header}` };
-      await nodeGyp(['rebuild'], directory, { variables });
+      await nodeGyp(['rebuild'], directory, { variables, gyp: ['-I', join(NATIVE, 'hardening.gypi')] });
+      writeFileSync(join(directory, 'build', '.arctic-hardened'), '');
       if (quick) writeFileSync(quickMark(), '');
       if (!sqliteLoads())
         throw new Error('better-sqlite3 was built but does not load; remove node_modules and run again');

@@ -1,4 +1,5 @@
 {
+  "includes": ["hardening.gypi"],
   "target_defaults": {
     "defines": ["NAPI_VERSION=8", "_GNU_SOURCE"],
     "cflags": ["-Wall", "-Wextra", "-Werror", "-O2", "-fvisibility=hidden"],

@@ -1,0 +1,13 @@
+# Protections for every build of the add-ons and of SQLite. test/unit/setup/hardening.test.ts reads them from the binaries.
+{
+  "target_defaults": {
+    # Level 3 needs glibc 2.34, and the packages are built for 2.31.
+    "cflags": ["-U_FORTIFY_SOURCE", "-D_FORTIFY_SOURCE=2", "-fstack-protector-strong", "-fstack-clash-protection"],
+    "defines": ["_GLIBCXX_ASSERTIONS"],
+    "ldflags": ["-Wl,-z,relro,-z,now,-z,noexecstack"],
+    "conditions": [
+      ["target_arch == 'x64'", { "cflags": ["-fcf-protection"] }],
+      ["target_arch == 'arm64'", { "cflags": ["-mbranch-protection=standard"] }]
+    ]
+  }
+}
