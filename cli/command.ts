@@ -32,6 +32,8 @@ export interface Command {
    * `files`: it concerns no host, so these flags have no effect.
    */
   readonly actsOn?: 'this host' | 'files';
+  /** It changes the cluster, so it takes `--reason` and ARCTIC_REASON. */
+  readonly changes?: true;
   /** Global flags that it refuses. */
   readonly refuses?: readonly string[];
   /** Never reads the configuration: it works, and starts fast, whatever state that file is in. */

@@ -104,6 +104,7 @@ async function runLine(argv: readonly string[], env: Environment, terminal: Term
       version,
       standalone: command.standalone === true,
       local: command.actsOn !== undefined,
+      reason: command.changes && (await import('./client/reason.ts')).readReason(input, env),
       database: values['db'] === undefined ? undefined : input.text('db'),
       completionScript: async (shell) =>
         (await import('./help/completion-script.ts')).completionScript(shell, GROUPS),

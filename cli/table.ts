@@ -1,4 +1,4 @@
-import type { Group } from './command.ts';
+import type { Command, Flag, Group } from './command.ts';
 import { AGENT, BOOTSTRAP } from './table/agent.ts';
 import { CLUSTER } from './table/cluster.ts';
 import { COMPOSE } from './table/compose.ts';
@@ -16,6 +16,16 @@ import { ROUTES } from './table/routes.ts';
 import { SERVICES } from './table/services.ts';
 import { SETUP } from './table/setup.ts';
 import { USAGE } from './table/usage.ts';
+
+const REASON: Flag = {
+  name: 'reason',
+  type: 'text',
+  value: 'TEXT',
+  summary: 'Why you make the change; it is signed with it (default $ARCTIC_REASON).',
+};
+
+const withReasonFlag = (command: Command): Command =>
+  command.changes ? { ...command, flags: [...(command.flags ?? []), REASON] } : command;
 
 /** Every command there is, in the order help shows them. */
 export const GROUPS: readonly Group[] = [
@@ -49,4 +59,4 @@ export const GROUPS: readonly Group[] = [
   AGENT,
   COMPLETION,
   VERSION,
-];
+].map((group) => ({ ...group, commands: group.commands.map(withReasonFlag) }));

@@ -1,4 +1,5 @@
 import type { Static } from 'typebox';
+import { ChangeExplained } from './catalogue/change.ts';
 import {
   ClusterCreated,
   ClusterInitialised,
@@ -28,6 +29,7 @@ import {
 import { LicenseInstalled, LicenseStateChanged } from './catalogue/license.ts';
 import { ServiceLineTested } from './catalogue/line-test.ts';
 import {
+  AgentConfigured,
   AgentCrashed,
   AgentStarted,
   AgentStopped,
@@ -258,6 +260,18 @@ export const CATALOGUE = {
     'A client secret was replaced; the old one has a grace period.',
   ),
   'credential.revoked': row('config', 1, CredentialRevoked, 'An OAuth2 client was revoked.', 'credential'),
+  'change.explained': row(
+    'config',
+    1,
+    ChangeExplained,
+    "An operator's reason for the rest of the transaction.",
+  ),
+  'change.explained_locally': row(
+    'local',
+    1,
+    ChangeExplained,
+    'The same for a change that a limited member, or a host that has not joined yet, made to itself.',
+  ),
   'credential.used': row(
     'local',
     1,
@@ -278,6 +292,7 @@ export const CATALOGUE = {
     'The license moved to another state on this host.',
   ),
   'agent.started': row('local', 1, AgentStarted, 'The agent started.'),
+  'agent.configured': row('local', 1, AgentConfigured, 'The agent started with other settings than before.'),
   'agent.stopped': row('local', 1, AgentStopped, 'The agent stopped in order.'),
   'agent.crashed': row(
     'local',

@@ -57,6 +57,8 @@ export interface Settings {
   /** The ports that other peers dial: those on which the agent listens, unless a NAT forwards others to them. */
   readonly advertisePorts: AnnouncedPorts;
   readonly tls: TlsFiles | undefined;
+  /** The variables that are set, for the log. A secret must be given as the path of its file. */
+  readonly given: Readonly<Record<string, string>>;
 }
 
 export interface TlsFiles {
@@ -252,5 +254,8 @@ export function readSettings(env: Environment, isHere = true): Settings {
       ...(tunnel_port === tunnelPort ? {} : { inside_tunnel_port: tunnelPort }),
     },
     tls: tlsFiles(env, isHere),
+    given: Object.fromEntries(
+      SETTING_NAMES.flatMap((name) => (env[name] ? [[name, env[name].slice(0, 2_000)]] : [])),
+    ),
   };
 }

@@ -95,6 +95,8 @@ export interface ClientOptions {
   /** Value of `X-Arctic-Peer`. */
   readonly forwardTo: string | undefined;
   readonly version: string;
+  /** Goes with every request that may change something. */
+  readonly reason?: string | undefined;
 }
 
 interface Dependencies {
@@ -376,11 +378,43 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
     return withoutCredentials(failure, why);
   };
 
+  /** The agents that are known to store a reason. One that forwards a request checks its target itself. */
+  const takesReasons = new Set<string>();
+
+  const sendWithReason = async (request: Request, reason: string): Promise<Answer> => {
+    const { base } = request;
+    const [{ requireReasons }, { REASON_HEADER }] = await Promise.all([
+      import('./reason.ts'),
+      import('../../events/explanation.ts'),
+    ]);
+    if (!takesReasons.has(base)) {
+      const read = async (path: string) =>
+        Object(
+          parseBody(await exchange.send({ method: 'GET', base, path, headers: headersOf({}, false) }), base),
+        );
+      // Before its bootstrap an agent has no identity.
+      requireReasons(
+        base,
+        (await read('/v1/cluster/identity')).version ?? (await read('/v1/openapi.json')).info?.version,
+      );
+      takesReasons.add(base);
+    }
+    return exchange.send({
+      ...request,
+      headers: { ...request.headers, [REASON_HEADER]: encodeURIComponent(reason) },
+    });
+  };
+
   /** `Body` is taken on trust: tests check the agent's own answers against the schemas, and the agent checks those of other members. */
   const call = async <Body>(method: Request['method'], path: string, how: CallOptions = {}) => {
     const send = async () => {
       const request = await requestOf(method, path, how);
-      return anywhere((base) => exchange.send({ ...request, base }), method === 'GET');
+      const reason = method === 'GET' ? undefined : options.reason;
+      return anywhere(
+        (base) =>
+          reason ? sendWithReason({ ...request, base }, reason) : exchange.send({ ...request, base }),
+        method === 'GET',
+      );
     };
     let answer = await send();
     if (renewable(answer.status)) answer = await send();

@@ -27,6 +27,8 @@ interface Surroundings {
   readonly standalone: boolean;
   /** No flag, variable or default peer leads the command to another host's agent. */
   readonly local: boolean;
+  /** The operator's reason for the changes of this command. */
+  readonly reason?: string | undefined;
   /** The value of `--db`. */
   readonly database: string | undefined;
   readonly completionScript: Context['completionScript'];
@@ -147,7 +149,7 @@ export async function createContext(input: Input, around: Surroundings): Promise
     );
     const authority = how.authority ?? readAuthority(input, env, warn);
     const client: Client = createClient(
-      { target, config: current, authority, forwardTo: how.forwardTo, version },
+      { target, config: current, authority, forwardTo: how.forwardTo, version, reason: around.reason },
       { exchange, cache, clock, terminal, onSecured },
     );
     clients.push(client);

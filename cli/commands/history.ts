@@ -1,5 +1,6 @@
 import { EXIT } from '../../events/errors.ts';
 import { choiceSuffix } from '../../events/net/route-choice.ts';
+import { reasonSuffix } from '../../events/text/describe.ts';
 import { momentText, utcText } from '../../events/time/moment.ts';
 import type { Answer, ItemOf } from '../answers.ts';
 import type { Run } from '../command.ts';
@@ -35,7 +36,7 @@ function rangeOf(context: Context, input: Input): Range {
 
 /** A period begins and ends when the change takes effect. */
 const endText = (event: ItemOf<History['events']>): string =>
-  `${utcText(event.effective_at ?? event.time)} by ${authorText(event)}${event.effective_at ? ` (made ${utcText(event.time)})` : ''}`;
+  `${utcText(event.effective_at ?? event.time)} by ${authorText(event)}${event.effective_at ? ` (made ${utcText(event.time)})` : ''}${reasonSuffix(event.reason)}`;
 
 function lateLines(
   { late, network }: Pick<History, 'late' | 'network'>,

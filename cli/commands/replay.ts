@@ -129,7 +129,10 @@ export const replay: Run = async (context, input) => {
       notePastEnd(context, question.until, result.to);
       const marks = result.changes.flatMap((change) => [change, ...change.fields].map(({ event }) => event));
       const names = await actorNames(marks, source);
-      await context.output.either(result, () => differences(result, names, context.output.style));
+      await context.output.either(
+        result,
+        () => differences(result, names, context.output.style) + settingsText(result, context.output.style),
+      );
       noteLate(context, result.late, question.effective);
       return EXIT.success;
     }
@@ -204,10 +207,19 @@ function momentText(moment: StateCompared['from']): string {
   return `position ${show(moment, 'position')} (${change})`;
 }
 
+function settingsText({ settings }: StateCompared, style: Style): string {
+  if (settings === undefined) return '';
+  const lines = settings.flatMap(({ name, before, after, event }) => [
+    style.yellow(printable(`  ~ ${name}: ${before ?? 'default'} -> ${after ?? 'default'}`)),
+    style.dim(`      by ${markText(event, new Map())}`),
+  ]);
+  return `\n${style.bold('settings of this host:')}\n${lines.join('\n')}\n`;
+}
+
 function differences(result: StateCompared, names: Names, style: Style): string {
   const changes = result.changes;
   const head = style.dim(`from ${momentText(result.from)}\nto   ${momentText(result.to)}`);
-  if (changes.length === 0) return `${head}\nNo difference.\n`;
+  if (changes.length === 0) return `${head}\nNo difference${result.settings ? ' in the cluster' : ''}.\n`;
   const lines = [head];
   let section = '';
   for (const change of changes) {

@@ -1,5 +1,6 @@
 import type { Static } from 'typebox';
 import { EXIT } from '../../events/errors.ts';
+import { reasonSuffix } from '../../events/text/describe.ts';
 import { isPosition, utcText } from '../../events/time/moment.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { type Incident, incidentsOf, worstFirst } from '../../projections/verdict/incidents.ts';
@@ -224,8 +225,8 @@ function activitySections(activity: Activity, hosts: Hosts, now: number): readon
     {
       title: `Changes ${since}`,
       entries: activity.changes.map(
-        ({ time, actor_name, text, similar, ...remarks }) =>
-          `${short(time)} ${actor_name}: ${text}${similar === 0 ? '' : ` (and ${similar} similar)`}${remarksText(remarks)}`,
+        ({ time, actor_name, text, similar, reason, ...remarks }) =>
+          `${short(time)} ${actor_name}: ${text}${similar === 0 ? '' : ` (and ${similar} similar)`}${remarksText(remarks)}${reasonSuffix(reason)}`,
       ),
       count: activity.change_count,
       atLeast: !activity.all_counted,

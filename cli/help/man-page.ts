@@ -19,6 +19,7 @@ export const ENVIRONMENT: readonly (readonly [string, string])[] = [
   ['ARCTIC_URL', 'Agent to ask; --url wins.'],
   ['ARCTIC_TOKEN', 'Access token; --token wins.'],
   ['ARCTIC_RECOVERY_TOKEN', 'Recovery token; --recovery-token wins.'],
+  ['ARCTIC_REASON', 'Reason for the changes of a command; --reason wins.'],
   ['XDG_CONFIG_HOME', 'Directory of the configuration (default ~/.config).'],
   ['NO_COLOR', 'When set, no colours.'],
 ];

@@ -153,6 +153,7 @@ export const BOOTSTRAP: Group = {
   commands: [
     {
       name: 'bootstrap',
+      changes: true,
       refuses: ['peer'],
       summary: 'Make a fresh agent the first peer of a cluster.',
       description:

@@ -27,6 +27,7 @@ export const CLUSTER: Group = {
     },
     {
       name: 'cluster close',
+      changes: true,
       summary: 'Require an invitation from new hosts.',
       description:
         "A new host then needs a token from 'arctic peers invite', or an operator must add it on a member. " +
@@ -37,6 +38,7 @@ export const CLUSTER: Group = {
     },
     {
       name: 'cluster open',
+      changes: true,
       summary: 'Let any host that has the license join.',
       examples: [{ line: 'arctic cluster open --yes', says: "undo 'cluster close'" }],
       json: { api: 'Admission' },
@@ -51,6 +53,7 @@ export const CLUSTER: Group = {
     },
     {
       name: 'cluster unlock',
+      changes: true,
       summary: 'Break the cluster lock.',
       description:
         'Breaks the cluster lock. Use it only when the holder has stopped. If the holder still runs, its further ' +
@@ -61,6 +64,7 @@ export const CLUSTER: Group = {
     },
     {
       name: 'cluster resume',
+      changes: true,
       summary: 'Let a restored host accept changes without the members that are gone.',
       description:
         "A restored host refuses changes until its members have answered, and 'arctic status' names the silent ones. Use this " +
@@ -71,6 +75,7 @@ export const CLUSTER: Group = {
     },
     {
       name: 'cluster rewind',
+      changes: true,
       summary: "End a fork of this host's own history.",
       description:
         'A host that was changed after its return to a snapshot has two histories. This command drops the changes made since ' +
@@ -89,6 +94,7 @@ export const CLUSTER: Group = {
     },
     {
       name: 'cluster init',
+      changes: true,
       summary: 'Initialise the cluster record.',
       flags: [{ name: 'force', type: 'boolean', summary: 'Initialise it even if it exists.' }],
       examples: [{ line: 'arctic cluster init --force', says: 'initialise it again' }],

@@ -142,6 +142,7 @@ export const COMPOSE: Group = {
     },
     {
       name: 'compose apply',
+      changes: true,
       refuses: ['peer'],
       aliases: ['compose up'],
       summary: 'Make the cluster match a compose file.',
@@ -185,6 +186,7 @@ export const COMPOSE: Group = {
     },
     {
       name: 'compose rollback',
+      changes: true,
       summary: 'Undo the last change, or return to a position of the log.',
       description:
         'Restores earlier services, routes and peer settings. Without --to it undoes the newest change by an ' +

@@ -17,6 +17,7 @@ export const CREDENTIALS: Group = {
     },
     {
       name: 'credentials create',
+      changes: true,
       aliases: ['credentials add'],
       summary: 'Create a credential; its secret is shown once.',
       flags: [
@@ -59,6 +60,7 @@ export const CREDENTIALS: Group = {
     },
     {
       name: 'credentials rename',
+      changes: true,
       summary: 'Name or rename a credential; its past events show the name too.',
       args: [CREDENTIAL, { name: 'NAME', required: true, summary: 'The new name.' }],
       examples: [
@@ -72,6 +74,7 @@ export const CREDENTIALS: Group = {
     },
     {
       name: 'credentials revoke',
+      changes: true,
       aliases: ['credentials delete', 'credentials rm'],
       summary: 'Revoke a credential.',
       args: [CREDENTIAL],
@@ -86,6 +89,7 @@ export const CREDENTIALS: Group = {
     },
     {
       name: 'credentials rotate',
+      changes: true,
       summary: 'Give the shared credential of the cluster a new secret.',
       description:
         'Gives the shared credential of the cluster a new secret, which is shown once. The old secret stays ' +

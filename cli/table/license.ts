@@ -20,6 +20,7 @@ export const LICENSE: Group = {
     },
     {
       name: 'license install',
+      changes: true,
       summary: 'Install a newer license of the same customer.',
       description:
         'Installs a newer license of the same customer. If it allows fewer nodes than the cluster has, the ' +

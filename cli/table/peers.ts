@@ -58,6 +58,7 @@ export const PEERS: Group = {
     },
     {
       name: 'peers add',
+      changes: true,
       summary: 'Handshake with another agent and admit it.',
       description:
         'Makes the agent handshake with another agent and admit it to the cluster. Both must be bootstrapped ' +
@@ -85,6 +86,7 @@ export const PEERS: Group = {
     },
     {
       name: 'peers invite',
+      changes: true,
       summary: 'Create an invitation that lets one host join.',
       description:
         "Prints a token for 'arctic setup --join', or for 'arctic peers add' on a host that is already bootstrapped. The token " +
@@ -112,6 +114,7 @@ export const PEERS: Group = {
     },
     {
       name: 'peers uninvite',
+      changes: true,
       summary: 'Revoke an unused invitation.',
       args: [{ name: 'INVITATION', required: true, summary: "Id from 'arctic peers invitations'." }],
       examples: [
@@ -122,6 +125,7 @@ export const PEERS: Group = {
     },
     {
       name: 'peers update',
+      changes: true,
       summary: 'Change the name, the address, the ports, the uplinks, the role or the API access of a peer.',
       args: [PEER],
       flags: [
@@ -186,6 +190,7 @@ export const PEERS: Group = {
     },
     {
       name: 'peers delete',
+      changes: true,
       aliases: ['peers rm', 'peers remove'],
       summary: 'Remove a peer from the cluster.',
       description:
@@ -198,6 +203,7 @@ export const PEERS: Group = {
     },
     {
       name: 'peers replace',
+      changes: true,
       summary: 'Move the services of an old peer to a new one, and remove the old peer.',
       description:
         'A host that was reinstalled or bootstrapped again is a new peer. This command puts the new peer in ' +
@@ -221,6 +227,7 @@ export const PEERS: Group = {
     },
     {
       name: 'peers remove-self',
+      changes: true,
       summary: 'Remove the queried agent from its cluster.',
       examples: [
         {

@@ -79,6 +79,7 @@ export const ROUTES: Group = {
     },
     {
       name: 'routes add',
+      changes: true,
       aliases: ['routes create'],
       summary: 'Add a route to a service.',
       description:
@@ -110,6 +111,7 @@ export const ROUTES: Group = {
     },
     {
       name: 'routes update',
+      changes: true,
       summary: 'Change a route.',
       description:
         "Changes only the given fields. An empty value removes a CIDR (--source-cidr ''), the ports or the " +
@@ -123,6 +125,7 @@ export const ROUTES: Group = {
     },
     {
       name: 'routes delete',
+      changes: true,
       aliases: ['routes rm', 'routes remove'],
       summary: 'Delete a route.',
       args: [ROUTE],

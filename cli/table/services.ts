@@ -92,6 +92,7 @@ export const SERVICES: Group = {
     },
     {
       name: 'services create',
+      changes: true,
       aliases: ['services add'],
       summary: 'Create a service.',
       description:
@@ -114,6 +115,7 @@ export const SERVICES: Group = {
     },
     {
       name: 'services update',
+      changes: true,
       summary: 'Change settings of a service.',
       description:
         "Changes only the given settings. '--no-NAME' switches a boolean off, and an empty value removes an " +
@@ -131,6 +133,7 @@ export const SERVICES: Group = {
     },
     {
       name: 'services reverse',
+      changes: true,
       summary: 'Make the service for the other direction.',
       description:
         'A service carries the traffic that its clients begin. The reverse service carries the traffic that the ' +
@@ -243,6 +246,7 @@ export const SERVICES: Group = {
     },
     {
       name: 'services delete',
+      changes: true,
       aliases: ['services rm', 'services remove'],
       summary: 'Delete a service and its routes.',
       description:

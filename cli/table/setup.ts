@@ -6,6 +6,7 @@ export const SETUP: Group = {
   commands: [
     {
       name: 'setup',
+      changes: true,
       actsOn: 'this host',
       summary: 'Set up this host as a peer, step by step.',
       description:

@@ -1,6 +1,7 @@
 /** The lines that `status`, `which`, `history` and `drift` share. */
 
 import { choiceSuffix } from '../../events/net/route-choice.ts';
+import { reasonSuffix } from '../../events/text/describe.ts';
 import { type LateChanges, lateLines } from '../../events/text/late-text.ts';
 import { utcText } from '../../events/time/moment.ts';
 import { lengthText } from '../../events/time/period.ts';
@@ -26,7 +27,7 @@ export const authorText = ({ actor, actor_name, origin_name }: LifeEvent): strin
   `${actor_name} on ${origin_name}${actor.address === null ? '' : `, from ${actor.address}`}`;
 
 export const lifeLine = (event: LifeEvent): string =>
-  `${utcText(event.time)}  ${event.text} (by ${authorText(event)})${remarksText(event)}`;
+  `${utcText(event.time)}  ${event.text} (by ${authorText(event)})${remarksText(event)}${reasonSuffix(event.reason)}`;
 
 /** The section on changes whose two times lie on different sides of an asked time. */
 export const lateSection = (

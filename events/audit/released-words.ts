@@ -20,6 +20,16 @@ const RELEASED = new Set(
   flapping.ended recovery.used`.split(/\s+/),
 );
 
+/**
+ * Every log may have these types, and the verifier of 1.7 expects its own words for them. An annotated report therefore has
+ * today's sentence as a remark behind those words.
+ */
+export const UNKNOWN_TO_1_7: ReadonlySet<string> = new Set([
+  'change.explained',
+  'change.explained_locally',
+  'agent.configured',
+]);
+
 export function narrateAsReleased(event: AnyEvent, change: FieldChange, nameOf: NameOf): string {
   if (!RELEASED.has(event.type)) return describeUnknown(event, nameOf);
   if (event.type !== 'flapping.summarised' || event.version > 1) return narrate(event, change, nameOf);

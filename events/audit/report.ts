@@ -1,5 +1,8 @@
 /** The export for people: a CSV with one row per event, in words. A full export confirms it (report-check.ts). */
+
 import type { Position } from '../brand.ts';
+import type { AnyEvent } from '../envelope.ts';
+import { isExplanation, reasonIn } from '../explanation.ts';
 import type { Work } from '../slices.ts';
 import type { NameOf } from '../text/describe.ts';
 import { narrate } from '../text/narration.ts';
@@ -8,10 +11,11 @@ import { lapseText, lengthText, type Period } from '../time/period.ts';
 import type { AuditOptions, AuditSource } from './contract.ts';
 import { createExtent, unheardText } from './extent.ts';
 import { type ChangeReader, type EventBody, filterWords } from './format.ts';
-import { narrateAsReleased } from './released-words.ts';
+import { narrateAsReleased, UNKNOWN_TO_1_7 } from './released-words.ts';
 import {
   cellsOf,
   eventRow,
+  isRefusal,
   NAMING_TYPES,
   REPORT_HEAD,
   ReportNames,
@@ -45,6 +49,7 @@ export function* exportReport(
   changes.exclude(log.forks(head));
   for (const page of log.pages({ types: NAMING_TYPES, until: head }))
     for (const event of page) names.foresee(event);
+  let explanation: Parameters<typeof reasonIn>[0];
   yield REPORT_HEAD;
   for (const page of log.rows({ until: head })) {
     let piece = '';
@@ -53,12 +58,23 @@ export function* exportReport(
       const body = JSON.parse(text) as EventBody;
       const change = changes.take(body);
       names.follow(body, change);
+      const event = { ...body, position } as AnyEvent;
+      if (isExplanation(event) && event.version === 1 && !isRefusal(change)) explanation = event;
       if (!extent.take(stored, body).wanted) continue;
-      const words = wordsOf(body, change, nameOf, annotator === undefined ? narrateAsReleased : narrate);
+      const isNew = UNKNOWN_TO_1_7.has(body.type);
+      const words = wordsOf(
+        body,
+        change,
+        nameOf,
+        annotator === undefined || isNew ? narrateAsReleased : narrate,
+      );
+      const reason = annotator && reasonIn(explanation, event);
       const row = eventRow({ body, recordedAtMs, hash }, words, nameOf);
       const remarks = [
+        ...(annotator && isNew ? [narrate(event, change, nameOf)] : []),
         ...(annotator && extent.isLate(body) ? [`arrived late, ${utcText(recordedAtMs)}`] : []),
         ...(annotator?.conflictsOf(body, position as Position, nameOf) ?? []),
+        ...(reason === undefined ? [] : [`reason: ${reason}`]),
       ];
       piece +=
         remarks.length === 0

@@ -19,6 +19,17 @@ export const AgentStarted = Type.Object(
   },
   strict,
 );
+/** The variables that are set, by name. */
+const Settings = Type.Record(
+  Type.String({ pattern: '^[A-Z][A-Z0-9_]*$' }),
+  Type.String({ maxLength: 2_000 }),
+  strict,
+);
+/** Follows `agent.started` in its transaction. `previous` is null in the first such event of a log. */
+export const AgentConfigured = Type.Object(
+  { settings: Settings, previous: Type.Union([Settings, Type.Null()]) },
+  strict,
+);
 export const AgentStopped = Type.Object({ reason: Reason }, strict);
 /** Follows `agent.started` in its transaction. */
 export const AgentCrashed = Type.Object({ last_alive_at: TimestampField }, strict);

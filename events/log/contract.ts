@@ -75,6 +75,8 @@ export interface Cut {
   readonly seq: number;
   /** Values of `meta` that change with it. */
   readonly meta: Readonly<Record<string, string>>;
+  /** The operator's reason. */
+  readonly reason?: string;
 }
 
 export interface PageOptions {

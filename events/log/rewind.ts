@@ -1,6 +1,8 @@
 /** Makes the log that continues after a fork was given up. The present log stays as it is. */
+
 import type { PeerId, Position } from '../brand.ts';
 import { ArcticError } from '../errors.ts';
+import { withReason } from '../explanation.ts';
 import { createIds, newCorrelationId } from '../ids.ts';
 import { atOnce } from '../slices.ts';
 import { isoTime } from '../time/hlc.ts';
@@ -66,7 +68,12 @@ export function writeRewound(from: string, to: string, cut: Cut, deps: LogDeps):
     const log = openLog({ path: to, origin: present.origin }, deps);
     try {
       const backup_created_at = isoTime(present.recordedAt(first.position) ?? deps.clock.now());
-      log.append([{ type: 'log.restored', entity: log.origin, data: { backup_created_at, position } }], {
+      const restored = {
+        type: 'log.restored',
+        entity: log.origin,
+        data: { backup_created_at, position },
+      } as const;
+      log.append(withReason([restored], cut.reason, 'local'), {
         actor: { kind: 'system', id: null, address: null },
         correlationId: newCorrelationId(createIds(deps)),
       });

@@ -46,6 +46,10 @@ function settingText(key: string, value: unknown, name: (id: string) => string):
 /** Said of an event that the role of its origin does not allow. */
 export const REFUSED = 'refused: its host is a limited member';
 
+/** Ends a line about a change. The operator's words come last, so they cannot pass for a remark of the agent. */
+export const reasonSuffix = (reason: string | undefined): string =>
+  reason === undefined ? '' : ` -- reason: ${reason}`;
+
 const time = (ms: number): string => new Date(ms).toISOString();
 const count = (n: number, what: string): string => `${n} ${what}${n === 1 ? '' : 's'}`;
 const short = (digest: string): string => digest.slice(0, 12);
@@ -87,6 +91,18 @@ const ended: Sentence<'condition.ended' | 'drift.traffic_ended'> = (
 ) =>
   `${traffic ? `service ${name(entity)}: ${code}` : `${code}${subject === null ? '' : ` of ${subject}`}`} ended at ${utcText(until)}` +
   `${times === 1 ? '' : `, after ${times} times`}${traffic ? ` (${measureText(traffic)})` : ''}`;
+
+const explained = ({ reason, events }: EventData['change.explained']): string =>
+  `reason for the next ${events === 1 ? 'event' : `${events} events`}: ${reason}`;
+
+const configured: Sentence<'agent.configured'> = ({ settings: now, previous }, _, name) =>
+  previous === null
+    ? `agent settings recorded: ${settings(now, name)}`
+    : `agent settings changed: ${Object.keys({ ...previous, ...now })
+        .filter((key) => previous[key] !== now[key])
+        .sort()
+        .map((key) => `${key} from ${previous[key] ?? 'its default'} to ${now[key] ?? 'its default'}`)
+        .join(', ')}`;
 
 const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'cluster.created': (d) => `cluster ${d.name ?? d.cluster_id} created for ${d.customer_id}`,
@@ -159,6 +175,8 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'credential.rotated': (d, entity, name) =>
     `secret of ${name(entity)} rotated; the previous one is accepted until ${time(d.previous_valid_until_ms)}`,
   'credential.revoked': (_, entity, name) => `credential ${name(entity)} revoked`,
+  'change.explained': explained,
+  'change.explained_locally': explained,
   'credential.used': (d, _, name) => `credential ${name(d.client_id)} used`,
   'credential.refused': (d, entity, name) =>
     `${d.method} ${d.path.split('/').map(name).join('/')} by ${name(entity)} refused: ${d.code}${lastOf(d.attempts)}`,
@@ -166,6 +184,7 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
     `sign-in as ${name(entity)} failed: ${d.reason}${lastOf(d.attempts)}`,
   'license.state_changed': (d) => `license ${d.license_id} went from ${d.from ?? 'none'} to ${d.to}`,
   'agent.started': (d) => `agent ${d.version} started on Linux ${d.kernel}, Node ${d.node}`,
+  'agent.configured': configured,
   'agent.stopped': (d) => `agent stopped: ${d.reason}`,
   'agent.crashed': (d) =>
     `the previous run of the agent ended uncleanly; last known alive at ${d.last_alive_at}`,

@@ -3,6 +3,7 @@
 import ipaddr from 'ipaddr.js';
 import type { Cidr, Position, RouteKey, ServiceId } from '../../events/brand.ts';
 import type { AnyEvent, StoredEvent } from '../../events/envelope.ts';
+import { reasonOf } from '../../events/explanation.ts';
 import { isChecked, typeOf } from '../../events/gate/gate.ts';
 import type { LogReader, ReadFilter } from '../../events/log/contract.ts';
 import { ADDS_ROUTE } from '../../events/log/outline.ts';
@@ -41,7 +42,8 @@ import { crashesAsExit } from './service-ends.ts';
 
 export type History = RemarkedLog & Pick<LogReader, 'head' | 'read' | 'stored' | 'claims'>;
 
-export type LifeEvent = EventSummary & StoryRemarks & { readonly origin_name: string };
+export type LifeEvent = EventSummary &
+  StoryRemarks & { readonly origin_name: string; readonly reason?: string };
 
 /** A route with the path that it opens, by names. */
 export interface RoutePath extends Partial<Choice<string>> {
@@ -113,6 +115,7 @@ export function lifeEvent(
     actor_name: actorName(event.actor, nameOf),
     origin_name: nameOf(event.origin) ?? event.origin,
     text: tellEvent(event, nameOf, change),
+    ...reasonOf(log, event),
   };
 }
 

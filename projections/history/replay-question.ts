@@ -1,5 +1,6 @@
 /** The answers of `replay`, for an agent and for a copied log: a state or a difference, with the late changes that bear on it. */
 
+import type { LogReader } from '../../events/log/contract.ts';
 import { inSlices } from '../../events/slices.ts';
 import type { NameOf } from '../../events/text/describe.ts';
 import type { LateChanges } from '../../events/text/late-text.ts';
@@ -7,10 +8,11 @@ import { tellLate } from '../../events/time/late-changes.ts';
 import type { Moment } from '../../events/time/moment.ts';
 import { type Basis, endOf, lateIn, type TimedLog, upTo } from '../../events/time/two-times.ts';
 import { compareMoments } from './difference.ts';
+import { positionOf, settingsAt, settingsBetween } from './host-settings.ts';
 import type { EventSource } from './past.ts';
 import { type ProjectionName, replay } from './replay.ts';
 
-export interface PastSource<Log = TimedLog> {
+export interface PastSource<Log = TimedLog & Pick<LogReader, 'pages'>> {
   readonly log: Log;
   /** The same log, with its waypoints if it has any. */
   readonly history: EventSource;
@@ -49,15 +51,18 @@ export async function stateAt(source: PastSource, question: Question) {
   const { log, history } = source;
   const { until, basis, projection } = question;
   const state = await replay(history, log.origin, until && upTo(log, until, basis), projection);
-  return { ...state, ...(await lateFor(source, undefined, question)) };
+  const settings = projection ? undefined : settingsAt(log, positionOf(log, until))?.data.settings;
+  return { ...state, ...(settings && { settings }), ...(await lateFor(source, undefined, question)) };
 }
 
 export async function differenceAt(source: PastSource, from: Moment | undefined, question: Question) {
   const { log, history } = source;
   const { until, basis, projection } = question;
   const moments = { from: from && upTo(log, from, basis), to: until && upTo(log, until, basis), projection };
+  const settings = projection ? [] : settingsBetween(log, from, until);
   return {
     ...(await compareMoments(history, log.origin, moments)),
+    ...(settings.length > 0 && { settings }),
     ...(await lateFor(source, from, question)),
   };
 }

@@ -94,7 +94,7 @@ async function assemble(
     run.stop(reason);
   };
   await undo.start('damper', damper);
-  run.start({ version, node: process.version, kernel: release() });
+  run.start({ version, node: process.version, kernel: release() }, settings.given);
   try {
     const { port } = await undo.start('API', api);
     decisions.watchLicense();

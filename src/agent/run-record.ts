@@ -1,11 +1,14 @@
 /** Records the start and the end of a run. A small file holds the last moment alive, so that the next start can date a crash. */
+
 import { closeSync, constants, openSync, readFileSync, writeSync } from 'node:fs';
+import { isDeepStrictEqual } from 'node:util';
 import type { EventData } from '../../events/catalogue.ts';
 import type { Clock } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import type { LogReader } from '../../events/log/contract.ts';
 import { isRunning, lastBoundary, lastSignOfLife, type RunLog } from '../../events/time/gaps.ts';
 import { isoTime } from '../../events/time/hlc.ts';
+import { settingsAt } from '../../projections/history/host-settings.ts';
 
 /** A crash is dated at most this much too early. The file is never synced, so the kernel batches its writes. */
 const MARK_EVERY_MS = 10_000;
@@ -14,7 +17,7 @@ const DIGITS = 16;
 
 export interface RunRecordDeps {
   readonly clock: Pick<Clock, 'now' | 'after'>;
-  readonly log: RunLog & Pick<LogReader, 'origin'>;
+  readonly log: RunLog & Pick<LogReader, 'origin' | 'pages'>;
   readonly record: (events: readonly AnyNewEvent[]) => void;
   /** False while events wait in memory. A crash would lose them, so that time must count as unknown. */
   readonly isRecorded: () => boolean;
@@ -58,12 +61,17 @@ export function createRunRecord(path: string, { clock, log, record, isRecorded, 
   }
 
   return {
-    start(data: EventData['agent.started']): void {
+    /** @param settings the variables that are set. None of them holds a secret. */
+    start(data: EventData['agent.started'], settings: Readonly<Record<string, string>> = {}): void {
       const crash: AnyNewEvent[] = isRunning(lastBoundary(log, log.head))
         ? [{ type: 'agent.crashed', entity, data: { last_alive_at: isoTime(lastAlive()) } }]
         : [];
+      const previous = settingsAt(log)?.data.settings ?? null;
+      const configured: AnyNewEvent[] = isDeepStrictEqual(settings, previous ?? {})
+        ? []
+        : [{ type: 'agent.configured', entity, data: { settings, previous } }];
       // The start comes first: `positionAt` compares its time with that of the event before it.
-      record([{ type: 'agent.started', entity, data }, ...crash]);
+      record([{ type: 'agent.started', entity, data }, ...crash, ...configured]);
       mark();
     },
 

@@ -19,7 +19,7 @@ import type { Scope } from '../commands/scopes.ts';
 import type { Tokens } from '../identity/tokens.ts';
 import type { CredentialUse } from './auth/credential-use.ts';
 import type { Refusals } from './auth/refusals.ts';
-import { expectedOf, fenceOf, idempotencyOf } from './http/preconditions.ts';
+import { expectedOf, fenceOf, givenReason, idempotencyOf } from './http/preconditions.ts';
 import type { HeldBytes } from './limits/held-bytes.ts';
 import type { ApiDeps, ApiOptions } from './ports.ts';
 
@@ -93,6 +93,7 @@ export function* readingCommand(request: FastifyRequest, entity?: string, parts 
     expected: expectedOf(request, entity, parts),
     fence: fenceOf(request),
     site: request.caller.site,
+    reason: givenReason(request),
   };
 }
 

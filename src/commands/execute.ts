@@ -2,12 +2,14 @@ import type { ClientId, PeerId, RouteKey, ServiceId } from '../../events/brand.t
 import type { Clock, Random } from '../../events/clock.ts';
 import type { Actor, AnyEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
+import { isExplanation } from '../../events/explanation.ts';
 import type { Ids } from '../../events/ids.ts';
 import type { Log } from '../../events/log/contract.ts';
 import { atOnce, calling, type Work } from '../../events/slices.ts';
 import type { Views } from '../../projections/views.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { revokedCredential } from './gate.ts';
+import { explained } from './reason.ts';
 import { requireOwnFacts, requiringSiteRights } from './site-rights.ts';
 
 /** Who asks, and under which conditions. */
@@ -25,6 +27,8 @@ export interface CommandRequest {
   /** Number of the cluster lock the caller holds. */
   readonly fence?: number | undefined;
   readonly site?: Site | undefined;
+  /** The operator's reason, which is signed with the change. */
+  readonly reason?: string | undefined;
 }
 
 /** The limited member that asks. */
@@ -35,7 +39,7 @@ export interface Site {
 }
 
 export interface Executed<Result> {
-  /** What was appended; empty when the command asked for what is already so. */
+  /** What was appended, without its reason; empty when the command asked for what is already so. */
   readonly events: readonly AnyEvent[];
   /** What the decision says; undefined when an earlier request with the same idempotency key did it all. */
   readonly result: Result | undefined;
@@ -72,7 +76,7 @@ export function createExecutor(deps: {
     if (credential?.revoked) throw revokedCredential(views, localPeer, credential.client_id);
     try {
       const earlier = yield* recalling(log, request);
-      if (earlier !== undefined) return { events: earlier, result: undefined };
+      if (earlier !== undefined) return { events: withoutReason(earlier), result: undefined };
       // Asked before the decision too: a command that changes nothing must still fail on a stale version.
       const expectedVersion = expected && {
         entity: expected.entity,
@@ -84,17 +88,18 @@ export function createExecutor(deps: {
       const { events, result } = yield* decide(views, context);
       if (events.length === 0) return { events: [], result };
       requireOwnFacts(views, localPeer, events);
+      const transaction = explained(views, localPeer, events, request.reason);
       if (site !== undefined) {
         yield* requiringSiteRights(views, site.id, events);
-        site.spend(events.length);
+        site.spend(transaction.length);
       }
-      const appended = yield* log.appending(events, {
+      const appended = yield* log.appending(transaction, {
         actor,
         correlationId,
         ...(idempotencyKey === undefined ? {} : { idempotencyKey }),
         ...(expectedVersion === undefined ? {} : { expectedVersion }),
       });
-      return { events: appended, result };
+      return { events: withoutReason(appended), result };
     } catch (error) {
       throw isDatabaseError(error) ? unavailable(error) : error;
     }
@@ -107,6 +112,9 @@ export function createExecutor(deps: {
     executeInSlices: (request, decide) => log.writes.run(executing(request, decide), 'last'),
   };
 }
+
+const withoutReason = (events: readonly AnyEvent[]): readonly AnyEvent[] =>
+  events[0] !== undefined && isExplanation(events[0]) ? events.slice(1) : events;
 
 function* recalling(log: Log, { idempotencyKey, formerKey, exclusivePrefix }: CommandRequest) {
   if (idempotencyKey === undefined) return undefined;

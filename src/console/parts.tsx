@@ -37,10 +37,15 @@ export const NeedsScope = ({ scope }: { readonly scope: string }) => (
   <Empty>This needs a credential with the scope {scope}.</Empty>
 );
 
-export const Author = ({ by }: { readonly by: Pick<LogEvent, 'actor' | 'address' | 'host'> }) => (
+export const Author = ({ by }: { readonly by: Pick<LogEvent, 'actor' | 'address' | 'host' | 'reason'> }) => (
   <span class="author">
     <b>{by.actor}</b>
     {by.address && ` from ${by.address}`} on {by.host}
+    {by.reason && (
+      <q class="reason" dir="auto">
+        {by.reason}
+      </q>
+    )}
   </span>
 );
 

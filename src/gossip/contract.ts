@@ -5,6 +5,13 @@ import type { DataEndpoint, DataPort } from '../../events/net/data-ports.ts';
 import type { PeerReason, PeerReasonCode } from '../../events/reasons/peer.ts';
 import type { AdmissionTerms } from '../commands/contract.ts';
 
+/** The author of an operator's request, and the reason that it gives. */
+interface Author {
+  readonly actor: Actor;
+  readonly correlationId: string;
+  readonly reason?: string | undefined;
+}
+
 /** What the API, the agent and the engines see of the peer-to-peer side. */
 export interface Gossip {
   start(): Promise<void>;
@@ -16,30 +23,23 @@ export interface Gossip {
   addPeer(
     address: string,
     name: string | undefined,
-    context: { readonly actor: Actor; readonly correlationId: string },
+    context: Author,
     invitation?: string,
     approved?: string,
     terms?: AdmissionTerms,
   ): Promise<PeerId>;
   /** The same handshake and the same failures, but neither side admits the other. */
-  previewPeer(
-    address: string,
-    context: { readonly actor: Actor; readonly correlationId: string },
-    invitation?: string,
-  ): Promise<MergePreview>;
+  previewPeer(address: string, context: Author, invitation?: string): Promise<MergePreview>;
   /**
    * Lets a restored host accept changes without hearing from a member. False: it was not waiting.
    * @throws ArcticError while a member holds newer events of this host, or has not been tried yet
    */
-  resume(context: { readonly actor: Actor; readonly correlationId: string }): boolean;
+  resume(context: Author): boolean;
   /**
    * Ends a fork of this host's own history. `host`: the agent starts again without its own version. `members`: they drop theirs.
    * @throws ArcticError when a full member has published the fork
    */
-  rewind(
-    who: 'host' | 'members',
-    context: { readonly actor: Actor; readonly correlationId: string },
-  ): Rewound;
+  rewind(who: 'host' | 'members', context: Author): Rewound;
   /** One round with everybody, now: handshakes that are due, digests, pulls. Resolves when done or after `timeoutMs`. */
   sync(timeoutMs?: number): Promise<void>;
   clones(): CloneReport;

@@ -4,10 +4,12 @@ import { ArcticError } from '../../../events/errors.ts';
 import { authorityOf, schemeOf } from '../../../events/net/endpoint.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import type { PeerView } from '../../../projections/views.ts';
+import { requireFeature } from '../../commands/features.ts';
 import type { Way } from '../../gossip/contract.ts';
 import { networkOf } from '../../identity/network.ts';
 import type { ApiContext } from '../context.ts';
 import { clientGone } from '../http/client-gone.ts';
+import { givenReason } from '../http/preconditions.ts';
 import { PROXY_HEADERS } from '../http/proxy.ts';
 import type { Holding } from '../limits/held-bytes.ts';
 import { operationOf } from '../schemas/operations.ts';
@@ -73,6 +75,7 @@ export async function forwardTo(
   address: string,
   { proof = proofFor(context, peer, request), answered }: Forwarding = {},
 ): Promise<FastifyReply> {
+  if (request.method !== 'GET' && givenReason(request) !== undefined) requireFeature([peer], 'reasons');
   // Whether a recovery token or a client's secret is right only the other member can tell.
   const holding =
     request.caller.kind === 'anonymous'

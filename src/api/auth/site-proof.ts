@@ -2,8 +2,10 @@
  * The hop of a limited member's request is its only credential, and covers neither the body nor the headers that change the meaning.
  * From 1.8 on the member signs those in `X-Arctic-Site-Proof: <SHA-256 of the body> <signature>`, which an older agent ignores.
  */
+
 import { hash } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
+import { REASON_HEADER } from '../../../events/explanation.ts';
 import { publicKeyObject, verify } from '../../../events/proof/ed25519.ts';
 import type { Identity } from '../../identity/contract.ts';
 import { HOP_HEADER } from './hop.ts';
@@ -11,7 +13,15 @@ import { HOP_HEADER } from './hop.ts';
 export const PROOF_HEADER = 'x-arctic-site-proof';
 /** The credential that the site has checked. */
 export const CLIENT_HEADER = 'x-arctic-site-client';
-const COVERED = [HOP_HEADER, CLIENT_HEADER, 'idempotency-key', 'if-match', 'if-none-match', 'x-arctic-fence'];
+const COVERED = [
+  HOP_HEADER,
+  CLIENT_HEADER,
+  'idempotency-key',
+  'if-match',
+  'if-none-match',
+  'x-arctic-fence',
+  REASON_HEADER,
+];
 
 export const digestOfBody = (body: string | Buffer): string => hash('sha256', body, 'base64url');
 

@@ -13,6 +13,7 @@ import type { PeerView } from '../../../projections/views.ts';
 import { limitedRefusal } from '../../commands/gate.ts';
 import { requirePeer } from '../../commands/peers.ts';
 import type { ApiContext, Caller } from '../context.ts';
+import { givenReason } from '../http/preconditions.ts';
 import { createRateLimit } from '../limits/rate-limit.ts';
 import type { Access } from '../schemas/operation.ts';
 import { forwardTo } from './forward.ts';
@@ -39,9 +40,13 @@ const unsigned = (why: string) =>
     `the request of a limited member ${why}. Nothing was changed; send it again.`,
   );
 
-/** The oldest that answers, so that two requests do not race. */
-function decidingMember({ views, peerSide, identity }: ApiContext): PeerView {
-  const candidates = fullMembers(views).map((peer) => ({ peer, seen: peerSide.observed(peer.id) }));
+/** The oldest that answers, so that two requests do not race. A reason needs one that stores it. */
+function decidingMember({ views, peerSide, identity }: ApiContext, request: FastifyRequest): PeerView {
+  const all = fullMembers(views).map((peer) => ({ peer, seen: peerSide.observed(peer.id) }));
+  const newer = all.filter(
+    ({ peer, seen }) => seen.state !== 'unreachable' && supports(peer.agent_version, 'reasons'),
+  );
+  const candidates = newer.length > 0 && givenReason(request) !== undefined ? newer : all;
   const chosen =
     candidates.find(({ seen }) => seen.state === 'active' && seen.reached_by !== 'member') ??
     candidates.find(({ seen }) => seen.state !== 'unreachable');
@@ -58,7 +63,7 @@ export function askFullMember(
   context: ApiContext,
   request: FastifyRequest,
   reply: FastifyReply,
-  peer = decidingMember(context),
+  peer = decidingMember(context, request),
 ): Promise<FastifyReply> {
   const { clientId, address } = request.caller;
   return forwardTo(context, peer, request, reply, address, {

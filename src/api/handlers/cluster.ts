@@ -80,15 +80,16 @@ export function clusterEndpoints(app: App, context: ApiContext): void {
   });
 
   app.post('/v1/cluster/resume', (request) => {
-    const { actor, correlationId } = commandOf(request);
-    return { resumed: context.peerSide.resume({ actor, correlationId }) };
+    const { actor, correlationId, reason } = commandOf(request);
+    return { resumed: context.peerSide.resume({ actor, correlationId, reason }) };
   });
 
   app.post('/v1/cluster/rewind', { preValidation: emptyBody, schema: { body: RewindBody } }, (request) => {
-    const { actor, correlationId } = commandOf(request);
+    const { actor, correlationId, reason } = commandOf(request);
     const rewound = context.peerSide.rewind(request.body.members ? 'members' : 'host', {
       actor,
       correlationId,
+      reason,
     });
     const from = rewound.aside === null ? null : rewound.from_seq;
     const dropped = from === null ? [] : log.chain(identity.peerId, 'config', from, MAX_DROPPED);

@@ -106,7 +106,11 @@ export function peerEndpoints(app: App, context: ApiContext): void {
   app.post('/v1/peers', { schema: { body: AddPeerBody } }, async (request, reply) => {
     const { address, invitation_secret, approved, replaces } = request.body;
     const command = commandOf(request);
-    const by = { actor: actorOf(request.caller), correlationId: command.correlationId };
+    const by = {
+      actor: actorOf(request.caller),
+      correlationId: command.correlationId,
+      reason: command.reason,
+    };
     const old = replaces === undefined ? undefined : views.peers.get(replaces as PeerId);
     const name = request.body.name ?? (old?.address === address ? old.name : undefined);
     const id = await invite(command, request.caller, request.body, (terms) =>

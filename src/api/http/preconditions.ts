@@ -1,6 +1,8 @@
-/** The headers by which a client makes a change conditional or repeatable. */
+/** The headers by which a client makes a change conditional or repeatable, or explains it. */
+
 import { createHash, type Hash } from 'node:crypto';
 import type { FastifyRequest } from 'fastify';
+import { decodeReason, REASON_HEADER } from '../../../events/explanation.ts';
 import { isPause, type Work } from '../../../events/slices.ts';
 import type { CommandRequest } from '../../commands/execute.ts';
 import { badHeader } from './refusal.ts';
@@ -77,4 +79,10 @@ export function fenceOf({ headers }: FastifyRequest): number | undefined {
   if (typeof header !== 'string' || !/^[1-9]\d{0,14}$/.test(header))
     throw badHeader('X-Arctic-Fence', 'must be the fence number of the lock');
   return Number(header);
+}
+
+export function givenReason({ headers }: FastifyRequest): string | undefined {
+  const checked = decodeReason(String(headers[REASON_HEADER] ?? ''));
+  if ('fault' in checked) throw badHeader('X-Arctic-Reason', checked.fault);
+  return checked.reason;
 }

@@ -42,6 +42,12 @@ export const REQUEST_HEADERS: Readonly<Record<string, RequestHeader>> = {
     example: '7',
     takenBy: changes,
   },
+  'X-Arctic-Reason': {
+    description:
+      'The reason for the change, which is signed with it: up to 500 characters of UTF-8, percent-encoded. An agent before 1.8 ignores it.',
+    example: 'CHG-4711%20new%20printer%20network',
+    takenBy: changes,
+  },
   'Last-Event-ID': {
     description: 'Resumes an event stream after this position.',
     example: '4711',

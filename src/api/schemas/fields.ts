@@ -41,3 +41,7 @@ export const Reach = Nullable(ReachField, {
   description:
     "The networks to which a limited member's operator may route. Null for a full member; in a request, null changes nothing.",
 });
+
+export const Reason = Type.Optional(
+  Type.String({ description: 'The reason that the author gave for the change.' }),
+);

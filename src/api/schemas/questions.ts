@@ -5,7 +5,7 @@ import { ProtocolField } from '../../../events/catalogue/route.ts';
 import { ClusterStatus } from './cluster.ts';
 import { RepairedFields } from './drift.ts';
 import { EffectiveAt, LateChanges, ListedEvent, OriginName, Summary } from './events.ts';
-import { CidrText, Nullable, Priority, RouteNumber, strict, Time } from './fields.ts';
+import { CidrText, Nullable, Priority, Reason, RouteNumber, strict, Time } from './fields.ts';
 import { Incidents } from './incidents.ts';
 import { HistoryPeriods, Period } from './periods.ts';
 import { ChoiceFields } from './routes.ts';
@@ -45,6 +45,7 @@ const LifeEvent = Type.Object(
   {
     ...Summary.properties,
     origin_name: OriginName,
+    reason: Reason,
     effective_at: EffectiveAt,
     lost: Type.Optional(ListedEvent.properties.lost),
     overridden: Type.Optional(ListedEvent.properties.overridden),

@@ -34,6 +34,11 @@ export const Replayed = Type.Object(
     events: Type.Integer({ minimum: 0 }),
     digest: Type.String(),
     state: Type.Record(Type.String(), Type.Unknown()),
+    settings: Type.Optional(
+      Type.Record(Type.String(), Type.String(), {
+        description: "The variables that were set for this host's agent.",
+      }),
+    ),
     late: Type.Optional(LateChanges),
   },
   strict,
@@ -45,6 +50,20 @@ export const StateCompared = Type.Object(
     from: MomentSummary,
     to: MomentSummary,
     late: Type.Optional(LateChanges),
+    settings: Type.Optional(
+      Type.Array(
+        Type.Object(
+          {
+            name: Type.String(),
+            before: Nullable(Type.String()),
+            after: Nullable(Type.String()),
+            event: Mark,
+          },
+          strict,
+        ),
+        { description: "The settings of this host's agent that differ. Null is the default." },
+      ),
+    ),
     changes: Type.Array(
       Type.Object(
         {

@@ -1,7 +1,7 @@
 import { Type } from 'typebox';
 import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { LateChanges } from './events.ts';
-import { listOf, Nullable, strict, Time } from './fields.ts';
+import { listOf, Nullable, Reason, strict, Time } from './fields.ts';
 import { UplinkHealth } from './paths.ts';
 import { ChoiceFields, Route } from './routes.ts';
 import { Verdict } from './verdict.ts';
@@ -32,6 +32,7 @@ const Author = Type.Object(
     }),
     address: Nullable(Type.String({ description: 'Source address of the request.' })),
     host: Type.String({ description: 'The peer that wrote the event.' }),
+    reason: Reason,
   },
   strict,
 );

@@ -5,10 +5,11 @@ import { spreadsheetRow } from '../../../events/audit/report-rows.ts';
 import type { Position } from '../../../events/brand.ts';
 import { CATALOGUE } from '../../../events/catalogue.ts';
 import type { Entry, StoredEvent } from '../../../events/envelope.ts';
+import { reasonOf } from '../../../events/explanation.ts';
 import { isChecked } from '../../../events/gate/gate.ts';
 import type { LogReader, ReadFilter } from '../../../events/log/contract.ts';
 import { inSlices, nextSlice, type Work } from '../../../events/slices.ts';
-import { REFUSED } from '../../../events/text/describe.ts';
+import { REFUSED, reasonSuffix } from '../../../events/text/describe.ts';
 import { tellEvent } from '../../../events/text/narration.ts';
 import { happenedAt } from '../../../events/time/event-time.ts';
 import { isoTime } from '../../../events/time/hlc.ts';
@@ -79,6 +80,7 @@ function rowOf(log: LogReader, reader: Reader, stored: StoredEvent): Row {
   return {
     ...reader.authorOf({ ...event, time: isoTime(happenedAt(log, event)) }),
     ...(event.type === 'drift.found' && { actor: event.data.program ?? 'an unknown program' }),
+    ...reasonOf(log, event),
     type: stored.type,
     kind: kindOf(stored.type),
     text: !isChecked(event) && event.reason === 'refused' ? `${text} (${REFUSED})` : text,
@@ -115,8 +117,8 @@ export async function* search(
   const types =
     kinds && Object.keys(CATALOGUE).filter((type) => kinds.includes(kindOf(type)) && reader.maySee(type));
   const wanted = words.toLowerCase().split(/\s+/);
-  const matches = ({ text, actor, address, host, type }: Row): boolean => {
-    const all = [text, actor, address, host, type].join(' ').toLowerCase();
+  const matches = ({ text, actor, address, host, type, reason }: Row): boolean => {
+    const all = [text, actor, address, host, type, reason].join(' ').toLowerCase();
     return wanted.every((word) => all.includes(word));
   };
   let low: number = range.after ?? 0;
@@ -144,8 +146,16 @@ export async function* asCsv(batches: AsyncIterable<readonly Row[]>): AsyncGener
   yield `\ufeff${spreadsheetRow(['Time', 'Actor', 'Source address', 'Host', 'Event', 'Type', 'Position'])}`;
   for await (const rows of batches)
     yield rows
-      .map(({ time, actor, address, host, text, type, position }) =>
-        spreadsheetRow([utcText(time), actor, address ?? '', host, text, type, String(position)]),
+      .map(({ time, actor, address, host, text, type, position, reason }) =>
+        spreadsheetRow([
+          utcText(time),
+          actor,
+          address ?? '',
+          host,
+          text + reasonSuffix(reason),
+          type,
+          String(position),
+        ]),
       )
       .join('');
 }

@@ -34,7 +34,7 @@ export function kindOf(type: string): Kind {
   )
     return 'fault';
   const isLocal = isKnownType(type) && CATALOGUE[type].stream === 'local';
-  return isLocal || type.startsWith('cluster.lock_') ? 'other' : 'change';
+  return isLocal || type.startsWith('cluster.lock_') || type === 'change.explained' ? 'other' : 'change';
 }
 
 export interface Reader {

@@ -4,6 +4,7 @@ import type { Static } from 'typebox';
 import type { Position, RouteKey } from '../../../events/brand.ts';
 import { CATALOGUE, isKnownType } from '../../../events/catalogue.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
+import { reasonOf } from '../../../events/explanation.ts';
 import { CHOICE_FIELDS, choiceOf } from '../../../events/net/route-choice.ts';
 import { isDefault, SERVICE_FIELDS, SETTINGS } from '../../../events/service-settings.ts';
 import { inSlices } from '../../../events/slices.ts';
@@ -12,6 +13,7 @@ import { labelOf, valueText } from '../../../events/text/narration.ts';
 import { tellLate } from '../../../events/time/late-changes.ts';
 import { lateIn } from '../../../events/time/two-times.ts';
 import type { ItemChange } from '../../../projections/history/difference.ts';
+import type { EventMark } from '../../../projections/history/event-mark.ts';
 import { namesIn } from '../../../projections/names.ts';
 import type { RouteView, Views } from '../../../projections/views.ts';
 import { isMember } from '../../commands/peers.ts';
@@ -138,6 +140,10 @@ export async function differenceOf(
   const all = (await projections.compare({ from, to, projection }, signal)).changes.filter((change) =>
     shownOf(change).some((field) => differs(change, field)),
   );
+  const authorOf = (mark: EventMark) => {
+    const event = log.get(mark.id);
+    return { ...reader.authorOf(mark), ...(event && reasonOf(log, event)) };
+  };
   const changes = all.slice(0, MOST_ROWS).map((change) => {
     const { projection: resource, item: id, kind, before, after, event } = change;
     const picked = (row: typeof before) =>
@@ -152,7 +158,7 @@ export async function differenceOf(
       label: resource === 'credentials' ? `credential ${reader.nameOf(id) ?? id}` : change.label,
       before: picked(before),
       after: picked(after),
-      by: event && reader.authorOf(event),
+      by: event && authorOf(event),
       fields: differingFields(change).map((field) => {
         const writer = change.fields.find((one) => one.field === field)?.event ?? event;
         const text = (row: typeof before) => row && valueText(field, row[field], reader.nameOf);
@@ -161,7 +167,7 @@ export async function differenceOf(
           label: labelOf(field),
           before: text(before),
           after: text(after),
-          by: writer && reader.authorOf(writer),
+          by: writer && authorOf(writer),
         };
       }),
     };

@@ -133,6 +133,7 @@ export interface AdmissionCandidate {
 export interface JoinContext {
   readonly actor: Actor;
   readonly correlationId: string;
+  readonly reason?: string | undefined;
 }
 
 /** `peers add`. */

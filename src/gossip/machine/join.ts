@@ -1,6 +1,7 @@
 import type { PeerId } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { ArcticError, type ErrorDetail } from '../../../events/errors.ts';
+import { withReason } from '../../../events/explanation.ts';
 import { splitAddress } from '../../../events/net/address.ts';
 import type { DataPort } from '../../../events/net/data-ports.ts';
 import { otherReason } from '../../../events/reasons/peer.ts';
@@ -74,13 +75,15 @@ export function admit(
   deps: MachineDeps,
   candidate: AdmissionCandidate,
   context: JoinContext,
+  isGuest = false,
 ): HandshakeFailure | undefined {
   if (deps.views.peers.get(candidate.peer_id)?.membership === 'member') return undefined;
   const decision = deps.admit(candidate, context);
   if (decision instanceof ArcticError) return admissionFailure(decision);
   if (decision.length === 0) return undefined;
   try {
-    deps.log.append(decision, context);
+    // The guest may become a limited member, whose reasons the others would refuse.
+    deps.log.append(withReason(decision, context.reason, isGuest ? 'local' : 'config'), context);
     return undefined;
   } catch (error) {
     if (error instanceof ArcticError) return admissionFailure(error);
@@ -227,7 +230,7 @@ export function join(
       const candidate = candidateOf(agreement, address, command.name ?? agreement.party.name, true);
       const failure =
         hold === undefined
-          ? admit(deps.machine, { ...candidate, terms }, context)
+          ? admit(deps.machine, { ...candidate, terms }, context, command.invitation !== undefined)
           : admissionFailure(new ArcticError('UNAVAILABLE', hold));
       if (failure === undefined) {
         admitted = peer;

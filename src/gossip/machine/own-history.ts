@@ -1,5 +1,6 @@
 import type { PeerId } from '../../../events/brand.ts';
 import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
+import { withReason } from '../../../events/explanation.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import { dialIn, SETTLE_LIMIT } from '../parameters.ts';
 import { cannotChange, type JoinContext, type MachineDeps, type Mark } from './core.ts';
@@ -202,7 +203,7 @@ export function createOwnHistory(deps: OwnHistoryDeps): OwnHistory {
       // An operator's word replaces an answer that never comes, not one that may still come or has come.
       const obstacle = forkReason() ?? fetchingReason();
       if (obstacle !== undefined) throw cannotChange(obstacle);
-      log.append([resumed(identity.peerId, null)], context);
+      log.append(withReason([resumed(identity.peerId, null)], context.reason, 'local'), context);
       giveUp('an operator declared that no member is left');
       return true;
     },

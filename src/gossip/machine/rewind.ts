@@ -2,8 +2,10 @@
  * Ends a fork that no full member has published, and keeps the identity of its origin. One history stays. Every host that holds
  * the other one sets its log aside, and continues with a copy that lacks those events.
  */
+
 import type { PeerId } from '../../../events/brand.ts';
 import { ArcticError } from '../../../events/errors.ts';
+import { withReason } from '../../../events/explanation.ts';
 import { fullMembers, isLimited } from '../../../projections/roles.ts';
 import type { Rewound } from '../contract.ts';
 import type { State } from '../messages.ts';
@@ -36,11 +38,11 @@ export function createRewinds(deps: {
   const isOnlyFull = (peer: PeerId): boolean =>
     fullMembers(views).every(({ id }) => id === peer) && !isLimited(views, peer);
 
-  function drop(origin: PeerId, { seq, hash }: Tip): string {
+  function drop(origin: PeerId, { seq, hash }: Tip, reason?: string): string {
     const meta = { [ABANDONED_KEY]: abandoned.textWith({ origin, seq, hash }), [evidenceKey(origin)]: '' };
     if (machine.rewind === undefined)
       throw new ArcticError('UNAVAILABLE', 'this agent cannot replace its log.');
-    return machine.rewind({ origin, seq, meta });
+    return machine.rewind({ origin, seq, meta, ...(reason && { reason }) });
   }
 
   return {
@@ -58,7 +60,7 @@ export function createRewinds(deps: {
           'this host still searches for the event at which its histories part; repeat the command when the member with the other history is connected.',
         );
       const { seq } = fork.first;
-      if (who === 'host') return { from_seq: seq, aside: drop(self, fork.first) };
+      if (who === 'host') return { from_seq: seq, aside: drop(self, fork.first, context.reason) };
       if (!isOnlyFull(self))
         throw new ArcticError(
           'CONFLICT',
@@ -67,7 +69,7 @@ export function createRewinds(deps: {
       abandoned.add({ origin: self, seq, hash: fork.second.hash });
       forks.forgetOwn();
       history.reconsider();
-      log.append([resumed(self, null)], context);
+      log.append(withReason([resumed(self, null)], context.reason, 'local'), context);
       return { from_seq: seq, aside: null };
     },
     stateFor({ copy }) {
