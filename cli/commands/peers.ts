@@ -63,6 +63,7 @@ function fieldsOf(row: Peer, thirds: readonly Peer[] = []): readonly (readonly [
     ...(row.calls_back ? [['Links', 'the peer dials them, because this host cannot'] as const] : []),
     ['State', show(row, 'state')],
     ...(reached === undefined ? [] : [['Reached', reached] as const]),
+    ...(row.key_exchange === undefined ? [] : [['Key Exchange', row.key_exchange] as const]),
     ['Local', yesNo(row, 'is_local')],
     ['Role', roleText(row)],
     ['API Access', show(row, 'api_access')],

@@ -124,6 +124,7 @@ export async function askAgent(
       lag: row.lag,
       heardBy: row.heard_by ?? null,
       reachedBy: row.reached_by ?? null,
+      keyExchange: row.key_exchange,
       clockSkewMs:
         tried[at]?.clockSkewMs ?? (typeof row.clock_skew_ms === 'number' ? row.clock_skew_ms : null),
       ...(typeof row.changes_held_until === 'string' ? { changesHeldUntil: row.changes_held_until } : {}),

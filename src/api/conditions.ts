@@ -187,6 +187,7 @@ export function factsOf(context: ApiContext): Facts {
           reportsFork: forked === true,
           heardBy: status.heard_by,
           reachedBy: status.reached_by,
+          keyExchange: status.key_exchange,
         };
       }),
     services: views.services.list().map((service) => {

@@ -66,6 +66,7 @@ export function peerResource(context: ApiContext, peer: PeerView) {
     heard_by: isLocal ? [peer.id] : (observed.heard_by ?? null),
     calls_back: context.traffic.callsBack(peer.id),
     reached_by: observed.reached_by ?? null,
+    ...(observed.hybrid !== undefined && { key_exchange: observed.hybrid ? 'X25519+ML-KEM-768' : 'X25519' }),
     reached_through: observed.reached_by === 'member' ? (observed.through ?? []) : [],
   };
 }

@@ -13,6 +13,7 @@ import {
 import { LicenseDocument } from '../../events/catalogue/license.ts';
 import { InventoryItem } from '../../events/inventory.ts';
 import { exceededJsonLimit } from '../../events/json-limits.ts';
+import { ML_KEM } from '../identity/hybrid.ts';
 
 /**
  * What two agents say to each other. Handshake messages are plain JSON and prove themselves by signatures; everything else is
@@ -23,6 +24,8 @@ export const GOSSIP_PATH = '/v1/peer/gossip';
 
 const Bytes32 = Type.String({ pattern: '^[A-Za-z0-9+/]{43}=$' });
 const Signature = Type.String({ pattern: '^[A-Za-z0-9+/]{86}==$' });
+const bytesField = (count: number) =>
+  Type.String({ pattern: '^[A-Za-z0-9+/]+={0,2}$', maxLength: 4 * Math.ceil(count / 3) });
 const Time = Type.Integer({ minimum: 0, maximum: 281_474_976_710_655 });
 const Seq = Type.Integer({ minimum: 0, maximum: Number.MAX_SAFE_INTEGER });
 const Hash = Type.String({ pattern: '^[0-9a-f]{64}$' });
@@ -49,6 +52,7 @@ export const Hello = Type.Object({
   to: Type.Union([PeerIdField, Type.Null()]),
   challenge: Bytes32,
   ephemeral: Bytes32,
+  ml_kem: Type.Optional(bytesField(ML_KEM.key)),
   time: Time,
   from: Party,
   /** In the probe of a clone (machine/clones.ts): a signature by the receiver's own key. */
@@ -61,6 +65,7 @@ export const Answer = Type.Object({
   protocol: Type.Integer({ minimum: 1, maximum: 1_000 }),
   nonce: Bytes32,
   ephemeral: Bytes32,
+  ml_kem: Type.Optional(bytesField(ML_KEM.ciphertext)),
   time: Time,
   from: Party,
   signature: Signature,

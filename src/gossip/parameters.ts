@@ -2,7 +2,9 @@
  * Every tunable of the peer-to-peer side, with its unit and why it has its value. `heartbeat` is HEARTBEAT_SECONDS in
  * milliseconds; whatever measures the health of a peer is a multiple of it, so that one setting moves them all.
  */
-export const PROTOCOL = 1;
+export const PROTOCOL = 2;
+/** From this protocol on, the handshake combines X25519 with ML-KEM-768. */
+export const HYBRID_PROTOCOL = 2;
 /** The protocols spoken: that of this release and of the one before it, so that a cluster is upgraded host by host. */
 export const PROTOCOLS: readonly number[] = [PROTOCOL, PROTOCOL - 1].filter((version) => version >= 1);
 

@@ -13,6 +13,8 @@ export interface Session {
   /** Which side of the handshake this host was: names its sending keys. */
   readonly side: Direction;
   readonly keys: PairKeys;
+  /** The keys follow from ML-KEM too. */
+  readonly isHybrid?: boolean;
   /** Version of the peer's agent, signed in the handshake. */
   readonly version: string;
   /** Monotonic milliseconds. */

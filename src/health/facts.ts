@@ -308,6 +308,8 @@ export interface PeerFacts {
   readonly isMissed?: boolean;
   /** How requests reach its API. Null or absent: not at all, or unknown. */
   readonly reachedBy?: 'direct' | 'held' | 'member' | null;
+  /** Of the session with it. Absent without one, or if the agent is older than 1.8. */
+  readonly keyExchange?: string | undefined;
   /** What this host found when it tried by itself. */
   readonly tried?: {
     /** Undefined when it answers; else why not. */

@@ -28,6 +28,8 @@ export interface HandshakeHello {
   readonly challenge: string;
   /** base64, 32 bytes. */
   readonly ephemeral: string;
+  /** base64: the ML-KEM-768 encapsulation key, if `protocols` has one from 2 on. */
+  readonly ml_kem?: string;
   /** Sender's wall clock, milliseconds since the epoch. */
   readonly time: number;
   readonly from: HandshakeParty;
@@ -38,6 +40,8 @@ export interface HandshakeAnswer {
   /** base64, 32 random bytes of the responder: no signature of the initiator can be prepared ahead. */
   readonly nonce: string;
   readonly ephemeral: string;
+  /** base64: the ML-KEM-768 ciphertext, from protocol 2 on. */
+  readonly ml_kem?: string;
   readonly time: number;
   readonly from: HandshakeParty;
 }
@@ -75,6 +79,8 @@ export function transcriptOf(hello: HandshakeHello, answer: HandshakeAnswer): Ui
     answer.ephemeral,
     String(answer.time),
     ...partyFields(answer.from),
+    // An agent of protocol 1 ignores the offered key.
+    ...(answer.protocol === 1 ? [] : [hello.ml_kem ?? '', answer.ml_kem ?? '']),
   ];
   const length = Buffer.alloc(4);
   for (const field of fields) {

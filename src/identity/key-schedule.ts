@@ -1,7 +1,7 @@
 import { createPrivateKey, createPublicKey, diffieHellman, hkdfSync, type KeyObject } from 'node:crypto';
 
 /**
- * The one key schedule. A handshake gives two hosts an X25519 secret; with the transcript as salt it becomes a pair secret,
+ * The one key schedule. A handshake gives two hosts a secret (hybrid.ts); with the transcript as salt it becomes a pair secret,
  * and HKDF-SHA256 (RFC 5869) with one label a purpose gives every key that gossip, carriers and the tunnel use. Nothing here
  * keeps state; secrets live as long as the session that holds them.
  */

@@ -37,6 +37,8 @@ export const lightAgreement: Agreement = {
     publicKey: seed,
     agree: (remote) => remote.map((byte, index) => byte ^ (seed[index] ?? 0)),
   }),
+  offerHybrid: (own) => ({ mlKem: ZEROES, decapsulate: ({ x25519 }) => own.agree(x25519) }),
+  answerHybrid: (own, _seed, { x25519 }) => ({ mlKem: ZEROES, secret: own.agree(x25519) }),
   derivePairKeys: (shared, transcript) => ({
     sessionId: Buffer.from(digest(shared, transcript).subarray(0, 16)).toString('hex'),
     handshake: { initiator: ZEROES, responder: ZEROES },

@@ -114,6 +114,12 @@ export const Peer = Type.Object(
         'How the queried agent reaches its API: by a dial, over a connection that the peer holds, or through a member. ' +
         'Null: not at all, or it is the queried agent.',
     }),
+    key_exchange: Type.Optional(
+      Type.String({
+        description:
+          'Of its session with the queried agent: `X25519+ML-KEM-768`, or `X25519` with an agent before 1.8. Absent without a session.',
+      }),
+    ),
     reached_through: Type.Array(PeerIdField, { description: 'The members that pass requests on to it.' }),
   },
   strict,

@@ -4,12 +4,12 @@
  */
 import { peerIdOf } from '../../../events/proof/peer-id.ts';
 import { transcriptOf, verifyTranscript } from '../../identity/handshake-keys.ts';
-import { createEphemeral } from '../../identity/key-schedule.ts';
 import type { CloneReport } from '../contract.ts';
 import { HANDSHAKE_PATH, type Hello, parseJson, readAnswer } from '../messages.ts';
-import { CLONE_REPORTED_FOR, HANDSHAKE_TIMEOUT, PROTOCOLS, REQUEST_TIME_WINDOW } from '../parameters.ts';
+import { CLONE_REPORTED_FOR, HANDSHAKE_TIMEOUT, REQUEST_TIME_WINDOW } from '../parameters.ts';
 import type { MachineDeps } from './core.ts';
 import { localParty } from './handshake.ts';
+import { offerKeys } from './key-exchange.ts';
 import { addressEndpoints } from './links.ts';
 
 export interface Clones {
@@ -40,11 +40,10 @@ export function createClones(deps: MachineDeps): Clones {
       aliasKey ??= random.bytes(32);
       const hello: Hello = {
         kind: 'hello',
-        protocols: [...(deps.protocols ?? PROTOCOLS)],
+        ...offerKeys(deps).fields,
         intent: 'join',
         to: identity.peerId,
         challenge: base64(random.bytes(32)),
-        ephemeral: base64(createEphemeral(random.bytes(32)).publicKey),
         time: Math.trunc(clock.now()),
         from: { ...party, endpoints: [], peer_id: peerIdOf(aliasKey), public_key: base64(aliasKey) },
       };

@@ -10,6 +10,7 @@ import type { LicenseDocumentView, Views } from '../../../projections/views.ts';
 import type { AdmissionTerms } from '../../commands/contract.ts';
 import type { DataPlane } from '../../engines/reach/contract.ts';
 import type { Identity, Verify } from '../../identity/contract.ts';
+import type { answerHybrid, offerHybrid } from '../../identity/hybrid.ts';
 import type { Ephemeral, PairKeys } from '../../identity/key-schedule.ts';
 import type { TransportFault } from '../failures.ts';
 import type { HeldSockets } from '../held/contract.ts';
@@ -88,6 +89,8 @@ export interface HistoryMark {
 /** How two hosts come to a secret and its keys: `identity/key-schedule.ts`, but in simulations. */
 export interface Agreement {
   readonly createEphemeral: (seed: Uint8Array) => Ephemeral;
+  readonly offerHybrid: typeof offerHybrid;
+  readonly answerHybrid: typeof answerHybrid;
   readonly derivePairKeys: (shared: Uint8Array, transcript: Uint8Array) => PairKeys;
 }
 

@@ -10,12 +10,7 @@ import { isClosed } from '../../commands/invitations.ts';
 import type { HandshakeAnswer, HandshakeHello, HandshakeParty } from '../../identity/handshake-keys.ts';
 import { signTranscript, transcriptOf, verifyTranscript } from '../../identity/handshake-keys.ts';
 import { isIssuedBy } from '../../identity/invitation.ts';
-import {
-  createEphemeral,
-  type Direction,
-  derivePairKeys,
-  type PairKeys,
-} from '../../identity/key-schedule.ts';
+import type { Direction, PairKeys } from '../../identity/key-schedule.ts';
 import {
   FAILURES,
   type HandshakeFailure,
@@ -40,6 +35,7 @@ import {
 import { PROTOCOLS } from '../parameters.ts';
 import { open, seal, sealedHeader } from '../seal.ts';
 import type { MachineDeps } from './core.ts';
+import { answerKeys, isHybrid, type KeyOffer, offerKeys } from './key-exchange.ts';
 import { isPartner } from './links.ts';
 import { boundsOf, type SkewBounds } from './skew.ts';
 
@@ -47,12 +43,11 @@ const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base6
 const unbase64 = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, 'base64'));
 const json = (value: unknown): Uint8Array => Buffer.from(JSON.stringify(value), 'utf8');
 
-const REAL = { createEphemeral, derivePairKeys };
-const agreementOf = (deps: MachineDeps) => deps.security?.agreement ?? REAL;
-
 /** A handshake that came about: both identities proved, both licenses verified, keys agreed. */
 export interface Agreement {
   readonly keys: PairKeys;
+  /** The keys follow from ML-KEM too. */
+  readonly isHybrid: boolean;
   readonly side: Direction;
   readonly party: HandshakeParty & { readonly peer_id: PeerId };
   readonly credentials: Credentials;
@@ -223,15 +218,16 @@ export function initiate(
     fail(FAILURES.unavailable);
     return;
   }
-  const ephemeral = agreementOf(deps).createEphemeral(deps.random.bytes(32));
+  const offer = offerKeys(deps);
+  const { protocols, ...share } = offer.fields;
   const startedAt = deps.clock.monotonic();
   const time = Math.trunc(deps.clock.now());
   const hello: HandshakeHello = {
-    protocols: deps.protocols ?? PROTOCOLS,
+    protocols,
     intent: options.intent,
     to: options.expected ?? null,
     challenge: base64(deps.random.bytes(32)),
-    ephemeral: base64(ephemeral.publicKey),
+    ...share,
     time,
     from,
   };
@@ -266,7 +262,7 @@ export function initiate(
     // Half the round trip is the fairest guess of when the other side read its clock.
     const offset = answer.time - (time + (deps.clock.monotonic() - startedAt) / 2);
     const skew = boundsOf(deps.clock.now() - answer.time, deps.clock.monotonic() - startedAt);
-    const checked = checkAnswer(options, deps, hello, answer, ephemeral.agree);
+    const checked = checkAnswer(options, deps, hello, answer, offer);
     if ('failure' in checked) return fail(checked.failure, peer);
     const { keys, transcript } = checked;
     judge?.(true);
@@ -295,7 +291,16 @@ export function initiate(
       const party = { ...answer.from, peer_id: peer };
       done({
         ok: true,
-        agreement: { keys, side: 'initiator', party, credentials: theirs, offset, skew, endpoint },
+        agreement: {
+          keys,
+          isHybrid: isHybrid(answer.protocol),
+          side: 'initiator',
+          party,
+          credentials: theirs,
+          offset,
+          skew,
+          endpoint,
+        },
       });
     });
   });
@@ -328,7 +333,7 @@ function checkAnswer(
   deps: MachineDeps,
   hello: HandshakeHello,
   answer: Answer,
-  agree: (remote: Uint8Array) => Uint8Array,
+  offer: KeyOffer,
 ): { readonly failure: HandshakeFailure } | { readonly keys: PairKeys; readonly transcript: Uint8Array } {
   if (!hello.protocols.includes(answer.protocol)) return { failure: FAILURES.protocol };
   const refusal = refuseParty(deps, answer.from, options.intent === 'join');
@@ -347,7 +352,7 @@ function checkAnswer(
   if (!genuine) return { failure: FAILURES.invalidSignature };
   const unwanted = options.expected === undefined ? refuseJoin(options, deps, answer.from) : undefined;
   if (unwanted !== undefined) return { failure: unwanted };
-  const keys = agreeKeys(deps, agree, answer.ephemeral, transcript);
+  const keys = offer.keys(answer, transcript);
   return keys === undefined ? { failure: FAILURES.invalidSignature } : { keys, transcript };
 }
 
@@ -376,23 +381,6 @@ function refuseJoin(
   return undefined;
 }
 
-/** Undefined for a public key of low order, which would make the secret predictable. */
-function agreeKeys(
-  deps: MachineDeps,
-  agree: (remote: Uint8Array) => Uint8Array,
-  remote: string,
-  transcript: Uint8Array,
-): PairKeys | undefined {
-  try {
-    const shared = agree(unbase64(remote));
-    const keys = agreementOf(deps).derivePairKeys(shared, transcript);
-    shared.fill(0);
-    return keys;
-  } catch {
-    return undefined;
-  }
-}
-
 /** A hello that was answered and waits for its confirmation. */
 export interface PendingHandshake {
   readonly party: HandshakeParty & { readonly peer_id: PeerId };
@@ -400,6 +388,7 @@ export interface PendingHandshake {
   readonly to: Hello['to'];
   readonly transcript: Uint8Array;
   readonly keys: PairKeys;
+  readonly isHybrid: boolean;
   readonly offset: number;
   readonly remoteAddress: string;
   /** Monotonic ms. */
@@ -427,17 +416,16 @@ export function answerHello(
   const membership = deps.views.peers.get(peer)?.membership;
   if (hello.intent === 'member' && membership !== 'member' && membership !== 'set_aside' && !isRecalled)
     return { failure: FAILURES.unknownPeer };
-  const ephemeral = agreementOf(deps).createEphemeral(deps.random.bytes(32));
+  const exchange = answerKeys(deps, hello, protocol);
+  if (exchange === undefined) return { failure: FAILURES.invalidSignature };
   const unsigned: HandshakeAnswer = {
     protocol,
     nonce: base64(deps.random.bytes(32)),
-    ephemeral: base64(ephemeral.publicKey),
+    ...exchange.fields,
     time: Math.trunc(deps.clock.now()),
     from,
   };
   const transcript = transcriptOf(hello, unsigned);
-  const keys = agreeKeys(deps, ephemeral.agree, hello.ephemeral, transcript);
-  if (keys === undefined) return { failure: FAILURES.invalidSignature };
   const answer: Answer = {
     kind: 'answer',
     ...unsigned,
@@ -451,7 +439,8 @@ export function answerHello(
       intent: hello.intent,
       to: hello.to,
       transcript,
-      keys,
+      keys: exchange.keys(transcript),
+      isHybrid: isHybrid(protocol),
       offset: hello.time - deps.clock.now(),
       remoteAddress,
       startedAt: deps.clock.monotonic(),
@@ -484,5 +473,16 @@ export function verifyConfirm(
   const unlicensed = refuseLicense(deps, party, credentials);
   if (unlicensed !== undefined) return { failure: unlicensed };
   const skew = boundsOf(-offset);
-  return { agreement: { keys, side: 'responder', party, credentials, offset, skew, endpoint: undefined } };
+  return {
+    agreement: {
+      keys,
+      isHybrid: pending.isHybrid,
+      side: 'responder',
+      party,
+      credentials,
+      offset,
+      skew,
+      endpoint: undefined,
+    },
+  };
 }

@@ -468,6 +468,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
       return {
         ...membership.stateOf(link),
         reached_by: ways.reachedBy(link),
+        hybrid: sessions.forSending(peer)?.isHybrid,
         through: link.through,
         unrelated: hearsay.isUnrelated(link),
         proved_at: link.lastEndpoint,

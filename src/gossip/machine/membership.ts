@@ -290,13 +290,15 @@ export function createMembership(
     if (stale !== undefined) sessions.end(stale, 'renewed');
   };
 
-  const establish: Membership['establish'] = ({ keys, side, party, credentials, offset, skew, endpoint }) => {
+  const establish: Membership['establish'] = (agreement) => {
+    const { keys, isHybrid, side, party, credentials, offset, skew, endpoint } = agreement;
     const initiator = side === 'initiator';
     const now = clock.monotonic();
     const session = newSession({
       peerId: party.peer_id,
       side,
       keys,
+      isHybrid,
       version: party.version,
       offset,
       establishedAt: now,

@@ -243,19 +243,40 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     detect(facts) {
       const far = facts.peers?.filter(({ state, reachedBy }) => state === 'active' && reachedBy === 'member');
       if (!far?.length) return far && [];
-      const names = far.slice(0, 6).map(({ name }) => name);
-      const more = far.length > names.length ? ` and ${far.length - names.length} more` : '';
       const hubs = namesOf(
         far.flatMap(({ heardBy }) => heardBy?.slice(0, 1) ?? []),
         facts,
       );
       return [
         {
-          text: `this host reaches ${names.join(', ')}${more} only through ${hubs}.`,
+          text: `this host reaches ${firstNames(far)} only through ${hubs}.`,
           remedy:
             'Configuration changes and --peer still work. For traffic between the sites, chain two services through a hub (topologies.md).',
         },
       ];
     },
   },
+  {
+    code: 'peer-not-quantum-safe',
+    severity: 'info',
+    area: 'peers',
+    summary: 'The session with a peer uses no post-quantum key exchange.',
+    symptoms: [],
+    dependsOn: [],
+    detect(facts) {
+      const old = facts.peers?.filter(({ keyExchange }) => keyExchange === 'X25519');
+      if (!old?.length) return old && [];
+      return [
+        {
+          text: `the keys with ${firstNames(old)} follow from X25519 alone, so a later quantum computer could read recorded traffic.`,
+          remedy: 'Upgrade those agents to 1.8 or later, which adds ML-KEM-768.',
+        },
+      ];
+    },
+  },
 ];
+
+function firstNames(peers: readonly { readonly name: string }[]): string {
+  const names = peers.slice(0, 6).map(({ name }) => name);
+  return names.join(', ') + (peers.length > names.length ? ` and ${peers.length - names.length} more` : '');
+}

@@ -42,6 +42,7 @@ export async function mainJobBeside(t: Test, release: Release, role: Role): Prom
   }
 
   t.ok(await isCarried('tcp'), 'TCP flows');
+  t.equal((await get(current, `/v1/peers/${released.identity.peer_id}`)).key_exchange, 'X25519');
   t.ok(await isCarried('udp'), 'UDP flows');
   await callerOf(current)('PUT', path, { transport_type: 'kcp' });
   await eventually(

@@ -26,7 +26,8 @@ const lasting = (value: unknown): unknown => {
 for (const file of conversationFiles()) {
   t.test(`${file}: a later agent answers as the one that was recorded`, async (t) => {
     const exchanges = readConversation(file);
-    const [one, two] = [createHost(1, [exchanges[0]?.protocol ?? 0]), createHost(2)];
+    const { protocols } = (exchanges[0] as Exchange).says[0] as { protocols: number[] };
+    const [one, two] = [createHost(1, protocols), createHost(2)];
     t.teardown(() => {
       one.close();
       two.close();

@@ -161,6 +161,28 @@ t.test('an untouched handshake comes about', async (t) => {
   t.same([...recorded.keys()], MESSAGES);
 });
 
+t.test('nobody in the middle forces the exchange of protocol 1', async (t) => {
+  t.ok(genuine.initiator?.ok && genuine.initiator.agreement.isHybrid && genuine.responder?.isHybrid);
+  type Edit = (message: Record<string, unknown>) => object;
+  const asIs: Edit = (message) => message;
+  const keyless: Edit = ({ ml_kem: _stripped, ...rest }) => rest;
+  const older: Edit = (message) => ({
+    ...message,
+    ...('protocols' in message ? { protocols: [1] } : { protocol: 1 }),
+  });
+  const both: Edit = (message) => older({ ...keyless(message) });
+  const claimsBoth: Edit = (message) => ({ ...message, protocol: 2 });
+  for (const [helloName, hello] of Object.entries({ asIs, keyless, older, both }))
+    for (const [answerName, answer] of Object.entries({ asIs, keyless, older, both, claimsBoth })) {
+      if (hello === asIs && (answer === asIs || answer === claimsBoth)) continue;
+      const { initiator, responder } = handshake((name, body) => {
+        const edit = { hello, answer, confirm: asIs, accepted: asIs }[name];
+        return Buffer.from(JSON.stringify(edit(JSON.parse(body.toString()))));
+      });
+      t.same([initiator?.ok, responder], [false, undefined], `hello ${helloName}, answer ${answerName}`);
+    }
+});
+
 t.test('a touched one fails, or both believe what the other said', async (t) => {
   const parties = [left, right].map((node) => localParty(depsOf(node, nowhere)));
   const licenses = [left, right].map((node) => node.license);

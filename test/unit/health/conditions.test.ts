@@ -351,6 +351,7 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
   }),
   'peer-one-sided': peer({ reason: 'only one direction works: the connections of the peer do not arrive' }),
   'peer-indirect': peer({ reachedBy: 'member' }),
+  'peer-not-quantum-safe': peer({ keyExchange: 'X25519' }),
   'peer-ports-closed': peer({
     closedPorts: [{ protocol: 'udp', port: 51_840, direction: 'out', host: '192.0.2.2' }],
   }),
