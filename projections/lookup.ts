@@ -98,14 +98,13 @@ export function* lookUpRoute(
         route,
         service,
         here: service.source_peer_id === host,
-        misfit:
-          narrowed && isExcepted(route, traffic.destination)
-            ? 'excepted'
-            : !fits
-              ? 'other_source'
-              : narrowed && !takesTraffic(route, family, packet)
-                ? 'other_traffic'
-                : undefined,
+        misfit: isExcepted(route, traffic.destination)
+          ? 'excepted'
+          : !fits
+            ? 'other_source'
+            : narrowed && !takesTraffic(route, family, packet)
+              ? 'other_traffic'
+              : undefined,
         narrowed,
         source_length: lengthOf(source_cidr),
         dest_length: lengthOf(dest_cidr),

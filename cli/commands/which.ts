@@ -1,5 +1,5 @@
 import { EXIT } from '../../events/errors.ts';
-import { choiceSuffix } from '../../events/net/route-choice.ts';
+import { choiceSuffix, isExcepted } from '../../events/net/route-choice.ts';
 import { gravest, isPartial, lapseText } from '../../events/time/period.ts';
 import { verdictIn } from '../../projections/verdict/older.ts';
 import { faultOfPeriod, withFaults } from '../../projections/verdict/verdict.ts';
@@ -36,6 +36,10 @@ function describe(
   hubs: { readonly past: AtHubs; readonly now: AtHubs },
 ): string {
   const { route, others, other_count } = past ?? now;
+  const reasonOf = ({ reason, dest_cidr }: (typeof others)[number]) =>
+    reason === 'excepted' && isExcepted({ dest_cidr }, `${address}/${address.includes(':') ? 128 : 32}`)
+      ? 'too wide for a link-local address'
+      : REASONS[reason];
   const heading = (text: string) => entry(text, columns, '');
   const traffic = `${address}${choiceSuffix({ protocol, ports: port?.toString() })}${from === null ? '' : ` from ${from}`} on ${host}${at === null ? '' : ` at ${momentLabel(at)}`}`;
   // The agent cannot know the client's routes.
@@ -61,7 +65,7 @@ function describe(
     heading(`${traffic}: ${route === null ? 'no route' : `${pathText(route)}, priority ${route.priority}`}`),
     ...(route?.events ?? []).map((event) => entry(lifeLine(event), columns)),
     ...(others.length === 0 ? [] : ['Other routes to this address:']),
-    ...others.map((other) => entry(`${pathText(other)} (${REASONS[other.reason]})`, columns)),
+    ...others.map((other) => entry(`${pathText(other)} (${reasonOf(other)})`, columns)),
     ...(other_count > others.length ? [`  ... and ${other_count - others.length} more`] : []),
     ...((past?.route && period !== undefined) || period ? [heading(`Then: ${then}`)] : []),
     ...lateSection(

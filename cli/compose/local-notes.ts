@@ -1,8 +1,29 @@
 import type { Client } from '../client/client.ts';
 import type { Context } from '../context.ts';
+import { ipv6Notes, takesAllIpv4 } from '../text/ipv6-note.ts';
 import { localNotes } from '../text/local-networks.ts';
 import type { MemberState } from './cluster-state.ts';
 import type { Plan } from './plan.ts';
+import type { ServiceSpec } from './spec.ts';
+
+const touchedRoutes = ({ changes }: Plan) =>
+  changes.flatMap((change) => {
+    if (change.kind !== 'service' || change.action === 'remove') return [];
+    if (change.action === 'add') return { service: change.service, touched: change.service.routes };
+    const { added, changed } = change.routes;
+    return { service: change.after, touched: [...added, ...changed.map(({ after }) => after)] };
+  });
+
+export function noteDirectIpv6(context: Context, plan: Plan, services: readonly ServiceSpec[]): void {
+  for (const { service, touched } of touchedRoutes(plan)) {
+    const wide = touched.find(takesAllIpv4);
+    if (wide === undefined) continue;
+    const own = services.filter(({ source_peer }) => source_peer === service.source_peer);
+    const field = wide.source_cidr === null ? 'dest_cidr: ::/0' : 'source_cidr: IPV6_NETWORK';
+    for (const note of ipv6Notes(service.name, own, `add a route with '${field}'`))
+      context.terminal.note(note);
+  }
+}
 
 /** Names the local networks that the plan's new and changed routes cover. `skipped`: entries that were noted before. */
 export async function noteLocalNetworks(
@@ -12,12 +33,7 @@ export async function noteLocalNetworks(
   members: readonly MemberState[],
   skipped: readonly MemberState[] = [],
 ): Promise<void> {
-  const routes = plan.changes.flatMap((change) => {
-    if (change.kind !== 'service' || change.action === 'remove') return [];
-    const [service, touched] =
-      change.action === 'add'
-        ? [change.service, change.service.routes]
-        : [change.after, [...change.routes.added, ...change.routes.changed.map(({ after }) => after)]];
+  const routes = touchedRoutes(plan).flatMap(({ service, touched }) => {
     const exits = members
       .filter(({ name }) => [service.target_peer, ...(service.fallback_peers ?? [])].includes(name))
       .map(({ id }) => id);

@@ -14,7 +14,7 @@ import { type Asked, askAll, type Contacts, createContacts } from './contact.ts'
 import { type Coordinator, findCoordinator, reasons } from './coordinator.ts';
 import { type Credentials, readCredentials } from './credentials-file.ts';
 import { loadSpec } from './load.ts';
-import { noteLocalNetworks } from './local-notes.ts';
+import { noteDirectIpv6, noteLocalNetworks } from './local-notes.ts';
 import { type Contact, type Plan, planChanges } from './plan.ts';
 import { readCluster } from './run.ts';
 import type { ClusterSpec } from './spec.ts';
@@ -107,6 +107,7 @@ export async function prepare(
     const plan = reduced === spec ? whole : replan(state);
     if (coordinator.kind === 'member')
       await noteLocalNetworks(context, coordinator.client, plan, state.members);
+    noteDirectIpv6(context, plan, spec.services);
     const left = spec.services.length - reduced.services.length;
     const silent = state.members.filter(
       (member) => member.unreachable && spec.peers.some(({ name }) => name === member.name),

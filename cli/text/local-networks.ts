@@ -5,6 +5,7 @@ import { namedExits } from '../../projections/desired/relevant.ts';
 import type { Client } from '../client/client.ts';
 import { Failure, Refusal } from '../failure.ts';
 import { shellWord } from '../output/shell-word.ts';
+import { ipv6Notes, takesAllIpv4 } from './ipv6-note.ts';
 
 /** `old`: the agent runs v1.4. Undefined: it could not be asked. */
 export async function askNetworks(
@@ -76,15 +77,23 @@ export async function routeNotes(
     const entry = await client.get(`/v1/peers/${service.source_peer_id}`);
     if (entry.state !== 'active')
       return [`Note: ${entry.name} is ${entry.state}, so the route was not compared with its own networks.`];
-    const routes: NotedRoute[] = [];
+    const routes: (NotedRoute & { readonly priority: number })[] = [];
     for (const number of numbers)
       routes.push({ ...(await client.get(`${path}/routes/${String(number)}`)), exits: namedExits(service) });
-    return await localNotes(
+    const notes = await localNotes(
       client,
       entry,
       routes,
       `'arctic routes update ${numbers.length > 1 ? 'ROUTE' : numbers[0]} --service ${shellWord(service.name)} --include-local'`,
     );
+    const wide = routes.find(takesAllIpv4);
+    if (wide === undefined) return notes;
+    const own = (await client.list('/v1/services', 'services')).filter(
+      (one) => one.source_peer_id === entry.id,
+    );
+    const add = `arctic routes add --service ${shellWord(service.name)} --priority ${wide.priority}`;
+    const remedy = `run '${add} ${wide.source_cidr === null ? '--dest-cidr ::/0' : '--source-cidr IPV6_NETWORK'}'`;
+    return [...notes, ...ipv6Notes(service.name, own, remedy)];
   } catch (error) {
     if (error instanceof Failure) return [];
     throw error;

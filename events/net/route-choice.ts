@@ -1,6 +1,6 @@
 /** The protocol, ports and exceptions by which a narrowed route chooses among the traffic between its networks. Pure. */
 import type { Cidr } from '../brand.ts';
-import { addressHex, checkNetwork, type Family, networkHex, prefixLength } from './cidr.ts';
+import { addressHex, checkNetwork, type Family, familyOf, networkHex, prefixLength } from './cidr.ts';
 
 export const PROTOCOLS = ['tcp', 'udp', 'icmp'] as const;
 export type Protocol = (typeof PROTOCOLS)[number];
@@ -94,8 +94,20 @@ export const isWithin = (inner: string, outer: string): boolean =>
   prefixLength(inner) >= prefixLength(outer) &&
   networkHex(addressHex(inner), prefixLength(outer)) === addressHex(outer);
 
-export const isExcepted = ({ except_cidrs }: AnyChoice, network: string): boolean =>
-  except_cidrs?.some((except) => isWithin(network, except)) === true;
+/** A cloud's metadata service has such an address. Only a route whose destination lies in the range leads there. */
+export const LINK_LOCAL = { ipv4: '169.254.0.0/16' as Cidr, ipv6: 'fe80::/10' as Cidr } as const;
+
+/** The first test saves the parsing of all other networks. */
+export const isLinkLocal = (network: string): boolean =>
+  /^(169|fe)/.test(network) && isWithin(network, LINK_LOCAL[familyOf(network as Cidr)]);
+
+/** Whether a route leaves out a network inside its destination. */
+export const isExcepted = (
+  { except_cidrs, dest_cidr }: AnyChoice & { readonly dest_cidr?: string | null | undefined },
+  network: string,
+): boolean =>
+  except_cidrs?.some((except) => isWithin(network, except)) === true ||
+  (isLinkLocal(network) && !isLinkLocal(dest_cidr ?? ''));
 
 /** The destination of a route, or the whole address family if it names none. */
 export const destinationOf = (route: {

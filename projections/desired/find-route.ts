@@ -1,8 +1,9 @@
 import { addressHex, networkHex, prefixLength } from '../../events/net/cidr.ts';
-import type { Traffic } from '../../events/net/route-choice.ts';
+import { LINK_LOCAL, type Traffic } from '../../events/net/route-choice.ts';
 import type { ClassHead, RouteClass, TableRoute } from './contract.ts';
 import { classKey, classOfRoute } from './firewall.ts';
 import { keyOfTraffic } from './pieces.ts';
+import { skipsLinkLocal } from './precedence.ts';
 import { findRow } from './route-table.ts';
 
 /** Finds the route of a packet, as the kernel's chains do. The addresses are in hex. */
@@ -27,7 +28,10 @@ export function findRoute(
     return undefined;
   }
 
+  const range = LINK_LOCAL[family];
+  const isLinkLocal = networkHex(destination, prefixLength(range)) === addressHex(range);
   for (const one of classes) {
+    if (isLinkLocal && skipsLinkLocal(one)) continue;
     if (one.family !== family || one.spared?.some((spared) => findRow(spared.blocks, keyIn(spared))))
       continue;
     const found = one.narrowed ? findPiece(one) : findRow(one.blocks, keyIn(one))?.row;

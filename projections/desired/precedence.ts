@@ -1,4 +1,6 @@
 import type { RouteKey } from '../../events/brand.ts';
+import { type Family, prefixLength } from '../../events/net/cidr.ts';
+import { LINK_LOCAL } from '../../events/net/route-choice.ts';
 
 /**
  * Whether a route matches anything at all. Two operators who change one route at once may leave it without a prefix, or with one of
@@ -12,6 +14,15 @@ export const matchesTraffic = ({
   readonly dest_cidr: string | null;
 }): boolean =>
   source === null || dest === null ? source !== dest : source.includes(':') === dest.includes(':');
+
+/** Routes with this length of the destination are too wide to name a link-local address, and take no traffic to one. */
+export const skipsLinkLocal = ({
+  family,
+  dest_length,
+}: {
+  readonly family: Family;
+  readonly dest_length: number | null;
+}): boolean => (dest_length ?? 0) < prefixLength(LINK_LOCAL[family]);
 
 /** What decides between routes that match the same packet. Lengths are of the prefix; null is a side that is not looked at. */
 export interface Ranked {

@@ -3,7 +3,7 @@ import type { PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
 import { CATALOGUE } from '../../events/catalogue.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { addsRoute } from '../../events/log/outline.ts';
-import { destinationOf, isWithin } from '../../events/net/route-choice.ts';
+import { destinationOf, isExcepted, isWithin } from '../../events/net/route-choice.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
 import { looksReserved, shapeOf } from '../../events/text/free-name.ts';
 import type { Views } from '../../projections/views.ts';
@@ -98,7 +98,9 @@ export function* requiringSiteRights(views: Views, site: PeerId, events: readonl
     const destination = destinationOf(route);
     if (UNSPECIFIED.some((network) => isWithin(destination, network)))
       throw refuse(`may not route to ${destination}, which leads to the exit's loopback`);
-    if (reach.some((network) => isWithin(destination, network))) return;
+    const covers = (dest_cidr: string) =>
+      isWithin(destination, dest_cidr) && !isExcepted({ dest_cidr }, destination);
+    if (reach.some(covers)) return;
     throw refuse(
       `may not route to ${destination}: its reach is ${reach.join(', ') || 'empty'}`,
       `arctic peers update ${site} --reach ${[...reach, destination].join(',')}`,

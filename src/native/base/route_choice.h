@@ -15,6 +15,13 @@ namespace arctic {
 constexpr int32_t kNoPort = -1;
 constexpr int32_t kHiddenPort = -2;
 
+// The shortest destination prefix that leads to this address. A link-local one, such as a cloud's metadata service, needs a
+// route that names its range (LINK_LOCAL in events/net/route-choice.ts).
+inline uint8_t MinPrefixTo(const uint8_t* address, size_t width) {
+  if (width == 4) return address[0] == 169 && address[1] == 254 ? 16 : 0;
+  return address[0] == 0xfe && (address[1] & 0xc0) == 0x80 ? 10 : 0;
+}
+
 class RouteChoice {
  public:
   // Encoding: u8 IP protocol or 0; u8 number of port ranges, each two big-endian u16; u8 number of exceptions, each u8 prefix

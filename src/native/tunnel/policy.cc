@@ -96,8 +96,10 @@ std::shared_ptr<const Policy::Block> Policy::ReadBlock(Reader& in, size_t key, u
 
 uint32_t Policy::Side::Find(const Question& question) const {
   const auto& [source, dest, address_length, protocol, port] = question;
+  const uint8_t min_prefix = MinPrefixTo(dest, address_length);
   for (const Class& one : classes) {
     if ((one.family == 4 ? 4u : 16u) != address_length) continue;
+    if ((one.dest == kAnyAddress ? 0 : one.dest) < min_prefix) continue;
     uint8_t wanted[32];
     size_t at = 0;
     if (one.source != kAnyAddress) {
@@ -131,7 +133,7 @@ uint32_t Policy::Side::Find(const Question& question) const {
       low = 0;
     }
   }
-  return fallback;
+  return min_prefix == 0 ? fallback : kNoService;
 }
 
 Use Policy::ServiceOf(const Side& asked, const Side& answered, const Packet& packet, const uint8_t* bytes, size_t length) {

@@ -1,6 +1,8 @@
 import type { Cidr } from '../../../events/brand.ts';
 import { addressHex, familyOf, prefixLength } from '../../../events/net/cidr.ts';
+import { LINK_LOCAL } from '../../../events/net/route-choice.ts';
 import type { StepHead as Head, RouteClass } from '../../../projections/desired/contract.ts';
+import { skipsLinkLocal } from '../../../projections/desired/precedence.ts';
 import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
 import {
   compare,
@@ -190,6 +192,7 @@ export function matchClass(one: Lookup, view: View): readonly NftExpression[] {
   const { of, head } = one;
   return [
     ...(head.reads === 'hidden' ? matchHidden(of.family, view) : []),
+    ...(skipsLinkLocal(of) ? matchDestination(LINK_LOCAL[of.family], view, '!=') : []),
     ...(of.spared ?? []).flatMap((spared) => [...loadKey(spared, view), notInSet(sparedName(of, spared))]),
     ...outsideOfCells(one, view),
     ...loadKey(head, view),
@@ -310,11 +313,15 @@ export function describeClass(one: Lookup): string {
 }
 
 /** Matches a packet whose destination is in the network, which has the packet's family. Null is any. */
-export function matchDestination(cidr: Cidr | null, view: View): readonly NftExpression[] {
+export function matchDestination(
+  cidr: Cidr | null,
+  view: View,
+  operator: '==' | '!=' = '==',
+): readonly NftExpression[] {
   if (cidr === null || prefixLength(cidr) === 0) return [];
   return [
     loadAddress(familyOf(cidr), 'dest', view),
     maskRegister(maskBytes(prefixLength(cidr), ADDRESSES[familyOf(cidr)].length)),
-    compare('==', addressHex(cidr)),
+    compare(operator, addressHex(cidr)),
   ];
 }

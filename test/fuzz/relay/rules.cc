@@ -195,6 +195,8 @@ void RulesAlone() {
   for (const char* special : {"127.0.0.1", "127.9.9.9", "0.0.0.0", "224.0.0.1", "255.255.255.255", "::1", "::", "ff02::1"}) {
     Require(!allows(wide, special), special);
   }
+  Require(!allows(wide, "169.254.7.2") && !allows(wide, "fe80::2") && !allows({to("169.254.0.0", 15)}, "169.254.7.2"), "link-local");
+  Require(allows({to("169.254.0.0", 16)}, "169.254.7.2") && allows(wide, "169.255.0.1"), "a rule that names link-local");
   Require(allows({to("::1", 128)}, "::1"), "a rule that names loopback");
   Require(!allows({}, "127.0.0.1"), "rules that were taken away");
   RuleClass odd = to("10.0.1.0", 24);

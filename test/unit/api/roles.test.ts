@@ -39,7 +39,7 @@ t.test('its requests are recorded in its own name, within a budget', async (t) =
   t.match(await add(2_000), { status: 403, body: { error: /at most 2000 events a day/ } });
 });
 
-t.test("the widest reach does not include the exit's loopback", async (t) => {
+t.test("the widest reach does not include the exit's loopback or link-local addresses", async (t) => {
   const { send, token, identity, branch, asBranch } = await withBranch(t);
   await send('PUT', `/v1/peers/${branch}`, { token, body: { reach: ['0.0.0.0/0', '::/0'] } });
   const exit = { target_peer_id: identity.peerId };
@@ -49,6 +49,9 @@ t.test("the widest reach does not include the exit's loopback", async (t) => {
   for (const network of ['0.0.0.0/32', '0.0.0.0/8', '::/128'])
     t.match(await add(network), { status: 403, body: { error: /loopback/ } }, network);
   t.match(await add('0.0.0.0/0'), { status: 201 });
+  t.match(await add('169.254.7.2/32'), { status: 403, body: { error: /may not route to/ } }, 'link-local');
+  await send('PUT', `/v1/peers/${branch}`, { token, body: { reach: ['169.254.7.0/24'] } });
+  t.match(await add('169.254.7.2/32'), { status: 201 }, 'a reach that names it');
 });
 
 t.test('in a transparent service it uses only the sources that a full member has named', async (t) => {

@@ -56,8 +56,8 @@ struct RuleClass {
   bool Allows(const Open& open) const {
     const size_t length = key_length();
     if (length == 0 || open.source.width != width || open.destination.width != width) return false;
-    const int special = SpecialPrefix(open.destination);
-    if (special >= 0 && (destination == kAny || destination < special)) return false;
+    const int min_prefix = std::max<int>(SpecialPrefix(open.destination), MinPrefixTo(open.destination.bytes, width));
+    if ((destination == kAny ? 0 : destination) < min_prefix) return false;
     uint8_t wanted[32];
     WriteNetwork(open.destination, destination, WriteNetwork(open.source, source, wanted));
     const size_t count = keys.size() / length;

@@ -1,0 +1,24 @@
+/** The note that a route to all of IPv4 leaves IPv6 unencrypted. */
+import { destinationOf, isWithin } from '../../events/net/route-choice.ts';
+import type { Prefixes } from '../../projections/desired/local-networks.ts';
+
+/** All public IPv6 addresses (RFC 4291). */
+const GLOBAL_UNICAST = '2000::/3';
+
+export const takesAllIpv4 = (route: Prefixes): boolean => destinationOf(route) === '0.0.0.0/0';
+
+/** @param services all that begin at the same entry */
+export function ipv6Notes(
+  name: string,
+  services: readonly { readonly routes: readonly Prefixes[] }[],
+  remedy: string,
+): readonly string[] {
+  const isRouted = services.some(({ routes }) =>
+    routes.some((route) => isWithin(GLOBAL_UNICAST, destinationOf(route))),
+  );
+  return isRouted
+    ? []
+    : [
+        `Note: service ${name} has a route to all of IPv4, but IPv6 goes directly and unencrypted. To carry it too, ${remedy}.`,
+      ];
+}
