@@ -125,7 +125,7 @@ t.test(
   'a release works with the one before it and with the one after it, and says no to others',
   async (t) => {
     t.ok(PROTOCOLS.includes(PROTOCOL));
-    t.ok(PROTOCOL === 1 || PROTOCOLS.includes(PROTOCOL - 1));
+    t.ok(PROTOCOLS.includes(PROTOCOL - 1));
     const releases = (version: number) => [version, version - 1].filter((one) => one >= 1);
     const between = (mine: readonly number[], theirs: readonly number[]): unknown => {
       const [one, two] = [createHost(1, mine), createHost(2, theirs)];

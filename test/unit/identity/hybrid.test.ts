@@ -38,8 +38,8 @@ t.test('a malformed share is refused', async (t) => {
   const answer = (changed: object) => () =>
     answerHybrid(createEphemeral(new Uint8Array(32).fill(1)), new Uint8Array(32), { ...share, ...changed });
   t.doesNotThrow(answer({}));
-  t.throws(answer({ mlKem: share.mlKem.subarray(1) }), 'too short');
-  t.throws(answer({ mlKem: new Uint8Array(ML_KEM.key).fill(255) }), 'outside the modulus (FIPS 203, 7.2)');
-  t.throws(answer({ x25519: new Uint8Array(32) }), 'of low order');
-  t.throws(() => decapsulate({ ...share, mlKem: new Uint8Array(0) }), 'no ciphertext');
+  t.throws(answer({ mlKem: share.mlKem.subarray(1) }), /length/);
+  t.throws(answer({ mlKem: new Uint8Array(ML_KEM.key).fill(255) }), /modulus/);
+  t.throws(answer({ x25519: new Uint8Array(32) }), /derivation/i, 'of low order');
+  t.throws(() => decapsulate({ ...share, mlKem: new Uint8Array(0) }), /length/);
 });
