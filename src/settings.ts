@@ -14,6 +14,8 @@ export interface Settings {
   readonly console: boolean;
   /** Addresses and networks of the reverse proxies whose X-Forwarded headers the API believes. */
   readonly trustedProxies: readonly string[];
+  /** Addresses and networks that get the console and the operator's API; empty: all. */
+  readonly operatorNetworks: readonly string[];
   readonly tunnelPort: number;
   /** Use AEGIS-128L with peers whose processors have it too. */
   readonly tunnelAegis: boolean;
@@ -75,6 +77,7 @@ export const SETTING_NAMES = [
   'API_TLS_CERT',
   'API_TLS_KEY',
   'API_TRUSTED_PROXIES',
+  'API_OPERATOR_NETWORKS',
   'CONSOLE',
   'TUNNEL_PORT',
   'TUNNEL_AEGIS',
@@ -212,6 +215,7 @@ export function readSettings(env: Environment, isHere = true): Settings {
     apiBind:
       pattern(env, 'API_BIND', { test: (text) => isIP(text) !== 0 }, 'an IP address to listen on') ?? '::',
     trustedProxies: networks(env, 'API_TRUSTED_PROXIES'),
+    operatorNetworks: networks(env, 'API_OPERATOR_NETWORKS'),
     console: oneOf(env, 'CONSOLE', '1', ['1', '0']) === '1',
     tunnelPort,
     tunnelThreads: integer(env, 'TUNNEL_THREADS', 1, 1, 8),

@@ -91,6 +91,7 @@ export function wireApi(
       port: settings.apiPort,
       tls,
       trustedProxies: settings.trustedProxies,
+      operatorNetworks: settings.operatorNetworks,
       trustRoots: rootsPath,
       version,
       hostName: hostname(),
@@ -136,11 +137,11 @@ export function wireApi(
     },
   );
   const { server } = api.app;
-  server.on('connect', (request, socket: Socket, head) =>
-    request.url === held?.target
-      ? held?.onConnect(request, socket, head)
-      : lineTester.onConnect(request, socket),
-  );
+  server.on('connect', (request, socket: Socket, head) => {
+    const proved = () => api.vouch(socket);
+    if (request.url === held?.target) held?.onConnect(request, socket, head, proved);
+    else lineTester.onConnect(request, socket, proved);
+  });
   held?.serveWith((socket) => server.emit('connection', socket));
   if (tls !== undefined && server instanceof TlsServer)
     undo.add(

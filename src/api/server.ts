@@ -45,6 +45,7 @@ import { serviceEndpoints } from './handlers/services.ts';
 import { answerError, errorBody } from './http/error-answers.ts';
 import { serialise } from './http/json.ts';
 import { type SharedPort, screenPlain, sharePort } from './http/plain-http.ts';
+import { isOwnSocket } from './http/proxy.ts';
 import { represent } from './http/representation.ts';
 import { validatorCompiler } from './http/validation.ts';
 import { allowWriteBack } from './http/write-back.ts';
@@ -52,6 +53,7 @@ import { limitConnections } from './limits/connections.ts';
 import { createHeldBytes } from './limits/held-bytes.ts';
 import { createLanes } from './limits/lanes.ts';
 import { createPacing } from './limits/pacing.ts';
+import { limitStrangers, type Strangers } from './limits/strangers.ts';
 import { type Described, openApiEndpoints } from './openapi/document.ts';
 import type { ApiDeps, ApiOptions } from './ports.ts';
 import { operationOf } from './schemas/operations.ts';
@@ -79,6 +81,8 @@ export interface Api {
   readonly app: App;
   /** For the table of conditions: all that the agent knows, or only its counts of traffic. */
   readonly facts: { all(): Facts; traffic(): Facts };
+  /** For the requests that pass Fastify by: CONNECT. */
+  readonly vouch: Strangers['vouch'];
   /** Listens; gives where. Refuses with UNAVAILABLE, naming the port and its setting, when it cannot. */
   start(): Promise<{ readonly host: string; readonly port: number }>;
   /** Ends event streams, lets requests under way finish, and closes. */
@@ -110,6 +114,11 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
   const rows = createEventRows(context);
   const streams = createEventStreams({ log, rows, clock, logger });
   const { app, sharedPort } = createFastify(options, context);
+  const strangers = limitStrangers(app.server, {
+    clock,
+    warn: (fields, text) => logger.warn(fields, text),
+    isExempt: (socket) => isOwnSocket(socket) || deps.isHeld?.(socket) === true,
+  });
   const admit = createGatekeeper(context);
   const pace = createPacing();
   const putInLane = createLanes(context);
@@ -121,7 +130,15 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
     if (reply.raw.socket === null) await once(reply.raw, 'socket');
     // Probes and the heartbeats of peers never wait behind a burst.
     if (!/^\/(livez|readyz|v1\/peer\/)/.test(request.url)) await pace(reply);
-    return admit(request, reply);
+    const answered = await admit(request, reply);
+    if (request.caller.kind !== 'anonymous') strangers.vouch(request.socket);
+    return answered;
+  });
+  // Gossip, or the member that a request was forwarded to, has checked the proof. Anybody's hello gets an answer.
+  app.addHook('onSend', async (request, reply) => {
+    const scope = operationOf(request.method, request.routeOptions.url ?? '')?.scope ?? 'none';
+    const needsProof = scope === 'peer' ? request.url === '/v1/peer/gossip' : scope !== 'none';
+    if (needsProof && reply.statusCode === 200) strangers.vouch(request.socket);
   });
   const described: Described[] = [];
   app.addHook('onRoute', (route) => {
@@ -196,6 +213,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
 
   return {
     app,
+    vouch: strangers.vouch,
     facts: {
       all: () => factsOf(context),
       traffic: () => ({ now: clock.now(), deviations: deviationFacts(context) }),

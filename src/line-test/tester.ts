@@ -15,8 +15,8 @@ import { admitEntry, PLAIN_TARGET } from './plain.ts';
 const MOST_FLOWS = 8;
 
 export interface Tester extends LineTester {
-  /** Listens to the `connect` event of the API's server. */
-  onConnect(request: IncomingMessage, socket: Socket): void;
+  /** Listens to the `connect` event of the API's server. `proved` runs once the other end has proved its session. */
+  onConnect(request: IncomingMessage, socket: Socket, proved?: () => void): void;
 }
 
 export function createLineTester(host: Host, logger: Logger): Tester {
@@ -48,11 +48,13 @@ export function createLineTester(host: Host, logger: Logger): Tester {
   });
 
   return {
-    onConnect(request, socket) {
+    onConnect(request, socket, proved) {
       if (stopped || request.url !== PLAIN_TARGET) return void socket.destroy();
-      accept(socket, undefined, async (channel) =>
-        exit.serve(channel, await admitEntry(channel, request, keys, random), 'ordinary'),
-      );
+      accept(socket, undefined, async (channel) => {
+        const entry = await admitEntry(channel, request, keys, random);
+        proved?.();
+        return exit.serve(channel, entry, 'ordinary');
+      });
     },
     async begin(order) {
       order.signal.throwIfAborted();

@@ -11,6 +11,7 @@ import type { ApiContext } from '../context.ts';
 import { clientGone } from '../http/client-gone.ts';
 import { givenReason } from '../http/preconditions.ts';
 import { PROXY_HEADERS } from '../http/proxy.ts';
+import { BodyBuffer } from '../limits/body-buffer.ts';
 import type { Holding } from '../limits/held-bytes.ts';
 import { operationOf } from '../schemas/operations.ts';
 import { HOP_HEADER, writeHop } from './hop.ts';
@@ -177,20 +178,19 @@ function endpointsOf(peer: PeerView, way: Way): readonly string[] {
 
 /** The whole of it, because a request that finds no peer at one endpoint is sent to the next. */
 async function readBody(request: FastifyRequest, holding: Holding | undefined): Promise<Buffer> {
-  const chunks: Buffer[] = [];
+  const body = new BodyBuffer();
   const limit = request.routeOptions.bodyLimit;
-  let size = 0;
   try {
     // One that comes with a GET means nothing here either.
     if (request.method === 'GET' || request.method === 'HEAD') return Buffer.alloc(0);
     for await (const chunk of request.raw.iterator({ destroyOnReturn: false })) {
-      size += (chunk as Buffer).length;
+      const size = body.size + (chunk as Buffer).length;
       if (size > limit)
         throw new ArcticError('TOO_LARGE', `the request body is larger than ${limit / 1_024} KiB.`);
       holding?.grow(size);
-      chunks.push(chunk as Buffer);
+      body.append(chunk as Buffer);
     }
-    return Buffer.concat(chunks);
+    return body.bytes;
   } finally {
     // What is not read passes by and is stored nowhere, so that the sender gets to read its answer.
     request.raw.resume();

@@ -21,6 +21,7 @@ import type { Access } from '../schemas/operation.ts';
 import { operationOf } from '../schemas/operations.ts';
 import { forwardTo } from './forward.ts';
 import { HOP_HEADER, readHop } from './hop.ts';
+import { createOperatorCheck } from './operator-networks.ts';
 import { askFullMember, createSiteDesk } from './site-requests.ts';
 
 export function lackingScope({ clientId, scopes }: Caller, scope: Scope): HttpRefusal {
@@ -34,6 +35,7 @@ export function createGatekeeper(context: ApiContext) {
   const { views, identity, clock, logger } = context;
   const localPeer = identity.peerId;
 
+  const requireOperator = createOperatorCheck(context.options.operatorNetworks);
   const siteCaller = createSiteDesk(context);
 
   return async function admit(
@@ -43,11 +45,17 @@ export function createGatekeeper(context: ApiContext) {
     const hop = single(request, HOP_HEADER);
     const direct = clientAddress(request);
     request.caller = anonymous(direct);
-    if (request.is404) return answerUnrouted(request, reply);
+    if (request.is404) {
+      if (hop === undefined) requireOperator(request);
+      return answerUnrouted(request, reply);
+    }
     single(request, 'authorization');
     const access = operationOf(request.method, request.routeOptions.url ?? '');
     if (access === undefined)
       throw new Error(`no row in schemas/operations.ts for ${request.routeOptions.url}`);
+    // A member that forwards a request has checked its own networks. `readHop` below refuses a forged header.
+    if (hop === undefined && (access.public === undefined || 'x-arctic-peer' in request.headers))
+      requireOperator(request);
     const bootstrapped = views.cluster().cluster_id !== undefined;
     if (!bootstrapped && access.bare === undefined) throw notBootstrapped();
     if (hop !== undefined) refuseMisdirected(request);

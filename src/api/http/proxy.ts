@@ -1,5 +1,5 @@
 /** The client's side of a request. Fastify reads the X-Forwarded headers only from the proxies of API_TRUSTED_PROXIES. */
-import { isIP } from 'node:net';
+import { isIP, type Socket } from 'node:net';
 import type { FastifyRequest } from 'fastify';
 import { badHeader } from './refusal.ts';
 
@@ -20,9 +20,18 @@ const plain = (address: string | undefined): string =>
 export const clientAddress = ({ ip, socket }: FastifyRequest): string =>
   plain(isIP(ip) ? ip : socket.remoteAddress);
 
+const isLoopback = ({ remoteAddress }: Socket): boolean => /^(::1$|127\.)/.test(plain(remoteAddress));
+
+/** The other end is on this host. */
+export const isOwnSocket = (socket: Socket): boolean =>
+  isLoopback(socket) || (socket.remoteAddress !== undefined && socket.remoteAddress === socket.localAddress);
+
+export const isRelayed = ({ headers }: FastifyRequest): boolean =>
+  PROXY_HEADERS.some((name) => name in headers);
+
 /** A request that any proxy relayed is not local, even if that proxy is on this host and not trusted. */
-export const isLocal = ({ socket, headers }: FastifyRequest): boolean =>
-  /^(::1$|127\.)/.test(plain(socket.remoteAddress)) && !PROXY_HEADERS.some((name) => name in headers);
+export const isLocal = (request: FastifyRequest): boolean =>
+  isLoopback(request.socket) && !isRelayed(request);
 
 /** The path under which a trusted proxy serves the API, such as `/arctic`; empty without one. */
 export function pathPrefix({ ips, headers }: FastifyRequest): string {

@@ -10,6 +10,19 @@ import { weightOf } from './negotiation.ts';
 const LEAST_COMPRESSED_BYTES = 1_024;
 const TEXT = /^(application\/(json|x-ndjson)|text\/(?!event-stream))/;
 
+/** A handler that answers with the same Buffer again pays for its digest and its compression once. */
+function oncePerBuffer<T>(compute: (body: string | Buffer) => T): (body: string | Buffer) => T {
+  const known = new WeakMap<Buffer, T>();
+  return (body) => {
+    if (typeof body === 'string') return compute(body);
+    const result = known.get(body) ?? compute(body);
+    known.set(body, result);
+    return result;
+  };
+}
+const digestOf = oncePerBuffer((body) => createHash('sha256').update(body).digest());
+const compressed = oncePerBuffer((body) => promisify(gzip)(body));
+
 /**
  * `onSend`: gives the answer to a GET a validator, answers If-None-Match, and compresses (RFC 9110 8.8.3, 13.1.2, 8.4).
  * Other methods stay uncompressed, because their answers can hold a secret beside the caller's own text.
@@ -44,7 +57,7 @@ async function representation(
   const compress = weight > 0 && weight >= weightOf(accepted, 'identity');
   const isWhole = typeof payload === 'string' || Buffer.isBuffer(payload);
   if (isWhole || payload instanceof LargeBody) {
-    const digest = isWhole ? createHash('sha256').update(payload).digest() : payload.sha256;
+    const digest = isWhole ? digestOf(payload) : payload.sha256;
     const tag = `"${digest.toString('base64url').slice(0, 22)}"`;
     reply.header('etag', `W/${tag}`);
     const known = request.headers['if-none-match'];
@@ -61,5 +74,5 @@ async function representation(
   }
   if (!compress || !isWhole || payload.length < LEAST_COMPRESSED_BYTES) return payload;
   reply.header('content-encoding', 'gzip');
-  return promisify(gzip)(payload);
+  return compressed(payload);
 }

@@ -1,6 +1,7 @@
 import type { Readable } from 'node:stream';
 import { networkOf } from '../../identity/network.ts';
 import type { PeerSide } from '../ports.ts';
+import { BodyBuffer } from './body-buffer.ts';
 import type { HeldBytes, Holding } from './held-bytes.ts';
 
 /** Enough of a message to know which session it claims. */
@@ -17,17 +18,16 @@ export const createPeerBodies = (deps: {
   readonly heldBytes: HeldBytes;
 }): PeerBodies => ({
   async read(path, address, payload) {
-    const chunks: Buffer[] = [];
-    let size = 0;
+    const body = new BodyBuffer();
     let limit = Number.POSITIVE_INFINITY;
     let holding: Holding | undefined;
     try {
       for await (const chunk of payload.iterator({ destroyOnReturn: false })) {
-        chunks.push(chunk as Buffer);
-        size += (chunk as Buffer).length;
+        body.append(chunk as Buffer);
+        const { size } = body;
         if (holding === undefined) {
           if (size < HEAD_BYTES) continue;
-          const { bytes, session } = deps.peerSide.allowance(path, Buffer.concat(chunks));
+          const { bytes, session } = deps.peerSide.allowance(path, body.bytes);
           limit = bytes;
           holding = deps.heldBytes.begin({
             key: session ?? networkOf(address),
@@ -37,7 +37,7 @@ export const createPeerBodies = (deps: {
         holding.grow(Math.min(size, limit));
         if (size >= limit) break;
       }
-      return Buffer.concat(chunks).subarray(0, limit);
+      return body.bytes.subarray(0, limit);
     } finally {
       holding?.end();
       // What was not worth reading passes by and is stored nowhere, so that the sender gets to read its answer.

@@ -37,15 +37,17 @@ const tagOf = (url: string): string =>
   /^\/v1\/([^/]+)/.exec(url)?.[1] ?? (url.startsWith('/.well-known') ? 'oauth' : 'health');
 
 export function openApiEndpoints(app: App, version: string, described: readonly Described[]): void {
-  let document: ReturnType<typeof describeApi> | undefined;
-  app.get('/v1/openapi.json', { schema: { hide: true } }, (request) => {
-    document ??= describeApi(version, described);
+  // Anybody may ask, so all share one copy of the 340 kB. Only a trusted proxy gives another prefix.
+  let last: { readonly prefix: string; readonly json: Buffer } | undefined;
+  app.get('/v1/openapi.json', { schema: { hide: true } }, (request, reply) => {
     const prefix = pathPrefix(request);
-    return {
-      ...document,
-      servers: [{ url: prefix || '/' }],
-      components: { ...document.components, securitySchemes: securitySchemes(prefix) },
-    };
+    if (last?.prefix !== prefix) {
+      const document = describeApi(version, described);
+      const components = { ...document.components, securitySchemes: securitySchemes(prefix) };
+      const json = JSON.stringify({ ...document, servers: [{ url: prefix || '/' }], components });
+      last = { prefix, json: Buffer.from(json) };
+    }
+    return reply.type('application/json; charset=utf-8').send(last.json);
   });
 }
 

@@ -10,6 +10,8 @@ export interface Access {
   readonly bare?: true;
   /** Answers while the license is suspended. */
   readonly suspended?: true;
+  /** Answers outside API_OPERATOR_NETWORKS. */
+  readonly public?: true;
   /** Answers ordinary clients on a peer with `api_access: internal`. */
   readonly internal?: true;
   /**

@@ -38,8 +38,8 @@ import {
 } from './timeline.ts';
 import { Flows, Traffic } from './traffic.ts';
 
-const health = { scope: 'none', bare: true, suspended: true, internal: true } as const;
-const peerOnly = { scope: 'peer', suspended: true, internal: true } as const;
+const health = { scope: 'none', public: true, bare: true, suspended: true, internal: true } as const;
+const peerOnly = { scope: 'peer', public: true, suspended: true, internal: true } as const;
 const staticFile = { scope: 'none', suspended: true, answers: {} } as const;
 const text = (description: string) => ({ schema: Type.String({ description }) });
 const auditFile = {
@@ -88,6 +88,7 @@ export const OPERATIONS = {
     id: 'getOpenIdConfiguration',
     summary: 'Discover the token endpoint (OpenID Connect)',
     scope: 'none',
+    public: true,
     suspended: true,
     answers: { 200: ServerMetadata },
   },
@@ -95,6 +96,7 @@ export const OPERATIONS = {
     id: 'getAuthorizationServer',
     summary: 'Discover the token endpoint (RFC 8414)',
     scope: 'none',
+    public: true,
     suspended: true,
     answers: { 200: ServerMetadata },
   },
@@ -102,6 +104,7 @@ export const OPERATIONS = {
     id: 'getKeySet',
     summary: 'List the keys that sign access tokens',
     scope: 'none',
+    public: true,
     suspended: true,
     answers: { 200: KeySet },
   },
@@ -109,6 +112,7 @@ export const OPERATIONS = {
     id: 'getClusterIdentity',
     summary: 'Identify this peer and its cluster',
     scope: 'none',
+    public: true,
     forSites: 'question',
     suspended: true,
     answers: { 200: ClusterIdentity },
@@ -213,6 +217,7 @@ export const OPERATIONS = {
     id: 'getWelcomeKey',
     summary: "Read the key to which an invited host encrypts its invitation's secret",
     scope: 'none',
+    public: true,
     internal: true,
     answers: { 200: WelcomeKey },
   },
@@ -220,6 +225,7 @@ export const OPERATIONS = {
     id: 'fetchWelcome',
     summary: 'Fetch the license with an invitation, which stays valid',
     scope: 'none',
+    public: true,
     internal: true,
     transient: true,
     answers: { 200: SealedWelcome },

@@ -214,7 +214,7 @@ export function createHeldConnections(
         spare?.destroy();
       };
     },
-    onConnect(request, socket, head) {
+    onConnect(request, socket, head, proved) {
       socket.on('error', () => {});
       const opened = channelOver({ post() {} }).open('POST', HELD_TARGET, sealedOf(request));
       if (closed || opened === 'unknown') return refuseConnect(socket, '401 Unauthorized');
@@ -224,6 +224,7 @@ export function createHeldConnections(
       // A joining peer is no member yet, but only the session of a stranger on probation stays unconfirmed.
       const allowed = order.kind === 'park' || (order.kind === 'splice' && isMember(peer));
       if (!session.confirmed || !allowed) return refuseConnect(socket, '403 Forbidden');
+      proved?.();
       if ((socketsOf.get(peer)?.size ?? 0) >= MOST_HELD) return refuse(socket, opened, 'busy');
       // The dialer keeps the NAT mapping alive. This side only has to notice a dialer that is gone.
       own(peer, socket, 6 * spareKeepAlive(heartbeat));

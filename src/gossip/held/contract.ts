@@ -20,7 +20,8 @@ export interface HeldSockets {
 export interface HeldConnections {
   /** The target of the CONNECT requests that `onConnect` takes. */
   readonly target: string;
-  onConnect(request: IncomingMessage, socket: Socket, head: Buffer): void;
+  /** `proved` runs once the request has turned out to be a member's. */
+  onConnect(request: IncomingMessage, socket: Socket, head: Buffer, proved?: () => void): void;
   /** Names the server that answers on the connections that members take. */
   serveWith(serve: (socket: Socket) => void): void;
   /** Whether the server got this TCP or TLS socket from here. Its remote address then says nothing about the sender. */

@@ -99,13 +99,13 @@ export async function createWizardCluster(t: Test, program: readonly string[]) {
 
   const agents = {} as Record<Site, LabAgent>;
   const tokens = {} as Record<Site, string>;
-  /** As the unit would: with the settings that the wizard wrote, and a descriptor store. */
+  /** As the unit would: with the settings that the wizard wrote, and a descriptor store. The operator's API is off the internet. */
   async function start(site: Site): Promise<void> {
     const { values } = parseEnvironmentFile(
       readFileSync(join(hosts[site].configDir, 'arctic.env')),
       () => 254,
     );
-    const env = { ADVERTISE_ADDRESS: undefined, ...values };
+    const env = { ADVERTISE_ADDRESS: undefined, API_OPERATOR_NETWORKS: '127.0.0.1', ...values };
     agents[site] = await lab.startAgent(site, { env, program, tls: true, descriptorStore: true });
   }
   const peers = {} as Record<Site, string>;

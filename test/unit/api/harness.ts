@@ -108,6 +108,7 @@ export function createHarness(
     readonly isHeld?: () => boolean;
     readonly port?: number;
     readonly trustedProxies?: readonly string[];
+    readonly operatorNetworks?: readonly string[];
     readonly tls?: ApiOptions['tls'];
     readonly traffic?: Partial<TrafficSide>;
     readonly overUplinks?: Paths;
@@ -259,6 +260,7 @@ export function createHarness(
       port: listen.port ?? 0,
       tls: listen.tls,
       trustedProxies: listen.trustedProxies ?? [],
+      operatorNetworks: listen.operatorNetworks,
       trustRoots: '/etc/arctic/trust-roots',
       version: '1.5.0',
       hostName: 'host-a',

@@ -1,0 +1,135 @@
+/**
+ * Bounds the CPU time and the memory that connections without a credential take. The budget counts what the sockets have moved, so it
+ * covers every route alike: TLS, headers, a body in tiny pieces, a body that is discarded, and an answer that nobody reads.
+ */
+import type { Server } from 'node:http';
+import type { Socket } from 'node:net';
+import type { Clock } from '../../../events/clock.ts';
+import { networkOf } from '../../identity/network.ts';
+
+/** Milliseconds of CPU, above the worst cases of ops/bench/strangers.ts. The dearest byte is one of a body in chunks of one byte. */
+const COST = { connection: 1, request: 1, byte: 0.001 } as const;
+
+const LIMITS = {
+  /** Of a core, for one network. */
+  share: 0.1,
+  /** Milliseconds of CPU at once: the console's files for a dozen browsers, or a hundred handshakes. */
+  burstMs: 3_000,
+  /** Moved by the open connections of all strangers. The agent holds no more of a connection than has moved on it. */
+  openBytes: 64 * 1_048_576,
+};
+const TICK_MS = 100;
+/** A network that has stopped is served again after this time at the latest. */
+const MAX_PENALTY_MS = 30_000;
+/** Longer than the pause between two heartbeats, and than that between two dials of a held peer. */
+const VOUCHED_MS = 600_000;
+const REPORT_EVERY_MS = 60_000;
+
+export interface Strangers {
+  /** A member or an operator has proved itself on this connection. Its network has no budget for a while, because a site shares one address. */
+  vouch(socket: Socket): void;
+}
+
+interface Dependencies {
+  readonly clock: Clock;
+  readonly warn: (fields: object, text: string) => void;
+  /** True for a connection from this host, and for one that a member holds. */
+  readonly isExempt: (socket: Socket) => boolean;
+}
+
+const networkBehind = (socket: Socket): string => networkOf(socket.remoteAddress ?? 'unknown');
+
+/** A reset also frees the kernel's copy of an unread answer. */
+const cut = (socket: Socket): void => void (socket.destroyed || socket.resetAndDestroy());
+
+export function limitStrangers(
+  server: Server,
+  { clock, warn, isExempt }: Dependencies,
+  limits = LIMITS,
+): Strangers {
+  /** Oldest first. */
+  const open = new Map<Socket, { readonly network: string; bytes: number }>();
+  /** When each network will have earned back what it has spent. */
+  const settledAt = new Map<string, number>();
+  /** Until when; the earliest first. */
+  const vouched = new Map<string, number>();
+  const burstSpanMs = limits.burstMs / limits.share;
+  let cancelTick: (() => void) | undefined;
+  let reportedAt = Number.NEGATIVE_INFINITY;
+
+  const isVouched = (network: string): boolean => (vouched.get(network) ?? 0) > clock.monotonic();
+  const isSpent = (network: string): boolean =>
+    (settledAt.get(network) ?? 0) > clock.monotonic() + burstSpanMs;
+
+  function charge(network: string, costMs: number): void {
+    const now = clock.monotonic();
+    const at = Math.max(now, settledAt.get(network) ?? 0) + costMs / limits.share;
+    settledAt.set(network, Math.min(at, now + burstSpanMs + MAX_PENALTY_MS));
+    cancelTick ??= clock.after(TICK_MS, tick);
+  }
+
+  function meter(socket: Socket): void {
+    const one = open.get(socket);
+    const bytes = socket.bytesRead + socket.bytesWritten;
+    if (one === undefined || !(bytes > one.bytes)) return;
+    charge(one.network, (bytes - one.bytes) * COST.byte);
+    one.bytes = bytes;
+  }
+
+  function refuse(socket: Socket, network: string): void {
+    open.delete(socket);
+    cut(socket);
+    if (clock.monotonic() - reportedAt < REPORT_EVERY_MS) return;
+    reportedAt = clock.monotonic();
+    warn({ network }, 'too much traffic without a credential; connections from this network are reset');
+  }
+
+  function tick(): void {
+    let held = 0;
+    for (const [socket, one] of open) {
+      if (isVouched(one.network)) open.delete(socket);
+      else meter(socket);
+      if (open.has(socket)) held += one.bytes;
+    }
+    for (const [socket, { network, bytes }] of open) {
+      if (held <= limits.openBytes && !isSpent(network)) continue;
+      refuse(socket, network);
+      held -= bytes;
+    }
+    for (const [network, at] of settledAt) if (at <= clock.monotonic()) settledAt.delete(network);
+    cancelTick = open.size + settledAt.size > 0 ? clock.after(TICK_MS, tick) : undefined;
+  }
+
+  server.on('connection', (socket: Socket) => {
+    const network = networkBehind(socket);
+    if (isExempt(socket) || isVouched(network)) return;
+    if (isSpent(network)) return refuse(socket, network);
+    open.set(socket, { network, bytes: 0 });
+    charge(network, COST.connection);
+    socket.once('close', () => {
+      meter(socket);
+      open.delete(socket);
+    });
+  });
+  server.prependListener('request', ({ socket }) => {
+    const network = networkBehind(socket);
+    if (settledAt.has(network) && !isVouched(network)) charge(network, COST.request);
+  });
+  server.once('close', () => {
+    cancelTick?.();
+    open.clear();
+  });
+
+  return {
+    vouch(socket) {
+      const [network, now] = [networkBehind(socket), clock.monotonic()];
+      vouched.delete(network);
+      vouched.set(network, now + VOUCHED_MS);
+      settledAt.delete(network);
+      for (const [other, until] of vouched) {
+        if (until > now) break;
+        vouched.delete(other);
+      }
+    },
+  };
+}
