@@ -40,6 +40,9 @@ const WAY_TEXT: Partial<Record<Way['by'], string>> = {
   member: 'through another member',
 };
 
+const CLOSED = new Set(['UND_ERR_SOCKET', 'ECONNRESET', 'EPIPE']);
+const isRead = ({ method }: FastifyRequest): boolean => method === 'GET' || method === 'HEAD';
+
 const SECRET_HEADERS = ['authorization', 'x-arctic-recovery', 'cookie'];
 
 export interface Forwarding {
@@ -53,9 +56,9 @@ export interface Forwarding {
 function proofFor(context: ApiContext, peer: PeerView, request: FastifyRequest): Forwarding['proof'] {
   if (!isLimited(context.views, peer.id)) return undefined;
   const { clientId, scopes, expiresAt } = request.caller;
-  const reads = request.method === 'GET' || request.method === 'HEAD';
   const isHarmless =
-    reads || (clientId !== null && operationOf(request.method, request.routeOptions.url ?? '')?.transient);
+    isRead(request) ||
+    (clientId !== null && operationOf(request.method, request.routeOptions.url ?? '')?.transient);
   if (!isHarmless || request.headers['x-arctic-recovery'] !== undefined)
     throw new ArcticError(
       'FORBIDDEN',
@@ -83,7 +86,12 @@ export async function forwardTo(
       ? context.heldBytes.begin({ key: networkOf(address), stranger: true })
       : undefined;
   try {
-    const answer = await answerOf(context, peer, reply, address, await readBody(request, holding), proof);
+    const sent = await readBody(request, holding);
+    const ask = () => answerOf(context, peer, reply, address, sent, proof);
+    // The member may close a kept connection just as it is used again. A read can be repeated (RFC 9110 9.2.2).
+    const answer = await ask().catch((error: Error) =>
+      isRead(request) && CLOSED.has(codeOf(error.cause)) ? ask() : Promise.reject(error),
+    );
     await answered?.(answer.headers);
     reply.raw.once('close', () => answer.body.destroy());
     const { headers, body } = await checkAnswer(context, peer, request, {
@@ -182,7 +190,7 @@ async function readBody(request: FastifyRequest, holding: Holding | undefined): 
   const limit = request.routeOptions.bodyLimit;
   try {
     // One that comes with a GET means nothing here either.
-    if (request.method === 'GET' || request.method === 'HEAD') return Buffer.alloc(0);
+    if (isRead(request)) return Buffer.alloc(0);
     for await (const chunk of request.raw.iterator({ destroyOnReturn: false })) {
       const size = body.size + (chunk as Buffer).length;
       if (size > limit)

@@ -75,6 +75,17 @@ t.test('the answers of a limited member', async (t) => {
     t.same([status, headers['set-cookie'], body.newer], [200, undefined, 1], 'a newer field passes');
   });
 
+  await t.test('a read whose connection is closed is repeated once', async (t) => {
+    for (const [closes, status] of [
+      [1, 200],
+      [2, 503],
+    ] as const) {
+      let asked = 0;
+      rule = (_, honest, response) => (++asked > closes ? honest : void response.destroy());
+      t.same([(await ask('/v1/services')).status, asked], [status, 2]);
+    }
+  });
+
   await t.test('an answer that never ends is given up', async (t) => {
     const { after } = hq.clock;
     hq.clock.after = (ms, run) => after(ms === 60_000 ? 200 : ms, run);
