@@ -56,7 +56,7 @@ async function measure(name: string, program: readonly string[]): Promise<void> 
       agent = await lab.startAgent('entry', { program, env, tls: true });
       await sleep(2_000);
       const { pid } = agent.process;
-      const [cpu, before] = [ticks(pid), megabytes(pid)];
+      const [cpu, before, began] = [ticks(pid), megabytes(pid), performance.now()];
       const sender = [
         process.execPath,
         `--import=${import.meta.resolve('tsx')}`,
@@ -72,7 +72,7 @@ async function measure(name: string, program: readonly string[]): Promise<void> 
         peak = Math.max(peak, megabytes(pid));
       }, 100);
       const { stdout } = await load.finally(() => clearInterval(watch));
-      const share = ((ticks(pid) - cpu) / SECONDS).toFixed(0);
+      const share = ((1_000 * (ticks(pid) - cpu)) / (performance.now() - began)).toFixed(0);
       console.log(
         `${name.padEnd(10)}${row.padEnd(44)}${share.padStart(4)} % of a core${(peak - before).toFixed(0).padStart(6)} MB  ${stdout.trim()}`,
       );

@@ -100,11 +100,12 @@ function agrees({ question, workload, ms, claims }: Said, plane: Plane, story: S
       sites.some((site) => lasted(story, `killed ${site}`, ms, ALIVE_MS)) ||
       workload.services.slice(1).some(({ entry }) => wasStopped(story, entry, ms))
     );
-  // An outage is one period for all protocols. The tunnel may return a little before TCP does.
+  // An outage is one period for all protocols. The tunnel may return before TCP does, which waits longer for a flapping exit.
   const isMisled = sites.some((site) => lasted(story, `misled ${site}`, ms, 0));
   const isEarly = plane === 'udp' && own.some(({ cause }) => cause === 'exit_down');
+  const isTcpOut = () => story.timeline(workload, 'tcp').at(ms, 0) === 'direct';
   if (seen === 'carried')
-    return said === 'carried' || (isEarly && (isNews(story, sites, ms, true) || isMisled));
+    return said === 'carried' || (isEarly && (isNews(story, sites, ms, true) || isMisled || isTcpOut()));
   if (seen === 'direct') return own.some(({ traffic }) => traffic === 'direct');
   return (
     timeline.age(ms) <= DETECTION_S ||

@@ -23,6 +23,7 @@ import {
   revertToSnapshot,
   takeCopy,
 } from './recovery.ts';
+import { flood } from './stranger.ts';
 import { steal } from './thief.ts';
 import {
   type Effect,
@@ -289,6 +290,14 @@ export const STEPS = {
       );
       await settle(world, name);
     },
+  }),
+  "flood the API's port from the internet": step<string>({
+    targets: ['hq/wan0', 'hq/wan1', 'dr/wan0'],
+    weight: 1,
+    lasts: false,
+    holds: () => 'stranger',
+    effects: () => [],
+    run: flood,
   }),
   'send packets outside the rights': step<Site>({
     targets: ['shop'],
