@@ -29,6 +29,7 @@ export const FEATURES = {
   restingStandbys: { since: '1.8.0', title: 'one budget for the probes of a metered line' },
   siteProofs: { since: '1.8.0', title: 'signed bodies in the requests of limited members' },
   reasons: { since: '1.8.0', title: 'the reason of a change' },
+  localWitnesses: { since: '1.8.0', title: 'witnesses of local events' },
 } as const satisfies Record<string, { readonly since: string; readonly title: string }>;
 
 export type Feature = keyof typeof FEATURES;

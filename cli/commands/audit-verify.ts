@@ -1,7 +1,9 @@
 import { type AuditFilter, isWhole } from '../../events/audit/format.ts';
 import { checkReport } from '../../events/audit/report-check.ts';
+import { boundMs } from '../../events/audit/selection.ts';
 import { checkSeries, type Part } from '../../events/audit/series.ts';
 import { MOST_FAULTS } from '../../events/audit/verify.ts';
+import { judgeWitnesses, lossFaults, touches, type WitnessDemand } from '../../events/audit/wholeness.ts';
 import { EXIT } from '../../events/errors.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
@@ -11,6 +13,7 @@ import { readBounded } from '../files/bounded-read.ts';
 import { withProgress } from '../output/progress.ts';
 import { printable } from '../output/terminal.ts';
 import { readRange } from '../parse/filters.ts';
+import type { Input } from '../parse/input.ts';
 import { counted, type Verdict, verdictData, verdictText } from '../text/audit-verdict.ts';
 
 const PUBLIC_KEY = /(?<![A-Za-z0-9+/])[A-Za-z0-9+/]{43}=(?![A-Za-z0-9+/=])/g;
@@ -72,6 +75,41 @@ async function verifiedReport(
   };
 }
 
+type Demand = Omit<WitnessDemand, 'period'>;
+
+function readDemand(input: Input, rootKeys: readonly string[], until: string | null): Demand | undefined {
+  const count = input.number('witnesses');
+  if (count === undefined) return undefined;
+  if (count < 1) throw usageFailure('--witnesses must be 1 or more.');
+  if (new Set(rootKeys).size <= count)
+    throw usageFailure(
+      `--witnesses ${count} needs ${count + 1} keys in --root-key: the exporter's and those of its witnesses. The exporter could invent ` +
+        "members, so the keys in its file do not count. Run 'arctic cluster identity --json' on each of these hosts.",
+    );
+  if (until !== null && boundMs(until) === undefined && input.text('against') === undefined)
+    throw usageFailure('--until must be a time for --witnesses, not a position.');
+  return { count, rootKeys, until: boundMs(until) };
+}
+
+/** Adds the faults of the history to a file that has none itself. */
+function withWholeness(verdict: Verdict, demand: Demand | undefined): Verdict {
+  const { header, witnessed, losses, names, report } = verdict;
+  if (!verdict.sound || header === undefined) return verdict;
+  const period = (report?.summary ?? header).filter;
+  const nameOf = (id: string): string => names.get(id) ?? id;
+  const witnesses = demand && judgeWitnesses({ header, witnessed }, { ...demand, period }, nameOf);
+  const faults = [...lossFaults(losses, period, nameOf(header.exporter)), ...(witnesses?.faults ?? [])];
+  return {
+    ...verdict,
+    sound: faults.length === 0,
+    isIntact: true,
+    lacksEvents: losses.some((loss) => touches(loss, period)),
+    faults: faults.slice(0, MOST_FAULTS).map((what) => ({ line: 1, what })),
+    faultCount: faults.length,
+    ...(witnesses && { witnesses }),
+  };
+}
+
 function partOf({ path: file, report, header, covers }: Verdict): Part {
   const stated = report === undefined ? header && { ...header, covers } : report.summary;
   if (stated !== undefined) return { file, ...stated };
@@ -85,10 +123,10 @@ async function tellSeries(context: Context, verdicts: readonly Verdict[], pinned
   const { style } = context.output;
   const names = new Map(verdicts.flatMap((one) => [...one.names]));
   const unsound = verdicts.filter(({ sound }) => !sound).map(({ path }) => `${path} does not verify`);
-  const { order, faults, notes } =
-    unsound.length > 0
-      ? { order: verdicts.map(({ path }) => path), faults: unsound, notes: [] }
-      : checkSeries(verdicts.map(partOf), (id) => names.get(id) ?? id);
+  const { order, notes, ...series } = verdicts.every(({ isIntact }) => isIntact)
+    ? checkSeries(verdicts.map(partOf), (id) => names.get(id) ?? id)
+    : { order: verdicts.map(({ path }) => path), faults: [], notes: [] };
+  const faults = [...unsound, ...series.faults];
   const sound = faults.length === 0;
   const sorted = verdicts.toSorted((a, b) => order.indexOf(a.path) - order.indexOf(b.path));
   const files = sorted.map((one) => ({ file: one.path, ...verdictData(one) }));
@@ -113,22 +151,25 @@ export const verifyExport: Run = async (context, input) => {
   const { since = null, until = null } = readRange(context, input);
   if (against === '-')
     throw usageFailure('--against needs a file, because the export is read several times.');
-  if ((since ?? until) !== null && (against === undefined || paths.length > 1))
+  const demand = readDemand(input, rootKeys, until);
+  if ((since ?? (demand ? null : until)) !== null && (against === undefined || paths.length > 1))
     throw usageFailure(
       '--since and --until give the period of one report, so they need --against and a single FILE.',
     );
+  const period = paths.length > 1 ? { since: null, until: null } : { since, until };
   const full = against === undefined ? undefined : await verifiedExport(context, against, rootKeys);
-  const verdicts: Verdict[] = [];
-  if (full?.sound === false) verdicts.push(full);
+  const files: Verdict[] = [];
+  if (full?.sound === false) files.push(full);
   else
     for (const path of paths)
-      verdicts.push(
+      files.push(
         full === undefined
           ? await verifiedExport(context, path, rootKeys)
           : await withProgress(context, 'comparing the report', () =>
-              verifiedReport(path, full, { since, until }, pinned),
+              verifiedReport(path, full, period, pinned),
             ),
       );
+  const verdicts = files.map((file) => withWholeness(file, demand));
   const [only] = verdicts;
   if (only === undefined || verdicts.length > 1)
     return (await tellSeries(context, verdicts, pinned)) ? EXIT.success : EXIT.general;

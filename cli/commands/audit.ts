@@ -27,7 +27,7 @@ import {
   readRange,
 } from '../parse/filters.ts';
 import type { Input } from '../parse/input.ts';
-import { extentLines } from '../text/audit-verdict.ts';
+import { extentLines, lossLines } from '../text/audit-verdict.ts';
 
 type Piece = string | Uint8Array;
 type Format = AuditOptions['format'];
@@ -38,6 +38,7 @@ interface Wanted extends Range {
   readonly format: Format;
   readonly without_license?: true;
   readonly annotate?: true;
+  readonly with_witnesses?: true;
   readonly after?: readonly ChainEnd[];
 }
 
@@ -59,15 +60,17 @@ async function agentSource(context: Context): Promise<Source> {
           body: after && { after },
         });
       } catch (error) {
-        const isUnknown =
-          error instanceof Refusal &&
-          (after
-            ? [404, 405].includes(error.status)
-            : error.details.some(({ pointer }) => pointer.endsWith('annotate')));
-        if (!isUnknown) throw error;
+        if (!(error instanceof Refusal)) throw error;
+        const unknown =
+          after && [404, 405].includes(error.status)
+            ? 'after'
+            : ['annotate', 'with_witnesses'].find((name) =>
+                error.details.some(({ pointer }) => pointer.endsWith(name)),
+              );
+        if (unknown === undefined) throw error;
         throw new Failure(
           EXIT.general,
-          `this agent is too old for ${after ? '--after' : '--annotate'}. Upgrade it, ask a newer member, or read its database with --db.`,
+          `this agent is too old for --${unknown.replace('_', '-')}. Upgrade it, ask a newer member, or read its database with --db.`,
         );
       }
     },
@@ -98,7 +101,17 @@ async function fileSource(path: string, keyPath: string | undefined, now: number
   const log = openLogReader({ path });
   return {
     find: (name, as) => directoryOf(log).find(name, as),
-    async open({ since = null, until = null, types = null, actor = null, format, annotate, after, ...rest }) {
+    async open({
+      since = null,
+      until = null,
+      types = null,
+      actor = null,
+      format,
+      annotate,
+      after,
+      with_witnesses,
+      ...rest
+    }) {
       if (key !== undefined && key.peerId !== log.origin)
         throw usageFailure(
           `--key: ${keyPath} is the key of ${key.peerId}, but ${path} is the log of ${log.origin}.`,
@@ -114,6 +127,7 @@ async function fileSource(path: string, keyPath: string | undefined, now: number
         annotator,
         exportedAtMs: now,
         seal: key,
+        witnesses: with_witnesses,
       });
     },
     close: () => log.close(),
@@ -244,6 +258,10 @@ function readFormat(context: Context, input: Input): Format {
   const given = input.text('format') ?? (input.flag('annotate') ? 'report' : undefined);
   if (input.flag('annotate') && given !== 'report')
     throw usageFailure(`--annotate writes a report, so it cannot be used with --format ${given}.`);
+  if (input.flag('with-witnesses') && given === 'report')
+    throw usageFailure(
+      "a report has no proof, so it takes no --with-witnesses. Give the option to the export for 'audit verify REPORT --against EXPORT'.",
+    );
   const file = input.text('file') ?? '';
   if (given === undefined && /\.csv$/i.test(file))
     context.terminal.note(
@@ -278,7 +296,7 @@ async function continuing(context: Context, file: string, asked: Wanted): Promis
   };
 }
 
-/** A plain report has no place for the silent members, so an empty export up to the same time names them. */
+/** A plain report has no place for the silent members and for losses outside its filter, so an empty export names them. */
 async function extentUpTo(source: Source, until: string): Promise<Extent | undefined> {
   const nothing = {
     since: '9'.repeat(15),
@@ -322,6 +340,7 @@ export const exportHistory: Run = async (context, input) => {
       format,
       ...(input.flag('without-license') && { without_license: true }),
       ...(input.flag('annotate') && { annotate: true }),
+      ...(input.flag('with-witnesses') && { with_witnesses: true }),
     };
     const wanted = after === undefined ? asked : await continuing(context, after, asked);
     const pieces = await source.open(wanted);
@@ -336,11 +355,10 @@ export const exportHistory: Run = async (context, input) => {
         `Warning: the export is empty: no event matches${after === undefined ? '' : ` after ${after}`}${rangeText(range)}.${emptyHint(asked)}`,
       );
     const isPlain = format === 'report' && extent === undefined;
-    const stated =
-      isPlain && range.until !== undefined && !isPosition(range.until)
-        ? await extentUpTo(source, range.until)
-        : extent;
+    const isFiltered = (range.since ?? range.until ?? asked.types ?? asked.actor) !== undefined;
+    const stated = isPlain && isFiltered ? await extentUpTo(source, range.until ?? '1') : extent;
     for (const line of stated === undefined ? [] : extentLines(stated)) terminal.note(line);
+    for (const line of lossLines(stated?.losses ?? [], 'this host')) terminal.note(line);
     if (isPlain)
       terminal.note(
         'Note: with --annotate a report also has unencrypted and refused traffic and lost writes, and can be proven complete.',

@@ -320,6 +320,12 @@ export const AUDIT: Group = {
           summary: 'Replace the events that contain the license by their hashes. The file still verifies.',
         },
         {
+          name: 'with-witnesses',
+          type: 'boolean',
+          summary:
+            "Add the other hosts' signatures over this host's history, for 'audit verify --witnesses'.",
+        },
+        {
           name: 'file',
           type: 'text',
           value: 'FILE',
@@ -361,7 +367,7 @@ export const AUDIT: Group = {
       actsOn: 'files',
       summary: 'Check an export or a series, without an agent; names every bad line.',
       description:
-        'Exit code 1 if a line is missing, added, moved, altered or forged. With --root-key, the export must be ' +
+        'Exit code 1 if a line is missing, added, moved, altered or forged, or if the host lost local events of the period without a restore. With --root-key, the export must be ' +
         "sealed. Without it, the command trusts the key in the file: compare that key with 'arctic cluster " +
         "identity' on the exporting host. Several files must form a series without gaps or overlaps, in any " +
         'order. To check a report, give a full export of the same host with --against.',
@@ -388,8 +394,18 @@ export const AUDIT: Group = {
           summary: 'FILE is a report: check it against this full export, which may lack the license.',
           completes: 'file',
         },
+        {
+          name: 'witnesses',
+          type: 'integer',
+          value: 'N',
+          summary: 'So many other hosts of --root-key must have signed this history up to its end.',
+        },
         { ...SINCE, summary: 'With --against: every event from this position or time on must have a row.' },
-        { ...UNTIL, summary: 'With --against: every event up to this position or time must have a row.' },
+        {
+          ...UNTIL,
+          summary:
+            'With --against: every event up to this position or time must have a row. With --witnesses: the history must be fixed up to this time.',
+        },
       ],
       examples: [
         { line: 'arctic audit verify march.jsonl', says: 'check an export' },
@@ -398,6 +414,10 @@ export const AUDIT: Group = {
         {
           line: 'arctic audit verify march.jsonl --root-key identity.json',
           says: "against a key kept from 'arctic cluster identity --json'",
+        },
+        {
+          line: 'arctic audit verify march.jsonl --root-key hq.json,paris.json,rome.json --witnesses 2',
+          says: 'two other hosts have fixed this history',
         },
       ],
       standalone: true,

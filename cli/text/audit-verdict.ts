@@ -1,8 +1,13 @@
 /** The verdict of `audit verify` on one file, for programs and for people. */
+
 import { lateText, unheardText } from '../../events/audit/extent.ts';
-import { type Extent, filterWords, type Statement } from '../../events/audit/format.ts';
+import { type Extent, filterWords, type StatedLoss, type Statement } from '../../events/audit/format.ts';
 import type { ReportVerdict } from '../../events/audit/report-check.ts';
 import { type AuditReport, MOST_FAULTS, MOST_FOREIGN_FAULTS } from '../../events/audit/verify.ts';
+import type { WitnessVerdict } from '../../events/audit/wholeness.ts';
+import { lossText } from '../../events/text/describe.ts';
+import { isoTime } from '../../events/time/hlc.ts';
+import { utcText } from '../../events/time/moment.ts';
 import type { Context } from '../context.ts';
 import { printable } from '../output/terminal.ts';
 
@@ -10,6 +15,11 @@ import { printable } from '../output/terminal.ts';
 export interface Verdict extends AuditReport {
   readonly path: string;
   readonly report?: ReportVerdict & { readonly complete: boolean };
+  /** No line of the file is wrong. Its faults, if it has any, are those of the history in it. */
+  readonly isIntact?: true;
+  /** The exporter has lost local events that may belong to the period. */
+  readonly lacksEvents?: boolean;
+  readonly witnesses?: WitnessVerdict;
 }
 
 /** Absent rows that the text names. */
@@ -48,6 +58,15 @@ export const verdictData = (verdict: Verdict) => ({
     late_count: extentOf(verdict)?.late_count,
     unheard: extentOf(verdict)?.unheard,
   }),
+  ...(verdict.losses.length > 0 && { losses: verdict.losses }),
+  ...(verdict.witnesses && {
+    fixed_until: verdict.witnesses.fixedUntil === undefined ? null : isoTime(verdict.witnesses.fixedUntil),
+    witnesses: verdict.witnesses.witnesses.map(({ id, since, fixedUntil }) => ({
+      peer_id: id,
+      since: isoTime(since),
+      fixed_until: isoTime(fixedUntil),
+    })),
+  }),
 });
 
 export const counted = (n: number, what: string): string => `${n} ${what}${n === 1 ? '' : 's'}`;
@@ -67,6 +86,36 @@ export const extentLines = ({ late, late_count, unheard }: Extent): readonly str
       ]),
   ...unheard.map((member) => printable(`Warning: ${unheardText(member)}. The next export will have them.`)),
 ];
+
+export const lossLines = (losses: readonly StatedLoss[], host: string): readonly string[] =>
+  losses.map((loss) => printable(`Warning: ${host} ${lossText(loss)}.`));
+
+function witnessLines({ witnesses: verdict, witnessed, names, keys }: Verdict): readonly string[] {
+  if (verdict === undefined)
+    return witnessed === undefined
+      ? []
+      : ['The signatures of its witnesses are not checked without --witnesses N.'];
+  const name = (id: string): string => names.get(id) ?? id;
+  const holderOf = (key: string): string =>
+    name(keys.find(({ publicKey }) => publicKey === key)?.origin ?? key);
+  const { witnesses, untrusted, absent, fixedUntil } = verdict;
+  return [
+    ...witnesses.map(
+      (one) =>
+        `  witness ${name(one.id)}: first signed ${utcText(one.since)}, covers the events up to ${utcText(one.fixedUntil)}`,
+    ),
+    ...untrusted.map((id) => `  witness ${name(id)}: not counted, because its key is no --root-key`),
+    ...(witnessed === undefined ? [] : absent).map(
+      (key) => `Warning: the file has no signature of ${holderOf(key)} over this history.`,
+    ),
+    ...(witnessed?.isSelectionChecked === false
+      ? ["Only the exporter's seal proves that the events outside its filter do not match it."]
+      : []),
+    ...(fixedUntil === undefined
+      ? []
+      : [`The history is fixed by other hosts up to ${utcText(fixedUntil)}.`]),
+  ].map(printable);
+}
 
 /** The filter of a file, so that no reader takes a part for the whole. */
 function filterText({ filter, head }: Pick<Statement, 'filter' | 'head'>): string {
@@ -161,6 +210,12 @@ export function verdictText(report: Verdict, pinned: boolean, context: Context):
   if (report.report !== undefined) lines.push(...reportLines(report.report, report, style.yellow));
   const extent = extentOf(report);
   if (extent !== undefined) lines.push(...extentLines(extent));
+  const host = report.names.get(header?.exporter ?? '') ?? 'the exporter';
+  const unsaid = report.losses.filter(
+    (loss) => !report.faults.some(({ what }) => what.endsWith(lossText(loss))),
+  );
+  lines.push(...lossLines(unsaid, host).map(style.yellow), ...witnessLines(report));
+  if (!report.sound && report.isIntact) lines.push('No line of the file was altered.');
   if (!report.sound) {
     lines.push(
       style.red(`${path} does not verify: ${report.faultCount} fault${report.faultCount === 1 ? '' : 's'}.`),
@@ -196,7 +251,9 @@ export function verdictText(report: Verdict, pinned: boolean, context: Context):
   lines.push(
     lacksRows
       ? style.yellow(`${path} verifies. It lacks rows of its period, as listed above.`)
-      : style.green(`${path} verifies.`),
+      : report.lacksEvents
+        ? style.yellow(`${path} verifies. It lacks the local events that the restore dropped.`)
+        : style.green(`${path} verifies.`),
   );
   return `${lines.join('\n')}\n`;
 }

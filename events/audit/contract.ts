@@ -7,7 +7,7 @@ import type { Period } from '../time/period.ts';
 import type { ExtentLog, ExtentOptions } from './extent.ts';
 import type { AuditFilter, EventBody } from './format.ts';
 
-export type AuditSource = ExtentLog & Pick<LogReader, 'rows' | 'stored' | 'forks'>;
+export type AuditSource = ExtentLog & Pick<LogReader, 'rows' | 'stored' | 'forks' | 'meta'>;
 
 /** The knowledge of the projections that an annotated report adds to its events. */
 export interface Annotator {
@@ -22,6 +22,8 @@ export interface AuditOptions extends ExtentOptions {
   readonly format: 'jsonl' | 'csv' | 'report';
   /** Signs as the exporter; without it the export is not sealed. */
   readonly seal?: Pick<Signer, 'sign'> | undefined;
+  /** Adds the signatures of the witnesses, with all that is needed to check them. Not for a report. */
+  readonly witnesses?: boolean | undefined;
   /** Makes a report an annotated one. */
   readonly annotator?: Annotator | undefined;
 }

@@ -28,6 +28,7 @@ import { narrateAsReleased } from './released-words.ts';
 import { exportReport } from './report.ts';
 import { wordsOf } from './report-rows.ts';
 import { licensePositions, type Place } from './selection.ts';
+import { cosignedIn, shownRange } from './witnesses.ts';
 
 /** Events of one chain between two signatures that are verified: what cannot be told apart when a forger was at work. */
 const SIGNATURE_EVERY = 128;
@@ -47,6 +48,9 @@ export function* exportAudit(
 ): Generator<string, void, void> {
   const { filter } = options;
   if (options.format === 'report') return yield* exportReport(source, changes, options);
+  // Before the head, so that no checkpoint covers more than the export.
+  const cosigned = options.witnesses ? cosignedIn(source) : undefined;
+  const shown = cosigned && shownRange(source, filter);
   const head = source.head;
   const withheld = filter.without_license ? licensePositions(source, head) : undefined;
   const extent = createExtent(source, changes, options);
@@ -69,6 +73,7 @@ export function* exportAudit(
     forks: Object.fromEntries(forks),
     sealed_by: sealedBy,
     keys: Object.fromEntries(source.chains().map(({ origin, publicKey }) => [origin, publicKey])),
+    ...(cosigned && { cosigned }),
   });
   const chains = new Map<string, ExportedChain>();
   const statements = lastStatements(source, head);
@@ -80,13 +85,14 @@ export function* exportAudit(
       const key = chainKey(body.origin, body.stream);
       let chain = chains.get(key);
       if (chain === undefined) {
-        const lastStatement = statements.get(key) ?? 0;
+        const lastStatement = cosigned && body.origin === source.origin ? head : (statements.get(key) ?? 0);
         if (place !== 'inside' && row[0] > lastStatement) continue;
         chain = new ExportedChain(body, lastStatement, writer);
         chains.set(key, chain);
       }
+      const isContext = KEY_TYPES.has(body.type) || (body.stream === 'local' && shown?.(body.seq) === true);
       if (withheld?.has(row[0])) chain.withhold(row, body, wanted ? change : undefined, place);
-      else chain.take(row, body, change, place, wanted);
+      else chain.take(row, body, wanted ? change : undefined, place, isContext);
       if (writer.size >= CHUNK) yield writer.drain();
     }
     // Also where nothing is written for long: who pulls gets a turn for every page.
@@ -194,17 +200,18 @@ class ExportedChain {
     this.#writer = writer;
   }
 
+  /** `change` is undefined for an event outside the filter. `isContext`: a proof needs its content even then. */
   take(
     row: EventRow,
     body: EventBody,
-    change: ReturnType<ChangeReader['take']>,
+    change: ReturnType<ChangeReader['take']> | undefined,
     place: Place,
-    wanted: boolean,
+    isContext: boolean,
   ): void {
     // A transaction is proven by the signature at its end, so what was begun is written to there.
     const owed = this.#unproven > 0 && this.#signature === null;
     if (place === 'after' && !owed && row[0] > this.#lastStatement) return;
-    if (wanted || owed || KEY_TYPES.has(body.type)) this.#write(row, body, wanted ? change : undefined);
+    if (change !== undefined || owed || isContext) this.#write(row, body, change);
     else this.#leaveOut(row, body);
   }
 

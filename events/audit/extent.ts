@@ -1,7 +1,9 @@
 /** An export's statement of its own range: the part of each chain, the late changes, and the members that may owe some. */
+
 import type { PeerId, Position } from '../brand.ts';
 import type { AnyEvent } from '../envelope.ts';
 import type { LogReader } from '../log/contract.ts';
+import { lossesIn } from '../log/lost-events.ts';
 import type { EventRow } from '../log/rows.ts';
 import { describeEvent } from '../text/describe.ts';
 import { happenedAt } from '../time/event-time.ts';
@@ -9,7 +11,15 @@ import { type DampedLog, surroundings } from '../time/flapping.ts';
 import { isoTime, timeOf, timeText } from '../time/hlc.ts';
 import { isPosition, utcText } from '../time/moment.ts';
 import type { TimedLog } from '../time/two-times.ts';
-import type { AuditFilter, ChainEnd, ChangeReader, EventBody, Extent, Unheard } from './format.ts';
+import {
+  type AuditFilter,
+  type ChainEnd,
+  type ChangeReader,
+  type EventBody,
+  type Extent,
+  statedLoss,
+  type Unheard,
+} from './format.ts';
 import { boundMs, createSelection, fits, type Place } from './selection.ts';
 
 export type ExtentLog = TimedLog & DampedLog & Pick<LogReader, 'head'>;
@@ -71,7 +81,14 @@ export function createExtent(log: ExtentLog, changes: ChangeReader, options: Ext
     finish(): Extent {
       const asksTimes = filter.until === null || !isPosition(filter.until);
       const others = asksTimes ? changes.members().filter((id) => id !== log.origin) : [];
-      return { covers: selection.covers(), late, late_count: lateCount, unheard: others.flatMap(unheard) };
+      const losses = lossesIn(log).map(({ position, data }) => statedLoss(position, data));
+      return {
+        covers: selection.covers(),
+        late,
+        late_count: lateCount,
+        unheard: others.flatMap(unheard),
+        ...(losses.length > 0 && { losses }),
+      };
     },
   };
 }

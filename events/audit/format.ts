@@ -1,5 +1,6 @@
 import { hash as digest } from 'node:crypto';
 import type { EventId, Hlc, PeerId } from '../brand.ts';
+import type { EventData } from '../catalogue.ts';
 import type { Actor } from '../envelope.ts';
 import type { Forks } from '../log/contract.ts';
 import { GENESIS_HASH } from '../proof/chain.ts';
@@ -87,12 +88,24 @@ export interface Unheard {
   readonly last_heard_at: string | null;
 }
 
+/** Local events that the exporter has lost, from its `log.lost` at this position. */
+export type StatedLoss = Pick<EventData['log.lost'], 'restored' | 'count' | 'from' | 'until'> & {
+  readonly position: number;
+};
+
+export const statedLoss = (
+  position: number,
+  { restored, count, from, until }: EventData['log.lost'],
+): StatedLoss => ({ position, restored, count, from, until });
+
 export interface Extent {
   readonly covers: readonly Cover[];
   /** The first few of the changes that were made before the range and arrived in it. */
   readonly late: readonly Readonly<Record<'hash' | 'origin' | 'made_at' | 'arrived_at' | 'text', string>>[];
   readonly late_count: number;
   readonly unheard: readonly Unheard[];
+  /** Every loss that the log records, whatever the filter. Absent without one. */
+  readonly losses?: readonly StatedLoss[];
 }
 
 /** All that an export says of itself. */
@@ -124,6 +137,8 @@ export interface HeaderLine {
   readonly sealed_by: PeerId | null;
   /** The public key (base64) of each origin, as pinned in the log. */
   readonly keys: Readonly<Record<PeerId, string>>;
+  /** The last local checkpoint that each witness has cosigned. The export then has every hash of the exporter's two chains. */
+  readonly cosigned?: readonly string[];
 }
 
 /** What stands in an event's line before the event itself. `context`: not asked for, but the proof of another needs it. */

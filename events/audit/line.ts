@@ -8,6 +8,7 @@ import {
   type Extent,
   type LeftOutLine,
   prefixText,
+  type StatedLoss,
 } from './format.ts';
 
 /** A line taken apart. */
@@ -81,7 +82,9 @@ function isWhole(line: AuditLine): boolean {
         isFilter(line.filter) &&
         typeof line.exporter === 'string' &&
         isTime(line.exported_at) &&
-        (line.forks === undefined || isForks(line.forks))
+        (line.forks === undefined || isForks(line.forks)) &&
+        areTexts(...(line.cosigned ?? [])) &&
+        Array.isArray(line.cosigned ?? [])
       );
     case 'left_out':
       return (
@@ -119,7 +122,8 @@ const isWithheld = ({ withheld: one, hashes }: LeftOutLine): boolean =>
     areTexts(one.type, one.actor.kind, one.actor.id ?? '', one.actor.address ?? '', ...one.words));
 
 /** May throw for content of another shape. */
-export const isExtent = ({ covers, late, late_count, unheard }: Extent): boolean =>
+export const isExtent = ({ covers, late, late_count, unheard, losses = [] }: Extent): boolean =>
+  losses.every(isLoss) &&
   covers.every(
     (one) =>
       isChain(one) &&
@@ -130,6 +134,11 @@ export const isExtent = ({ covers, late, late_count, unheard }: Extent): boolean
   Number.isSafeInteger(late_count) &&
   late.every((one) => areTexts(one.text, one.origin, one.made_at, one.arrived_at)) &&
   unheard.every((one) => areTexts(one.peer_id, one.name, one.last_heard_at ?? ''));
+
+export const isLoss = ({ position, restored, count, from, until }: StatedLoss): boolean =>
+  [position, count].every(Number.isSafeInteger) &&
+  typeof restored === 'boolean' &&
+  [from ?? until, until].every(isTime);
 
 const isTime = (value: unknown): boolean => typeof value === 'string' && !Number.isNaN(Date.parse(value));
 

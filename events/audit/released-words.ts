@@ -28,6 +28,7 @@ export const UNKNOWN_TO_1_7: ReadonlySet<string> = new Set([
   'change.explained',
   'change.explained_locally',
   'agent.configured',
+  'log.lost',
 ]);
 
 export function narrateAsReleased(event: AnyEvent, change: FieldChange, nameOf: NameOf): string {

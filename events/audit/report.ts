@@ -5,6 +5,7 @@ import type { AnyEvent } from '../envelope.ts';
 import { isExplanation, reasonIn } from '../explanation.ts';
 import type { Work } from '../slices.ts';
 import type { NameOf } from '../text/describe.ts';
+import { lossText } from '../text/describe.ts';
 import { narrate } from '../text/narration.ts';
 import { utcText } from '../time/moment.ts';
 import { lapseText, lengthText, type Period } from '../time/period.ts';
@@ -107,6 +108,13 @@ export function* exportReport(
       yield annotation({ Time, Host, Event, Type: 'report.lacking' });
     }
   }
+  for (const loss of statement.losses ?? [])
+    yield annotation({
+      Time: utcText(loss.until),
+      Host,
+      Event: `${Host} ${lossText(loss)}`,
+      Type: 'report.lost',
+    });
   for (const member of statement.unheard)
     yield annotation({ Time, Host, Event: unheardText(member), Type: 'report.unheard' });
   const Event = `end of the report: the log up to position ${head}, ${filterWords(filter).join(', ') || 'not filtered'}${hasPeriods ? `; the periods of traffic are those that ${Host} recorded` : ''}`;

@@ -1,4 +1,5 @@
 import type { PeerId } from '../brand.ts';
+import type { EventData } from '../catalogue.ts';
 import type { Forks } from '../log/contract.ts';
 import { GENESIS_HASH, hashPreimage, linkFault, transactionMessage } from '../proof/chain.ts';
 import { signatureBytes } from '../proof/ed25519.ts';
@@ -21,13 +22,16 @@ import {
   linkOf,
   type SealLine,
   type SignatureLine,
+  type StatedLoss,
   sealMessage,
   splitLink,
+  statedLoss,
   type TrailerLine,
 } from './format.ts';
 import { type AuditKeys, createAuditKeys, type KeyReport } from './keys.ts';
-import { nameOf, type Parsed, parseLine } from './line.ts';
+import { isLoss, nameOf, type Parsed, parseLine } from './line.ts';
 import { type AuditRow, createAuditRows, type LineFlaw } from './rows.ts';
+import { createWitnessCheck, type Witnessed } from './witnesses.ts';
 
 export interface AuditFault {
   /** Line of the file, from 1. The rows of a CSV begin at 2. */
@@ -60,6 +64,10 @@ export interface AuditReport {
   /** `before` and `after` of every event were folded anew and are the same. */
   readonly changesRecomputed: boolean;
   readonly keys: readonly KeyReport[];
+  /** The local events that the exporter has lost, by its trailer and its events. They leave the file sound (wholeness.ts). */
+  readonly losses: readonly StatedLoss[];
+  /** Undefined for an export without the signatures of witnesses. */
+  readonly witnessed: Witnessed | undefined;
 }
 
 export interface AuditVerifier {
@@ -102,6 +110,8 @@ class Verifier implements AuditVerifier {
   #link: string | undefined = FIRST_LINK;
   #header: HeaderLine | undefined;
   #coverage: Coverage | undefined;
+  #witnesses: ReturnType<typeof createWitnessCheck> | undefined;
+  readonly #losses = new Map<number, StatedLoss>();
   readonly #names = new Map<string, string>();
   #trailer: { readonly link: string; readonly extent: Extent | undefined } | undefined;
   #sealed = false;
@@ -171,6 +181,8 @@ class Verifier implements AuditVerifier {
       sealed: this.#sealed,
       changesRecomputed: this.#changes !== undefined && this.#header?.complete === true,
       keys,
+      losses: [...this.#losses.values()].sort((a, b) => a.position - b.position),
+      witnessed: this.#witnesses?.finish(),
     };
   }
 
@@ -279,6 +291,8 @@ class Verifier implements AuditVerifier {
     );
     this.#changes?.exclude(forksIn(header));
     if (!header.complete || !this.#changes?.follow(header.fold_version)) this.#changes = undefined;
+    this.#witnesses = header.cosigned && createWitnessCheck(header);
+    if (this.#witnesses?.unsigned) return ['it has a checkpoint that the exporter has not signed'];
     return header.format === AUDIT_FORMAT
       ? []
       : [`its format is ${JSON.stringify(header.format)}; this program knows ${AUDIT_FORMAT}`];
@@ -307,6 +321,11 @@ class Verifier implements AuditVerifier {
     if (chain.unproven === 0) chain.unproven = this.#rows.physical;
     this.#keys.note(body);
     this.#coverage?.take(prefix, body);
+    this.#witnesses?.event(body, prefix.hash);
+    if (body.type === 'log.lost' && body.stream === 'local' && this.#losses.size < MOST_FAULTS) {
+      const loss = statedLoss(prefix.position, body.data as EventData['log.lost']);
+      if (isLoss(loss)) this.#losses.set(loss.position, loss);
+    }
     const { name } = body.data;
     // Only a peer's first registration counts for every role.
     if (body.type === 'peer.registered' && typeof name === 'string' && !this.#names.has(body.origin))
@@ -332,6 +351,7 @@ class Verifier implements AuditVerifier {
   #takeLeftOut(line: LeftOutLine): readonly string[] {
     const faults: string[] = [];
     this.#counts.left_out += line.hashes.length;
+    this.#witnesses?.leftOut(line);
     if (line.withheld !== undefined) this.#coverage?.count(line, line.first_seq);
     const chain = this.#chain(line.origin, line.stream, line.first_seq, GENESIS_HASH);
     if (chain.certain && line.first_seq !== chain.head.seq + 1)
@@ -371,6 +391,8 @@ class Verifier implements AuditVerifier {
     const { extent } = trailer;
     this.#trailer = { link, extent };
     this.#ended = 'trailer';
+    for (const loss of extent?.losses ?? [])
+      if (!this.#losses.has(loss.position)) this.#losses.set(loss.position, loss);
     for (const chain of this.#chains.all())
       if (chain.unproven > 0) faults.push(unprovenText(chain, 'no signature covers its end'));
     for (const name of ['events', 'context', 'left_out', 'signatures'] as const)

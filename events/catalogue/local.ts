@@ -41,6 +41,24 @@ export const LogRestored = Type.Object(
   { backup_created_at: TimestampField, position: Type.Integer({ minimum: 0 }) },
   strict,
 );
+/** A witness holds a checkpoint that this host signed over local events which its log does not have. */
+export const LogLost = Type.Object(
+  {
+    /** A restore or a rewind has dropped them, and its `log.restored` follows the kept events. */
+    restored: Type.Boolean(),
+    /** The number of the last local event before the loss, and how many are lost at least. */
+    kept: Type.Integer({ minimum: 0 }),
+    count: Type.Integer({ minimum: 1 }),
+    /** The lost events lie between these times. Null: the log has other events in their place, from an unknown time on. */
+    from: Type.Union([TimestampField, Type.Null()]),
+    until: TimestampField,
+    witness: PeerIdField,
+    witnessed_at: TimestampField,
+    /** The checkpoint with this host's signature, which is the evidence. */
+    note: Type.String({ maxLength: 4_096 }),
+  },
+  strict,
+);
 /** Null: the host had no peers, or the actor declared that none is left. */
 export const LogResumed = Type.Object({ caught_up_with: Type.Union([PeerIdField, Type.Null()]) }, strict);
 export const HandshakeSucceeded = Type.Object(

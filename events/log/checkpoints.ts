@@ -38,12 +38,12 @@ export function createCheckpointReads(queries: RowQueries, path: string): Checkp
     latest: (origin, upTo = Number.MAX_SAFE_INTEGER) =>
       read('WHERE origin = ? AND size <= ? ORDER BY size DESC LIMIT 1', origin, upTo)[0],
     all: () => (exists() ? read('ORDER BY origin, size') : []),
-    *hashes(origin, after, until) {
+    *hashes(origin, after, until, stream = 'config') {
       for (let at = after; at < until; ) {
         const rows = lookUp(queries, {
           terms: [
             ['origin', '= ?', origin],
-            ['stream', '= ?', 'config'],
+            ['stream', '= ?', stream],
             ['seq', '> ?', at],
             ['seq', '<= ?', until],
           ],

@@ -126,8 +126,8 @@ export interface CheckpointStore {
   latest(origin: PeerId, upTo?: number): StoredCheckpoint | undefined;
   /** All, by origin and size. */
   all(): readonly StoredCheckpoint[];
-  /** Hashes (32 bytes) of an origin's `config` events from after one sequence number up to another, read in pages. */
-  hashes(origin: PeerId, after: number, until: number): IterableIterator<Uint8Array>;
+  /** Hashes (32 bytes) of a chain's events (default `config`) from after one sequence number up to another, read in pages. */
+  hashes(origin: PeerId, after: number, until: number, stream?: Stream): IterableIterator<Uint8Array>;
   /** Replaces the one of that size; keeps the largest few of an origin. */
   put(checkpoint: StoredCheckpoint): void;
 }
@@ -243,4 +243,7 @@ export interface Log extends LogReader {
 }
 
 /** The part of the log that witnessing needs. */
-export type CheckpointLog = Pick<Log, 'origin' | 'versionVector' | 'checkpoints'>;
+export type CheckpointLog = Pick<
+  Log,
+  'origin' | 'versionVector' | 'checkpoints' | 'meta' | 'chains' | 'chain' | 'recordedAt' | 'pages'
+>;

@@ -19,7 +19,7 @@ const NODE = Uint8Array.of(1);
 const sha256 = (...parts: readonly Uint8Array[]): Uint8Array =>
   hash('sha256', Buffer.concat(parts), 'buffer');
 
-const join = (left: Uint8Array, right: Uint8Array): Uint8Array => sha256(NODE, left, right);
+export const join = (left: Uint8Array, right: Uint8Array): Uint8Array => sha256(NODE, left, right);
 
 /** The frontier with these entries appended. */
 export function extend(frontier: Frontier, entries: Iterable<Uint8Array>): Frontier {

@@ -1,6 +1,6 @@
 import { createHash, type KeyObject } from 'node:crypto';
 import { decodeBase64 } from './base64.ts';
-import { type Signer, verify } from './ed25519.ts';
+import { publicKeyObject, type Signer, verify } from './ed25519.ts';
 
 /**
  * Signed notes (c2sp.org/signed-note): a text, an empty line, and one line a signature with the name of its key. Two kinds of
@@ -36,6 +36,15 @@ const keyIdOf = (name: string, algorithm: number, publicKey: Uint8Array): Uint8A
     .update(publicKey)
     .digest()
     .subarray(0, KEY_ID_BYTES);
+
+/** Undefined for bytes that are no acceptable key. */
+export function keyOf(raw: Uint8Array): { readonly raw: Uint8Array; readonly object: KeyObject } | undefined {
+  try {
+    return { raw, object: publicKeyObject(raw) };
+  } catch {
+    return undefined;
+  }
+}
 
 const same = (a: Uint8Array, b: Uint8Array): boolean => Buffer.compare(a, b) === 0;
 

@@ -1,4 +1,3 @@
-import type { KeyObject } from 'node:crypto';
 import type { PeerId } from '../brand.ts';
 import type { Clock } from '../clock.ts';
 import type { CheckpointLog, StoredCheckpoint } from '../log/contract.ts';
@@ -10,11 +9,13 @@ import {
   witnessName,
   witnessOf,
 } from './checkpoint.ts';
-import { publicKeyObject, type Signer } from './ed25519.ts';
+import type { Signer } from './ed25519.ts';
+import { createLocalWitness, type LocalWitness } from './local-witness.ts';
 import { decodeFrontier, EMPTY_FRONTIER, encodeFrontier, extend, type Frontier, rootOf } from './merkle.ts';
 import {
   cosign,
   formatNote,
+  keyOf,
   type NoteSignature,
   parseNote,
   type SignedNote,
@@ -52,6 +53,8 @@ export type Judgement =
 
 /** Makes the checkpoints of this host's `config` events and witnesses those of its peers. */
 export interface Witness {
+  /** The same for local events. */
+  readonly local: LocalWitness;
   /**
    * Hashes some of what the next checkpoint covers; false while more is left than one call may take. Then `checkpoint` is best
    * called another time.
@@ -70,14 +73,6 @@ export interface Witness {
 }
 
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
-
-const keyOf = (raw: Uint8Array): { readonly raw: Uint8Array; readonly object: KeyObject } | undefined => {
-  try {
-    return { raw, object: publicKeyObject(raw) };
-  } catch {
-    return undefined;
-  }
-};
 
 /**
  * The tree a checkpoint was signed over, as it is stored beside it; undefined when what is stored is another. To go on from that
@@ -148,7 +143,14 @@ export function createWitness(deps: WitnessDeps): Witness {
 
   const ownLine = (line: NoteSignature): boolean => line.name === witnessName(origin);
 
+  const configOf = (of: PeerId) => {
+    const size = held(of);
+    const tree = grow(of, size, atOnce);
+    return size > 0 && tree.size === size ? { size, root: rootOf(tree) } : undefined;
+  };
+
   return {
+    local: createLocalWitness({ log, signer, clock, configOf }),
     advance() {
       const size = held(origin);
       return grow(origin, size, atOnce).size >= size - atOnce;

@@ -92,6 +92,17 @@ const ended: Sentence<'condition.ended' | 'drift.traffic_ended'> = (
   `${traffic ? `service ${name(entity)}: ${code}` : `${code}${subject === null ? '' : ` of ${subject}`}`} ended at ${utcText(until)}` +
   `${times === 1 ? '' : `, after ${times} times`}${traffic ? ` (${measureText(traffic)})` : ''}`;
 
+/** `lost at least 7 local events between ... and ...: its disk went back to an earlier state`. */
+export const lossText = (
+  loss: Pick<EventData['log.lost'], 'restored' | 'count' | 'from' | 'until'>,
+): string =>
+  loss.from === null
+    ? `lost or altered local events before ${utcText(loss.until)}`
+    : `lost at least ${count(loss.count, 'local event')} between ${utcText(loss.from)} and ${utcText(loss.until)} ` +
+      (loss.restored
+        ? 'in a restore or a rewind'
+        : 'without a recorded restore, as after a return to a snapshot');
+
 const explained = ({ reason, events }: EventData['change.explained']): string =>
   `reason for the next ${events === 1 ? 'event' : `${events} events`}: ${reason}`;
 
@@ -192,6 +203,7 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'log.stalled': (d) => `the log could not be written since ${d.since}; the events that waited follow`,
   'log.restored': (d) =>
     `log restored to position ${d.position}, from the backup of ${time(Date.parse(d.backup_created_at))}`,
+  'log.lost': (d, _, name) => `this host ${lossText(d)}; ${name(d.witness)} holds its signature over them`,
   'log.resumed': ({ caught_up_with: member }, _, name) =>
     `changes resumed after a restore, ${member === null ? 'without asking a member' : `caught up with ${name(member)}`}`,
   'handshake.succeeded': (d, _, name) =>

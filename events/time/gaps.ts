@@ -1,7 +1,9 @@
 /** The stretches of time about which a host's log says nothing reliable. */
+
 import type { Position } from '../brand.ts';
 import type { AnyEvent } from '../envelope.ts';
 import type { Log, LogReader } from '../log/contract.ts';
+import { lossesIn } from '../log/lost-events.ts';
 import { type DampedLog, openSummary } from './flapping.ts';
 
 /** Only the log of a running agent has `writes`. The end of any other log is the end of its record. */
@@ -39,6 +41,13 @@ export function lastSignOfLife(log: RunLog, until: Position): number {
   return damped;
 }
 
+/** A start from a snapshot looks like one after a crash or a stop, until a witness shows the lost events. */
+function lostSince(log: RunLog, start: AnyEvent): number | undefined {
+  // The summary of a flapping peer may lie between the kept events and the start.
+  const loss = lossesIn(log, start.position).find(({ data }) => [1, 2].includes(start.seq - data.kept));
+  return loss?.data.from == null ? undefined : Date.parse(loss.data.from);
+}
+
 /** The gap between two consecutive boundaries, if there is one. */
 export function gapBetween(
   log: RunLog,
@@ -49,7 +58,9 @@ export function gapBetween(
     return { cause: 'log_restored', from: Date.parse(begin.data.backup_created_at), end };
   if (end?.type === 'log.restored')
     return { cause: 'log_restored', from: Date.parse(end.data.backup_created_at), end };
-  if (!isRunning(begin) || end?.type === 'agent.stopped') return undefined;
+  const lost = end?.type === 'agent.started' ? lostSince(log, end) : undefined;
+  if (!isRunning(begin)) return lost === undefined ? undefined : { cause: 'log_restored', from: lost, end };
+  if (end?.type === 'agent.stopped') return undefined;
   if (end === undefined)
     return log.writes ? undefined : { cause: 'log_ended', from: lastSignOfLife(log, log.head), end };
   if (end.type === 'log.stalled') return { cause: 'log_stalled', from: Date.parse(end.data.since), end };
@@ -59,7 +70,7 @@ export function gapBetween(
     note?.type === 'agent.crashed'
       ? Date.parse(note.data.last_alive_at)
       : lastSignOfLife(log, (end.position - 1) as Position);
-  return { cause: 'agent_crashed', from, end };
+  return { cause: lost === undefined ? 'agent_crashed' : 'log_restored', from, end };
 }
 
 /** The gap that holds a moment. `position` is the one that the log had reached by `ms`. */

@@ -67,6 +67,7 @@ const SLOW = [
   'unit/engines/tproxy/link-corpus',
   'unit/engines/tproxy/member-rules',
   'unit/events/audit',
+  'unit/events/local-witness',
   'unit/gossip/stolen-identity',
   'unit/measurements/faults',
   'unit/measurements/model',

@@ -6,6 +6,7 @@ import type { AnyEvent, StoredEvent } from '../../events/envelope.ts';
 import { reasonOf } from '../../events/explanation.ts';
 import { isChecked, typeOf } from '../../events/gate/gate.ts';
 import type { LogReader, ReadFilter } from '../../events/log/contract.ts';
+import { lossesIn } from '../../events/log/lost-events.ts';
 import { ADDS_ROUTE } from '../../events/log/outline.ts';
 import { familyOf, isCidr } from '../../events/net/cidr.ts';
 import { type Choice, choiceOf, destinationOf, isExcepted } from '../../events/net/route-choice.ts';
@@ -247,6 +248,9 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
   for (const { kind, id } of typeof of === 'string' ? [] : of)
     if (kind === 'service')
       for (const event of yield* crashesAsExit(log, id)) keep({ event, ms: happenedAt(log, event) });
+  // The lost events may have been about anything. The life of the host itself has the record already.
+  if (entities.size > 0 && !entities.has(log.origin))
+    for (const event of lossesIn(log)) keep({ event, ms: happenedAt(log, event) });
   const { inStory } = createRemarks(log, nameOf);
   const tell = ({ event, change }: Entry): LifeEvent => ({
     ...lifeEvent(log, event, nameOf, change),

@@ -2,6 +2,7 @@ import type { PeerId } from '../../events/brand.ts';
 import { isKnownType } from '../../events/catalogue.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { supports } from '../../events/features.ts';
+import { lossesIn } from '../../events/log/lost-events.ts';
 import { schemeOf } from '../../events/net/endpoint.ts';
 import { likenessOf } from '../../events/succession.ts';
 import { isoTime } from '../../events/time/hlc.ts';
@@ -113,6 +114,7 @@ export function factsOf(context: ApiContext): Facts {
     ...common,
     untrustedLicense: untrustedFacts(views),
     trust: trustFacts(context),
+    losses: lossesIn(context.log).map(({ data }) => data),
     lock:
       lock === undefined
         ? null

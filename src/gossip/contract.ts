@@ -42,6 +42,8 @@ export interface Gossip {
   rewind(who: 'host' | 'members', context: Author): Rewound;
   /** One round with everybody, now: handshakes that are due, digests, pulls. Resolves when done or after `timeoutMs`. */
   sync(timeoutMs?: number): Promise<void>;
+  /** Has the witnesses cosign this host's history now. Resolves when they have answered, or after `timeoutMs`. */
+  witness(timeoutMs: number): Promise<void>;
   clones(): CloneReport;
   /** What this host observes of a peer. */
   observed(peer: PeerId): PeerObservation;

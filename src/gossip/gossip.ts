@@ -251,6 +251,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
         : { brings: null, digest: null };
     },
     sync: (timeoutMs = SYNC_LIMIT) => within(timeoutMs, (done) => machine.round(done)),
+    witness: (timeoutMs) => within(timeoutMs, machine.witness),
     renewSessions: machine.renewSessions,
     sightings: machine.sightings,
     forgetSightings: machine.forgetSightings,

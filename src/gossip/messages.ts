@@ -192,6 +192,11 @@ export const Request = Type.Union([
   Type.Object({ kind: Type.Literal('probed'), target: PeerIdField }),
   /** The sender's newest checkpoint, to be compared and cosigned. */
   Type.Object({ kind: Type.Literal('witness'), note: Note }),
+  /** The same for the sender's local events. Without an offer it only asks for the checkpoint that the receiver holds. */
+  Type.Object({
+    kind: Type.Literal('witness_local'),
+    offer: Type.Optional(Type.Object({ note: Note, proof: Type.Array(Bytes32, { maxItems: 64 }) })),
+  }),
   /** Are the ports of the data planes open? With `found`, the sender's conclusion: closed from there to here, and from here to there. */
   Type.Object({
     kind: Type.Literal('reach'),
@@ -226,7 +231,7 @@ export const Reply = Type.Union([
   /** What the receiver holds now of the origins that were pushed. */
   Type.Object({ kind: Type.Literal('ack'), have: Type.Array(Type.Tuple([PeerIdField, Seq])) }),
   Type.Object({ kind: Type.Literal('events'), ...Parcel.properties }),
-  /** The checkpoint with the receiver's cosignature; null when it gives none (yet). */
+  /** The checkpoint with the receiver's cosignature; null when it gives none (yet). Of local events: the last that it has cosigned. */
   Type.Object({ kind: Type.Literal('witnessed'), note: Type.Union([Note, Type.Null()]) }),
   /** Ports of the sender of the question that the receiver does not reach (null: not known yet), and whether its token came in. */
   Type.Object({

@@ -81,6 +81,17 @@ export const checkpointEvery = (heartbeat: number): number => 12 * heartbeat;
 /** A witness that could not cosign (the events are still on their way to it) is asked again after this long, ms. */
 export const retryWitness = (heartbeat: number): number => 2 * heartbeat;
 
+/** The same for local events, ms: also with slow heartbeats an event is witnessed within two minutes. */
+export const localCheckpointEvery = (heartbeat: number): number =>
+  Math.min(60_000, checkpointEvery(heartbeat));
+/** Pause after a witness has failed so often in a row, ms: 10 s at first and 11 minutes at most, so a refusal costs little. */
+export const retryLocalWitness = (heartbeat: number, failures: number): number =>
+  (localCheckpointEvery(heartbeat) / 6) * 2 ** Math.min(failures - 1, 6);
+/** Local checkpoints of one peer that are judged in a minute. Each may cost a synced write. */
+export const MAX_OFFERS = 30;
+/** Losses that one witness can prove in one run. Two hosts with one key would otherwise record each other's events as lost for ever. */
+export const MAX_LOSSES = 3;
+
 /** Pause between two steps of hashing a long history for a checkpoint, ms: a tenth of a core. */
 export const HASHING_PAUSE = 50;
 

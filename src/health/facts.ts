@@ -1,3 +1,4 @@
+import type { EventData } from '../../events/catalogue.ts';
 import type { Deviation } from '../../events/deviation.ts';
 import type { Scheme } from '../../events/net/endpoint.ts';
 import type { PeerReasonCode } from '../../events/reasons/peer.ts';
@@ -30,6 +31,8 @@ export interface Facts {
   readonly untrustedLicense?: UntrustedLicenseFacts | null;
   readonly trust?: TrustFacts;
   readonly membership?: MembershipFacts;
+  /** The local events that this host has lost. */
+  readonly losses?: readonly EventData['log.lost'][];
   /** `tooOld`: names of the members whose agents do not know invitations. */
   readonly admission?: { readonly closed: boolean; readonly tooOld: readonly string[] };
   readonly roles?: RoleFacts;

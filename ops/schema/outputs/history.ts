@@ -53,6 +53,19 @@ export const AUDITED = Type.Object(
         Type.Object({ peer_id: PeerIdField, name: Type.String(), last_heard_at: Nullable(Time) }, strict),
       ),
     ),
+    losses: Type.Optional(
+      Type.Array(
+        Type.Object(
+          { position: Count, restored: Type.Boolean(), count: Count, from: Nullable(Time), until: Time },
+          strict,
+        ),
+        { description: 'Local events that the exporter has lost: at least `count`, between the two times.' },
+      ),
+    ),
+    fixed_until: Type.Optional(Nullable(Time)),
+    witnesses: Type.Optional(
+      Type.Array(Type.Object({ peer_id: PeerIdField, since: Time, fixed_until: Time }, strict)),
+    ),
     lines: Count,
     events: Count,
     context: Count,

@@ -36,6 +36,9 @@ const AuditQuery = Type.Object(
           'A report also has its period, the periods of traffic and lost writes. Default without `admin`, and for POST.',
       }),
     ),
+    with_witnesses: Type.Optional(
+      Type.Boolean({ description: 'Ask the witnesses for new signatures, and add these. Not for a report.' }),
+    ),
     without_license: Type.Optional(
       Type.Boolean({
         description:
@@ -68,6 +71,9 @@ const ContinueBody = Type.Object(
   { additionalProperties: false },
 );
 
+/** A witness that is slower leaves its earlier signature in the export. */
+const WITNESS_TIMEOUT_MS = 10_000;
+
 const CONTENT_TYPES = {
   jsonl: 'application/x-ndjson; charset=utf-8',
   csv: 'text/csv; charset=utf-8; header=present',
@@ -84,6 +90,7 @@ export function auditEndpoints(app: App, context: ApiContext): void {
 
   async function* pieces(asked: Omit<AuditOptions, 'exportedAtMs'>): AsyncGenerator<string> {
     await log.indexed();
+    if (asked.witnesses) await peerSide.witness(WITNESS_TIMEOUT_MS);
     for (const piece of exportAudit(log, createChanges(), { ...asked, exportedAtMs: clock.now() })) {
       if (piece !== '') yield piece;
       await nextSlice();
@@ -119,12 +126,27 @@ export function auditEndpoints(app: App, context: ApiContext): void {
     const format = query.format ?? (query.annotate ? 'report' : 'jsonl');
     if (query.annotate && format !== 'report')
       throw new ArcticError('INVALID_REQUEST', `annotate applies to the format report, not to ${format}.`);
+    if (query.with_witnesses && format === 'report')
+      throw new ArcticError(
+        'INVALID_REQUEST',
+        'with_witnesses applies to jsonl and csv, because a report has no proof.',
+      );
     const annotates = query.annotate ?? (!isAdmin || after !== undefined);
     const annotator = annotates
       ? createAnnotator(log, (event) => projections.contestedFields(event))
       : undefined;
     const text =
-      method === 'HEAD' ? [] : pieces({ format, filter, after, annotator, contact, seal: identity });
+      method === 'HEAD'
+        ? []
+        : pieces({
+            format,
+            filter,
+            after,
+            annotator,
+            contact,
+            seal: identity,
+            witnesses: query.with_witnesses,
+          });
     const extension = format === 'jsonl' ? format : 'csv';
     const day = new Date(clock.now()).toISOString().slice(0, 10);
     return reply

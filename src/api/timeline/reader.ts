@@ -28,7 +28,7 @@ export function kindOf(type: string): Kind {
   if (type === 'flapping.started' || type === 'flapping.summarised') return 'fault';
   if (/\.(repaired|reachable|resumed|tunnel_up|path_restored|standby_ended)$/.test(type)) return 'repair';
   if (
-    /\.(failed|unreachable|passed_by|skew_detected|quarantined|inconsistent|forked|stopped|restored|exit_changed|crashed|stalled|lifted|tunnel_down|path_failed|standby_began)$/.test(
+    /\.(failed|unreachable|passed_by|skew_detected|quarantined|inconsistent|forked|stopped|restored|exit_changed|crashed|stalled|lost|lifted|tunnel_down|path_failed|standby_began)$/.test(
       type,
     )
   )

@@ -36,6 +36,7 @@ import { createHolding } from './holding.ts';
 import { join } from './join.ts';
 import { createJoinHold } from './join-hold.ts';
 import type { Link } from './links.ts';
+import { createLocalWitnessing } from './local-witness.ts';
 import { createMembership } from './membership.ts';
 import { createOrphans } from './orphans.ts';
 import { clockHoldReason } from './own-clock.ts';
@@ -78,6 +79,8 @@ export interface Machine {
   join(command: JoinCommand, done: (result: PeerId | ArcticError) => void): void;
   /** One round with everybody now; `done` when each peer has answered or failed. */
   round(done: () => void): void;
+  /** Has the witnesses cosign this host's history now; `done` when each has answered or failed. */
+  witness(done: () => void): void;
   /** A job like those of `MachineDeps.write`. */
   handling(request: PeerRequest): Work<PeerResponse>;
   observed(peer: PeerId): PeerObservation;
@@ -275,6 +278,21 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     },
     { heartbeat },
   );
+  const localWitnessing = createLocalWitnessing(
+    {
+      machine: deps,
+      links,
+      call,
+      record,
+      running: () => running,
+      canAsk: (link) =>
+        link.state === 'active' &&
+        ways.isOpen(link) &&
+        supports(sessions.forSending(link.peer)?.version, 'localWitnesses'),
+      withholds: exchange.withholds,
+    },
+    heartbeat,
+  );
   const reach = createReach({ machine: deps, links, call }, { heartbeat });
   const sightings = createSightings({ machine: deps, sessions, channel, links, call }, { heartbeat });
   const joinHold = createJoinHold(deps, links);
@@ -289,6 +307,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     exchange,
     membership,
     witnessing,
+    localWitnessing,
     reach,
     sightings,
     links,
@@ -311,6 +330,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     namesDue ||= events.some((event) => mayTakeName(deps, event));
     ownHistory.appended(events);
     history.appended(events);
+    localWitnessing.appended(events);
     exchange.note(events);
     removals.changed();
     if (events.some((event) => event.stream === 'config' && event.entity.startsWith('peer_'))) {
@@ -352,6 +372,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     }
     reviewNames();
     witnessing.tick();
+    localWitnessing.tick();
     reach.tick();
     sightings.tick();
     exchange.flush();
@@ -454,6 +475,10 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
       });
       const unfollow = onStop(ended);
       forEach([...links.values()], membership.contact, ended);
+    },
+    witness(done) {
+      if (running && !leaving) localWitnessing.refresh(done);
+      else done();
     },
     *handling(request) {
       if (running && !leaving) return yield* reception.handling(request);

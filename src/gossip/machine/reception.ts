@@ -29,6 +29,7 @@ import {
 } from './handshake.ts';
 import { createInboundJoin, type InboundJoinDeps } from './inbound-join.ts';
 import type { Link } from './links.ts';
+import type { LocalWitnessing } from './local-witness.ts';
 import type { Membership } from './membership.ts';
 import { createPendingHandshakes } from './pending.ts';
 import type { Reach } from './reach.ts';
@@ -42,6 +43,7 @@ export interface ReceptionDeps extends InboundJoinDeps {
   readonly exchange: Exchange;
   readonly membership: Membership;
   readonly witnessing: Witnessing;
+  readonly localWitnessing: LocalWitnessing;
   readonly reach: Reach;
   readonly recall: Recall;
   readonly sightings: Sightings;
@@ -174,6 +176,8 @@ export function createReception(deps: ReceptionDeps): Reception {
       }
       case 'witness':
         return deps.witnessing.answer(link, request.note);
+      case 'witness_local':
+        return deps.localWitnessing.answer(link, request.offer);
       case 'reach':
         return deps.reach.answer(link, request);
       case 'sighted':

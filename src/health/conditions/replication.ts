@@ -1,4 +1,5 @@
 /** The conditions under which a peer answers but changes are delayed: full disks, lag and wrong clocks. */
+import { lossText } from '../../../events/text/describe.ts';
 import { MAX_SKEW_MS } from '../../../events/time/hlc.ts';
 import type { Condition } from '../contract.ts';
 import { ofPeers, ofPeersWith } from './of-peers.ts';
@@ -6,6 +7,9 @@ import { ofPeers, ofPeersWith } from './of-peers.ts';
 const SKEW_NOTICE_MS = 5_000;
 /** Events a peer may lag before it is worth a word; a round of gossip carries more. */
 const LAG_NOTICE = 1_000;
+
+/** A loss cannot be mended, so its condition ends by itself. The history and every export keep it. */
+const LOSS_NOTICE_MS = 7 * 86_400_000;
 
 const seconds = (ms: number): string => `${(Math.abs(ms) / 1000).toFixed(1)} s`;
 
@@ -118,5 +122,24 @@ export const REPLICATION_CONDITIONS: readonly Condition[] = [
             remedy: 'Synchronise both clocks with NTP; beyond 60 s changes are held back.',
           },
     ),
+  },
+  {
+    code: 'local-events-lost',
+    severity: 'warning',
+    area: 'peers',
+    summary: 'This host has lost local events that a peer had witnessed.',
+    symptoms: [],
+    dependsOn: [],
+    detect: ({ losses, now }) =>
+      losses
+        ?.filter(({ until }) => now - Date.parse(until) < LOSS_NOTICE_MS)
+        .map((loss) => ({
+          subject: loss.until,
+          ...(loss.restored && { severity: 'info' as const }),
+          text: `this host ${lossText(loss)}.`,
+          remedy:
+            `${loss.restored ? '' : 'Find out who reverted or changed its disk. '}Outages, drift and uses of credentials in that time are unknown. ` +
+            "Keep a copy of the former database if there is one: 'arctic events list --db FILE' reads it. This finding ends after 7 days.",
+        })),
   },
 ];

@@ -130,8 +130,8 @@ const TYPES = [
   ...['condition.began', 'drift.traffic_began', 'reconcile.failed', 'clock.skew_detected', 'log.stalled'],
   ...['origin.quarantined', 'checkpoint.inconsistent', 'peer.forked'],
 ];
-/** The wizard's cluster always has these. */
-const STANDING = ['one-full-member'];
+/** The wizard's cluster always has the first. The second lasts a week, and history.ts checks its cause. */
+const STANDING = ['one-full-member', 'local-events-lost'];
 
 const hadAt =
   (story: Story, ms: number): Had =>

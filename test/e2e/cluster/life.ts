@@ -8,6 +8,7 @@
  *
  * A failed seed leaves the hosts' logs and the witnesses' notes in `.lab/cluster-SEED`.
  */
+
 import { cpSync, lstatSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -27,6 +28,7 @@ import {
 } from './answers.ts';
 import { falseAlarms, needlessOutages, needlessResets, presentAlarms } from './causes.ts';
 import { type Cluster, createWizardCluster } from './cluster.ts';
+import { unprovenHistories } from './history.ts';
 import { SERVICES, sitesOf, WORKLOADS, type Workload } from './plan.ts';
 import { raisedRoles } from './recovery.ts';
 import { drawSchedule, type Planned, plannedText, play } from './schedule.ts';
@@ -144,6 +146,7 @@ async function live(cluster: Cluster, schedule: readonly Planned[]) {
     'every period has a witness': await unfoundedPeriods(cluster, story),
     'drift knows when no agent ran': await matchesWithoutAgent(cluster, story),
     'usage names the right clients': await wrongClients(cluster, story),
+    'other hosts fix every history, or its loss is recorded': await unprovenHistories(cluster, story),
     'every alarm has a cause': await falseAlarms(cluster, story),
     'every alarm ends': lasting,
   };

@@ -168,6 +168,7 @@ export function createHarness(
     sync: async () => void messages.push('gossip'),
     holdReason: () => undefined,
     ownFork: () => undefined,
+    witness: async () => {},
     rewind: () => ({ from_seq: 1, aside: null }),
     findWay: async () => ({ by: 'address' }),
     observed: () => ({

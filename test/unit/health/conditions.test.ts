@@ -40,6 +40,7 @@ const down = (reason: string) => ({ ...EXIT, outage: { reason, since: null } });
 const NO_TCP = 'TCP port 61000 of 192.0.2.2 cannot be reached';
 
 const WELL = {
+  losses: [],
   now: NOW,
   measurementFault: null,
   uplinks: [UPLINK, { ...UPLINK, standby: true, state: 'ready' }, { ...UPLINK, state: 'unknown' }],
@@ -345,6 +346,21 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
     },
   },
   'peer-rewrote-past': peer({ rewrote: { size: 7, event: 'evt_01JD0000000000000000000000' } }),
+  'local-events-lost': {
+    now: Date.UTC(2026, 0, 2),
+    losses: [
+      {
+        restored: false,
+        kept: 3,
+        count: 2,
+        from: '2026-01-01T00:00:00.000Z',
+        until: '2026-01-01T00:05:00.000Z',
+        witness: 'peer_01JD0000000000000000000000',
+        witnessed_at: '2026-01-01T00:04:00.000Z',
+        note: '',
+      },
+    ],
+  },
   'peer-forked': peer({
     forkedAt: 7,
     reason: 'signed two histories: from its event 7 on nothing of it counts on any host',
