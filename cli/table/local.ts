@@ -155,7 +155,7 @@ export const VERSION: Group = {
       name: 'version',
       actsOn: 'this host',
       summary: 'Print the version.',
-      examples: [{ line: 'arctic version', says: 'version, Node.js and platform' }],
+      examples: [{ line: 'arctic version', says: 'the versions of Arctic, Node.js, OpenSSL and SQLite' }],
       standalone: true,
       json: { schema: 'VERSION' },
       load: async () => (await import('../commands/version.ts')).version,

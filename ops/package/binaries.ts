@@ -46,7 +46,11 @@ export interface Binaries {
   readonly addons: string;
 }
 
-const FLAGS = '-O2 -fstack-protector-strong -idirafter /include';
+const FLAGS = '-O2 -idirafter /include';
+const HARDENING = join(ROOT, 'src/native/hardening.gypi');
+
+/** The add-ons include the file themselves. */
+const HARDEN_SQLITE = '-- -I hardening.gypi';
 
 export const compilerRoot = (): string => debianRoot(11, ['g++', 'g++-aarch64-linux-gnu', 'make', 'python3']);
 
@@ -66,6 +70,25 @@ function packagedNode(architecture: Architecture): string {
   });
 }
 
+/** Node, and the OpenSSL inside it, which the add-ons use too. Node's license file has both texts. */
+function nodeComponents(node: string): readonly Component[] {
+  const headers = join(node, 'include/node/openssl');
+  const openssl = filesOf(headers)
+    .filter((file) => basename(file) === 'opensslv.h')
+    .map((file) => /define OPENSSL_VERSION_STR "(.+)"/.exec(readFileSync(join(headers, file), 'utf8'))?.[1])
+    .find((version) => version !== undefined);
+  if (openssl === undefined) throw new Error(`${headers} states no version`);
+  const generic = (name: string, version: string) => ({
+    name,
+    version,
+    purl: `pkg:generic/${name}@${version}`,
+  });
+  return [
+    { ...generic('node', NODE_VERSION), license: 'MIT', licenseFiles: [join(node, 'LICENSE')] },
+    { ...generic('openssl', openssl), license: 'Apache-2.0', licenseFiles: [] },
+  ];
+}
+
 /** Caches the `.node` files that `build` leaves in its directory, where `project/` holds a copy of the sources. */
 function compiled(
   name: string,
@@ -75,7 +98,8 @@ function compiled(
 ): string {
   const sources = filesOf(project).filter((file) => /^(?!build\/).*\.([ch](pp)?|cc|gypi?|js)$/.test(file));
   const digests = sources.map((file) => [file, sha256(readFileSync(join(project, file)))]);
-  return cached(name, [...recipe, digests], (directory) => {
+  return cached(name, [...recipe, digests, readFileSync(HARDENING, 'utf8')], (directory) => {
+    cpSync(HARDENING, join(directory, 'project/hardening.gypi'));
     for (const file of sources) cpSync(join(project, file), join(directory, 'project', file));
     build(directory);
     rmSync(join(directory, 'project'), { recursive: true });
@@ -83,12 +107,12 @@ function compiled(
 }
 
 /** Runs node-gyp at fixed paths with a fixed compiler, so that the result does not depend on this host. */
-function compile(name: string, project: string, architecture: Architecture): string {
+function compile(name: string, project: string, architecture: Architecture, gyp = ''): string {
   const { triplet, integrity } = ARCHITECTURES[architecture];
   const script = `cd /build/project
     export PATH=/node/bin:$PATH CC=${triplet}-gcc CXX=${triplet}-g++ AR=${triplet}-ar
-    export CFLAGS='${FLAGS}' CXXFLAGS='${FLAGS}' LDFLAGS=-Wl,-z,relro
-    node /node_modules/node-gyp/bin/node-gyp.js rebuild --loglevel=warn --jobs=max --arch=${architecture} --nodedir=/target
+    export CFLAGS='${FLAGS}' CXXFLAGS='${FLAGS}'
+    node /node_modules/node-gyp/bin/node-gyp.js rebuild --loglevel=warn --jobs=max --arch=${architecture} --nodedir=/target ${gyp}
     cp build/Release/*.node /build`;
   return compiled(`${name}-${architecture}`, project, [integrity, script], (directory) => {
     runInRoot(compilerRoot(), script, {
@@ -109,27 +133,27 @@ function stripped(directory: string, architecture: Architecture, files = '*.node
   });
 }
 
-/** For tests: the package's Node, with add-ons from this host's compiler. Unoptimised, SQLite compiles a minute sooner. */
+/** For tests: the package's Node, with add-ons from this host's compiler. At -O1, the lowest level with FORTIFY, SQLite compiles sooner. */
 export function hostBinaries(): Binaries {
   const architecture = process.arch === 'arm64' ? 'arm64' : 'x64';
   const node = packagedNode(architecture);
   // Without a package.json of their own, SQLite's build scripts would count as ES modules, like ours.
-  const script = `cd project
+  const script = (gyp: string) => `cd project
     echo {} >package.json
-    export CFLAGS=-O0 CXXFLAGS="-idirafter '$2/ops/package/include'"
-    node "$2/node_modules/node-gyp/bin/node-gyp.js" rebuild --loglevel=warn --jobs=max --nodedir="$1"
+    export CFLAGS=-O1 CXXFLAGS="-idirafter '$2/ops/package/include'"
+    node "$2/node_modules/node-gyp/bin/node-gyp.js" rebuild --loglevel=warn --jobs=max --nodedir="$1" ${gyp}
     cp build/Release/*.node ..`;
   // npm's variables would name the headers of the Node that runs the tests.
   const env = { PATH: `${node}/bin:${process.env['PATH']}`, HOME: process.env['HOME'] };
-  const compileHere = (name: string, project: string) =>
-    compiled(`${name}-host`, join(ROOT, project), [NODE_VERSION, script], (cwd) => {
-      run(['sh', '-ec', script, 'sh', node, ROOT], { cwd, env });
+  const compileHere = (name: string, project: string, gyp = '') =>
+    compiled(`${name}-host`, join(ROOT, project), [NODE_VERSION, script(gyp)], (cwd) => {
+      run(['sh', '-ec', script(gyp), 'sh', node, ROOT], { cwd, env });
     });
   return {
     architecture,
     runtime: [join(node, 'bin/node'), run(['g++', '-print-file-name=libatomic.so.1']).trim()],
-    components: [],
-    sqlite: compileHere('sqlite', 'node_modules/better-sqlite3'),
+    components: nodeComponents(node),
+    sqlite: compileHere('sqlite', 'node_modules/better-sqlite3', HARDEN_SQLITE),
     addons: compileHere('add-ons', 'src/native'),
   };
 }
@@ -145,13 +169,7 @@ export function releaseBinaries(architecture: Architecture): Binaries {
       join(root, ARCHITECTURES[architecture].libraries, 'libatomic.so.1'),
     ],
     components: [
-      {
-        name: 'node',
-        version: NODE_VERSION,
-        purl: `pkg:generic/node@${NODE_VERSION}`,
-        license: 'MIT',
-        licenseFiles: [join(node, 'LICENSE')],
-      },
+      ...nodeComponents(node),
       {
         name: 'libatomic1',
         version: gcc,
@@ -163,7 +181,7 @@ export function releaseBinaries(architecture: Architecture): Binaries {
       },
     ],
     sqlite: stripped(
-      compile('sqlite', join(ROOT, 'node_modules/better-sqlite3'), architecture),
+      compile('sqlite', join(ROOT, 'node_modules/better-sqlite3'), architecture, HARDEN_SQLITE),
       architecture,
     ),
     addons: stripped(compile('add-ons', join(ROOT, 'src/native'), architecture), architecture),

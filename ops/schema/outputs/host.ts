@@ -6,6 +6,8 @@ export const VERSION = Type.Object(
   {
     version: Type.String(),
     node: Type.String(),
+    openssl: Type.String(),
+    sqlite: Nullable(Type.String({ description: 'Null in an installation of the command line alone.' })),
     platform: Type.String({ description: 'Operating system and processor.' }),
     commit: Nullable(Type.String({ description: 'Ends in -dirty if files differed from the commit.' })),
     build: Nullable(Type.String({ description: 'A digest of the sources.' })),

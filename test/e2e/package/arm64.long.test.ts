@@ -1,4 +1,5 @@
 /** The arm64 release, with the libraries of Debian 11, under QEMU. */
+
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,6 +8,7 @@ import { ARCHITECTURES, compilerRoot, releaseBinaries } from '../../../ops/packa
 import { debianRoot, runInRoot } from '../../../ops/package/debian-root.ts';
 import { cached } from '../../../ops/package/steps.ts';
 import { assembleTree, put } from '../../../ops/package/tree.ts';
+import { unprotected } from '../../unit/setup/protections.ts';
 
 const DOWNLOAD = `cd /kernel
   dpkg --add-architecture arm64; apt-get update
@@ -31,6 +33,10 @@ inGuestDirectory(
   'cp -a /kernel/bin /kernel/lib .; cp -a /libraries/*.so* lib; rm lib/libatomic* lib/lib*san*',
 );
 const LONG = { timeout: 1_800_000 };
+
+t.test('the binaries are hardened', async (t) => {
+  t.strictSame(unprotected(join(guest, 'arctic')), []);
+});
 
 t.test('user-mode emulation loads the program and its binaries', LONG, async (t) => {
   const arctic =

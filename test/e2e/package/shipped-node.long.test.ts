@@ -1,11 +1,13 @@
 /** The main job on the Node that the package ships, which is newer than the one that runs the tests. */
-import { mkdtempSync, rmSync } from 'node:fs';
+
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
 import { hostBinaries, NODE_VERSION } from '../../../ops/package/binaries.ts';
 import { run } from '../../../ops/package/steps.ts';
 import { assembleTree } from '../../../ops/package/tree.ts';
+import { unprotected } from '../../unit/setup/protections.ts';
 import { callerOf, eventually } from '../scenes/cluster.ts';
 import { manyRoutes } from '../scenes/large-write.ts';
 import { clusterThatCarries } from './main-job.ts';
@@ -15,6 +17,16 @@ t.teardown(() => rmSync(directory, { recursive: true }));
 
 t.test('two agents carry traffic and replicate a large write', { timeout: 600_000 }, async (t) => {
   assembleTree(directory, hostBinaries());
+  t.strictSame(unprotected(directory), [], 'the binaries are hardened');
+  const said = JSON.parse(run([join(directory, 'bin/arctic'), 'version', '--json']));
+  const { components } = JSON.parse(readFileSync(join(directory, 'sbom.cdx.json'), 'utf8'));
+  for (const name of ['node', 'openssl', 'sqlite'])
+    t.ok(
+      components.some(
+        ({ purl }: { purl: string }) => purl === `pkg:generic/${name}@${said[name].replace(/^v|\+.*/, '')}`,
+      ),
+      `the SBOM names ${name} ${said[name]}`,
+    );
   const { member } = await clusterThatCarries(t, [join(directory, 'bin/arctic')]);
   t.equal(run([`/proc/${member(0).agent.process.pid}/exe`, '--version']), `v${NODE_VERSION}\n`);
 
