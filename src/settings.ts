@@ -1,6 +1,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
+import { join } from 'node:path';
 import { createSecureContext } from 'node:tls';
 import { ArcticError } from '../events/errors.ts';
 import { ADDRESS_FORM, parseAddress } from '../events/net/address.ts';
@@ -68,6 +69,8 @@ export interface TlsFiles {
   readonly keyPath: string;
   readonly cert: Buffer;
   readonly key: Buffer;
+  /** The directory in which root keeps a copy of each file for the unit's user, under the name of its setting. */
+  readonly copies?: string | undefined;
 }
 
 /** The variables that are read: the one list of them, which the compiler holds `readSettings` to. */
@@ -107,7 +110,7 @@ export const SETTING_NAMES = [
 ] as const;
 
 type SettingName = (typeof SETTING_NAMES)[number];
-type Environment = Readonly<Partial<Record<SettingName, string | undefined>>>;
+type Environment = Readonly<Partial<Record<SettingName | 'ARCTIC_TLS_COPIES', string | undefined>>>;
 
 const refuse = (name: SettingName, value: string, wants: string): never => {
   throw new ArcticError(
@@ -166,14 +169,14 @@ function tlsFiles(env: Environment, isHere: boolean): Settings['tls'] {
   if (!cert && !key) return undefined;
   if (!cert) return refuse('API_TLS_CERT', '', 'set together with API_TLS_KEY');
   if (!key) return refuse('API_TLS_KEY', '', 'set together with API_TLS_CERT');
-  return isHere ? readTlsFiles(cert, key) : undefined;
+  return isHere ? readTlsFiles(cert, key, env.ARCTIC_TLS_COPIES) : undefined;
 }
 
 /** @throws ArcticError unless the files hold a certificate and its key */
-export function readTlsFiles(cert: string, key: string): TlsFiles {
+export function readTlsFiles(cert: string, key: string, copies?: string): TlsFiles {
   const read = (name: SettingName, path: string): Buffer => {
     try {
-      return readFileSync(path);
+      return readFileSync(copies && existsSync(join(copies, name)) ? join(copies, name) : path);
     } catch (error) {
       return refuse(name, path, `a readable PEM file (${reasonOf(error)})`);
     }
@@ -196,7 +199,7 @@ export function readTlsFiles(cert: string, key: string): TlsFiles {
       `the key of the certificate in API_TLS_CERT, in PEM and without a passphrase (${reasonOf(error)})`,
     );
   }
-  return { ...tls, certPath: cert, keyPath: key };
+  return { ...tls, certPath: cert, keyPath: key, copies };
 }
 
 const reasonOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

@@ -3,7 +3,7 @@ import { dirname, resolve } from 'node:path';
 import { EXIT } from '../../events/errors.ts';
 import { brokenInstallation, damagedFile, loadFault } from '../../src/installation.ts';
 import type { Run } from '../command.ts';
-import { readAgentSettings } from '../config/agent-settings.ts';
+import { type AgentSettings, readAgentSettings } from '../config/agent-settings.ts';
 import type { Context } from '../context.ts';
 import { configurationFailure, Failure, usageFailure } from '../failure.ts';
 import type { Input } from '../parse/input.ts';
@@ -42,20 +42,23 @@ async function cleanUp(context: Context): Promise<readonly Step[]> {
 
 const inWords = (steps: readonly Step[]): string[] => steps.map((step) => `${step.done} ${step.what}`);
 
+/** The units' user cannot read the certificate here, and so gets no checked settings. */
+const observesOnly = ({ env }: AgentSettings): boolean => env['OBSERVE_ONLY'] === '1';
+
 /** By flag: the jobs that run instead of the agent. */
 const JOBS: Readonly<Record<string, (context: Context) => Promise<readonly string[]>>> = {
   cleanup: async (context) => inWords(await cleanUp(context)),
   async 'release-rules'(context) {
     const { releaseRules } = await import('../../src/host/cleanup.ts');
     const settings = readAgentSettings(context.env);
-    if (settings.settings?.observeOnly === true) return ['released no rules: OBSERVE_ONLY is set'];
+    if (observesOnly(settings)) return ['released no rules: OBSERVE_ONLY is set'];
     await releaseRules(settings);
     return ['released the routing rules to the next agent'];
   },
   async 'load-guard'(context) {
     const { loadGuard } = await import('../../src/host/cleanup.ts');
     const settings = readAgentSettings(context.env);
-    if (settings.settings?.observeOnly === true) return ['loaded no guard: OBSERVE_ONLY is set'];
+    if (observesOnly(settings)) return ['loaded no guard: OBSERVE_ONLY is set'];
     const outcomes = {
       loaded: 'loaded table inet arctic_guard',
       present: 'kept table inet arctic_guard',

@@ -3,7 +3,7 @@ import { schemeOf } from '../../events/net/endpoint.ts';
 import { certificateFacts } from '../../src/health/certificate.ts';
 import type { Facts, KernelFacts } from '../../src/health/facts.ts';
 import { hasNetAdmin, hostFacts } from '../../src/health/host.ts';
-import { repairAdvice } from '../../src/installation.ts';
+import { installationKind, repairAdvice } from '../../src/installation.ts';
 import type { Client } from '../client/client.ts';
 import { currentCluster } from '../client/target.ts';
 import { isThisHost } from '../client/this-host.ts';
@@ -80,6 +80,7 @@ async function hostSide(
       host,
       ...(read.hidden ? {} : { settings: { fault: read.fault, file: read.file } }),
       program: { fault, repair: repairAdvice() },
+      node: { version: process.version, isBundled: ['debian', 'tarball'].includes(installationKind()) },
       install: installFacts(read),
       ...(trust && { trust }),
       ...(kernel === undefined ? {} : { kernel }),

@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, mkdtempSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { isAbsolute, join, resolve } from 'node:path';
 import { EXIT } from '../../events/errors.ts';
 import { readPeerKey } from '../../src/identity/peer-key.ts';
@@ -6,7 +6,7 @@ import type { Run } from '../command.ts';
 import { readAgentSettings, urlHere } from '../config/agent-settings.ts';
 import type { Context } from '../context.ts';
 import { configurationFailure, Failure, toFailure } from '../failure.ts';
-import { openBackup, putInPlace } from '../files/backup-archive.ts';
+import { openBackup, putInPlace, scratchPlace, stage } from '../files/backup-archive.ts';
 import { markBackup } from '../files/backup-mark.ts';
 import { planRestoration, writeRestoration } from '../files/restored-settings.ts';
 import { temporarily } from '../files/temporary.ts';
@@ -62,15 +62,16 @@ export const restore: Run = async (context, input) => {
     { lockLog },
     { openLogReader },
     { addressWarning, recordRestore },
+    { takeBack },
   ] = await Promise.all([
     import('../../events/proof/verify.ts'),
     import('../../events/log/errors.ts'),
     import('../../events/log/lock.ts'),
     import('../../events/log/log.ts'),
     import('../files/restored-log.ts'),
+    import('../../src/identity/take-back.ts'),
   ]);
-  // On the file system of the data directory, so that putting it in place is a rename.
-  const work = mkdtempSync(join(dataDir, '.restore-'));
+  const work = mkdtempSync(join(scratchPlace(dataDir), '.restore-'));
   return temporarily(work, async () => {
     const manifest = await withProgress(context, 'unpacking the backup', () => openBackup(file, work));
     const path = join(work, 'arctic.db');
@@ -101,14 +102,18 @@ export const restore: Run = async (context, input) => {
     );
     const address = await recordRestore(path, key, manifest.created_at, context.clock, occupant === 'none');
     const wasActive = await withUnitStopped(context, () => {
+      takeBack(host);
       // Held while files change places: an agent that is started meanwhile must not see half of it.
       const lock = lockLog(logPath);
+      const staged = mkdtempSync(join(dataDir, '.restore-'));
       try {
-        // Writing the settings can fail, so it comes before the renames.
+        // Copying and writing the settings can fail, so they come before the renames.
+        stage(work, staged);
         writeRestoration(restoration, configDir, aside);
-        putInPlace(work, dataDir, aside);
+        putInPlace(staged, dataDir, aside);
         markBackup(dataDir, origin);
       } finally {
+        rmSync(staged, { recursive: true });
         lock.release();
       }
     });

@@ -2,6 +2,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { release } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { asOwner } from '../../events/log/owner.ts';
 import type { Client } from '../client/client.ts';
 import type { AgentSettings } from '../config/agent-settings.ts';
 import { cachePath } from '../config/cache.ts';
@@ -80,7 +81,7 @@ export async function hostPieces(
 
 function readOrReason(path: string): string {
   try {
-    return readFileSync(path, 'utf8');
+    return asOwner(path, () => readFileSync(path, 'utf8'));
   } catch (error) {
     return `${path}: ${toFailure(error).message}\n`;
   }
@@ -91,9 +92,7 @@ async function journal(dataDir: string): Promise<string> {
   const argv = ['-u', 'arctic', '-n', String(JOURNAL_LINES), '--no-pager', '-o', 'short-iso'];
   const { code, output } = await runProgram('journalctl', argv, { timeoutMs: 30_000 });
   const own = backgroundLog(dataDir);
-  const background = existsSync(own)
-    ? `\n$ tail ${own}\n${readFileSync(own, 'utf8').slice(-LOG_TAIL_BYTES)}`
-    : '';
+  const background = existsSync(own) ? `\n$ tail ${own}\n${readOrReason(own).slice(-LOG_TAIL_BYTES)}` : '';
   return `$ journalctl ${argv.join(' ')}\n${output}\n(exit code ${code})\n${background}`;
 }
 
@@ -163,7 +162,7 @@ export async function secretsOfHost(
   for (const directory of [dataDir, configDir]) {
     try {
       for (const name of readdirSync(directory))
-        if (/\.key(\.retired-.*)?$/.test(name)) lines(join(directory, name));
+        if (/\.key(\.retired-.*)?$/.test(name)) asOwner(directory, () => lines(join(directory, name)));
     } catch {
       // As above.
     }

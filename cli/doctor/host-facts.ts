@@ -5,8 +5,16 @@ import type { Facts } from '../../src/health/facts.ts';
 import { loadTrustRoots } from '../../src/identity/trust-roots.ts';
 import type { AgentSettings } from '../config/agent-settings.ts';
 import { errorCode } from '../failure.ts';
+import { obstacleToUser } from '../setup/account.ts';
 import { outputOf, runProgram, systemdRuns } from '../setup/systemd.ts';
-import { agentProgram, GUARD_UNIT_NAME, programOfUnit, unitIsEnabled, unitPath } from '../setup/unit.ts';
+import {
+  agentProgram,
+  GUARD_UNIT_NAME,
+  programOfUnit,
+  unitHasUser,
+  unitIsEnabled,
+  unitPath,
+} from '../setup/unit.ts';
 import { holderOf, type Listener, readListeners } from './sockets.ts';
 
 /**
@@ -159,9 +167,17 @@ function guardFailure(): string | undefined {
     : undefined;
 }
 
-export function installFacts({ dataDir, configDir, hidden }: AgentSettings): NonNullable<Facts['install']> {
+export function installFacts({
+  dataDir,
+  configDir,
+  hidden,
+  env,
+  file,
+}: AgentSettings): NonNullable<Facts['install']> {
   const systemd = existsSync('/run/systemd/system');
   const program = programOfUnit();
+  const layout = { program: agentProgram(), environmentFile: file, dataDir, configDir, environment: env };
+  const isRootUnit = systemd && !hidden && program !== undefined && !unitHasUser();
   const exposed = [
     join(dataDir, 'peer.key'),
     join(dataDir, 'arctic.db'),
@@ -182,5 +198,6 @@ export function installFacts({ dataDir, configDir, hidden }: AgentSettings): Non
     savedTables: RULES_FILES.filter(holdsOurTables),
     exposed: hidden || isClosed(dataDir) ? undefined : exposed,
     guardFailure: systemd ? guardFailure() : undefined,
+    asRoot: isRootUnit ? { obstacle: obstacleToUser(layout, '') } : undefined,
   };
 }

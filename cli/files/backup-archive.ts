@@ -1,9 +1,12 @@
 import { createHash } from 'node:crypto';
 import {
   chmodSync,
+  closeSync,
+  copyFileSync,
   createReadStream,
   createWriteStream,
   existsSync,
+  fsyncSync,
   mkdirSync,
   mkdtempSync,
   openSync,
@@ -12,16 +15,19 @@ import {
   renameSync,
   statfsSync,
   statSync,
+  writeFileSync,
 } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip, createGzip } from 'node:zlib';
 import { EXIT } from '../../events/errors.ts';
+import { accountOver, asOwner } from '../../events/log/owner.ts';
 import type { TlsFiles } from '../../src/settings.ts';
-import { Failure, systemReason } from '../failure.ts';
+import { errorCode, Failure, systemReason } from '../failure.ts';
 import { isRow } from '../fields.ts';
 import { percent, type Report } from '../output/progress.ts';
 import { markBackup } from './backup-mark.ts';
+import { readBounded } from './bounded-read.ts';
 import { readTar, type TarEntry, writeTar } from './tar.ts';
 import { temporarily } from './temporary.ts';
 
@@ -88,12 +94,16 @@ export interface Source {
   readonly now: number;
 }
 
-/** For the uncompressed copy: in the data directory if that leaves the agent as much room again, otherwise beside the archive. */
+/** The place for root's temporary copies of a log. The agent's user could replace a directory in its DATA_DIR. */
+export const scratchPlace = (dataDir: string): string => (accountOver(dataDir) ? '/var/tmp' : dataDir);
+
+/** For the uncompressed copy: in the scratch place if that leaves the agent as much room again, otherwise beside the archive. */
 function makeWorkDirectory(file: string, dataDir: string): string {
   const sizeOf = (name: string) => statSync(join(dataDir, name), { throwIfNoEntry: false })?.size ?? 0;
-  const { bavail, bsize } = statfsSync(dataDir);
+  const scratch = scratchPlace(dataDir);
+  const { bavail, bsize } = statfsSync(scratch);
   const hasRoom = bavail * bsize > 2 * (sizeOf(DATABASE) + sizeOf(`${DATABASE}-wal`));
-  const place = hasRoom ? dataDir : dirname(file);
+  const place = hasRoom ? scratch : dirname(file);
   try {
     return mkdtempSync(join(place, '.backup-'));
   } catch (error) {
@@ -120,15 +130,23 @@ export async function makeBackup(file: string, source: Source, report: Report): 
     const log = openLogReader({ path: copy, verify: 'tail' });
     const { origin, head } = log;
     log.close();
+    /** A file that the agent's user can replace is read once, with that user's rights. */
+    const secured = (name: string, path: string): string => {
+      const account = accountOver(path);
+      if (account === undefined || account.uid !== accountOver(dataDir)?.uid) return path;
+      const content = asOwner(path, () => readBounded(path));
+      writeFileSync(join(work, name), content, { mode: 0o600 });
+      return join(work, name);
+    };
     const roots = join(configDir, ROOTS);
     const files = [
       { name: DATABASE, path: copy, mode: 0o600 },
-      { name: KEY, path: join(dataDir, KEY), mode: 0o600 },
+      { name: KEY, path: secured(KEY, join(dataDir, KEY)), mode: 0o600 },
       { name: SETTINGS, path: join(configDir, SETTINGS), mode: 0o600 },
       ...(tls
         ? [
-            { name: TLS.cert, path: tls.certPath, mode: 0o600 },
-            { name: TLS.key, path: tls.keyPath, mode: 0o600 },
+            { name: TLS.cert, path: secured(TLS.cert, tls.certPath), mode: 0o600 },
+            { name: TLS.key, path: secured(TLS.key, tls.keyPath), mode: 0o600 },
           ]
         : []),
       ...(existsSync(roots) ? readdirSync(roots) : []).map((name) => ({
@@ -217,7 +235,24 @@ export async function openBackup(file: string, into: string): Promise<Manifest> 
   return manifest;
 }
 
-/** Puts the log and key aside that are there, and those of the backup in their place, by renames alone. The log must not be open. */
+/** Moves the log and key of a backup into a directory on the file system of DATA_DIR. */
+export function stage(from: string, into: string): void {
+  for (const [source, target] of [KEY, DATABASE].map(
+    (name) => [join(from, name), join(into, name)] as const,
+  )) {
+    try {
+      renameSync(source, target);
+    } catch (error) {
+      if (errorCode(error) !== 'EXDEV') throw error;
+      copyFileSync(source, target);
+      const file = openSync(target, 'r');
+      fsyncSync(file);
+      closeSync(file);
+    }
+  }
+}
+
+/** Puts the log and key aside that are there, and the staged ones in their place, by renames alone. The log must not be open. */
 export function putInPlace(from: string, dataDir: string, aside: string): void {
   for (const name of [DATABASE, `${DATABASE}-wal`, `${DATABASE}-shm`, KEY]) {
     const path = join(dataDir, name);

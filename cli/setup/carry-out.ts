@@ -69,6 +69,7 @@ export async function startAgent(work: Work): Promise<void> {
     await untilTrue('the agent does not start', START_LIMIT_MS, () => answers(client));
     did('enabled and started the unit arctic.service');
   } else {
+    (await import('../../src/identity/take-back.ts')).takeBack(work);
     const started = startInBackground(work.dataDir, work.env);
     await untilTrue('the agent does not start', START_LIMIT_MS, () => answers(client), started.ended);
     did(`started the agent in the background (process ${started.pid}, log ${started.log})`);

@@ -66,10 +66,10 @@ export function putFile(path: string, text: string | Buffer, mode: number): Step
   }
 }
 
-export function remove(path: string): Step {
+export function remove(path: string, options = { recursive: true }): Step {
   try {
     if (lstatSync(path, { throwIfNoEntry: false }) === undefined) return { what: path, done: 'unchanged' };
-    rmSync(path, { recursive: true });
+    rmSync(path, options);
     return { what: path, done: 'removed' };
   } catch (error) {
     return refuse(path, error);

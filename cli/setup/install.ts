@@ -14,17 +14,20 @@ import {
 import { mergeEnvironment, parseEnvironmentFile } from '../config/environment-file.ts';
 import { configurationFailure, Failure, usageFailure } from '../failure.ts';
 import { fold } from '../output/output.ts';
+import { obstacleToUser, putUser, SYSUSERS_PATH } from './account.ts';
 import { mayNeedNetwork } from './boot-order.ts';
 import { bytesIfThere, optional, putDirectory, putFile, readIfThere, remove, type Step } from './files.ts';
 import { LAUNCHER, putLauncher } from './launcher.ts';
 import { purgeDirectories } from './purge.ts';
 import { runProgram, systemdRuns, systemdVersion } from './systemd.ts';
 import {
+  AGENT_USER,
   agentProgram,
   environmentFileOfUnit,
   GUARD_UNIT_NAME,
   GUARD_UNIT_PATH,
   LOCAL_UNITS,
+  PACKAGED_UNIT_PATH,
   PACKAGED_UNITS,
   renderGuardUnit,
   renderUnit,
@@ -32,6 +35,7 @@ import {
   UNIT_NAME,
   UNIT_PATH,
   unitPredatesGuard,
+  WAY_BACK,
   withUdevRules,
 } from './unit.ts';
 
@@ -126,8 +130,8 @@ function requireUsable({ environment, environmentFile: file, fault }: Places, ro
 }
 
 /**
- * Refuses a program that the unit could not run. Its agent is root, but without the right to pass over permissions
- * (CapabilityBoundingSet=), so what lies below the private home of somebody else is closed to it.
+ * Refuses a program that the unit could not run. Even as root, its agent lacks the right to pass over permissions
+ * (CapabilityBoundingSet=), so the private home of somebody else is closed to it.
  */
 function requireReadable(program: readonly string[]): void {
   const asAgent = ['--bounding-set=-dac_override,-dac_read_search', 'test', '-r'];
@@ -162,27 +166,41 @@ function putUnit(root: string, name: string, unit: string): Step {
   return existsSync(local) ? remove(local) : { what: packaged, done: 'unchanged' };
 }
 
-/** Writes the directories, the settings and the units. */
+/** Writes the user, the directories, the settings and the units. */
 export function installUnit(options: Pick<InstallOptions, 'root' | 'settings'>): readonly Step[] {
   const { root, settings } = options;
   // A unit that is given another CONFIG_DIR keeps its other settings: without its DATA_DIR it would be another peer.
   const places = placesUnder(root, settings, environmentFileOfUnit(root));
   const program = agentProgram();
   if (root === '') requireReadable(program);
-  const unit = withUdevRules(renderUnit({ program, ...places }));
+  requireUsable(places, root);
+  const obstacle = obstacleToUser({ program, ...places }, root);
+  const layout = { program, ...places, asRoot: obstacle !== undefined };
+  const unit = withUdevRules(renderUnit(layout));
+  const user: readonly Step[] = layout.asRoot
+    ? [{ what: `the user ${AGENT_USER}, so the agent runs as root: ${obstacle}`, done: 'left out' }]
+    : putUser(root);
   // The directories come first, because only a path that exists has a file system.
   const files = installFiles(options, places);
-  const guard = renderGuardUnit({ program, ...places }, (name) => root === '' && mayNeedNetwork(name));
-  return [...files, putUnit(root, GUARD_UNIT_NAME, guard), putUnit(root, UNIT_NAME, unit)];
+  const guard = renderGuardUnit(layout, (name) => root === '' && mayNeedNetwork(name));
+  return [...user, ...files, putUnit(root, GUARD_UNIT_NAME, guard), putUnit(root, UNIT_NAME, unit)];
+}
+
+/** Removes files, and those of their directories that match `own` and are empty then. It descends into no directory. */
+function removeFiles(root: string, files: readonly string[], own: RegExp): readonly Step[] {
+  const paths = files.filter(isAbsolute).map((path) => join(root, path));
+  const steps = paths.map((path) => remove(path, { recursive: false }));
+  for (const directory of paths.map(dirname))
+    if (own.test(directory) && existsSync(directory) && readdirSync(directory).length === 0)
+      remove(directory);
+  return steps.filter(({ done }) => done === 'removed');
 }
 
 /** Removes the boot guard's unit and its saved rules. The table in the kernel stays. */
 function removeBootGuard(root: string): readonly Step[] {
-  const saved = join(placesUnder(root, {}).configDir, 'guard.json');
-  return [GUARD_UNIT_PATH, saved, `${saved}.new`]
-    .filter(isAbsolute)
-    .map((path) => remove(join(root, path)))
-    .filter(({ done }) => done === 'removed');
+  const { configDir } = placesUnder(root, {});
+  const saved = ['guard.json', 'guard.json.new', 'guard/guard.json', 'guard/guard.json.new'];
+  return removeFiles(root, [GUARD_UNIT_PATH, ...saved.map((name) => join(configDir, name))], /\/guard$/);
 }
 
 /** Makes systemd forget the unit, which stays active after it has run. An older installation has none. */
@@ -226,16 +244,19 @@ export function uninstallAgent(root: string, purge: boolean): readonly Step[] {
   const [data, config] = [place(dataDir), place(configDir)];
   const apart = dirname(place(file)) === config ? [] : [place(file)];
   const guard = removeBootGuard(root);
-  const udev = [join(root, UDEV_RULES_PATH)].filter(existsSync).map(remove);
+  const others = removeFiles(root, [UDEV_RULES_PATH, SYSUSERS_PATH, ...WAY_BACK], /\.service\.d$/);
   // The unit goes last, because a repeated purge finds the directories by it.
   const files = purge
-    ? [...purgeDirectories(data, config), ...apart.map(remove)]
+    ? [
+        ...purgeDirectories(data, config, root === '' && !existsSync(PACKAGED_UNIT_PATH)),
+        ...apart.map((path) => remove(path)),
+      ]
     : [data, config, ...apart].filter(existsSync).map((what) => ({ what, done: 'kept' as const }));
   return [
     remove(join(root, UNIT_PATH)),
     optional(join(root, MAN_PATH), removeManual),
     ...guard,
-    ...udev,
+    ...others,
     ...files,
   ];
 }

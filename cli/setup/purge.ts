@@ -49,10 +49,22 @@ purge_common_names() {
 
 purge_in() { if [ -d "$1" ]; then (cd "$1"; shift; "$@"); fi; }
 
+purge_guard() {
+  purge_files guard.json guard.json.new
+  purge_in guard purge_files guard.json guard.json.new
+  purge_if_empty guard
+}
+
+# purge_user DIRECTORY...: the user stays while it owns a file there, because the next new user would get its number.
+purge_user() {
+  if [ -z "$(find "$@" -xdev -user _arctic -print -quit 2>/dev/null)" ]; then userdel _arctic 2>/dev/null || true; fi
+}
+
 purge_agent() {
   purge_in "$1" purge_data
   purge_in "$2" purge_settings
-  purge_in "$2" purge_files recovery.token guard.json guard.json.new
+  purge_in "$2" purge_files recovery.token
+  purge_in "$2" purge_guard
   # Either directory may lie inside the other.
   for directory in "$1" "$2" "$1"; do
     names=
@@ -64,11 +76,21 @@ purge_agent() {
 }
 `;
 
-/** Each directory is an absolute path, or empty if there is none. One that holds other files is `kept`. @throws Failure */
-export function purgeDirectories(dataDir: string, configDir: string): readonly Step[] {
+/**
+ * Each directory is an absolute path, or empty if there is none. One that holds other files is `kept`.
+ * @param withUser also deletes the agent's user from this host
+ * @throws Failure
+ */
+export function purgeDirectories(dataDir: string, configDir: string, withUser: boolean): readonly Step[] {
   const directories = [dataDir, configDir].filter((path) => path !== '');
   const found = directories.filter(existsSync);
-  const argv = ['-ec', `${PURGE_SCRIPT}purge_agent "$@"`, 'sh', dataDir, configDir];
+  const argv = [
+    '-ec',
+    `${PURGE_SCRIPT}purge_agent "$@"${withUser ? '; purge_user "$@"' : ''}`,
+    'sh',
+    dataDir,
+    configDir,
+  ];
   const { status, stderr, error } = spawnSync('/bin/sh', argv, { encoding: 'utf8' });
   if (status !== 0)
     throw new Failure(

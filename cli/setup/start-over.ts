@@ -1,6 +1,8 @@
 /** The way out for a host that was bootstrapped with the wrong license: it begins again with an empty event log. */
+
 import { existsSync, mkdirSync, readFileSync, renameSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { accountOver } from '../../events/log/owner.ts';
 import { configurationFailure } from '../failure.ts';
 import type { Work } from './answers.ts';
 import { backgroundLog, untilTrue } from './background.ts';
@@ -12,6 +14,8 @@ const LOG_FILES = ['peer.key', 'arctic.db', 'arctic.db-wal', 'arctic.db-shm'];
 
 /** The agent that setup started in the background. Its number may since belong to another process, so its output is checked. */
 function backgroundAgent(dataDir: string): number | undefined {
+  // Such an agent has taken its directory back from the unit's user, whose files could name any process.
+  if (accountOver(dataDir) !== undefined) return undefined;
   try {
     const pid = Number(readFileSync(join(dataDir, 'agent.pid'), 'utf8'));
     const [output, log] = [statSync(`/proc/${pid}/fd/1`), statSync(backgroundLog(dataDir))];
@@ -22,7 +26,7 @@ function backgroundAgent(dataDir: string): number | undefined {
 }
 
 /** Stops the agent, and moves its log and key to a directory beside them. */
-export async function setLogAside({ context, dataDir, unit, did }: Work): Promise<void> {
+export async function setLogAside({ context, dataDir, configDir, unit, did }: Work): Promise<void> {
   const pid = backgroundAgent(dataDir);
   if (pid !== undefined) {
     process.kill(pid, 'SIGTERM');
@@ -33,6 +37,7 @@ export async function setLogAside({ context, dataDir, unit, did }: Work): Promis
       `setup did not start this agent and cannot stop it. Stop it, move ${join(dataDir, 'arctic.db')}* away, and run setup again.`,
     );
   const { lockLog } = await import('../../events/log/lock.ts');
+  (await import('../../src/identity/take-back.ts')).takeBack({ dataDir, configDir });
   const lock = lockLog(join(dataDir, 'arctic.db'));
   const time = new Date(context.clock.now()).toISOString().replaceAll(/[:.]/g, '-');
   const aside = join(dataDir, `before-setup-${time}`);

@@ -1,15 +1,24 @@
 import { existsSync, lstatSync, readFileSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
-import { brokenInstallation, installationKind, installedPath } from '../../src/installation.ts';
+import {
+  brokenInstallation,
+  DEBIAN_ROOT,
+  installationKind,
+  installationRoot,
+  installedPath,
+} from '../../src/installation.ts';
 import { configurationFailure } from '../failure.ts';
 
 export const UNIT_NAME = 'arctic.service';
+export const AGENT_USER = '_arctic';
 export const GUARD_UNIT_NAME = 'arctic-guard.service';
 export const LOCAL_UNITS = '/etc/systemd/system';
 /** The units of the Debian package. A file in LOCAL_UNITS hides one. */
 export const PACKAGED_UNITS = '/usr/lib/systemd/system';
 export const UNIT_PATH = `${LOCAL_UNITS}/${UNIT_NAME}`;
 export const GUARD_UNIT_PATH = `${LOCAL_UNITS}/${GUARD_UNIT_NAME}`;
+/** Written by ops/systemd/older-agent.sh. */
+export const WAY_BACK = ['conf', 'sh'].map((ending) => `${UNIT_PATH}.d/older-agent.${ending}`);
 export const PACKAGED_UNIT_PATH = `${PACKAGED_UNITS}/${UNIT_NAME}`;
 const WANTED_BY = `/etc/systemd/system/multi-user.target.wants/${UNIT_NAME}`;
 
@@ -54,24 +63,59 @@ export interface UnitOptions {
   readonly dataDir: string;
   readonly configDir: string;
   /** Settings of the agent. */
-  readonly environment: Readonly<Record<string, string>>;
+  readonly environment: Readonly<Record<string, string | undefined>>;
+  /** For a layout that cannot be divided between root and the agent's user. */
+  readonly asRoot?: boolean;
 }
 
 /** Settings that name a file the agent reads. */
-const FILES = ['API_TLS_CERT', 'API_TLS_KEY'] as const;
+export const TLS_FILES = ['API_TLS_CERT', 'API_TLS_KEY'] as const;
 
-/** The unit of this host: the packaged one with its program, its settings and the directories it may write. */
+const isInRoot = (path: string): boolean => path.startsWith('/root/');
+const isInHome = (path: string): boolean => /^\/(home|root)\//.test(path);
+
+/** A home is closed to the unit's user. So the unit hides it, and mounts these parts of it: the installation and its Node. */
+export function programMounts(options: UnitOptions): readonly string[] {
+  const { program, dataDir, configDir, environment, asRoot } = options;
+  if (asRoot || [dataDir, configDir].some(isInHome) || program[0] === '/usr/bin/arctic') return [];
+  // The script that copies the certificate would not see it.
+  if (program.some(isInRoot) && TLS_FILES.some((name) => isInRoot(environment[name] ?? ''))) return [];
+  const node = program[0] ?? '';
+  // Node's libraries may lie beside its `bin`, and npm may put Arctic's beside the installation.
+  const prefix = node.replace(/^(\/(?:root|home\/[^/]+)\/.+)\/bin\/[^/]+$/, '$1');
+  const installation = installationRoot().replace(/(?<=\/node_modules)\/.*/, '');
+  return [...new Set([prefix, installation])].filter(isInHome);
+}
+
+/** The lines that only a unit with a user has. */
+const USER_LINES = /^(User=|Environment=ARCTIC_TLS_COPIES=|Exec\w+=-?\+\/bin\/sh ).*\n/gm;
+
+/** The unit of this host: the packaged one with its program, its settings and the paths it may write. */
 export function renderUnit(options: UnitOptions, template: string = unitTemplate(UNIT_NAME)): string {
-  const { program, environmentFile, dataDir, configDir, environment } = options;
-  const directories = [dataDir, configDir].map(quoteWord).join(' ');
-  const lines = template
+  const { program, environmentFile, dataDir, configDir, environment, asRoot } = options;
+  const list = (paths: readonly string[]) => paths.map(quoteWord).join(' ');
+  const inConfig = asRoot
+    ? [configDir]
+    : ['guard', 'recovery.token'].map((name) => `-${join(configDir, name)}`);
+  const scripts = program[0] === '/usr/bin/arctic' ? DEBIAN_ROOT : installationRoot();
+  const lines = (asRoot ? template.replace(USER_LINES, '') : template)
     .replace(/(?<=^Exec\w+=.*)\/usr\/bin\/arctic agent/gm, () => program.map(quoteArgument).join(' '))
+    .replace(/(?<=\+\/bin\/sh )\/usr\/lib\/arctic\/(\S+)/g, (_, file) => quoteArgument(join(scripts, file)))
     // One path to the end of the line: quotes would be part of it, and systemd would leave the file out.
     .replace(/^EnvironmentFile=.*$/m, () => `EnvironmentFile=-${escapeSpecifiers(environmentFile)}`)
-    .replace(/^(RequiresMountsFor|ReadWritePaths)=.*$/gm, (_, name) => `${name}=${directories}`);
-  // What the agent runs, reads or writes under /home or /root must be there; ReadWritePaths opens its own two again.
-  const needed = [...program, dataDir, configDir, ...FILES.map((name) => environment[name] ?? '')];
-  const inHome = needed.some((path) => /^\/(home|root)\//.test(path));
+    .replace(/(?<=^RequiresMountsFor=).*/m, () => list([dataDir, configDir]))
+    .replace(/(?<=^ReadWritePaths=).*/m, () => list([dataDir, ...inConfig]));
+  const mounts = programMounts(options);
+  // ProtectHome= alone gives the empty /root the mode 0700.
+  const emptyRoot = mounts.some(isInRoot) ? 'TemporaryFileSystem=/root:ro\n' : '';
+  if (mounts.length > 0)
+    return lines.replace(
+      /^ProtectHome=yes$/m,
+      () => `ProtectHome=tmpfs\n${emptyRoot}BindReadOnlyPaths=${list(mounts)}`,
+    );
+  // What the agent runs, reads or writes under /home or /root must be there; ReadWritePaths opens its own again.
+  const certificate = asRoot ? TLS_FILES.map((name) => environment[name] ?? '') : [];
+  const inHome = [...program, dataDir, configDir, ...certificate].some(isInHome);
   return inHome ? lines.replace(/^ProtectHome=yes$/m, 'ProtectHome=read-only') : lines;
 }
 
@@ -119,6 +163,8 @@ export const unitIsInstalled = (root: string): boolean => installedUnit(root) !=
 /** Whether this host's unit was written by a version before 1.6.0. */
 export const unitPredatesGuard = (): boolean =>
   unitIsInstalled('') && !installedUnit('').includes(GUARD_UNIT_NAME);
+
+export const unitHasUser = (): boolean => /^User=/m.test(installedUnit(''));
 
 /** What the unit on this host starts; undefined without a unit. */
 export const programOfUnit = (): string | undefined =>

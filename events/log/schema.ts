@@ -18,6 +18,7 @@ import { CHECKPOINT_TABLE } from './checkpoints.ts';
 import { damaged, LogError, logError, sqliteCode } from './errors.ts';
 import { KEYS_TABLE } from './keys.ts';
 import { liftFormat, readFormatOne } from './migrate.ts';
+import { accountOver, asOwner, refusedAsOwner } from './owner.ts';
 
 /** 'ARCT', in the header of the file: `file arctic.db` names it, and we know our own from other databases. */
 const APPLICATION_ID = 0x41524354;
@@ -130,17 +131,28 @@ export function openDatabase(path: string, birth: () => Birth): Database.Databas
 
 function whyUnreadable(path: string): string | undefined {
   try {
+    // access(2) asks for the real user. Closing a descriptor of the file would drop this process's locks on it.
+    const { uid, mode } = statSync(path);
+    const refusal = uid !== process.geteuid?.() && (mode & 0o044) === 0 ? refusedAsOwner(path) : undefined;
+    if (refusal !== undefined) return `the event log ${path} cannot be read: ${refusal}`;
     accessSync(path, constants.R_OK);
     return undefined;
   } catch (error) {
     return error instanceof Error && 'code' in error && error.code === 'EACCES'
-      ? `the event log ${path} cannot be read: permission denied; run this as root`
+      ? `the event log ${path} cannot be read: ${refusedAsOwner(path) ?? 'permission denied; run this as root'}`
       : `there is no event log at ${path}`;
   }
 }
 
 /** Opens for reading only: a live agent's log, or a copy, also on read-only media. */
 export function openDatabaseReadOnly(path: string): Database.Database {
+  // Loads SQLite's binary, which may be closed to the owner.
+  if (accountOver(path) !== undefined) new Database(':memory:').close();
+  // SQLite opens, or creates, the -wal and -shm files with its first read.
+  return asOwner(path, () => openChecked(path));
+}
+
+function openChecked(path: string): Database.Database {
   const unreadable = whyUnreadable(path);
   if (unreadable !== undefined) throw new LogError('unusable', path, unreadable);
   let db: Database.Database | undefined;

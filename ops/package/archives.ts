@@ -52,6 +52,7 @@ function stageFiles(tree: Tree, stage: string): void {
   for (const unit of filesOf(units).filter((file) => file.endsWith('.service')))
     cpSync(join(units, unit), join(stage, 'usr/lib/systemd/system', unit));
   cpSync(join(units, '80-arctic.rules'), join(stage, 'usr/lib/udev/rules.d/80-arctic.rules'));
+  cpSync(join(units, 'arctic.sysusers'), join(stage, 'usr/lib/sysusers.d/arctic.conf'));
   put(join(stage, 'usr/lib/dhcpcd/dhcpcd-hooks/05-arctic'), read('dhcpcd-hook.sh'));
   share('man/man1/arctic.1.gz', gzipSync(manPage(GROUPS, `v${tree.version}`, tree.date), { level: 9 }));
   share('bash-completion/completions/arctic', completionScript('bash', GROUPS));

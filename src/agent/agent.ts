@@ -1,10 +1,12 @@
 /** The composition root: makes the parts, starts them in order and stops them in reverse. It decides nothing. */
+
 import { release } from 'node:os';
 import { join } from 'node:path';
 import type { Logger } from 'pino';
 import type { Cut } from '../../events/log/contract.ts';
 import { loadGuard } from '../host/cleanup.ts';
 import { prepareDirectories, requireNetAdmin } from '../host/requirements.ts';
+import { takeBack } from '../identity/take-back.ts';
 import { loadFault } from '../installation.ts';
 import type { Settings } from '../settings.ts';
 import { wireApi } from './api.ts';
@@ -49,6 +51,7 @@ export async function startAgent(
       if (loadFault(error) !== undefined) throw error;
       logger.warn({ err: error }, 'could not load the saved guard');
     });
+  takeBack(settings);
   prepareDirectories(settings);
   const undo = new Unwinding(logger);
   try {

@@ -2,7 +2,8 @@ import type { Logger } from 'pino';
 import type { Clock } from '../../events/clock.ts';
 import { readTlsFiles, type TlsFiles } from '../settings.ts';
 
-const POLL_MS = 15_000;
+/** Two polls and the unit's copy of the files (ops/systemd/account.sh) take 30 s at most. */
+const POLL_MS = 10_000;
 
 const isSame = (a: TlsFiles, b: TlsFiles): boolean => a.cert.equals(b.cert) && a.key.equals(b.key);
 
@@ -23,7 +24,7 @@ export function watchCertificate(
     cancel = clock.after(POLL_MS, poll);
     try {
       const before = seen;
-      seen = readTlsFiles(initial.certPath, initial.keyPath);
+      seen = readTlsFiles(initial.certPath, initial.keyPath, initial.copies);
       fault = undefined;
       if (isSame(seen, served) || !isSame(seen, before)) return;
       renew(seen);

@@ -62,6 +62,8 @@ export interface Facts {
   readonly install?: InstallFacts;
   /** `fault` says why the installed program cannot run an agent. */
   readonly program?: { readonly fault: string | undefined; readonly repair: string };
+  /** The Node.js that runs the installed program. `isBundled`: it came with a package of Arctic. */
+  readonly node?: { readonly version: string; readonly isBundled: boolean };
 }
 
 export interface UplinkFacts extends UplinkHealth {
@@ -439,6 +441,8 @@ export interface InstallFacts {
   readonly exposed: readonly { readonly path: string; readonly mode: string }[] | undefined;
   /** How the last run of the boot guard's unit failed. */
   readonly guardFailure?: string | undefined;
+  /** The unit names no user. `obstacle` says why it cannot, where that is known. */
+  readonly asRoot?: { readonly obstacle: string | undefined } | undefined;
 }
 
 export interface GuardFacts {

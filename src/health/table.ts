@@ -12,6 +12,7 @@ import { PEER_CONDITIONS } from './conditions/peers.ts';
 import { PLACEMENT_CONDITIONS } from './conditions/placement.ts';
 import { REPLICATION_CONDITIONS } from './conditions/replication.ts';
 import { ROLE_CONDITIONS } from './conditions/roles.ts';
+import { SECURITY_CONDITIONS } from './conditions/security.ts';
 import { SERVICE_CONDITIONS } from './conditions/services.ts';
 import { TRAFFIC_CONDITIONS } from './conditions/traffic.ts';
 import { UPLINK_CONDITIONS } from './conditions/uplinks.ts';
@@ -21,6 +22,7 @@ import type { Condition } from './contract.ts';
 export const CONDITIONS: readonly Condition[] = [
   ...HOST_CONDITIONS,
   ...AGENT_CONDITIONS,
+  ...SECURITY_CONDITIONS,
   ...MEASUREMENT_CONDITIONS,
   ...CLONE_CONDITIONS,
   ...PLACEMENT_CONDITIONS,

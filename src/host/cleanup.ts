@@ -1,4 +1,5 @@
 /** The jobs of `arctic agent` that change the kernel while no agent runs: `--cleanup`, `--release-rules`, `--load-guard` and `--lift-guard`. */
+
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { systemClock, systemRandom } from '../../events/clock.ts';
@@ -7,6 +8,7 @@ import { createIds, newCorrelationId } from '../../events/ids.ts';
 import { LogError } from '../../events/log/errors.ts';
 import { openLog } from '../../events/log/log.ts';
 import { readPeerKey } from '../identity/peer-key.ts';
+import { takeBack } from '../identity/take-back.ts';
 import type { Kernel } from '../kernel/contract.ts';
 import { createKernel } from '../kernel/kernel.ts';
 import { GUARD_TABLE } from '../reconcilers/firewall/guard.ts';
@@ -45,7 +47,8 @@ interface HeldMemory {
  * put everything back at once. A log that cannot be opened for another reason is no reason to leave rules behind.
  * Throws when an agent is running on it.
  */
-function openMemory(dataDir: Settings['dataDir']): HeldMemory {
+function openMemory({ dataDir, configDir }: Directories): HeldMemory {
+  takeBack({ dataDir, configDir });
   const path = join(dataDir, 'arctic.db');
   const none = (lacking: string): HeldMemory => ({
     memory: { get: () => undefined, set: () => undefined },
@@ -93,9 +96,12 @@ async function withKernel<Result>(work: (kernel: Kernel) => Promise<Result>): Pr
 type Directories = Pick<Settings, 'dataDir' | 'configDir'>;
 
 /** For work that removes the guard. Throws while an agent runs. */
-const withoutAgent = <Result>(dataDir: string, work: (kernel: Kernel, held: HeldMemory) => Promise<Result>) =>
+const withoutAgent = <Result>(
+  directories: Directories,
+  work: (kernel: Kernel, held: HeldMemory) => Promise<Result>,
+) =>
   withKernel((kernel) => {
-    const held = openMemory(dataDir);
+    const held = openMemory(directories);
     const run = async () => {
       if (await hasGuard(kernel.nft)) held.noteLifted();
       return work(kernel, held);
@@ -113,7 +119,7 @@ export const loadGuard = ({ configDir }: Pick<Settings, 'configDir'>) =>
   withKernel(({ nft }) => loadSavedGuard(nft, configDir));
 
 export const liftGuard = ({ dataDir, configDir }: Directories): Promise<readonly Cleaned[]> =>
-  withoutAgent(dataDir, async ({ nft }) => {
+  withoutAgent({ dataDir, configDir }, async ({ nft }) => {
     const { family, name } = GUARD_TABLE;
     const table: Cleaned[] = (await hasGuard(nft))
       ? [{ what: `table ${family} ${name}`, done: 'removed' }]
@@ -129,9 +135,9 @@ const uplinksOf = (kernel: Kernel) =>
   );
 
 /** Leaves the routing of a killed agent as a stop would have. Throws while an agent runs. */
-export const releaseRules = ({ dataDir }: Directories): Promise<void> =>
+export const releaseRules = (directories: Directories): Promise<void> =>
   withKernel(async (kernel) => {
-    const held = openMemory(dataDir);
+    const held = openMemory(directories);
     try {
       await uplinksOf(kernel).cleanup('all');
       await releaseRouting(kernel.rt);
@@ -142,7 +148,7 @@ export const releaseRules = ({ dataDir }: Directories): Promise<void> =>
 
 /** Removes the tables, policy routing and interfaces of ours, and puts kernel parameters back. Gives what it did. */
 export function cleanUpKernel({ dataDir, configDir }: Directories): Promise<readonly Cleaned[]> {
-  return withoutAgent(dataDir, async (kernel, { memory, lacking }) => {
+  return withoutAgent({ dataDir, configDir }, async (kernel, { memory, lacking }) => {
     const reconcilers = [
       createFirewallReconciler(
         { listenPort: () => 0 },

@@ -4,15 +4,15 @@ import { ArcticError } from '../../events/errors.ts';
 import { hasNetAdmin } from '../health/host.ts';
 import type { Settings } from '../settings.ts';
 
-/** Makes the data and configuration directories (0700) and checks that they can be written. */
+/** Makes the data and configuration directories (0700) and checks that they can be used. CONFIG_DIR may be root's. */
 export function prepareDirectories(settings: Pick<Settings, 'dataDir' | 'configDir'>): void {
-  for (const [name, path] of [
-    ['DATA_DIR', settings.dataDir],
-    ['CONFIG_DIR', settings.configDir],
+  for (const [name, path, access] of [
+    ['DATA_DIR', settings.dataDir, constants.R_OK | constants.W_OK | constants.X_OK],
+    ['CONFIG_DIR', settings.configDir, constants.X_OK],
   ] as const) {
     try {
       mkdirSync(path, { recursive: true, mode: 0o700 });
-      accessSync(path, constants.R_OK | constants.W_OK | constants.X_OK);
+      accessSync(path, access);
     } catch (error) {
       const reason = error instanceof Error && 'code' in error ? String(error.code) : String(error);
       throw new ArcticError(

@@ -2,10 +2,12 @@
  * The last guard, kept in a file so that it can be loaded without the event log. The file holds the compiled table. It is in the
  * configuration directory, because the data directory may be mounted after the network.
  */
-import { open, readFile, rename, rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { readFileSync } from 'node:fs';
+import { open, readlink, rename, rm } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
 import { ArcticError } from '../../events/errors.ts';
 import type { VersionVector } from '../../events/log/contract.ts';
+import { asOwner } from '../../events/log/owner.ts';
 import { fileRefusal } from '../identity/private-file.ts';
 import type { Nft, NftTable } from '../kernel/contract.ts';
 import { GUARD_TABLE } from '../reconcilers/firewall/guard.ts';
@@ -31,7 +33,8 @@ const unusable = (configDir: string, error: unknown): ArcticError =>
 /** Undefined if there is no file. */
 export async function readSavedGuard(configDir: string): Promise<SavedGuard | undefined> {
   try {
-    const { format, vector, chains, sets } = JSON.parse(await readFile(guardPath(configDir), 'utf8'));
+    const path = guardPath(configDir);
+    const { format, vector, chains, sets } = JSON.parse(asOwner(path, () => readFileSync(path, 'utf8')));
     if (format !== FORMAT || !Array.isArray(chains) || !Array.isArray(sets))
       throw new Error('unknown format');
     return { vector: { ...vector }, table: { ...GUARD_TABLE, chains, sets } };
@@ -71,9 +74,15 @@ function* jsonParts({ vector, table: { chains, sets } }: SavedGuard): Generator<
   yield ']}\n';
 }
 
-async function writeDurably(path: string, flags: 'w' | 'r', parts: Iterable<string>): Promise<void> {
+async function writeDurably(
+  path: string,
+  flags: 'w' | 'r',
+  parts: Iterable<string>,
+  mode?: number,
+): Promise<void> {
   const file = await open(path, flags, 0o600);
   try {
+    if (mode !== undefined) await file.chmod(mode);
     for (const part of parts) await file.writeFile(part);
     await file.sync();
   } finally {
@@ -83,15 +92,17 @@ async function writeDurably(path: string, flags: 'w' | 'r', parts: Iterable<stri
 
 /** Replaces the file whole or not at all. Undefined removes it. */
 export async function saveGuard(configDir: string, guard: SavedGuard | undefined): Promise<void> {
-  const path = guardPath(configDir);
+  // For a user that cannot write CONFIG_DIR, the unit links the file into a directory of that user, whose group is root.
+  const link = await readlink(guardPath(configDir)).catch(() => undefined);
+  const path = resolve(configDir, link ?? guardPath(configDir));
   const temporary = `${path}.new`;
   try {
     if (guard === undefined) await rm(path, { force: true });
     else {
-      await writeDurably(temporary, 'w', jsonParts(guard));
+      await writeDurably(temporary, 'w', jsonParts(guard), link === undefined ? undefined : 0o640);
       await rename(temporary, path);
     }
-    await writeDurably(configDir, 'r', []);
+    await writeDurably(dirname(path), 'r', []);
   } catch (error) {
     throw fileRefusal('write', path, error);
   } finally {

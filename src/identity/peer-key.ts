@@ -4,6 +4,7 @@ import type { PeerId } from '../../events/brand.ts';
 import type { Clock, Random } from '../../events/clock.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { parsePeerId } from '../../events/ids.ts';
+import { asOwner } from '../../events/log/owner.ts';
 import { createSigner, publicKeyOfSeed, SEED_BYTES } from '../../events/proof/ed25519.ts';
 import { mayBeKeyOf, peerIdOf } from '../../events/proof/peer-id.ts';
 import type { Identity } from './contract.ts';
@@ -30,7 +31,7 @@ export function loadOrCreatePeerKey(
 
 /** The identity in an existing key file; undefined when there is no file. */
 export function readPeerKey(path: string): Identity | undefined {
-  const text = readGuarded(path);
+  const text = asOwner(path, () => readGuarded(path));
   return text === undefined ? undefined : parse(path, text);
 }
 

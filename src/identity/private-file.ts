@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { closeSync, fsyncSync, linkSync, openSync, renameSync, unlinkSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { ArcticError } from '../../events/errors.ts';
+import { refusedAsOwner } from '../../events/log/owner.ts';
 
 /**
  * Writes a file that only its owner may read (0600), whole or not at all: a crash leaves the old one, or none.
@@ -62,6 +63,9 @@ export function fileRefusal(verb: 'read' | 'write', path: string, error: unknown
   const code = error instanceof Error && 'code' in error ? String(error.code) : '';
   if (code === 'EEXIST')
     return new ArcticError('ALREADY_EXISTS', `${path} exists already; it was left as it is.`);
-  const why = REMEDY[code] ?? (error instanceof Error ? error.message : String(error));
+  const why =
+    (code === 'EACCES' ? refusedAsOwner(path) : undefined) ??
+    REMEDY[code] ??
+    (error instanceof Error ? error.message : String(error));
   return new ArcticError('UNAVAILABLE', `cannot ${verb} ${path}: ${why}.`, [], { cause: error });
 }

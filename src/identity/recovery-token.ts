@@ -1,5 +1,6 @@
+import { chmodSync, existsSync, truncateSync, writeFileSync } from 'node:fs';
 import type { Random } from '../../events/clock.ts';
-import { writePrivateFile } from './private-file.ts';
+import { fileRefusal, writePrivateFile } from './private-file.ts';
 import { constantTimeEqual } from './secrets.ts';
 
 /** The break-glass token of one run of the agent (SPEC section 13). The text itself is only in its file. */
@@ -11,9 +12,26 @@ export interface RecoveryToken {
 
 const TOKEN_BYTES = 32;
 
-/** Writes a new token over the last one (0600, atomically), so that a token seen once is worth one run of the agent. */
+/** The unit's user cannot write CONFIG_DIR. Root has made the file for it. */
+function overwrite(path: string, text: string, refusal: unknown): void {
+  if (!existsSync(path)) throw refusal;
+  try {
+    // Every token has the same length. Without truncation, a reader never finds the file empty.
+    writeFileSync(path, text, { flag: 'r+' });
+    truncateSync(path, text.length);
+    chmodSync(path, 0o600);
+  } catch (error) {
+    throw fileRefusal('write', path, error);
+  }
+}
+
+/** Writes a new token over the last one (0600), so that a token seen once is worth one run of the agent. */
 export function createRecoveryToken(path: string, random: Random): RecoveryToken {
   const token = Buffer.from(random.bytes(TOKEN_BYTES)).toString('base64url');
-  writePrivateFile(path, `${token}\n`, { replace: true });
+  try {
+    writePrivateFile(path, `${token}\n`, { replace: true });
+  } catch (error) {
+    overwrite(path, `${token}\n`, error);
+  }
   return { path, matches: (candidate) => constantTimeEqual(candidate.trim(), token) };
 }

@@ -6,6 +6,8 @@ start_agent() {
 reload_units
 case "$1" in
   configure)
+    # A host without systemd runs no unit, and needs no user for it.
+    if command -v systemd-sysusers >/dev/null; then SYSTEMD_LOG_LEVEL=warning systemd-sysusers arctic.conf; fi
     # An interrupted upgrade leaves the files that postrm hid, and an agent that failed on a mixture of two versions.
     find /usr/lib/arctic -type f -name '*.hidden' -delete
     if [ -e "$REPAIRING" ] && systemd_runs && systemctl is-failed --quiet arctic.service; then start_agent || true; fi

@@ -11,7 +11,7 @@ remove_boot_guard() {
     for verb in stop reset-failed; do systemctl $verb arctic-guard.service 2>/dev/null || true; done
   fi
   rm -f /etc/systemd/system/arctic-guard.service
-  purge_in "$(unit_directory 2)" purge_files guard.json guard.json.new
+  purge_in "$(unit_directory 2)" purge_guard
 }
 
 # Such an agent manages the table itself, but does not keep the saved rules current.
@@ -69,6 +69,9 @@ case "$1" in
     done
     rm -rf /var/lib/arctic-events /var/log/arctic-events.jsonl*
     rm -f "$LOCAL_UNIT" /etc/systemd/system/multi-user.target.wants/arctic.service
+    purge_in "$LOCAL_UNIT.d" purge_files older-agent.conf older-agent.sh
+    purge_if_empty "$LOCAL_UNIT.d"
+    purge_user "$data" "$config" /opt/tillered /etc/arctic
     reload_units
     if systemd_runs; then systemctl reset-failed arctic.service 2>/dev/null || true; fi
     echo "Files in home directories stay: ~/.config/arctic (credentials) and ~/arctic-root (license root)."

@@ -1,9 +1,9 @@
 /** Agents under the limits of their systemd unit do all that agents do. */
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
-import { unitLimits } from '../../../ops/lab/unit-limits.ts';
+import { LAB_USER, unitLimits } from '../../../ops/lab/unit-limits.ts';
 import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 import { manyRoutes, writeThreadOf } from '../scenes/large-write.ts';
 
@@ -27,10 +27,14 @@ t.test(
   { timeout: 120_000 },
   async (t) => {
     const { lab, member } = await createCluster({
-      programOf: async ({ directory }) => [...(await unitLimits([directory])), ...arcticCommand()],
+      programOf: async () => [...(await unitLimits()), ...arcticCommand()],
     });
     t.teardown(() => lab.destroy());
     const [entry, exit] = [member(0), member(1)];
+    t.match(
+      readFileSync(`/proc/${entry.agent.process.pid}/status`, 'utf8'),
+      `Uid:${`\t${LAB_USER}`.repeat(4)}`,
+    );
     const script = join(lab.host('server').directory, 'server.mjs');
     writeFileSync(script, SERVER);
     const server = lab.spawn('server', [process.execPath, script]);

@@ -1,6 +1,7 @@
 import { chmodSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
+import { evaluate } from '../../../src/health/evaluate.ts';
 import { createCluster, eventually } from '../scenes/cluster.ts';
 import { operator } from '../scenes/operator.ts';
 
@@ -16,6 +17,9 @@ interface Report {
   readonly not_checked: readonly string[];
 }
 
+const NODE_IS_OLD =
+  evaluate({ now: Date.now(), node: { version: process.version, isBundled: false } }).findings.length > 0;
+
 t.test('doctor finds what is the matter, with the agent up and with it down', async (t) => {
   const cluster = await createCluster();
   t.teardown(() => cluster.lab.destroy());
@@ -25,7 +29,10 @@ t.test('doctor finds what is the matter, with the agent up and with it down', as
   const examine = async (...flags: string[]): Promise<Report & { exit: number | null }> => {
     const { code, stdout, stderr } = await run('doctor', '--json', ...flags);
     t.match(stdout, /^\{/, stderr);
-    return { ...(JSON.parse(stdout) as Report), exit: code };
+    const report = JSON.parse(stdout) as Report;
+    const isOfNode = (finding: { code: string }) => finding.code === 'node-end-of-life';
+    t.equal(report.findings.some(isOfNode), NODE_IS_OLD, "the note on the tests' own Node");
+    return { ...report, findings: report.findings.filter((one) => !isOfNode(one)), exit: code };
   };
   const codes = ({ findings }: Report) => findings.map(({ code }) => code);
   const areaOf = ({ areas }: Report, name: string) => areas.find(({ area }) => area === name)?.state;
@@ -42,7 +49,8 @@ t.test('doctor finds what is the matter, with the agent up and with it down', as
   t.equal(well.exit, 0);
   t.same(codes(well), ['api-plain-http'], 'the API of a lab has no TLS');
   t.same(well.not_checked, []);
-  for (const { area, state } of well.areas) t.equal(state, area === 'API' ? 'warning' : 'ok', area);
+  const states: Record<string, string> = { API: 'warning', installation: NODE_IS_OLD ? 'info' : 'ok' };
+  for (const { area, state } of well.areas) t.equal(state, states[area] ?? 'ok', area);
 
   const status = await entry.agent.request('GET', '/v1/cluster/status', { token: entry.token });
   t.same(

@@ -1,5 +1,7 @@
 /** An operator's first week with the Debian package. */
+
 import t from 'tap';
+import { unprotected } from '../../unit/setup/protections.ts';
 import type { Machine } from './machine.ts';
 import { variantOf } from './releases.ts';
 import { APT, agentPid, agentVersion, createSite } from './site.ts';
@@ -26,6 +28,7 @@ const secondsSince = (start: number) => `${((Date.now() - start) / 1_000).toFixe
 t.test('the first week', { timeout: 1_800_000 }, async (t) => {
   const { entry, exit, tree, deb, carries, setUp } = await createSite(t);
   const onBoth = <T>(act: (machine: Machine) => Promise<T>) => Promise.all([entry, exit].map(act));
+  t.strictSame(unprotected(tree.directory), [], 'the binaries are hardened');
   const current = deb(tree);
   const before = new Map(await onBoth(async (machine) => [machine, await stateOf(machine)] as const));
 
@@ -47,7 +50,7 @@ t.test('the first week', { timeout: 1_800_000 }, async (t) => {
     const exposure = /level for arctic\.service: ([\d.]+)/.exec(
       await machine.sh('systemd-analyze security arctic'),
     )?.[1];
-    t.ok(Number(exposure) < 5.5, `exposure ${exposure}`);
+    t.ok(Number(exposure) <= 2.6, `exposure ${exposure}`);
     t.match(await machine.sh('arctic doctor'), /installation +ok|ok +installation/);
   });
   const changed = await exit.attempt('arctic setup --yes --no-service --parent-interface lan0');

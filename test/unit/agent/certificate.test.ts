@@ -25,7 +25,7 @@ t.test('only a valid pair that has stopped changing replaces the certificate', a
   await clock.advance(60_000);
   t.match(warnings, { length: 2, 0: { reason: /^API_TLS_CERT/ }, 1: { reason: /^API_TLS_KEY/ } });
   copyFileSync(fixture('renewed.key'), key);
-  await clock.advance(15_000);
+  await clock.advance(10_000);
   appendFileSync(cert, readFileSync(fixture('test.crt')));
   await clock.advance(120_000);
   t.same(served, [readFileSync(cert, 'utf8')]);

@@ -24,6 +24,9 @@ import { createHome } from '../cli/run-cli.ts';
 const UNIT = 'etc/systemd/system/arctic.service';
 const ENV = 'etc/arctic/arctic.env';
 const MAN = 'usr/local/share/man/man1/arctic.1';
+/** The installation creates a user. Follows a tmpfs on /run. */
+const PRIVATE_ETC = `mkdir /run/upper /run/work && mount -t overlay -o lowerdir=/etc,upperdir=/run/upper,workdir=/run/work none /etc &&
+  mount -t tmpfs none /etc/systemd`;
 
 const valuesOf = (text: string) => parseEnvironmentFile(Buffer.from(text), () => 257).values;
 const merged = (text: string, settings: Record<string, string>) =>
@@ -48,7 +51,10 @@ t.test('install below a root writes everything once, and says what it left to do
   t.match(unit, /^ExecStart=\S+ .*main\.[jt]s"? agent$/m);
   t.match(unit, /^ExecStopPost=-\/bin\/sh .*main\.[jt]s"? agent --release-rules$/m);
   t.match(unit, /^ExecStartPre=-\+install .*80-arctic\.rules"? \/run\/udev\/rules\.d\//m);
-  t.match(unit, /^ReadWritePaths="\/srv\/arctic data" \/etc\/arctic$/m);
+  t.match(
+    unit,
+    /^ReadWritePaths="\/srv\/arctic data" -\/etc\/arctic\/guard -\/etc\/arctic\/recovery\.token$/m,
+  );
   t.match(
     unit,
     /^RequiresMountsFor="\/srv\/arctic data" \/etc\/arctic$/m,
@@ -97,7 +103,10 @@ t.test('an installation with directories of its own is found by its unit', async
   t.notOk(existsSync(join(root, 'etc/arctic')), 'nothing is made where it is not');
 
   await run('install', '--set', 'CONFIG_DIR=/opt/b');
-  t.match(readFileSync(join(root, UNIT), 'utf8'), /^ReadWritePaths="\/opt\/a 100%%\/data" \/opt\/b$/m);
+  t.match(
+    readFileSync(join(root, UNIT), 'utf8'),
+    /^ReadWritePaths="\/opt\/a 100%%\/data" -\/opt\/b\/guard /m,
+  );
   t.match(readFileSync(join(root, 'opt/b/arctic.env'), 'utf8'), /^DATA_DIR=/m, 'the log stays its own');
 
   await run('uninstall', '--purge', '--yes');
@@ -180,7 +189,7 @@ t.test(
     // In mounts of its own: a host that systemd has booted, with nothing installed.
     const own = `--set CONFIG_DIR=${home.directory}/etc --set DATA_DIR=${home.directory}/data`;
     const script = `mount --bind -o ro /usr/local/bin /usr/local/bin &&
-      mount -t tmpfs none /run && mkdir -p /run/systemd/system && mount -t tmpfs none /etc/systemd &&
+      mount -t tmpfs none /run && mkdir -p /run/systemd/system && ${PRIVATE_ETC} &&
       mount -t tmpfs none /usr/local/share && "$@" agent install ${own} && echo "" >&2 && : >${said} &&
       "$@" agent install --set API_PORT=8090 && "$@" agent install >/dev/null`;
     const { status, stdout, stderr } = spawnSync(
@@ -219,7 +228,7 @@ esac
 `;
     writeFileSync(join(bin, 'systemctl'), systemctl, { mode: 0o755 });
     const script = `mount --bind -o ro /usr/local/bin /usr/local/bin &&
-      mount -t tmpfs none /run && mkdir -p /run/systemd/system && mount -t tmpfs none /etc/systemd &&
+      mount -t tmpfs none /run && mkdir -p /run/systemd/system && ${PRIVATE_ETC} &&
       mount -t tmpfs none /opt && mkdir /run/etc && mount -t tmpfs -o ro none /usr/local/share &&
       "$@" agent install --set CONFIG_DIR=/run/etc && "$@" agent uninstall --yes && "$@" agent uninstall --purge --yes`;
     const { status, stdout, stderr } = spawnSync(
@@ -277,10 +286,17 @@ t.test('the unit escapes what systemd would read otherwise', async (t) => {
   };
   const unit = renderUnit(options);
   t.match(unit, 'ExecStart="/opt/no de/bin/node" /root/a%%b$$c/main.js agent\n');
-  t.match(unit, /^ProtectHome=read-only$/m, 'a program under /root can be read');
+  const asRoot = renderUnit({ ...options, asRoot: true });
+  t.match(asRoot, /^ProtectHome=read-only$/m, 'a program under /root can be read');
+  t.match(
+    renderUnit({ ...options, program: ['/root/.nvm/v 24/bin/node', '/opt/main.js', 'agent'] }),
+    '\nProtectHome=tmpfs\nTemporaryFileSystem=/root:ro\nBindReadOnlyPaths="/root/.nvm/v 24"',
+    "the unit's user sees its program, and nothing else of that home",
+  );
   const elsewhere = { ...options, program: ['/usr/bin/arctic', 'agent'] };
   t.match(renderUnit(elsewhere), /^ProtectHome=yes$/m);
-  for (const needed of [{ dataDir: '/home/arctic' }, { environment: { API_TLS_KEY: '/root/tls.key' } }])
+  const key = { environment: { API_TLS_KEY: '/root/tls.key' }, asRoot: true };
+  for (const needed of [{ dataDir: '/home/arctic' }, key])
     t.match(
       renderUnit({ ...elsewhere, ...needed }),
       /^ProtectHome=read-only$/m,

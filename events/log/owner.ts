@@ -1,0 +1,67 @@
+/**
+ * The installed agent has a system account, which can replace each path in its directories with a link. So root opens such a
+ * path with the rights of that account: a link then leads to nothing that the account could not open itself.
+ */
+import { lstatSync, readlinkSync } from 'node:fs';
+import { dirname, isAbsolute, join, resolve } from 'node:path';
+
+/** SYS_UID_MAX of login.defs(5). A person's directory is left out, because root may keep a copy of a log there. */
+const MAX_SYSTEM_UID = 999;
+/** MAXSYMLINKS of Linux. */
+const MAX_LINKS = 40;
+
+export interface Account {
+  readonly uid: number;
+  readonly gid: number;
+}
+
+/** The account of the first directory on the path that a system account owns. Undefined if there is none, or we are not root. */
+export function accountOver(path: string): Account | undefined {
+  if (process.geteuid?.() !== 0) return undefined;
+  const ahead = (isAbsolute(path) ? path : `${resolve()}/${path}`).split('/');
+  let [reached, links] = ['/', 0];
+  try {
+    for (let name = ahead.shift(); name !== undefined; name = ahead.shift()) {
+      reached = join(reached, name);
+      const found = lstatSync(reached);
+      if (found.isDirectory() && found.uid > 0 && found.uid <= MAX_SYSTEM_UID) return found;
+      if (!found.isSymbolicLink() || ++links > MAX_LINKS) continue;
+      const target = readlinkSync(reached);
+      ahead.unshift(...target.split('/'));
+      reached = isAbsolute(target) ? '/' : dirname(reached);
+    }
+  } catch {
+    // The path ends in directories of root. Its opener says why.
+  }
+  return undefined;
+}
+
+/** Runs `work` as the account over `path`, if there is one. The ids are those of the whole process, so `work` must not await. */
+export function asOwner<Result>(path: string, work: () => Result): Result {
+  const account = accountOver(path);
+  if (account === undefined) return work();
+  const root = process as Required<NodeJS.Process>;
+  const [gid, groups] = [root.getegid(), root.getgroups()];
+  try {
+    root.setgroups([]);
+  } catch {
+    // Root in a unit has no right to change its ids, and none to pass over permissions either.
+    return work();
+  }
+  try {
+    root.setegid(account.gid);
+    root.seteuid(account.uid);
+    return work();
+  } finally {
+    root.seteuid(0);
+    root.setegid(gid);
+    root.setgroups(groups);
+  }
+}
+
+/** Why root was refused a file, for a message. Undefined outside `asOwner`. */
+export const refusedAsOwner = (path: string): string | undefined =>
+  process.getuid?.() === 0 && process.geteuid?.() !== 0
+    ? `root opens it as the user ${process.geteuid?.()}, who owns its directory and may not read it; ` +
+      `move it elsewhere, or run: chown -h ${process.geteuid?.()} ${path}`
+    : undefined;

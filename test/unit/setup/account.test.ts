@@ -1,0 +1,202 @@
+/** The border between root and the unit's user. The user's links point at a file of the test that only root may open. */
+import { spawnSync } from 'node:child_process';
+import {
+  chmodSync,
+  chownSync,
+  existsSync,
+  lchownSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import t, { type Test } from 'tap';
+import { makeBackup } from '../../../cli/files/backup-archive.ts';
+import { hasBackup, markBackup } from '../../../cli/files/backup-mark.ts';
+import { obstacleToUser } from '../../../cli/setup/account.ts';
+import { systemClock, systemRandom } from '../../../events/clock.ts';
+import { openLog, openLogReader } from '../../../events/log/log.ts';
+import { accountOver } from '../../../events/log/owner.ts';
+import { ACCOUNT_SCRIPT, LAB_USER } from '../../../ops/lab/unit-limits.ts';
+import { readSavedGuard } from '../../../src/host/saved-guard.ts';
+import { loadOrCreatePeerKey, readPeerKey } from '../../../src/identity/peer-key.ts';
+import { takeBack } from '../../../src/identity/take-back.ts';
+import { installedPath } from '../../../src/installation.ts';
+import { temporaryDirectory } from '../events/given-log.ts';
+
+const ROOT_ONLY = { skip: process.getuid?.() === 0 ? false : 'changing owners needs root' };
+const AS_USER = `setpriv --reuid=${LAB_USER} --regid=${LAB_USER} --clear-groups`;
+/** As the units before 1.8 run. */
+const AS_OLDER_AGENT = 'setpriv --bounding-set=-all --inh-caps=-all';
+
+function open(directory: string) {
+  const signer = loadOrCreatePeerKey(join(directory, 'peer.key'), { random: systemRandom });
+  const deps = { signer, clock: systemClock, random: systemRandom, onError: () => {} };
+  return openLog({ path: join(directory, 'arctic.db'), origin: signer.peerId }, deps);
+}
+
+/** The files of an agent that has run as root, and those of a stranger that only root may read. */
+function host(t: Test) {
+  const base = temporaryDirectory(t);
+  chmodSync(base, 0o755);
+  const [dataDir = '', configDir = '', closed = ''] = ['data', 'config', 'closed'].map((name) => {
+    mkdirSync(join(base, name), { mode: 0o700 });
+    return join(base, name);
+  });
+  for (const directory of [dataDir, closed]) open(directory).close();
+  mkdirSync(join(configDir, 'trust-roots'), { mode: 0o700 });
+  for (const name of ['arctic.env', 'guard.json', 'recovery.token', 'api.key', 'trust-roots/root.pub'])
+    writeFileSync(join(configDir, name), name, { mode: 0o600 });
+  writeFileSync(join(base, 'systemctl'), '', { mode: 0o755 });
+  /** In mounts and a network of its own, because the scripts change /run, /dev, /etc/systemd and /proc/net. */
+  const sh = (script: string, env: Record<string, string> = {}) =>
+    spawnSync(
+      'unshare',
+      ['-mn', 'sh', '-ec', `for d in /run /dev/net /etc/systemd; do mount -t tmpfs none $d; done; ${script}`],
+      {
+        cwd: base,
+        env: { PATH: `${base}:${process.env['PATH']}`, DATA_DIR: dataDir, CONFIG_DIR: configDir, ...env },
+        encoding: 'utf8',
+      },
+    );
+  const prepare = (env: Record<string, string> = {}) =>
+    sh(`sh '${ACCOUNT_SCRIPT}' prepare`, {
+      USER: `${LAB_USER}`,
+      ARCTIC_TLS_COPIES: join(base, 'tls'),
+      ...env,
+    });
+  /** The user replaces one of its files with a link. */
+  const link = (path: string, target: string): void => {
+    symlinkSync(target, `${path}.link`);
+    lchownSync(`${path}.link`, LAB_USER, LAB_USER);
+    renameSync(`${path}.link`, path);
+  };
+  const can = (as: string, commands: readonly string[]): string[] =>
+    sh(commands.map((one) => `if ${as} sh -c '${one}' >/dev/null; then echo '${one}'; fi`).join('\n'))
+      .stdout.split('\n')
+      .slice(0, -1);
+  return { base, dataDir, configDir, closed, sh, prepare, link, can };
+}
+
+t.test('the user gets its own files, and no setting', ROOT_ONLY, async (t) => {
+  const { configDir, prepare, can } = host(t);
+  for (const _ of ['first', 'second'])
+    t.match(prepare({ API_TLS_KEY: join(configDir, 'api.key') }), { status: 0, stderr: /^$/ });
+  const allowed = [
+    'cat data/peer.key; : >>data/arctic.db && : >data/new',
+    'grep guard config/guard.json && : >config/guard/guard.json.new',
+    ': >config/recovery.token',
+    'cat config/trust-roots/root.pub',
+    'grep api.key tls/API_TLS_KEY',
+  ];
+  const forbidden = [
+    'cat config/arctic.env',
+    ': >config/setup.json',
+    ': >config/trust-roots/new.pub',
+    ': >>config/trust-roots/root.pub',
+    'mv config/trust-roots config/guard/',
+    'ln -sf arctic.env config/recovery.token',
+    'ln -sf arctic.env config/guard.json',
+    'ln -sf arctic.env tls/new',
+  ];
+  t.strictSame(can(AS_USER, [...allowed, ...forbidden]), allowed);
+  t.same(can(AS_OLDER_AGENT, ['cat config/guard.json']), ['cat config/guard.json'], 'an older boot guard');
+});
+
+t.test("root follows none of the user's links", ROOT_ONLY, async (t) => {
+  const { base, dataDir, configDir, closed, prepare, link } = host(t);
+  const secret = join(closed, 'peer.key');
+  const before = [readdirSync(closed), readFileSync(secret, 'utf8'), statSync(secret).uid];
+  prepare();
+  const reader = openLogReader({ path: join(dataDir, 'arctic.db') });
+  t.equal(statSync(join(dataDir, 'arctic.db-shm')).uid, LAB_USER, "SQLite's files are the user's");
+  reader.close();
+
+  for (const name of ['peer.key', 'backup.mark', 'api.key']) link(join(dataDir, name), secret);
+  link(join(configDir, 'guard/guard.json'), secret);
+  t.throws(() => readPeerKey(join(dataDir, 'peer.key')), /root opens it as the user 917/);
+  await t.rejects(readSavedGuard(configDir), /EACCES/);
+  markBackup(dataDir, 'peer_1');
+  t.equal(hasBackup(dataDir, 'peer_1'), undefined);
+  const source = { dataDir, configDir, tls: undefined, version: 'v1', now: 0 };
+  await t.rejects(
+    makeBackup(join(base, 'backup'), source, () => {}),
+    /EACCES/,
+  );
+  link(join(dataDir, 'arctic.db'), join(closed, 'arctic.db'));
+  link(join(dataDir, 'before-restore-Z'), closed);
+  for (const path of ['arctic.db', 'before-restore-Z/arctic.db'])
+    t.throws(() => openLogReader({ path: join(dataDir, path) }), /cannot be read/);
+  t.same([process.geteuid?.(), process.getegid?.()], [0, 0]);
+
+  t.equal(prepare({ API_TLS_KEY: join(dataDir, 'api.key') }).status, 0);
+  t.notOk(existsSync(join(base, 'tls/API_TLS_KEY')));
+  takeBack({ dataDir, configDir });
+  t.notMatch(`${readdirSync(dataDir)} ${readdirSync(join(configDir, 'guard'))}`, /key|mark|guard|restore/);
+  t.same([readdirSync(closed), readFileSync(secret, 'utf8'), statSync(secret).uid], before);
+});
+
+t.test(
+  'root takes the files back unless an agent runs, and the unit lends them again',
+  ROOT_ONLY,
+  async (t) => {
+    const { dataDir, configDir, prepare, can } = host(t);
+    const running = open(dataDir);
+    prepare();
+    t.throws(() => takeBack({ dataDir, configDir }), /another agent is running/);
+    t.ok(accountOver(dataDir));
+    running.close();
+    takeBack({ dataDir, configDir });
+    t.notOk(accountOver(dataDir));
+    const write = ': >>data/arctic.db && : >>data/history.mark && : >>config/guard.json';
+    t.same(can(AS_USER, [write]), []);
+    writeFileSync(join(dataDir, 'history.mark'), '', { mode: 0o600 });
+    prepare();
+    t.same(can(AS_USER, [write]), [write]);
+  },
+);
+
+t.test('an older unit gets every file back, and no drop-in stays', ROOT_ONLY, async (t) => {
+  const { dataDir, closed, sh, prepare, link, can } = host(t);
+  prepare();
+  link(join(dataDir, 'alive.mark'), join(closed, 'peer.key'));
+  const copy = '/etc/systemd/system/arctic.service.d/older-agent.sh';
+  const { stdout, stderr } = sh(`sh '${installedPath('ops/systemd/older-agent.sh')}' install
+    ARCTIC_TLS_COPIES=/run/arctic sh ${copy} give-back; stat -c %u data
+    sh ${copy} give-back; find /etc/systemd/system data config -mindepth 1 '(' ! -uid 0 -o -type l -o -name '*service*' ')'`);
+  t.same([stdout, stderr], [`${LAB_USER}\n`, '']);
+  const needed = 'cat data/peer.key && : >>data/arctic.db && : >config/new && grep guard config/guard.json';
+  t.same(can(AS_OLDER_AGENT, [needed]), [needed]);
+});
+
+t.test('directories that cannot be divided keep the agent as root', ROOT_ONLY, async (t) => {
+  const { base, dataDir, configDir, closed, prepare } = host(t);
+  const layout = { program: ['/usr/bin/arctic'], environmentFile: '', dataDir, configDir, environment: {} };
+  const obstacle = (change: object) => obstacleToUser({ ...layout, ...change }, '');
+  t.match(obstacle({ configDir: dataDir }), /data is inside DATA_DIR/);
+  t.match(obstacle({ environment: { API_TLS_KEY: join(dataDir, 'tls') } }), /tls is inside DATA_DIR/);
+  t.match(obstacle({ dataDir: base, configDir: '/etc/arctic' }), /DATA_DIR also holds/);
+  t.equal(obstacle({ dataDir: join(closed, 'data') }), `${closed} is closed to other users`);
+  t.match(prepare({ CONFIG_DIR: join(dataDir, 'etc') }), { status: 3, stderr: /arctic agent install/ });
+
+  prepare();
+  mkdirSync(join(dataDir, 'other'));
+  t.equal(prepare().status, 0, 'no entry that the user could make or rename gets it back to root');
+  chownSync(closed, 1_000, 1_000);
+  t.equal(
+    accountOver(join(closed, 'arctic.db')),
+    undefined,
+    "root reads its own copy in a person's directory",
+  );
+});
+
+t.test('systemd rates the exposure of the unit 2.6 or less', async (t) => {
+  const argv = ['security', '--offline=true', '--threshold=26', installedPath('ops/systemd/arctic.service')];
+  const { status, stdout = '' } = spawnSync('systemd-analyze', argv, { encoding: 'utf8' });
+  if (!stdout?.includes('Overall exposure')) return t.comment('this needs systemd-analyze 250 or later');
+  t.equal(status, 0, 'the rating', { stdout });
+});
