@@ -28,7 +28,8 @@ export interface Sight {
   readonly isUnresolved: boolean;
 }
 
-type Side = 'uplink' | 'peer_uplink';
+const SIDES = ['uplink', 'peer_uplink'] as const;
+type Side = (typeof SIDES)[number];
 
 export interface Tracked extends Path {
   readonly number: number;
@@ -38,8 +39,10 @@ export interface Tracked extends Path {
   readonly faultyAt: number | undefined;
   /** Of a standby: the reports of the transports that have sent nothing since the whole path was down. They are tried seldom. */
   readonly untried: readonly Report[];
-  /** The ends that are at fault. They stay so until the path works, even if the peer dies meanwhile. */
+  /** The ends that are at fault. They stay so until a path through them returns, even if the peer dies meanwhile. */
   readonly blamed: readonly Side[];
+  /** `sentBytes` when such a path returned. The failure is out of date until the next try, which takes minutes on a standby. */
+  readonly outdatedAt: number | undefined;
 }
 
 const works = ({ state }: Pick<Path, 'state'>): boolean => state === 'carrying' || state === 'ready';
@@ -159,6 +162,7 @@ export function track(
 ): Tracked[] {
   const looks = looksOf(before, sight);
   const isReached = looks.some(({ verdict }) => verdict);
+  const returned = looks.filter(({ verdict, last }) => verdict && last?.state === 'down');
   const paths = looks.map((look): Tracked => {
     const { path, last } = look;
     const state = stateOf(look, looks);
@@ -170,9 +174,13 @@ export function track(
         : (look.fault ?? pathFault(causeOf({ ...evidence, causes: path.reports.map(({ cause }) => cause) })));
     const age = state === 'down' && Number.isFinite(failingFor(failed)) ? Math.round(failingFor(failed)) : 0;
     const isSame = fault !== undefined && last?.reason != null && works(last) === works({ state });
+    const figures = figuresOf(path.reports);
+    const isBack = (side: Side): boolean => returned.some((one) => one.path[side] === path[side]);
+    const isOutdated =
+      isSame && failed.length > 0 && (SIDES.some(isBack) || last.outdatedAt === figures.sentBytes);
     return {
       ...path,
-      ...figuresOf(path.reports),
+      ...figures,
       ...(state === 'down' && { rttMs: null, line: undefined }),
       peerId: sight.peerId,
       state,
@@ -180,9 +188,10 @@ export function track(
       ...(fault && { reason_code: fault.code }),
       since: state === last?.state ? last.since : Math.max(time.now - age, last?.since ?? 0),
       hasWorked: works({ state }) || last?.hasWorked === true,
-      faultyAt: fault && (isSame && isReached ? last.faultyAt : time.monotonic),
+      faultyAt: fault && (isSame && isReached && !isOutdated ? last.faultyAt : time.monotonic),
       untried: path.standby && state === 'down' ? failed : untriedOf(look),
-      blamed: isSame ? last.blamed : [],
+      blamed: isSame ? last.blamed.filter((side) => !isBack(side)) : [],
+      outdatedAt: isOutdated ? figures.sentBytes : undefined,
     };
   });
   return paths.map((path) => ({ ...path, blamed: blamedBy(path, paths, time.monotonic) }));

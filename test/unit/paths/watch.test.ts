@@ -189,6 +189,27 @@ t.test('with two lines here and a standby there, only the dead line is blamed', 
   }
 });
 
+t.test("a standby's old failure blames no line after the far line has returned", async (t) => {
+  const { during, watch } = scene('1.8.0', {}, { uplinks: ['dsl', 'fibre'] });
+  const path = (own: number, theirs: number, phase: Phase, sentBytes = 0) =>
+    report(own, phase, own === 1 && phase === 'up', { number: pathNumber(own, theirs), sentBytes });
+  const down = () =>
+    ['site', 'hub']
+      .flatMap((id) => watch.uplinksOf(id))
+      .flatMap(({ name, state }) => (state === 'down' ? name : []));
+  await during(5_000, path(1, 1, 'up'), path(1, 2, 'up'), path(2, 1, 'up'));
+  await during(5_000, path(1, 1, 'down'), path(1, 2, 'up'), path(2, 1, 'up'));
+  await during(5_000, path(1, 1, 'down'), path(1, 2, 'up'), path(2, 1, 'down'), path(2, 2, 'up'));
+  t.strictSame(down(), ['dsl']);
+  await during(5_000, path(1, 1, 'up'), path(1, 2, 'up'), path(2, 1, 'down'));
+  t.strictSame(down(), [], 'the standby has not been tried again');
+  await during(5_000, path(1, 1, 'down'), path(1, 2, 'down'), path(2, 1, 'down'));
+  t.strictSame(down(), [], 'the peer is gone');
+  for (const sentBytes of [0, 80])
+    await during(5_000, path(1, 1, 'up'), path(1, 2, 'up'), path(2, 1, 'down', sentBytes));
+  t.strictSame(down(), ['lte0'], 'a new try has failed');
+});
+
 t.test('a line that only receives is no witness against the standby of a peer', async (t) => {
   const { during, watch } = scene(
     '1.7.0',
