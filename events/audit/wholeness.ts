@@ -1,11 +1,13 @@
 /** Whether the history in a sound export is the whole one: by the losses that it records, and by its witnesses. */
 import type { PeerId } from '../brand.ts';
-import { MAX_CHECKPOINT_SKEW_MS } from '../proof/local-checkpoint.ts';
 import { lossText } from '../text/describe.ts';
 import { utcText } from '../time/moment.ts';
 import type { AuditFilter, HeaderLine, StatedLoss } from './format.ts';
 import { boundMs } from './selection.ts';
 import type { AuditReport } from './verify.ts';
+
+/** An export asks its witnesses first, and waits 10 s for the slowest. Their signatures may be so much older than the file, ms. */
+const MAX_SIGNATURE_AGE_MS = 30_000;
 
 type Period = Pick<AuditFilter, 'since' | 'until'>;
 
@@ -82,12 +84,16 @@ export function judgeWitnesses(
   const fixedUntil = isReplaced ? undefined : witnesses[count - 1]?.fixedUntil;
   // An older signature would also fit a history that was cut off behind it.
   const end =
-    until ?? Math.min(boundMs(period.until) ?? Number.POSITIVE_INFINITY, Date.parse(header.exported_at));
+    until ??
+    Math.min(
+      boundMs(period.until) ?? Number.POSITIVE_INFINITY,
+      Date.parse(header.exported_at) - MAX_SIGNATURE_AGE_MS,
+    );
   if (witnessed !== undefined && witnesses.length < count)
     faults.push(
       `the file has the signatures of ${witnesses.length} of the given keys, and --witnesses asks for ${count}`,
     );
-  else if (fixedUntil !== undefined && fixedUntil < end - MAX_CHECKPOINT_SKEW_MS)
+  else if (fixedUntil !== undefined && fixedUntil < end)
     faults.push(
       `the history is fixed only up to ${utcText(fixedUntil)}, not up to ${utcText(end)}, so later events may be missing. ` +
         'Export again while the witnesses are connected, or accept an earlier moment with --until',

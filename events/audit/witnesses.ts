@@ -3,7 +3,12 @@ import type { PeerId } from '../brand.ts';
 import { lastLocal } from '../log/local-chain.ts';
 import { witnessOf } from '../proof/checkpoint.ts';
 import type { TreeHead } from '../proof/consistency.ts';
-import { cosignedKey, readLocalCheckpoint, type SignedCheckpoint } from '../proof/local-checkpoint.ts';
+import {
+  cosignedKey,
+  MAX_CHECKPOINT_SKEW_MS,
+  readLocalCheckpoint,
+  type SignedCheckpoint,
+} from '../proof/local-checkpoint.ts';
 import { EMPTY_FRONTIER, extend, rootOf } from '../proof/merkle.ts';
 import { keyOf, verifyCosignature } from '../proof/signed-note.ts';
 import type { Stream } from '../stream.ts';
@@ -77,9 +82,9 @@ class Tree {
 
   /** The time before which the head covers every shown event; undefined if it is the head of another tree. */
   coveredBy(head: TreeHead | undefined): number | undefined {
-    if (head !== undefined && Buffer.compare(this.#roots.get(head.size) ?? Buffer.of(), head.root) !== 0)
-      return undefined;
-    return this.#nextTimes.get(head?.size ?? 0) ?? Number.POSITIVE_INFINITY;
+    if (head === undefined) return this.#nextTimes.get(0) ?? 0;
+    if (Buffer.compare(this.#roots.get(head.size) ?? Buffer.of(), head.root) !== 0) return undefined;
+    return this.#nextTimes.get(head.size) ?? Number.POSITIVE_INFINITY;
   }
 }
 
@@ -111,7 +116,9 @@ export function createWitnessCheck({ exporter, keys, filter, cosigned = [] }: He
     const witness = cosignerOf(checkpoint);
     if (local === undefined || config === undefined)
       return { witness, since, fixedUntil: undefined, replaced: Math.max(time, replaced) };
-    return { witness, since, fixedUntil: Math.min(witness?.time ?? 0, local, config), replaced };
+    // The exporter's clock dates its events too. The witness vouches for that clock within the skew.
+    const signedAt = Math.min(time, (witness?.time ?? 0) + MAX_CHECKPOINT_SKEW_MS);
+    return { witness, since, fixedUntil: Math.min(signedAt, local, config), replaced };
   }
 
   return {

@@ -47,6 +47,7 @@ corpus.push(
   { kind: 'offer', vector: [[witness.peerId, 3, 'a'.repeat(64)]] },
   { kind: 'probe', target: witness.peerId },
   { kind: 'probed', target: witness.peerId },
+  { kind: 'witness_local', offer: { note: 'arctic\n1\nx\n\n— x y\n', proof: [`${'A'.repeat(43)}=`] } },
   { kind: 'witness', note: 'arctic\n1\nx\n\n— x y\n' },
 );
 

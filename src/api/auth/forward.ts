@@ -79,7 +79,11 @@ export async function forwardTo(
   address: string,
   { proof = proofFor(context, peer, request), answered }: Forwarding = {},
 ): Promise<FastifyReply> {
-  if (request.method !== 'GET' && givenReason(request) !== undefined) requireFeature([peer], 'reasons');
+  const isChange =
+    !['GET', 'HEAD'].includes(request.method) &&
+    !operationOf(request.method, request.routeOptions.url ?? '')?.transient;
+  // An older member would make the change and drop its reason.
+  if (isChange && givenReason(request) !== undefined) requireFeature([peer], 'reasons');
   // Whether a recovery token or a client's secret is right only the other member can tell.
   const holding =
     request.caller.kind === 'anonymous'

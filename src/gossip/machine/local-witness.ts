@@ -109,9 +109,11 @@ export function createLocalWitnessing(deps: LocalWitnessingDeps, heartbeat: numb
   function examine(link: Link, note: string | null): void {
     const dealings = dealingsWith(link);
     const record = (event: AnyNewEvent): void => {
-      dealings.losses += 1;
+      const before = transactions;
       report('warn', 'this host has lost local events that a peer has witnessed', { peer: link.peer });
       deps.record([event]);
+      // On a full disk nothing is recorded, and the next answer proves the loss again.
+      if (transactions > before) dealings.losses += 1;
     };
     dealings.held = note === null ? undefined : guarded((local) => local.examine(link.peer, note, record));
     dealings.isAsked = true;

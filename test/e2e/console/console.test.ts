@@ -76,7 +76,7 @@ t.test('a change appears by itself; scrub back, compare, and send the address', 
   const places = () =>
     page.evaluate('[...document.querySelectorAll(".site")].map((site) => site.style.cssText)');
   const before = { places: await places(), time: new Date().toISOString() };
-  await colleague('services', 'update', 'web', '--bandwidth-limit', '4');
+  await colleague('services', 'update', 'web', '--bandwidth-limit', '4', '--reason', `=${MARKUP}`);
   await colleague('services', 'create', '--name', MARKUP, '--target-peer', 'paris');
   await sees('.services', /<img src=x/);
   await page.locator('.services').getByRole('link', { name: 'web' }).click();
@@ -94,7 +94,10 @@ t.test('a change appears by itself; scrub back, compare, and send the address', 
 
   await button('Compare').click();
   const difference = await sees('main', /2 differences/);
-  t.match(difference, /service web.*night-shift from 10\.91\.1\.2 on sydney.*8 Mbit\/s → 4 Mbit\/s/);
+  t.match(
+    difference,
+    /service web.*night-shift from 10\.91\.1\.2 on sydney.*=<img src=x.*8 Mbit\/s → 4 Mbit\/s/,
+  );
   await page.context().grantPermissions(['clipboard-read', 'clipboard-write']);
   await button('Copy').first().click();
   await button('Copied').waitFor();
@@ -113,10 +116,13 @@ t.test('a change appears by itself; scrub back, compare, and send the address', 
 t.test('filter and export the audit', async (t) => {
   await open('Audit');
   await page.getByLabel('Filter').fill('night-shift web');
-  await sees('tbody tr', /^.*service web changed: bandwidth limit from 8 Mbit\/s to 4.*night-shift.*$/);
+  await sees(
+    'tbody tr',
+    /^.*service web changed: bandwidth limit from 8 Mbit\/s to 4.*night-shift.*=<img src=x.*$/,
+  );
   t.match(
     await exported('Export CSV'),
-    /^\ufeff"Time".*\r\n.*"night-shift","10\.91\.1\.2","sydney","service web changed.*\r\n$/,
+    /^\ufeff"Time".*\r\n.*"night-shift","10\.91\.1\.2","sydney","service web changed.* -- reason: =<img.*\r\n$/,
   );
   const signed = await exported('Export signed log');
   t.match(signed, 'service.updated');
