@@ -23,6 +23,11 @@ export type UsageRow<Id = string> = readonly [
   received: number,
   /** Null: the exact sum of all clients. */
   client: string | null,
+  /**
+   * Of such a sum at an entry. Each flow is `CLIENT SERVER PROTOCOL PORT BYTES,` with the addresses in hex. `?,` stands for the
+   * flows that the engine had no room for.
+   */
+  flows?: string,
 ];
 
 /** The state of one transport on the path to a peer (src/native/path/state.h). */

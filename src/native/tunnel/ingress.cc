@@ -244,8 +244,10 @@ bool Ingress::MayDeliver(const Packet& packet, const uint8_t* bytes, size_t leng
 }
 
 void Ingress::Deliver(const Packet& first, const iovec* parts, int count, size_t packets, size_t bytes) {
-  if (use_.service != kNoService)
-    usage.Note({use_.service, entry_->peer->id, !use_.answer}, use_.answer ? first.dest : first.source, first.address_length, {0, bytes});
+  if (use_.service != kNoService) {
+    const uint8_t *client = use_.answer ? first.dest : first.source, *server = use_.answer ? first.source : first.dest;
+    usage.Note({use_.service, entry_->peer->id, !use_.answer}, client, {server, use_.protocol, use_.port}, first.address_length, {0, bytes});
+  }
   const Arrival arrival{entry_, packets, bytes};
   if (deliveries_.empty()) return WriteFrame(arrival, parts, count);
   const uint64_t flow = FlowHash(entry_->peer->id, first, static_cast<const uint8_t*>(parts[1].iov_base), parts[1].iov_len);

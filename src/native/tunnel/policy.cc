@@ -139,8 +139,10 @@ uint32_t Policy::Side::Find(const Question& question) const {
 Use Policy::ServiceOf(const Side& asked, const Side& answered, const Packet& packet, const uint8_t* bytes, size_t length) {
   const Transport transport = ReadTransport(packet, bytes, length);
   const uint32_t service = asked.Find({packet.source, packet.dest, packet.address_length, transport.protocol, transport.dest_port});
-  if (service != kNoService) return {service, false};
-  return {answered.Find({packet.dest, packet.source, packet.address_length, transport.protocol, transport.source_port}), true};
+  const auto shown = [](int32_t port) { return static_cast<uint16_t>(std::max(port, 0)); };
+  if (service != kNoService) return {service, false, transport.protocol, shown(transport.dest_port)};
+  return {answered.Find({packet.dest, packet.source, packet.address_length, transport.protocol, transport.source_port}), true,
+          transport.protocol, shown(transport.source_port)};
 }
 
 Use Policy::Outbound(const Packet& packet, const uint8_t* bytes, size_t length) const {

@@ -18,6 +18,9 @@ constexpr uint32_t kNoService = 0xffffffff;
 struct Use {
   uint32_t service = kNoService;
   bool answer = false;
+  // As the route saw them. The port is the server's, or 0 if the packet shows none.
+  uint8_t protocol = 0;
+  uint16_t port = 0;
 };
 // Longest prefix "does not look at this side".
 constexpr uint8_t kAnyAddress = 0xff;

@@ -69,7 +69,8 @@ void Sender::NoteUsage(Use use, const uint8_t* packet, size_t length) {
   if (use.service == kNoService) return;
   const size_t width = packet[0] >> 4 == 6 ? 16 : 4;
   const uint8_t* source = packet + (width == 16 ? 8 : 12);
-  usage.Note({use.service, entry_->peer->id, use.answer}, use.answer ? source + width : source, width, {length, 0});
+  const uint8_t *client = use.answer ? source + width : source, *server = use.answer ? source : source + width;
+  usage.Note({use.service, entry_->peer->id, use.answer}, client, {server, use.protocol, use.port}, width, {length, 0});
 }
 
 void Sender::Send(const PeerEntry& entry, Path& path, const Signal& signal) {

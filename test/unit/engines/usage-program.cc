@@ -14,7 +14,8 @@ namespace {
 void Note(Usage& usage, Account account, uint32_t client, Usage::Bytes bytes) {
   uint8_t address[4];
   Store32(address, client);
-  usage.Note(account, address, sizeof address, bytes);
+  const uint8_t server[4] = {192, 0, 2, 1};
+  usage.Note(account, address, {server, IPPROTO_TCP, 443}, sizeof address, bytes);
 }
 
 void Print(Usage& usage, Usage::Taken taken = {}) {
@@ -28,7 +29,8 @@ void Print(Usage& usage, Usage::Taken taken = {}) {
 int main() {
   Usage usage;
   const uint8_t six[16] = {0xfd, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1};
-  usage.Note({1, 2, true}, six, sizeof six, {5, 0});
+  usage.Note({1, 2, true}, six, {six, IPPROTO_UDP, 53}, sizeof six, {5, 0});
+  usage.Note({4, 2, false}, six, {six, IPPROTO_UDP, 53}, sizeof six, {});
   Note(usage, {1, 2, true}, 0x0a000001, {0, 7});
   Note(usage, {1, 3, false}, 0x0a000001, {1, 0});
   Note(usage, {1, 2, true}, 0x0a000001, {2, 0});

@@ -21,13 +21,14 @@ const [few = [], again, scan = [], raced = []] = execFileSync(program, { encodin
 const bytesOf = (rows: readonly UsageRow<number>[], client: string | null) =>
   rows.find((row) => row[5] === client)?.slice(3, 5);
 
-t.test('each byte is given once, by account and by client', async (t) => {
+t.test('each byte is given once, by account, by client and by flow', async (t) => {
   t.strictSame(few.map(String).sort(), [
     '1,2,exit,2,7,10.0.0.1',
     '1,2,exit,5,0,fd00::1',
     '1,2,exit,7,7,',
-    '1,3,entry,1,0,',
+    '1,3,entry,1,0,,0a000001 c0000201 6 443 1,',
     '1,3,entry,1,0,10.0.0.1',
+    `4,2,entry,0,0,,${`fd${'1'.padStart(30, '0')} `.repeat(2)}17 53 0,`,
   ]);
   t.strictSame(again, []);
 });
@@ -41,6 +42,13 @@ t.test('a scan from a million addresses displaces no large client', async (t) =>
     scan.every(([, , , sent, , client]) => !client?.startsWith('11.') || sent === 60),
     'no client inherits bytes',
   );
+});
+
+t.test('a scan fills the table of flows, which says so and still counts the known ones', async (t) => {
+  const flows = scan[0]?.[6]?.split(',') ?? [];
+  t.equal(flows.filter((flow) => flow.includes(' ')).length, 32_768);
+  t.ok(flows.includes('?'));
+  t.ok(flows.includes('0a000001 c0000201 6 443 100000000'));
 });
 
 t.test('no byte is lost while another thread takes', async (t) => {

@@ -70,6 +70,8 @@ void Flows::Attach(Flow* flow, Link* link) {
   const uint8_t dscp = flow->open.way.dscp;
   if (link->stream == nullptr && std::exchange(link->options.dscp, dscp) != dscp) SetDscp(link->fd, dscp);
   if (flow->suspended()) return SendResume(flow);
+  // A connection uses its route even if it never sends a byte.
+  NoteUsage(flow, {});
   if (link->session->resumes && thread_.limits().resume_timeout > 0 && !flow->open.IsLineTest()) Enlist(flow);
   uint8_t payload[kMaxOpen];
   const Way way = flow->open.way;
@@ -258,7 +260,8 @@ void Flows::Read(Flow* flow) {
 void Flows::NoteUsage(const Flow* flow, Usage::Bytes bytes) {
   if (flow->open.IsLineTest()) return;
   const Account account{flow->service->counters->number, flow->link->peer->paths.begin()->second.counters->number, flow->side == Side::kExit};
-  thread_.usage().Note(account, flow->open.source.bytes, flow->open.source.width, bytes);
+  const Open& open = flow->open;
+  thread_.usage().Note(account, open.source.bytes, {open.destination.bytes, IPPROTO_TCP, open.destination_port}, open.source.width, bytes);
 }
 
 void Flows::SendFinish(Flow* flow) {
