@@ -1,5 +1,5 @@
 import type { Cidr, PeerId } from '../events/brand.ts';
-import { familyOf, prefixLength, widerNetworks } from '../events/net/cidr.ts';
+import { familyOf, widerNetworks } from '../events/net/cidr.ts';
 import {
   isExcepted,
   isNarrowed,
@@ -8,8 +8,8 @@ import {
   takesTraffic,
 } from '../events/net/route-choice.ts';
 import { isPause, type Work } from '../events/slices.ts';
-import { coverageOf, type LocalNetwork } from './desired/local-networks.ts';
-import { compareRoutes, matchesTraffic, type Ranked } from './desired/precedence.ts';
+import { coverageOf, type LocalNetwork, sparedBy } from './desired/local-networks.ts';
+import { compareRoutes, matchesTraffic, type Ranked, rankOf, slotOf } from './desired/precedence.ts';
 import { isCarried, namedExits, relevantServices } from './desired/relevant.ts';
 import type { RouteView, ServiceView, Views } from './views.ts';
 
@@ -49,8 +49,6 @@ export interface Question {
 const compare = (a: Candidate, b: Candidate): number =>
   Number(b.here) - Number(a.here) || compareRoutes(a, b);
 
-const lengthOf = (cidr: string | null): number | null => (cidr === null ? null : prefixLength(cidr));
-
 /**
  * Finds the route for a packet by the precedence that the firewall is built from. The views are read before the first pause.
  * @param withStopped also tries the routes of services that lack a member, which the firewall does not hold
@@ -85,7 +83,7 @@ export function* lookUpRoute(
   for (const { service, routes } of carried)
     for (const route of routes) {
       if (isPause(seen++)) yield;
-      const { source_cidr, dest_cidr, priority, created_hlc, key } = route;
+      const { source_cidr, dest_cidr } = route;
       if (!destinations.has(dest_cidr) || !matchesTraffic(route)) continue;
       const fits = sources.has(source_cidr);
       if (
@@ -93,7 +91,7 @@ export function* lookUpRoute(
         (traffic.source !== undefined || (source_cidr !== null && familyOf(source_cidr) !== family))
       )
         continue;
-      const narrowed = isNarrowed(route) || undefined;
+      const narrowed = isNarrowed(route);
       const one: Candidate = {
         route,
         service,
@@ -105,23 +103,17 @@ export function* lookUpRoute(
             : narrowed && !takesTraffic(route, family, packet)
               ? 'other_traffic'
               : undefined,
-        narrowed,
-        source_length: lengthOf(source_cidr),
-        dest_length: lengthOf(dest_cidr),
-        priority,
-        created_hlc,
-        key,
+        ...rankOf(route),
       };
       count += 1;
       const place = first.findLastIndex((other) => compare(other, one) < 0) + 1;
       if (place <= MOST_OTHERS) first.splice(place, 0, one);
       if (first.length > MOST_OTHERS + 1) first.pop();
       if (!one.here || one.misfit) continue;
-      const prefixes = narrowed ? key : `${source_cidr} ${dest_cidr}`;
+      const prefixes = slotOf(route);
       if (compare(one, held.get(prefixes) ?? one) <= 0) held.set(prefixes, one);
     }
-  const localOf = ({ route, service }: Candidate) =>
-    route.include_local === false ? coverage(route, namedExits(service))[0] : undefined;
+  const localOf = ({ route, service }: Candidate) => sparedBy(route, coverage(route, namedExits(service)))[0];
   const ranked = [...held.values()].sort(compare);
   const winner = ranked.find((one) => localOf(one) === undefined);
   return {

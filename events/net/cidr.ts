@@ -34,6 +34,28 @@ export function addressHex(cidr: string): string {
 /** Length of a canonical CIDR's prefix. */
 export const prefixLength = (cidr: string): number => Number(cidr.slice(cidr.lastIndexOf('/') + 1));
 
+/** `4` or `6`, then the bits of the prefix, so a network contains those that begin with it. */
+export type Bits = string;
+
+const BYTE_BITS = Array.from({ length: 256 }, (_, byte) => byte.toString(2).padStart(8, '0'));
+
+export function bitsOf(cidr: string): Bits {
+  const length = prefixLength(cidr);
+  const isV6 = cidr.includes(':');
+  const bytes = isV6 ? Buffer.from(addressHex(cidr), 'hex') : cidr.split(/[./]/);
+  let bits = isV6 ? '6' : '4';
+  for (let at = 0; 8 * at < length; at += 1) bits += BYTE_BITS[Number(bytes[at])];
+  return bits.slice(0, 1 + length);
+}
+
+export function cidrOfBits(bits: Bits): Cidr {
+  const bytes = bits
+    .slice(1)
+    .padEnd(bits.startsWith('4') ? 32 : 128, '0')
+    .match(/.{8}/g);
+  return `${format(bytes?.map((byte) => Number.parseInt(byte, 2)) ?? [])}/${bits.length - 1}` as Cidr;
+}
+
 /** The network that an address is in; both in hex. */
 export function networkHex(address: string, length: number): string {
   const digits = Math.floor(length / 4);

@@ -115,6 +115,15 @@ export const destinationOf = (route: {
   readonly dest_cidr?: string | null | undefined;
 }): string => route.dest_cidr ?? (route.source_cidr?.includes(':') ? '::/0' : '0.0.0.0/0');
 
+const RANGES = Object.values(LINK_LOCAL);
+
+/** The networks for which `isExcepted` holds. Some may lie outside of the destination. */
+export function exceptionsOf(route: AnyChoice & Parameters<typeof destinationOf>[0]): readonly string[] {
+  const length = prefixLength(destinationOf(route));
+  const ranges = RANGES.filter((range) => length < prefixLength(range));
+  return [...(route.except_cidrs ?? []), ...ranges];
+}
+
 /** Sorted, with overlapping and adjacent ranges joined. */
 export function checkPorts(text: string): { readonly ports: string } | { readonly fault: string } {
   const ranges: [number, number][] = [];

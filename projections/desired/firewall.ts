@@ -14,7 +14,7 @@ import {
 } from './contract.ts';
 import { interfaceName } from './interfaces.ts';
 import type { ServiceMarks } from './marks.ts';
-import { compareClasses, compareEqualPrefixes, matchesTraffic } from './precedence.ts';
+import { compareClasses, compareEqualPrefixes, matchesTraffic, slotOf } from './precedence.ts';
 import type { Relevant } from './relevant.ts';
 
 interface OpenClass extends ClassHead {
@@ -71,7 +71,6 @@ export function* listClasses(routes: Iterable<RouteView>): Work<ListedState['fir
   const open = new Map<string, OpenClass>();
   yield* forEachOf(routes, (route) => {
     if (!matchesTraffic(route)) return;
-    const { source_cidr: source, dest_cidr: dest } = route;
     const head = classOfRoute(route);
     const key = classKey(head);
     let one = open.get(key);
@@ -79,7 +78,7 @@ export function* listClasses(routes: Iterable<RouteView>): Work<ListedState['fir
       one = { ...head, winners: new Map() };
       open.set(key, one);
     }
-    const pair = head.narrowed ? route.key : source === null ? (dest ?? '') : `${source} ${dest}`;
+    const pair = slotOf(route);
     const held = one.winners.get(pair);
     if (held === undefined || compareEqualPrefixes(route, held) < 0) one.winners.set(pair, route);
   });

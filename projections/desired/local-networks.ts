@@ -40,3 +40,9 @@ export function coverageOf(networks: readonly LocalNetwork[]): Coverage {
     return isIntended ? within.filter(({ cidr }) => cidr !== dest_cidr) : within;
   };
 }
+
+/** Of the networks that a route covers, those that it leaves to the next route. */
+export const sparedBy = (
+  { include_local }: { readonly include_local?: boolean | undefined },
+  covered: readonly LocalNetwork[],
+): readonly LocalNetwork[] => (include_local === false ? covered : []);

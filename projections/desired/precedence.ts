@@ -1,6 +1,7 @@
 import type { RouteKey } from '../../events/brand.ts';
 import { type Family, prefixLength } from '../../events/net/cidr.ts';
-import { LINK_LOCAL } from '../../events/net/route-choice.ts';
+import { isNarrowed, LINK_LOCAL } from '../../events/net/route-choice.ts';
+import type { Prefixes } from './local-networks.ts';
 
 /**
  * Whether a route matches anything at all. Two operators who change one route at once may leave it without a prefix, or with one of
@@ -32,6 +33,23 @@ export interface Ranked {
   readonly priority: number;
   readonly created_hlc: string;
   readonly key: RouteKey;
+}
+
+type Route = Prefixes & Pick<Ranked, 'priority' | 'created_hlc' | 'key'>;
+
+export const rankOf = (route: Route): Ranked => ({
+  source_length: route.source_cidr === null ? null : prefixLength(route.source_cidr),
+  dest_length: route.dest_cidr === null ? null : prefixLength(route.dest_cidr),
+  narrowed: isNarrowed(route) || undefined,
+  priority: route.priority,
+  created_hlc: route.created_hlc,
+  key: route.key,
+});
+
+/** The kernel holds only the first route of each slot: one plain route for each pair of prefixes, and every narrowed route. */
+export function slotOf(route: Route): string {
+  if (isNarrowed(route)) return route.key;
+  return route.source_cidr === null ? (route.dest_cidr ?? '') : `${route.source_cidr} ${route.dest_cidr}`;
 }
 
 /** Source and destination before source only before destination only. */

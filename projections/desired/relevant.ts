@@ -1,5 +1,5 @@
 import type { PeerId } from '../../events/brand.ts';
-import type { ServiceView, Views } from '../views.ts';
+import type { PeerView, ServiceView, Views } from '../views.ts';
 
 /** The services that concern a host, oldest first. */
 export interface Relevant {
@@ -11,8 +11,15 @@ export interface Relevant {
   readonly refusing: readonly ServiceView[];
 }
 
-const isMember = (views: Pick<Views, 'peers'>, peer: PeerId): boolean =>
-  views.peers.get(peer)?.membership === 'member';
+export interface Members {
+  readonly peers: { get(id: PeerId): Pick<PeerView, 'membership'> | undefined };
+}
+export type Ends = Pick<
+  ServiceView,
+  'source_peer_id' | 'target_peer_id' | 'fallback_peer_ids' | 'on_failure'
+>;
+
+const isMember = (views: Members, peer: PeerId): boolean => views.peers.get(peer)?.membership === 'member';
 
 /** The exits that a service names, in order of preference. */
 export const namedExits = <Id extends string>(service: {
@@ -21,22 +28,28 @@ export const namedExits = <Id extends string>(service: {
 }): readonly Id[] => [...new Set([service.target_peer_id, ...(service.fallback_peer_ids ?? [])])];
 
 /** Those of them that are members. */
-export const exitsOf = (views: Pick<Views, 'peers'>, service: ServiceView): readonly PeerId[] =>
+export const exitsOf = (views: Members, service: Ends): readonly PeerId[] =>
   namedExits(service).filter((peer) => peer !== service.source_peer_id && isMember(views, peer));
 
 /** Whether a service runs: its source and an exit are members, and not set aside by the node cap. */
-export const isCarried = (views: Pick<Views, 'peers'>, service: ServiceView): boolean =>
+export const isCarried = (views: Members, service: Ends): boolean =>
   isMember(views, service.source_peer_id) && exitsOf(views, service).length > 0;
+
+/** Whether the kernel of a service's source holds its routes: it runs, or it is stopped and refuses. */
+export function isHeld(views: Members, service: Ends): boolean {
+  // A host that is out of the cluster refuses nothing: nobody could change or delete the service there.
+  const membership = views.peers.get(service.source_peer_id)?.membership;
+  const inCluster = membership === 'member' || membership === 'set_aside';
+  return isCarried(views, service) || (inCluster && service.on_failure === 'reject');
+}
 
 export function relevantServices(views: Views, local: PeerId): Relevant {
   const runs = (service: ServiceView): boolean => isCarried(views, service);
-  // A host that is out of the cluster refuses nothing: nobody could change or delete the service there.
-  const inCluster = isMember(views, local) || views.peers.get(local)?.membership === 'set_aside';
   const services = views.services.list();
   const own = services.filter((service) => service.source_peer_id === local);
   return {
     entries: own.filter(runs),
     exits: services.filter((service) => exitsOf(views, service).includes(local) && runs(service)),
-    refusing: own.filter((service) => inCluster && service.on_failure === 'reject' && !runs(service)),
+    refusing: own.filter((service) => isHeld(views, service) && !runs(service)),
   };
 }

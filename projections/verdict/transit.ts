@@ -1,6 +1,6 @@
 /** Finds the services of hubs that carry the traffic of a service on. The rules are those of src/desired-state/hub.ts. Pure. */
 import type { PeerId } from '../../events/brand.ts';
-import { addressHex, prefixLength } from '../../events/net/cidr.ts';
+import { type Bits, bitsOf } from '../../events/net/cidr.ts';
 import { MOST_HUBS } from '../../events/net/hubs.ts';
 import { destinationOf, isExcepted, isNarrowed } from '../../events/net/route-choice.ts';
 import { calling, isPause, sorting, type Work } from '../../events/slices.ts';
@@ -29,17 +29,6 @@ export interface TransitQuestion {
   /** A hub keeps some traffic for its own networks, which only that hub knows. */
   readonly local: { readonly id: PeerId; readonly networks: readonly LocalNetwork[] };
 }
-
-/** The family and the bits of the prefix, so a network contains those that begin with it. */
-type Bits = string;
-
-const bitsOf = (cidr: string): Bits => {
-  const hex = addressHex(cidr);
-  const bits = BigInt(`0x${hex}`)
-    .toString(2)
-    .padStart(4 * hex.length, '0');
-  return `${hex.length === 8 ? 4 : 6}${bits.slice(0, prefixLength(cidr))}`;
-};
 
 /** Destinations, with the clients that may send there. */
 interface Region {

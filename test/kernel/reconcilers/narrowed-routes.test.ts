@@ -1,5 +1,6 @@
 /**
- * `which` and the kernel choose the same route, for random routes and packets. The tables follow the log change by change.
+ * `which` and the kernel choose the same route, for random routes and packets, and the effect of a change is the kernel's. The
+ * tables follow the log change by change.
  *
  *   ROUTE_SEEDS=7,8 npm test -- test/kernel/reconcilers/narrowed-routes.test.ts
  */
@@ -8,6 +9,7 @@ import fc from 'fast-check';
 import ipaddr from 'ipaddr.js';
 import t, { type Test } from 'tap';
 import type { Cidr } from '../../../events/brand.ts';
+import type { Fate } from '../../../events/effect.ts';
 import { addressHex } from '../../../events/net/cidr.ts';
 import {
   type AnyChoice,
@@ -19,6 +21,8 @@ import {
 import { atOnce } from '../../../events/slices.ts';
 import { findRoute } from '../../../projections/desired/find-route.ts';
 import type { LocalNetwork } from '../../../projections/desired/local-networks.ts';
+import { effectOf } from '../../../projections/effect/effect.ts';
+import { routingOf } from '../../../projections/effect/routing.ts';
 import { lookUpRoute } from '../../../projections/lookup.ts';
 import { createProjections } from '../../../projections/runner.ts';
 import { choiceData } from '../../../src/commands/narrowed-routes.ts';
@@ -30,6 +34,7 @@ import { canonicalFrame } from '../../../src/reconcilers/firewall/table-frame.ts
 import { createTables } from '../../../src/reconcilers/firewall/tables.ts';
 import { marksOfServices } from '../../../src/reconcilers/iptun/desired.ts';
 import { compileTunnelRuleset, SECOND_LOOK, TUNNEL_TABLE } from '../../../src/reconcilers/iptun/ruleset.ts';
+import { changesOf, UNLIMITED } from '../../unit/projections/effect-flows.ts';
 import { History, id, peer } from '../../unit/projections/history.ts';
 import { MemoryLog } from '../../unit/projections/memory-log.ts';
 import { desiredIn } from '../../unit/reconcilers/kernel-reconcilers.ts';
@@ -318,6 +323,103 @@ for (const seed of SEEDS)
           '_port16',
           `nft reads ${chain}`,
         );
+    },
+  );
+
+/** The kernel's handling of each flow: its exit, and whether the guard would let TCP pass without an agent. */
+async function fatesIn(
+  t: Test,
+  host: Host,
+  flows: readonly Flow[],
+  firstLength: number,
+): Promise<readonly string[]> {
+  t.strictSame(await host.apply(), [], 'the kernel holds the desired tables');
+  const { tproxy, iptun } = host.parts();
+  const exits = new Map([...tproxy.entries, ...iptun.peers].map(({ mark, peer_id }) => [mark, peer_id]));
+  const packets = flows.map((flow, at) => {
+    const length = firstLength + at;
+    return { flow, length, bytes: firstPacket(flow, { length, offset: undefined }) };
+  });
+  const engine = await host.lab.startEngine();
+  const { marked } = await send(host, packets);
+  await engine.close();
+  const { passed } = await send(
+    host,
+    packets.filter(({ flow }) => flow.protocol === 'tcp'),
+    '0x00000000',
+  );
+  return packets.map(({ length }) => {
+    const exit = exits.get(marked.get(length) ?? 0);
+    if (exit === undefined) return passed.has(length) ? 'direct' : 'refused';
+    return `${exit} ${passed.has(length) ? 'direct' : 'reject'}`;
+  });
+}
+
+for (const seed of SEEDS)
+  t.test(
+    `the effect names exactly the flows whose fate in the kernel differs, seed ${seed}`,
+    { timeout: 300_000 },
+    async (t) => {
+      const host = await makeHost(t);
+      const { history, views, lab } = host;
+      await lab.router.exec('nft', PROBE);
+      await lab.client.exec('ip', 'link', 'set', 'uplink', 'mtu', '9000');
+      for (const device of ['lan0', 'wan0'])
+        await lab.router.exec('ip', 'link', 'set', device, 'mtu', '9000');
+      for (const ends of Object.values(WORLD))
+        t.equal(await lab.ask(lab.client, ends.client, ends.server), 'direct');
+      const sample = <Value>(of: fc.Arbitrary<Value>, numRuns: number, round: number) =>
+        fc.sample(fc.noBias(of), { seed: seed * 100 + round, numRuns });
+      host.state.networks = sample(anyNetwork(6, 7), 2, 99).map((cidr, at) => ({
+        interface: 'lan1',
+        address: '',
+        cidr: network(at === 0, 'dests', cidr),
+        leads_to: [],
+      }));
+      const flows = sample(anyPacket, PACKETS, 98).map(({ v6, source, dest, protocol, port }) => ({
+        source: addressIn(v6, 'sources', source),
+        dest: addressIn(v6, 'dests', dest),
+        protocol,
+        port,
+      }));
+      const update = (n: number, data: object) => history.add(HERE, 'service.updated', id('svc', n), data);
+      const remove = (n: number) =>
+        history.add(HERE, 'peer.removed', peer(n), { peer_id: peer(n), last_seq: 9 });
+      const others = [
+        () => [],
+        () => [],
+        () => [update(3, { on_failure: 'direct' }), update(2, { on_failure: 'reject' })],
+        () => update(4, { target_peer_id: peer(3) }),
+        () => [remove(2), remove(5)],
+        () => [remove(3), history.add(HERE, 'service.deleted', id('svc', 5), {})],
+      ];
+      const told = ({ outcome, hops: [hop] }: Fate) =>
+        outcome === 'carried' ? `${hop?.exits[0]?.id} ${hop?.on_failure}` : outcome;
+      const kinds = new Set<string>();
+      let before = await fatesIn(t, host, flows, 200);
+      for (const [round, other] of others.entries()) {
+        const earlier = routingOf(views);
+        for (const one of sample(anyChange, round === 0 ? 2 * CHANGES : 4, round)) change(host, one);
+        other();
+        const after = await fatesIn(t, host, flows, 200 + (round + 1) * PACKETS);
+        const effect = atOnce(
+          effectOf(earlier, routingOf(views), new Map([[HERE, host.state.networks]]), UNLIMITED),
+        );
+        const wrong = flows.flatMap((flow, at) => {
+          const changes = changesOf(effect, HERE, flow);
+          for (const { kind } of changes) kinds.add(kind);
+          // A datagram for a tunnel shows its exit, and nothing of `on_failure`.
+          const seen = (fate = '') => (flow.protocol === 'tcp' ? fate : fate.split(' ')[0]);
+          const differing = (pairs: readonly (readonly (string | undefined)[])[]) =>
+            JSON.stringify(pairs.map((pair) => pair.map(seen)).filter(([was, is]) => was !== is));
+          const named = differing(changes.map((one) => [told(one.before), told(one.after)]));
+          const real = differing([[before[at], after[at]]]);
+          return named === real ? [] : { flow, named, real };
+        });
+        t.strictSame(wrong.slice(0, 3), [], `round ${round}`);
+        before = after;
+      }
+      t.ok(kinds.size >= 4, [...kinds].join());
     },
   );
 

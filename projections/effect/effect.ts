@@ -1,0 +1,231 @@
+/**
+ * Tells what a change does to traffic. Pure.
+ *
+ * A flow can only change its fate if a changed rule takes it in one of the two states. So the search starts from the flows of each
+ * changed rule, and follows them from every entry through the hubs, first in one state and then in the other. A flow that meets
+ * several changed rules is reported by the first one only.
+ */
+import {
+  EFFECT_KINDS,
+  type Effect,
+  type EffectKind,
+  type Fate,
+  type FateChange,
+  type Named,
+} from '../../events/effect.ts';
+import { groupBy } from '../../events/group-by.ts';
+import { MOST_HUBS } from '../../events/net/hubs.ts';
+import { forEachOf, type Work } from '../../events/slices.ts';
+import { coverageOf, type LocalNetwork } from '../desired/local-networks.ts';
+import { type Box, contains, flowsOf, intersection } from './box.ts';
+import { kindOf } from './fate.ts';
+import { focused } from './focus.ts';
+import { inside, outside, type Region, regionOf } from './region.ts';
+import { isSameRoute, isSameService, type RoutedService, type Routing } from './routing.ts';
+import { candidatesFor, type Rule, type Table, tableOf, takenBy, unclaimed } from './rules.ts';
+
+/** By host. Only a host knows its own networks. */
+export type Networks = ReadonlyMap<string, readonly Pick<LocalNetwork, 'cidr' | 'leads_to'>[]>;
+
+export const LIMITS = {
+  changes: 200,
+  exceptions: 20,
+  /** Of the work. It takes a few seconds, and suffices to delete a service with 100,000 routes. */
+  steps: 500_000,
+};
+
+type Side = 0 | 1;
+const SIDES = [0, 1] as const;
+type Pair<Item> = readonly [before: Item, after: Item];
+
+interface Host {
+  readonly tables: Pair<Table>;
+  /** The rules that only one state has. */
+  readonly changed: Pair<ReadonlySet<Rule>>;
+}
+
+/** Some flows on their way through one state. */
+interface Trace {
+  readonly region: Region;
+  readonly rules: readonly Rule[];
+  /** They have met the rule that the search started from. */
+  readonly hasMet: boolean;
+}
+
+const exitOf = ({ service }: Rule): string | undefined => service.exits[0]?.id;
+
+/** @param hubs the number of hubs up to this rule, its own included */
+const refuses = (rule: Rule, hubs: number): boolean =>
+  exitOf(rule) === undefined || hubs > MOST_HUBS || (hubs > 0 && rule.isKept);
+
+function fateOf(rules: readonly Rule[]): Fate {
+  return {
+    outcome: rules.length === 0 ? 'direct' : rules.some(refuses) ? 'refused' : 'carried',
+    hops: rules.map(({ route, service: { service, exits, on_failure } }) => ({
+      service,
+      route: route.id,
+      exits,
+      on_failure,
+    })),
+  };
+}
+
+/** The flows of a hub's rule that the hub delivers itself, by the rules of src/desired-state/hub.ts. */
+function keptAtHub(rule: Rule, sender: string): readonly Box[] {
+  const { service, isKept, home } = rule;
+  const keepsAll = isKept && service.on_failure === 'direct';
+  return keepsAll || exitOf(rule) === sender || !service.isChained ? [rule] : home;
+}
+
+function isSame(before: readonly RoutedService[], after: readonly RoutedService[]): boolean {
+  const isTwin = (was: RoutedService, is: RoutedService | undefined): boolean =>
+    is !== undefined &&
+    isSameService(was, is) &&
+    was.isAtHub === is.isAtHub &&
+    was.routes.length === is.routes.length &&
+    was.routes.every((route, at) => isSameRoute(route, is.routes[at]));
+  return before.length === after.length && before.every((was, at) => isTwin(was, after[at]));
+}
+
+class Search {
+  readonly counts = Object.fromEntries(EFFECT_KINDS.map((kind) => [kind, 0])) as Record<EffectKind, number>;
+  readonly changes: FateChange[] = [];
+  /** The hosts whose networks were needed, those with changes first. */
+  readonly hosts = new Map<string, Host>();
+  readonly entries: ReadonlyMap<string, Named>;
+  readonly #states: Pair<Routing>;
+  readonly #services: Pair<ReadonlyMap<string, readonly RoutedService[]>>;
+  readonly #networks: Networks;
+  readonly #limits: typeof LIMITS;
+
+  constructor(before: Routing, after: Routing, networks: Networks, limits: typeof LIMITS) {
+    const byEntry = (state: Routing) => groupBy(state, ({ entry }) => entry.id);
+    this.#states = [before, after];
+    this.#services = [byEntry(before), byEntry(after)];
+    this.entries = new Map([...before, ...after].map(({ entry }) => [entry.id, entry]));
+    this.#networks = networks;
+    this.#limits = limits;
+  }
+
+  *run(): Work {
+    const touched: (readonly [string, Host])[] = [];
+    for (const id of this.entries.keys()) {
+      if (!isSame(this.#servicesAt(id, 0), this.#servicesAt(id, 1)))
+        touched.push([id, yield* this.#host(id)]);
+      yield;
+    }
+    // The traffic that a state loses comes first, in case the work is ended.
+    for (const side of SIDES)
+      for (const [id, { tables, changed }] of touched) {
+        const entries = this.#entriesOf(id, side);
+        for (const start of changed[side]) {
+          yield;
+          for (const region of yield* takenBy(tables[side], start, regionOf(start)))
+            for (const entry of entries) yield* this.#compare(entry, start, region);
+        }
+      }
+  }
+
+  #servicesAt = (id: string, side: Side): readonly RoutedService[] => this.#services[side].get(id) ?? [];
+
+  *#host(id: string): Work<Host> {
+    const known = this.hosts.get(id);
+    if (known !== undefined) return known;
+    const own = this.#networks.get(id) ?? [];
+    const coverage = coverageOf(own.map((network) => ({ interface: '', address: '', ...network })));
+    const before = yield* tableOf(this.#servicesAt(id, 0), coverage);
+    const after = yield* tableOf(this.#servicesAt(id, 1), coverage, before);
+    const changed = [new Set<Rule>(), new Set<Rule>()] as const;
+    yield* forEachOf(before.items, (rule) => changed[0].add(rule));
+    yield* forEachOf(after.items, (rule) => changed[0].delete(rule) || changed[1].add(rule));
+    const host: Host = { tables: [before, after], changed };
+    this.hosts.set(id, host);
+    return host;
+  }
+
+  /** A host, and all that can reach it through their services. */
+  #entriesOf(id: string, side: Side): ReadonlySet<string> {
+    const found = new Set([id]);
+    for (const hub of found)
+      for (const { entry, exits } of this.#states[side]) if (exits[0]?.id === hub) found.add(entry.id);
+    return found;
+  }
+
+  *#compare(entry: string, start: Rule, region: Region): Work {
+    for (const was of yield* this.#follow(0, entry, start, { region, rules: [], hasMet: false }))
+      for (const is of yield* this.#follow(1, entry, start, { ...was, rules: [] }))
+        if (is.hasMet) this.#note(entry, is.region, fateOf(was.rules), fateOf(is.rules));
+  }
+
+  /** Divides the flows of a trace by their way from this host on. All of them are flows that `start` takes. */
+  *#follow(side: Side, id: string, start: Rule, trace: Trace): Work<readonly Trace[]> {
+    if (!this.#services[side].has(id)) return [trace];
+    yield;
+    const { tables, changed } = yield* this.#host(id);
+    if (changed[side].has(start)) return yield* this.#take(side, start, start, { ...trace, hasMet: true });
+    const traces = (yield* unclaimed(tables[side], trace.region)).map((region) => ({ ...trace, region }));
+    for (const rule of yield* candidatesFor(tables[side], trace.region)) {
+      yield;
+      if (!trace.hasMet && changed[side].has(rule)) continue;
+      for (const region of yield* takenBy(tables[side], rule, trace.region))
+        for (const one of yield* this.#take(side, rule, start, { ...trace, region })) traces.push(one);
+    }
+    return traces;
+  }
+
+  *#take(side: Side, rule: Rule, start: Rule, trace: Trace): Work<readonly Trace[]> {
+    const sender = trace.rules.at(-1)?.service.entry.id;
+    const kept = sender === undefined ? [] : keptAtHub(rule, sender);
+    const delivered: Trace[] = [];
+    for (const box of kept) {
+      const region = yield* inside(trace.region, box);
+      if (region !== undefined) delivered.push({ ...trace, region });
+    }
+    const region = yield* outside(trace.region, kept);
+    if (region === undefined) return delivered;
+    const onward = { ...trace, region, rules: [...trace.rules, rule] };
+    const exit = refuses(rule, trace.rules.length) ? undefined : exitOf(rule);
+    return delivered.concat(exit === undefined ? onward : yield* this.#follow(side, exit, start, onward));
+  }
+
+  #note(entry: string, { box, holes }: Region, before: Fate, after: Fate): void {
+    const kind = kindOf(before, after);
+    if (kind === undefined || this.counts[kind]++ >= this.#limits.changes) return;
+    const first = holes.items.slice(0, this.#limits.exceptions).map((hole) => intersection(hole, box));
+    const except = first.filter(
+      (one, at) => !first.some((other, i) => contains(other, one) && (i < at || !contains(one, other))),
+    );
+    this.changes.push({
+      kind,
+      entry: this.entries.get(entry) as Named,
+      ...flowsOf(box),
+      except: except.map(flowsOf),
+      except_count: except.length + holes.items.length - first.length,
+      before,
+      after,
+    });
+  }
+}
+
+/** The flows whose fate differs between two states, at every entry. */
+export function* effectOf(
+  before: Routing,
+  after: Routing,
+  networks: Networks,
+  limits = LIMITS,
+): Work<Effect> {
+  const search = new Search(...(yield* focused(before, after)), networks, limits);
+  const work = search.run();
+  let steps = 0;
+  for (; steps < limits.steps && !work.next().done; steps += 1) yield;
+  return {
+    complete: steps < limits.steps,
+    counts: search.counts,
+    changes: search.changes
+      .sort((a, b) => EFFECT_KINDS.indexOf(a.kind) - EFFECT_KINDS.indexOf(b.kind))
+      .slice(0, limits.changes),
+    unknown_networks: [...search.hosts.keys()].flatMap((id) =>
+      networks.has(id) ? [] : (search.entries.get(id) ?? []),
+    ),
+  };
+}

@@ -1,0 +1,90 @@
+import type { PeerId, ServiceId } from '../../events/brand.ts';
+import type { Hop, Named } from '../../events/effect.ts';
+import { supports } from '../../events/features.ts';
+import { groupBy } from '../../events/group-by.ts';
+import { type Ends, exitsOf, isCarried, isHeld, type Members, namedExits } from '../desired/relevant.ts';
+import type { PeerView, RouteView } from '../views.ts';
+
+export type RoutedRoute = Omit<RouteView, 'id' | 'service_id' | 'created_at' | 'version'> & {
+  readonly id: number | null;
+};
+
+export interface RoutedService extends Omit<Hop, 'route'> {
+  readonly entry: Named;
+  /** Also those that are no members. */
+  readonly namedExits: readonly string[];
+  /** The entry also takes traffic that arrives through another service. */
+  readonly isChained: boolean;
+  /** The entry is an exit too, and one of its running services can lead to a third peer. */
+  readonly isAtHub: boolean;
+  readonly routes: readonly RoutedRoute[];
+}
+
+/** All that decides the fate of traffic: the services whose routes are in their entries' kernels. Immutable. */
+export type Routing = readonly RoutedService[];
+
+/** The views are such a state, and so is a compose file. */
+export interface RoutingState extends Members {
+  readonly peers: {
+    get(
+      id: PeerId,
+    ): (Pick<PeerView, 'name' | 'membership'> & Partial<Pick<PeerView, 'agent_version'>>) | undefined;
+  };
+  readonly services: { list(): readonly (Ends & { readonly id: ServiceId; readonly name: string })[] };
+  readonly routes: { ofService(id: ServiceId): readonly RoutedRoute[] };
+}
+
+export function routingOf(state: RoutingState): Routing {
+  const named = (id: PeerId): Named => ({ id, name: state.peers.get(id)?.name ?? id });
+  const held = state.services.list().filter((service) => isHeld(state, service));
+  const links = held
+    .filter((one) => isCarried(state, one))
+    .flatMap((one) => exitsOf(state, one).map((to) => ({ from: one.source_peer_id, to })));
+  const [leaving, arriving] = [groupBy(links, ({ from }) => from), groupBy(links, ({ to }) => to)];
+  const hubs = new Set(
+    [...arriving.keys()].filter((id) =>
+      arriving.get(id)?.some(({ from }) => leaving.get(id)?.some(({ to }) => to !== from)),
+    ),
+  );
+  return held.map((service) => {
+    const version = state.peers.get(service.source_peer_id)?.agent_version;
+    return {
+      service: { id: service.id, name: service.name },
+      entry: named(service.source_peer_id),
+      exits: exitsOf(state, service).map(named),
+      namedExits: namedExits(service),
+      on_failure: service.on_failure,
+      isChained: version === undefined || supports(version, 'chains'),
+      isAtHub: hubs.has(service.source_peer_id),
+      routes: state.routes.ofService(service.id),
+    };
+  });
+}
+
+/** For a reader who may not see peers. */
+export function withoutPeerNames(routing: Routing): Routing {
+  const bare = ({ id }: Named): Named => ({ id, name: id });
+  return routing.map((one) => ({ ...one, entry: bare(one.entry), exits: one.exits.map(bare) }));
+}
+
+const serviceText = ({ service, entry, exits, namedExits, on_failure }: RoutedService): string =>
+  [service.id, entry.id, exits.map(({ id }) => id), namedExits, on_failure].join(' ');
+
+/** Apart from their routes and names. */
+export const isSameService = (a: RoutedService, b: RoutedService): boolean =>
+  serviceText(a) === serviceText(b);
+
+const COMPARED = [
+  'key',
+  'source_cidr',
+  'dest_cidr',
+  'protocol',
+  'ports',
+  'priority',
+  'created_hlc',
+  'include_local',
+] as const;
+
+export const isSameRoute = (a: RoutedRoute, b: RoutedRoute | undefined): boolean =>
+  a === b ||
+  (COMPARED.every((field) => a[field] === b?.[field]) && a.except_cidrs?.join() === b?.except_cidrs?.join());
