@@ -73,7 +73,7 @@ async function assemble(
   const handover = wireHandover(core, options.store);
   const measuring = wireMeasurements(core);
   const engines = await startEngines(core, peering, handover);
-  const measurements = measuring.start(engines);
+  const measurements = measuring.start(engines, () => enforcement.classes());
   const enforcement = wireEnforcement(core, peering, engines, handover);
   const decisions = wireDecisions(core, peering);
   const paths = wirePaths(core, peering, engines, enforcement.record);

@@ -166,6 +166,7 @@ export function wireEnforcement(
     networks: networks.current,
     coveringRoutes: desired.coveringRoutes,
     hub: desired.hub,
+    classes: () => desired.catchUp().then(() => desired.part('firewall').classes),
     async start(): Promise<void> {
       await undo.start('network watch', networkWatch);
       addresses.onChanged(networkWatch.refresh);

@@ -1,5 +1,8 @@
 /** Wires the measurements to the counters of the engines and the kernel. */
 import { join } from 'node:path';
+import type { RouteKey, ServiceId } from '../../events/brand.ts';
+import type { RouteClass } from '../../projections/desired/contract.ts';
+import { findRoute } from '../../projections/desired/find-route.ts';
 import { oncePerTick } from '../engines/once-per-tick.ts';
 import type { TproxyService } from '../engines/tproxy/contract.ts';
 import { freeBytes } from '../health/host.ts';
@@ -9,12 +12,17 @@ import type { Core } from './core.ts';
 import type { Engines } from './engines.ts';
 
 /** Call it before the engines start, so that the last reading has the bytes that they carry while they stop. */
-export function wireMeasurements({ settings, logger, undo, clock, identity }: Core) {
+export function wireMeasurements({ settings, logger, undo, clock, identity, log, views }: Core) {
   let stop = async (): Promise<void> => {};
   undo.add('measurements', () => stop());
 
   return {
-    start({ engine, counts }: Engines): Measurements {
+    start({ engine, counts }: Engines, classes: () => Promise<readonly RouteClass[]>): Measurements {
+      // This run has not recorded its own start yet.
+      const [[lastStart] = []] = log.pages(
+        { types: ['agent.started'], stream: 'local', limit: 1 },
+        { reverse: true },
+      );
       const endAt = (side: Side) => (service: TproxyService) =>
         [service.serviceId, { side, peerId: service.peerId, limitBits: service.limitBitsPerSecond }] as const;
       const ends = oncePerTick(() => {
@@ -33,6 +41,13 @@ export function wireMeasurements({ settings, logger, undo, clock, identity }: Co
           counts,
           relay: engine,
           endOf: (id) => ends().get(id),
+          async routeFinder() {
+            const now = await classes();
+            return (client, server, traffic) => findRoute(now, client, server, traffic);
+          },
+          isLive: (key) =>
+            (views.routes.get(key as RouteKey) ?? views.services.get(key as ServiceId)) !== undefined,
+          lastStart: lastStart && log.recordedAt(lastStart.position),
           freeBytes: () => freeBytes(settings.dataDir),
         },
       );

@@ -3,6 +3,7 @@
  * `counts/` collects the bytes from the engines and the kernel.
  */
 import type { Static } from 'typebox';
+import type { RouteUsage } from '../../events/effect.ts';
 import type { Work } from '../../events/slices.ts';
 import type { ClientsNow, Measurement, Usage } from '../api/schemas/measurements.ts';
 import type { TrafficSamples } from '../api/schemas/timeline.ts';
@@ -43,6 +44,11 @@ export interface UplinkBytes extends Bytes {
   readonly uplink: string;
 }
 
+export interface ServiceFlows {
+  readonly serviceId: string;
+  readonly text: string;
+}
+
 /** The growth since the last reading. A row without growth is left out. */
 export interface Counted {
   readonly services: readonly ServiceBytes[];
@@ -51,6 +57,8 @@ export interface Counted {
   /** Null while the kernel does not count them. */
   readonly lines: readonly LineBytes[] | null;
   readonly uplinks?: readonly UplinkBytes[];
+  /** Of the services that enter here, as `UsageRow` has them. */
+  readonly flows?: readonly ServiceFlows[];
 }
 
 export interface Counts {
@@ -108,6 +116,8 @@ export interface Measurements {
   series(id: string, period: Period): Work<SeriesAnswer>;
   /** Bits a second in both directions, by service or peer. Null if that time was not measured. */
   ratesAt(time: number): Work<(id: string) => number | null>;
+  /** The use of each route of a service that enters here. A route counts from `since`, when this host got its present form. */
+  routeUsage(serviceId: string): (key: string, since: number) => RouteUsage;
   /** Why new measurements are not stored. */
   fault(): StorageFault | undefined;
 }

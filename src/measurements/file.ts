@@ -37,6 +37,12 @@ PRAGMA application_id = ${APPLICATION_ID};
 PRAGMA user_version = ${FORMAT};
 `;
 
+/** For routes/ledger.ts. An agent of 1.7 ignores them, so the format stays. */
+const ROUTE_TABLES = `
+CREATE TABLE IF NOT EXISTS route_uses (key TEXT PRIMARY KEY, last INTEGER NOT NULL, days TEXT NOT NULL) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS route_spans (since INTEGER PRIMARY KEY, until INTEGER NOT NULL);
+`;
+
 /** Small, because each touched page is written whole. */
 const PAGE_BYTES = 1_024;
 /**
@@ -97,6 +103,7 @@ export function openFile(path: string, peerId: string): MeasurementFile | 'newer
       db.exec('COMMIT');
     }
     if (db.prepare('SELECT peer_id FROM host').pluck().get() !== peerId) return 'unusable';
+    db.exec(ROUTE_TABLES);
     file = wrap(db, path, fd);
     return file;
   } catch (error) {
@@ -160,6 +167,7 @@ function wrap(db: Database.Database, path: string, fd: number) {
   }
 
   return {
+    sql,
     rowOf,
     putRow,
     addKey,

@@ -3,7 +3,8 @@
  *
  *   counts, relay ─► recorder ─► reading ─┬─► live figures
  *                                         ├─► recent readings ───────────┬─► answers/
- *                                         └─► store ─► archive ─► file ──┘
+ *                                         ├─► store ─► archive ─► file ──┘
+ *                                         └─► routes/ ─► file
  */
 import { isoTime } from '../../events/time/hlc.ts';
 import { clientRatesOf, largestOf, ratesOf } from './answers/rates.ts';
@@ -15,21 +16,24 @@ import type { Measurements } from './contract.ts';
 import { emptyInterval } from './interval.ts';
 import { createRecent } from './recent.ts';
 import { createRecorder, type RecorderDeps } from './recorder.ts';
+import { createLedger, type LedgerDeps } from './routes/ledger.ts';
 import { createStore, type StoreDeps, type StoreOptions } from './store.ts';
 
 export function createMeasurements(
   options: StoreOptions,
-  deps: StoreDeps & Omit<RecorderDeps, 'onReading' | 'keepsClients'>,
+  deps: StoreDeps & LedgerDeps & Omit<RecorderDeps, 'onReading' | 'keepsClients'>,
 ): Measurements & { start(): Promise<void>; read(): Promise<void>; stop(): Promise<void> } {
   const { clientDays } = options;
-  const store = createStore(options, deps);
+  const ledger = createLedger(deps);
+  const store = createStore(options, { ...deps, onSave: ledger.save });
   const recent = createRecent();
   const recorder = createRecorder({
     ...deps,
     keepsClients: clientDays > 0,
-    onReading(until, reading) {
+    onReading(until, reading, flows = []) {
       recent.add(until, reading);
       store.add(until, reading);
+      return ledger.add(until, reading.ms, flows);
     },
   });
   const sources = (): Sources => ({ store, recent, present: recorder.present(), clientDays });
@@ -65,5 +69,6 @@ export function createMeasurements(
     speed: (query) => speedOf(sources(), query),
     series: (id, period) => seriesOf(sources(), id, period),
     ratesAt: (time) => ratesAt(sources(), time),
+    routeUsage: (serviceId) => ledger.usageOf(serviceId, store.reading, recorder.present()),
   };
 }

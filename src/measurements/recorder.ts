@@ -1,7 +1,7 @@
 /** The one timer that reads the counters. Each reading gives the live figures, and goes to the recent readings and the store. */
 import type { Clock } from '../../events/clock.ts';
 import type { LineLogger } from '../engines/contract.ts';
-import type { Counts } from './contract.ts';
+import type { Counted, Counts } from './contract.ts';
 import type { Interval } from './interval.ts';
 import { type Counters, type Reading, type RelayStats, readCounters } from './reading.ts';
 
@@ -15,7 +15,7 @@ export interface RecorderDeps extends Pick<Counters, 'endOf' | 'keepsClients'> {
   readonly logger: Pick<LineLogger, 'warn'>;
   readonly counts: Counts;
   readonly relay: { stats(): RelayStats };
-  readonly onReading: (until: number, reading: Interval) => void;
+  readonly onReading: (until: number, reading: Interval, flows: Counted['flows']) => void | Promise<void>;
 }
 
 export function createRecorder({
@@ -51,7 +51,7 @@ export function createRecorder({
       last = time;
       latest = readCounters({ ms, counted, relay: stats, grown, endOf, keepsClients });
       isFailing = false;
-      onReading(time.now, latest);
+      await onReading(time.now, latest, counted.flows);
     } catch (err) {
       if (!isFailing) logger.warn({ err }, 'could not measure the traffic');
       [latest, isFailing] = [undefined, true];

@@ -51,6 +51,8 @@ export interface StoreDeps {
   readonly logger: Pick<LineLogger, 'warn'>;
   /** On the file system of the file; undefined if unknown. */
   readonly freeBytes: () => number | undefined;
+  /** Writes more into the file, about once a minute. `all`: nothing may stay in memory. */
+  readonly onSave?: (file: MeasurementFile, all: boolean) => Promise<void>;
 }
 
 export interface Scan extends Selection {
@@ -62,7 +64,7 @@ export type Store = ReturnType<typeof createStore>;
 
 export function createStore(
   { path, peerId, clientDays }: StoreOptions,
-  { clock, logger, freeBytes }: StoreDeps,
+  { clock, logger, freeBytes, onSave }: StoreDeps,
 ) {
   const unsaved = new Map<number, Interval>();
   const believedNow = doubtingClock(clock);
@@ -138,7 +140,10 @@ export function createStore(
       await replace(file, 'damaged');
     const into = file ?? open();
     if (into === undefined) return;
-    if (hasRoom(0)) await saveMinutes(into, all).catch(fail);
+    if (hasRoom(0))
+      await saveMinutes(into, all)
+        .then(() => onSave?.(into, all))
+        .catch(fail);
     else fault = { path, cause: 'disk_low' };
     const now = believedNow();
     const state = `${floorTo(HOUR_MS, now)} ${into.hours().at(-1)}`;
@@ -246,6 +251,8 @@ export function createStore(
     },
 
     fault: (): StorageFault | undefined => (clock.now() < EARLIEST ? { path, cause: 'clock' } : fault),
+
+    reading,
 
     /** The length of the shortest intervals that are kept of that time. */
     unitAt,

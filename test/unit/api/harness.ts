@@ -115,6 +115,7 @@ export function createHarness(
     readonly tunnels?: TunnelSide;
     /** The growth of the counters at each reading. */
     readonly counted?: () => Counted;
+    readonly findRoute?: () => { readonly key: string; readonly service_id: string } | undefined;
     readonly outcomes?: OutcomeSource;
     /** Without it the tunnel is pending, and the firewall has a difference. */
     readonly isInPlace?: true;
@@ -251,6 +252,9 @@ export function createHarness(
       relay: traffic,
       endOf: () => undefined,
       freeBytes: () => undefined,
+      routeFinder: async () => listen.findRoute ?? (() => undefined),
+      isLive: () => true,
+      lastStart: undefined,
     },
   );
 

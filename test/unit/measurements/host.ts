@@ -42,6 +42,10 @@ export function createHost(t: Test, directory = mkdtempSync(join(tmpdir(), 'arct
         relay: { stats: () => host.relay },
         endOf: (id) => host.endOf(id),
         freeBytes: () => host.freeBytes(),
+        // Each server has a route of its own.
+        routeFinder: async () => (_client, key) => ({ key, service_id: 'web' }),
+        isLive: (key) => host.isLive(key),
+        lastStart: host.lastStart,
       },
     );
   let running: ReturnType<typeof createMeasurements> | undefined;
@@ -55,12 +59,15 @@ export function createHost(t: Test, directory = mkdtempSync(join(tmpdir(), 'arct
     warnings: [] as string[],
     endOf: (_id: string): End | undefined => ({ side: 'entry', peerId: 'far', limitBits: 0 }),
     freeBytes: (): number | undefined => undefined,
+    isLive: (_key: string): boolean => true,
+    lastStart: undefined as number | undefined,
     get measurements(): ReturnType<typeof createMeasurements> {
       if (running === undefined) throw new Error('the agent does not run');
       return running;
     },
     async start(): Promise<void> {
       running = create();
+      host.lastStart = host.now;
       await running.start();
     },
     async stop(): Promise<void> {
