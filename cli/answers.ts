@@ -3,6 +3,7 @@
  * An older agent omits the fields that were added after it: read those with `?.`, `??` or `show`.
  */
 import type { Static, TSchema } from 'typebox';
+import type { DryRunAnswer } from '../src/api/schemas/effect.ts';
 import type { OPERATIONS } from '../src/api/schemas/operations.ts';
 
 type Operations = typeof OPERATIONS;
@@ -52,3 +53,4 @@ export type ListedEvent = ItemOf<Answer<'GET /v1/events'>['events']>;
 /** The query decides which of its two forms `GET /v1/replay` answers with. */
 export type Replayed = Extract<Answer<'GET /v1/replay'>, { state: unknown }>;
 export type StateCompared = Exclude<Answer<'GET /v1/replay'>, Replayed>;
+export type DryRun = Static<typeof DryRunAnswer>;

@@ -74,14 +74,7 @@ export interface Projections {
   readonly history: EventSource;
   replay(options?: { readonly until?: Moment; readonly projection?: ProjectionName }): Promise<Replayed>;
   /** What differs between two moments, with the event that made each difference. */
-  compare(
-    moments: {
-      readonly from: Moment;
-      readonly to: Moment;
-      readonly projection?: ProjectionName | readonly ProjectionName[] | undefined;
-    },
-    signal?: AbortSignal,
-  ): Promise<StateDifference>;
+  compare(moments: Parameters<typeof compareMoments>[2], signal?: AbortSignal): Promise<StateDifference>;
   /** Folds the log from zero and compares with what is live. */
   verify(signal?: AbortSignal): Promise<Verification>;
   /** Folds the log from zero and puts the result in the place of what is live. */

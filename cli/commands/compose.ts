@@ -147,7 +147,7 @@ export const diff: Run = async (context, input) => {
     await context.output.either(planData(plan), () =>
       plan.changes.length === 0
         ? `No difference: the cluster is as ${path} says.\n`
-        : renderPlan(plan, context.output.style),
+        : renderPlan(plan, context.output.style, context.clock.now()),
     );
     showWarnings(context, input, plan.warnings);
     return plan.changes.length === 0 ? EXIT.success : EXIT.different;

@@ -8,6 +8,7 @@ import { briefServices } from '../client/brief-services.ts';
 import { peerId } from '../client/resolve.ts';
 import type { Run } from '../command.ts';
 import { rememberPeers } from '../config/known-peers.ts';
+import { mayChange } from '../effect/preview.ts';
 import { usageFailure } from '../failure.ts';
 import { show, showTime, textOf, yesNo } from '../fields.ts';
 import { takesTerms } from '../members/admission.ts';
@@ -140,6 +141,13 @@ export const add: Run = async (context, input) => {
   const notice = mergeNotice(address, preview);
   const asks = context.terminal.canAsk && !input.flag('yes');
   if (notice !== undefined) context.terminal.note(notice);
+  if (input.flag('dry-run')) {
+    const replacing = old ? `, in place of ${old.name}` : '';
+    await context.output.either(preview, () =>
+      printable(`Dry run: would add ${address}${replacing}. Nothing was changed.\n`),
+    );
+    return EXIT.success;
+  }
   if (notice !== undefined && asks) await context.confirm('Merge the two clusters?');
   // A script approves nothing, and may add several hosts at once.
   const approved = (asks && preview.digest) || undefined;
@@ -187,7 +195,10 @@ export const update: Run = async (context, input) => {
     ...(standbys && { standby_uplinks: standbys }),
     ...roleFields(input),
   };
-  const row = await client.put(`/v1/peers/${encodeURIComponent(id)}`, { body });
+  const change = { method: 'PUT', path: `/v1/peers/${encodeURIComponent(id)}`, body } as const;
+  // No setting of a peer changes a route, so only --dry-run needs the effect.
+  if (input.flag('dry-run') && !(await mayChange(context, input, client, change))) return EXIT.success;
+  const row = await client.put(change.path, change);
   if (role !== undefined) {
     // The role is set, also if this credential may not list the peers.
     const rows = await client.list('/v1/peers', 'peers').catch(() => undefined);
@@ -207,8 +218,10 @@ export const remove: Run = async (context, input) => {
   const client = await context.client();
   const id = await peerId(input.arg(0), client);
   const label = id === input.arg(0) ? id : `${input.arg(0)} (${id})`;
-  await context.confirm(`Remove peer ${label} from the cluster?`);
-  const answer = await client.delete(`/v1/peers/${encodeURIComponent(id)}`);
+  const question = `Remove peer ${label} from the cluster?`;
+  const change = { method: 'DELETE', path: `/v1/peers/${encodeURIComponent(id)}`, question } as const;
+  if (!(await mayChange(context, input, client, change))) return EXIT.success;
+  const answer = await client.delete(change.path);
   // An agent of an earlier release answers nothing, and revokes nothing.
   const row = answer ?? { deleted: id, revoked_credentials: [], kept_credential: null };
   await context.output.either(row, () => `Peer ${label} removed.\n${revokedLine(row)}`);
@@ -216,14 +229,14 @@ export const remove: Run = async (context, input) => {
   return EXIT.success;
 };
 
-export const removeSelf: Run = async (context) => {
+export const removeSelf: Run = async (context, input) => {
   const client = await context.hostClient();
   const identity = await client.get('/v1/cluster/identity');
   const id = show(identity, 'peer_id');
-  await context.confirm(
-    `Take ${await askedHostText(client)} out of cluster ${show(identity, 'cluster_id')}?`,
-  );
-  await client.delete('/v1/peers/self');
+  const question = `Take ${await askedHostText(client)} out of cluster ${show(identity, 'cluster_id')}?`;
+  const change = { method: 'DELETE', path: '/v1/peers/self', question } as const;
+  if (!(await mayChange(context, input, client, change))) return EXIT.success;
+  await client.delete(change.path);
   await context.output.either({ left: id }, () => `Peer ${id} left the cluster.\n`);
   return EXIT.success;
 };

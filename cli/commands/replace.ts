@@ -11,6 +11,7 @@ import { peerId } from '../client/resolve.ts';
 import type { Run } from '../command.ts';
 import { rememberPeers } from '../config/known-peers.ts';
 import type { Context } from '../context.ts';
+import { mayChange } from '../effect/preview.ts';
 import { Failure, toFailure, usageFailure } from '../failure.ts';
 import {
   findSuccessions,
@@ -185,11 +186,16 @@ export const replace: Run = async (context, input) => {
     old.role === 'limited' && successor.role !== 'limited'
       ? ` ${successor.name} becomes a limited member.`
       : '';
-  await context.confirm(
-    printable(
+  const change = {
+    method: 'POST',
+    path: `/v1/peers/${old.id}/replace`,
+    headers: await deciderOf(client, old, successor),
+    body: { successor_id: successor.id },
+    question: printable(
       `Replace peer ${old.name} (${old.id}, ${old.state}) by ${successor.name} (${successor.id})? ${move}${limits}`,
     ),
-  );
+  } as const;
+  if (!(await mayChange(context, input, client, change))) return EXIT.success;
   const answer = await requestReplace(client, old, successor);
   await context.output.either(answer, () => replacedLines(context, answer));
   warnOfKept(context, answer);

@@ -6,6 +6,7 @@ import type { verifyFolds } from '../../projections/verify-log.ts';
 import type { Answer, Replayed, StateCompared } from '../answers.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
+import { effectText } from '../effect/text.ts';
 import { usageFailure } from '../failure.ts';
 import { type Row, show, showTime } from '../fields.ts';
 import { withProgress } from '../output/progress.ts';
@@ -131,7 +132,10 @@ export const replay: Run = async (context, input) => {
       const names = await actorNames(marks, source);
       await context.output.either(
         result,
-        () => differences(result, names, context.output.style) + settingsText(result, context.output.style),
+        () =>
+          differences(result, names, context.output.style) +
+          settingsText(result, context.output.style) +
+          effectLines(result, context),
       );
       noteLate(context, result.late, question.effective);
       return EXIT.success;
@@ -215,6 +219,12 @@ function settingsText({ settings }: StateCompared, style: Style): string {
   ]);
   return `\n${style.bold('settings of this host:')}\n${lines.join('\n')}\n`;
 }
+
+/** An older agent tells no effect. */
+const effectLines = ({ effect, changes }: StateCompared, { output, clock }: Context): string =>
+  effect && (changes.length > 0 || effect.changes.length > 0)
+    ? `\n${effectText(effect, output.style, clock.now(), false)}\n`
+    : '';
 
 function differences(result: StateCompared, names: Names, style: Style): string {
   const changes = result.changes;

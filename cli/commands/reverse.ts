@@ -2,17 +2,19 @@ import { EXIT } from '../../events/errors.ts';
 import { isCidr } from '../../events/net/cidr.ts';
 import { isWithin } from '../../events/net/route-choice.ts';
 import { clientNetworks, isPrivate } from '../../projections/desired/site-networks.ts';
-import type { Answer, BriefService, Peer } from '../answers.ts';
-import type { Client } from '../client/client.ts';
+import type { BriefService, Peer } from '../answers.ts';
+import type { CallOptions, Client } from '../client/client.ts';
 import { peerNames, serviceId } from '../client/resolve.ts';
 import type { Run } from '../command.ts';
+import { mayChange } from '../effect/preview.ts';
 import { Failure, Refusal } from '../failure.ts';
 import { shellWord } from '../output/shell-word.ts';
 import { printable } from '../output/terminal.ts';
 import { askNetworks, routeNotes } from '../text/local-networks.ts';
 import { routeColumns } from './routes.ts';
 
-type Reversed = Answer<'POST /v1/services/:id/reverse'>;
+type Forward = Pick<BriefService, 'id' | 'source_peer_id' | 'target_peer_id'>;
+type Body = { readonly name?: string | undefined; readonly client_cidrs?: readonly string[] | undefined };
 
 /** The table shows this many routes, and as many are compared with the networks of their entry. */
 const MOST_ROUTES = 20;
@@ -41,29 +43,28 @@ async function reportedClients(client: Client, entry: Peer, exitId: string): Pro
 }
 
 /** Only the entry knows its own networks, so a request that needs them is repeated there. A limited entry is asked for them. */
-export async function requestReverse(
+async function requestReverse<Result>(
   client: Client,
-  { id, source_peer_id, target_peer_id }: Pick<BriefService, 'id' | 'source_peer_id' | 'target_peer_id'>,
-  body: { readonly name?: string | undefined; readonly client_cidrs?: readonly string[] | undefined } = {},
-): Promise<Reversed> {
+  { id, source_peer_id, target_peer_id }: Forward,
+  body: Body,
+  post: (path: `/v1/services/${string}/reverse`, options: CallOptions) => Promise<Result>,
+): Promise<Result> {
   const path = `/v1/services/${encodeURIComponent(id)}/reverse` as const;
   try {
-    return await client.post(path, { body });
+    return await post(path, { body });
   } catch (error) {
     if (!lacksClients(error)) throw error;
     const entry = await client.get(`/v1/peers/${source_peer_id}`).catch(() => undefined);
     if (entry?.role === 'limited') {
       const client_cidrs = await reportedClients(client, entry, target_peer_id);
       if (client_cidrs.length === 0) throw error;
-      return client.post(path, { body: { ...body, client_cidrs } });
+      return post(path, { body: { ...body, client_cidrs } });
     }
-    return client
-      .post(path, { body, headers: { 'x-arctic-peer': source_peer_id } })
-      .catch((second: unknown) => {
-        // An entry that is down or too old leaves the first advice standing.
-        const isSilent = second instanceof Failure && second.exit === EXIT.connection;
-        throw isSilent || (second instanceof Refusal && [403, 404].includes(second.status)) ? error : second;
-      });
+    return post(path, { body, headers: { 'x-arctic-peer': source_peer_id } }).catch((second: unknown) => {
+      // An entry that is down or too old leaves the first advice standing.
+      const isSilent = second instanceof Failure && second.exit === EXIT.connection;
+      throw isSilent || (second instanceof Refusal && [403, 404].includes(second.status)) ? error : second;
+    });
   }
 }
 
@@ -73,7 +74,12 @@ export const reverse: Run = async (context, input) => {
   const id = await serviceId(input.arg(0), client);
   const forward = await client.get(`/v1/services/${encodeURIComponent(id)}`, { query: { routes: false } });
   const body = { name: input.text('name'), client_cidrs: input.list('client-cidr') };
-  const answer = await requestReverse(client, forward, body);
+  const answer = await requestReverse(client, forward, body, async (path, options) =>
+    (await mayChange(context, input, client, { method: 'POST', path, ...options }))
+      ? client.post(path, options)
+      : undefined,
+  );
+  if (answer === undefined) return EXIT.success;
   const { service, created, routes_added } = answer;
   const added = service.routes.slice(service.routes.length - routes_added).slice(0, MOST_ROUTES);
   const names = output.format === 'table' ? await peerNames(client) : undefined;

@@ -5,6 +5,8 @@ import type { Route } from '../answers.ts';
 import { serviceId } from '../client/resolve.ts';
 import type { Run } from '../command.ts';
 import { rememberNames } from '../config/known-names.ts';
+import { mayChange } from '../effect/preview.ts';
+import { listWithUsage, unusedSeconds } from '../effect/route-usage.ts';
 import { usageFailure } from '../failure.ts';
 import { show } from '../fields.ts';
 import type { Column } from '../output/output.ts';
@@ -89,6 +91,8 @@ function changeOfSide(input: Input, side: 'source' | 'dest'): Record<string, unk
 }
 
 export const list: Run = async (context, input) => {
+  const unused = unusedSeconds(input);
+  const isMeasured = unused !== undefined || input.flag('usage');
   const client = await context.client();
   const wanted = input.text('service');
   if (wanted === undefined) {
@@ -99,23 +103,25 @@ export const list: Run = async (context, input) => {
       value: (row) => names.get(row.service_id) ?? row.service_id,
       shrinkTo: 12,
     };
-    await context.output.table(
-      services.flatMap(({ routes }) => routes),
-      [service, ...routeColumns],
-      'No routes.',
-    );
+    const columns = [service, ...routeColumns];
+    if (isMeasured) await listWithUsage(context, client, services, columns, unused);
+    else
+      await context.output.table(
+        services.flatMap(({ routes }) => routes),
+        columns,
+        'No routes.',
+      );
     return EXIT.success;
   }
   // One answer shows one moment; pages would not.
-  const { routes: rows } = await client.get(
-    `/v1/services/${encodeURIComponent(await serviceId(wanted, client))}`,
-  );
+  const service = await client.get(`/v1/services/${encodeURIComponent(await serviceId(wanted, client))}`);
   rememberNames(
     context.configPath,
     `route:${wanted}`,
-    rows.map((row) => show(row, 'id')),
+    service.routes.map((row) => show(row, 'id')),
   );
-  await context.output.table(rows, routeColumns, 'No routes.');
+  if (isMeasured) await listWithUsage(context, client, [service], routeColumns, unused);
+  else await context.output.table(service.routes, routeColumns, 'No routes.');
   return EXIT.success;
 };
 
@@ -133,7 +139,9 @@ export const add: Run = async (context, input) => {
   if (routes.length === 0) throw usageFailure('a route needs --source-cidr, --dest-cidr, or both.');
   const client = await context.client();
   const service = await serviceId(input.requiredText('service'), client);
-  const answer = await client.post(routesPath(service), { body: { routes } });
+  const change = { method: 'POST', path: routesPath(service), body: { routes } } as const;
+  if (!(await mayChange(context, input, client, change))) return EXIT.success;
+  const answer = await client.post(change.path, change);
   await context.output.either(
     answer,
     () =>
@@ -152,7 +160,14 @@ export const update: Run = async (context, input) => {
     );
   const client = await context.client();
   const service = await serviceId(input.requiredText('service'), client);
-  const row = await client.put(`${routesPath(service)}/${route}`, { body, query: flowEffect(input) });
+  const change = {
+    method: 'PUT',
+    path: `${routesPath(service)}/${route}`,
+    body,
+    query: flowEffect(input),
+  } as const;
+  if (!(await mayChange(context, input, client, change))) return EXIT.success;
+  const row = await client.put(change.path, change);
   await context.output.either(row, () => context.output.renderTable([row], routeColumns));
   if (!route.startsWith('rte_') && row.id !== Number(route))
     context.terminal.note(
@@ -170,8 +185,15 @@ export const remove: Run = async (context, input) => {
   const number = route.startsWith('rte_')
     ? (await client.get(`${routesPath(service)}/${route}`)).id
     : Number(route);
-  await context.confirm(`Delete route ${route} of service ${input.requiredText('service')}?`);
-  await client.delete(`${routesPath(service)}/${route}`, { query: flowEffect(input) });
+  const question = `Delete route ${route} of service ${input.requiredText('service')}?`;
+  const change = {
+    method: 'DELETE',
+    path: `${routesPath(service)}/${route}`,
+    query: flowEffect(input),
+    question,
+  } as const;
+  if (!(await mayChange(context, input, client, change))) return EXIT.success;
+  await client.delete(change.path, change);
   await context.output.either(
     { deleted: number, service_id: service },
     () => `Route ${route} of service ${input.requiredText('service')} deleted.\n`,

@@ -7,6 +7,7 @@ import { noteLookalike, peerId, peerNames, serviceId } from '../client/resolve.t
 import type { Run } from '../command.ts';
 import { rememberNames } from '../config/known-names.ts';
 import type { Context } from '../context.ts';
+import { mayChange } from '../effect/preview.ts';
 import { usageFailure } from '../failure.ts';
 import { show, showTime } from '../fields.ts';
 import { askEntries, type Checked } from '../members/entry-states.ts';
@@ -190,7 +191,9 @@ export const create: Run = async (context, input) => {
   // Without a source it starts at the default peer, not at whoever answers in its place.
   const client = await (input.text('source-peer') === undefined ? context.hostClient() : context.client());
   const body = await givenSettings(input, client);
-  const row = await client.post('/v1/services', { body });
+  const change = { method: 'POST', path: '/v1/services', body } as const;
+  if (!(await mayChange(context, input, client, change))) return EXIT.success;
+  const row = await client.post(change.path, change);
   if (input.text('name') !== undefined) await noteLookalike(context, client, row);
   await showChanged(context, client, row);
   return EXIT.success;
@@ -202,7 +205,14 @@ export const update: Run = async (context, input) => {
   if (Object.keys(body).length === 0)
     throw usageFailure("nothing to change: 'arctic services update --help' lists the settings.");
   const id = await serviceId(input.arg(0), client);
-  const row = await client.put(`/v1/services/${encodeURIComponent(id)}`, { body, query: flowEffect(input) });
+  const change = {
+    method: 'PUT',
+    path: `/v1/services/${encodeURIComponent(id)}`,
+    body,
+    query: flowEffect(input),
+  } as const;
+  if (!(await mayChange(context, input, client, change))) return EXIT.success;
+  const row = await client.put(change.path, change);
   if (input.text('name') !== undefined) await noteLookalike(context, client, row);
   if (input.toggle('locked')) for (const note of await lockNotes(client, row)) context.terminal.note(note);
   await showChanged(context, client, row);
@@ -213,8 +223,15 @@ export const remove: Run = async (context, input) => {
   const client = await context.client();
   const id = await serviceId(input.arg(0), client);
   const label = id === input.arg(0) ? id : `${input.arg(0)} (${id})`;
-  await context.confirm(`Delete service ${label} and its routes, and end its connections?`);
-  await client.delete(`/v1/services/${encodeURIComponent(id)}`, { query: flowEffect(input) });
+  const question = `Delete service ${label} and its routes, and end its connections?`;
+  const change = {
+    method: 'DELETE',
+    path: `/v1/services/${encodeURIComponent(id)}`,
+    query: flowEffect(input),
+    question,
+  } as const;
+  if (!(await mayChange(context, input, client, change))) return EXIT.success;
+  await client.delete(change.path, change);
   await context.output.either({ deleted: id }, () => `Service ${label} deleted.\n`);
   return EXIT.success;
 };

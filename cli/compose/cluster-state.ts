@@ -63,6 +63,7 @@ export interface ServiceState extends ServiceSettings {
 
 export interface RouteState extends RouteSpec {
   readonly id: number;
+  readonly created_at?: string;
 }
 
 export const EMPTY_STATE: ClusterState = { members: [], services: [] };
@@ -108,7 +109,8 @@ export function readState(peers: readonly PeerRow[], services: readonly ServiceR
 
 /** A service as both the API and a replayed projection have it. */
 export type ServiceRow = Pick<Service, 'id' | SettingField> & {
-  readonly routes: readonly Pick<Route, keyof RouteState>[];
+  readonly routes: readonly (Pick<Route, Exclude<keyof RouteState, 'created_at'>> &
+    Pick<RouteState, 'created_at'>)[];
 };
 
 export function readService(row: ServiceRow, names: ReadonlyMap<string, string>): ServiceState {
@@ -119,6 +121,7 @@ export function readService(row: ServiceRow, names: ReadonlyMap<string, string>)
     ...settingsFrom(({ setting }) => mapPeers(setting, row[setting.field], (id) => names.get(id) ?? id)),
     routes: row.routes.map((route) => ({
       id: route.id,
+      ...(route.created_at && { created_at: route.created_at }),
       priority: route.priority,
       source_cidr: cidrOf(route, 'source_cidr'),
       dest_cidr: cidrOf(route, 'dest_cidr'),

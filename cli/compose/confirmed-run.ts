@@ -1,8 +1,10 @@
 import type { Context } from '../context.ts';
+import { exposureNote, exposureText } from '../effect/text.ts';
 import { toFailure } from '../failure.ts';
 import { withAuthors } from './authors.ts';
 import { runSurroundings } from './outcome.ts';
 import type { Plan } from './plan.ts';
+import { withEffect } from './plan-effect.ts';
 import { renderPlan } from './plan-text.ts';
 import { carryOut, type RunDeps, type RunOutcome, type RunRequest, type StepOutcome } from './run.ts';
 
@@ -10,13 +12,19 @@ import { carryOut, type RunDeps, type RunOutcome, type RunRequest, type StepOutc
 const MOST_PLANS = 5;
 
 /** Shows a plan that is about to be confirmed. When stdout carries data, a person at a terminal gets it on stderr. */
-export function showPlan({ output, terminal }: Context, plan: Plan): void {
-  if (output.format === 'table') terminal.data(renderPlan(plan, output.style));
-  else if (terminal.canAsk) terminal.note(renderPlan(plan, output.style));
+export function showPlan({ output, terminal, clock }: Context, plan: Plan): void {
+  if (output.format === 'table') terminal.data(renderPlan(plan, output.style, clock.now()));
+  else if (terminal.canAsk) terminal.note(renderPlan(plan, output.style, clock.now()));
 }
 
-export const agree = (context: Context, { changes }: Plan): Promise<void> =>
-  context.confirm(changes.length === 1 ? 'Make this change?' : `Make these ${changes.length} changes?`);
+/** A script gets a note if traffic loses its encryption. It is no warning, so --strict allows it. */
+export async function agree(context: Context, { changes, effect }: Plan): Promise<void> {
+  const { terminal, clock } = context;
+  const question = changes.length === 1 ? 'Make this change?' : `Make these ${changes.length} changes?`;
+  await context.confirm([(effect && exposureText(effect)) ?? [], question].flat().join(' '));
+  const note = effect && !terminal.canAsk && exposureNote(effect, clock.now());
+  if (note) terminal.note(note);
+}
 
 /**
  * Carries out a confirmed plan. If the cluster now needs a different plan, shows that one and asks again. The lock is not held while
@@ -42,7 +50,10 @@ export async function runConfirmed(
     for (let shown = 1; outcome.newPlan !== undefined; shown += 1) {
       if (shown === MOST_PLANS)
         throw new Error(`the cluster changed after each of ${MOST_PLANS} plans; try again later`);
-      plan = await withAuthors(deps.client, outcome.newPlan);
+      plan = await withAuthors(
+        deps.client,
+        await withEffect(deps.client, outcome.newPlan.state, outcome.newPlan.plan),
+      );
       terminal.note('The cluster changed after the plan was shown. This is the new plan:');
       showPlan(context, plan);
       if (plan.changes.length > 0)

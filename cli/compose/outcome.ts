@@ -145,6 +145,6 @@ export async function reportPlan(
       peers: [],
       error: null,
     },
-    () => (plan.changes.length === 0 ? same : renderPlan(plan, context.output.style)),
+    () => (plan.changes.length === 0 ? same : renderPlan(plan, context.output.style, context.clock.now())),
   );
 }

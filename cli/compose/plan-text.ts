@@ -3,6 +3,7 @@ import { choiceOf, choiceSuffix, choiceText } from '../../events/net/route-choic
 import { uplinksBy } from '../../events/net/uplinks.ts';
 import { isDefault } from '../../events/service-settings.ts';
 import { utcText } from '../../events/time/moment.ts';
+import { effectText } from '../effect/text.ts';
 import type { Style } from '../output/style.ts';
 import { printable } from '../output/terminal.ts';
 import type { AddPeer, Change, ChangeService, FieldChange, Plan, Undone, Value } from './plan.ts';
@@ -51,7 +52,7 @@ const showRoute = (route: RouteSpec): string =>
   `${route.source_cidr ?? 'any'} -> ${route.dest_cidr ?? 'any'}${choiceSuffix(route)}`;
 
 /** The plan for a person: a block a thing, a line a field, a summary at the end. */
-export function renderPlan(plan: Plan, style: Style): string {
+export function renderPlan(plan: Plan, style: Style, now: number): string {
   const paint = { '+': style.green, '~': style.yellow, '-': style.red } as const;
   const line = (indent: number, sign: Sign, text: string) =>
     `${' '.repeat(indent)}${paint[sign](sign)} ${text}`;
@@ -63,7 +64,8 @@ export function renderPlan(plan: Plan, style: Style): string {
     );
     return [head, ...bodyOf(change).map(([inner, text]) => line(6, inner, text)), ...undone].join('\n');
   });
-  return `${[...blocks, summaryLine(plan)].join('\n\n')}\n`;
+  const effect = plan.effect ? [effectText(plan.effect, style, now)] : [];
+  return `${[...blocks, ...effect, summaryLine(plan)].join('\n\n')}\n`;
 }
 
 function undoneLines(undone: readonly Undone[]): readonly string[] {
@@ -164,6 +166,7 @@ function cutRoutes(lines: readonly Line[]): readonly Line[] {
 /** The plan for a machine. */
 export const planData = (plan: Plan) => ({
   changes: plan.changes.map((change) => ({ ...changeData(change), undoes: plan.undoes?.get(change) ?? [] })),
+  ...(plan.effect && { effect: plan.effect }),
   summary: countsOf(plan),
   warnings: plan.warnings,
 });

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import type { Effect } from '../../events/effect.ts';
 import { EXIT } from '../../events/errors.ts';
 import { groupBy } from '../../events/group-by.ts';
 import { type DataPorts, PORT_FIELDS } from '../../events/net/data-ports.ts';
@@ -102,6 +103,7 @@ export interface Undone {
 
 export interface Plan {
   readonly undoes?: ReadonlyMap<Change, readonly Undone[]>;
+  readonly effect?: Effect;
   readonly changes: readonly Change[];
   /** What a person should know before saying yes; errors with --strict. */
   readonly warnings: readonly string[];

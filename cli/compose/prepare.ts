@@ -16,6 +16,7 @@ import { type Credentials, readCredentials } from './credentials-file.ts';
 import { loadSpec } from './load.ts';
 import { noteDirectIpv6, noteLocalNetworks } from './local-notes.ts';
 import { type Contact, type Plan, planChanges } from './plan.ts';
+import { withEffect } from './plan-effect.ts';
 import { readCluster } from './run.ts';
 import type { ClusterSpec } from './spec.ts';
 import { peersOf } from './spec.ts';
@@ -104,7 +105,8 @@ export async function prepare(
     const reduced = ignore && missing.size > 0 ? without(spec, missing) : spec;
     const replan = (now: ClusterState, approved?: Plan) =>
       planOf(reduced, now, known, input.flag('prune'), spec, approved);
-    const plan = reduced === spec ? whole : replan(state);
+    const client = coordinator.kind === 'member' ? coordinator.client : undefined;
+    const plan = await withEffect(client, state, reduced === spec ? whole : replan(state));
     if (coordinator.kind === 'member')
       await noteLocalNetworks(context, coordinator.client, plan, state.members);
     noteDirectIpv6(context, plan, spec.services);

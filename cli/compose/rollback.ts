@@ -23,6 +23,7 @@ import { reportPlan, reportRun } from './outcome.ts';
 import type { PastState } from './past.ts';
 import { type Group, newestGroup, readNewestRun, staysInForce, wantedPast } from './past.ts';
 import { type Plan, planChanges } from './plan.ts';
+import { withEffect } from './plan-effect.ts';
 import { credentialsOf, openContacts } from './prepare.ts';
 import { readCluster, readOutline } from './run.ts';
 import { showWarnings } from './warnings.ts';
@@ -142,7 +143,8 @@ export const rollback: Run = async (context, input) => {
     effective || isPosition(moment.until)
       ? { after: past.position }
       : { since: isoTime(Date.parse(moment.until) + 1) };
-  const plan = await withAuthors(log, planFor(state), { after, rows: [...past.services, ...past.routes] });
+  const planned = await withEffect(client, state, planFor(state));
+  const plan = await withAuthors(log, planned, { after, rows: [...past.services, ...past.routes] });
   const what =
     moment.group === undefined
       ? `${isPosition(moment.until) ? 'position ' : ''}${moment.until}`

@@ -23,7 +23,7 @@ export interface StepOutcome {
 export interface RunOutcome {
   readonly steps: readonly StepOutcome[];
   /** The run stopped because the cluster now needs this plan instead of the confirmed one. */
-  readonly newPlan?: Plan;
+  readonly newPlan?: { readonly plan: Plan; readonly state: ClusterState };
   /** Why the run stopped early. */
   readonly failure: Failure | undefined;
   readonly peers: readonly PeerProgress[];
@@ -96,14 +96,16 @@ export async function carryOut(request: RunRequest, deps: RunDeps): Promise<RunO
   try {
     const locked = await readPatiently();
     const current = request.replan(locked);
-    if (!isSamePlan(request.plan, current)) return { steps: outcomes, failure, peers, newPlan: current };
+    if (!isSamePlan(request.plan, current))
+      return { steps: outcomes, failure, peers, newPlan: { plan: current, state: locked } };
     const arrivals = stepsOf(request.plan, request.host).filter(isArrival);
     failure = await performAll(arrivals, locked, outcomes);
     if (failure === undefined) {
       // A peer that joins can bring the services of its own cluster along.
       const arrived = arrivals.length === 0 ? locked : await readPatiently();
       const plan = arrived === locked ? current : request.replan(arrived);
-      if (!isSamePlan(request.plan, plan)) return { steps: outcomes, failure, peers, newPlan: plan };
+      if (!isSamePlan(request.plan, plan))
+        return { steps: outcomes, failure, peers, newPlan: { plan, state: arrived } };
       const steps = stepsOf(plan, request.host).filter((step) => !isArrival(step));
       const closing = steps.filter((step) => step.kind === 'close api');
       failure = await performAll(

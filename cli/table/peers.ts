@@ -1,5 +1,6 @@
 import type { Argument, Group } from '../command.ts';
 import type { Flag } from '../parse/flag.ts';
+import { DRY_RUN, orDryRun } from './dry-run.ts';
 
 const PEER: Argument = { name: 'PEER', required: true, summary: 'Id or name of a peer.', completes: 'peer' };
 
@@ -74,6 +75,7 @@ export const PEERS: Group = {
         ROLE,
         REACH,
         REPLACE,
+        { ...DRY_RUN, summary: 'List what the other agent would bring, and do not add it.' },
       ],
       examples: [
         { line: 'arctic peers add 10.0.0.2:8080', says: 'admit the agent on 10.0.0.2' },
@@ -81,7 +83,7 @@ export const PEERS: Group = {
         { line: 'arctic peers add 10.0.0.2:8080 --role limited', says: 'as a branch' },
         { line: 'arctic peers add 10.0.0.2:8080 --trace', says: 'see the HTTP exchange when it fails' },
       ],
-      json: { api: 'Peer' },
+      json: { anyOf: [{ api: 'Peer' }, { api: 'MergePreview' }] },
       load: async () => (await import('../commands/peers.ts')).add,
     },
     {
@@ -169,6 +171,7 @@ export const PEERS: Group = {
         },
         ROLE,
         REACH,
+        DRY_RUN,
       ],
       examples: [
         { line: 'arctic peers update paris --name paris-1', says: 'rename' },
@@ -185,7 +188,7 @@ export const PEERS: Group = {
           says: 'take its rights over the cluster',
         },
       ],
-      json: { api: 'PeerWithLine' },
+      json: orDryRun({ api: 'PeerWithLine' }),
       load: async () => (await import('../commands/peers.ts')).update,
     },
     {
@@ -197,8 +200,9 @@ export const PEERS: Group = {
         'Removes a peer from the cluster. The peer cannot rejoin until a member adds it. The command revokes the ' +
         'credentials created on that host, except the one that you are using.',
       args: [PEER],
+      flags: [DRY_RUN],
       examples: [{ line: 'arctic peers delete paris --yes', says: 'remove it without being asked' }],
-      json: { api: 'RemovedPeer' },
+      json: orDryRun({ api: 'RemovedPeer' }),
       load: async () => (await import('../commands/peers.ts')).remove,
     },
     {
@@ -218,24 +222,26 @@ export const PEERS: Group = {
           summary: 'The new peer (default: the member with the address or name of OLD).',
         },
       ],
+      flags: [DRY_RUN],
       examples: [
         { line: 'arctic peers replace paris', says: 'paris was reinstalled and has joined again' },
         { line: 'arctic peers replace paris lyon --yes', says: 'another host takes over' },
       ],
-      json: { api: 'ReplacedPeer' },
+      json: orDryRun({ api: 'ReplacedPeer' }),
       load: async () => (await import('../commands/replace.ts')).replace,
     },
     {
       name: 'peers remove-self',
       changes: true,
       summary: 'Remove the queried agent from its cluster.',
+      flags: [DRY_RUN],
       examples: [
         {
           line: 'arctic peers remove-self --url http://10.0.0.2:8080',
           says: 'let 10.0.0.2 leave the cluster',
         },
       ],
-      json: { schema: 'LEFT' },
+      json: orDryRun({ schema: 'LEFT' }),
       load: async () => (await import('../commands/peers.ts')).removeSelf,
     },
   ],

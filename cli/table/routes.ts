@@ -1,4 +1,5 @@
 import type { Argument, Flag, Group } from '../command.ts';
+import { DRY_RUN, orDryRun } from './dry-run.ts';
 
 const SERVICE: Flag = {
   name: 'service',
@@ -69,12 +70,25 @@ export const ROUTES: Group = {
       name: 'routes list',
       aliases: ['routes ls'],
       summary: 'List the routes of all services, or of one.',
-      flags: [{ ...SERVICE, required: false }],
+      description:
+        "Lists routes. With --usage or --unused, it asks each service's entry for its measurements. A route's use is " +
+        'unknown if its entry does not answer or is older than v1.8.0. Such a route is never listed as unused.',
+      flags: [
+        { ...SERVICE, required: false },
+        { name: 'usage', type: 'boolean', summary: 'Show the bytes of the last week, and the last use.' },
+        {
+          name: 'unused',
+          type: 'text',
+          value: 'TIME',
+          summary: 'Only the routes that have carried nothing for so long, such as 90d.',
+        },
+      ],
       examples: [
         { line: 'arctic routes list', says: 'all routes' },
         { line: 'arctic routes list --service web', says: 'the routes of one service' },
+        { line: 'arctic routes list --unused 90d', says: 'the routes that nobody has used for 90 days' },
       ],
-      json: { api: 'Route', list: true },
+      json: { api: 'RouteWithUsage', list: true },
       load: async () => (await import('../commands/routes.ts')).list,
     },
     {
@@ -87,7 +101,7 @@ export const ROUTES: Group = {
         'add several routes. --protocol, --ports and --except narrow the route: other traffic takes the next ' +
         "route, or goes directly. A route excludes the entry's directly connected networks that lie inside its " +
         'destination. The command names them; --include-local captures them too.',
-      flags: [SERVICE, { ...PRIORITY, required: true }, SOURCE, DEST, ...CHOICE, INCLUDE_LOCAL],
+      flags: [SERVICE, { ...PRIORITY, required: true }, SOURCE, DEST, ...CHOICE, INCLUDE_LOCAL, DRY_RUN],
       examples: [
         {
           line: 'arctic routes add --service web --priority 100 --dest-cidr 192.168.7.0/24',
@@ -106,7 +120,7 @@ export const ROUTES: Group = {
           says: 'only file shares and SSH',
         },
       ],
-      json: { api: 'RoutesAdded' },
+      json: orDryRun({ api: 'RoutesAdded' }),
       load: async () => (await import('../commands/routes.ts')).add,
     },
     {
@@ -118,9 +132,9 @@ export const ROUTES: Group = {
         "exceptions. --no-include-local excludes the entry's own networks. --ports and --except replace the " +
         'whole list. The route gets a new number if it changes between plain and narrowed.',
       args: [ROUTE],
-      flags: [SERVICE, PRIORITY, SOURCE, DEST, ...CHOICE, INCLUDE_LOCAL, RESET_FLOWS],
+      flags: [SERVICE, PRIORITY, SOURCE, DEST, ...CHOICE, INCLUDE_LOCAL, RESET_FLOWS, DRY_RUN],
       examples: [{ line: 'arctic routes update 1 --service web --priority 300', says: 'a new priority' }],
-      json: { api: 'Route' },
+      json: orDryRun({ api: 'Route' }),
       load: async () => (await import('../commands/routes.ts')).update,
     },
     {
@@ -129,9 +143,12 @@ export const ROUTES: Group = {
       aliases: ['routes rm', 'routes remove'],
       summary: 'Delete a route.',
       args: [ROUTE],
-      flags: [SERVICE, RESET_FLOWS],
-      examples: [{ line: 'arctic routes delete 1 --service web --yes', says: 'delete without being asked' }],
-      json: { schema: 'DELETED_ROUTE' },
+      flags: [SERVICE, RESET_FLOWS, DRY_RUN],
+      examples: [
+        { line: 'arctic routes delete 1 --service web --yes', says: 'delete without being asked' },
+        { line: 'arctic routes delete 1 --service web --dry-run', says: 'show where its traffic would go' },
+      ],
+      json: orDryRun({ schema: 'DELETED_ROUTE' }),
       load: async () => (await import('../commands/routes.ts')).remove,
     },
   ],

@@ -1,6 +1,7 @@
 import { BOUNDS } from '../../events/line-test.ts';
 import { SETTINGS } from '../../events/service-settings.ts';
 import type { Argument, Flag, Group } from '../command.ts';
+import { DRY_RUN, orDryRun } from './dry-run.ts';
 import { RESET_FLOWS } from './routes.ts';
 
 const SERVICE: Argument = {
@@ -98,7 +99,10 @@ export const SERVICES: Group = {
       description:
         'Creates a service. It carries traffic once it has a route (see arctic routes add). ' +
         'Without --source-peer it starts at the queried agent.',
-      flags: SETTING_FLAGS.map((flag) => (flag.name === 'target-peer' ? { ...flag, required: true } : flag)),
+      flags: [
+        ...SETTING_FLAGS.map((flag) => (flag.name === 'target-peer' ? { ...flag, required: true } : flag)),
+        DRY_RUN,
+      ],
       examples: [
         { line: 'arctic services create --target-peer paris --name web', says: 'from this peer to Paris' },
         {
@@ -110,7 +114,7 @@ export const SERVICES: Group = {
           says: 'with an interface and address of its own',
         },
       ],
-      json: { api: 'Service' },
+      json: orDryRun({ api: 'Service' }),
       load: async () => (await import('../commands/services.ts')).create,
     },
     {
@@ -122,13 +126,13 @@ export const SERVICES: Group = {
         "address (--desired-ipv4 ''). Established connections continue by default. A new source or target peer " +
         'resets them, and so does switching transparency off.',
       args: [SERVICE],
-      flags: [...SETTING_FLAGS, RESET_FLOWS],
+      flags: [...SETTING_FLAGS, RESET_FLOWS, DRY_RUN],
       examples: [
         { line: 'arctic services update web --bandwidth-limit 0', says: 'remove the bandwidth limit' },
         { line: 'arctic services update web --transport kcp', says: 'switch to KCP' },
         { line: 'arctic services update web --locked', says: 'its site can no longer change it' },
       ],
-      json: { api: 'Service' },
+      json: orDryRun({ api: 'Service' }),
       load: async () => (await import('../commands/services.ts')).update,
     },
     {
@@ -155,6 +159,7 @@ export const SERVICES: Group = {
           value: 'NAME',
           summary: 'Name of the new service (default: SERVICE-reverse, or B-A for a service A-B).',
         },
+        DRY_RUN,
       ],
       examples: [
         { line: 'arctic services reverse voice', says: 'also carry the calls that the far site begins' },
@@ -163,7 +168,7 @@ export const SERVICES: Group = {
           says: 'for clients behind a router',
         },
       ],
-      json: { api: 'ReversedService' },
+      json: orDryRun({ api: 'ReversedService' }),
       load: async () => (await import('../commands/reverse.ts')).reverse,
     },
     {
@@ -258,9 +263,10 @@ export const SERVICES: Group = {
           ...RESET_FLOWS,
           summary: 'No effect: the connections of a deleted service always end.',
         },
+        DRY_RUN,
       ],
       examples: [{ line: 'arctic services delete web --yes', says: 'delete without being asked' }],
-      json: { schema: 'DELETED_SERVICE' },
+      json: orDryRun({ schema: 'DELETED_SERVICE' }),
       load: async () => (await import('../commands/services.ts')).remove,
     },
   ],

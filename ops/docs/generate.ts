@@ -136,7 +136,7 @@ function api(): string {
       ['Route', 'Purpose', 'Scope', 'Before bootstrap', 'While suspended', 'On an internal peer'],
       Object.entries<Operation>(OPERATIONS).map(([route, access]) => [
         code(route),
-        access.summary,
+        `${access.summary}${access.dryRun ? '; has a [dry run](effect.md#the-api)' : ''}`,
         scopeText(access),
         access.bare === true ? 'answers' : '412',
         access.suspended === true ? 'answers' : '422',

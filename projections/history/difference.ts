@@ -1,7 +1,10 @@
 import type { Hlc, PeerId, Position, RouteKey, ServiceId } from '../../events/brand.ts';
+import type { Effect } from '../../events/effect.ts';
 import type { AnyEvent, StoredEvent } from '../../events/envelope.ts';
 import { checkForm, isChecked } from '../../events/gate/gate.ts';
 import { forEachOf, inSlices, type Work } from '../../events/slices.ts';
+import { effectOf, type Networks } from '../effect/effect.ts';
+import { routingOf, withoutPeerNames } from '../effect/routing.ts';
 import type { Fold } from '../fold.ts';
 import { numberClass } from '../folds/routes.ts';
 import { compareStamps } from '../folds/stamp.ts';
@@ -49,6 +52,7 @@ export interface StateDifference {
   readonly from: MomentSummary;
   readonly to: MomentSummary;
   readonly changes: readonly ItemChange[];
+  readonly effect?: Effect;
 }
 
 /**
@@ -62,6 +66,8 @@ export async function compareMoments(
     readonly from: Moment;
     readonly to: Moment;
     readonly projection?: ProjectionName | readonly ProjectionName[] | undefined;
+    /** Asks for the effect on traffic too. `networks` are those that the host has now. */
+    readonly effect?: { readonly networks: Networks; readonly namesPeers: boolean } | undefined;
   },
 ): Promise<StateDifference> {
   const from = await pastAt(log, moments.from);
@@ -102,7 +108,11 @@ export async function compareMoments(
         yield* changesOf(before, after, between, renumberer, ahead < 0 ? 'removed' : 'added'),
       );
     }
-    return { from: summaryOf(from), to: summaryOf(to), changes };
+    const difference = { from: summaryOf(from), to: summaryOf(to), changes };
+    if (moments.effect === undefined) return difference;
+    const { networks, namesPeers } = moments.effect;
+    const routed = ({ fold }: Past) => (namesPeers ? routingOf(fold) : withoutPeerNames(routingOf(fold)));
+    return { ...difference, effect: yield* effectOf(routed(from), routed(to), networks) };
   }
   return inSlices(comparing(), log.signal);
 }

@@ -7,6 +7,7 @@ import type { LateChanges } from '../../events/text/late-text.ts';
 import { tellLate } from '../../events/time/late-changes.ts';
 import type { Moment } from '../../events/time/moment.ts';
 import { type Basis, endOf, lateIn, type TimedLog, upTo } from '../../events/time/two-times.ts';
+import type { Networks } from '../effect/effect.ts';
 import { compareMoments } from './difference.ts';
 import { positionOf, settingsAt, settingsBetween } from './host-settings.ts';
 import type { EventSource } from './past.ts';
@@ -55,13 +56,20 @@ export async function stateAt(source: PastSource, question: Question) {
   return { ...state, ...(settings && { settings }), ...(await lateFor(source, undefined, question)) };
 }
 
-export async function differenceAt(source: PastSource, from: Moment | undefined, question: Question) {
+export async function differenceAt(
+  source: PastSource,
+  from: Moment | undefined,
+  question: Question,
+  networks: Networks = new Map(),
+) {
   const { log, history } = source;
   const { until, basis, projection } = question;
+  const isRouted = projection !== 'credentials' && projection !== 'license' && projection !== 'cluster';
+  const effect = isRouted ? { networks, namesPeers: true } : undefined;
   const moments = { from: from && upTo(log, from, basis), to: until && upTo(log, until, basis), projection };
   const settings = projection ? [] : settingsBetween(log, from, until);
   return {
-    ...(await compareMoments(history, log.origin, moments)),
+    ...(await compareMoments(history, log.origin, { ...moments, effect })),
     ...(settings.length > 0 && { settings }),
     ...(await lateFor(source, from, question)),
   };

@@ -8,6 +8,7 @@ import type {
   RawServerDefault,
 } from 'fastify';
 import type { ClientId } from '../../events/brand.ts';
+import { isDryRun } from '../../events/dry-run.ts';
 import type { Actor } from '../../events/envelope.ts';
 import type { Log, LogReader } from '../../events/log/contract.ts';
 import { atOnce, type Work } from '../../events/slices.ts';
@@ -94,6 +95,7 @@ export function* readingCommand(request: FastifyRequest, entity?: string, parts 
     fence: fenceOf(request),
     site: request.caller.site,
     reason: givenReason(request),
+    dryRun: isDryRun(request.routeOptions.url ?? ''),
   };
 }
 

@@ -29,6 +29,7 @@ import { clusterEndpoints } from './handlers/cluster.ts';
 import { consoleEndpoints } from './handlers/console.ts';
 import { credentialEndpoints } from './handlers/credentials.ts';
 import { driftEndpoints } from './handlers/drift.ts';
+import { dryRunRoute } from './handlers/dry-run.ts';
 import { createEventRows } from './handlers/event-rows.ts';
 import { createEventStreams } from './handlers/event-stream.ts';
 import { eventEndpoints } from './handlers/events.ts';
@@ -141,12 +142,14 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
     if (needsProof && reply.statusCode === 200) strangers.vouch(request.socket);
   });
   const described: Described[] = [];
+  const dryRuns: RouteOptions[] = [];
   app.addHook('onRoute', (route) => {
     for (const method of [route.method].flat()) {
       const operation = operationOf(method, route.url);
       if (operation === undefined)
         throw new Error(`${method} ${route.url} has no row in schemas/operations.ts`);
       allowWriteBack(route, operation);
+      if (operation.dryRun) dryRuns.push(dryRunRoute(route, context));
       // Gossip queues its requests itself.
       if (method !== 'GET' && method !== 'HEAD' && !/^\/v1\/(peer|oauth)\//.test(route.url))
         startBetweenWrites(route, log.writes);
@@ -208,6 +211,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
     consoleLinkEndpoints(routes, context);
     questionEndpoints(routes, context, context);
     peerSideEndpoints(routes, context);
+    for (const route of dryRuns) routes.route(route);
     openApiEndpoints(routes, options.version, described);
   });
 

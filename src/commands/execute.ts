@@ -8,6 +8,7 @@ import type { Log } from '../../events/log/contract.ts';
 import { atOnce, calling, type Work } from '../../events/slices.ts';
 import type { Views } from '../../projections/views.ts';
 import type { Decision, DecisionContext } from './decision.ts';
+import { dryRunOf } from './dry-run.ts';
 import { revokedCredential } from './gate.ts';
 import { explained } from './reason.ts';
 import { requireOwnFacts, requiringSiteRights } from './site-rights.ts';
@@ -29,6 +30,8 @@ export interface CommandRequest {
   readonly site?: Site | undefined;
   /** The operator's reason, which is signed with the change. */
   readonly reason?: string | undefined;
+  /** The executor checks the command, appends nothing, and throws `DryRun`. */
+  readonly dryRun?: boolean | undefined;
 }
 
 /** The limited member that asks. */
@@ -75,7 +78,7 @@ export function createExecutor(deps: {
     const credential = actor.kind === 'client' ? views.credentials.get(actor.id as ClientId) : undefined;
     if (credential?.revoked) throw revokedCredential(views, localPeer, credential.client_id);
     try {
-      const earlier = yield* recalling(log, request);
+      const earlier = request.dryRun ? undefined : yield* recalling(log, request);
       if (earlier !== undefined) return { events: withoutReason(earlier), result: undefined };
       // Asked before the decision too: a command that changes nothing must still fail on a stale version.
       const expectedVersion = expected && {
@@ -86,13 +89,12 @@ export function createExecutor(deps: {
         requireVersion(expected, versionIn(views, expected.entity) ?? log.entityVersion(expected.entity));
       const context = { now: clock.now(), actor, localPeer, ids, fraction: () => random.fraction(), fence };
       const { events, result } = yield* decide(views, context);
-      if (events.length === 0) return { events: [], result };
+      if (events.length === 0 && !request.dryRun) return { events: [], result };
       requireOwnFacts(views, localPeer, events);
       const transaction = explained(views, localPeer, events, request.reason);
-      if (site !== undefined) {
-        yield* requiringSiteRights(views, site.id, events);
-        site.spend(transaction.length);
-      }
+      if (site !== undefined) yield* requiringSiteRights(views, site.id, events);
+      if (request.dryRun) throw yield* dryRunOf(views, events);
+      site?.spend(transaction.length);
       const appended = yield* log.appending(transaction, {
         actor,
         correlationId,

@@ -46,6 +46,9 @@ const prefixKey = (service: ServiceId, source: string | null, dest: string | nul
 /** What a row gets from the log, which has not seen it yet; no decision reads it. */
 const UNWRITTEN = { created_at: '', created_hlc: '' as Hlc, version: 0 } as const;
 
+/** Sorts after every reading of the clock, so that a new route ranks as it will in the log. */
+const youngest = (count: number): Hlc => `~${String(count).padStart(9, '0')}` as Hlc;
+
 export function stageViews(base: Views): StagedViews {
   const services = overlay<ServiceId, ServiceView>(base.services);
   const peers = overlay<PeerId, PeerView>(base.peers);
@@ -131,6 +134,7 @@ export function stageViews(base: Views): StagedViews {
         dest_cidr,
         ...choiceOf(data),
         ...UNWRITTEN,
+        created_hlc: youngest(added.size),
       } as RouteView;
       next.set(service, Math.max(nextNumber(service), number + 1));
       added.set(key, row);
@@ -197,9 +201,10 @@ export function stageViews(base: Views): StagedViews {
             row.id,
             event.type === 'peer.raised' ? row : { ...row, role: 'limited', reach: event.data.reach },
           );
-        } else if (type === 'peer.removed') {
+        } else if (type === 'peer.removed' || type === 'peer.left') {
           const row = peers.get(entity as PeerId);
-          if (row !== undefined) peers.put(row.id, { ...row, membership: 'removed' });
+          if (row !== undefined)
+            peers.put(row.id, { ...row, membership: type === 'peer.left' ? 'left' : 'removed' });
         } else throw new TypeError(`${type} has no staged form`);
       }
     },

@@ -57,6 +57,7 @@ export const PLAN = Type.Object(
         strict,
       ),
     ),
+    effect: Type.Optional(Type.Unsafe({ $ref: '#/$defs/Effect' })),
     summary: Type.Object({ add: Count, change: Count, remove: Count }, strict),
     warnings: Texts,
   },

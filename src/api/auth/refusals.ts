@@ -3,6 +3,7 @@ import type { FastifyRequest } from 'fastify';
 import type { Logger } from 'pino';
 import type { ClientId } from '../../../events/brand.ts';
 import type { Clock } from '../../../events/clock.ts';
+import { isDryRun } from '../../../events/dry-run.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import type { ArcticError } from '../../../events/errors.ts';
 import type { AppendContext, Log } from '../../../events/log/contract.ts';
@@ -114,6 +115,7 @@ export function createRefusals(deps: {
         request.caller.kind === 'site' ||
         method === 'GET' ||
         method === 'HEAD' ||
+        isDryRun(request.routeOptions.url ?? '') ||
         !NOT_ALLOWED.has(code)
       )
         return;

@@ -31,7 +31,10 @@ const withoutSignature = (change: ItemChange): ItemChange =>
       };
 
 /** Past states of this peer, folded anew from its log beside the live ones. */
-export function replayEndpoints(app: App, { log, directory, projections, clock }: ApiContext): void {
+export function replayEndpoints(
+  app: App,
+  { log, directory, projections, clock, networks }: ApiContext,
+): void {
   app.get(
     '/v1/replay',
     {
@@ -56,7 +59,8 @@ export function replayEndpoints(app: App, { log, directory, projections, clock }
         const { license } = then.state;
         return isAdmin || !license ? then : { ...then, state: { ...then.state, license: unsigned(license) } };
       }
-      const difference = await differenceAt(source, momentIn(diff_with, 'diff_with', clock.now()), question);
+      const from = momentIn(diff_with, 'diff_with', clock.now());
+      const difference = await differenceAt(source, from, question, new Map([[log.origin, networks()]]));
       return isAdmin ? difference : { ...difference, changes: difference.changes.map(withoutSignature) };
     },
   );

@@ -1,12 +1,13 @@
 /** A PUT accepts the whole resource as a GET returned it, and ignores the fields that it cannot change. */
 import type { FastifyRequest, RouteOptions } from 'fastify';
 import { type TProperties, Type } from 'typebox';
+import { isDryRun } from '../../../events/dry-run.ts';
 import type { Operation } from '../schemas/operation.ts';
 
 /** The fields of a PUT's answer that its body lacks. */
-export function readOnlyFields({ method, schema }: RouteOptions, { answers }: Operation): TProperties {
+export function readOnlyFields({ method, url, schema }: RouteOptions, { answers }: Operation): TProperties {
   const [body, answer] = [schema?.body, answers[200]];
-  if (method !== 'PUT' || !Type.IsObject(body) || !Type.IsObject(answer)) return {};
+  if (method !== 'PUT' || isDryRun(url) || !Type.IsObject(body) || !Type.IsObject(answer)) return {};
   return Object.fromEntries(Object.entries(answer.properties).filter(([name]) => !(name in body.properties)));
 }
 

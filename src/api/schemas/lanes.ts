@@ -11,6 +11,7 @@ export const LANES = {
   status: { slots: 4, waitSeconds: 20, of: 'requests for health and traffic' },
   list: { slots: 4, waitSeconds: 20, of: 'requests for services, routes and connections' },
   change: { slots: 4, waitSeconds: 20, of: 'changes of services and routes' },
+  preview: { slots: 2, waitSeconds: 20, of: 'dry runs' },
   search: { slots: 8, waitSeconds: 20, of: 'searches of the log' },
   past: { slots: 2, waitSeconds: 20, of: 'requests for past states' },
   export: { slots: 4, waitSeconds: 20, of: 'exports and checks of the whole log' },

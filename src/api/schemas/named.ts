@@ -3,6 +3,7 @@ export * from './changes.ts';
 export * from './cluster.ts';
 export * from './credentials.ts';
 export * from './drift.ts';
+export * from './effect.ts';
 export * from './events.ts';
 export * from './fields.ts';
 export * from './health.ts';

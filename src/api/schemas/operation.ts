@@ -36,6 +36,8 @@ export interface Operation extends Access {
   readonly summary: string;
   /** A POST or PUT that changes no configuration, and so takes neither an Idempotency-Key nor a fence. */
   readonly transient?: true;
+  /** It has a twin under `/v1/dry-run`. Its handler must change nothing before its first command. */
+  readonly dryRun?: true;
   /** Changes one entity, and honours If-Match. */
   readonly versioned?: true;
   /** Set if the cost grows with the cluster or its log. A request with `at` takes the lane `past` instead. */

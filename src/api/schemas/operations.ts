@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import { dryRunPath } from '../../../events/dry-run.ts';
 import { ChangesAnswer } from './changes.ts';
 import {
   ClusterIdentity,
@@ -11,6 +12,7 @@ import {
 } from './cluster.ts';
 import { Credential, NewCredential, RotatedCredential, SharedCredential } from './credentials.ts';
 import { Drift, DriftThen } from './drift.ts';
+import { DryRunAnswer, RoutesUsage } from './effect.ts';
 import { EventList, EventWithOutcome } from './events.ts';
 import { listOf } from './fields.ts';
 import { Health, LogLevelAnswer, Readiness } from './health.ts';
@@ -168,6 +170,7 @@ export const OPERATIONS = {
   },
   'PUT /v1/peers/:id': {
     id: 'updatePeer',
+    dryRun: true,
     versioned: true,
     summary: 'Change a peer',
     scope: 'peers.write',
@@ -175,6 +178,7 @@ export const OPERATIONS = {
   },
   'DELETE /v1/peers/:id': {
     id: 'removePeer',
+    dryRun: true,
     versioned: true,
     summary: 'Remove a peer',
     scope: 'peers.write',
@@ -182,6 +186,7 @@ export const OPERATIONS = {
   },
   'POST /v1/peers/:id/replace': {
     id: 'replacePeer',
+    dryRun: true,
     lane: 'change',
     versioned: true,
     summary: 'Move the services of a peer to its successor and remove it; needs `services.write` too',
@@ -190,6 +195,7 @@ export const OPERATIONS = {
   },
   'DELETE /v1/peers/self': {
     id: 'leaveCluster',
+    dryRun: true,
     versioned: true,
     summary: 'Take this peer out of the cluster',
     scope: 'peers.write',
@@ -251,6 +257,7 @@ export const OPERATIONS = {
   },
   'POST /v1/services': {
     id: 'createService',
+    dryRun: true,
     summary: 'Create a service',
     scope: 'services.write',
     forSites: 'change',
@@ -266,6 +273,7 @@ export const OPERATIONS = {
   },
   'PUT /v1/services/:id': {
     id: 'updateService',
+    dryRun: true,
     lane: 'change',
     versioned: true,
     summary: 'Change a service',
@@ -275,6 +283,7 @@ export const OPERATIONS = {
   },
   'DELETE /v1/services/:id': {
     id: 'deleteService',
+    dryRun: true,
     versioned: true,
     summary: 'Delete a service and its routes',
     scope: 'services.write',
@@ -283,6 +292,7 @@ export const OPERATIONS = {
   },
   'POST /v1/services/:id/reverse': {
     id: 'reverseService',
+    dryRun: true,
     lane: 'change',
     summary: 'Make the service for the other direction, or add the routes that it lacks',
     scope: 'services.write',
@@ -318,6 +328,7 @@ export const OPERATIONS = {
   },
   'POST /v1/services/:id/routes': {
     id: 'addRoutes',
+    dryRun: true,
     lane: 'change',
     summary: 'Add routes to a service',
     scope: 'services.write',
@@ -332,6 +343,7 @@ export const OPERATIONS = {
   },
   'PUT /v1/services/:id/routes/:route_id': {
     id: 'updateRoute',
+    dryRun: true,
     versioned: true,
     summary: 'Change a route',
     scope: 'services.write',
@@ -340,6 +352,7 @@ export const OPERATIONS = {
   },
   'DELETE /v1/services/:id/routes/:route_id': {
     id: 'deleteRoute',
+    dryRun: true,
     versioned: true,
     summary: 'Delete a route',
     scope: 'services.write',
@@ -348,6 +361,7 @@ export const OPERATIONS = {
   },
   'POST /v1/changes': {
     id: 'applyChanges',
+    dryRun: true,
     lane: 'change',
     summary: 'Apply several changes in one transaction',
     scope: 'admin',
@@ -655,6 +669,13 @@ export const OPERATIONS = {
     scope: 'services.read',
     answers: { 200: Usage },
   },
+  'GET /v1/usage/routes': {
+    id: 'getRouteUsage',
+    lane: 'list',
+    summary: 'Show the bytes and the last use of the routes that enter at this host',
+    scope: 'services.read',
+    answers: { 200: RoutesUsage },
+  },
   'GET /v1/measurements': {
     id: 'getMeasurement',
     lane: 'search',
@@ -682,7 +703,21 @@ export const OPERATIONS = {
   'POST /v1/peer/*': { id: 'writeAsPeer', summary: 'The protocol between agents', ...peerOnly, answers: {} },
 } as const satisfies Readonly<Record<string, Operation>>;
 
-const byName: ReadonlyMap<string, Operation> = new Map(Object.entries(OPERATIONS));
+/** Each takes the request of its change, and needs `services.read` too. */
+export const DRY_RUNS: Readonly<Record<string, Operation>> = Object.fromEntries(
+  Object.entries<Operation>(OPERATIONS).flatMap(([name, { dryRun, id, summary, ...access }]) => {
+    const twin: Operation = {
+      ...access,
+      id: `${id}DryRun`,
+      summary: `Dry run: ${summary}`,
+      lane: 'preview',
+      answers: { 200: DryRunAnswer },
+    };
+    return dryRun ? [[dryRunPath(name), twin]] : [];
+  }),
+);
+
+const byName: ReadonlyMap<string, Operation> = new Map(Object.entries({ ...OPERATIONS, ...DRY_RUNS }));
 
 /** HEAD is GET without a body, so it asks the same. */
 export const operationOf = (method: string, url: string): Operation | undefined =>

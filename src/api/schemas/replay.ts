@@ -1,6 +1,7 @@
 import { Type } from 'typebox';
 import { PeerIdField } from '../../../events/catalogue/fields.ts';
 import { EventEnvelope } from '../../../events/schema-check.ts';
+import { Effect } from './effect.ts';
 import { LateChanges } from './events.ts';
 import { Nullable, strict, Time } from './fields.ts';
 
@@ -49,6 +50,7 @@ export const StateCompared = Type.Object(
   {
     from: MomentSummary,
     to: MomentSummary,
+    effect: Type.Optional(Effect),
     late: Type.Optional(LateChanges),
     settings: Type.Optional(
       Type.Array(

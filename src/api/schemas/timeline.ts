@@ -1,5 +1,6 @@
 import { Type } from 'typebox';
 import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
+import { Effect } from './effect.ts';
 import { LateChanges } from './events.ts';
 import { listOf, Nullable, Reason, strict, Time } from './fields.ts';
 import { UplinkHealth } from './paths.ts';
@@ -101,6 +102,7 @@ export const TimelineDifference = Type.Object(
     from: Reached,
     to: Reached,
     total: Count,
+    effect: Type.Optional(Effect),
     late: Type.Optional(LateChanges),
     changes: Type.Array(
       Type.Object(

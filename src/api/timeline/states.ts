@@ -130,16 +130,18 @@ const differingFields = (change: ItemChange): readonly string[] =>
   shownOf(change).filter((field) => differs(change, field));
 
 export async function differenceOf(
-  { projections, log, views }: ApiContext,
+  { projections, log, views, networks }: ApiContext,
   reader: Reader,
   from: Reached,
   to: Reached,
   signal: AbortSignal,
 ): Promise<Omit<Static<typeof TimelineDifference>, 'late'> & { readonly late?: LateChanges }> {
   const projection = (Object.keys(SHOWN) as Resource[]).filter(reader.maySee);
-  const all = (await projections.compare({ from, to, projection }, signal)).changes.filter((change) =>
-    shownOf(change).some((field) => differs(change, field)),
-  );
+  const effect = reader.maySee('services')
+    ? { networks: new Map([[log.origin, networks()]]), namesPeers: reader.maySee('peers') }
+    : undefined;
+  const compared = await projections.compare({ from, to, projection, effect }, signal);
+  const all = compared.changes.filter((change) => shownOf(change).some((field) => differs(change, field)));
   const authorOf = (mark: EventMark) => {
     const event = log.get(mark.id);
     return { ...reader.authorOf(mark), ...(event && reasonOf(log, event)) };
@@ -180,5 +182,12 @@ export async function differenceOf(
     /^(peer|service|route|credential)\./.test(type) &&
     reader.maySee(type);
   const late = await inSlices(tellLate(log, runs, reader.nameOf, isShown), signal);
-  return { from, to, total: all.length, ...(late && { late }), changes };
+  return {
+    from,
+    to,
+    total: all.length,
+    ...(compared.effect && { effect: compared.effect }),
+    ...(late && { late }),
+    changes,
+  };
 }

@@ -15,6 +15,7 @@ import { Moment, momentIn } from '../http/moment.ts';
 import { limitOf, PagingQuery } from '../http/paging.ts';
 import { strict } from '../schemas/fields.ts';
 import { USAGE_GROUPS } from '../schemas/measurements.ts';
+import { usageOfRoutes } from './route-usage.ts';
 
 const HOUR_MS = 3_600_000;
 const Range = { since: Type.Optional(Moment), until: Type.Optional(Moment) };
@@ -38,6 +39,18 @@ const UsageQuery = Type.Object(
   strict,
 );
 const SpeedQuery = Type.Object({ service: ServiceIdField, since: Moment, until: Moment }, strict);
+const RoutesQuery = Type.Object(
+  {
+    service: Type.Optional(ServiceIdField),
+    routes: Type.Optional(
+      Type.String({
+        pattern: '^[0-9]{1,16}(,[0-9]{1,16}){0,499}$',
+        description: 'Numbers of routes, separated by commas.',
+      }),
+    ),
+  },
+  strict,
+);
 const ClientsQuery = Type.Object({ limit: limit('Named clients; 100 by default.') }, strict);
 const SamplesQuery = Type.Object({ id: Type.Union([ServiceIdField, PeerIdField]), ...Range }, strict);
 
@@ -97,6 +110,13 @@ export function measurementEndpoints(app: App, context: ApiContext): void {
     });
     return { peer_id: identity.peerId, ...(await inSlices(work, clientGone(reply))) };
   });
+
+  app.get('/v1/usage/routes', { schema: { querystring: RoutesQuery } }, async ({ query }, reply) => ({
+    routes: await inSlices(
+      usageOfRoutes(context, query.service, query.routes?.split(',').map(Number)),
+      clientGone(reply),
+    ),
+  }));
 
   app.get('/v1/measurements', { schema: { querystring: SpeedQuery } }, (request, reply) => {
     const work = measurements.speed({

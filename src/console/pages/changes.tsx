@@ -2,6 +2,7 @@ import { shellWord } from '../../../cli/output/shell-word.ts';
 import { lateLines } from '../../../events/text/late-text.ts';
 import type { Change, Network } from '../answers.ts';
 import type { Query } from '../api.ts';
+import { EffectCard } from '../effect-card.tsx';
 import { counted } from '../format.ts';
 import { Author, Badge, Copyable, Empty, Link, Pending, Problem, Time } from '../parts.tsx';
 import { useLoad, useSession } from '../session.ts';
@@ -86,6 +87,7 @@ export function ChangesPage({ network }: { readonly network: Network }) {
       {data.total === 0 && (
         <Empty>Nothing differs. Drag a mark of the timeline to compare other moments.</Empty>
       )}
+      {data.effect && data.total > 0 && <EffectCard effect={data.effect} />}
       <ul class="stack">
         {data.changes.map((change) => (
           <ChangeCard key={change.id} change={change} undo={undoCommand(change, data.changes, shown)} />

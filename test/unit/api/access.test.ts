@@ -1,6 +1,6 @@
 import t from 'tap';
 import type { Operation } from '../../../src/api/schemas/operation.ts';
-import { OPERATIONS } from '../../../src/api/schemas/operations.ts';
+import { DRY_RUNS, OPERATIONS } from '../../../src/api/schemas/operations.ts';
 import { covers, SCOPES } from '../../../src/commands/scopes.ts';
 import { createHarness } from './harness.ts';
 
@@ -63,7 +63,7 @@ t.test('the table and the OpenAPI document name the same routes', async (t) => {
   ];
   t.same(
     documented.toSorted(),
-    Object.keys(OPERATIONS)
+    Object.keys({ ...OPERATIONS, ...DRY_RUNS })
       .filter((row) => !hidden.includes(row))
       .toSorted(),
   );

@@ -285,7 +285,7 @@ t.test('a plan names each change once, counts them, and shows a control characte
   fc.assert(
     fc.property(twoSpecs, ([is, wanted]) => {
       const plan = planFor(wanted, stateOf(is));
-      const text = renderPlan(plan, createStyle(false));
+      const text = renderPlan(plan, createStyle(false), 0);
       const heads = text.split('\n').filter((line) => /^ {2}[+~-] (peer|service) /.test(line));
       const { add, change, remove } = planData(plan).summary;
       return (
@@ -346,7 +346,7 @@ ${services}`;
     stateOf(before),
   );
   t.equal(
-    renderPlan(plan, createStyle(false)),
+    renderPlan(plan, createStyle(false), 0),
     `  + peer rome  (cannot be reached: it was not asked)
       + address:    10.0.0.3:8080
       + api_access: open

@@ -97,6 +97,25 @@ services:
   writeFileSync(at('exported.yaml'), await good('export'));
   t.match(await good('diff', at('exported.yaml'), '--strict'), 'No difference');
 
+  writeFileSync(file, withService(50).replace('10.1.0.0/16', '10.10.0.0/16'));
+  t.match(JSON.parse((await run('diff', file, '--json')).stdout).effect.changes, [
+    {
+      kind: 'unencrypted',
+      dest_cidr: '10.1.0.0/16',
+      before: { hops: [{ route: 1, exits: [{ name: 'paris' }] }] },
+    },
+    { kind: 'carried', dest_cidr: '10.10.0.0/16', after: { hops: [{ route: null }] } },
+  ]);
+  t.match(await home.run(['compose', 'apply', file, '--no-color'], { answers: ['n'] }), {
+    stdout: /! unencrypted: any -> 10\.1\.0\.0\/16 at london\n +to paris \(web\) -> direct/,
+    stderr: /Traffic will go unencrypted\. Make this change\?/,
+  });
+  t.match(await run('apply', file, '--yes', '--strict'), {
+    code: 0,
+    stderr: /^Note: traffic will go unencrypted: any -> 10\.1\./m,
+  });
+  t.match(await good('rollback', '--yes'), /! unencrypted: any -> 10\.10\.0\.0\/16/);
+
   writeFileSync(file, withService(7));
   const lock = await agent.send('POST', '/v1/cluster/lock', {
     token,

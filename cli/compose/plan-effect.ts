@@ -1,0 +1,128 @@
+/** The effect of a plan on traffic. The command line works it out, so it covers peers that have yet to join, and older agents. */
+import type { Hlc, PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
+import { choiceOf } from '../../events/net/route-choice.ts';
+import { atOnce } from '../../events/slices.ts';
+import { effectOf } from '../../projections/effect/effect.ts';
+import { type RoutedRoute, type Routing, routingOf } from '../../projections/effect/routing.ts';
+import type { Client } from '../client/client.ts';
+import { entriesOf } from '../effect/entries.ts';
+import type { ClusterState, RouteState, ServiceState } from './cluster-state.ts';
+import type { ChangeService, Plan } from './plan.ts';
+import type { RouteSpec, ServiceSettings } from './spec.ts';
+
+type Service = ReturnType<typeof serviceOf>;
+
+const sortable = (number: number): string => String(number).padStart(9, '0');
+
+/** @param age sorts as the route's creation does */
+const routeOf = (route: RouteSpec, id: number | null, key: string, age: string): RoutedRoute =>
+  ({
+    key: key as RouteKey,
+    id,
+    priority: route.priority,
+    source_cidr: route.source_cidr,
+    dest_cidr: route.dest_cidr,
+    ...choiceOf(route),
+    ...(route.include_local == null ? {} : { include_local: route.include_local }),
+    created_hlc: age as Hlc,
+  }) as RoutedRoute;
+
+const serviceOf = (
+  id: string,
+  settings: ServiceSettings,
+  idOf: (name: string) => string,
+  routes: readonly RoutedRoute[],
+) => ({
+  id: id as ServiceId,
+  name: settings.name,
+  source_peer_id: idOf(settings.source_peer) as PeerId,
+  target_peer_id: idOf(settings.target_peer) as PeerId,
+  fallback_peer_ids: (settings.fallback_peers ?? []).map(idOf) as PeerId[],
+  on_failure: settings.on_failure,
+  routes,
+});
+
+function routingFrom(members: ReadonlyMap<string, string>, services: readonly Service[]): Routing {
+  const byId = new Map(services.map(({ id, routes }) => [id, routes]));
+  return routingOf({
+    peers: {
+      get: (id) => (members.has(id) ? { name: members.get(id) ?? id, membership: 'member' } : undefined),
+    },
+    services: { list: () => services },
+    routes: { ofService: (id) => byId.get(id) ?? [] },
+  });
+}
+
+/** The states before and after a plan. A new peer or service has its name for an id. Pure. */
+export function routingsOf(state: ClusterState, { changes }: Plan): readonly [Routing, Routing] {
+  const members = new Map(state.members.map(({ id, name }) => [id, name]));
+  const later = new Map(members);
+  for (const change of changes) {
+    if (change.kind !== 'peer') continue;
+    if (change.action === 'add') later.set(change.name, change.name);
+    else
+      later.set(
+        change.member.id,
+        String(change.fields.find(({ field }) => field === 'name')?.after ?? change.name),
+      );
+  }
+  const idIn = (names: ReadonlyMap<string, string>) => {
+    const ids = new Map([...names].map(([id, name]) => [name, id]));
+    return (name: string): string => ids.get(name) ?? name;
+  };
+  const [idBefore, idAfter] = [idIn(members), idIn(later)];
+  // Routes of one transaction have one time, and were made in the order of their services.
+  const stored = (service: ServiceState, at: number, route: RouteState, spec: RouteSpec = route) =>
+    routeOf(
+      spec,
+      route.id,
+      `${service.id}/${route.id}`,
+      `${route.created_at} ${sortable(at)} ${sortable(route.id)}`,
+    );
+  let count = 0;
+  const planned = (route: RouteSpec): RoutedRoute =>
+    routeOf({ include_local: false, ...route }, null, `planned ${++count}`, `~${sortable(count)}`);
+
+  const before = state.services.map((service, at) => ({
+    ...serviceOf(
+      service.id,
+      service,
+      idBefore,
+      service.routes.map((route) => stored(service, at, route)),
+    ),
+    source_peer_id: service.source_peer_id as PeerId,
+    target_peer_id: service.target_peer_id as PeerId,
+  }));
+  function changed({ before: service, after, routes }: ChangeService): Service {
+    const at = before.findIndex(({ id }) => id === service.id);
+    const gone = new Set<number | null>(
+      [...routes.removed, ...routes.changed.map((one) => one.before)].map(({ id }) => id),
+    );
+    return serviceOf(service.id, after, idAfter, [
+      ...(before[at]?.routes.filter(({ id }) => !gone.has(id)) ?? []),
+      ...routes.changed.map((one) => stored(service, at, one.before, one.after)),
+      ...routes.added.map(planned),
+    ]);
+  }
+  const after = new Map<string, Service>(before.map((service) => [service.id, service]));
+  const services = changes.flatMap((change) => (change.kind === 'service' ? change : []));
+  // In the order of `stepsOf`, which decides between new routes of equal rank.
+  for (const change of services)
+    if (change.action === 'remove') after.delete(change.service.id);
+    else if (change.action === 'change') after.set(change.before.id, changed(change));
+  for (const { action, name, ...change } of services)
+    if (action === 'add' && 'service' in change)
+      after.set(name, serviceOf(name, change.service, idAfter, change.service.routes.map(planned)));
+  return [routingFrom(members, before), routingFrom(later, [...after.values()])];
+}
+
+/** @param client undefined while there is no cluster */
+export async function withEffect(client: Client | undefined, state: ClusterState, plan: Plan): Promise<Plan> {
+  const [before, after] = plan.changes.length === 0 ? [[], []] : routingsOf(state, plan);
+  const workOut = (networks: Parameters<typeof effectOf>[2]) => ({
+    effect: atOnce(effectOf(before, after, networks)),
+  });
+  if (client === undefined) return { ...plan, ...workOut(new Map()) };
+  const entries = entriesOf(client);
+  return { ...plan, effect: await entries.withUsage((await entries.withNetworks(workOut)).effect) };
+}

@@ -1,0 +1,88 @@
+/** Asks the agent what a command would do to traffic, before the command is sent. */
+import { dryRunPath, MAX_NETWORKS_LENGTH, networksText } from '../../events/dry-run.ts';
+import { EXIT } from '../../events/errors.ts';
+import type { Networks } from '../../projections/effect/effect.ts';
+import type { DryRun } from '../answers.ts';
+import type { CallOptions, Client } from '../client/client.ts';
+import type { Context } from '../context.ts';
+import { Failure, Refusal } from '../failure.ts';
+import type { Input } from '../parse/input.ts';
+import { type Entries, entriesOf } from './entries.ts';
+import { effectText, exposureNote, exposureText } from './text.ts';
+
+export interface Change extends Pick<CallOptions, 'query' | 'body' | 'headers'> {
+  readonly method: 'POST' | 'PUT' | 'DELETE';
+  readonly path: string;
+  /** The command asks this in any case. */
+  readonly question?: string;
+}
+
+/** A dry run before a real change must not hold it up. */
+const AHEAD_MS = 10_000;
+
+/** The networks of as many hosts as fit. */
+function parameterOf(networks: Networks): string | undefined {
+  const hosts = [...networks];
+  while (networksText(new Map(hosts)).length > MAX_NETWORKS_LENGTH) hosts.pop();
+  return networksText(new Map(hosts)) || undefined;
+}
+
+const dryRun = (client: Client, entries: Entries, change: Change & Pick<CallOptions, 'timeoutMs'>) =>
+  entries.withNetworks(async (networks) => {
+    const query = { ...change.query, networks: parameterOf(networks) };
+    return (await client.call(change.method, dryRunPath(change.path), { ...change, query })).body as DryRun;
+  });
+
+const lacksDryRuns = (error: unknown): boolean =>
+  error instanceof Refusal && error.status === 404 && error.details.length === 0;
+
+const tooOld = (): Failure =>
+  new Failure(
+    EXIT.general,
+    "--dry-run needs v1.8.0 or later on the agent that makes the change. Nothing was changed. Ask a newer member with --peer, or use 'arctic compose diff'.",
+  );
+
+async function show(context: Context, client: Client, change: Change): Promise<void> {
+  const entries = entriesOf(client);
+  const answer = await dryRun(client, entries, change).catch((error: unknown) => {
+    throw lacksDryRuns(error) ? tooOld() : error;
+  });
+  const effect = await entries.withUsage(answer.effect);
+  const outcome = answer.count === 0 ? 'the command would change nothing' : 'nothing was changed';
+  await context.output.either(
+    { ...answer, effect },
+    () => `${effectText(effect, context.output.style, context.clock.now())}\n\nDry run: ${outcome}.\n`,
+  );
+}
+
+/**
+ * With `--dry-run` it prints the effect and answers false. Otherwise a person is asked if traffic loses its encryption, and a
+ * script gets a note. A failed dry run stops no change, which reports its own refusal. @throws Failure when the answer is no
+ */
+export async function mayChange(
+  context: Context,
+  input: Input,
+  client: Client,
+  change: Change,
+): Promise<boolean> {
+  if (input.flag('dry-run')) return show(context, client, change).then(() => false);
+  const { terminal, output, clock } = context;
+  const asks = terminal.canAsk && !input.flag('yes');
+  // Without a terminal this ends the command.
+  if (!asks && change.question !== undefined) await context.confirm(change.question);
+  const entries = entriesOf(client);
+  const found = await dryRun(client, entries, { ...change, timeoutMs: AHEAD_MS }).catch((error: unknown) => {
+    if (!(error instanceof Failure)) throw error;
+  });
+  const exposure = found ? exposureText(found.effect) : undefined;
+  const isShown = exposure !== undefined || (asks && change.question !== undefined);
+  if (found && isShown) {
+    const effect = await entries.withUsage(found.effect);
+    terminal.note(
+      asks ? effectText(effect, output.style, clock.now()) : (exposureNote(effect, clock.now()) ?? ''),
+    );
+  }
+  if (asks && isShown)
+    await context.confirm([exposure ?? [], change.question ?? 'Make this change?'].flat().join(' '));
+  return true;
+}

@@ -1,0 +1,12 @@
+import type { Command, Flag } from '../command.ts';
+
+/** For a command whose code calls `mayChange`. */
+export const DRY_RUN: Flag = {
+  name: 'dry-run',
+  type: 'boolean',
+  summary: 'Show the effect on traffic and change nothing.',
+};
+
+export const orDryRun = (json: Command['json']): Command['json'] => ({
+  anyOf: [json, { api: 'DryRunAnswer' }],
+});

@@ -1,0 +1,30 @@
+import type { AnyNewEvent } from '../../events/envelope.ts';
+import { forEachOf, type Work } from '../../events/slices.ts';
+import { type Routing, routingOf } from '../../projections/effect/routing.ts';
+import type { Views } from '../../projections/views.ts';
+import { stageViews } from './staged-views.ts';
+
+/** Ends a command in place of its append. It is thrown, so that no code after the command acts as if the change were made. */
+export class DryRun extends Error {
+  /** Of the events that the command would append. */
+  readonly count: number;
+  readonly before: Routing;
+  readonly after: Routing;
+
+  constructor(count: number, before: Routing, after: Routing) {
+    super('a dry run changes nothing');
+    this.count = count;
+    this.before = before;
+    this.after = after;
+  }
+}
+
+export function* dryRunOf(views: Views, events: readonly AnyNewEvent[]): Work<DryRun> {
+  const routed: AnyNewEvent[] = [];
+  yield* forEachOf(events, (event) => {
+    if (/^(service\.|route\.|peer\.(updated|removed|left)$)/.test(event.type)) routed.push(event);
+  });
+  const staged = stageViews(views);
+  yield* staged.staging(routed);
+  return new DryRun(events.length, routingOf(views), routingOf(staged.views));
+}
