@@ -1,4 +1,5 @@
 /** Builds the hosts of plan.ts, and sets their agents up as a person does: with the wizard, at a terminal. */
+
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Test } from 'tap';
@@ -7,6 +8,7 @@ import { parseEnvironmentFile } from '../../../cli/config/environment-file.ts';
 import { createLab, type Lab, type LabAgent } from '../../../ops/lab/lab.ts';
 import { createNat } from '../../../ops/lab/nat.ts';
 import { lanHostOf } from '../../../ops/lab/topology.ts';
+import { unitLimits } from '../../../ops/lab/unit-limits.ts';
 import { hostOf } from '../scenes/bare-hosts.ts';
 import { eventually, obtainToken } from '../scenes/cluster.ts';
 import type { Person } from '../scenes/terminal.ts';
@@ -99,14 +101,21 @@ export async function createWizardCluster(t: Test, program: readonly string[]) {
 
   const agents = {} as Record<Site, LabAgent>;
   const tokens = {} as Record<Site, string>;
-  /** As the unit would: with the settings that the wizard wrote, and a descriptor store. The operator's API is off the internet. */
+  /** As the unit would: with its user, the wizard's settings and a descriptor store. The operator's API is off the internet. */
   async function start(site: Site): Promise<void> {
     const { values } = parseEnvironmentFile(
       readFileSync(join(hosts[site].configDir, 'arctic.env')),
       () => 254,
     );
     const env = { ADVERTISE_ADDRESS: undefined, API_OPERATOR_NETWORKS: '127.0.0.1', ...values };
-    agents[site] = await lab.startAgent(site, { env, program, tls: true, descriptorStore: true });
+    // A release runs as root.
+    const limits = process.env['CLUSTER_RELEASE'] ? [] : await unitLimits();
+    agents[site] = await lab.startAgent(site, {
+      env,
+      program: [...limits, ...program],
+      tls: true,
+      descriptorStore: true,
+    });
   }
   const peers = {} as Record<Site, string>;
   /** Also of the peers that were replaced. */
