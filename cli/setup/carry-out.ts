@@ -43,7 +43,8 @@ export async function installHost(work: Work, plan: Plan): Promise<void> {
   const steps = work.unit
     ? installAgent({ ...options, manPage: await context.manPage() })
     : installFiles(options);
-  const changed = steps.filter(({ done }) => done !== 'unchanged');
+  const changed = steps.filter(({ done }) => done !== 'unchanged' && done !== 'left out');
+  for (const { what, done } of steps) if (done === 'left out') did(`left out ${what}`);
   if (changed.length > 0) did(`wrote ${changed.map(({ what }) => what).join(', ')}`);
   if (steps.some(({ done }) => done === 'updated') && (await unitIsActive()))
     context.terminal.note(RESTART_NOTE);

@@ -57,7 +57,7 @@ purge_guard() {
 
 # purge_user DIRECTORY...: the user stays while it owns a file there, because the next new user would get its number.
 purge_user() {
-  if [ -z "$(find "$@" -xdev -user _arctic -print -quit 2>/dev/null)" ]; then userdel _arctic 2>/dev/null || true; fi
+  if [ -z "$(find "$@" -xdev '(' -user _arctic -o -group _arctic ')' -print -quit 2>/dev/null)" ]; then userdel _arctic 2>/dev/null || true; fi
 }
 
 purge_agent() {

@@ -24,21 +24,24 @@ function requireNoAgent(dataDir: string): void {
   }
 }
 
+function takeTree(directory: string, uid: number): void {
+  // From here on the user can change no entry. The group stays, as the sign that the directory was the user's.
+  chownSync(directory, 0, -1);
+  chmodSync(directory, statSync(directory).mode & 0o7755);
+  for (const path of readdirSync(directory).map((name) => join(directory, name))) {
+    const found = lstatSync(path);
+    if (found.uid !== uid) continue;
+    if (found.isDirectory()) takeTree(path, uid);
+    else if (found.isFile()) lchownSync(path, 0, 0);
+    else unlinkSync(path);
+  }
+}
+
 function takeDirectory(directory: string): void {
-  const account = accountOver(directory);
-  if (account === undefined) return;
+  const uid = accountOver(directory)?.uid;
   try {
-    const { uid, mode } = statSync(directory);
-    if (uid !== account.uid) return;
-    // From here on the user can change no entry. The group stays, as the sign that the directory was the user's.
-    chownSync(directory, 0, -1);
-    chmodSync(directory, mode & 0o7755);
-    for (const path of readdirSync(directory).map((name) => join(directory, name))) {
-      const found = lstatSync(path);
-      if (found.uid !== uid || found.isDirectory()) continue;
-      if (found.isFile()) lchownSync(path, 0, 0);
-      else unlinkSync(path);
-    }
+    if (uid !== undefined && statSync(directory, { throwIfNoEntry: false })?.uid === uid)
+      takeTree(directory, uid);
   } catch (error) {
     throw fileRefusal('write', directory, error);
   }

@@ -8,7 +8,7 @@ import { agentPid, agentVersion, createSite } from './site.ts';
 const RELEASED = { deb: '/mnt/arctic_1.5.0_amd64.deb', tarball: '/mnt/arctic-1.5.0-linux-x64.tar.gz' };
 const TRACES = `find /etc /srv /usr/lib/systemd -name 'arctic-guard*' -o -name 'guard.json*'
   systemctl list-units --all --no-legend 'arctic-guard*'`;
-const SAVED = 'until find /etc/arctic /srv -name guard.json | grep -q .; do sleep 0.2; done';
+const SAVED = 'until find -L /etc/arctic /srv -name guard.json -type f | grep -q .; do sleep 0.2; done';
 const CYCLES = 'journalctl -b | grep -i "ordering cycle" || true';
 
 /** A network manager that notes the tables it finds. Like cloud-init, it starts before sysinit.target. */

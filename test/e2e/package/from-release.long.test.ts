@@ -42,9 +42,11 @@ t.test('host by host from the release', { timeout: 1_800_000 }, async (t) => {
   t.comment(await entry.sh(`${APT} ${deb(tree)}`));
   t.equal(await agentVersion(entry), tree.version);
   t.equal(
-    await entry.sh('find /usr/local /etc/systemd -name "arctic*" -exec readlink -f {} +'),
+    await entry.sh(
+      'find /usr/local /etc/systemd -name "arctic*" ! -name arctic.service.d -exec readlink -f {} +',
+    ),
     '/usr/lib/systemd/system/arctic.service',
-    'only the link that enables the packaged unit is left',
+    'only the link that enables the packaged unit is left, beside the drop-in for the way back',
   );
   t.ok(await carries(), 'a mixed cluster');
 

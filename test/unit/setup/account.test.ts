@@ -135,7 +135,16 @@ t.test("root follows none of the user's links", ROOT_ONLY, async (t) => {
 
   t.equal(prepare({ API_TLS_KEY: join(dataDir, 'api.key') }).status, 0);
   t.notOk(existsSync(join(base, 'tls/API_TLS_KEY')));
+  const inner = join(dataDir, 'inner');
+  mkdirSync(inner);
+  chownSync(inner, LAB_USER, LAB_USER);
+  link(join(inner, 'arctic.env'), secret);
   takeBack({ dataDir, configDir });
+  t.same(
+    [statSync(inner).uid, readdirSync(inner)],
+    [0, []],
+    'a restore may copy settings into such a directory',
+  );
   t.notMatch(`${readdirSync(dataDir)} ${readdirSync(join(configDir, 'guard'))}`, /key|mark|guard|restore/);
   t.same([readdirSync(closed), readFileSync(secret, 'utf8'), statSync(secret).uid], before);
 });
