@@ -55,3 +55,20 @@ t.test('a standby opens although the exit has learned the paths later than the s
     ['up', 'up'],
   );
 });
+
+t.test('a standby behind NAT is not down after its use, whichever end probes first', async (t) => {
+  const blamed = Array.from({ length: 8 }, (_, at) => at + 1).filter((seed) => {
+    const draw = draws(seed);
+    const [active, standby] = [draw.line(), draw.line({ standby: true })];
+    const site = draw.site({ lines: [active, standby], sharers: 3, announced: true });
+    site.run(10_000);
+    active.deadUntil = site.now() + 5_000 + 1_300 * seed;
+    site.run(seed % 2 ? 8_000 : 20_000, ['site']);
+    let wasDown = false;
+    site.run(140_000, [], () => {
+      wasDown ||= site.reportsOn(standby).some(({ phase }) => phase === 'down');
+    });
+    return wasDown;
+  });
+  t.same(blamed, []);
+});

@@ -27,6 +27,8 @@ const DOWN_MS = 3_500;
 /** The other paths wait so long for one that is tried again, or that only the peer can open. That one is down when the peer's echo is late by the second time. */
 const OPENING_MS = 2_000;
 const UNOPENED_MS = 30_000;
+/** A NAT may have forgotten a path after this silence. Only the echo of the end behind it opens the path again. */
+const FORGOTTEN_MS = 25_000;
 /** A path that was dead must work so long before it is trusted. Each death within the third time doubles that. */
 const PROOF_MS = 3_000;
 const MAX_PROOF_MS = 24_000;
@@ -57,6 +59,8 @@ export interface Sight {
   readonly fits: boolean | undefined;
   /** Only without an endpoint: the time between the peer's echoes, or infinity if it may leave the path untried. */
   readonly opensWithin: number | undefined;
+  /** Only of a standby at rest: the longest time between the peer's echoes. */
+  readonly reopensWithin: number | undefined;
   /** The peer answers on the path of the echo. */
   readonly numbered: boolean;
 }
@@ -93,6 +97,8 @@ export class Judge {
   #maxProof = MAX_PROOF_MS;
   #provenAt = NEVER;
   #failedAt: number | undefined;
+  /** Until then the peer's next echo may still open a path that a NAT has forgotten. */
+  #reopensBy = NEVER;
   /** Its death is older than the peer's return. */
   #excused = false;
 
@@ -125,7 +131,7 @@ export class Judge {
     this.failing = 0;
   }
 
-  observe(now: number, { totals, step, fits, opensWithin, numbered }: Sight): void {
+  observe(now: number, { totals, step, fits, opensWithin, reopensWithin, numbered }: Sight): void {
     const before = this.#totals;
     this.#totals = totals;
     this.#age += step;
@@ -140,8 +146,15 @@ export class Judge {
       ? this.#excused && this.#age < OPENING_MS
       : opensWithin === undefined || this.#age < OPENING_MS;
     this.pending = this.answers > 0 ? fits === undefined : isNew;
+    if (reopensWithin === undefined) this.#reopensBy = NEVER;
+    else if ((this.#waiting[0]?.at ?? NEVER) - this.heardAt >= FORGOTTEN_MS)
+      this.#reopensBy = this.heardAt + reopensWithin + OPENING_MS;
     if (this.answers > 0) this.phase = fits === undefined ? 'probing' : fits ? 'up' : 'down';
-    else if (this.dead ? this.failing >= DOWN_MS : this.#age >= (opensWithin ?? Infinity) + UNOPENED_MS)
+    else if (
+      this.dead
+        ? this.failing >= DOWN_MS && now >= this.#reopensBy
+        : this.#age >= (opensWithin ?? Infinity) + UNOPENED_MS
+    )
       this.phase = 'down';
     else this.phase = this.delay === undefined || this.#excused ? 'probing' : 'suspect';
     const since = this.#waiting[0]?.at ?? (opensWithin === undefined ? now : now - this.#age);

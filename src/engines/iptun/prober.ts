@@ -30,6 +30,8 @@ const TURNS_FROM_MS = 100_000;
 
 const NEVER = Number.NEGATIVE_INFINITY;
 
+export const followerPeriod = (period: number): number => period + Math.min(period / 10, FOLLOWS_FROM_MS);
+
 export interface Duty {
   /** Between echoes while all is well, and the most between those of a dead path. */
   readonly period: number;
@@ -120,7 +122,7 @@ export class Prober {
     if (this.#unknownSince !== undefined && budget?.lends !== false)
       return this.#probedAt + Math.min(period, 1_000 + (now - this.#unknownSince) / 4);
     if (!this.#follows || period < FOLLOWS_FROM_MS) return this.#probedAt + period;
-    return Math.max(this.#probedAt, this.#heardAt) + period + Math.min(period / 10, FOLLOWS_FROM_MS);
+    return Math.max(this.#probedAt, this.#heardAt) + followerPeriod(period);
   }
 
   /** All paths begin together. Once, at a random point of the period, each of them begins again. */
