@@ -42,7 +42,7 @@ async function cleanUp(context: Context): Promise<readonly Step[]> {
 
 const inWords = (steps: readonly Step[]): string[] => steps.map((step) => `${step.done} ${step.what}`);
 
-/** The units' user cannot read the certificate here, and so gets no checked settings. */
+/** A job of a unit may be unable to read the certificate, and then gets no checked settings. */
 const observesOnly = ({ env }: AgentSettings): boolean => env['OBSERVE_ONLY'] === '1';
 
 /** By flag: the jobs that run instead of the agent. */

@@ -2,17 +2,33 @@
  * The installed agent has a system account, which can replace each path in its directories with a link. So root opens such a
  * path with the rights of that account: a link then leads to nothing that the account could not open itself.
  */
-import { lstatSync, readlinkSync } from 'node:fs';
+import { existsSync, lstatSync, readFileSync, readlinkSync, type Stats } from 'node:fs';
 import { dirname, isAbsolute, join, resolve } from 'node:path';
 
 /** SYS_UID_MAX of login.defs(5). A person's directory is left out, because root may keep a copy of a log there. */
 const MAX_SYSTEM_UID = 999;
 /** MAXSYMLINKS of Linux. */
 const MAX_LINKS = 40;
+const PASSWD = '/etc/passwd';
 
 export interface Account {
   readonly uid: number;
   readonly gid: number;
+}
+
+/** The group of its directory may be root's. An account without an entry has a group of the same number. */
+function accountOf(uid: number): Account {
+  const users = existsSync(PASSWD) ? readFileSync(PASSWD, 'utf8') : '';
+  return { uid, gid: Number(new RegExp(`^[^:]*:[^:]*:${uid}:(\\d+):`, 'm').exec(users)?.[1] ?? uid) };
+}
+
+/** Undefined where a path ends. Its opener says why. */
+function entryAt(path: string): Stats | undefined {
+  try {
+    return lstatSync(path);
+  } catch {
+    return undefined;
+  }
 }
 
 /** The account of the first directory on the path that a system account owns. Undefined if there is none, or we are not root. */
@@ -20,18 +36,15 @@ export function accountOver(path: string): Account | undefined {
   if (process.geteuid?.() !== 0) return undefined;
   const ahead = (isAbsolute(path) ? path : `${resolve()}/${path}`).split('/');
   let [reached, links] = ['/', 0];
-  try {
-    for (let name = ahead.shift(); name !== undefined; name = ahead.shift()) {
-      reached = join(reached, name);
-      const found = lstatSync(reached);
-      if (found.isDirectory() && found.uid > 0 && found.uid <= MAX_SYSTEM_UID) return found;
-      if (!found.isSymbolicLink() || ++links > MAX_LINKS) continue;
-      const target = readlinkSync(reached);
-      ahead.unshift(...target.split('/'));
-      reached = isAbsolute(target) ? '/' : dirname(reached);
-    }
-  } catch {
-    // The path ends in directories of root. Its opener says why.
+  for (let name = ahead.shift(); name !== undefined; name = ahead.shift()) {
+    reached = join(reached, name);
+    const found = entryAt(reached);
+    if (found === undefined) break;
+    if (found.isDirectory() && found.uid > 0 && found.uid <= MAX_SYSTEM_UID) return accountOf(found.uid);
+    if (!found.isSymbolicLink() || ++links > MAX_LINKS) continue;
+    const target = readlinkSync(reached);
+    ahead.unshift(...target.split('/'));
+    reached = isAbsolute(target) ? '/' : dirname(reached);
   }
   return undefined;
 }

@@ -1,8 +1,7 @@
 #!/bin/sh
-# Gives the unit's user the files that the agent needs. The units run this script as root, outside their sandbox.
+# Gives the unit's user the files that the agent needs. The unit runs this script as root, outside its sandbox.
 #   check     prints why the directories cannot be divided between root and that user, if they cannot
 #   prepare   before the agent starts
-#   guard     before the boot guard is loaded
 #   watch     after the start: repeats the part of `prepare` that follows later changes, until the unit stops
 set -eu
 umask 077
@@ -41,7 +40,6 @@ lend_data() {
 # CONFIG_DIR stays root's. The agent replaces its saved guard in a directory of its own, and a link keeps the released path.
 # The boot guard of an older version is root without CAP_DAC_OVERRIDE, and reads the file by its group.
 lend_guard() (
-  if [ ! -d "$config" ]; then return; fi
   cd "$config"
   if [ -z "$(find . -maxdepth 0 -perm -o+x -o -gid "$gid" -perm -g+x)" ]; then chgrp "$gid" . && chmod g=x .; fi
   if [ -L guard.json ] && [ "$(stat -c %u guard 2>/dev/null)" = "$uid" ]; then return; fi
@@ -89,7 +87,6 @@ refresh() {
 
 case $1 in
   check) check ;;
-  guard) lend_guard ;;
   prepare)
     obstacle=$(check)
     if [ -n "$obstacle" ]; then

@@ -142,7 +142,7 @@ t.test("the agent's user", { timeout: 1_800_000 }, async (t) => {
       );
     };
     await entry.sh('systemctl disable --now arctic; systemctl add-wants multi-user.target arctic-guard');
-    await bootsGuarded('as the user');
+    await bootsGuarded("from the user's file");
     await entry.sh(`${APT} ${RELEASED.deb}`);
     await bootsGuarded('after the downgrade of a stopped agent');
     await entry.sh('systemctl start arctic');

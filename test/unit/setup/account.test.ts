@@ -111,7 +111,9 @@ t.test("root follows none of the user's links", ROOT_ONLY, async (t) => {
   const { base, dataDir, configDir, closed, prepare, link } = host(t);
   const secret = join(closed, 'peer.key');
   const before = [readdirSync(closed), readFileSync(secret, 'utf8'), statSync(secret).uid];
+  writeFileSync(join(configDir, 'guard.json'), '{"format":1,"chains":[],"sets":[]}');
   prepare();
+  t.ok(await readSavedGuard(configDir));
   const reader = openLogReader({ path: join(dataDir, 'arctic.db') });
   t.equal(statSync(join(dataDir, 'arctic.db-shm')).uid, LAB_USER, "SQLite's files are the user's");
   reader.close();
