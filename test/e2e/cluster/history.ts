@@ -30,7 +30,8 @@ export async function unprovenHistories({ lab, call, arctic }: Cluster, story: S
     const { losses = [] } = whole;
     const { faults } = losses.length === 0 ? whole : await audit('--since', isoTime(story.ended));
     wrong.push(...faults.map(({ what }) => `${site}: ${what}`));
-    const returns = story.effects.filter(({ effect }) => effect === `lost ${site}`);
+    // The rewind that ends a fork is one more return.
+    const returns = story.effects.filter(({ effect }) => [`lost ${site}`, `forked ${site}`].includes(effect));
     if (losses.length > returns.length)
       wrong.push(`${site} records ${losses.length} losses after ${returns.length} returns`);
     if (losses.length > 0 && whole.faults.length === 0)

@@ -87,7 +87,8 @@ export async function forkHeadOffice(world: World): Promise<void> {
     return conditions.find(({ code }) => code === 'own-history-forked')?.remedy ?? false;
   });
   const words = /arctic (cluster [a-z]+)/.exec(remedy)?.[1]?.split(' ') ?? [];
-  await run(world, 'hq', ...words, '--yes');
+  // The command asks to be repeated until the host has found where its histories part.
+  await retried('hq rewinds', () => run(world, 'hq', ...words, '--yes'));
   await untilWell(world, 'hq');
   await change(`third-${Date.now()}`);
 }
