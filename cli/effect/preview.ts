@@ -4,6 +4,7 @@ import { EXIT } from '../../events/errors.ts';
 import type { Networks } from '../../projections/effect/effect.ts';
 import type { DryRun } from '../answers.ts';
 import type { CallOptions, Client } from '../client/client.ts';
+import { Unreachable } from '../client/exchange.ts';
 import type { Context } from '../context.ts';
 import { Failure, Refusal } from '../failure.ts';
 import type { Input } from '../parse/input.ts';
@@ -73,6 +74,8 @@ export async function mayChange(
   const entries = entriesOf(client);
   const found = await dryRun(client, entries, { ...change, timeoutMs: AHEAD_MS }).catch((error: unknown) => {
     if (!(error instanceof Failure)) throw error;
+    if (error.cause instanceof Unreachable && !error.cause.neverSent)
+      terminal.note(`Note: the effect on traffic is unknown: ${error.cause.reason}.`);
   });
   const exposure = found ? exposureText(found.effect) : undefined;
   const isShown = exposure !== undefined || (asks && change.question !== undefined);

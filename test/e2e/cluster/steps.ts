@@ -15,6 +15,7 @@ import {
   WORKLOADS,
   workloadOf,
 } from './plan.ts';
+import { previewDeletion } from './preview.ts';
 import {
   forkHeadOffice,
   nameWrongUplink,
@@ -277,6 +278,7 @@ export const STEPS = {
     async run(world, name) {
       const path = pathOf(world, name);
       const routes = async () => (await world.call<Stored>('hq', 'GET', path)).routes;
+      await previewDeletion(world, name);
       world.guard(name, false);
       await retried(`hq deletes the routes of ${name}`, async () => {
         for (const { id } of await routes()) await world.call('hq', 'DELETE', `${path}/routes/${id}`);

@@ -98,6 +98,7 @@ t.test('a change appears by itself; scrub back, compare, and send the address', 
     difference,
     /service web.*night-shift from 10\.91\.1\.2 on sydney.*=<img src=x.*8 Mbit\/s → 4 Mbit\/s/,
   );
+  t.match(difference, 'Effect on traffic: none');
   await page.context().grantPermissions(['clipboard-read', 'clipboard-write']);
   await button('Copy').first().click();
   await button('Copied').waitFor();

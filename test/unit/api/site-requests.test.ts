@@ -26,6 +26,22 @@ t.test('a request of 1.7 is served once, however its header is spelled', async (
     });
 });
 
+t.test('a dry run of a site has its rights, and changes nothing', async (t) => {
+  const { log, identity, asBranch } = await withBranch(t);
+  const { body } = await asBranch('POST', PATH, { body: { target_peer_id: identity.peerId } });
+  const { head } = log;
+  const add = (dest_cidr: string) =>
+    asBranch('POST', `/v1/dry-run/services/${body.id}/routes`, {
+      body: { routes: [{ priority: 1, dest_cidr }] },
+    });
+  t.match((await add('10.2.1.0/24')).body, {
+    effect: { changes: [{ kind: 'carried', entry: { name: 'branch' } }] },
+  });
+  t.equal((await add('10.9.0.0/24')).status, 403, 'outside its reach');
+  t.equal((await asBranch('DELETE', '/v1/dry-run/peers/self')).status, 403);
+  t.equal(log.head, head);
+});
+
 t.test('a change is not served again after a restart', async (t) => {
   const { log, clock, branch } = await withBranch(t);
   const hop = { from: branch, at: clock.now(), address: '', id: 'a' };
