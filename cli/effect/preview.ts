@@ -6,7 +6,8 @@ import type { DryRun } from '../answers.ts';
 import type { CallOptions, Client } from '../client/client.ts';
 import { Unreachable } from '../client/exchange.ts';
 import type { Context } from '../context.ts';
-import { Failure, Refusal } from '../failure.ts';
+import { connectionFailure, Failure, Refusal } from '../failure.ts';
+import { isRow } from '../fields.ts';
 import type { Input } from '../parse/input.ts';
 import { type Entries, entriesOf } from './entries.ts';
 import { effectText, exposureNote, exposureText } from './text.ts';
@@ -31,7 +32,11 @@ function parameterOf(networks: Networks): string | undefined {
 const dryRun = (client: Client, entries: Entries, change: Change & Pick<CallOptions, 'timeoutMs'>) =>
   entries.withNetworks(async (networks) => {
     const query = { ...change.query, networks: parameterOf(networks) };
-    return (await client.call(change.method, dryRunPath(change.path), { ...change, query })).body as DryRun;
+    const { body } = await client.call(change.method, dryRunPath(change.path), { ...change, query });
+    if (isRow(body) && isRow(body['effect'])) return body as DryRun;
+    throw connectionFailure(
+      "the answer to a dry run has no effect in it. Compare 'arctic version' on both hosts.",
+    );
   });
 
 const lacksDryRuns = (error: unknown): boolean =>
