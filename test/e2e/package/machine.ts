@@ -101,7 +101,8 @@ export async function createMachine(
       const add = `ip link add link ${device} name new0 address ${mac} netns ${init} type macvlan`;
       await eventually('the link of the last boot is gone', () => lab.exec(name, add.split(' ')));
       await sh(`ip link set new0 name ${device}; ip address add ${ipv4}/24 dev ${device}`);
-      await eventually('its address is free', () => sh(`ip link set ${device} up`));
+      // The last boot's namespace keeps the address until its closed sockets have timed out.
+      await eventually('its address is free', () => sh(`ip link set ${device} up`), LIMIT_MS);
     }
     for (const route of routes) await sh(`ip route add ${route}`);
   }
