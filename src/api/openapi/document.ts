@@ -37,7 +37,7 @@ const tagOf = (url: string): string =>
   /^\/v1\/([^/]+)/.exec(url)?.[1] ?? (url.startsWith('/.well-known') ? 'oauth' : 'health');
 
 export function openApiEndpoints(app: App, version: string, described: readonly Described[]): void {
-  // Anybody may ask, so all share one copy of the 340 kB. Only a trusted proxy gives another prefix.
+  // Anybody may ask, so all share one copy of this large text. Only a trusted proxy gives another prefix.
   let last: { readonly prefix: string; readonly json: Buffer } | undefined;
   app.get('/v1/openapi.json', { schema: { hide: true } }, (request, reply) => {
     const prefix = pathPrefix(request);
