@@ -39,9 +39,6 @@ interface Dependencies {
 
 const networkBehind = (socket: Socket): string => networkOf(socket.remoteAddress ?? 'unknown');
 
-/** A reset also frees the kernel's copy of an unread answer. */
-const cut = (socket: Socket): void => void (socket.destroyed || socket.resetAndDestroy());
-
 export function limitStrangers(
   server: Server,
   { clock, warn, isExempt }: Dependencies,
@@ -78,10 +75,11 @@ export function limitStrangers(
 
   function refuse(socket: Socket, network: string): void {
     open.delete(socket);
-    cut(socket);
+    // Node leaks the descriptor if it resets a socket whose shutdown is pending.
+    socket.destroy();
     if (clock.monotonic() - reportedAt < REPORT_EVERY_MS) return;
     reportedAt = clock.monotonic();
-    warn({ network }, 'too much traffic without a credential; connections from this network are reset');
+    warn({ network }, 'too much traffic without a credential; connections from this network are closed');
   }
 
   function tick(): void {

@@ -76,7 +76,7 @@ t.test('a probe each second never ends it', async (t) => {
   for (let second = 0; second < 200; second += 1) {
     const socket = await open(2, get('/200'));
     await clock.advance(1_000);
-    if (socket.destroyed) t.fail(`reset after ${second} s`);
+    if (socket.destroyed) t.fail(`closed after ${second} s`);
     socket.destroy();
   }
   t.pass();
