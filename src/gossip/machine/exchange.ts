@@ -372,6 +372,14 @@ export function createExchange(deps: ExchangeDeps): Exchange {
       });
   };
 
+  /** A peer that cannot dial this host sees only its digest. While that differs, the peer would count its last answers as missing here. */
+  const showProgress = (link: Link, theirs: ReadonlyMap<PeerId, Tip>): void => {
+    const longAgo = deps.machine.clock.monotonic() - 4 * deps.heartbeat;
+    if ((link.differsSince ?? Infinity) > longAgo || (link.inboundAt ?? -Infinity) > longAgo) return;
+    const vector = history.vector().filter(([origin, , hash]) => theirs.get(origin as PeerId)?.hash === hash);
+    deps.call(link, { kind: 'offer', vector }, () => {});
+  };
+
   const ping: Exchange['ping'] = (link, done) => {
     const recent = history.recent();
     const more = { ...(recent.length > 0 && { recent }), ...(deps.rest.proposes(link) && { rest: true }) };
@@ -413,6 +421,7 @@ export function createExchange(deps: ExchangeDeps): Exchange {
       noteBeyond(link, theirs);
       noteDispute(link, theirs.get(identity.peerId));
       copies.shown(link, theirs.get(identity.peerId));
+      showProgress(link, theirs);
       pull(link, () => {
         if (lagOf(history.tips(), link.known) === 0) return done('differs', result);
         supply(link, history.vector(), () => done('differs', result));
