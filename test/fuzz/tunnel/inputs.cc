@@ -284,7 +284,8 @@ void Counting(const uint8_t* bytes, size_t length) {
   for (size_t i = 0; i + 4 <= std::min<size_t>(length, 400); i += 4) {
     const arctic::Account account{bytes[i] % 4u, bytes[i] / 4 % 2u, bytes[i] > 127};
     for (uint32_t client = bytes[i + 1] * 64u, left = bytes[i + 2]; left > 0; --left, ++client) {
-      usage.Note(account, reinterpret_cast<const uint8_t*>(&client), sizeof client, {bytes[i + 3], 1});
+      usage.Note(account, reinterpret_cast<const uint8_t*>(&client), {bytes + i, IPPROTO_UDP, bytes[i + 3]}, sizeof client,
+                 {bytes[i + 3], 1});
       accounts[account.key()] += bytes[i + 3] + 1u;
       clients[{account.key(), client}] += bytes[i + 3] + 1u;
     }

@@ -58,8 +58,11 @@ const EXEMPT = [
   'events/log/migrate.ts',
   // Runs once after a fork, while no agent runs, and copies all of the log.
   'events/log/rewind.ts',
-  // Not on the log. The tests in `test/unit/measurements` hold this file to its budget.
+  // Not on the log. The tests in `test/unit/measurements` hold these files to their budget.
   'src/measurements/file.ts',
+  'src/measurements/routes/ledger.ts',
+  // Reads no table.
+  'cli/commands/version.ts',
 ];
 
 const statements = new Set<string>();
