@@ -82,6 +82,9 @@ t.test('hostile traffic has no effect', { timeout: 240_000 }, async (t) => {
   if (hello === undefined || confirm === undefined) return;
 
   const outside = await lab.http('client', '10.91.1.1', 8080);
+  // An operator's network has no budget, so the other limits must hold there.
+  const asOperator = { dispatcher: outside.dispatcher, headers: { authorization: `Bearer ${entry.token}` } };
+  await (await request('http://10.91.1.1:8080/v1/services', asOperator)).body.dump();
   const send = async (path: string, body: Buffer, type = 'application/octet-stream') => {
     const answer = await request(new URL(path, 'http://10.91.1.1:8080'), {
       dispatcher: outside.dispatcher,
@@ -114,6 +117,17 @@ t.test('hostile traffic has no effect', { timeout: 240_000 }, async (t) => {
   for (const member of [entry, exit]) await call(member, 'POST', '/v1/cluster/sync');
   const before = [await stateOf(entry), await stateOf(exit)];
   const memory = memoryOf(entry.agent.process.pid);
+
+  await t.test('a flood ends the budget of its network', async (t) => {
+    await lab.exec('client', ['ip', 'address', 'add', '10.91.1.77/32', 'dev', 'eth0']);
+    const flood = `import socket
+s = socket.create_connection(('10.91.1.1', 8080), source_address=('10.91.1.77', 0))
+s.sendall(b'POST /v1/peer/gossip HTTP/1.1\\r\\nhost: x\\r\\ncontent-type: a/b\\r\\ntransfer-encoding: chunked\\r\\n\\r\\n')
+for _ in range(1000): s.sendall(b'1\\r\\na\\r\\n' * 20000)`;
+    const { stderr } = await lab.exec('client', ['python3', '-c', flood], { check: false });
+    t.match(stderr, /ConnectionResetError|BrokenPipeError/);
+    t.match(entry.agent.process.output(), /too much traffic without a credential.* network=10\.91\.1\.77/);
+  });
 
   await t.test('replayed, forged, truncated', async (t) => {
     for (const { path, body } of gossip.slice(0, LONG ? 200 : 20)) {
