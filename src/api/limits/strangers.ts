@@ -7,7 +7,7 @@ import type { Socket } from 'node:net';
 import type { Clock } from '../../../events/clock.ts';
 import { networkOf } from '../../identity/network.ts';
 
-/** Milliseconds of CPU, above the worst cases of ops/bench/strangers.ts. The dearest byte is one of a body in chunks of one byte. */
+/** Milliseconds of CPU, estimated from the worst cases of ops/bench/strangers.ts. The dearest byte is one of a body in chunks of one byte. */
 const COST = { connection: 1, request: 1, byte: 0.001 } as const;
 
 const LIMITS = {
