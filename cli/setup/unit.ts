@@ -113,7 +113,7 @@ export function renderUnit(options: UnitOptions, template: string = unitTemplate
       /^ProtectHome=yes$/m,
       () => `ProtectHome=tmpfs\n${emptyRoot}BindReadOnlyPaths=${list(mounts)}`,
     );
-  // What the agent runs, reads or writes under /home or /root must be there; ReadWritePaths opens its own again.
+  // The program and its files under /home or /root must stay visible. ReadWritePaths opens its directories again.
   const certificate = asRoot ? TLS_FILES.map((name) => environment[name] ?? '') : [];
   const inHome = [...program, dataDir, configDir, ...certificate].some(isInHome);
   return inHome ? lines.replace(/^ProtectHome=yes$/m, 'ProtectHome=read-only') : lines;
