@@ -1,6 +1,7 @@
 import { LineCounter } from 'yaml';
 import { displayWidth } from '../output/output.ts';
 import { printable } from '../output/terminal.ts';
+import { withCodes } from './invisible.ts';
 
 /** Part of a text, as offsets; `end` is the first character behind it. */
 export interface Range {
@@ -62,7 +63,7 @@ const visible = (text: string): string => printable(text.replaceAll('\t', ' '));
 export function renderFault(source: Source, fault: Fault): string {
   const { line, column, message } = locate(source, fault);
   const { number, text, before } = lineAt(source, fault.at.start);
-  const head = `${source.path}:${line}:${column}: ${visible(message)}${/[.?]$/.test(message) ? '' : '.'}`;
+  const head = `${source.path}:${line}:${column}: ${withCodes(visible(message))}${/[.?]$/.test(message) ? '' : '.'}`;
   // Of a very long line the part around the place is shown.
   const cutBefore = text.length > SHOWN ? Math.max(0, before.length - SHOWN / 2) : 0;
   const shown = visible(text.slice(cutBefore, cutBefore + SHOWN));

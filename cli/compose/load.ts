@@ -7,6 +7,7 @@ import type { Input } from '../parse/input.ts';
 import { createSource, type Diagnostic, type Fault, locate, renderFault, type Source } from './diagnostic.ts';
 import { parseFile } from './document.ts';
 import { parseEnvFile, type Variables } from './interpolation.ts';
+import { asSeen, invisibleFaults } from './invisible.ts';
 import { MOST_FAULTS } from './reader.ts';
 import { checkRules } from './rules.ts';
 import type { ClusterSpec } from './spec.ts';
@@ -76,6 +77,15 @@ function readVariables(context: Context, input: Input): Variables {
   return { ...parsed.variables, ...context.env };
 }
 
+function check(source: Source, variables: Variables, onOffset?: (offset: number) => void) {
+  const { file, faults } = parseFile(source, variables, onOffset);
+  if (file === undefined || faults.length === MOST_FAULTS) return { faults };
+  const checked = checkRules(file);
+  if ('spec' in checked && faults.length === 0) return { spec: checked.spec, faults };
+  const all = [...faults, ...('faults' in checked ? checked.faults : [])];
+  return { faults: all.sort((a, b) => a.at.start - b.at.start) };
+}
+
 /** Reads a compose file's text. Pure. @throws InvalidFile */
 export function readSpec(
   path: string,
@@ -84,15 +94,15 @@ export function readSpec(
   onOffset?: (offset: number) => void,
 ): ClusterSpec {
   const source = createSource(path === '-' ? '(stdin)' : path, text);
-  const { file, faults } = parseFile(source, variables, onOffset);
-  if (file === undefined || faults.length === MOST_FAULTS) throw new InvalidFile(source, faults);
-  const checked = checkRules(file);
-  if ('spec' in checked && faults.length === 0) return checked.spec;
-  const all = [...faults, ...('faults' in checked ? checked.faults : [])];
-  throw new InvalidFile(
-    source,
-    all.sort((a, b) => a.at.start - b.at.start),
-  );
+  const { spec, faults } = check(source, variables, onOffset);
+  if (spec !== undefined) return spec;
+  const invisible: Fault[] = [];
+  for (const fault of invisibleFaults(text)) if (invisible.push(fault) === MOST_FAULTS) break;
+  // A name may hold an invisible character. They are the cause only if the text without them reads differently.
+  const said = (all: readonly Fault[]) => all.map(({ message }) => message).join();
+  const isCause =
+    invisible.length > 0 && said(check(createSource(path, asSeen(text)), variables).faults) !== said(faults);
+  throw new InvalidFile(source, isCause ? invisible : faults);
 }
 
 export const whileReading = <Result>(

@@ -269,3 +269,32 @@ t.test('files of variables', async (t) => {
 t.test('an invalid file is a refusal like any other', async (t) => {
   t.ok(faultOf('') instanceof Failure);
 });
+
+t.test('a pasted invisible character is named', async (t) => {
+  const good = 'version: v1\npeers:\n  - name: a\n    address: 10.0.0.1:8080 # here\n';
+  const refusal = (text: string, variables = {}): string => {
+    try {
+      return readSpec('f', text, variables).peers[0]?.name ?? '';
+    } catch (error) {
+      return (error as Error).message;
+    }
+  };
+  for (const [from, to, said] of [
+    [
+      '    address',
+      '\u00a0\u00a0\u00a0\u00a0address',
+      /^f:4:1: .* a no-break space \(U\+00A0\).* ordinary space/,
+    ],
+    ['name: a', 'name:\u00a0a', /^f:3:10: .* no-break space/],
+    [' # here', '\u202f# here', /^f:4:27: .* a narrow no-break space \(U\+202F\)/],
+    ['peers', 'pe\u200bers', /^f:2:3: .* a zero-width space \(U\+200B\).* delete it/],
+    ['v1', 'v1\ufeff', /^f:1:12: .* a byte order mark/],
+    ['8080', '8080\u2060', /^f:4:27: .* an invisible character \(U\+2060\)/],
+    ['- name', '-\u2003name', /^f:3:4: .* a special space \(U\+2003\)/],
+  ] as const)
+    t.match(refusal(good.replace(from, to)), said);
+  const named = `\ufeff${good.replace('name: a', 'name: a\u00a0b').replace('# here', '#\u00a0here')}`;
+  t.equal(refusal(named), 'a\u00a0b', 'a name and a comment may have one');
+  t.match(refusal(named.replace('v1', 'v2')), /^f:1:\d+: version 'v2'/, 'and it hides no other fault');
+  t.match(refusal(good.replace('v1', `\${V}`), { V: 'v1\u00a0' }), "'v1<U+00A0>'");
+});
