@@ -11,11 +11,12 @@ import { readAgentSettings, urlHere } from '../config/agent-settings.ts';
 import { rememberPeers } from '../config/known-peers.ts';
 import type { Context } from '../context.ts';
 import { Failure, Refusal, toFailure, usageFailure } from '../failure.ts';
+import { readTokenFile } from '../files/token-file.ts';
 import { fold } from '../output/output.ts';
 import { printable } from '../output/terminal.ts';
 import type { Input } from '../parse/input.ts';
 import { type Plan, pathOfLicense, settingsOf, type Work } from '../setup/answers.ts';
-import { createAsker, interruptibly, withWayBack } from '../setup/ask.ts';
+import { createAsker, DEFAULT_ANSWERS, interruptibly, withWayBack } from '../setup/ask.ts';
 import { clusterYaml, equivalentCommands, foldCommand } from '../setup/by-hand.ts';
 import {
   answers as agentAnswers,
@@ -65,17 +66,33 @@ function chooseUnit(input: Input): boolean {
   return wanted ?? systemdRuns();
 }
 
+async function joinText({ terminal }: Context, input: Input, attended: boolean): Promise<string | undefined> {
+  const [text, path] = [input.text('join'), input.text('join-file')];
+  if (path === undefined) return text;
+  if (text !== undefined)
+    throw usageFailure('--join and --join-file contradict each other; give one of them.');
+  if (path === '-' && attended)
+    throw usageFailure('--join-file - reads stdin, so setup cannot ask there; add --unattended.');
+  return readTokenFile(terminal, path);
+}
+
 async function lookAround(context: Context, input: Input): Promise<World> {
-  const attended = !input.flag('yes');
+  const attended = !input.flag('yes') && !input.flag('unattended');
   if (attended && !context.terminal.canAsk)
-    throw usageFailure('setup asks on a terminal; without one, add --yes and give the answers as flags.');
+    throw usageFailure(
+      'setup asks on a terminal; without one, add --unattended and give the answers as flags.',
+    );
+  const given = await joinText(context, input, attended);
   const probe = await context.clientFor(urlHere(readAgentSettings(context.env).settings));
   const running = await agentAnswers(probe);
   const { interfaces, lines, settings } = await checkHost(context, running);
   const meetings = new Map<string, Promise<Meeting>>();
+  const asker = attended ? await createAsker(context.output) : undefined;
   return {
     input,
-    asker: attended ? await createAsker(context.output) : undefined,
+    asker,
+    chooser: input.flag('unattended') ? DEFAULT_ANSWERS : asker,
+    join: given,
     interfaces,
     lines,
     settings,
@@ -149,6 +166,7 @@ async function setUpOrStartOver(work: Work, { asker, input, standing }: World, p
         `${refusal} Start over with 'arctic setup --restart --join INVITATION', or add --license-file with the cluster's license.`,
       );
     const question = {
+      flag: 'restart' as const,
       message: "Start over with the cluster's license?",
       help: 'This host was bootstrapped with a license that the cluster does not accept. It has no peers. To join, it needs a new event log and new credentials; the old log is kept.',
       fallback: true,
@@ -215,10 +233,12 @@ export const setup: Run = async (outer, input) => {
     ({ old, successor, services }) =>
       successor.role === 'limited' && old.name === successor.name && services.length > 0,
   );
+  // A script that runs again on the first host must not make a service to a branch.
+  const chooser = member !== undefined || input.list('dest-cidr') ? world.chooser : asker;
   const wanted =
-    awaitsReplacement && asker
+    awaitsReplacement && chooser
       ? null
-      : await withWayBack(asker, (asker) => askService({ ...world, asker }, around, plan));
+      : await withWayBack(chooser, (asker) => askService({ ...world, asker }, around, plan));
   const outcome = await interruptibly(context, () => findOutcome(work, client, around, { wanted, kept }));
 
   const commands = [...equivalentCommands(plan, wanted, work), ...replacements];

@@ -18,7 +18,7 @@ export const looksLikeInvitation = (text: string): boolean => /@|\bsec_[\w-]{20,
 /** The token in pasted text: without the command around it, and without the breaks of a terminal or mail. */
 function tokenIn(text: string): string {
   const [, secret = '', address = ''] = /(sec_[^@]*)@(.*?)(?:\s--.*)?$/s.exec(text) ?? [];
-  return secret === '' ? text.trim() : `${secret}@${address}`.replace(/[\s'"\\]/g, '');
+  return secret === '' ? text.trim() : `${secret}@${address}`.replace(/[\s\p{Cf}'"\\]/gu, '');
 }
 
 /** The address of a member, or an invitation: `SECRET@HOST:PORT`. */

@@ -53,6 +53,8 @@ export interface Issued {
   readonly directory: string;
   /** As `license issue --expires` takes it. */
   readonly expires: string;
+  readonly maxNodes: number;
+  readonly maxServices: number;
 }
 
 export type LicenseAnswer =
@@ -60,9 +62,6 @@ export type LicenseAnswer =
   | { readonly kind: 'file'; readonly path: string; readonly rootFile?: string | undefined }
   | { readonly kind: 'invited'; readonly until: string }
   | Issued;
-
-/** Of a license that is issued here. */
-export const LIMITS = { maxNodes: 10, maxServices: 100 } as const;
 
 export const expiryDate = ({ expires }: Issued, now: number): string =>
   new Date(parseExpiry(expires, now)).toISOString().slice(0, 10);

@@ -1,11 +1,14 @@
 import { createInterface, type Key } from 'node:readline';
 import { EXIT } from '../../events/errors.ts';
 import type { Context } from '../context.ts';
-import { Failure } from '../failure.ts';
+import { Failure, usageFailure } from '../failure.ts';
 import { fold, type Output } from '../output/output.ts';
+import type { SetupFlag } from '../table/setup-flags.ts';
 
 interface Question<T> {
   readonly message: string;
+  /** Gives the answer in a script. Required, so that no question is added without a flag. */
+  readonly flag: SetupFlag;
   /** Explains the words of the question; printed above it. */
   readonly help?: string;
   readonly fallback?: T | undefined;
@@ -25,6 +28,22 @@ export interface Asker {
   /** Text that may have line breaks. Enter ends it; a `document` ends with an empty line. */
   paste(question: Question<string> & { readonly check: Check; readonly document?: true }): Promise<string>;
 }
+
+async function defaultOf<T>({ message, flag }: Question<T>, answer: T | undefined): Promise<T> {
+  if (answer === undefined) throw usageFailure(`the question '${message}' has no default; give --${flag}.`);
+  return answer;
+}
+
+/** Answers each question as Enter does. */
+export const DEFAULT_ANSWERS: Asker = {
+  async text(question) {
+    const text = question.fallback ?? '';
+    return defaultOf(question, (await question.check(text)) === undefined ? text : undefined);
+  },
+  choose: (question) => defaultOf(question, question.fallback ?? question.choices[0]?.value),
+  confirm: (question) => defaultOf(question, question.fallback),
+  paste: (question) => defaultOf<string>(question, undefined),
+};
 
 /** The person pressed Esc. */
 class WentBack extends Error {}

@@ -15,11 +15,11 @@ export function equivalentCommands(
   const { license, name, joining } = plan;
   const commands: string[] = [];
   if (license?.kind === 'issue') {
-    const { directory, customer, expires } = license;
+    const { directory, customer, expires, maxNodes, maxServices } = license;
     commands.push(
       `arctic license root create --out ${shellWord(directory)}`,
       `install -D -m 0644 ${shellWord(`${directory}/root.pub`)} ${configDir}/trust-roots/root.pub`,
-      `arctic license issue --root ${shellWord(`${directory}/root.key`)} --customer ${shellWord(customer)} --expires ${shellWord(expires)} > ${shellWord(pathOfLicense(license, configDir))}`,
+      `arctic license issue --root ${shellWord(`${directory}/root.key`)} --customer ${shellWord(customer)} --expires ${shellWord(expires)} --max-nodes ${maxNodes} --max-services ${maxServices} > ${shellWord(pathOfLicense(license, configDir))}`,
     );
   } else if (license?.kind === 'invited') {
     commands.push(`# copy license.json and trust-roots/ of a member to ${configDir}`);

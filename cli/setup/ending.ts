@@ -36,6 +36,7 @@ async function askPlacement({ input, asker }: World, guess: Placement): Promise<
   const chosen =
     input.text('placement') ??
     (await asker?.choose({
+      flag: 'placement',
       message: 'Where does this host stand?',
       help: 'A client is carried only if its packets reach this host.',
       choices: Object.entries(PLACEMENTS).map(([value, name]) => ({ name, value })),
@@ -54,6 +55,7 @@ async function askLineTest(
   const { peers } = await client.get('/v1/cluster/status');
   if (!supports(peers.find(({ id }) => id === exitId)?.agent_version, 'lineTests')) return false;
   return asker.confirm({
+    flag: 'line-test',
     message: printable(`Measure the line to ${exit} now?`),
     help: 'The test compares ordinary TCP with Arctic. It fills the line for 40 s.',
     fallback: true,
@@ -77,6 +79,7 @@ async function askReverse({ input, asker }: World, service: Made, placement: Pla
   if (service.onFailure !== 'reject' || service.hasReverse || service.isLimited || placement === 'self')
     return false;
   return asker.confirm({
+    flag: 'reverse',
     message: printable(`Also carry the traffic that ${service.exit}'s site begins?`),
     help: "Without a second service, a call or connection from there to a client is not encrypted, also with 'reject'.",
     fallback: true,
@@ -99,11 +102,12 @@ async function makeReverse({ context, did }: Work, client: Client, { id }: Made)
 /** For a service that works: where its clients are, the way back, and what it gains. */
 async function tryOut(work: Work, world: World, client: Client, service: Made) {
   const site = await readSite(service.destinations);
-  const { placement, reverse, test } = await withWayBack(world.asker, async (asker) => {
+  const { placement, reverse, test } = await withWayBack(world.chooser, async (asker) => {
     const asking = { ...world, asker };
     const placement = await askPlacement(asking, guessPlacement(site));
     const reverse = await askReverse(asking, service, placement);
-    return { placement, reverse, test: await askLineTest(asking, client, service) };
+    // The test fills the exit's line, so a script must ask for it.
+    return { placement, reverse, test: await askLineTest(world.asker ? asking : world, client, service) };
   });
   const isReversed = reverse && (await makeReverse(work, client, service));
   const line = test ? await measure(work.context, client, service) : undefined;
@@ -117,15 +121,15 @@ function licenseNotice({ license }: Plan, { now }: World): readonly string[] {
   ];
 }
 
-/** Only a person gets an invitation: the output of an unattended run often ends up in a build log. */
+/** A script gets an invitation only if it asks for one: its output often ends up in a build log. */
 async function nextHost(
   context: Context,
   client: Client,
-  { asker }: World,
+  { asker, input }: World,
   { reach }: Plan,
 ): Promise<string> {
   const body = reach ? { role: 'limited', reach } : {};
-  return asker === undefined
+  return (asker ?? input.text('next-role') ?? input.list('next-reach')) === undefined
     ? paragraphs(context, ["Next: 'arctic peers invite' prints the command to run on another host."])
     : joinInstructions(await client.post('/v1/invitations', { body }), context.output);
 }
@@ -188,6 +192,6 @@ export async function finish(
     (mustWait && !hasClient) ||
     (mustMeasure && !tried?.line?.carried) ||
     (input.flag('reverse') && !tried?.isReversed);
-  // A script that asked for no test keeps its exit code.
-  return failedTest || (asker !== undefined && !works) ? EXIT.partial : EXIT.success;
+  // With --yes, a script that asked for no test keeps its exit code.
+  return failedTest || (world.chooser !== undefined && !works) ? EXIT.partial : EXIT.success;
 }

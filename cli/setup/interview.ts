@@ -31,11 +31,18 @@ function withPort({ settings }: World, text: string): string {
   return address ? formatAddress(address) : text;
 }
 
-function flaggedTls({ input, running, settings, canSelfSign }: World): TlsAnswer | undefined {
+function flaggedTls({ input, running, settings, canSelfSign }: World): TlsAnswer | null | undefined {
   const [cert, key] = [pathOf(input.text('tls-cert')), pathOf(input.text('tls-key'))];
   const files = (cert ?? key) !== undefined;
-  if (!files && !input.flag('tls-self-signed')) return undefined;
+  const isPlain = input.toggle('tls') === false;
+  if (isPlain && settings.tls !== undefined)
+    refuseFlag(
+      'no-tls',
+      'the agent has a certificate; remove API_TLS_CERT and API_TLS_KEY from its settings.',
+    );
+  if (!files && !input.flag('tls-self-signed')) return isPlain ? null : undefined;
   const flag = files ? 'tls-cert' : 'tls-self-signed';
+  if (isPlain) throw usageFailure(`--no-tls and --${flag} contradict each other; give one of them.`);
   if (running && settings.tls === undefined)
     refuseFlag(flag, 'the agent is running without TLS; stop it, then run setup again.');
   if (!files) return canSelfSign ? 'self-signed' : refuseFlag(flag, 'the program openssl is not installed.');
@@ -43,6 +50,20 @@ function flaggedTls({ input, running, settings, canSelfSign }: World): TlsAnswer
     throw usageFailure('give both --tls-cert and --tls-key, or --tls-self-signed alone.');
   const fault = certificateFault(cert, key);
   return fault === undefined ? { cert, key } : refuseFlag(flag, fault);
+}
+
+/** Null: a full member. Undefined: the default. */
+function flaggedReach(world: World, parent: string): Answers['reach'] {
+  const { input, join, chooser, standing } = world;
+  const [role, reach] = [input.text('next-role'), input.list('next-reach')];
+  if ((role ?? reach) === undefined) return undefined;
+  const flag = reach === undefined ? 'next-role' : 'next-reach';
+  if (join !== undefined || standing?.others)
+    refuseFlag(flag, "it applies to a new cluster; run 'arctic peers invite' on a full member.");
+  if (role === 'full') return reach === undefined ? null : refuseFlag(flag, 'a full member has no reach.');
+  if (!(input.toggle('closed') ?? chooser)) refuseFlag(flag, 'a limited member needs --closed.');
+  const fault = reach?.map(cidrFault).find(Boolean);
+  return fault === undefined ? (reach ?? ownNetworks(world, parent)) : refuseFlag(flag, fault);
 }
 
 /** The answers that the flags give, each checked. */
@@ -64,7 +85,8 @@ function flagged(world: World, saved: Answers): Answers {
     address: address && withPort(world, address),
     uplinks: flaggedUplinks(world),
     tls: flaggedTls(world),
-    closed: input.flag('closed') || undefined,
+    closed: input.toggle('closed'),
+    reach: flaggedReach(world, parent ?? names[0] ?? ''),
     onFailure: input.text('on-failure'),
     transport: input.text('transport'),
   };
@@ -73,6 +95,7 @@ function flagged(world: World, saved: Answers): Answers {
 
 async function askTls({ canSelfSign }: World, asker: Asker): Promise<TlsAnswer | null> {
   const choice = await asker.choose({
+    flag: 'tls',
     message: 'TLS for the API',
     help: "Traffic between peers is encrypted anyway. TLS protects operators' secrets on their way to this agent.",
     choices: [
@@ -83,8 +106,9 @@ async function askTls({ canSelfSign }: World, asker: Asker): Promise<TlsAnswer |
   });
   if (choice !== 'files') return choice === 'self-signed' ? choice : null;
   const check = (text: string) => certificateFault(pathOf(text));
-  const cert = pathOf(await asker.text({ message: 'Certificate file, in PEM', check }));
+  const cert = pathOf(await asker.text({ flag: 'tls-cert', message: 'Certificate file, in PEM', check }));
   const key = await asker.text({
+    flag: 'tls-key',
     message: 'Key file, in PEM',
     check: (text) => certificateFault(cert, pathOf(text)),
   });
@@ -93,6 +117,7 @@ async function askTls({ canSelfSign }: World, asker: Asker): Promise<TlsAnswer |
 
 async function askAddress(world: World, asker: Asker, fallback: string): Promise<string> {
   const answer = await asker.text({
+    flag: 'advertise-address',
     message: 'Address of this host',
     help: 'Other peers connect to it, and invitations name it. Behind NAT, give the public address that is forwarded to this host.',
     fallback,
@@ -106,6 +131,7 @@ async function askPublicAddress(world: World, asker: Asker, plan: Plan): Promise
   const { name, seen = '' } = plan.joining?.welcome ?? {};
   const [outside, own] = [withPort(world, seen), addressOf(world, plan)];
   const choice = await asker.choose({
+    flag: 'advertise-address',
     message: 'Address of this host',
     help: `This host is behind NAT: ${name} sees it as ${seen}. If unsure, take the first: the agent finds forwarded ports by itself.`,
     choices: [
@@ -121,6 +147,7 @@ async function askPublicAddress(world: World, asker: Asker, plan: Plan): Promise
 /** Null: a full member. */
 async function askReach(asker: Asker, proposed: readonly string[]): Promise<readonly string[] | null> {
   const role = await asker.choose({
+    flag: 'next-role',
     message: 'Role of the next host',
     help: 'Root on a full member can change the whole cluster. Choose limited if strangers have access to the host.',
     choices: [
@@ -132,6 +159,7 @@ async function askReach(asker: Asker, proposed: readonly string[]): Promise<read
   const networksIn = (text: string) => text.split(',').flatMap((part) => part.trim() || []);
   return networksIn(
     await asker.text({
+      flag: 'next-reach',
       message: 'Networks to which it may route',
       fallback: proposed.join(','),
       check: (text) => networksIn(text).map(cidrFault).find(Boolean),
@@ -146,7 +174,13 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
     case 'name': {
       const help = 'A peer is a host that runs an Arctic agent. Commands refer to it by this name.';
       return {
-        name: await asker.text({ message: 'Name of this peer', help, fallback: plan.name, check: nameFault }),
+        name: await asker.text({
+          flag: 'name',
+          message: 'Name of this peer',
+          help,
+          fallback: plan.name,
+          check: nameFault,
+        }),
       };
     }
     case 'role':
@@ -154,6 +188,7 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
     case 'parent':
       return {
         parent: await asker.choose({
+          flag: 'parent-interface',
           message: 'Interface',
           help: 'Other peers reach this host at the address of this interface. A service with an interface of its own attaches it here.',
           choices: world.interfaces.map(({ name, addresses: [first = ''] }) => ({
@@ -174,7 +209,7 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
       return { tls: await askTls(world, asker) };
     case 'closed': {
       const message = 'Require an invitation from new hosts? Otherwise the license is enough.';
-      return { closed: await asker.confirm({ message, fallback: plan.closed }) };
+      return { closed: await asker.confirm({ flag: 'closed', message, fallback: plan.closed }) };
     }
     case 'reach':
       return { reach: await askReach(asker, plan.reach ?? ownNetworks(world, plan.parent)) };
@@ -183,11 +218,16 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
         { name: 'send the traffic directly, NOT encrypted', value: 'direct' },
         { name: 'refuse the traffic', value: 'reject' },
       ];
-      const chosen = await asker.choose({ message: 'While the exit is unreachable', choices });
+      const chosen = await asker.choose({
+        flag: 'on-failure',
+        message: 'While the exit is unreachable',
+        choices,
+      });
       return { onFailure: chosen === 'reject' ? chosen : 'direct' };
     }
     case 'transport': {
       const chosen = await asker.choose({
+        flag: 'transport',
         message: 'Transport between the hosts',
         help: `UDP (KCP) keeps delay lower on a full line, but takes more CPU time and needs UDP port ${world.settings.tproxyPort} open; without it, TCP is used.`,
         choices: Object.entries(TRANSPORTS).map(([value, name]) => ({ name, value })),
@@ -200,6 +240,7 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
         'A date such as 2040-12-31, or a time from now such as 3650d. Services stop 44 days after it.';
       const check = (text: string) => expiryFault(world, text);
       const expires = await asker.text({
+        flag: 'license-expires',
         message: 'The license ends',
         help,
         fallback: issued.expires,
@@ -209,6 +250,7 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
     }
     case 'root': {
       const directory = await asker.text({
+        flag: 'license-root',
         message: 'Directory of the root key',
         help: 'The root key signs licenses. One that is in the directory already is used.',
         fallback: issued.directory,
@@ -253,17 +295,19 @@ export function agreeOnHost(
     };
 
     let plan = await enter(await findCluster(world, answers));
+    const chooser = asker ?? outer.chooser;
     if (
-      asker !== undefined &&
+      chooser !== undefined &&
       world.lines.length > 1 &&
       world.standing === undefined &&
       !plan.uplinks &&
       !plan.joining?.welcome?.replaces
     )
-      plan = keep({ uplinks: await askUplinks(world, asker) });
+      plan = keep({ uplinks: await askUplinks(world, chooser) });
     while (asker !== undefined) {
       const lines = summaryOf(world, plan);
       const key = await asker.choose({
+        flag: 'unattended',
         message: 'Go ahead, or choose a line to change it',
         help: fixedFacts(world),
         choices: [

@@ -7,6 +7,8 @@ import type { Fault } from './checks.ts';
 import type { Meeting, Target } from './member.ts';
 import { missing, refuseFlag, type World } from './world.ts';
 
+const joinFlag = ({ input }: World): string => (input.text('join-file') === undefined ? 'join' : 'join-file');
+
 const formFault = (text: string): string =>
   looksLikeInvitation(text) ? INCOMPLETE_INVITATION : 'HOST:PORT, such as 10.0.0.2:8080, or an invitation.';
 
@@ -37,6 +39,7 @@ async function askAddress(world: World, asker: Asker, target: Target, fault: str
     return member && { ...target, address: formatAddress(member) };
   };
   const answer = await asker.text({
+    flag: 'join',
     message: 'Address of the inviting host',
     help: `${sentence(fault)} If that host is behind NAT, give its public address. Or open the port, and try again.`,
     fallback: target.address,
@@ -54,12 +57,13 @@ async function reach(world: World, text: string): Promise<Joining> {
   if (fault !== undefined)
     target = world.asker
       ? await askAddress(world, world.asker, target, fault.text)
-      : refuseFlag('join', `${fault.text} If that host has another address, put it after the @.`);
+      : refuseFlag(joinFlag(world), `${fault.text} If that host has another address, put it after the @.`);
   return { ...target, welcome: (await meet(world, target)).welcome };
 }
 
 async function askInvitation(world: World, asker: Asker, why = ''): Promise<Joining> {
   const text = await asker.paste({
+    flag: 'join',
     message: 'Invitation, or HOST:PORT of a peer:',
     help: why || "'arctic peers invite' on a member prints an invitation. You can paste the whole command.",
     check: (text) => targetFault(world, text, true),
@@ -70,6 +74,7 @@ async function askInvitation(world: World, asker: Asker, why = ''): Promise<Join
 /** Null: this is the first peer. */
 export async function askCluster(world: World, asker: Asker): Promise<Joining | null> {
   const choice = await asker.choose({
+    flag: 'first',
     message: 'This host',
     help: 'The hosts of a cluster share one configuration and carry traffic for each other. Start with the host near the servers.',
     choices: [
@@ -82,8 +87,7 @@ export async function askCluster(world: World, asker: Asker): Promise<Joining | 
 
 /** By the flags, else by an interrupted setup, else by asking. Null: this host joins nobody now. */
 export async function findCluster(world: World, saved: Answers): Promise<Joining | null> {
-  const { input, asker, standing } = world;
-  const given = input.text('join');
+  const { input, asker, standing, join: given } = world;
   if (given !== undefined && input.flag('closed'))
     refuseFlag('closed', "it applies to a new cluster; after --join, run 'arctic cluster close'.");
   if (given === undefined) {
@@ -91,11 +95,11 @@ export async function findCluster(world: World, saved: Answers): Promise<Joining
     if (saved.join !== undefined && saved.invited)
       return asker
         ? askInvitation(world, asker, 'An invitation is a secret and was not saved. Paste it again.')
-        : missing('the invitation again', '--join TOKEN');
+        : missing('the invitation again', '--join TOKEN or --join-file FILE');
   }
   const text = given ?? saved.join ?? undefined;
   if (text === undefined) return asker ? askCluster(world, asker) : null;
   const fault = await targetFault(world, text);
   if (fault === undefined) return reach(world, text);
-  return asker ? askInvitation(world, asker, sentence(fault)) : refuseFlag('join', fault);
+  return asker ? askInvitation(world, asker, sentence(fault)) : refuseFlag(joinFlag(world), fault);
 }

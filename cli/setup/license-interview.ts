@@ -21,6 +21,16 @@ import { checkedFlag, missing, pathOf, refuseFlag, type World } from './world.ts
 /** Twenty years. Services stop soon after a license ends, and nobody bills for this one. */
 const LIFETIME = '7305d';
 
+/** A larger license needs the root key, which is kept offline. So these leave room for any fleet, with a service each way. */
+const LIMITS = { 'max-nodes': 1_000, 'max-services': 2_000 };
+/** The released limits of `--yes`. */
+const SCRIPT_LIMITS = { 'max-nodes': 10, 'max-services': 100 };
+
+function limitOf({ input, chooser }: World, flag: keyof typeof LIMITS): number {
+  const limit = input.number(flag) ?? (chooser ? LIMITS : SCRIPT_LIMITS)[flag];
+  return limit >= 1 ? limit : refuseFlag(flag, 'it must be 1 or more.');
+}
+
 const check = (world: World, path: string, root?: string) =>
   checkLicense(path, join(world.settings.configDir, 'trust-roots'), world.now, root);
 
@@ -38,6 +48,8 @@ export const issuedHere = (world: World, customer = 'self'): Issued => ({
   customer: customerId(customer),
   directory: pathOf(world.input.text('license-root')) ?? world.rootDirectory,
   expires: checkedFlag(world, 'license-expires', (text) => expiryFault(world, text)) ?? LIFETIME,
+  maxNodes: limitOf(world, 'max-nodes'),
+  maxServices: limitOf(world, 'max-services'),
 });
 
 /** A host that is set up again keeps the license that it issued before: its cluster may still use that one. */
@@ -46,7 +58,9 @@ function issuedOnce(world: World, customer: string): LicenseAnswer {
   const [path, rootFile] = [keptLicense(world.settings.configDir), join(wanted.directory, 'root.pub')];
   const { license, fault, root } = check(world, path, rootFile);
   const fits = fault === undefined && license?.customer_id === wanted.customer;
-  return fits && root === rootKeyIn(rootFile) && world.input.text('license-expires') === undefined
+  const { input } = world;
+  const terms = input.text('license-expires') ?? input.number('max-nodes') ?? input.number('max-services');
+  return fits && root === rootKeyIn(rootFile) && terms === undefined
     ? { kind: 'file', path, rootFile }
     : wanted;
 }
@@ -83,6 +97,7 @@ async function withRoot(world: World, asker: Asker, path: string): Promise<Licen
   if (found.fault === undefined) return { kind: 'file', path, rootFile: found.rootFile };
   const rootOf = (text: string) => (isRootKey(text) ? text : pathOf(text));
   const answer = await asker.text({
+    flag: 'trust-root',
     message: 'Public key of its issuer, or its file',
     help: "This host does not trust the issuer of the license yet. 'sudo cat /etc/arctic/trust-roots/*.pub' on a member shows the key.",
     fallback: 'root.pub',
@@ -93,13 +108,16 @@ async function withRoot(world: World, asker: Asker, path: string): Promise<Licen
 
 async function askFile(world: World, asker: Asker): Promise<string> {
   const check = (text: string) => fileFault(world, pathOf(text));
-  return pathOf(await asker.text({ message: 'License file', fallback: 'license.json', check }));
+  return pathOf(
+    await asker.text({ flag: 'license-file', message: 'License file', fallback: 'license.json', check }),
+  );
 }
 
 /** A pasted license is kept in the configuration directory. */
 async function askPasted(world: World, asker: Asker): Promise<string> {
   const path = keptLicense(world.settings.configDir);
   await asker.paste({
+    flag: 'license-file',
     message: 'Paste the license, then an empty line:',
     document: true,
     check(text) {
@@ -124,6 +142,7 @@ export async function askLicense(
   joining: Joining | null,
 ): Promise<LicenseAnswer> {
   const kind = await asker.choose({
+    flag: 'license-file',
     message: 'License',
     help: helpFor(joining),
     choices: [
@@ -135,6 +154,7 @@ export async function askLicense(
   if (kind !== 'issue')
     return withRoot(world, asker, await (kind === 'file' ? askFile : askPasted)(world, asker));
   const customer = await asker.text({
+    flag: 'customer',
     message: 'Customer id',
     help: 'A short name of your organisation, without spaces, such as acme.',
     fallback: 'self',
@@ -181,9 +201,12 @@ export async function findLicense(
     );
   if (given !== undefined) return given;
   if (saved?.kind === 'file' && check(world, saved.path, saved.rootFile).fault === undefined) return saved;
-  if (saved?.kind === 'issue' && joining === null) return { ...issuedHere(world), ...saved };
-  if (asker !== undefined)
-    return joining === null ? issuedOnce(world, 'self') : askLicense(world, asker, joining);
+  if (saved?.kind === 'issue' && joining === null) {
+    const { maxNodes, maxServices } = issuedHere(world);
+    return { ...issuedHere(world), ...saved, maxNodes, maxServices };
+  }
+  if (joining === null && world.chooser !== undefined) return issuedOnce(world, 'self');
+  if (asker !== undefined) return askLicense(world, asker, joining);
   if (joining?.secret === undefined) return missing('a license', '--license-file FILE or --customer ID');
   return missing(
     'the license, which a member older than v1.6.0 cannot send',

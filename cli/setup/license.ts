@@ -7,7 +7,7 @@ import { createLicenseRoot, formatRootKey, issueLicense, parseRootKey } from '..
 import { writePrivateFile } from '../../src/identity/private-file.ts';
 import { formatPublicRoot, loadTrustRoots } from '../../src/identity/trust-roots.ts';
 import { parseExpiry } from '../commands/license-issuer.ts';
-import { type Issued, keptLicense, LIMITS, type Plan, type Work } from './answers.ts';
+import { type Issued, keptLicense, type Plan, type Work } from './answers.ts';
 import { isRootKey, readRoot, welcomedLicense } from './checks.ts';
 
 /** @param root the key in base64, or its file */
@@ -29,7 +29,7 @@ export function trustIssuers(work: Work, { license, joining }: Plan): void {
   if (license?.kind === 'file' && license.rootFile !== undefined) trustRoot(work, license.rootFile);
 }
 
-function issue(work: Work, { customer, directory, expires }: Issued) {
+function issue(work: Work, { customer, directory, expires, maxNodes, maxServices }: Issued) {
   const { clock } = work.context;
   const [keyPath, publicPath] = [join(directory, 'root.key'), join(directory, 'root.pub')];
   mkdirSync(directory, { recursive: true, mode: 0o700 });
@@ -42,7 +42,13 @@ function issue(work: Work, { customer, directory, expires }: Issued) {
   trustRoot(work, publicPath);
   return issueLicense(
     root,
-    { customerId: customer, ...LIMITS, features: [], expiresAt: parseExpiry(expires, clock.now()) },
+    {
+      customerId: customer,
+      maxNodes,
+      maxServices,
+      features: [],
+      expiresAt: parseExpiry(expires, clock.now()),
+    },
     { clock, ids: createIds({ clock, random: systemRandom }) },
   );
 }

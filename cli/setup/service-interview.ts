@@ -72,6 +72,7 @@ async function askTarget(
   const wanted =
     given ??
     (await asker?.choose({
+      flag: 'target-peer',
       message: 'The service goes to',
       help: HELP,
       choices: [...choices, NONE],
@@ -120,6 +121,7 @@ async function askNetwork(asker: Asker, around: Surroundings, target: Peer): Pro
     }));
     const likely = offers.find(({ isLikely }) => isLikely)?.cidrs.join();
     const chosen = await asker.choose({
+      flag: 'dest-cidr',
       message,
       help: HELP,
       choices: [...choices, { name: 'another network', value: 'other' }, NONE],
@@ -137,7 +139,11 @@ async function askNetwork(asker: Asker, around: Surroundings, target: Peer): Pro
   };
   const check = (text: string): Fault =>
     text === '' ? undefined : networksIn(text).map(faultOf).find(Boolean);
-  return asker.text({ message: `${message}, such as 10.2.0.0/16 (empty: no service):`, check });
+  return asker.text({
+    flag: 'dest-cidr',
+    message: `${message}, such as 10.2.0.0/16 (empty: no service):`,
+    check,
+  });
 }
 
 const networksIn = (text: string): readonly string[] => text.split(',').map((part) => part.trim());

@@ -64,6 +64,7 @@ export async function replacePredecessors(
   const kept: Succession[] = [];
   for (const one of await findSuccessions(context, client, member)) {
     const question = {
+      flag: 'replace' as const,
       message: printable(`Replace the old ${one.old.name}?`),
       help: printable(
         `${successionText(one)} A replacement moves the old peer's services here, and removes that peer.`,

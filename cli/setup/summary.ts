@@ -8,7 +8,7 @@ import { prefixLength } from '../../events/net/cidr.ts';
 import { reachText } from '../../events/text/role-text.ts';
 import { uplinksText } from '../../events/text/uplink-text.ts';
 import { isInternalInterface, isPrivate, siteSegments } from '../../projections/desired/site-networks.ts';
-import { type Answers, expiryDate, type Joining, LIMITS, type Plan, type Transport } from './answers.ts';
+import { type Answers, expiryDate, type Joining, type Plan, type Transport } from './answers.ts';
 import type { World } from './world.ts';
 
 const hostOf = (cidr: string): string => cidr.replace(/\/\d+$/, '');
@@ -42,15 +42,15 @@ function networkOf(address: string): string {
   return `${kind.networkAddressFromCIDR(address).toString()}/${prefixLength(address)}`;
 }
 
-/** A script gets the defaults that it always had. A person gets TLS, invitations, `auto`, and the interface that leads to the member. */
+/** `--yes` keeps the defaults that it always had. All other runs get TLS, invitations, `auto`, and the interface that leads to the member. */
 export function planOf(world: World, answers: Answers, joining: Joining | null): Plan {
   const { standing, interfaces, hostName } = world;
-  const attended = world.asker !== undefined;
+  const isWizard = world.chooser !== undefined;
   const advertised = splitAddress(world.settings.advertiseAddress ?? ':').host;
-  const seenOn = attended ? interfaceWith(world, joining?.welcome?.seen ?? advertised) : undefined;
-  const selfSigned = attended && standing === undefined && mayChooseTls(world) && world.canSelfSign;
+  const seenOn = isWizard ? interfaceWith(world, joining?.welcome?.seen ?? advertised) : undefined;
+  const selfSigned = isWizard && standing === undefined && mayChooseTls(world) && world.canSelfSign;
   const closed =
-    joining === null && (answers.closed ?? (attended && (standing === undefined || standing.others === 0)));
+    joining === null && (answers.closed ?? (isWizard && (standing === undefined || standing.others === 0)));
   const parent = answers.parent ?? (seenOn ?? interfaces[0])?.name ?? '';
   const reach = answers.reach === undefined ? ownNetworks(world, parent) : answers.reach;
   return {
@@ -62,9 +62,9 @@ export function planOf(world: World, answers: Answers, joining: Joining | null):
     uplinks: answers.uplinks,
     tls: answers.tls !== undefined ? answers.tls : selfSigned ? 'self-signed' : null,
     closed,
-    reach: attended && closed ? reach : null,
+    reach: (isWizard || answers.reach) && closed ? reach : null,
     onFailure: answers.onFailure,
-    transport: answers.transport ?? (attended ? 'auto' : undefined),
+    transport: answers.transport ?? (isWizard ? 'auto' : undefined),
   };
 }
 
@@ -112,7 +112,7 @@ const line = (key: Line['key'], title: string, value: string): Line => ({
 function licenseLines({ now, standing }: World, { license, joining }: Plan): readonly Line[] {
   if (license?.kind === 'issue')
     return [
-      line('license', 'License', `issued here to ${license.customer}, for ${LIMITS.maxNodes} hosts`),
+      line('license', 'License', `issued here to ${license.customer}, for ${license.maxNodes} hosts`),
       line('expires', 'Expires', expiryDate(license, now)),
       line('root', 'Root key', join(license.directory, 'root.key')),
     ];

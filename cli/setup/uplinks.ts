@@ -18,6 +18,7 @@ export function flaggedUplinks({ input }: World): Declared | undefined {
 
 export async function askUplinks({ lines }: World, asker: Asker): Promise<Declared> {
   const choice = await asker.choose({
+    flag: 'uplinks',
     message: 'Is one of the lines metered?',
     help: `This host has ${lines.length} lines: ${lines.join(', ')}. Arctic can add them up, and continue on one when another fails. A metered line stays in reserve.`,
     choices: [

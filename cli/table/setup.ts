@@ -1,4 +1,5 @@
 import type { Group } from '../command.ts';
+import { SETUP_FLAGS } from './setup-flags.ts';
 
 export const SETUP: Group = {
   name: 'setup',
@@ -12,192 +13,18 @@ export const SETUP: Group = {
       description:
         'Checks the host, and asks whether it starts a cluster or joins one. You can change each default in a ' +
         'summary. Setup then starts the agent, creates a service and checks it. Esc returns to the previous ' +
-        'question, and an interrupted setup resumes. Every question has a flag, and --yes asks nothing. Exit ' +
-        'code 6 if the host is set up but the service does not work. With --yes, only a test that you requested ' +
-        'gives that code.',
-      flags: [
-        {
-          name: 'license-file',
-          type: 'text',
-          value: 'FILE',
-          summary: 'License document on this host.',
-          completes: 'file',
-        },
-        {
-          name: 'trust-root',
-          type: 'text',
-          value: 'FILE',
-          summary:
-            "Public key of the license's issuer, to trust on this host (default: root.pub beside the license).",
-          completes: 'file',
-        },
-        {
-          name: 'customer',
-          type: 'text',
-          value: 'ID',
-          summary: 'Instead of a license file: issue a license for this customer.',
-        },
-        {
-          name: 'license-root',
-          type: 'text',
-          value: 'DIR',
-          summary:
-            'Directory of the license root (the signing key), which is created if missing (default ~/arctic-root).',
-          completes: 'directory',
-        },
-        {
-          name: 'license-expires',
-          type: 'text',
-          value: 'WHEN',
-          summary: 'Expiry of a license that setup issues: a date, or a time from now (default 20 years).',
-        },
-        {
-          name: 'advertise-address',
-          type: 'text',
-          value: 'HOST[:PORT]',
-          summary: 'Address at which other peers reach this host, such as its public one behind NAT.',
-        },
-        { name: 'name', type: 'text', value: 'NAME', summary: 'Name of this peer (default: its host name).' },
-        {
-          name: 'parent-interface',
-          type: 'text',
-          value: 'NAME',
-          summary: 'Parent of service interfaces (default: that of the default route).',
-        },
-        {
-          name: 'uplinks',
-          type: 'list',
-          value: 'UPLINK,...',
-          summary: 'Lines to use together, each INTERFACE or INTERFACE@GATEWAY.',
-        },
-        {
-          name: 'standby-uplinks',
-          type: 'list',
-          value: 'UPLINK,...',
-          summary: 'Metered lines to use only while none of --uplinks works.',
-        },
-        {
-          name: 'tls-self-signed',
-          type: 'boolean',
-          summary: 'Serve the API with a new self-signed certificate; needs openssl.',
-        },
-        {
-          name: 'tls-cert',
-          type: 'text',
-          value: 'FILE',
-          summary: 'Serve the API with this certificate (PEM).',
-          completes: 'file',
-        },
-        {
-          name: 'tls-key',
-          type: 'text',
-          value: 'FILE',
-          summary: 'The key of --tls-cert (PEM).',
-          completes: 'file',
-        },
-        { name: 'first', type: 'boolean', summary: 'This is the first peer of a new cluster.' },
-        { name: 'closed', type: 'boolean', summary: 'Require invitations in the new cluster.' },
-        {
-          name: 'join',
-          type: 'text',
-          value: 'TOKEN',
-          summary: "Token from 'arctic peers invite' (no license file is needed), or HOST:PORT of a member.",
-        },
-        {
-          name: 'replace',
-          type: 'text',
-          value: 'PEER',
-          summary: "Replace this old peer, as with 'arctic peers replace'.",
-          completes: 'peer',
-        },
-        {
-          name: 'dest-cidr',
-          type: 'networks',
-          value: 'CIDR',
-          summary: 'Create a service for this network; may be repeated.',
-        },
-        {
-          name: 'target-peer',
-          type: 'text',
-          value: 'PEER',
-          summary: 'The exit of the service; needed if there are several peers.',
-          completes: 'peer',
-        },
-        {
-          name: 'service-name',
-          type: 'text',
-          value: 'NAME',
-          summary: 'Name of the service (default NAME-PEER).',
-        },
-        {
-          name: 'transport',
-          type: 'text',
-          value: 'TYPE',
-          choices: ['tcp', 'kcp', 'auto'],
-          summary: 'Transport of a new service (default: auto at a terminal, tcp with --yes).',
-        },
-        {
-          name: 'on-failure',
-          type: 'text',
-          value: 'ACTION',
-          choices: ['direct', 'reject'],
-          summary: 'While the exit is unreachable: send traffic unencrypted (default), or refuse it.',
-        },
-        {
-          name: 'reverse',
-          type: 'boolean',
-          summary:
-            "Also make the service for the other direction, as 'arctic services reverse' does; --no-reverse skips the question.",
-        },
-        { name: 'service', negated: true, type: 'boolean', summary: 'Do not offer a service.' },
-        {
-          name: 'prove',
-          type: 'text',
-          value: 'ADDRESS:PORT',
-          summary: 'Test the service with a connection to this address.',
-        },
-        {
-          name: 'placement',
-          type: 'text',
-          value: 'PLACE',
-          choices: ['gateway', 'beside', 'self'],
-          summary:
-            "gateway: the clients' gateway; beside: next to their router; self: no other clients (default: detected).",
-        },
-        {
-          name: 'line-test',
-          type: 'boolean',
-          summary: "Measure the line, as 'arctic services test' does; --no-line-test skips the question.",
-        },
-        {
-          name: 'wait-for-client',
-          type: 'boolean',
-          summary:
-            "Wait up to ten minutes for another host's first connection; --no-wait-for-client never waits.",
-        },
-        {
-          name: 'unit',
-          negated: true,
-          type: 'boolean',
-          summary: 'Start the agent in the background, without a unit (default on a host without systemd).',
-        },
-        {
-          name: 'restart',
-          type: 'boolean',
-          summary:
-            'Discard the answers of an interrupted setup. A host without peers also starts over if the cluster refuses its license.',
-        },
-      ],
+        'question, and an interrupted setup resumes. Every question has a flag. --unattended asks nothing and ' +
+        'takes the defaults, but it replaces no peer, prints no invitation and runs no test without a flag. Exit ' +
+        'code 6 if the host is set up but the service does not work. --yes alone asks nothing either, but its ' +
+        'defaults are plain HTTP, an open cluster and tcp, and only a test that you requested gives that code.',
+      flags: SETUP_FLAGS,
       examples: [
         { line: 'arctic setup', says: 'the first host' },
         { line: 'arctic setup --join TOKEN', says: 'every further host' },
+        { line: 'arctic setup --unattended', says: 'the first host, from a script' },
         {
-          line: 'arctic setup --yes --license-file license.json --name sydney --join 198.51.100.7:8080',
-          says: 'unattended',
-        },
-        {
-          line: 'arctic setup --yes --customer acme --first',
-          says: 'the first peer of an organisation that issues its own licenses',
+          line: 'arctic setup --unattended --join-file token --dest-cidr 10.2.0.0/16',
+          says: 'a branch, from a script',
         },
       ],
       json: { schema: 'SETUP' },

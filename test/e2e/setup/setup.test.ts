@@ -125,7 +125,7 @@ t.test('unattended: what is missing or wrong is named, with exit code 2, and not
   const run = (...flags: string[]) =>
     lab.cli('entry', ['setup', '--no-unit', ...flags], { env: entry.env, check: false, timeout: 60_000 });
   for (const [flags, says] of [
-    [[], /setup asks on a terminal; without one, add --yes/],
+    [[], /setup asks on a terminal; without one, add --unattended/],
     [['--yes'], /setup needs a license: give --license-file FILE or --customer ID/],
     [['--yes', '--license-file', '/nowhere'], /--license-file: cannot read \/nowhere/],
     [['--yes', '--customer', 'a b'], /--customer: A customer id has/],

@@ -55,7 +55,14 @@ t.test('the state file is private and goes on where it was', async (t) => {
 
 t.test('the same by hand, and as a file', async (t) => {
   const plan = {
-    license: { kind: 'issue', customer: 'cust_acme', directory: '/root/my roots', expires: '90d' },
+    license: {
+      kind: 'issue',
+      customer: 'cust_acme',
+      directory: '/root/my roots',
+      expires: '90d',
+      maxNodes: 40,
+      maxServices: 80,
+    },
     name: 'entry',
     parent: 'eth0',
     joining: { address: '10.0.0.2:8080' },
@@ -77,7 +84,7 @@ t.test('the same by hand, and as a file', async (t) => {
     [
       "arctic license root create --out '/root/my roots'",
       "install -D -m 0644 '/root/my roots/root.pub' /etc/arctic/trust-roots/root.pub",
-      "arctic license issue --root '/root/my roots/root.key' --customer cust_acme --expires 90d > /etc/arctic/license.json",
+      "arctic license issue --root '/root/my roots/root.key' --customer cust_acme --expires 90d --max-nodes 40 --max-services 80 > /etc/arctic/license.json",
       'arctic agent install --set PARENT_INTERFACE=eth0',
       'arctic bootstrap --url http://localhost:8080 --license-file /etc/arctic/license.json --name entry',
       'arctic peers add 10.0.0.2:8080',

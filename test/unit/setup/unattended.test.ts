@@ -1,0 +1,137 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import t from 'tap';
+import { readTokenFile } from '../../../cli/files/token-file.ts';
+import { createInput } from '../../../cli/parse/input.ts';
+import { type Asker, DEFAULT_ANSWERS } from '../../../cli/setup/ask.ts';
+import { agreeOnHost } from '../../../cli/setup/interview.ts';
+import { type Line, summaryOf } from '../../../cli/setup/summary.ts';
+import type { World } from '../../../cli/setup/world.ts';
+import { SETUP } from '../../../cli/table/setup.ts';
+import { readSettings } from '../../../src/settings.ts';
+
+const directory = mkdtempSync(join(tmpdir(), 'arctic-setup-'));
+t.teardown(() => rmSync(directory, { recursive: true }));
+
+type Flags = Readonly<Record<string, unknown>>;
+
+const worldOf = (flags: Flags, asker: Asker | undefined, chooser: Asker | undefined): World => ({
+  input: createInput('setup', SETUP.commands[0]?.flags ?? [], [], flags),
+  asker,
+  chooser,
+  join: undefined,
+  interfaces: [
+    { name: 'wan0', addresses: ['203.0.113.5/24'] },
+    { name: 'wan1', addresses: ['198.51.100.5/24'] },
+    { name: 'lan', addresses: ['10.2.0.1/16'] },
+  ] as World['interfaces'],
+  lines: ['wan0', 'wan1'],
+  settings: readSettings({ CONFIG_DIR: directory }),
+  hostName: 'london',
+  rootDirectory: directory,
+  now: Date.UTC(2030, 0),
+  unit: false,
+  running: false,
+  canSelfSign: true,
+  standing: undefined,
+  meet: async () => ({}),
+});
+const ignore = () => {};
+const planIn = (world: World) => agreeOnHost(world, {}, ignore, ignore);
+const unattended = (flags: Flags = {}) => planIn(worldOf(flags, undefined, DEFAULT_ANSWERS));
+
+/** A person who accepts the first questions, gives these answers from the summary on, and goes ahead. */
+function attended(...answers: (string | boolean)[]) {
+  let isAtSummary = false;
+  const answer = (kind: keyof Asker) => async (question: { readonly flag: string }) => {
+    isAtSummary ||= question.flag === 'unattended';
+    return (isAtSummary ? answers.shift() : undefined) ?? DEFAULT_ANSWERS[kind](question as never);
+  };
+  const person = {
+    ...DEFAULT_ANSWERS,
+    text: answer('text'),
+    choose: answer('choose'),
+    confirm: answer('confirm'),
+  } as Asker;
+  return planIn(worldOf({}, person, person));
+}
+
+t.test('--unattended has the plan of a person who presses Enter, and --yes keeps its own', async (t) => {
+  const plan = await unattended();
+  t.strictSame(plan, await attended());
+  t.has(plan, {
+    tls: 'self-signed',
+    closed: true,
+    transport: 'auto',
+    reach: ['10.2.0.0/16'],
+    uplinks: { uplinks: ['wan0', 'wan1'] },
+    license: { customer: 'cust_self', maxNodes: 1_000, maxServices: 2_000 },
+  });
+  t.has(await planIn(worldOf({ customer: 'acme' }, undefined, undefined)), {
+    tls: null,
+    closed: false,
+    transport: undefined,
+    uplinks: undefined,
+    license: { maxNodes: 10, maxServices: 100 },
+  });
+  t.has((await unattended({ 'max-nodes': '40' })).license, { maxNodes: 40, maxServices: 2_000 });
+});
+
+t.test('each answer in the summary has flags that give the same plan', async (t) => {
+  const cases: readonly [Line['key'], (string | boolean)[], Flags][] = [
+    ['join', ['first'], { first: true }],
+    ['name', ['hq'], { name: 'hq' }],
+    ['parent', ['lan'], { 'parent-interface': 'lan' }],
+    ['address', ['192.0.2.1'], { 'advertise-address': '192.0.2.1' }],
+    ['uplinks', ['wan1'], { uplinks: 'wan0', 'standby-uplinks': 'wan1' }],
+    ['uplinks', [''], { uplinks: '' }],
+    ['tls', ['none'], { tls: false }],
+    ['closed', [false], { closed: false }],
+    ['reach', ['full'], { 'next-role': 'full' }],
+    ['reach', ['limited', '10.7.0.0/16'], { 'next-reach': '10.7.0.0/16' }],
+    ['license', ['issue', 'acme'], { customer: 'acme' }],
+    ['expires', ['90d'], { 'license-expires': '90d' }],
+    ['root', ['/root/keys'], { 'license-root': '/root/keys' }],
+  ];
+  const lines = summaryOf(worldOf({}, DEFAULT_ANSWERS, DEFAULT_ANSWERS), await attended());
+  for (const { key } of lines)
+    t.ok(
+      cases.some(([one]) => one === key),
+      `${key} has a case`,
+    );
+  for (const [key, answers, flags] of cases)
+    t.strictSame(await unattended(flags), await attended(key, ...answers), JSON.stringify(flags));
+});
+
+t.test('flags that contradict each other are refused', async (t) => {
+  for (const [flags, fault] of [
+    [{ tls: false, 'tls-self-signed': true }, /--no-tls and --tls-self-signed contradict/],
+    [{ 'next-role': 'full', 'next-reach': '10.0.0.0/8' }, /a full member has no reach/],
+    [{ 'next-role': 'limited', closed: false }, /needs --closed/],
+    [{ 'next-reach': '10.0.0.1/8' }, /--next-reach: .* host bits/],
+    [{ 'max-nodes': '0' }, /--max-nodes: it must be 1 or more/],
+  ] as const)
+    await t.rejects(unattended(flags), fault);
+});
+
+t.test('a token comes from a file or stdin, and a refusal shows none of the text', async (t) => {
+  const token = `sec_${'a'.repeat(43)}@10.0.0.2:8080`;
+  const fromStdin = (text: string) => readTokenFile({ readAll: async () => text }, '-');
+  for (const text of [
+    `\uFEFF${token}\u200B\r\n`,
+    `Invitation inv_1 created.\nRun this command.\n\n  arctic setup --join ${token}\n`,
+    JSON.stringify({ id: 'inv_1', token, reach: [] }, null, 2),
+  ])
+    t.equal(await fromStdin(text), token);
+  await t.rejects(fromStdin('\n'), /^stdin is empty/);
+  for (const text of ['hunter2', token.slice(4), token.replace('aa', 'a'), `${token}\n${token}\n`])
+    await t.rejects(fromStdin(text), {
+      message: /^stdin does not hold exactly one whole invitation; 'arctic/,
+    });
+  const path = join(directory, 'token');
+  const fromFile = () => readTokenFile({ readAll: async () => '' }, path);
+  await t.rejects(fromFile(), /cannot read the invitation from .*token: /);
+  writeFileSync(path, `${token}\n`);
+  t.equal(await fromFile(), token);
+});
