@@ -4,6 +4,7 @@ import { release } from 'node:os';
 import { join } from 'node:path';
 import type { Logger } from 'pino';
 import type { Cut } from '../../events/log/contract.ts';
+import { isEphemeral } from '../health/volume.ts';
 import { loadGuard } from '../host/cleanup.ts';
 import { prepareDirectories, requireNetAdmin } from '../host/requirements.ts';
 import { takeBack } from '../identity/take-back.ts';
@@ -53,6 +54,11 @@ export async function startAgent(
     });
   takeBack(settings);
   prepareDirectories(settings);
+  if (isEphemeral(settings.dataDir))
+    logger.warn(
+      { path: settings.dataDir },
+      'DATA_DIR is not on a volume, so the next container is a new peer',
+    );
   const undo = new Unwinding(logger);
   try {
     return await assemble(settings, logger, undo, options);

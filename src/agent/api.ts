@@ -125,6 +125,7 @@ export function wireApi(
       kernelFacts,
       // Only `arctic doctor` can ask systemd whether the clock is kept.
       hostFacts: () => ({ ...hostFacts(settings.dataDir), clockSynchronised: undefined }),
+      lockedSysctls: core.kernel.sysctl.locked,
       traffic: engine,
       tunnels: tunnel,
       measurements,

@@ -86,6 +86,7 @@ export function factsOf(context: ApiContext): Facts {
     },
     measurementFault: context.measurements.fault() ?? null,
     ...(context.hostFacts === undefined ? {} : { host: context.hostFacts() }),
+    ...(context.lockedSysctls && { lockedSysctls: context.lockedSysctls() }),
     ...(context.kernelFacts === undefined ? {} : { kernel: context.kernelFacts }),
   };
   if (!readiness.license) return common;

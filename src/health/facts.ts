@@ -5,6 +5,7 @@ import type { PeerReasonCode } from '../../events/reasons/peer.ts';
 import type { Fault, Verdict } from '../../events/verdict.ts';
 import type { DialTimeouts, Loop, LostDials, TproxyStats } from '../engines/tproxy/contract.ts';
 import type { CloneReport, ClosedPort, Stall } from '../gossip/contract.ts';
+import type { LockedSysctl } from '../kernel/contract.ts';
 import type { StorageFault } from '../measurements/contract.ts';
 import type { UplinkHealth } from '../paths/contract.ts';
 
@@ -17,6 +18,7 @@ export interface Facts {
   readonly now: number;
   readonly host?: HostFacts;
   readonly kernel?: KernelFacts;
+  readonly lockedSysctls?: readonly LockedSysctl[];
   readonly bypassedRules?: readonly BypassedRule[];
   /** Destination NAT in prerouting that the dials of this exit miss. */
   readonly missedTranslations?: readonly BypassedRule[];
@@ -82,6 +84,8 @@ export interface HostFacts {
   readonly netAdmin: boolean;
   /** Where the data directory is, or will be. */
   readonly dataDir: string;
+  /** That directory ends with its container. */
+  readonly isDataEphemeral?: boolean;
   /** The kernel's clock is kept by NTP; undefined when nobody here can tell. */
   readonly clockSynchronised: boolean | undefined;
   /** Free for the agent on that file system, bytes; undefined when it cannot be asked. */

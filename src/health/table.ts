@@ -2,6 +2,7 @@ import { ADMISSION_CONDITIONS } from './conditions/admission.ts';
 import { AGENT_CONDITIONS } from './conditions/agent.ts';
 import { CLONE_CONDITIONS } from './conditions/clones.ts';
 import { CONNECTION_CONDITIONS } from './conditions/connections.ts';
+import { CONTAINER_CONDITIONS } from './conditions/container.ts';
 import { FAILOVER_CONDITIONS } from './conditions/failover.ts';
 import { GUARD_CONDITIONS } from './conditions/guard.ts';
 import { HOST_CONDITIONS } from './conditions/host.ts';
@@ -21,6 +22,7 @@ import type { Condition } from './contract.ts';
 /** Every health condition there is: what doctor, readyz, the metrics and the cluster status know. */
 export const CONDITIONS: readonly Condition[] = [
   ...HOST_CONDITIONS,
+  ...CONTAINER_CONDITIONS,
   ...AGENT_CONDITIONS,
   ...SECURITY_CONDITIONS,
   ...MEASUREMENT_CONDITIONS,

@@ -325,7 +325,13 @@ export interface Rtnetlink {
   createMacvlan(request: MacvlanRequest): Promise<Link>;
   setLink(
     index: number,
-    change: { readonly up?: boolean; readonly mtu?: number; readonly alias?: string },
+    change: {
+      readonly up?: boolean;
+      readonly mtu?: number;
+      readonly alias?: string;
+      /** By its number among IPV4_DEVCONF_*. */
+      readonly ipv4Parameter?: { readonly number: number; readonly value: number };
+    },
   ): Promise<void>;
   /**
    * From here on: adding what is there already, and deleting what is not, succeeds and changes nothing. A route
@@ -514,11 +520,33 @@ export interface Kernel {
   }>;
   /** Starts delivering foreign (and, for links, own) changes; returns the function that ends it. */
   watch(listener: (notice: KernelNotice) => void): () => void;
-  sysctl: {
-    /** `net.ipv4.ip_forward` -> `1`; undefined when the kernel has no such key. */
-    read(key: string): Promise<string | undefined>;
-    write(key: string, value: string): Promise<void>;
-  };
+  sysctl: Sysctl;
+}
+
+export interface PlainSysctl {
+  /** `net.ipv4.ip_forward` -> `1`; undefined when the kernel has no such key. */
+  read(key: string): Promise<string | undefined>;
+  write(key: string, value: string): Promise<void>;
+  isWritable(key: string): Promise<boolean>;
+}
+
+export interface WantedSysctl {
+  readonly key: string;
+  readonly value: string;
+  /** For a device of the agent: the key from which the new device takes its value. A container's flag must name that one. */
+  readonly inherits?: string | undefined;
+  /** The traffic that fails without this value. Undefined: it is a tuning value. */
+  readonly neededFor?: string | undefined;
+}
+
+export interface LockedSysctl extends WantedSysctl {
+  readonly observed: string;
+}
+
+export interface Sysctl extends PlainSysctl {
+  /** Leaves out the parameters that differ and cannot be written. `locked` lists those until the owner's next call. */
+  attainable<T extends WantedSysctl>(owner: string, wanted: readonly T[]): Promise<readonly T[]>;
+  locked(): readonly LockedSysctl[];
 }
 
 /**

@@ -12,7 +12,9 @@ import {
   type Nft,
   type Rtnetlink,
 } from './contract.ts';
+import { withDeviceSysctls } from './device-sysctls.ts';
 import { type Conntrack, openConntrack } from './diag/conntrack.ts';
+import { trackLockedSysctls } from './locked-sysctls.ts';
 import { type NftService, openNft } from './nft/nft.ts';
 import { openRtnetlink, type RtnetlinkService } from './rt/rtnetlink.ts';
 import { createSysctl } from './sysctl.ts';
@@ -135,8 +137,8 @@ export function createKernel(options: KernelOptions = {}): Kernel {
     onChange: () => notify({ subsystem: 'address' }),
   });
 
-  const parameters = watchSysctl(createSysctl(addon, netnsPath));
-  const { sysctl } = parameters;
+  const parameters = watchSysctl(withDeviceSysctls(createSysctl(addon, netnsPath), rt));
+  const sysctl = trackLockedSysctls(parameters.sysctl);
 
   return {
     nft,

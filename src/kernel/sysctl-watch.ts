@@ -1,4 +1,4 @@
-import type { Kernel } from './contract.ts';
+import type { PlainSysctl } from './contract.ts';
 
 /**
  * How often what was read is read again, ms. Forwarding and reverse path filtering are announced by netconf notices; of the
@@ -9,7 +9,7 @@ const POLL_MS = 1_000;
 const KEYS_A_POLL = 250;
 
 export interface WatchedSysctl {
-  readonly sysctl: Kernel['sysctl'];
+  readonly sysctl: PlainSysctl;
   /** Reads all known parameters, and calls back if another program changed one. A call during a check makes that one read again. */
   check(onChange: () => void): Promise<void>;
   /** Checks every second, until the function it answers is called. */
@@ -17,7 +17,7 @@ export interface WatchedSysctl {
 }
 
 /** Keeps in mind what parameters were when they were last read or written here. */
-export function watchSysctl(plain: Kernel['sysctl']): WatchedSysctl {
+export function watchSysctl(plain: PlainSysctl): WatchedSysctl {
   const known = new Map<string, string>();
 
   function note(key: string, value: string | undefined): void {
@@ -47,6 +47,7 @@ export function watchSysctl(plain: Kernel['sysctl']): WatchedSysctl {
   return {
     check,
     sysctl: {
+      isWritable: plain.isWritable,
       read: async (key) => {
         const value = await plain.read(key);
         note(key, value);

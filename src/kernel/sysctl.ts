@@ -3,7 +3,7 @@
 import { closeSync, constants, openSync, readFileSync, writeSync } from 'node:fs';
 import { pauseIfDue } from '../../events/slices.ts';
 import { errnoName, type NativeAddon } from '../native/addon.ts';
-import { type Kernel, KernelError } from './contract.ts';
+import { KernelError, type PlainSysctl } from './contract.ts';
 
 /**
  * `net.ipv4.ip_forward` -> `/proc/sys/net/ipv4/ip_forward`. As in sysctl(8), a dot inside an interface name is written
@@ -17,7 +17,9 @@ export function sysctlPath(key: string): string {
   return `/proc/sys/${parts.join('/')}`;
 }
 
-export function createSysctl(addon: NativeAddon, netnsPath: string | undefined): Kernel['sysctl'] {
+const READ_ONLY = ['EROFS', 'EACCES', 'EPERM'];
+
+export function createSysctl(addon: NativeAddon, netnsPath: string | undefined): PlainSysctl {
   /** Opens the file; undefined when there is no such key. */
   function open(key: string, flags: number): number | undefined {
     const path = sysctlPath(key);
@@ -46,6 +48,16 @@ export function createSysctl(addon: NativeAddon, netnsPath: string | undefined):
         return readFileSync(fd, 'utf8').trim();
       } finally {
         closeSync(fd);
+      }
+    },
+    isWritable: async (key) => {
+      try {
+        const fd = open(key, constants.O_WRONLY);
+        if (fd !== undefined) closeSync(fd);
+        return true;
+      } catch (error) {
+        if (error instanceof KernelError && READ_ONLY.includes(error.code)) return false;
+        throw error;
       }
     },
     write: async (key, value) => {

@@ -24,6 +24,7 @@ import {
   applySysctls,
   giveBackRetired,
   hadUnmarkedSockets,
+  keepsSocketsUnmarked,
   type ObservedSysctls,
   observeSysctls,
   planSysctls,
@@ -89,7 +90,7 @@ export function createFirewallReconciler(
   /** The kernel features that the tables use; asked for once. */
   let features: Features | undefined;
   /** What of the host the rules depend on, at the last look; a change of it is noticed and looked at. */
-  let host: Pick<RulesetOptions, 'ipv4Only' | 'bridged' | 'othersUnmarked'> = {};
+  let host: Pick<RulesetOptions, 'ipv4Only' | 'bridged' | 'othersUnmarked' | 'stampsSyns'> = {};
   let maps: RouteMaps | undefined;
   let compiled:
     | { readonly key: string; readonly services: unknown; readonly frames: readonly TableFrame[] }
@@ -137,6 +138,7 @@ export function createFirewallReconciler(
       ipv4Only: !families.enabled.includes('ipv6'),
       bridged: await hasFilteredBridges(kernel),
       othersUnmarked: await hadUnmarkedSockets(kernel, memory),
+      stampsSyns: await keepsSocketsUnmarked(kernel),
     };
     return families;
   }

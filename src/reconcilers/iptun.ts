@@ -153,7 +153,8 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
     desired: DesiredTunnels,
     families: readonly IpFamily[],
   ): Promise<{ readonly wanted: readonly Parameter[]; readonly newLinks: readonly string[] }> {
-    if (desired.iptun.peers.length === 0) return { wanted: [], newLinks: [] };
+    if (desired.iptun.peers.length === 0)
+      return { wanted: await kernel.sysctl.attainable('iptun', []), newLinks: [] };
     // The network reconciler sets the parameters of the services' interfaces.
     const links = (await kernel.rt.links()).filter((link) => !isOurs(link));
     const addressed = new Set(
@@ -174,7 +175,10 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
       links: links.map(({ name }) => name),
       arrivals: desired.firewall.services.length === 0 ? [] : arrivals.map(({ name }) => name),
     });
-    return { wanted, newLinks: newLinks.map(({ name }) => name) };
+    return {
+      wanted: await kernel.sysctl.attainable('iptun', wanted),
+      newLinks: newLinks.map(({ name }) => name),
+    };
   }
 
   async function observe(scope: ObserveScope = 'full'): Promise<ObservedIptun> {

@@ -16,6 +16,7 @@ import {
   type NftTable,
   type Rtnetlink,
 } from '../../src/kernel/contract.ts';
+import { trackLockedSysctls } from '../../src/kernel/locked-sysctls.ts';
 import { canonicalTable } from '../../src/kernel/nft/canonical.ts';
 import { addChanges } from '../../src/kernel/nft/steps.ts';
 import { Transaction } from '../../src/kernel/nft/transaction.ts';
@@ -342,7 +343,8 @@ export function createFakeKernel(options: FakeKernelOptions = {}): FakeKernel {
         listeners.delete(own);
       };
     },
-    sysctl: {
+    sysctl: trackLockedSysctls({
+      isWritable: async () => true,
       read: async (name) => {
         enter('sysctl.read');
         sysctlPath(name);
@@ -352,7 +354,7 @@ export function createFakeKernel(options: FakeKernelOptions = {}): FakeKernel {
         enter('sysctl.write');
         setParameter(name, value);
       },
-    },
+    }),
 
     failNext: (operation, error, times = 1) => {
       failures.set(operation, { error, times });

@@ -65,6 +65,17 @@ export function loadPayload(
   return expression('payload', { dreg: register(slot), base: PAYLOAD_BASES[base], offset, len: length });
 }
 
+/** Writes 4 bytes into the acknowledgement number of TCP, and corrects the checksum. */
+export const storeTcpAck = (): NftExpression =>
+  expression('payload', {
+    sreg: register(0),
+    base: PAYLOAD_BASES.transport,
+    offset: 8,
+    len: 4,
+    checksumType: 1,
+    checksumOffset: 16,
+  });
+
 /** 2 bytes. A rule ends here for a packet of IPv6 that is no fragment. */
 export function loadFragmentOffset(family: 'ipv4' | 'ipv6'): NftExpression[] {
   return family === 'ipv4'

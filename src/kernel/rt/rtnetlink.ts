@@ -42,6 +42,7 @@ import {
   ARCTIC_PROTOCOL,
   addressSchema,
   IFF_UP,
+  ipv4ParameterSchema,
   linkSchema,
   MACVLAN_MODE_BRIDGE,
   NETLINK_ROUTE,
@@ -235,13 +236,20 @@ export function openRtnetlink(addon: NativeAddon, netnsPath: string | undefined)
     return { ...made, alias: request.alias };
   }
 
-  async function setLink(
-    index: number,
-    wanted: { readonly up?: boolean; readonly mtu?: number; readonly alias?: string },
-  ): Promise<void> {
+  async function setLink(index: number, wanted: Parameters<Rtnetlink['setLink']>[1]): Promise<void> {
     const header = linkHeader(index, wanted.up === true ? IFF_UP : 0, wanted.up === undefined ? 0 : IFF_UP);
     const value = { mtu: wanted.mtu, alias: wanted.alias };
     await change(RTM.setLink, 0, header, `change device ${index}`, linkSchema, value);
+    if (wanted.ipv4Parameter === undefined) return;
+    const { number, value: set } = wanted.ipv4Parameter;
+    await change(
+      RTM.setLink,
+      0,
+      linkHeader(index),
+      `set a parameter of device ${index}`,
+      ipv4ParameterSchema(number),
+      { families: { ipv4: { parameters: { set } } } },
+    );
   }
 
   async function deleteLink(index: number): Promise<void> {

@@ -58,6 +58,12 @@ export const linkSchema = {
   linkNamespace: [37, 's32'],
 } as const satisfies Schema;
 
+/** IFLA_AF_SPEC, AF_INET, IFLA_INET_CONF. */
+export const ipv4ParameterSchema = (number: number) =>
+  ({
+    families: [26, 'nest', { ipv4: [2, 'nest', { parameters: [1, 'nest', { set: [number, 'u32'] }] }] }],
+  }) as const satisfies Schema;
+
 export const addressSchema = {
   address: [1, 'hex'],
   local: [2, 'hex'],

@@ -72,6 +72,7 @@ import {
   type View,
 } from './select.ts';
 import { dropStaleAttempt } from './stale-attempts.ts';
+import { earlyAnswersChain, stampSyn } from './stamp.ts';
 import type { SecondLook } from './swap.ts';
 import type { TableFrame } from './table-frame.ts';
 
@@ -118,6 +119,8 @@ export interface RulesetOptions {
   readonly bridged?: boolean;
   /** Accepted connections of others took over no marks before we had the kernel do so. Default false. */
   readonly othersUnmarked?: boolean;
+  /** Accepted connections take over no marks, and the agent cannot change that (stamp.ts). Default false. */
+  readonly stampsSyns?: boolean;
 }
 
 /** The tables of a desired state; none when this host has nothing to classify. */
@@ -154,7 +157,8 @@ export function compileRuleset(
         outputChain(options.ipv4Only === true, desired.transparent_exit),
         ...agentChains,
         ...admission.chains,
-        ...filteredChains(interfaces.length > 0, options.othersUnmarked === true),
+        ...filteredChains(interfaces.length > 0, options),
+        ...(options.stampsSyns ? [earlyAnswersChain] : []),
         ...selectChains(classes, notToSelf, resting.length > 0 ? pastResting : undefined),
         applyChain(options.listenPort),
         ...counts.chains,
@@ -376,7 +380,10 @@ const arrivedChain: NftChain = {
  * The engine finds the service by the number in the mark, which the host's input filters may have changed. The chain follows the
  * one that strikes out a probe (iptun/drop-probes.ts), because a SYN that waits is not dropped.
  */
-const filteredChains = (hasInterfaces: boolean, othersUnmarked: boolean): readonly NftChain[] => [
+const filteredChains = (
+  hasInterfaces: boolean,
+  { othersUnmarked, stampsSyns }: RulesetOptions,
+): readonly NftChain[] => [
   {
     name: 'filtered',
     base: base('filter', 'input', BEHIND_FILTERS + 1),
@@ -401,6 +408,7 @@ const filteredChains = (hasInterfaces: boolean, othersUnmarked: boolean): readon
       INPUT_RULE,
       ...(hasInterfaces ? arrivedChain.rules : []),
       ...(othersUnmarked ? [unmarkOthers] : []),
+      ...(stampsSyns ? [stampSyn] : []),
       { comment: 'a new connection', expressions: admit },
     ],
   },

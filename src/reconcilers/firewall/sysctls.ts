@@ -52,6 +52,10 @@ export const hadUnmarkedSockets = async (
   memory: SysctlMemory,
 ): Promise<boolean> => (before(memory, FWMARK_ACCEPT) ?? (await kernel.sysctl.read(FWMARK_ACCEPT))) === '0';
 
+/** Whether accepted connections take over no marks, and the agent cannot change that. */
+export const keepsSocketsUnmarked = async ({ sysctl }: Pick<Kernel, 'sysctl'>): Promise<boolean> =>
+  (await sysctl.read(FWMARK_ACCEPT)) === '0' && !(await sysctl.isWritable(FWMARK_ACCEPT));
+
 export interface ObservedSysctls {
   readonly values: ReadonlyMap<string, string | undefined>;
   readonly retired: readonly Difference[];
@@ -62,11 +66,16 @@ export async function observeSysctls(
   memory: SysctlMemory,
 ): Promise<ObservedSysctls> {
   const values = new Map<string, string | undefined>();
-  for (const { key } of SYSCTLS) values.set(key, await kernel.sysctl.read(key));
+  for (const { key } of await kernel.sysctl.attainable('firewall', SYSCTLS))
+    values.set(key, await kernel.sysctl.read(key));
   const retired: Difference[] = [];
   for (const { key, value } of RETIRED) {
     const desired = before(memory, key);
-    if (desired !== undefined && (await kernel.sysctl.read(key)) === value)
+    if (
+      desired !== undefined &&
+      (await kernel.sysctl.read(key)) === value &&
+      (await kernel.sysctl.isWritable(key))
+    )
       retired.push({ item: `sysctl ${key}`, desired, observed: value });
   }
   return { values, retired };
@@ -108,7 +117,8 @@ async function giveBack(
   for (const { key, value } of sysctls) {
     const found = before(memory, key);
     if (found === undefined) continue;
-    if ((await kernel.sysctl.read(key)) === value) await kernel.sysctl.write(key, found);
+    if ((await kernel.sysctl.read(key)) === value && (await kernel.sysctl.isWritable(key)))
+      await kernel.sysctl.write(key, found);
     await memory.set(memoryKey(key), '');
   }
 }

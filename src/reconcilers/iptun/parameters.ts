@@ -1,11 +1,9 @@
-import type { IpFamily, Kernel } from '../../kernel/contract.ts';
+import type { IpFamily, Kernel, WantedSysctl } from '../../kernel/contract.ts';
 import type { Difference } from '../contract.ts';
 import type { SysctlMemory } from '../firewall/sysctls.ts';
 import { othersForward } from './forwarding-users.ts';
 
-export interface Parameter {
-  readonly key: string;
-  readonly value: string;
+export interface Parameter extends WantedSysctl {
   /** Of a device that goes with us: nothing to put back. */
   readonly passing: boolean;
 }
@@ -19,6 +17,7 @@ const SEND_REDIRECTS = '.send_redirects';
  * so links would stay slow for minutes on a path that has become longer. No socket option resets it, and both ends of a service need it.
  */
 const RTT_MEMORY: Parameter = { key: 'net.ipv4.tcp_min_rtt_wlen', value: '5', passing: false };
+const IPV6 = 'IPv6 in the IP tunnel';
 const KEPT = 'iptun.parameters';
 const BOOT = 'iptun.boot';
 const memoryKey = (key: string): string => `iptun.before.${key}`;
@@ -45,7 +44,10 @@ export async function neededParameters(
     readonly arrivals: readonly string[];
   },
 ): Promise<readonly Parameter[]> {
-  const parameters: Parameter[] = [{ key: FORWARD_IPV4, value: '1', passing: false }, RTT_MEMORY];
+  const parameters: Parameter[] = [
+    { key: FORWARD_IPV4, value: '1', passing: false, neededFor: 'the IP tunnel' },
+    RTT_MEMORY,
+  ];
   // Sent where either `all` or the interface's own says so.
   for (const name of needs.arrivals.length === 0 ? [] : ['all', ...needs.arrivals.map(keyName)])
     parameters.push({ key: `net.ipv4.conf.${name}${SEND_REDIRECTS}`, value: '0', passing: false });
@@ -54,7 +56,7 @@ export async function neededParameters(
       const key = `net.ipv6.conf.${keyName(link)}.accept_ra`;
       if ((await kernel.sysctl.read(key)) === '1') parameters.push({ key, value: '2', passing: false });
     }
-    parameters.push({ key: FORWARD_IPV6, value: '1', passing: false });
+    parameters.push({ key: FORWARD_IPV6, value: '1', passing: false, neededFor: IPV6 });
   }
   // A host that has IPv6, but not on new devices: without it no route would lead into ours.
   if (needs.families.includes('ipv6'))
@@ -63,6 +65,8 @@ export async function neededParameters(
         key: `net.ipv6.conf.${keyName(device)}.disable_ipv6`,
         value: '0',
         passing: true,
+        inherits: 'net.ipv6.conf.default.disable_ipv6',
+        neededFor: needs.ipv6 ? IPV6 : undefined,
       });
   // The stricter of `all` and the device's own is in force; a loose filter is as far as it goes down from there.
   const all = await kernel.sysctl.read('net.ipv4.conf.all.rp_filter');
@@ -155,7 +159,12 @@ export async function restoreParameters(
     const isTcp = key === RTT_MEMORY.key;
     const ours = isTcp ? RTT_MEMORY.value : key.endsWith('.accept_ra') ? '2' : before === '0' ? '1' : '0';
     const stays = isNeeded && !isTcp && !key.endsWith(SEND_REDIRECTS);
-    if (before !== '' && !stays && (await kernel.sysctl.read(key)) === ours)
+    if (
+      before !== '' &&
+      !stays &&
+      (await kernel.sysctl.read(key)) === ours &&
+      (await kernel.sysctl.isWritable(key))
+    )
       await kernel.sysctl.write(key, before);
   }
   await forget(memory);

@@ -1,4 +1,4 @@
-import type { Kernel } from '../../kernel/contract.ts';
+import type { Kernel, WantedSysctl } from '../../kernel/contract.ts';
 
 /**
  * Kernel parameters of a service's interface, so that the host it is made on, which mostly has an address in the same network,
@@ -26,17 +26,18 @@ const PARAMETERS: readonly {
 const ALL_FILTER = 'net.ipv4.conf.all.rp_filter';
 const STRICT = '1';
 
-export interface Parameter {
-  readonly key: string;
-  readonly value: string;
-}
+export type Parameter = WantedSysctl;
 
 export type ObservedParameters = ReadonlyMap<string, string | undefined>;
 
 const parametersOf = (device: string): readonly Parameter[] =>
-  PARAMETERS.map(({ family, name, value }) => ({ key: `net.${family}.conf.${device}.${name}`, value }));
+  PARAMETERS.map(({ family, name, value }) => ({
+    key: `net.${family}.conf.${device}.${name}`,
+    value,
+    inherits: `net.${family}.conf.default.${name}`,
+  }));
 
-export async function observeParameters(
+async function readParameters(
   { read }: Pick<Kernel['sysctl'], 'read'>,
   devices: readonly string[],
 ): Promise<ObservedParameters> {
@@ -57,8 +58,20 @@ export const wrongParameters = (device: string, observed: ObservedParameters): r
     );
   });
 
+/** A parameter that cannot be written is left out, like one that this kernel does not have. */
+export async function observeParameters(
+  sysctl: Kernel['sysctl'],
+  devices: readonly string[],
+): Promise<ObservedParameters> {
+  const observed = new Map(await readParameters(sysctl, devices));
+  const wrong = devices.flatMap((device) => wrongParameters(device, observed));
+  const attainable = new Set(await sysctl.attainable('network', wrong));
+  for (const one of wrong) if (!attainable.has(one)) observed.delete(one.key);
+  return observed;
+}
+
 /** For a device that was just made. */
 export async function setParameters(sysctl: Kernel['sysctl'], device: string): Promise<void> {
-  const wrong = wrongParameters(device, await observeParameters(sysctl, [device]));
-  for (const { key, value } of wrong) await sysctl.write(key, value);
+  const wrong = wrongParameters(device, await readParameters(sysctl, [device]));
+  for (const { key, value } of wrong) if (await sysctl.isWritable(key)) await sysctl.write(key, value);
 }

@@ -2,14 +2,28 @@
 
 #include <errno.h>
 #include <netinet/tcp.h>
+#include <string.h>
 
 namespace arctic::relay {
 namespace {
 
 // Dials for waiting SYNs: at most this many, and a quarter of the flows, because a SYN does not prove its sender.
 constexpr size_t kMostHeld = 1024;
-// A dialed connection waits this long for its client: the kernel repeats a SYN-ACK after 1 s and 3 s. A later client gets a new dial.
+// A dialed connection waits this long for its client: the kernel repeats a SYN-ACK after 1 s and 3 s. A later client gets a new
+// dial.
 constexpr int64_t kHandshakeUs = 4000 * 1000;
+
+// The mark that the firewall has written into a SYN's acknowledgement number (src/reconcilers/firewall/stamp.ts), or 0.
+uint32_t StampOf(const uint8_t* syn, size_t length) {
+  constexpr uint32_t kOwnMask = 0xffe00000, kOwn = 0x41e00000;
+  if (length < 40) return 0;
+  const bool six = syn[0] >> 4 == 6;
+  size_t at = six ? 40 : (syn[0] & 15) * 4;
+  for (uint8_t next = syn[6]; six && next != IPPROTO_TCP && at + 2 <= length; at += (syn[at + 1] + 1) * 8) next = syn[at];
+  uint32_t mark = 0;
+  if (at + 12 <= length) memcpy(&mark, syn + at + 8, sizeof mark);
+  return (mark & kOwnMask) == kOwn ? mark : 0;
+}
 
 }  // namespace
 
@@ -45,7 +59,7 @@ void Entry::OnSyns() {
 }
 
 void Entry::Accept(int fd, const sockaddr_storage& from, uint16_t listen_port) {
-  const uint32_t mark = MarkOf(fd);
+  uint32_t mark = MarkOf(fd);
   sockaddr_storage to;
   socklen_t length = sizeof to;
   getsockname(fd, reinterpret_cast<sockaddr*>(&to), &length);
@@ -57,9 +71,16 @@ void Entry::Accept(int fd, const sockaddr_storage& from, uint16_t listen_port) {
   // The longest IPv4 and TCP headers, and room for IPv6's extensions. A SYN cookie keeps none.
   uint8_t syn[256];
   length = sizeof syn;
-  if (getsockopt(fd, IPPROTO_TCP, TCP_SAVED_SYN, syn, &length) == 0 && length >= 2) open.way.dscp = DscpOf(syn);
+  if (getsockopt(fd, IPPROTO_TCP, TCP_SAVED_SYN, syn, &length) == 0 && length >= 2) {
+    open.way.dscp = DscpOf(syn);
+    if (mark == 0 && !looped) {
+      mark = StampOf(syn, length);
+      SetInt(fd, SOL_SOCKET, SO_MARK, static_cast<int>(mark));
+    }
+  }
   if (!looped) return Take({Descriptor(fd), mark, std::move(open)});
-  if (std::optional<Junction::Onward> onward = junction_.Take(open)) return Take({Descriptor(fd), onward->mark, std::move(onward->open)});
+  if (std::optional<Junction::Onward> onward = junction_.Take(open))
+    return Take({Descriptor(fd), onward->mark, std::move(onward->open)});
   RefuseStray({Descriptor(fd), mark, std::move(open)});
 }
 
@@ -81,7 +102,8 @@ bool Entry::NeedsFirstThread(const ServiceState* service, const Open& open) {
   // A flow that waits for a TCP link may get KCP instead.
   const auto has_link = [this, &config] {
     const std::vector<Path*>& paths = directory_.PeerOf(config.peer)->configured_paths;
-    return std::any_of(paths.begin(), paths.end(), [this](const Path* path) { return path->counters->idle > 0 && !spreader_.HasBetter(path); });
+    return std::any_of(paths.begin(), paths.end(),
+                       [this](const Path* path) { return path->counters->idle > 0 && !spreader_.HasBetter(path); });
   };
   return config.kcp || (config.probed && !has_link()) || destinations_.HasDialFor(open);
 }
@@ -189,9 +211,13 @@ void Entry::OnClosing(Flow* flow, int error) {
   const Service& service = *flow->service->config;
   if (flow->waiting() && error == ECONNRESET && pool_.WasFullSince(flow->waits_for, flow->begun_at)) error = ENOBUFS;
   if (!flow->connected()) {
-    if (error == ENOBUFS || error == EMFILE || error == ENFILE) thread_.Emit("exit-full", {{"service", service.id}, {"peer", service.peer}});
-    if (error == ELOOP) thread_.Emit("looped", {{"peer", service.peer}, {"service", service.id}, {"destination", AddressText(flow->open.destination)},
-                                                {"loop", "reported"}});
+    if (error == ENOBUFS || error == EMFILE || error == ENFILE)
+      thread_.Emit("exit-full", {{"service", service.id}, {"peer", service.peer}});
+    if (error == ELOOP)
+      thread_.Emit("looped", {{"peer", service.peer},
+                              {"service", service.id},
+                              {"destination", AddressText(flow->open.destination)},
+                              {"loop", "reported"}});
     if (flow->open.way.hubs > 0) {
       Junction::Report(flow->fd, error == 0 ? ECONNRESET : error);
     } else if (destinations_.in_use()) {

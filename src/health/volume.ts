@@ -1,0 +1,28 @@
+import { readFileSync, realpathSync } from 'node:fs';
+
+/** Values of `container` where the root is replaced at each upgrade. Arctic's image sets the first. LXC and nspawn keep their roots. */
+const APPLICATION_CONTAINERS = ['oci', 'docker', 'podman'];
+
+/** Pure. Whether a path lies on the root mount or in memory, by the text of /proc/self/mountinfo. */
+export function isOffVolumes(path: string, mountinfo: string): boolean {
+  let holder = { point: '/', type: '' };
+  for (const line of mountinfo.split('\n')) {
+    const [, escaped, type = ''] = /^(?:\S+ ){4}(\S+) .* - (\S+) /.exec(line) ?? [];
+    const point = escaped?.replace(/\\([0-7]{3})/g, (_, octal) =>
+      String.fromCharCode(Number.parseInt(octal, 8)),
+    );
+    if (point !== undefined && `${path}/`.startsWith(`${point}/`) && point.length >= holder.point.length)
+      holder = { point, type };
+  }
+  return holder.point === '/' || holder.type === 'tmpfs';
+}
+
+/** Whether an existing directory ends with the container in which this process runs. */
+export function isEphemeral(directory: string): boolean {
+  if (!APPLICATION_CONTAINERS.includes(process.env['container'] ?? '')) return false;
+  try {
+    return isOffVolumes(realpathSync(directory), readFileSync('/proc/self/mountinfo', 'utf8'));
+  } catch {
+    return false;
+  }
+}
