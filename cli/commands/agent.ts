@@ -77,6 +77,9 @@ const JOBS: Readonly<Record<string, (context: Context) => Promise<readonly strin
   },
 };
 
+export const runInForeground: typeof import('../../src/agent/process.ts').runAgent = async (...given) =>
+  (await import('../../src/agent/process.ts')).runAgent(...given);
+
 /** Runs the agent in this process. The only file of the CLI that brings in the agent, and with it the add-on. */
 export const agent: Run = async (context, input) => {
   requireLinux();
@@ -88,8 +91,7 @@ export const agent: Run = async (context, input) => {
     await context.output.either({ done }, () => done.map((one) => `${one}\n`).join(''));
     return EXIT.success;
   }
-  const { runAgent } = await import('../../src/agent/process.ts');
-  return runAgent(input.flag('observe-only') ? { ...context.env, OBSERVE_ONLY: '1' } : context.env, {
+  return runInForeground(input.flag('observe-only') ? { ...context.env, OBSERVE_ONLY: '1' } : context.env, {
     verify: input.flag('verify-full') ? 'full' : 'tail',
   });
 };

@@ -25,13 +25,17 @@ function backgroundAgent(dataDir: string): number | undefined {
   }
 }
 
+export async function stopBackgroundAgent(dataDir: string): Promise<void> {
+  const pid = backgroundAgent(dataDir);
+  if (pid === undefined) return;
+  process.kill(pid, 'SIGTERM');
+  await untilTrue('the agent does not stop', STOP_LIMIT_MS, async () => backgroundAgent(dataDir) !== pid);
+}
+
 /** Stops the agent, and moves its log and key to a directory beside them. */
 export async function setLogAside({ context, dataDir, configDir, unit, did }: Work): Promise<void> {
-  const pid = backgroundAgent(dataDir);
-  if (pid !== undefined) {
-    process.kill(pid, 'SIGTERM');
-    await untilTrue('the agent does not stop', STOP_LIMIT_MS, async () => backgroundAgent(dataDir) !== pid);
-  } else if (unit && (await unitIsActive())) await systemctl('stop', UNIT_NAME);
+  if (backgroundAgent(dataDir) !== undefined) await stopBackgroundAgent(dataDir);
+  else if (unit && (await unitIsActive())) await systemctl('stop', UNIT_NAME);
   else
     throw configurationFailure(
       `setup did not start this agent and cannot stop it. Stop it, move ${join(dataDir, 'arctic.db')}* away, and run setup again.`,

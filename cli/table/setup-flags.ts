@@ -202,6 +202,12 @@ export const SETUP_FLAGS = [
     summary: "Wait up to ten minutes for another host's first connection; --no-wait-for-client never waits.",
   },
   {
+    name: 'foreground',
+    type: 'boolean',
+    summary:
+      'Then run the agent in the foreground, as in a container. A host that is set up only runs the agent.',
+  },
+  {
     name: 'unit',
     negated: true,
     type: 'boolean',

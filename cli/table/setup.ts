@@ -28,7 +28,7 @@ export const SETUP: Group = {
         },
       ],
       json: { schema: 'SETUP' },
-      load: async () => (await import('../commands/setup.ts')).setup,
+      load: async () => (await import('../setup/foreground.ts')).setupOrForeground,
     },
   ],
 };
