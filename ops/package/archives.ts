@@ -15,18 +15,20 @@ import { put, type Tree } from './tree.ts';
 /** Tests use `fast`. */
 export type Compression = 'small' | 'fast';
 
-const MODES = 'u=rwX,go=rX,a-s';
+export const MODES = 'u=rwX,go=rX,a-s';
 const DEBIAN = join(ROOT, 'ops/package/debian');
 
-const epochOf = (tree: Tree): number => Date.parse(tree.date) / 1_000;
+export const epochOf = (tree: Tree): number => Date.parse(tree.date) / 1_000;
 
 const read = (name: string): string => readFileSync(join(DEBIAN, name), 'utf8');
 
 const changelogOf = (tree: Tree): string =>
-  read('changelog')
-    .replace('@VERSION@', tree.version)
-    .replace('@MAINTAINER@', /^Maintainer: (.*)$/m.exec(read('control'))?.[1] ?? '')
-    .replace('@DATE@', new Date(tree.date).toUTCString().replace('GMT', '+0000'));
+  `arctic (${tree.version}) unstable; urgency=medium
+
+  * See /usr/share/doc/arctic/CHANGELOG.md for the changes and upgrade steps.
+
+ -- ${/^Maintainer: (.*)$/m.exec(read('control'))?.[1]}  ${new Date(tree.date).toUTCString().replace('GMT', '+0000')}
+`;
 
 export const releaseName = (tree: Tree): string => `arctic-${tree.version}-linux-${tree.architecture}`;
 
@@ -60,6 +62,10 @@ function stageFiles(tree: Tree, stage: string): void {
   share('fish/vendor_completions.d/arctic.fish', completionScript('fish', GROUPS));
   share('doc/arctic/copyright', readFileSync(join(tree.directory, 'LICENSES.txt')));
   share('doc/arctic/changelog.gz', gzipSync(changelogOf(tree), { level: 9 }));
+  share(
+    'doc/arctic/CHANGELOG.md',
+    readFileSync(join(ROOT, 'CHANGELOG.md'), 'utf8').replaceAll('](ops/docs/', ']('),
+  );
   share('lintian/overrides/arctic', read('lintian-overrides'));
   for (const page of filesOf(join(ROOT, 'ops/docs')).filter((file) => file.endsWith('.md')))
     share(`doc/arctic/${page}`, readFileSync(join(ROOT, 'ops/docs', page)));

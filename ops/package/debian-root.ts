@@ -61,3 +61,6 @@ export function debianRoot(release: DebianRelease, packages: readonly string[] =
     );
   });
 }
+
+/** The programs that write the apt repository and the image. */
+export const toolsRoot = (): string => debianRoot(13, ['umoci', 'mmdebstrap', 'apt-utils']);

@@ -1,4 +1,4 @@
-// Takes a clean clone to where it can check, build, test or show itself: `prepare.mjs check|lint|build|test|demo`.
+// Takes a clean clone to where it can check, build, test or show itself: `prepare.mjs check|lint|build|test|demo|package`.
 // npm runs two more modes: `bundle` before it packs, and `binaries` on the host that installs the packed result.
 // Plain JavaScript on Node built-ins only, because node_modules may not exist yet. Each step first looks whether it is
 // needed, so a second run does nothing and takes a fraction of a second. Nothing depends on install scripts.
@@ -308,7 +308,7 @@ const LATER_STEPS = [
   },
   {
     doing: 'bundling dist',
-    modes: [...WHOLE_BUILD, 'bundle'],
+    modes: [...WHOLE_BUILD, 'bundle', 'package'],
     needed: () => readStamp(DIST_STAMP) !== describeBuild() || !distIsComplete(),
     async act() {
       const build = describeBuild();

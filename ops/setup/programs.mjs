@@ -43,6 +43,7 @@ const PACKAGES = {
     zypper: 'conntrack-tools',
     apk: 'conntrack-tools',
   },
+  gpg: { apt: 'gnupg', dnf: 'gnupg2', pacman: 'gnupg', zypper: 'gpg2', apk: 'gnupg' },
   ethtool: { apt: 'ethtool', dnf: 'ethtool', pacman: 'ethtool', zypper: 'ethtool', apk: 'ethtool' },
   ping: { apt: 'iputils-ping', dnf: 'iputils', pacman: 'iputils', zypper: 'iputils', apk: 'iputils-ping' },
   'iptables-legacy': {
@@ -100,6 +101,7 @@ export const PROGRAMS_OF_MODE = {
   check: [],
   lint: ['clang-format', 'cppcheck', 'shellcheck', 'shfmt'],
   bundle: [],
+  package: ['gpg'],
   binaries: [],
   build: COMPILER,
   test: [
@@ -111,6 +113,7 @@ export const PROGRAMS_OF_MODE = {
     'iptables-legacy',
     'iptables-nft',
     'openssl',
+    'gpg',
     'chromium',
   ],
   demo: [...COMPILER, ...LAB],

@@ -55,13 +55,14 @@ export interface Machine {
 const childOf = (pid: number): number =>
   Number.parseInt(readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8'), 10);
 
-/** `mounts` maps paths in the machine to those of this host; /mnt is writable. */
+/** `mounts` maps paths in the machine to those of this host; /mnt is writable. A machine that `nests` can run containers. */
 export async function createMachine(
   lab: Lab,
   name: string,
   release: DebianRelease,
   mounts: Readonly<Record<string, string>>,
   packages: readonly string[] = [],
+  { nests = false } = {},
 ): Promise<Machine> {
   const host = lab.host(name);
   for (const part of ['upper', 'work', 'root']) mkdirSync(join(host.directory, part), { recursive: true });
@@ -75,6 +76,7 @@ export async function createMachine(
       host.directory,
     ],
     ...Object.entries(mounts).map(([to, from]) => `--bind${to === '/mnt' ? '' : '-ro'}=${from}:${to}`),
+    ...(nests ? ['--capability=all', '--system-call-filter=@keyring bpf'] : []),
     // The machine outlives a test that is stopped. By this variable the runner finds its init, and ends it.
     `--setenv=${RUN_VARIABLE}=${process.env[RUN_VARIABLE] ?? ''}`,
   ];
