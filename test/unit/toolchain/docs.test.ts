@@ -9,6 +9,9 @@ import { ROOT } from '../../../ops/lab/lab.ts';
 
 const PAGES = [
   'README.md',
+  'CHANGELOG.md',
+  'CONTRIBUTING.md',
+  'SECURITY.md',
   'ops/bench/README.md',
   ...readdirSync(join(ROOT, 'ops/docs')).flatMap((name) => (name.endsWith('.md') ? `ops/docs/${name}` : [])),
 ];
