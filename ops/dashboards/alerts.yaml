@@ -1,4 +1,5 @@
-# Prometheus alert rules for Arctic. Load with `rule_files:`; scrape each agent's /metrics with a token of any scope.
+# Prometheus alert rules for Arctic. Load with `rule_files:`; the manual's page on integrations has the scrape job.
+# A site chooses its own series. So each rule aggregates them, and `topk` bounds the alerts of one site.
 groups:
   - name: arctic
     rules:
@@ -9,31 +10,58 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The agent on {{ $labels.instance }} does not answer.
-          remedy: "systemctl status arctic; journalctl -u arctic -n 50; arctic doctor"
+          remedy: "On a full member: arctic peers list. On that host: systemctl status arctic; arctic doctor"
+      # A Prometheus that starts while the agent of its service discovery is down has no target that could be down.
+      - alert: ArcticNoTargets
+        expr: absent(up{job="arctic"}) and on () absent(arctic_info)
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: Prometheus has discovered no Arctic agent.
+          remedy: Check the agent and the credential in http_sd_configs.
+      # The verdict shows a bypass also without traffic. The counter shows packets that other rules lead past a service.
+      - alert: ArcticTrafficUnencrypted
+        expr: >-
+          max by (instance, name) (
+            arctic_service_verdict{traffic="direct",cause!~"no_route|lingering|exempt|far_side"}
+            or rate(arctic_traffic_outcome_total{outcome=~"unencrypted|bypassed"}[3m])
+          ) > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: Traffic of service {{ $labels.name }} leaves {{ $labels.instance }} NOT encrypted.
+          remedy: "On that host: arctic status; arctic doctor"
+      - alert: ArcticUplinkDown
+        expr: topk by (instance) (20, min by (instance, uplink) (arctic_uplink_up) == 0)
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: The uplink {{ $labels.uplink }} of {{ $labels.instance }} is down.
+          remedy: "On that host: arctic status; arctic doctor"
       # One alert for the whole table of health conditions; `arctic doctor` says what to do about each code.
       - alert: ArcticCondition
-        expr: max by (instance, code) (arctic_condition{severity="critical"}) > 0
+        expr: topk by (instance) (20, max by (instance, code) (arctic_condition{severity="critical"}) > 0)
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.code }} is active on {{ $labels.instance }}."
-          remedy: "arctic doctor --url http://{{ $labels.instance }}"
+          remedy: "On that host: arctic doctor"
       - alert: ArcticConditionWarning
-        expr: max by (instance, code) (arctic_condition{severity="warning"}) > 0
+        expr: topk by (instance) (20, max by (instance, code) (arctic_condition{severity="warning"}) > 0)
         for: 15m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.code }} is active on {{ $labels.instance }}."
-          remedy: "arctic doctor --url http://{{ $labels.instance }}"
+          remedy: "On that host: arctic doctor"
       - alert: ArcticLicenseEnds
-        expr: (arctic_license_expiry_seconds > 0) - time() < 14 * 86400
+        expr: min by (job, instance) (arctic_license_expiry_seconds > 0) - time() < 14 * 86400
         labels: { severity: warning }
         annotations:
           summary: >-
             The license of {{ $labels.instance }} {{ if gt $value 0.0 }}ends in {{ $value | humanizeDuration }}{{ else }}has ended{{ end }}.
           remedy: arctic license install FILE
       - alert: ArcticReconcilerFailing
-        expr: arctic_reconciler_consecutive_failures > 3
+        expr: topk by (instance) (20, max by (job, instance, reconciler) (arctic_reconciler_consecutive_failures) > 3)
         for: 2m
         labels: { severity: critical }
         annotations:
@@ -48,8 +76,9 @@ groups:
         annotations:
           summary: More than 5 % of the connections of service {{ $labels.name }} fail on the way.
           remedy: "arctic services get {{ $labels.name }}; arctic doctor"
+      # The scrape of a silent or slow member is no fault of the agent that forwards it.
       - alert: ArcticApiErrors
-        expr: sum by (instance) (rate(arctic_http_requests_total{status=~"5.."}[5m])) > 0.1
+        expr: sum by (instance) (rate(arctic_http_requests_total{status=~"5..",route!="/v1/peers/:id/metrics"}[5m])) > 0.1
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -57,7 +86,8 @@ groups:
           remedy: journalctl -u arctic -p warning
       - alert: ArcticApiSlow
         expr: >-
-          histogram_quantile(0.99, sum by (instance, le) (rate(arctic_http_request_seconds_bucket[5m]))) > 0.5
+          histogram_quantile(0.99, sum by (instance, le) (
+            rate(arctic_http_request_seconds_bucket{route!="/v1/peers/:id/metrics"}[5m]))) > 0.5
         for: 10m
         labels: { severity: warning }
         annotations:

@@ -19,6 +19,7 @@ import type { CommandRequest, Site } from '../commands/execute.ts';
 import type { Scope } from '../commands/scopes.ts';
 import type { Tokens } from '../identity/tokens.ts';
 import type { CredentialUse } from './auth/credential-use.ts';
+import type { SeriesLimit } from './auth/member-metrics.ts';
 import type { Refusals } from './auth/refusals.ts';
 import { expectedOf, fenceOf, givenReason, idempotencyOf } from './http/preconditions.ts';
 import type { HeldBytes } from './limits/held-bytes.ts';
@@ -67,6 +68,7 @@ export interface ApiContext extends ApiDeps {
   readonly refusals: Refusals;
   /** One bound for all that arrives of senders who have proved nothing yet. */
   readonly heldBytes: HeldBytes;
+  readonly seriesLimit: SeriesLimit;
 }
 
 /** All that the questions about the past need. A copied database has it too (offline.ts). */

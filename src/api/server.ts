@@ -17,6 +17,7 @@ import { createTokens } from '../identity/tokens.ts';
 import { consoleLinkEndpoints } from './auth/console-links.ts';
 import { createCredentialUse } from './auth/credential-use.ts';
 import { createGatekeeper } from './auth/gatekeeper.ts';
+import { createSeriesLimit } from './auth/member-metrics.ts';
 import { oauthEndpoints } from './auth/oauth.ts';
 import { createRefusals } from './auth/refusals.ts';
 import { noteBody, noteLastSeq, requireSignedBody } from './auth/site-requests.ts';
@@ -111,6 +112,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
     credentialUse: createCredentialUse({ clock, log, executor, logger }),
     refusals: createRefusals({ clock, log, logger }),
     heldBytes: createHeldBytes(),
+    seriesLimit: createSeriesLimit(clock),
   };
   const rows = createEventRows(context);
   const streams = createEventStreams({ log, rows, clock, logger });

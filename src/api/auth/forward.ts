@@ -15,7 +15,7 @@ import { BodyBuffer } from '../limits/body-buffer.ts';
 import type { Holding } from '../limits/held-bytes.ts';
 import { operationOf } from '../schemas/operations.ts';
 import { HOP_HEADER, writeHop } from './hop.ts';
-import { ANSWER_TIMEOUT_MS, checkAnswer } from './member-answer.ts';
+import { ANSWER_TIMEOUT_MS, checkAnswer, isScrape } from './member-answer.ts';
 import { PROOF_HEADER, writeProof } from './site-proof.ts';
 
 /** Headers that belong to one connection (RFC 9110 7.6.1), or that we set anew. */
@@ -138,23 +138,28 @@ async function answerOf(
     Object.assign(headers, proof);
   }
   if (way.by === 'held' || way.by === 'member') headers['host'] = peer.address;
+  const { forwardedAs } = operationOf(request.method, request.routeOptions.url ?? '') ?? {};
+  const url = forwardedAs ?? request.url;
+  if (forwardedAs !== undefined) headers['x-arctic-peer'] = peer.id;
   headers['x-request-id'] = request.id;
   headers[HOP_HEADER] = writeHop(context.identity, {
     to: peer.id,
     at: Math.floor(context.clock.now()),
     address,
     method: request.method,
-    url: request.url,
+    url,
     requestId: request.id,
   });
   if (isLimited(context.views, context.identity.peerId))
     headers[PROOF_HEADER] = writeProof(context.identity, headers, body);
   // The size of a compressed answer says nothing about the memory that it needs.
   if (peer.role !== undefined) delete headers['accept-encoding'];
+  // Metrics are unpacked within a limit. They cross the site's line every minute, and gzip saves most of that.
+  if (peer.role !== undefined && isScrape(request)) headers['accept-encoding'] = 'gzip';
   let failure: unknown;
   for (const endpoint of endpoints) {
     try {
-      return await send(`${endpoint}${request.url}`, {
+      return await send(`${endpoint}${url}`, {
         method: request.method as Dispatcher.HttpMethod,
         headers,
         body: body.length > 0 ? body : null,

@@ -1,4 +1,5 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
+import type { PeerId } from '../../../events/brand.ts';
 import { ArcticError } from '../../../events/errors.ts';
 import { parsePeerId } from '../../../events/ids.ts';
 import { calling } from '../../../events/slices.ts';
@@ -58,7 +59,8 @@ export function createGatekeeper(context: ApiContext) {
       requireOperator(request);
     const bootstrapped = views.cluster().cluster_id !== undefined;
     if (!bootstrapped && access.bare === undefined) throw notBootstrapped();
-    if (hop !== undefined) refuseMisdirected(request);
+    const named = access.forwardedAs ? memberInPath(request) : single(request, 'x-arctic-peer');
+    if (hop !== undefined) refuseMisdirected(named);
     const signed =
       hop === undefined
         ? undefined
@@ -78,7 +80,7 @@ export function createGatekeeper(context: ApiContext) {
     if (hop === undefined && context.isHeld?.(request.socket))
       throw new ArcticError('FORBIDDEN', 'a connection between members takes only forwarded requests.');
 
-    const target = otherMember(request);
+    const target = otherMember(named);
     const recovery = single(request, 'x-arctic-recovery');
     if (target === undefined && recovery !== undefined && site === undefined) {
       request.caller = await recover(request, recovery, address);
@@ -125,8 +127,8 @@ export function createGatekeeper(context: ApiContext) {
   };
 
   /** A forwarded request is never sent on. Its signature is for another member, so checking it here would blame the wrong cause. */
-  function refuseMisdirected(request: FastifyRequest): void {
-    const id = parsePeerId(single(request, 'x-arctic-peer'));
+  function refuseMisdirected(named: string | undefined): void {
+    const id = parsePeerId(named);
     if (id === undefined || id === localPeer) return;
     throw new ArcticError(
       'UNAVAILABLE',
@@ -135,9 +137,14 @@ export function createGatekeeper(context: ApiContext) {
     );
   }
 
+  /** The handler refuses any other id, after the caller has been checked. */
+  function memberInPath({ params }: FastifyRequest): string | undefined {
+    const peer = views.peers.get((params as { readonly id: PeerId }).id);
+    return peer && isMember(peer) ? peer.id : undefined;
+  }
+
   /** The member the request names, when it is not this one. */
-  function otherMember(request: FastifyRequest) {
-    const named = single(request, 'x-arctic-peer');
+  function otherMember(named: string | undefined) {
     if (named === undefined || named === localPeer) return undefined;
     const id = parsePeerId(named);
     if (id === undefined) {

@@ -3,6 +3,8 @@
  * other client. A full member may change the whole cluster anyway, so its large answers and its streams pass as they are.
  */
 import { Readable } from 'node:stream';
+import { promisify } from 'node:util';
+import { gunzip } from 'node:zlib';
 import type { FastifyRequest } from 'fastify';
 import { type TSchema, Type } from 'typebox';
 import type { Dispatcher } from 'undici';
@@ -16,6 +18,7 @@ import { ListedEvent } from '../schemas/events.ts';
 import { LineTest } from '../schemas/line-test.ts';
 import { operationOf } from '../schemas/operations.ts';
 import { fitsSchema } from './answer-schema.ts';
+import { checkMetrics, MAX_METRICS_BYTES } from './member-metrics.ts';
 import { keepOwnEnd } from './own-end.ts';
 
 type Headers = Record<string, string | string[]>;
@@ -34,7 +37,7 @@ const MAX_JSON_BYTES = 16 * MIB;
 const MAX_VALUES = 1_000_000;
 /** Of one server-sent event, and of the answers of a full member that are checked. */
 const MAX_SMALL_BYTES = MIB;
-/** Of an export or the metrics. */
+/** Of an export. */
 const MAX_STREAM_BYTES = 2_048 * MIB;
 /** For all of a JSON answer, and for the silence of a stream. An event stream sends a keepalive every 15 s. */
 export const ANSWER_TIMEOUT_MS = 60_000;
@@ -48,6 +51,9 @@ const Refusal = Type.Object({ error: Type.String(), code: Type.Optional(Type.Str
 const AnyObject = Type.Object({});
 
 class BadAnswer extends Error {}
+
+export const isScrape = ({ routeOptions: { url } }: FastifyRequest): boolean =>
+  url === '/metrics' || url === '/v1/peers/:id/metrics';
 
 /** The answer as the caller gets it. Throws UNAVAILABLE for one that is not an agent's. */
 export async function checkAnswer(
@@ -84,7 +90,8 @@ async function checked(context: ApiContext, peer: PeerView, request: FastifyRequ
   const headers = Object.fromEntries(
     Object.entries(answer.headers).filter(([name]) => !isLimited || PASSED_HEADERS.test(name)),
   );
-  if (isPacked) throw new BadAnswer('is compressed, although the request did not allow that');
+  if (isPacked && !isScrape(request))
+    throw new BadAnswer('is compressed, although the request did not allow that');
   if (isEmpty) return { headers, body: '' };
   const told = operation?.answers[status];
   const media = told && ('content' in told ? told.content : { 'application/json': { schema: told } });
@@ -105,7 +112,16 @@ async function checked(context: ApiContext, peer: PeerView, request: FastifyRequ
     return JSON.stringify(value);
   }
 
-  if (!isJson) {
+  async function cleanMetrics(bytes: Buffer): Promise<string> {
+    const plain = isPacked ? await promisify(gunzip)(bytes, { maxOutputLength: MAX_METRICS_BYTES }) : bytes;
+    const result = await inSlices(checkMetrics(plain.toString(), peer.id, context));
+    if ('fault' in result) throw new BadAnswer(result.fault);
+    // Another version of the format would have Prometheus read the text in another way.
+    headers['content-type'] = context.registry.contentType;
+    return result.text;
+  }
+
+  if (!isJson && !isScrape(request)) {
     const isOfEvents = request.routeOptions.url === '/v1/events';
     const pieces =
       type === 'text/event-stream'
@@ -121,16 +137,18 @@ async function checked(context: ApiContext, peer: PeerView, request: FastifyRequ
   const holding = context.heldBytes.begin({ key: `answers of ${peer.id}`, stranger: false });
   try {
     const chunks: Buffer[] = [];
+    const maxBytes = isJson ? MAX_JSON_BYTES : MAX_METRICS_BYTES;
     let size = 0;
     for await (const chunk of body) {
       size += chunk.length;
-      if (size > MAX_JSON_BYTES) throw new BadAnswer(`is larger than ${MAX_JSON_BYTES / MIB} MiB`);
+      if (size > maxBytes) throw new BadAnswer(`is larger than ${maxBytes / MIB} MiB`);
       if (isLimited) holding.grow(size);
       chunks.push(chunk);
       // A sender of single bytes must not fill the heap with buffers.
       if (chunks.length > 4_096) chunks.push(Buffer.concat(chunks.splice(0)));
     }
-    return { headers, body: await clean(Buffer.concat(chunks).toString(), schema) };
+    const bytes = Buffer.concat(chunks);
+    return { headers, body: await (isJson ? clean(bytes.toString(), schema) : cleanMetrics(bytes)) };
   } finally {
     cancel();
     holding.end();
@@ -156,7 +174,7 @@ const withoutControls = (json: string, isOneLine: boolean): string =>
     return printable(character) === character ? piece : '\ufffd';
   });
 
-/** An export or the metrics. An honest one has no control character but its line ends, so it still verifies. */
+/** An export. An honest one has no control character but its line ends, so it still verifies. */
 async function* textOf(body: AsyncIterable<Buffer>): AsyncGenerator<string> {
   const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
   let size = 0;

@@ -1,26 +1,50 @@
+import type { FastifyReply, FastifyRequest } from 'fastify';
 import { Counter, Gauge, Histogram } from 'prom-client';
 import type { ServiceId } from '../../../events/brand.ts';
 import { OUTCOMES } from '../../../events/deviation.ts';
+import { ArcticError } from '../../../events/errors.ts';
 import { inSlices, nextSlice } from '../../../events/slices.ts';
 import { isDrift } from '../../../events/text/deviation-text.ts';
 import { relevantServices } from '../../../projections/desired/relevant.ts';
 import { nameOfService } from '../../../projections/names.ts';
+import { isLimited } from '../../../projections/roles.ts';
 import { isMember } from '../../commands/peers.ts';
 import { evaluate } from '../../health/evaluate.ts';
 import { CONDITIONS } from '../../health/table.ts';
 import { factsOf } from '../conditions.ts';
 import type { ApiContext, App } from '../context.ts';
 import { clientGone } from '../http/client-gone.ts';
+import { exposition } from '../http/exposition.ts';
 import { largeBody } from '../http/large-body.ts';
+import { baseUrl } from '../http/proxy.ts';
 import { peerResource } from '../resources.ts';
+import { PeerParams } from '../schemas/peers.ts';
 import { servicesNow } from '../verdicts.ts';
-import { exposition } from './exposition.ts';
 
 const FAULTS = OUTCOMES.filter((outcome) => isDrift({ outcome }));
 
 /** Seconds; API answers are expected within 20 ms. */
 const BUCKETS = [0.001, 0.005, 0.01, 0.02, 0.05, 0.1, 0.25, 0.5, 1, 5];
 const STATES = ['pending', 'active', 'unreachable', 'left', 'removed'] as const;
+
+/** Every target is this agent, so Prometheus needs no way to the members, and shows them no credential. */
+function targetsOf({ views, identity }: ApiContext, request: FastifyRequest) {
+  const { protocol, host, pathname } = new URL(baseUrl(request));
+  const members = views.peers
+    .list()
+    .filter((peer) => isMember(peer) && (peer.id === identity.peerId || !isLimited(views, identity.peerId)));
+  return members.map(({ id, name, role = 'full' }) => ({
+    targets: [host],
+    labels: {
+      __scheme__: protocol.slice(0, -1),
+      __metrics_path__: `${pathname.replace(/\/$/, '')}/v1/peers/${id}/metrics`,
+      __meta_arctic_peer_id: id,
+      __meta_arctic_role: role,
+      // Two members with one name must not write the same series.
+      instance: members.some((other) => other.name === name && other.id < id) ? `${name} (${id})` : name,
+    },
+  }));
+}
 
 export function metricEndpoints(app: App, context: ApiContext): void {
   const { registry, views, log, options } = context;
@@ -183,9 +207,19 @@ export function metricEndpoints(app: App, context: ApiContext): void {
     seconds.observe({ method: request.method, route }, reply.elapsedTime / 1_000);
   });
 
-  app.get('/metrics', async (_request, reply) => {
+  async function scrape(_request: FastifyRequest, reply: FastifyReply) {
     const lines = exposition(await registry.getMetricsAsJSON());
     const body = await inSlices(largeBody(lines), clientGone(reply));
     return reply.type(registry.contentType).send(body);
+  }
+  app.get('/metrics', scrape);
+  app.get('/v1/peers/:id/metrics', { schema: { params: PeerParams } }, (request, reply) => {
+    // The gatekeeper has forwarded the requests for other members.
+    if (request.params.id === context.identity.peerId) return scrape(request, reply);
+    throw new ArcticError(
+      'NOT_FOUND',
+      `${request.params.id} is not a member of this cluster; see: arctic peers list`,
+    );
   });
+  app.get('/v1/metrics/targets', (request) => targetsOf(context, request));
 }

@@ -3,6 +3,7 @@ import type { Logger } from 'pino';
 import type { Static } from 'typebox';
 import { ArcticError, ERRORS, type ErrorDetail } from '../../../events/errors.ts';
 import type { TokenError } from '../schemas/oauth.ts';
+import { operationOf } from '../schemas/operations.ts';
 import { badHeader, challenge, HttpRefusal, oauthText } from './refusal.ts';
 
 export interface ErrorBody {
@@ -27,8 +28,11 @@ export function answerError(
   const refusal = error instanceof ArcticError ? error : refusalOf(error, request);
   if (refusal.status >= 500) {
     const which = { request_id: request.id, method: request.method, path: request.url.split('?')[0] };
+    // Prometheus reports a silent member, and asks for it again every minute.
+    if (refusal === error && operationOf(request.method, request.routeOptions.url ?? '')?.forwardedAs)
+      logger.debug({ ...which, reason: error.message }, 'a request was refused');
     // An agent that has just started refuses changes for a moment: that is no fault.
-    if (refusal === error && error.cause === undefined)
+    else if (refusal === error && error.cause === undefined)
       logger.warn({ ...which, reason: error.message }, 'a request was refused');
     else logger.error({ err: error, ...which }, 'a request failed');
   }

@@ -30,3 +30,15 @@ export const Readiness = Type.Object(
   },
   strict,
 );
+export const MetricsTargets = Type.Array(
+  Type.Object(
+    {
+      targets: Type.Array(Type.String(), { description: 'This agent, as the request has named it.' }),
+      labels: Type.Record(Type.String(), Type.String(), {
+        description:
+          "`instance` is the member's name. `__meta_arctic_peer_id` and `__meta_arctic_role` serve relabelling.",
+      }),
+    },
+    strict,
+  ),
+);

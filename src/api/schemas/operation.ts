@@ -19,6 +19,8 @@ export interface Access {
    * (commands/site-rights.ts).
    */
   readonly forSites?: 'change' | 'question';
+  /** The `:id` of its path names the member that answers. Another member is asked at this path, which every release has. */
+  readonly forwardedAs?: string;
   /** A second scope that is enough. */
   readonly orScope?: Scope;
   /** Needs no token when the request comes from this host. */

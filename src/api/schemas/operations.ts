@@ -15,7 +15,7 @@ import { Drift, DriftThen } from './drift.ts';
 import { DryRunAnswer, RoutesUsage } from './effect.ts';
 import { EventList, EventWithOutcome } from './events.ts';
 import { listOf } from './fields.ts';
-import { Health, LogLevelAnswer, Readiness } from './health.ts';
+import { Health, LogLevelAnswer, MetricsTargets, Readiness } from './health.ts';
 import { Hubs } from './hubs.ts';
 import { Admission, Invitation, NewInvitation, SealedWelcome, WelcomeKey } from './invitations.ts';
 import { BootstrapAnswer, License } from './license.ts';
@@ -44,6 +44,7 @@ const health = { scope: 'none', public: true, bare: true, suspended: true, inter
 const peerOnly = { scope: 'peer', public: true, suspended: true, internal: true } as const;
 const staticFile = { scope: 'none', suspended: true, answers: {} } as const;
 const text = (description: string) => ({ schema: Type.String({ description }) });
+const metricsText = { 200: { content: { 'text/plain': text('Prometheus text format.') } } };
 const auditFile = {
   200: {
     content: {
@@ -76,7 +77,23 @@ export const OPERATIONS = {
     suspended: true,
     internal: true,
     loopbackOpen: true,
-    answers: { 200: { content: { 'text/plain': text('Prometheus text format.') } } },
+    answers: metricsText,
+  },
+  'GET /v1/metrics/targets': {
+    id: 'listMetricsTargets',
+    summary: 'List the members for the HTTP service discovery of Prometheus',
+    scope: 'peers.read',
+    suspended: true,
+    answers: { 200: MetricsTargets },
+  },
+  'GET /v1/peers/:id/metrics': {
+    id: 'getPeerMetrics',
+    lane: 'status',
+    summary: 'Read the Prometheus metrics of a member through this agent',
+    scope: 'peers.read',
+    suspended: true,
+    forwardedAs: '/metrics',
+    answers: metricsText,
   },
   'GET /v1/openapi.json': {
     id: 'getOpenApi',

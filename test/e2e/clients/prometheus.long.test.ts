@@ -54,9 +54,9 @@ t.test('every panel has data and every rule evaluates', async (t) => {
       // manual/recipes has the agents with TLS.
       https: 'http',
       '/etc/prometheus/arctic.crt': join(ROOT, 'test/unit/api/tls/test.crt'),
+      '/etc/prometheus/arctic.secret': join(lab.directory, 'arctic.secret'),
       'cli_...': client_id,
-      'sydney:8080': member(0).agent.address,
-      'london:8080': member(1).agent.address,
+      'london:8080': member(0).agent.address,
     }),
   );
   lab.spawn('entry', [

@@ -154,6 +154,7 @@ export async function createWizardCluster(t: Test, program: readonly string[]) {
       throw new Error(`${method} ${path} on ${site}: ${answer.status} ${answer.text}`);
     return JSON.parse(answer.text || '{}');
   }
+  const scrape = async (path: string) => (await agents.hq.request('GET', path, { token: tokens.hq })).text;
   for (const site of SITES) await takeOver(site);
   const firstBackup = join(hosts.hq.env['HOME'] ?? '', 'arctic-root/first-backup.tar.gz');
   copies.hq = copies.hq.flatMap((copy) => [{ ...copy, backup: firstBackup }, copy]);
@@ -166,5 +167,5 @@ export async function createWizardCluster(t: Test, program: readonly string[]) {
     ids[name] = (await call<{ id: string }>('hq', 'POST', '/v1/services', settings)).id;
     await call('hq', 'POST', `/v1/services/${ids[name]}/routes`, { routes: routesOf(workloadOf(name)) });
   }
-  return { lab, nat, agents, peers, siteOfPeer, ids, copies, start, replace, call, arctic };
+  return { lab, nat, agents, peers, siteOfPeer, ids, copies, start, replace, call, scrape, arctic };
 }

@@ -29,6 +29,7 @@ import {
 import { falseAlarms, needlessOutages, needlessResets, presentAlarms } from './causes.ts';
 import { type Cluster, createWizardCluster } from './cluster.ts';
 import { unprovenHistories } from './history.ts';
+import { unwatchedSites } from './metrics.ts';
 import { SERVICES, sitesOf, WORKLOADS, type Workload } from './plan.ts';
 import { raisedRoles } from './recovery.ts';
 import { drawSchedule, type Planned, plannedText, play } from './schedule.ts';
@@ -147,6 +148,10 @@ async function live(cluster: Cluster, schedule: readonly Planned[]) {
     'drift knows when no agent ran': await matchesWithoutAgent(cluster, story),
     'usage names the right clients': await wrongClients(cluster, story),
     'other hosts fix every history, or its loss is recorded': await unprovenHistories(cluster, story),
+    'the head office watches every site': await untilNone(
+      () => unwatchedSites(cluster),
+      Date.now() + RECOVERY_MS,
+    ),
     'every alarm has a cause': await falseAlarms(cluster, story),
     'every alarm ends': lasting,
   };

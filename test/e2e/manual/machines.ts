@@ -72,7 +72,7 @@ export async function bootMachines(lab: Lab, programs: Readonly<Record<string, s
   const on = (host: string, text: string) => [join(bin, `on-${host}`), text];
   return {
     /** Runs lines in one shell until one fails. */
-    run: (host: string, text: string, options: { input?: string; check?: boolean } = {}) =>
+    run: (host: string, text: string, options: { input?: string; check?: boolean; timeout?: number } = {}) =>
       lab.exec(host, on(host, text), { timeout: 120_000, ...options }),
     start: (host: string, text: string) => lab.spawn(host, on(host, text)),
     /** At a terminal. */

@@ -39,7 +39,8 @@ for (const role of ['entry', 'exit'] as const)
       )
       .filter((path) => !path.includes(':') && path !== '/console')
       // An agent forwards only the operations that it knows.
-      .filter((path) => role === 'entry' || path !== '/v1/hubs');
+      .filter((path) => role === 'entry' || !['/v1/hubs', '/v1/metrics/targets'].includes(path))
+      .filter((path) => !path.endsWith(`${peer_id}/metrics`));
     async function expectSameStatuses(when: string): Promise<void> {
       const differing: string[] = [];
       for (const path of paths) {
@@ -54,6 +55,11 @@ for (const role of ['entry', 'exit'] as const)
       t.same(differing, [], `every answer passes ${when}`);
     }
     await expectSameStatuses('in the mixed cluster');
+    if (role === 'entry')
+      t.match(
+        await atHq('GET', `/v1/peers/${peer_id}/metrics`),
+        /^arctic_tproxy_connections_total\{.*name="web"/m,
+      );
 
     // The full member requires the signed body only while the site runs a version that sends it.
     for (const [at, program] of (['current', 'released'] as const).entries()) {

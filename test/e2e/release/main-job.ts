@@ -57,6 +57,12 @@ export async function mainJobBeside(t: Test, release: Release, role: Role): Prom
     'the release gets no probe that it cannot read',
   );
 
+  t.match(
+    await callerOf(current)('GET', `/v1/peers/${released.identity.peer_id}/metrics`),
+    `peer_id="${released.identity.peer_id}"} 1`,
+    'Prometheus reaches the release through the current agent',
+  );
+
   await restart(current, 'released');
   await restart(released, 'current');
   await eventually(

@@ -1,6 +1,6 @@
 import { Gauge, Histogram, Registry } from 'prom-client';
 import t from 'tap';
-import { exposition } from '../../../src/api/handlers/exposition.ts';
+import { exposition } from '../../../src/api/http/exposition.ts';
 import type { FlowCounters, FlowDetail, TproxyStats } from '../../../src/engines/tproxy/contract.ts';
 import { OPEN_BOUNDS } from '../../../src/engines/tproxy/contract.ts';
 import { registerTproxyMetrics } from '../../../src/engines/tproxy/metrics.ts';

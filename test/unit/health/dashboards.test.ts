@@ -5,6 +5,7 @@ import { parse } from 'yaml';
 import { registerTproxyMetrics } from '../../../src/engines/tproxy/metrics.ts';
 import { hostFacts as readHost } from '../../../src/health/host.ts';
 import { CONDITIONS } from '../../../src/health/table.ts';
+import { type PathFigures, registerPathMetrics } from '../../../src/paths/metrics.ts';
 import { createHarness } from '../api/harness.ts';
 
 const read = (name: string): string =>
@@ -60,8 +61,11 @@ t.test('the dashboard and the alerts ask for metrics that exist', async (t) => {
     ...rules.map(({ alert, expr }) => [alert, expr] as const),
   ];
   t.ok(asked.length > 25);
+  const ofPaths = new Registry();
+  registerPathMetrics(ofPaths, {} as PathFigures);
   for (const [where, expression] of asked)
-    for (const name of namesIn(expression)) t.ok(names.has(name), `${where}: ${name}`);
+    for (const name of namesIn(expression))
+      t.ok(names.has(name) || ofPaths.getSingleMetric(name), `${where}: ${name}`);
   for (const { alert, annotations } of rules)
     t.ok(annotations['summary'] && annotations['remedy'], `${alert} says what to do`);
   const shown = new Set(asked.flatMap(([, expression]) => namesIn(expression)));

@@ -10,15 +10,20 @@ function numberText(value: number): string {
   return Number.isNaN(value) ? 'Nan' : `${value < 0 ? '-' : '+'}Inf`;
 }
 
+export function sampleLine(name: string, labels: Readonly<Record<string, unknown>>, value: number): string {
+  let text = '';
+  for (const label in labels) text += `${text && ','}${label}=${quoted(String(labels[label]))}`;
+  return `${name}${text && `{${text}}`} ${numberText(value)}\n`;
+}
+
 export function* exposition(families: Awaited<ReturnType<Registry['getMetricsAsJSON']>>): Generator<string> {
   for (const [at, { name, help, type, values }] of families.entries()) {
     yield `${at === 0 ? '' : '\n'}# HELP ${name} ${escaped(help)}\n# TYPE ${name} ${type}\n`;
-    for (const sample of values) {
-      let labels = '';
-      for (const label in sample.labels)
-        labels += `${labels && ','}${label}=${quoted(String(sample.labels[label]))}`;
-      const series = ('metricName' in sample && sample.metricName) || name;
-      yield `${series}${labels && `{${labels}}`} ${numberText(sample.value)}\n`;
-    }
+    for (const sample of values)
+      yield sampleLine(
+        String(('metricName' in sample && sample.metricName) || name),
+        sample.labels,
+        sample.value,
+      );
   }
 }
