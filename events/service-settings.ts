@@ -1,38 +1,20 @@
 /**
  * The settings of a service, each described once. Event and API schemas, the projection, the decisions, CLI flags, help and
- * cluster.yaml follow from this table. It is plain data, because every CLI command loads it.
+ * cluster.yaml follow from this table.
  */
 import type { Cidr, PeerId } from './brand.ts';
-import type { Feature } from './features.ts';
+import { ADDED_ROUTE_SETTINGS } from './route-settings.ts';
+import { type Description as Common, changedIn, type Row, type ValueOf } from './setting.ts';
 
-type Kind =
-  | { readonly kind: 'name' | 'peer'; readonly default?: undefined }
-  | { readonly kind: 'peers'; readonly default: readonly []; readonly max: number }
-  | { readonly kind: 'boolean'; readonly default: boolean }
-  | { readonly kind: 'number'; readonly default: number; readonly max: number }
-  | { readonly kind: 'choice'; readonly default: string; readonly choices: readonly string[] }
-  | { readonly kind: 'cidr'; readonly default: null; readonly family: 'ipv4' | 'ipv6' };
-
-type Description = Kind & {
-  /** CLI flag without dashes, and its placeholder in help. */
+type Description = Common & {
   readonly flag: string;
-  readonly placeholder?: string;
   /** Key in cluster.yaml; a dot nests it. */
   readonly key: string;
-  /** Label in `services get`. */
   readonly title: string;
   /** Shown in the FLAGS column of `services list` unless the setting has its default. */
   readonly letter?: string;
-  readonly help: string;
-  /**
-   * Required for every setting that v1.4.0 lacks. It gets its own event type, stays out of the digest, and is absent from
-   * views and answers while it has its default. The peers in the settings `actedOnBy` must support the feature.
-   */
-  readonly added?: {
-    readonly event: string;
-    readonly feature: Feature;
-    readonly actedOnBy: readonly string[];
-  };
+  /** It is absent from views and answers while it has its default. The peers in the settings `actedOnBy` must support the feature. */
+  readonly added?: { readonly actedOnBy: readonly string[] };
 };
 
 /** By field of the events and the API, in the order of cluster.yaml. */
@@ -178,16 +160,11 @@ export type SettingField = keyof SettingTable;
 export type Setting = Description & { readonly field: SettingField };
 type ReleasedField = (typeof RELEASED_FIELDS)[number];
 
-/** `Peer` and `Address` are branded inside the agent, and plain text in requests and files. */
-export type SettingValue<Field extends SettingField, Peer = PeerId, Address = Cidr> = {
-  name: string;
-  peer: Peer;
-  peers: readonly Peer[];
-  boolean: boolean;
-  number: number;
-  choice: SettingTable[Field] extends { readonly choices: readonly (infer Choice)[] } ? Choice : never;
-  cidr: Address | null;
-}[SettingTable[Field]['kind']];
+export type SettingValue<Field extends SettingField, Peer = PeerId, Address = Cidr> = ValueOf<
+  SettingTable[Field],
+  Peer,
+  Address
+>;
 
 export type ServiceSettings<Peer = PeerId, Address = Cidr> = {
   readonly [Field in ReleasedField]: SettingValue<Field, Peer, Address>;
@@ -202,19 +179,9 @@ export const ADDED_SETTINGS = SETTINGS.flatMap(({ added, ...setting }) =>
 );
 export const SERVICE_FIELDS = [...RELEASED_FIELDS, ...ADDED_SETTINGS.map(({ field }) => field)];
 
-export const isDefault = (setting: Description, value: unknown): boolean =>
-  value === undefined || value === setting.default || (Array.isArray(value) && value.length === 0);
-
 /** The added settings that differ from their defaults. */
-export const addedValues = (
-  values: Partial<Record<SettingField, unknown>>,
-): Omit<ServiceSettings, ReleasedField> =>
-  Object.fromEntries(
-    ADDED_SETTINGS.filter((one) => !isDefault(one, values[one.field])).map(({ field }) => [
-      field,
-      values[field],
-    ]),
-  );
+export const addedValues = (values: Partial<Record<SettingField, unknown>>) =>
+  changedIn(ADDED_SETTINGS, values) as Omit<ServiceSettings, ReleasedField>;
 
 /** The settings that an event of this type may write. */
 export const fieldsWrittenBy = (type: string): readonly SettingField[] =>
@@ -232,19 +199,13 @@ export function mapPeers(setting: Description, value: unknown, replace: (peer: s
   return setting.kind === 'peers' ? peers : (peers[0] ?? value);
 }
 
-export const routeWithoutAdded = ({
-  include_local: _,
-  ...route
-}: {
-  readonly include_local?: unknown;
-}): object => route;
+const without = (rows: readonly Row[], values: object): object =>
+  Object.fromEntries(Object.entries(values).filter(([key]) => !rows.some(({ field }) => field === key)));
+
+export const routeWithoutAdded = (route: object): object => without(ADDED_ROUTE_SETTINGS, route);
 
 /** A service as an agent of v1.4 shows it: without the added settings, its own and its routes'. */
-export const withoutAdded = (service: {
-  readonly routes: readonly { readonly include_local?: unknown }[];
-}): object => ({
-  ...Object.fromEntries(
-    Object.entries(service).filter(([key]) => !ADDED_SETTINGS.some(({ field }) => field === key)),
-  ),
+export const withoutAdded = (service: { readonly routes: readonly object[] }): object => ({
+  ...without(ADDED_SETTINGS, service),
   routes: service.routes.map(routeWithoutAdded),
 });

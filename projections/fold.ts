@@ -6,6 +6,7 @@ import type { Forks } from '../events/log/contract.ts';
 import { isAboutRoutes } from '../events/log/outline.ts';
 import { type Claim, claimOf } from '../events/roles/claims.ts';
 import { meaningOf, type Signed, wasLimited } from '../events/roles/standing.ts';
+import { setsRoutes } from '../events/route-settings.ts';
 import { atOnce, type Work } from '../events/slices.ts';
 import { sha256 } from './digest.ts';
 import { Admission } from './folds/admission.ts';
@@ -36,7 +37,7 @@ export interface Touched {
 }
 
 /** Raise when the meaning of the fold changes; snapshots of another meaning are then not used. */
-const REVISION = 14;
+const REVISION = 15;
 /**
  * Version of the fold as it stands in snapshots: its revision and the versions of the events it understands, because an event
  * of a newer version is passed over until an upgrade, and has to be folded then.
@@ -271,9 +272,9 @@ export class Fold implements Views {
       this.#credentials.apply(event, stamp);
       touched?.views.add('credentials');
     }
-    if (event.type === 'route.include_local_set') {
+    if (setsRoutes(event)) {
       const keys = event.data.routes as RouteKey[];
-      this.#routes.setIncludeLocal(keys, { value: event.data.include_local, stamp });
+      this.#routes.set(keys, event.data, stamp);
       for (const key of keys) touched?.routes.add(key);
       touched?.views.add('routes');
     } else if (event.type === 'license.installed') {

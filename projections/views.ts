@@ -11,15 +11,17 @@ import type {
   ServiceId,
 } from '../events/brand.ts';
 import type { Choice } from '../events/net/route-choice.ts';
+import type { PeerSettings } from '../events/peer-settings.ts';
 import type { Signed, Standing } from '../events/roles/standing.ts';
+import type { AddedRouteSettings } from '../events/route-settings.ts';
 import type { ServiceSettings } from '../events/service-settings.ts';
 import type { Refusals } from './folds/roles.ts';
 
 /**
  * The read side: what the cluster is believed to be, as folded from the log. Rows are immutable; a change makes a new row.
- * `version` counts the config events about the entity and is what `If-Match` compares.
+ * `version` counts the config events about the entity and is what `If-Match` compares. An added setting is absent until it is set.
  */
-export interface PeerView {
+export interface PeerView extends PeerSettings {
   readonly id: PeerId;
   readonly name: string;
   /** base64, 32 bytes. Empty while it is not known which of `stated_keys` is the peer's. */
@@ -28,17 +30,11 @@ export interface PeerView {
   readonly stated_keys?: readonly string[];
   readonly address: string;
   readonly endpoints: readonly string[];
-  /** Absent until announced or set; `dataEndpointsOf` gives the ports to dial. Not part of the digest, like the next four. */
-  readonly tproxy_port?: number;
-  readonly tunnel_port?: number;
   /** The agent's own `host:port`, while `address` is one that it has adopted from a NAT. */
   readonly inside_address?: string;
   /** The ports to dial there. */
   readonly inside_tproxy_port?: number;
   readonly inside_tunnel_port?: number;
-  /** Absent if none is declared; `uplinksOf` numbers them. Not part of the digest. */
-  readonly uplinks?: readonly string[];
-  readonly standby_uplinks?: readonly string[];
   /** The IP addresses of each declared uplink, by its name. Absent until the peer has announced one. */
   readonly uplink_addresses?: Readonly<Record<string, readonly string[]>>;
   readonly api_access: 'open' | 'internal';
@@ -70,7 +66,7 @@ export interface ServiceView extends ServiceSettings {
 }
 
 /** Only a narrowed route has a choice. Older agents do not know such a route, so it is not part of the digest. */
-export interface RouteView extends Partial<Choice> {
+export interface RouteView extends Partial<Choice>, AddedRouteSettings<never> {
   readonly key: RouteKey;
   /** The number people see; unique in its service (a number proposed twice stays with the earlier by (hlc, origin)). */
   readonly id: number;
@@ -78,8 +74,6 @@ export interface RouteView extends Partial<Choice> {
   readonly priority: number;
   readonly source_cidr: Cidr | null;
   readonly dest_cidr: Cidr | null;
-  /** Whether it captures the entry's own networks. Absent for a route of v1.4, which does. Not part of the digest. */
-  readonly include_local?: boolean;
   readonly created_at: string;
   readonly created_hlc: Hlc;
   readonly version: number;

@@ -1,5 +1,6 @@
 import { EXIT } from '../../events/errors.ts';
 import { ADDRESS_FORM, formatAddress } from '../../events/net/address.ts';
+import { PEER_SETTINGS, type PeerSettings } from '../../events/peer-settings.ts';
 import { roleText } from '../../events/text/role-text.ts';
 import { uplinksText } from '../../events/text/uplink-text.ts';
 import { portsReason } from '../../src/health/closed-ports.ts';
@@ -21,6 +22,7 @@ import { INCOMPLETE_INVITATION, looksLikeInvitation, parseJoin, parseMember } fr
 import { ago } from '../parse/duration.ts';
 import { askedHostText } from '../parse/named-host.ts';
 import { roleFields } from '../parse/role-flags.ts';
+import { flagValues, nothingToChange } from '../parse/setting-flags.ts';
 import { mergeNotice, unknownIfOlder } from '../text/merge-notice.ts';
 import { pathTables } from '../text/paths.ts';
 import { lineText, withServices } from '../text/peer-line.ts';
@@ -67,7 +69,9 @@ function fieldsOf(row: Peer, thirds: readonly Peer[] = []): readonly (readonly [
     ...(row.key_exchange === undefined ? [] : [['Key Exchange', row.key_exchange] as const]),
     ['Local', yesNo(row, 'is_local')],
     ['Role', roleText(row)],
-    ['API Access', show(row, 'api_access')],
+    ...PEER_SETTINGS.flatMap(({ title, field }) =>
+      title && field in row ? [[title, show(row, field)] as const] : [],
+    ),
     ['Public Key', show(row, 'public_key')],
     ...(typeof row.reason === 'string' ? [['Reason', row.reason] as const] : []),
     ...(closed === null ? [] : [['Ports', closed] as const]),
@@ -169,32 +173,12 @@ export const add: Run = async (context, input) => {
 };
 
 export const update: Run = async (context, input) => {
-  const name = input.text('name');
-  const address = input.text('address');
-  const access = input.text('api-access');
-  const [tproxy, tunnel] = [input.number('tproxy-port'), input.number('tunnel-port')];
-  const { role, reach } = roleFields(input);
-  const [uplinks, standbys] = [input.list('uplinks'), input.list('standby-uplinks')];
-  if (
-    [name, address, access, tproxy, tunnel, uplinks, standbys, role, reach].every(
-      (value) => value === undefined,
-    )
-  )
-    throw usageFailure(
-      'nothing to change: give --name, --address, --tproxy-port, --tunnel-port, --uplinks, --standby-uplinks, --role, --reach or --api-access.',
-    );
+  const given: PeerSettings = flagValues(PEER_SETTINGS, input);
+  if (Object.keys(given).length === 0) throw usageFailure(nothingToChange(PEER_SETTINGS));
+  const { address, role } = given;
   const client = await context.client();
   const id = await peerId(input.arg(0), client);
-  const body = {
-    ...(name === undefined ? {} : { name }),
-    ...(address === undefined ? {} : { address: readAddress(address) }),
-    ...(access === undefined ? {} : { api_access: access }),
-    ...(tproxy === undefined ? {} : { tproxy_port: tproxy }),
-    ...(tunnel === undefined ? {} : { tunnel_port: tunnel }),
-    ...(uplinks && { uplinks }),
-    ...(standbys && { standby_uplinks: standbys }),
-    ...roleFields(input),
-  };
+  const body = { ...given, ...(address !== undefined && { address: readAddress(address) }) };
   const change = { method: 'PUT', path: `/v1/peers/${encodeURIComponent(id)}`, body } as const;
   // No setting of a peer changes a route, so only --dry-run needs the effect.
   if (input.flag('dry-run') && !(await mayChange(context, input, client, change))) return EXIT.success;

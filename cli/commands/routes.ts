@@ -1,6 +1,7 @@
 import { EXIT } from '../../events/errors.ts';
 import { checkNetwork } from '../../events/net/cidr.ts';
 import { choiceSuffix, destinationOf, isNarrowed, isWithin } from '../../events/net/route-choice.ts';
+import { addedTexts, ROUTE_SETTINGS } from '../../events/route-settings.ts';
 import type { Route } from '../answers.ts';
 import { serviceId } from '../client/resolve.ts';
 import type { Run } from '../command.ts';
@@ -11,6 +12,7 @@ import { usageFailure } from '../failure.ts';
 import { show } from '../fields.ts';
 import type { Column } from '../output/output.ts';
 import type { Input } from '../parse/input.ts';
+import { flagValues, nothingToChange } from '../parse/setting-flags.ts';
 import { routeNotes } from '../text/local-networks.ts';
 
 export const routeColumns: readonly Column<Route>[] = [
@@ -20,7 +22,9 @@ export const routeColumns: readonly Column<Route>[] = [
   {
     title: 'DESTINATION',
     value: (row) =>
-      `${show(row, 'dest_cidr')}${choiceSuffix(row)}${row.include_local ? ' (include-local)' : ''}`,
+      `${show(row, 'dest_cidr')}${choiceSuffix(row)}${addedTexts(row, 'flag')
+        .map((text) => ` (${text})`)
+        .join('')}`,
   },
 ];
 
@@ -36,17 +40,10 @@ function routeNumber(text: string): string {
 /** What becomes of connections that are established already. */
 export const flowEffect = (input: Input) => (input.flag('reset-flows') ? { reset_flows: true } : {});
 
+/** Without the networks, whose flags may be repeated. */
 function settingsOf(input: Input): Record<string, unknown> {
-  const priority = input.number('priority');
-  const local = input.toggle('include-local');
-  const [protocol, ports, except] = [input.text('protocol'), input.list('ports'), input.list('except')];
-  return {
-    ...(protocol === undefined ? {} : { protocol: protocol === 'any' ? null : protocol }),
-    ...(ports === undefined ? {} : { ports: ports.join() || null }),
-    ...(except === undefined ? {} : { except_cidrs: except }),
-    ...(local === undefined ? {} : { include_local: local }),
-    ...(priority === undefined ? {} : { priority }),
-  };
+  const { source_cidr: _source, dest_cidr: _dest, ports, ...settings } = flagValues(ROUTE_SETTINGS, input);
+  return { ...settings, ...(ports !== undefined && { ports: String(ports) || null }) };
 }
 
 /** Each source with each destination of its family. A network without such a partner is paired too, so that the agent refuses it. */
@@ -154,10 +151,7 @@ export const add: Run = async (context, input) => {
 export const update: Run = async (context, input) => {
   const route = routeNumber(input.arg(0));
   const body = { ...settingsOf(input), ...changeOfSide(input, 'source'), ...changeOfSide(input, 'dest') };
-  if (Object.keys(body).length === 0)
-    throw usageFailure(
-      'nothing to change: give --priority, --source-cidr, --dest-cidr, --protocol, --ports, --except or --include-local.',
-    );
+  if (Object.keys(body).length === 0) throw usageFailure(nothingToChange(ROUTE_SETTINGS));
   const client = await context.client();
   const service = await serviceId(input.requiredText('service'), client);
   const change = {

@@ -2,6 +2,7 @@
 
 import { addsRoute } from '../../events/log/outline.ts';
 import { type AnyChoice, choiceSuffix, choiceText } from '../../events/net/route-choice.ts';
+import { ADDED_ROUTE_SETTINGS } from '../../events/route-settings.ts';
 import type { ListedEvent } from '../answers.ts';
 import type { Client, Query } from '../client/client.ts';
 import { Refusal } from '../failure.ts';
@@ -105,7 +106,7 @@ function undoneBy(change: Change, lives: ReadonlyMap<string, Life>): readonly (L
         choiceText(before) !== choiceText(after)
           ? 'ports'
           : before.priority === after.priority
-            ? 'include_local'
+            ? (ADDED_ROUTE_SETTINGS.find(({ field }) => before[field] !== after[field])?.field ?? '')
             : 'priority',
       ),
     ),

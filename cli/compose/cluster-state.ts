@@ -1,12 +1,11 @@
 import type { Cidr } from '../../events/brand.ts';
-import { type DataPorts, portsBy } from '../../events/net/data-ports.ts';
-import { choiceOf } from '../../events/net/route-choice.ts';
-import { type Declared, uplinksBy } from '../../events/net/uplinks.ts';
+import { PEER_SETTINGS, type PeerField } from '../../events/peer-settings.ts';
 import { mapPeers, type SettingField } from '../../events/service-settings.ts';
+import { changedIn } from '../../events/setting.ts';
 import type { Peer, Route, Service } from '../answers.ts';
 import { show, textOf } from '../fields.ts';
-import type { ApiAccess, RoleSpec, RouteSpec, ServiceSettings } from './spec.ts';
-import { roleOf, settingsFrom, statedLocal } from './spec.ts';
+import type { PeerSpec, RouteSpec, ServiceSettings } from './spec.ts';
+import { routeSpecOf, settingsFrom } from './spec.ts';
 
 /** The cluster as one agent knows it, in the terms of a compose file. */
 export interface ClusterState {
@@ -14,13 +13,10 @@ export interface ClusterState {
   readonly services: readonly ServiceState[];
 }
 
-export interface MemberState extends Partial<DataPorts>, Declared, RoleSpec {
+export interface MemberState extends Omit<PeerSpec, 'shared_address'> {
   readonly id: string;
-  readonly name: string;
-  readonly address: string;
   readonly inside_address?: string;
   readonly endpoints: readonly string[];
-  readonly api_access: ApiAccess;
   readonly is_local: boolean;
   /** The agent that was asked has no contact with it. */
   readonly unreachable: boolean;
@@ -75,7 +71,11 @@ const cidrOf = <R extends object>(row: R, field: keyof R): Cidr | null =>
   (textOf(row, field) ?? null) as Cidr | null;
 
 /** An older agent lacks these. */
-type Later = 'heard_by' | 'reached_by' | 'inside_address' | keyof DataPorts | keyof Declared | keyof RoleSpec;
+type Later =
+  | 'heard_by'
+  | 'reached_by'
+  | 'inside_address'
+  | Exclude<PeerField, 'name' | 'address' | 'api_access'>;
 export type PeerRow = Pick<
   Peer,
   Exclude<keyof MemberState, 'unreachable' | 'mayBeAlive' | 'isHidden' | Later> | 'state'
@@ -89,12 +89,10 @@ export function readState(peers: readonly PeerRow[], services: readonly ServiceR
     .map(
       (row): MemberState => ({
         id: show(row, 'id'),
+        ...changedIn(PEER_SETTINGS, row),
         name: show(row, 'name'),
         address: show(row, 'address'),
         ...(row.inside_address && { inside_address: row.inside_address }),
-        ...portsBy((field) => row[field]),
-        ...uplinksBy((field) => row[field]?.length && row[field]),
-        ...(row.role === 'limited' && roleOf(row)),
         endpoints: row.endpoints,
         api_access: row.api_access,
         is_local: row.is_local,
@@ -122,11 +120,11 @@ export function readService(row: ServiceRow, names: ReadonlyMap<string, string>)
     routes: row.routes.map((route) => ({
       id: route.id,
       ...(route.created_at && { created_at: route.created_at }),
-      priority: route.priority,
-      source_cidr: cidrOf(route, 'source_cidr'),
-      dest_cidr: cidrOf(route, 'dest_cidr'),
-      ...choiceOf(route),
-      ...statedLocal(route.include_local),
+      ...routeSpecOf({
+        ...route,
+        source_cidr: cidrOf(route, 'source_cidr'),
+        dest_cidr: cidrOf(route, 'dest_cidr'),
+      }),
     })),
   };
 }

@@ -1,12 +1,11 @@
 import { parseAddress } from '../../events/net/address.ts';
-import { type DataPorts, PORT_FIELDS, portsBy } from '../../events/net/data-ports.ts';
-import { CHOICE_FIELDS, PROTOCOLS, type Protocol } from '../../events/net/route-choice.ts';
-import { UPLINK_FIELDS } from '../../events/net/uplinks.ts';
-import type { Role } from '../../events/roles/standing.ts';
+import { PEER_SETTINGS, type PeerSettings } from '../../events/peer-settings.ts';
+import { ROUTE_SETTINGS } from '../../events/route-settings.ts';
+import type { Description, Row } from '../../events/setting.ts';
 import type { Fault, Range, Source } from './diagnostic.ts';
 import type { Variables } from './interpolation.ts';
 import { type Placed, Reader } from './reader.ts';
-import { type ApiAccess, type FileField, SERVICE_FIELDS, type ServiceSettings } from './spec.ts';
+import { type FileField, type RouteSpec, SERVICE_FIELDS, type ServiceSettings } from './spec.ts';
 import { parseYaml } from './yaml.ts';
 
 /**
@@ -19,17 +18,13 @@ export interface ParsedFile {
   readonly services: readonly ParsedService[];
 }
 
-export interface ParsedPeer {
+type AllPlaced<Values> = { readonly [Field in keyof Values]?: Placed<NonNullable<Values[Field]>> };
+
+export interface ParsedPeer extends AllPlaced<PeerSettings> {
   readonly at: Range;
   readonly name: Placed<string>;
   readonly address: Placed<string>;
-  readonly api_access: ApiAccess;
   readonly shared_address: boolean;
-  readonly ports: Partial<DataPorts>;
-  readonly uplinks: Placed<readonly string[]> | undefined;
-  readonly standby_uplinks: Placed<readonly string[]> | undefined;
-  readonly role: Role | undefined;
-  readonly reach: Placed<readonly string[]> | undefined;
 }
 
 /** A setting that the file omits has its default, placed at the service. Addresses are not checked yet. */
@@ -40,34 +35,18 @@ export type ParsedService = { readonly [Field in keyof ServiceSettings]: Placed<
   readonly routes: readonly ParsedRoute[];
 };
 
-export interface ParsedRoute {
+export interface ParsedRoute
+  extends AllPlaced<Omit<RouteSpec, 'ports'> & { readonly ports: readonly string[] }> {
   readonly at: Range;
   readonly complete: boolean;
-  readonly priority: number;
-  readonly source_cidr: Placed<string> | undefined;
-  readonly dest_cidr: Placed<string> | undefined;
-  readonly protocol: Protocol | undefined;
-  readonly ports: Placed<readonly string[]> | undefined;
-  readonly except_cidrs: Placed<readonly string[]> | undefined;
-  readonly include_local: boolean | undefined;
 }
 
 const TOP_KEYS = ['version', 'license', 'peers', 'services'] as const;
-const PEER_KEYS = [
-  'name',
-  'address',
-  ...PORT_FIELDS,
-  'api_access',
-  'shared_address',
-  'role',
-  'reach',
-  ...UPLINK_FIELDS,
-] as const;
+const PEER_KEYS = [...PEER_SETTINGS.map(({ field }) => field), 'shared_address'];
 const SERVICE_KEYS = [...new Set(SERVICE_FIELDS.map(({ section, key }) => section ?? key)), 'routes'];
-const ROUTE_KEYS = ['priority', 'source_cidr', 'dest_cidr', ...CHOICE_FIELDS, 'include_local'] as const;
+const ROUTE_KEYS = ROUTE_SETTINGS.map(({ field }) => field);
 
-/** The bounds the API has (src/api/schemas/); a file beyond them is refused before anything is asked. */
-export const MOST_PRIORITY = 65_535;
+/** The bound that the API has (src/api/schemas/); a file beyond it is refused before anything is asked. */
 const NAME_LENGTH = 63;
 // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what is looked for
 const CONTROL = /[\u0000-\u001f\u007f]/;
@@ -151,31 +130,25 @@ function needed<T>(
 function readPeer(reader: Reader, node: YamlNode, at: Range, what: string): ParsedPeer | undefined {
   const mapping = reader.mapping(node, what, at, PEER_KEYS);
   if (mapping === undefined) return undefined;
-  missing(reader, mapping, what, ['name', 'address']);
-  const name = readName(
-    reader,
-    needed(reader, mapping, 'name', what, () => reader.text(mapping, 'name', what)),
-    `${what}.name`,
-  );
-  const address = readAddress(
-    reader,
-    needed(reader, mapping, 'address', what, () => reader.text(mapping, 'address', what)),
-    what,
-  );
-  const access = reader.choice(mapping, 'api_access', what, ['open', 'internal']);
   const unread = { value: '', at: mapping.at };
-  return {
-    at: mapping.at,
-    name: name ?? unread,
-    address: address ?? unread,
-    api_access: access?.value ?? 'open',
-    role: reader.choice(mapping, 'role', what, ['full', 'limited'])?.value,
-    reach: reader.words(mapping, 'reach', what),
-    uplinks: reader.words(mapping, 'uplinks', what),
-    standby_uplinks: reader.words(mapping, 'standby_uplinks', what),
-    shared_address: reader.boolean(mapping, 'shared_address', what)?.value ?? false,
-    ports: portsBy((key) => reader.number(mapping, key, what, { min: 1, max: 65_535, whole: true })?.value),
-  };
+  const settings = readSettings(reader, mapping, PEER_SETTINGS, what);
+  const shared_address = reader.boolean(mapping, 'shared_address', what)?.value ?? false;
+  return { at: mapping.at, name: unread, address: unread, ...settings, shared_address };
+}
+
+/** The settings of a table that the mapping has, by field. */
+function readSettings(reader: Reader, from: MappingOf, rows: readonly Row[], what: string): object {
+  const found: Record<string, Placed<unknown>> = {};
+  for (const row of rows) {
+    if (row.required) missing(reader, from, what, [row.field]);
+    if (!from.entries.has(row.field)) continue;
+    const read = () => readValue(reader, from, row, row.field, what);
+    // An unset variable must not make a route take every protocol.
+    const isNeeded = row.required || (row.kind === 'choice' && row.default === null);
+    const placed = isNeeded ? needed(reader, from, row.field, what, read) : read();
+    if (placed !== undefined) found[row.field] = placed;
+  }
+  return found;
 }
 
 function readAddress(
@@ -225,7 +198,7 @@ function readSection(reader: Reader, service: MappingOf, section: string | undef
   const mapping = section === undefined ? service : nested(reader, service, section, outer, keys);
   const what = section === undefined ? outer : `${outer}.${section}`;
   const placedIn = (from: MappingOf, one: FileField) => {
-    const read = () => readValue(reader, from, one, what);
+    const read = () => readValue(reader, from, one.setting, one.key, what);
     if (!one.required) return read();
     missing(reader, from, what, [one.key]);
     return needed(reader, from, one.key, what, read);
@@ -245,12 +218,18 @@ function readSection(reader: Reader, service: MappingOf, section: string | undef
 function readValue(
   reader: Reader,
   from: MappingOf,
-  { setting, key }: FileField,
+  setting: Description,
+  key: string,
   what: string,
 ): Placed<unknown> | undefined {
   switch (setting.kind) {
     case 'name':
       return readName(reader, reader.text(from, key, what), `${what}.${key}`);
+    case 'address':
+      return readAddress(reader, reader.text(from, key, what), what);
+    case 'list':
+    case 'networks':
+      return reader.words(from, key, what);
     case 'peer':
     case 'cidr':
       return reader.text(from, key, what);
@@ -260,6 +239,8 @@ function readValue(
       return reader.boolean(from, key, what);
     case 'number':
       return reader.number(from, key, what, { min: 0, max: setting.max, whole: false });
+    case 'integer':
+      return reader.number(from, key, what, { ...setting, whole: true });
     case 'choice':
       return reader.choice(from, key, what, setting.choices);
   }
@@ -269,29 +250,6 @@ function readRoute(reader: Reader, node: YamlNode, at: Range, what: string): Par
   const faults = reader.faults.length;
   const mapping = reader.mapping(node, what, at, ROUTE_KEYS);
   if (mapping === undefined) return undefined;
-  missing(reader, mapping, what, ['priority']);
-  const bounds = { min: 0, max: MOST_PRIORITY, whole: true };
-  const priority = needed(reader, mapping, 'priority', what, () =>
-    reader.number(mapping, 'priority', what, bounds),
-  );
-  const source = reader.text(mapping, 'source_cidr', what);
-  const dest = reader.text(mapping, 'dest_cidr', what);
-  const protocol = needed(reader, mapping, 'protocol', what, () =>
-    reader.choice(mapping, 'protocol', what, PROTOCOLS),
-  )?.value;
-  const ports = reader.words(mapping, 'ports', what);
-  const except_cidrs = reader.words(mapping, 'except_cidrs', what);
-  const include_local = reader.boolean(mapping, 'include_local', what)?.value;
-  const complete = reader.faults.length === faults;
-  return {
-    at: mapping.at,
-    complete,
-    priority: priority?.value ?? 0,
-    source_cidr: source,
-    dest_cidr: dest,
-    protocol,
-    ports,
-    except_cidrs,
-    include_local,
-  };
+  const settings = readSettings(reader, mapping, ROUTE_SETTINGS, what);
+  return { ...settings, at: mapping.at, complete: reader.faults.length === faults };
 }

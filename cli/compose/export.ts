@@ -1,15 +1,16 @@
 import { Document, isCollection, isMap, isScalar } from 'yaml';
 import { EXIT } from '../../events/errors.ts';
-import { portsBy } from '../../events/net/data-ports.ts';
 import { portRanges } from '../../events/net/route-choice.ts';
-import { uplinksBy } from '../../events/net/uplinks.ts';
-import { isDefault, mapPeers } from '../../events/service-settings.ts';
+import { PEER_SETTINGS } from '../../events/peer-settings.ts';
+import { ROUTE_SETTINGS } from '../../events/route-settings.ts';
+import { mapPeers } from '../../events/service-settings.ts';
+import { changedIn, isDefault, settingsIn } from '../../events/setting.ts';
 import { Failure } from '../failure.ts';
 import { PORTABLE } from '../output/yaml-writer.ts';
 import { type ClusterState, currentMembers, membersByAddress } from './cluster-state.ts';
 import { literal } from './interpolation.ts';
 import type { ClusterSpec, PeerSpec, RouteSpec, ServiceSpec } from './spec.ts';
-import { nestFields, roleOf, SERVICE_FIELDS } from './spec.ts';
+import { nestFields, SERVICE_FIELDS } from './spec.ts';
 import { parseYaml } from './yaml.ts';
 
 /** What a file can say of a cluster, and what it cannot. */
@@ -58,14 +59,7 @@ export function specOf(state: ClusterState): Exported {
     }
     return [];
   });
-  const peers = members.map(({ name, address, api_access, ...more }) => ({
-    name,
-    address,
-    api_access,
-    ...portsBy((field) => more[field]),
-    ...uplinksBy((field) => more[field]),
-    ...roleOf(more),
-  }));
+  const peers = members.map((member) => settingsIn(PEER_SETTINGS, member) as PeerSpec);
   return { spec: { license: undefined, peers, services }, left };
 }
 
@@ -94,17 +88,20 @@ export const fileData = (spec: ClusterSpec) => ({
   services: spec.services.map(serviceData),
 });
 
-const peerData = (peer: PeerSpec, _index: number, all: readonly PeerSpec[]) => ({
-  name: literal(peer.name),
-  address: peer.address,
-  ...portsBy((field) => peer[field]),
+const peerData = (
+  { name, address, api_access, ...peer }: PeerSpec,
+  index: number,
+  all: readonly PeerSpec[],
+) => ({
+  name: literal(name),
+  address,
+  ...settingsIn(PEER_SETTINGS, { tproxy_port: peer.tproxy_port, tunnel_port: peer.tunnel_port }),
   ...(peer.shared_address ||
-  all.some((other) => other !== peer && other.address.toLowerCase() === peer.address.toLowerCase())
+  all.some((other, at) => at !== index && other.address.toLowerCase() === address.toLowerCase())
     ? { shared_address: true }
     : {}),
-  ...(peer.api_access === 'internal' ? { api_access: peer.api_access } : {}),
-  ...uplinksBy((field) => peer[field]),
-  ...roleOf(peer),
+  ...(api_access === 'internal' ? { api_access } : {}),
+  ...settingsIn(PEER_SETTINGS, peer),
 });
 
 const serviceData = (service: ServiceSpec) => ({
@@ -120,17 +117,12 @@ const serviceData = (service: ServiceSpec) => ({
 });
 
 const routeData = (route: RouteSpec) => ({
-  priority: route.priority,
-  ...(route.source_cidr === null ? {} : { source_cidr: route.source_cidr }),
-  ...(route.dest_cidr === null ? {} : { dest_cidr: route.dest_cidr }),
-  ...(route.protocol == null ? {} : { protocol: route.protocol }),
+  ...changedIn(ROUTE_SETTINGS, route),
   ...(route.ports == null
     ? {}
     : {
         ports: portRanges(route.ports).map(([first, last]) => (first === last ? first : `${first}-${last}`)),
       }),
-  ...(route.except_cidrs?.length ? { except_cidrs: route.except_cidrs } : {}),
-  ...(route.include_local ? { include_local: true } : {}),
 });
 
 /** How every compose file is laid out. */

@@ -1,8 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
 import { EXIT } from '../../events/errors.ts';
+import { FEATURES, supports } from '../../events/features.ts';
 import { groupBy } from '../../events/group-by.ts';
-import { type Declared, uplinksBy } from '../../events/net/uplinks.ts';
+import { ADDED_PEER_SETTINGS, PEER_SETTINGS, type PeerField } from '../../events/peer-settings.ts';
 import { WRITE_OUTCOMES } from '../../events/reasons/conflict.ts';
+import { ADDED_ROUTE_SETTINGS } from '../../events/route-settings.ts';
 import { ADDED_SETTINGS, peersIn } from '../../events/service-settings.ts';
 import type { ListedEvent, Route } from '../answers.ts';
 import type { Client, Query } from '../client/client.ts';
@@ -22,20 +24,28 @@ const RELEASED_TYPES = [
   'route.deleted',
   'peer.updated',
 ] as const;
-const TYPES_OF_1_5 = [
-  ...RELEASED_TYPES,
-  'route.include_local_set',
-  ...ADDED_SETTINGS.map(({ added }) => added.event),
+const ADDED_TYPES = [
+  ...[...ADDED_SETTINGS, ...PEER_SETTINGS, ...ADDED_ROUTE_SETTINGS].flatMap(({ added }) => added ?? []),
+  ...['route.narrow_added', 'route.choice_set'].map((event) => ({
+    event,
+    feature: 'narrowedRoutes' as const,
+  })),
 ];
-const TYPES_OF_1_6 = [...TYPES_OF_1_5, 'route.narrow_added', 'route.choice_set', 'peer.ports_set'];
-const UNDONE_TYPES = [...TYPES_OF_1_6, 'peer.uplinks_set'];
+const VERSIONS = [...new Set(Object.values(FEATURES).map(({ since }) => since))].reverse();
+/** The events that a rollback undoes and that each version knows, newest first. */
+const [UNDONE_TYPES = [], ...OLDER_TYPES] = VERSIONS.map((version) => [
+  ...new Set([
+    ...RELEASED_TYPES,
+    ...ADDED_TYPES.filter(({ feature }) => supports(version, feature)).map(({ event }) => event),
+  ]),
+]);
 
 /** Who is a member is agreed between agents, so these stay; yet one of them may be the last change. */
 const KEPT_TYPES = ['peer.admitted', 'peer.left', 'peer.removed'] as const;
 
 /** The projections in the `state` of `GET /v1/replay`. */
 export interface PastState {
-  readonly peers: readonly Pick<MemberState, 'id' | 'name' | 'api_access' | keyof Declared>[];
+  readonly peers: readonly Pick<MemberState, 'id' | PeerField>[];
   readonly services: readonly Omit<ServiceRow, 'routes'>[];
   readonly routes: readonly Omit<Route, 'created_at' | 'version'>[];
 }
@@ -71,7 +81,7 @@ export async function* changesNewestFirst(client: Client, range: Query = {}): As
       if (!event.evidence && !event.lost?.some(({ reason }) => reason === WRITE_OUTCOMES.refused))
         yield event;
   }
-  for (const types of [UNDONE_TYPES, TYPES_OF_1_6, TYPES_OF_1_5])
+  for (const types of [UNDONE_TYPES, ...OLDER_TYPES])
     try {
       return yield* read(types);
     } catch (error) {
@@ -145,12 +155,16 @@ export function wantedPast(
     const { id, name, address, api_access } = member;
     const then = isTouched(id) ? pastPeers.get(id) : undefined;
     if (then === undefined) return { id, name, address, api_access };
+    // The ports have no default to return to.
+    const added = ADDED_PEER_SETTINGS.flatMap(({ field, default: usual }) =>
+      usual === undefined ? [] : [[field, then[field] ?? usual]],
+    );
     return {
       id,
       name: show(then, 'name'),
       address,
       api_access: then.api_access,
-      ...uplinksBy((field) => then[field] ?? []),
+      ...Object.fromEntries(added),
     };
   });
   const finalNames = new Map(peers.map((peer) => [peer.id ?? '', peer.name]));

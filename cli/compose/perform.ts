@@ -1,9 +1,8 @@
 import type { Clock } from '../../events/clock.ts';
 import { EXIT } from '../../events/errors.ts';
-import { portsBy } from '../../events/net/data-ports.ts';
-import { choiceOf } from '../../events/net/route-choice.ts';
-import { uplinksBy } from '../../events/net/uplinks.ts';
-import { isDefault, mapPeers } from '../../events/service-settings.ts';
+import { ADDED_PEER_SETTINGS } from '../../events/peer-settings.ts';
+import { mapPeers } from '../../events/service-settings.ts';
+import { changedIn, isDefault } from '../../events/setting.ts';
 import type { Client } from '../client/client.ts';
 import { Failure, Refusal } from '../failure.ts';
 import { type Row, show } from '../fields.ts';
@@ -13,14 +12,7 @@ import type { ClusterState } from './cluster-state.ts';
 import type { Contacts } from './contact.ts';
 import type { Lease } from './lease.ts';
 import { patiently } from './patience.ts';
-import {
-  type PeerSpec,
-  type RouteSpec,
-  roleOf,
-  SERVICE_FIELDS,
-  type ServiceSettings,
-  statedLocal,
-} from './spec.ts';
+import { type PeerSpec, routeSpecOf, SERVICE_FIELDS, type ServiceSettings } from './spec.ts';
 import type { ChangeStep, Step } from './steps.ts';
 
 /** Carries out steps through one agent. */
@@ -102,14 +94,6 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
       }),
     );
 
-  const routeBody = ({ priority, source_cidr, dest_cidr, include_local, ...choice }: RouteSpec) => ({
-    priority,
-    source_cidr,
-    dest_cidr,
-    ...choiceOf(choice),
-    ...statedLocal(include_local),
-  });
-
   async function bootstrap(peer: PeerSpec): Promise<void> {
     const base = options.bases.get(peer.name) ?? `http://${peer.address}`;
     const answer = await contacts.bootstrap(base, await options.license(), peer.name, runId);
@@ -120,7 +104,8 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
   async function join(peer: PeerSpec): Promise<void> {
     const known = new Set(peerIds.values());
     let isLimited = false;
-    const limit = peer.role === 'limited' ? roleOf(peer) : {};
+    const limit: Pick<PeerSpec, 'role' | 'reach'> =
+      peer.role === 'limited' ? { role: peer.role, ...(peer.reach && { reach: peer.reach }) } : {};
     try {
       const terms = limit.role && (await takesTerms(client)) && limit;
       const body = { address: peer.address, name: peer.name, ...terms };
@@ -141,8 +126,7 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
       peerIds.set(peer.name, show(member, 'id'));
     }
     const settings = {
-      ...portsBy((field) => peer[field]),
-      ...uplinksBy((field) => peer[field]?.length && peer[field]),
+      ...changedIn(ADDED_PEER_SETTINGS, peer),
       // An older agent has admitted a full member, and so has another run.
       ...(isLimited ? {} : limit),
     };
@@ -164,11 +148,11 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
         return {
           kind: 'create_service',
           ...serviceBody(step.service, true),
-          ...(step.routes.length === 0 ? {} : { routes: step.routes.map(routeBody) }),
+          ...(step.routes.length === 0 ? {} : { routes: step.routes.map(routeSpecOf) }),
         };
       case 'add routes': {
         const id = step.id ?? serviceId(step.service);
-        return { kind: 'add_routes', service_id: id, routes: step.routes.map(routeBody) };
+        return { kind: 'add_routes', service_id: id, routes: step.routes.map(routeSpecOf) };
       }
       case 'update route':
         return {
@@ -177,7 +161,7 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
           id: step.route,
           priority: step.priority,
           ...step.choice,
-          ...statedLocal(step.include_local),
+          ...step.settings,
         };
       case 'delete route':
         return { kind: 'delete_route', service_id: step.id, id: step.route };

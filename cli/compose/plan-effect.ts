@@ -1,6 +1,8 @@
 /** The effect of a plan on traffic. The command line works it out, so it covers peers that have yet to join, and older agents. */
+
 import type { Hlc, PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
 import { choiceOf } from '../../events/net/route-choice.ts';
+import { addedOfRoute } from '../../events/route-settings.ts';
 import { atOnce } from '../../events/slices.ts';
 import { effectOf } from '../../projections/effect/effect.ts';
 import { type RoutedRoute, type Routing, routingOf } from '../../projections/effect/routing.ts';
@@ -23,7 +25,7 @@ const routeOf = (route: RouteSpec, id: number | null, key: string, age: string):
     source_cidr: route.source_cidr,
     dest_cidr: route.dest_cidr,
     ...choiceOf(route),
-    ...(route.include_local == null ? {} : { include_local: route.include_local }),
+    ...addedOfRoute(({ field }) => route[field] ?? undefined),
     created_hlc: age as Hlc,
   }) as RoutedRoute;
 
@@ -81,7 +83,12 @@ export function routingsOf(state: ClusterState, { changes }: Plan): readonly [Ro
     );
   let count = 0;
   const planned = (route: RouteSpec): RoutedRoute =>
-    routeOf({ include_local: false, ...route }, null, `planned ${++count}`, `~${sortable(count)}`);
+    routeOf(
+      { ...addedOfRoute((row) => row.default), ...route },
+      null,
+      `planned ${++count}`,
+      `~${sortable(count)}`,
+    );
 
   const before = state.services.map((service, at) => ({
     ...serviceOf(

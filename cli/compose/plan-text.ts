@@ -1,20 +1,13 @@
-import { portsBy } from '../../events/net/data-ports.ts';
-import { choiceOf, choiceSuffix, choiceText } from '../../events/net/route-choice.ts';
-import { uplinksBy } from '../../events/net/uplinks.ts';
-import { isDefault } from '../../events/service-settings.ts';
+import { choiceSuffix, choiceText } from '../../events/net/route-choice.ts';
+import { PEER_SETTINGS } from '../../events/peer-settings.ts';
+import { ADDED_ROUTE_SETTINGS, addedTexts } from '../../events/route-settings.ts';
+import { isDefault, settingsIn } from '../../events/setting.ts';
 import { utcText } from '../../events/time/moment.ts';
 import { effectText } from '../effect/text.ts';
 import type { Style } from '../output/style.ts';
 import { printable } from '../output/terminal.ts';
 import type { AddPeer, Change, ChangeService, FieldChange, Plan, Undone, Value } from './plan.ts';
-import {
-  type PeerSpec,
-  type RouteSpec,
-  roleOf,
-  SERVICE_FIELDS,
-  type ServiceSpec,
-  statedLocal,
-} from './spec.ts';
+import { type PeerSpec, type RouteSpec, routeSpecOf, SERVICE_FIELDS, type ServiceSpec } from './spec.ts';
 
 type Sign = '+' | '~' | '-';
 const SIGNS = { add: '+', change: '~', remove: '-' } as const;
@@ -84,13 +77,8 @@ const showName = (name: string): string => (/^[\w.-]+$/.test(name) ? name : `'${
 
 type Line = readonly [Sign, string];
 
-const peerRows = (peer: PeerSpec): readonly (readonly [string, Value])[] => [
-  ['address', peer.address],
-  ...Object.entries(portsBy((field) => peer[field])),
-  ...Object.entries(uplinksBy((field) => peer[field])),
-  ['api_access', peer.api_access],
-  ...Object.entries(roleOf(peer)),
-];
+const peerRows = ({ name: _, ...peer }: PeerSpec): readonly (readonly [string, Value])[] =>
+  Object.entries(settingsIn(PEER_SETTINGS, peer));
 
 function bodyOf(change: Change): readonly Line[] {
   if (change.kind === 'peer')
@@ -134,13 +122,13 @@ function newService(service: ServiceSpec): readonly Line[] {
 }
 
 const addedRoute = (route: RouteSpec): string =>
-  `route ${showRoute(route)}, priority ${route.priority}${route.include_local ? ', include_local' : ''}`;
+  [`route ${showRoute(route)}`, `priority ${route.priority}`, ...addedTexts(route, 'field')].join(', ');
 
 const changedRoute = (before: RouteSpec, after: RouteSpec): string =>
   [
     `route ${showRoute(after)}`,
     ...(choiceText(before) === choiceText(after) ? [] : [`was ${choiceText(before)}`]),
-    ...(['priority', 'include_local'] as const)
+    ...(['priority', ...ADDED_ROUTE_SETTINGS.map(({ field }) => field)] as const)
       .filter((field) => before[field] !== after[field])
       .map((field) => `${field} ${before[field] ?? 'unset'} -> ${after[field] ?? 'unset'}`),
   ].join(', ');
@@ -199,14 +187,6 @@ interface RouteData {
   readonly after: RouteSpec | null;
 }
 
-const bare = ({ priority, source_cidr, dest_cidr, include_local, ...choice }: RouteSpec): RouteSpec => ({
-  priority,
-  source_cidr,
-  dest_cidr,
-  ...choiceOf(choice),
-  ...statedLocal(include_local),
-});
-
 const addition = (label: string, after: Value) => ({ field: label, before: null, after });
 
 function changeData(change: Change) {
@@ -228,7 +208,7 @@ function changeData(change: Change) {
           field !== 'name' && !(setting.added && isDefault(setting, change.service[field])),
       ).map(({ field, label }) => addition(label, change.service[field])),
       routes: change.service.routes.map(
-        (route): RouteData => ({ action: 'add', before: null, after: bare(route) }),
+        (route): RouteData => ({ action: 'add', before: null, after: routeSpecOf(route) }),
       ),
     };
   const { added, changed, removed } = change.routes;
@@ -236,15 +216,15 @@ function changeData(change: Change) {
     ...head,
     fields: change.fields.map(({ label, before, after }) => ({ field: label, before, after })),
     routes: [
-      ...added.map((route): RouteData => ({ action: 'add', before: null, after: bare(route) })),
+      ...added.map((route): RouteData => ({ action: 'add', before: null, after: routeSpecOf(route) })),
       ...changed.map(
         ({ before, after }): RouteData => ({
           action: 'change',
-          before: bare(before),
-          after: bare(after),
+          before: routeSpecOf(before),
+          after: routeSpecOf(after),
         }),
       ),
-      ...removed.map((route): RouteData => ({ action: 'remove', before: bare(route), after: null })),
+      ...removed.map((route): RouteData => ({ action: 'remove', before: routeSpecOf(route), after: null })),
     ],
   };
 }

@@ -2,9 +2,9 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Effect } from '../../events/effect.ts';
 import { EXIT } from '../../events/errors.ts';
 import { groupBy } from '../../events/group-by.ts';
-import { type DataPorts, PORT_FIELDS } from '../../events/net/data-ports.ts';
 import { choiceText, isNarrowed } from '../../events/net/route-choice.ts';
-import { type Declared, UPLINK_FIELDS } from '../../events/net/uplinks.ts';
+import { PEER_SETTINGS, type PeerField } from '../../events/peer-settings.ts';
+import { ADDED_ROUTE_SETTINGS, addedOfRoute } from '../../events/route-settings.ts';
 import { Failure } from '../failure.ts';
 import type { ClusterState, MemberState, RouteState, ServiceState } from './cluster-state.ts';
 import {
@@ -14,7 +14,6 @@ import {
   SERVICE_FIELDS,
   type ServiceField,
   type ServiceSpec,
-  statedLocal,
   withPeersRenamed,
 } from './spec.ts';
 
@@ -33,15 +32,6 @@ export interface FieldChange<Field extends string = string> {
   readonly before: Value;
   readonly after: Value;
 }
-
-export type PeerField =
-  | 'name'
-  | 'address'
-  | keyof DataPorts
-  | keyof Declared
-  | 'api_access'
-  | 'role'
-  | 'reach';
 
 export interface AddPeer {
   readonly kind: 'peer';
@@ -128,18 +118,6 @@ export interface PlanRequest {
   /** Whether a service that is not wanted is to go. */
   readonly removable: (service: ServiceState) => boolean;
 }
-
-const PEER_FIELDS: readonly PeerField[] = [
-  'name',
-  'address',
-  ...PORT_FIELDS,
-  ...UPLINK_FIELDS,
-  'api_access',
-  'role',
-  'reach',
-];
-/** The values of the fields that a member lacks. */
-const UNSET: Partial<Record<PeerField, Value>> = { role: 'full', uplinks: [], standby_uplinks: [] };
 
 /**
  * What it takes to make a cluster equal to what is wanted. Pure, and the only place that compares: `diff`, `apply` and
@@ -232,8 +210,8 @@ function planPeer(
     const contact = contacts.get(peer.name) ?? { kind: 'unreachable', reason: 'it was not asked' };
     return [{ kind: 'peer', action: 'add', name: peer.name, peer, contact }];
   }
-  const fields = PEER_FIELDS.flatMap((field): readonly FieldChange<PeerField>[] => {
-    const [before = UNSET[field] ?? null, after] = [member[field], peer[field]];
+  const fields = PEER_SETTINGS.flatMap(({ field, default: usual }): readonly FieldChange<PeerField>[] => {
+    const [before = usual ?? null, after] = [member[field], peer[field]];
     // A file that names the private address does not undo its adoption of a NAT's.
     const stays =
       after === undefined ||
@@ -339,10 +317,15 @@ function planRoutes(wanted: readonly RouteSpec[], current: readonly RouteState[]
       added.push(route);
       continue;
     }
-    // Without the key a route of v1.4 keeps its meaning, and any other has the default.
-    const { include_local = before.include_local === true ? false : before.include_local } = route;
-    if (routeKey(before) !== routeKey(route) || before.include_local !== include_local)
-      changed.push({ before, after: { ...route, ...statedLocal(include_local) } });
+    // Without the key an unset setting stays so, and any other has the default.
+    const settings = addedOfRoute(({ field, default: usual }) =>
+      route[field] !== undefined ? route[field] : before[field] == null ? before[field] : usual,
+    );
+    if (
+      routeKey(before) !== routeKey(route) ||
+      ADDED_ROUTE_SETTINGS.some(({ field }) => before[field] !== settings[field])
+    )
+      changed.push({ before, after: { ...route, ...settings } });
   }
   return { added, changed, removed: [...spare.values()].flat() };
 }

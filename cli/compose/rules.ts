@@ -2,14 +2,16 @@ import type { Cidr } from '../../events/brand.ts';
 import { MOST_IN_REACH } from '../../events/catalogue/role.ts';
 import { type Checked, checkInterface, checkNetwork, familyOf } from '../../events/net/cidr.ts';
 import { checkChoice, destinationOf, isNarrowed } from '../../events/net/route-choice.ts';
-import { canonicalUplink, type Declared, faultOfUplinks, uplinksBy } from '../../events/net/uplinks.ts';
+import { canonicalUplink, type Declared, faultOfUplinks } from '../../events/net/uplinks.ts';
+import { PEER_SETTINGS } from '../../events/peer-settings.ts';
+import { addedOfRoute } from '../../events/route-settings.ts';
 import { peersIn } from '../../events/service-settings.ts';
 import { didYouMean } from '../../events/text/suggest.ts';
 import type { Fault, Range } from './diagnostic.ts';
 import type { ParsedFile, ParsedPeer, ParsedRoute, ParsedService } from './document.ts';
 import { MOST_FAULTS, type Placed } from './reader.ts';
 import type { ClusterSpec, PeerSpec, RouteSpec, ServiceSpec } from './spec.ts';
-import { type RoleSpec, roleOf, routeKey, SERVICE_FIELDS, settingsFrom, statedLocal } from './spec.ts';
+import { routeKey, SERVICE_FIELDS, settingsFrom } from './spec.ts';
 
 /** Collects faults; answers undefined, so that a check can refuse and end in one line. A costly message is a function. */
 type Refuse = (at: Range, message: string | (() => string)) => undefined;
@@ -50,7 +52,8 @@ function refuseTwice(
 function checkPeers(peers: readonly ParsedPeer[], refuse: Refuse): readonly PeerSpec[] {
   const names = new Map<string, string>();
   const addresses = new Map<string, string>();
-  return peers.map(({ name, address, api_access, shared_address, ports, ...more }, index) => {
+  return peers.map((parsed, index) => {
+    const { name, address, shared_address } = parsed;
     refuseTwice(
       names,
       name.value,
@@ -59,13 +62,14 @@ function checkPeers(peers: readonly ParsedPeer[], refuse: Refuse): readonly Peer
       (first) => `the name '${name.value}' is that of ${first} already; names are unique`,
       refuse,
     );
-    const peer = {
-      name: name.value,
-      address: address.value,
-      api_access,
-      ...ports,
-      ...checkUplinks(more, refuse),
-      ...checkRole(more, refuse),
+    const stated = PEER_SETTINGS.flatMap(({ field }) =>
+      parsed[field] ? [[field, parsed[field].value]] : [],
+    );
+    const peer: PeerSpec = {
+      api_access: 'open',
+      ...Object.fromEntries(stated),
+      ...checkUplinks(parsed, refuse),
+      ...checkReach(parsed, refuse),
     };
     if (shared_address) return { ...peer, shared_address };
     refuseTwice(
@@ -80,8 +84,11 @@ function checkPeers(peers: readonly ParsedPeer[], refuse: Refuse): readonly Peer
   });
 }
 
-function checkUplinks(peer: Pick<ParsedPeer, keyof Declared>, refuse: Refuse): Declared {
-  const declared = uplinksBy((field) => peer[field]?.value.map(canonicalUplink));
+function checkUplinks(peer: Pick<ParsedPeer, keyof Declared>, refuse: Refuse) {
+  const declared: Declared = {
+    ...(peer.uplinks && { uplinks: peer.uplinks.value.map(canonicalUplink) }),
+    ...(peer.standby_uplinks && { standby_uplinks: peer.standby_uplinks.value.map(canonicalUplink) }),
+  };
   // Standbys alone join the active uplinks that the peer has.
   const found = faultOfUplinks(declared.uplinks ? declared : { uplinks: declared.standby_uplinks });
   const place = found && (peer[found.field] ?? peer.standby_uplinks);
@@ -89,9 +96,9 @@ function checkUplinks(peer: Pick<ParsedPeer, keyof Declared>, refuse: Refuse): D
   return declared;
 }
 
-function checkRole({ role, reach }: Pick<ParsedPeer, 'role' | 'reach'>, refuse: Refuse): RoleSpec {
-  if (reach === undefined) return roleOf({ role });
-  if (role !== 'limited') refuse(reach.at, "only a limited member has a reach; add 'role: limited'");
+function checkReach({ role, reach }: ParsedPeer, refuse: Refuse) {
+  if (reach === undefined) return undefined;
+  if (role?.value !== 'limited') refuse(reach.at, "only a limited member has a reach; add 'role: limited'");
   if (reach.value.length > MOST_IN_REACH) refuse(reach.at, `a reach has at most ${MOST_IN_REACH} networks`);
   const networks = reach.value.flatMap((text) => {
     const checked = checkNetwork(text);
@@ -99,7 +106,7 @@ function checkRole({ role, reach }: Pick<ParsedPeer, 'role' | 'reach'>, refuse: 
     refuse(reach.at, checked.fault);
     return [];
   });
-  return roleOf({ role, reach: [...new Set(networks)].sort() });
+  return { reach: [...new Set(networks)].sort() };
 }
 
 function checkServices(
@@ -193,10 +200,10 @@ function checkRoutes(routes: readonly ParsedRoute[], refuse: Refuse): readonly R
       placed === undefined ? null : canonical(placed, checkNetwork, refuse);
     const prefixes = { source_cidr: network(route.source_cidr), dest_cidr: network(route.dest_cidr) };
     const rule: RouteSpec = {
-      priority: route.priority,
+      priority: route.priority?.value ?? 0,
       ...prefixes,
       ...choiceIn(route, prefixes, refuse),
-      ...statedLocal(route.include_local),
+      ...addedOfRoute(({ field }) => route[field]?.value),
     };
     if (route.complete && route.source_cidr === undefined && route.dest_cidr === undefined)
       refuse(route.at, 'a route needs a source_cidr, a dest_cidr or both');
@@ -228,7 +235,7 @@ function choiceIn(
   refuse: Refuse,
 ) {
   const given = {
-    protocol: route.protocol,
+    protocol: route.protocol?.value,
     ports: route.ports?.value.join(),
     except_cidrs: route.except_cidrs?.value,
   };

@@ -1,8 +1,7 @@
 import type { Cidr } from '../../events/brand.ts';
-import type { DataPorts } from '../../events/net/data-ports.ts';
-import { type Choice, choiceSuffix } from '../../events/net/route-choice.ts';
-import type { Declared } from '../../events/net/uplinks.ts';
-import type { Role } from '../../events/roles/standing.ts';
+import { type Choice, choiceOf, choiceSuffix } from '../../events/net/route-choice.ts';
+import type { PeerSettings } from '../../events/peer-settings.ts';
+import { ADDED_ROUTE_SETTINGS, type AddedRouteSettings } from '../../events/route-settings.ts';
 import {
   mapPeers,
   peersIn,
@@ -11,6 +10,7 @@ import {
   type SettingTable,
   type SettingValue,
 } from '../../events/service-settings.ts';
+import { settingsIn } from '../../events/setting.ts';
 
 /** What a compose file says, in canonical form: defaults filled in, CIDRs as the agents write them. */
 export interface ClusterSpec {
@@ -20,32 +20,14 @@ export interface ClusterSpec {
   readonly services: readonly ServiceSpec[];
 }
 
-/** A port or a list of uplinks that is absent stays as it is. */
-export interface PeerSpec extends Partial<DataPorts>, Declared, RoleSpec {
+/** A setting that is absent stays as it is. The reach is canonical and sorted. */
+export interface PeerSpec extends PeerSettings {
   readonly name: string;
-  /** `host:port`. */
   readonly address: string;
-  readonly api_access: ApiAccess;
+  readonly api_access: NonNullable<PeerSettings['api_access']>;
   /** Another site uses the same private address, so only the name identifies the peer. */
   readonly shared_address?: boolean;
 }
-
-/** Each stays as it is while absent. */
-export interface RoleSpec {
-  readonly role?: Role;
-  /** Canonical and sorted. */
-  readonly reach?: readonly string[];
-}
-
-export const roleOf = ({
-  role,
-  reach,
-}: { readonly [Key in keyof RoleSpec]?: RoleSpec[Key] | null | undefined }): RoleSpec => ({
-  ...(role && { role }),
-  ...(reach && { reach }),
-});
-
-export type ApiAccess = 'open' | 'internal';
 
 type Flat<Key> = Key extends `${infer Section}.${infer Name}` ? `${Section}_${Name}` : Key;
 
@@ -60,13 +42,11 @@ export interface ServiceSpec extends ServiceSettings {
   readonly unlocks?: true;
 }
 
-/** Only a narrowed route has a choice. */
-export interface RouteSpec extends Partial<Choice<string>> {
+/** Only a narrowed route has a choice. An added setting is absent if the file or the agent does not say. */
+export interface RouteSpec extends Partial<Choice<string>>, AddedRouteSettings {
   readonly priority: number;
   readonly source_cidr: Cidr | null;
   readonly dest_cidr: Cidr | null;
-  /** Absent: the file does not say, or the agent does not know the setting. Null: a route of v1.4. */
-  readonly include_local?: boolean | null;
 }
 
 export type ServiceField = keyof ServiceSettings;
@@ -123,6 +103,11 @@ export const withPeersRenamed = (
     mapPeers(setting, service[field], (name) => renamed.get(name) ?? name),
   );
 
-/** To spread into a route: the setting, if it is stated. */
-export const statedLocal = (include_local: RouteSpec['include_local']) =>
-  include_local === undefined ? {} : { include_local };
+/** The settings of a route, without its other fields. */
+export const routeSpecOf = (route: RouteSpec): RouteSpec => ({
+  priority: route.priority,
+  source_cidr: route.source_cidr,
+  dest_cidr: route.dest_cidr,
+  ...choiceOf(route),
+  ...settingsIn(ADDED_ROUTE_SETTINGS, route),
+});

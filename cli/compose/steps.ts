@@ -1,19 +1,16 @@
-import { type DataPorts, portsBy } from '../../events/net/data-ports.ts';
 import { schemeOf } from '../../events/net/endpoint.ts';
 import { type Choice, choiceOf, isNarrowed } from '../../events/net/route-choice.ts';
-import { type Declared, uplinksBy } from '../../events/net/uplinks.ts';
+import type { PeerSettings } from '../../events/peer-settings.ts';
+import { ADDED_ROUTE_SETTINGS, type AddedRouteSettings } from '../../events/route-settings.ts';
+import { settingsIn } from '../../events/setting.ts';
 import type { Plan } from './plan.ts';
 import {
-  type ApiAccess,
   type PeerSpec,
-  type RoleSpec,
   type RouteSpec,
-  roleOf,
   SERVICE_FIELDS,
   type ServiceField,
   type ServiceSettings,
   type ServiceSpec,
-  statedLocal,
 } from './spec.ts';
 
 /**
@@ -51,18 +48,13 @@ export type Step =
       readonly route: number;
       readonly priority: number;
       readonly choice?: Choice<string> | undefined;
-      readonly include_local?: boolean | null;
+      readonly settings: AddedRouteSettings;
     }
   | { readonly kind: 'delete route'; readonly service: string; readonly id: string; readonly route: number }
   /** Last of all: afterwards this peer answers nobody but its recovery token. */
   | { readonly kind: 'close api'; readonly peer: string };
 
-export interface PeerBody extends Partial<DataPorts>, Declared, RoleSpec {
-  readonly name?: string;
-  readonly address?: string;
-  readonly endpoints?: readonly string[];
-  readonly api_access?: ApiAccess;
-}
+export type PeerBody = PeerSettings & { readonly endpoints?: readonly string[] };
 
 /** A request body may not be larger than 1 MiB; a plain route takes some 140 bytes of it. */
 const PLAIN_BYTES = 140;
@@ -135,20 +127,15 @@ export function stepsOf(plan: Plan, host: string): readonly Step[] {
   }
   for (const change of peers) {
     if (change.action !== 'change') continue;
-    const wanted = (field: string) => change.fields.find((one) => one.field === field)?.after;
-    const name = wanted('name');
-    const address = wanted('address');
-    const finalName = typeof name === 'string' ? name : change.name;
-    if (wanted('api_access') === 'internal') closing.push({ kind: 'close api', peer: finalName });
+    const { api_access, ...wanted }: PeerSettings = Object.fromEntries(
+      change.fields.map(({ field, after }) => [field, after]),
+    );
+    const finalName = wanted.name ?? change.name;
+    if (api_access === 'internal') closing.push({ kind: 'close api', peer: finalName });
     const body: PeerBody = {
-      ...(typeof name === 'string' ? { name } : {}),
-      ...(typeof address === 'string'
-        ? { address, endpoints: [`${schemeOf(change.member.endpoints)}://${address}`] }
-        : {}),
-      ...portsBy(wanted),
-      ...uplinksBy(wanted),
-      ...roleOf({ role: wanted('role') as RoleSpec['role'], reach: wanted('reach') as RoleSpec['reach'] }),
-      ...(wanted('api_access') === 'open' ? { api_access: 'open' } : {}),
+      ...wanted,
+      ...(wanted.address && { endpoints: [`${schemeOf(change.member.endpoints)}://${wanted.address}`] }),
+      ...(api_access === 'open' && { api_access }),
     };
     if (Object.keys(body).length > 0)
       steps.push({ kind: 'update peer', peer: finalName, id: change.member.id, body });
@@ -189,7 +176,7 @@ export function stepsOf(plan: Plan, host: string): readonly Step[] {
         route: route.id,
         priority: wanted.priority,
         ...(isNarrowed(wanted) && { choice: choiceOf(wanted) }),
-        ...statedLocal(wanted.include_local),
+        settings: settingsIn(ADDED_ROUTE_SETTINGS, wanted),
       });
     for (const route of routes.removed) steps.push({ kind: 'delete route', service, id, route: route.id });
   }

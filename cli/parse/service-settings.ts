@@ -1,5 +1,4 @@
 import {
-  isDefault,
   mapPeers,
   peersIn,
   SERVICE_FIELDS,
@@ -7,11 +6,13 @@ import {
   type Setting,
   settingOf,
 } from '../../events/service-settings.ts';
+import { isDefault } from '../../events/setting.ts';
 import type { BriefService } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { peerId } from '../client/resolve.ts';
 import { show, yesNo } from '../fields.ts';
 import type { Input } from './input.ts';
+import { flagValue } from './setting-flags.ts';
 
 /** The body of a create or an update: the settings given as flags, with peers by id. */
 export async function givenSettings(input: Input, client: Client): Promise<Record<string, unknown>> {
@@ -24,14 +25,6 @@ export async function givenSettings(input: Input, client: Client): Promise<Recor
     body[setting.field] = mapPeers(setting, value, (peer) => ids.get(peer) ?? peer);
   }
   return body;
-}
-
-function flagValue({ kind, flag }: Setting, input: Input): unknown {
-  if (kind === 'boolean') return input.toggle(flag);
-  if (kind === 'number') return input.number(flag);
-  if (kind === 'peers') return input.list(flag);
-  // An empty value removes an address.
-  return kind === 'cidr' && input.text(flag) === '' ? null : input.text(flag);
 }
 
 /** The FLAGS column of `services list`. */

@@ -1,23 +1,12 @@
+import { PEER_SETTINGS } from '../../events/peer-settings.ts';
 import type { Argument, Group } from '../command.ts';
 import type { Flag } from '../parse/flag.ts';
+import { flagOf } from '../parse/setting-flags.ts';
 import { DRY_RUN, orDryRun } from './dry-run.ts';
 
 const PEER: Argument = { name: 'PEER', required: true, summary: 'Id or name of a peer.', completes: 'peer' };
 
-const ROLE: Flag = {
-  name: 'role',
-  type: 'text',
-  value: 'ROLE',
-  choices: ['full', 'limited'],
-  summary:
-    'A full member may change everything. A limited member may change only its own addresses and services.',
-};
-const REACH: Flag = {
-  name: 'reach',
-  type: 'list',
-  value: 'CIDR,...',
-  summary: "The networks to which a limited member's operator may route; '' for none.",
-};
+const ROLE_FLAGS = PEER_SETTINGS.filter(({ field }) => field === 'role' || field === 'reach').map(flagOf);
 const REPLACE: Flag = {
   name: 'replace',
   type: 'text',
@@ -72,8 +61,7 @@ export const PEERS: Group = {
       ],
       flags: [
         { name: 'name', type: 'text', value: 'NAME', summary: 'Name for the peer (default: its own).' },
-        ROLE,
-        REACH,
+        ...ROLE_FLAGS,
         REPLACE,
         { ...DRY_RUN, summary: 'List what the other agent would bring, and do not add it.' },
       ],
@@ -95,8 +83,7 @@ export const PEERS: Group = {
         'works once and is shown once. The new host needs the license, and must reach the member that issued the token. It becomes a full member unless --role or --replace says otherwise.',
       flags: [
         { name: 'expires', type: 'text', value: 'TIME', summary: 'Lifetime (default 24h, at most 30d).' },
-        ROLE,
-        REACH,
+        ...ROLE_FLAGS,
         REPLACE,
       ],
       examples: [
@@ -130,49 +117,7 @@ export const PEERS: Group = {
       changes: true,
       summary: 'Change the name, the address, the ports, the uplinks, the role or the API access of a peer.',
       args: [PEER],
-      flags: [
-        { name: 'name', type: 'text', value: 'NAME', summary: 'New name.' },
-        {
-          name: 'address',
-          type: 'text',
-          value: 'HOST:PORT',
-          summary: 'Address that other members dial; valid until ADVERTISE_ADDRESS changes on its host.',
-        },
-        {
-          name: 'tproxy-port',
-          type: 'integer',
-          value: 'PORT',
-          summary: 'Outside port (TCP and UDP) of its TPROXY_PORT; valid until its port settings change.',
-        },
-        {
-          name: 'tunnel-port',
-          type: 'integer',
-          value: 'PORT',
-          summary: 'Outside UDP port of its TUNNEL_PORT; valid until its port settings change.',
-        },
-        {
-          name: 'uplinks',
-          type: 'list',
-          value: 'UPLINK,...',
-          summary: "Lines that it uses together, each INTERFACE or INTERFACE@GATEWAY; '' for none.",
-        },
-        {
-          name: 'standby-uplinks',
-          type: 'list',
-          value: 'UPLINK,...',
-          summary: "Metered lines that it uses only while no other uplink works; '' for none.",
-        },
-        {
-          name: 'api-access',
-          type: 'text',
-          value: 'ACCESS',
-          choices: ['open', 'internal'],
-          summary: 'open accepts all clients; internal accepts only the recovery token.',
-        },
-        ROLE,
-        REACH,
-        DRY_RUN,
-      ],
+      flags: [...PEER_SETTINGS.map(flagOf), DRY_RUN],
       examples: [
         { line: 'arctic peers update paris --name paris-1', says: 'rename' },
         { line: 'arctic peers update paris --address 203.0.113.9:8080', says: 'it has moved' },

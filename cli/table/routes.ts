@@ -1,4 +1,6 @@
+import { ROUTE_SETTINGS } from '../../events/route-settings.ts';
 import type { Argument, Flag, Group } from '../command.ts';
+import { flagOf } from '../parse/setting-flags.ts';
 import { DRY_RUN, orDryRun } from './dry-run.ts';
 
 const SERVICE: Flag = {
@@ -14,46 +16,6 @@ const ROUTE: Argument = {
   required: true,
   summary: 'Number of the route in its service, or its id (rte_...).',
 };
-const SOURCE: Flag = {
-  name: 'source-cidr',
-  type: 'networks',
-  value: 'CIDR',
-  summary: 'Source network.',
-};
-const DEST: Flag = { name: 'dest-cidr', type: 'networks', value: 'CIDR', summary: 'Destination network.' };
-const PRIORITY: Flag = {
-  name: 'priority',
-  type: 'integer',
-  value: 'N',
-  summary: '0 to 65535; among equal prefixes the higher wins.',
-};
-const INCLUDE_LOCAL: Flag = {
-  name: 'include-local',
-  type: 'boolean',
-  summary: "Also capture traffic to the entry's directly connected networks.",
-};
-
-const CHOICE: readonly Flag[] = [
-  {
-    name: 'protocol',
-    type: 'text',
-    value: 'NAME',
-    choices: ['tcp', 'udp', 'icmp', 'any'],
-    summary: 'Only this protocol.',
-  },
-  {
-    name: 'ports',
-    type: 'networks',
-    value: 'PORTS',
-    summary: 'Only these destination ports of TCP and UDP, such as 22,8000-8100.',
-  },
-  {
-    name: 'except',
-    type: 'networks',
-    value: 'CIDR',
-    summary: 'Exclude these networks from the destination.',
-  },
-];
 
 export const RESET_FLOWS: Flag = {
   name: 'reset-flows',
@@ -101,7 +63,11 @@ export const ROUTES: Group = {
         'add several routes. --protocol, --ports and --except narrow the route: other traffic takes the next ' +
         "route, or goes directly. A route excludes the entry's directly connected networks that lie inside its " +
         'destination. The command names them; --include-local captures them too.',
-      flags: [SERVICE, { ...PRIORITY, required: true }, SOURCE, DEST, ...CHOICE, INCLUDE_LOCAL, DRY_RUN],
+      flags: [
+        SERVICE,
+        ...ROUTE_SETTINGS.map((row) => ({ ...flagOf(row), ...(row.required && { required: true }) })),
+        DRY_RUN,
+      ],
       examples: [
         {
           line: 'arctic routes add --service web --priority 100 --dest-cidr 192.168.7.0/24',
@@ -132,7 +98,7 @@ export const ROUTES: Group = {
         "exceptions. --no-include-local excludes the entry's own networks. --ports and --except replace the " +
         'whole list. The route gets a new number if it changes between plain and narrowed.',
       args: [ROUTE],
-      flags: [SERVICE, PRIORITY, SOURCE, DEST, ...CHOICE, INCLUDE_LOCAL, RESET_FLOWS, DRY_RUN],
+      flags: [SERVICE, ...ROUTE_SETTINGS.map(flagOf), RESET_FLOWS, DRY_RUN],
       examples: [{ line: 'arctic routes update 1 --service web --priority 300', says: 'a new priority' }],
       json: orDryRun({ api: 'Route' }),
       load: async () => (await import('../commands/routes.ts')).update,

@@ -1,6 +1,7 @@
 import { BOUNDS } from '../../events/line-test.ts';
 import { SETTINGS } from '../../events/service-settings.ts';
-import type { Argument, Flag, Group } from '../command.ts';
+import type { Argument, Group } from '../command.ts';
+import { flagOf } from '../parse/setting-flags.ts';
 import { DRY_RUN, orDryRun } from './dry-run.ts';
 import { RESET_FLOWS } from './routes.ts';
 
@@ -11,26 +12,7 @@ const SERVICE: Argument = {
   completes: 'service',
 };
 
-const FLAG_TYPES = {
-  name: 'text',
-  peer: 'text',
-  peers: 'list',
-  boolean: 'boolean',
-  number: 'number',
-  choice: 'text',
-  cidr: 'text',
-} as const;
-
-const SETTING_FLAGS = SETTINGS.map(
-  (setting): Flag => ({
-    name: setting.flag,
-    type: FLAG_TYPES[setting.kind],
-    summary: setting.help,
-    ...(setting.placeholder === undefined ? {} : { value: setting.placeholder }),
-    ...(setting.kind === 'choice' ? { choices: setting.choices } : {}),
-    ...(setting.kind === 'peer' || setting.kind === 'peers' ? { completes: 'peer' } : {}),
-  }),
-);
+const SETTING_FLAGS = SETTINGS.map(flagOf);
 
 const rangeText = ({ minimum, maximum, default: usual }: (typeof BOUNDS)[keyof typeof BOUNDS]): string =>
   `${minimum} to ${maximum} (default ${usual})`;

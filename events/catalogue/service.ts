@@ -6,14 +6,20 @@ import {
   type SettingValue,
   settingOf,
 } from '../service-settings.ts';
-import { CidrField, NameField, PeerIdField } from './fields.ts';
+import type { Description } from '../setting.ts';
+import { AddressField, CidrField, NameField, PeerIdField } from './fields.ts';
 
 const OptionalCidr = Type.Union([CidrField, Type.Null()]);
 
-export function schemaOf(setting: Setting): TSchema {
+export function schemaOf(setting: Description): TSchema {
   switch (setting.kind) {
     case 'name':
       return NameField;
+    case 'address':
+      return AddressField;
+    case 'list':
+    case 'networks':
+      return Type.Array(Type.String({ maxLength: 200 }), { maxItems: 64 });
     case 'peer':
       return PeerIdField;
     case 'peers':
@@ -22,6 +28,8 @@ export function schemaOf(setting: Setting): TSchema {
       return Type.Boolean();
     case 'number':
       return Type.Number({ minimum: 0, maximum: setting.max });
+    case 'integer':
+      return Type.Integer({ minimum: setting.min, maximum: setting.max });
     case 'choice':
       return Type.Union(setting.choices.map((choice) => Type.Literal(choice)));
     case 'cidr':
@@ -30,7 +38,10 @@ export function schemaOf(setting: Setting): TSchema {
 }
 
 /** The properties of an object that holds these settings. */
-export const settingSchemas = <Field extends SettingField>(fields: readonly Field[], schema = schemaOf) =>
+export const settingSchemas = <Field extends SettingField>(
+  fields: readonly Field[],
+  schema: (setting: Setting) => TSchema = schemaOf,
+) =>
   Object.fromEntries(fields.map((field) => [field, schema(settingOf(field))])) as {
     [One in Field]: TUnsafe<SettingValue<One, string, string>>;
   };

@@ -4,8 +4,6 @@ export interface DataPorts {
   readonly tunnel_port: number;
 }
 
-export const PORT_FIELDS = ['tproxy_port', 'tunnel_port'] as const;
-
 /** An agent announces only other ports than these. */
 export const DEFAULT_PORTS: DataPorts = { tproxy_port: 61_000, tunnel_port: 51_840 };
 
@@ -20,12 +18,6 @@ export interface DataEndpoint extends DataPorts {
   /** The address of `host` that is in use. Absent until traffic needs it. */
   readonly ip?: string;
 }
-
-/** The ports for which `read` gives a number. */
-export const portsBy = (read: (field: keyof DataPorts) => unknown): Partial<DataPorts> =>
-  Object.fromEntries(
-    PORT_FIELDS.map((field) => [field, read(field)]).filter(([, port]) => typeof port === 'number'),
-  );
 
 /** A port that agents reach each other by, beside the API's. */
 export interface DataPort {

@@ -82,11 +82,3 @@ export function faultOfUplinks({ uplinks = [], standby_uplinks = [] }: Declared)
   }
   return undefined;
 }
-
-/** The lists for which `read` gives one. */
-export const uplinksBy = (
-  read: (field: keyof Declared) => unknown,
-): Partial<Record<keyof Declared, readonly string[]>> =>
-  Object.fromEntries(
-    UPLINK_FIELDS.map((field) => [field, read(field)]).filter(([, list]) => Array.isArray(list)),
-  );

@@ -3,6 +3,7 @@
 import type { AnyEvent, Entry, Evidence } from '../envelope.ts';
 import { addsRoute } from '../log/outline.ts';
 import { choiceSuffix } from '../net/route-choice.ts';
+import { SETS_PEER } from '../peer-settings.ts';
 import { describeEvent, isId, type NameOf, printable } from './describe.ts';
 
 /** The fields of a thing that an event changed; null where the thing did not exist. */
@@ -133,6 +134,6 @@ function tellingApart({ before, after }: FieldChange, nameOf: NameOf): NameOf {
 
 function subjectOf({ type, entity, data }: AnyEvent, name: (id: string) => string): string | undefined {
   if (type === 'service.updated') return `service ${name(entity)}`;
-  if (type === 'peer.updated' || type === 'peer.ports_set') return `peer ${name(entity)}`;
+  if (SETS_PEER.includes(type) && type !== 'peer.uplinks_set') return `peer ${name(entity)}`;
   return type === 'route.updated' ? `route ${name(entity)} of ${name(data.service_id)}` : undefined;
 }

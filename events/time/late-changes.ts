@@ -3,6 +3,7 @@
 import type { AnyEvent } from '../envelope.ts';
 import { isChecked } from '../gate/gate.ts';
 import { addsRoute } from '../log/outline.ts';
+import { setsRoutes } from '../route-settings.ts';
 import type { Work } from '../slices.ts';
 import { actorName, type NameOf } from '../text/describe.ts';
 import type { LateChange, LateChanges } from '../text/late-text.ts';
@@ -51,9 +52,7 @@ export function* tellLate(
   }
   // New routes get their setting in an event of its own, which is a part of the same change.
   const added = new Set(events.flatMap((event) => (addsRoute(event) ? [event.entity] : [])));
-  const found = events.filter(
-    ({ type, data }) => type !== 'route.include_local_set' || !added.has(data.routes[0] ?? ''),
-  );
+  const found = events.filter((event) => !setsRoutes(event) || !added.has(event.data.routes[0] ?? ''));
   const unexamined = countOf(runs) - countOf(read);
   const wasAbsent = countOf(runs) < countOf(all);
   if (found.length + unexamined === 0 && !wasAbsent) return undefined;

@@ -2,7 +2,9 @@ import type { ClusterId, EventId, PeerId } from '../../events/brand.ts';
 import type { EventData } from '../../events/catalogue.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import { DEFAULT_PORTS } from '../../events/net/data-ports.ts';
+import { ADDED_PEER_SETTINGS, type PeerSettings, SETS_PEER } from '../../events/peer-settings.ts';
 import { mayBeKeyOf } from '../../events/proof/peer-id.ts';
+import { changedIn } from '../../events/setting.ts';
 import { listDigest, rowDigest } from '../digest.ts';
 import {
   dumpRegisters,
@@ -15,40 +17,30 @@ import { KeyClaims } from './key-claims.ts';
 import { emptyRegisters, type Registers, write } from './registers.ts';
 import { compareStamps, earlier, type Stamp, timeOf } from './stamp.ts';
 
-interface Fields {
-  name: string;
-  address: string;
+interface Fields extends PeerSettings {
   endpoints: string[];
-  api_access: 'open' | 'internal';
   version: string;
-  tproxy_port: number;
-  tunnel_port: number;
   inside_tproxy_port: number;
   inside_tunnel_port: number;
   inside: string;
   outside: string;
-  uplinks: string[];
-  standby_uplinks: string[];
   uplink_addresses: Record<string, string[]>;
 }
-export const PEER_FIELDS = [
+export const PEER_FIELDS: readonly (keyof Fields)[] = [
   'name',
   'address',
   'endpoints',
   'api_access',
   'version',
-  'tproxy_port',
-  'tunnel_port',
+  ...ADDED_PEER_SETTINGS.map(({ field }) => field),
   'inside_tproxy_port',
   'inside_tunnel_port',
   'inside',
   'outside',
-  'uplinks',
-  'standby_uplinks',
   'uplink_addresses',
-] as const satisfies readonly (keyof Fields)[];
+];
 
-const UPDATES = ['peer.updated', 'peer.ports_set', 'peer.address_adopted', 'peer.uplinks_set'];
+const UPDATES = [...SETS_PEER, 'peer.address_adopted'];
 
 /** A leave or a removal. It stands until an admission names it; no clock undoes it. */
 interface Departure {
@@ -304,16 +296,12 @@ const joinedAt = (entry: Entry, cluster: ClusterId | undefined): Stamp | undefin
   entry.registeredCluster === cluster ? entry.registered : (entry.admitted ?? entry.registered);
 
 /** Addresses of an uplink that is no longer declared are left out. */
-function uplinkFields({ uplinks = [], standby_uplinks = [], uplink_addresses = {} }: Partial<Fields>) {
+function uplinkAddresses({ uplinks = [], standby_uplinks = [], uplink_addresses = {} }: Partial<Fields>) {
   const announced = new Map(Object.entries(uplink_addresses));
   const addresses = [...uplinks, ...standby_uplinks].map(
     (name) => [name, announced.get(name) ?? []] as const,
   );
-  return {
-    ...(uplinks.length > 0 && { uplinks }),
-    ...(standby_uplinks.length > 0 && { standby_uplinks }),
-    ...(addresses.some(([, ips]) => ips.length > 0) && { uplink_addresses: Object.fromEntries(addresses) }),
-  };
+  return addresses.some(([, ips]) => ips.length > 0) && { uplink_addresses: Object.fromEntries(addresses) };
 }
 
 function toRow(
@@ -341,8 +329,8 @@ function toRow(
     ...(key === undefined ? { stated_keys: entry.keys.stated } : {}),
     address: values.address ?? '',
     endpoints: values.endpoints ?? [],
-    ...(values.tproxy_port === undefined ? {} : { tproxy_port: values.tproxy_port }),
-    ...(values.tunnel_port === undefined ? {} : { tunnel_port: values.tunnel_port }),
+    // Audit exports hold the fields in this order.
+    ...changedIn(ADDED_PEER_SETTINGS, { tproxy_port: values.tproxy_port, tunnel_port: values.tunnel_port }),
     ...(values.inside !== undefined && values.outside === values.address
       ? {
           inside_address: values.inside,
@@ -350,7 +338,8 @@ function toRow(
           inside_tunnel_port: values.inside_tunnel_port ?? DEFAULT_PORTS.tunnel_port,
         }
       : {}),
-    ...uplinkFields(values),
+    ...(changedIn(ADDED_PEER_SETTINGS, values) as Omit<PeerSettings, 'role'>),
+    ...uplinkAddresses(values),
     api_access: values.api_access ?? 'open',
     membership:
       removals.length > 0 ? 'removed' : departures.length > 0 ? 'left' : setAside ? 'set_aside' : 'member',

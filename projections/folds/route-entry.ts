@@ -22,8 +22,8 @@ export interface RouteEntry {
   dest_cidr: Cidr | null | undefined;
   /** Who wrote the fields: one stamp where one event wrote them all, otherwise in the order of `ROUTE_FIELDS`. */
   writers: Stamp | (Stamp | undefined)[] | undefined;
-  /** The register of `include_local`; the routes of one event share the object. */
-  local: { readonly value: boolean | null; readonly stamp: Stamp } | undefined;
+  /** The registers of the added settings. The routes of one event share the object. */
+  settings: Readonly<Record<string, { readonly value: unknown; readonly stamp: Stamp }>> | undefined;
   /** The register of protocol, ports and exceptions. */
   choice: { readonly value: Choice; readonly stamp: Stamp } | undefined;
   /** The event in `added` is a `route.narrow_added`. */
@@ -50,7 +50,7 @@ export const newEntry = (key: RouteKey, dumped: number): RouteEntry => ({
   source_cidr: undefined,
   dest_cidr: undefined,
   writers: undefined,
-  local: undefined,
+  settings: undefined,
   choice: undefined,
   isNarrowed: false,
   added: undefined,

@@ -2,6 +2,8 @@ import type { Hlc, RouteKey, ServiceId } from '../../events/brand.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import { addsRoute } from '../../events/log/outline.ts';
 import { CHOICE_FIELDS, type Choice } from '../../events/net/route-choice.ts';
+import { ADDED_ROUTE_SETTINGS, type AddedRouteSettings, addedOfRoute } from '../../events/route-settings.ts';
+import { settingsIn } from '../../events/setting.ts';
 import { atOnce, type Work } from '../../events/slices.ts';
 import { listDigest } from '../digest.ts';
 import {
@@ -181,13 +183,16 @@ export class Routes implements RouteCollection {
   }
 
   /** May come before or after the routes themselves. */
-  setIncludeLocal(keys: readonly RouteKey[], local: NonNullable<RouteEntry['local']>): void {
+  set(keys: readonly RouteKey[], data: AddedRouteSettings, stamp: Stamp): void {
+    const [[field, value] = ['']] = Object.entries(settingsIn(ADDED_ROUTE_SETTINGS, data));
+    const written = { [field]: { value, stamp } };
     for (const key of keys) {
       const entry = this.#entry(key);
-      if (entry.local !== undefined && compareStamps(entry.local.stamp, local.stamp) >= 0) continue;
+      const held = entry.settings?.[field];
+      if (held !== undefined && compareStamps(held.stamp, stamp) >= 0) continue;
       this.#dumping?.writeEntry(entry);
       this.#outdate(entry);
-      entry.local = local;
+      entry.settings = entry.settings ? { ...entry.settings, ...written } : written;
     }
   }
 
@@ -248,12 +253,12 @@ export class Routes implements RouteCollection {
         entry.proposed,
         stamps.index(entry.added),
         stamps.index(entry.deleted),
-        stamps.index(entry.local?.stamp),
-        entry.local?.value ?? null,
         entry.isNarrowed || entry.choice
           ? [entry.isNarrowed, stamps.index(entry.choice?.stamp), entry.choice?.value]
           : 0,
       );
+      for (const { field } of ADDED_ROUTE_SETTINGS)
+        slice.push(stamps.index(entry.settings?.[field]?.stamp), entry.settings?.[field]?.value ?? null);
       dumpRegisters(registersOf(entry), ROUTE_FIELDS, stamps, slice);
     };
     const mine = { number, writeEntry };
@@ -280,14 +285,16 @@ export class Routes implements RouteCollection {
       entry.proposed = from[at++] as number;
       entry.added = stamps.at(from[at++] as number);
       entry.deleted = stamps.at(from[at++] as number);
-      const [stamp, value] = [stamps.at(from[at++] as number), from[at++] as boolean | null];
-      entry.local = stamp && { value, stamp };
       const narrowing = from[at++] as 0 | readonly [boolean, number, Choice];
       if (narrowing !== 0) {
         const [isNarrowed, writer, choice] = narrowing;
         const chosen = stamps.at(writer);
         entry.isNarrowed = isNarrowed;
         entry.choice = chosen && { value: choice, stamp: chosen };
+      }
+      for (const { field } of ADDED_ROUTE_SETTINGS) {
+        const [stamp, value] = [stamps.at(from[at++] as number), from[at++]];
+        if (stamp) entry.settings = { ...entry.settings, [field]: { value, stamp } };
       }
       const registers = emptyRegisters<RouteFields>();
       at = loadRegisters(registers, ROUTE_FIELDS, stamps, from, at);
@@ -387,7 +394,7 @@ export class Routes implements RouteCollection {
       created_at: timeOf(added.hlc),
       created_hlc: added.hlc as Hlc,
       version: entry.version,
-      ...(entry.local?.value == null ? {} : { include_local: entry.local.value }),
+      ...(entry.settings && addedOfRoute<never>(({ field }) => entry.settings?.[field]?.value ?? undefined)),
       ...(entry.isNarrowed ? entry.choice?.value : undefined),
     };
     return entry.row;

@@ -2,6 +2,7 @@ import type { Hlc, PeerId, Position, RouteKey, ServiceId } from '../../events/br
 import type { Effect } from '../../events/effect.ts';
 import type { AnyEvent, StoredEvent } from '../../events/envelope.ts';
 import { checkForm, isChecked } from '../../events/gate/gate.ts';
+import { setsRoutes } from '../../events/route-settings.ts';
 import { forEachOf, inSlices, type Work } from '../../events/slices.ts';
 import { effectOf, type Networks } from '../effect/effect.ts';
 import { routingOf, withoutPeerNames } from '../effect/routing.ts';
@@ -150,8 +151,8 @@ class Authors {
     const author: Author = { id: event.id, position: event.position, hlc: event.hlc, type, origin, actor };
     const data = event.data as Readonly<Record<string, unknown>>;
     this.#note(event.entity, author, data);
-    if (event.type === 'route.include_local_set')
-      for (const route of event.data.routes) this.#note(`include_local of ${route}`, author, data);
+    if (setsRoutes(event))
+      for (const route of event.data.routes) this.#note(`settings of ${route}`, author, data);
     // What is derived from a service's routes is found under the service too.
     const service = data['service_id'];
     if (typeof service === 'string') this.#note(`routes of ${service}`, author, data);

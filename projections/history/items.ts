@@ -40,7 +40,7 @@ export function* itemsOf(state: ReplayedState, nameOf: Names): Items {
   for (const row of state.routes ?? [])
     yield item('routes', row.key, `route ${row.id} of ${nameOf(row.service_id)}`, row, [
       row.key,
-      `include_local of ${row.key}`,
+      `settings of ${row.key}`,
       row.service_id,
     ]);
   for (const row of state.credentials ?? [])

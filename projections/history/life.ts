@@ -10,6 +10,7 @@ import { lossesIn } from '../../events/log/lost-events.ts';
 import { ADDS_ROUTE } from '../../events/log/outline.ts';
 import { familyOf, isCidr } from '../../events/net/cidr.ts';
 import { type Choice, choiceOf, destinationOf, isExcepted } from '../../events/net/route-choice.ts';
+import { setsRoutes } from '../../events/route-settings.ts';
 import { forEachOf, mapping, sorting, type Work } from '../../events/slices.ts';
 import { actorName, type NameOf } from '../../events/text/describe.ts';
 import type { LateChanges } from '../../events/text/late-text.ts';
@@ -175,8 +176,8 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
   const { of, since, until, limit } = question;
   const { entities, routesOf, losses } = yield* concerned(log, of);
   const isTold = (stored: StoredEvent): boolean => {
-    const event = stored.type === 'route.include_local_set' ? log.check(stored) : undefined;
-    return event?.type === 'route.include_local_set'
+    const event = setsRoutes(stored) ? log.check(stored) : undefined;
+    return event && isChecked(event) && setsRoutes(event)
       ? event.data.routes.some((key) => entities.has(key)) && !isDefaultOfNewRoutes(log, event)
       : stored.stream === 'config' && (entities.has(stored.entity) || losses.has(stored.position));
   };
@@ -226,8 +227,7 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
     const entry = { event, ms: happenedAt(log, event), change: applyChange(fold, event) };
     if (isTold(event)) keep(entry);
     yield;
-    if (typeof of !== 'string' || event.type === 'route.include_local_set' || !isChecked(log.check(event)))
-      continue;
+    if (typeof of !== 'string' || setsRoutes(event) || !isChecked(log.check(event))) continue;
     const affected = entities.has(event.entity)
       ? [routesOf.get(event.entity) ?? [event.entity as RouteKey]]
       : routesOf.values();

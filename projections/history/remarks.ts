@@ -4,7 +4,9 @@ import type { EventId, Position } from '../../events/brand.ts';
 import type { StoredEvent } from '../../events/envelope.ts';
 import { isChecked } from '../../events/gate/gate.ts';
 import type { LogReader } from '../../events/log/contract.ts';
+import { SETS_PEER } from '../../events/peer-settings.ts';
 import { WRITE_OUTCOMES } from '../../events/reasons/conflict.ts';
+import { ADDED_SETTINGS } from '../../events/service-settings.ts';
 import type { NameOf } from '../../events/text/describe.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import { isDelayed, joinedAt, type TimedLog, timesOf } from '../../events/time/two-times.ts';
@@ -34,7 +36,8 @@ const LOOK_BACK = 16;
 
 const isUpdate = ({ type }: { readonly type: string }): boolean =>
   type.endsWith('.updated') ||
-  ['service.fallbacks_set', 'service.lock_set', 'peer.ports_set', 'peer.uplinks_set'].includes(type);
+  SETS_PEER.includes(type) ||
+  ADDED_SETTINGS.some(({ added }) => added.event === type);
 
 /** A later write that came after it replaced it, as is usual; one that was there already kept it from changing anything. */
 const lostBy =

@@ -1,6 +1,8 @@
 /** The answer of `which`: the route that takes some traffic on this host, now or by the state in force at a past moment. */
+
 import type { Position } from '../../events/brand.ts';
 import type { AnyEvent, StoredEvent } from '../../events/envelope.ts';
+import { setsRoutes } from '../../events/route-settings.ts';
 import { inSlices } from '../../events/slices.ts';
 import { tellLate } from '../../events/time/late-changes.ts';
 import type { Moment } from '../../events/time/moment.ts';
@@ -76,9 +78,10 @@ export async function routingAt(
     ? thingsOf(await lookUpIn((await pastAt(history, upTo(log, at, 'made'))).fold))
     : [];
   const things = new Set([...thingsOf(found), ...byMaking]);
-  const concerns = ({ type, entity, data }: AnyEvent): boolean =>
-    type === 'route.include_local_set'
-      ? data.routes.some((key) => things.has(key))
-      : things.has(entity) && !/^peer\.(updated|moved|address_adopted|ports_|uplinks_)/.test(type);
+  const concerns = (event: AnyEvent): boolean =>
+    setsRoutes(event)
+      ? event.data.routes.some((key) => things.has(key))
+      : things.has(event.entity) &&
+        !/^peer\.(updated|moved|address_adopted|\w+_(set|announced))/.test(event.type);
   return { past, late: (await inSlices(tellLate(log, runs, nameOf, concerns), history.signal)) ?? null };
 }

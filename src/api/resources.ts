@@ -1,6 +1,9 @@
 import { X509Certificate } from 'node:crypto';
 import { choiceOf } from '../../events/net/route-choice.ts';
+import { ADDED_PEER_SETTINGS } from '../../events/peer-settings.ts';
+import { addedOfRoute } from '../../events/route-settings.ts';
 import { addedValues } from '../../events/service-settings.ts';
+import { changedIn } from '../../events/setting.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { credentialName } from '../../projections/names.ts';
@@ -53,6 +56,7 @@ export function peerResource(context: ApiContext, peer: PeerView) {
     api_access: peer.api_access,
     role: peer.role ?? 'full',
     reach: peer.reach ?? null,
+    ...changedIn(ADDED_PEER_SETTINGS, peer),
     refused_events: context.views.roles().refusals.get(peer.id)?.count ?? 0,
     last_seen_at: isLocal ? isoTime(context.clock.now()) : observed.last_seen_at,
     created_at: peer.created_at,
@@ -220,7 +224,7 @@ export const routeResource = (route: RouteView) => ({
   source_cidr: route.source_cidr,
   dest_cidr: route.dest_cidr,
   ...choiceOf(route),
-  include_local: route.include_local ?? null,
+  ...addedOfRoute(({ field }) => route[field] ?? null),
   created_at: route.created_at,
   version: route.version,
 });

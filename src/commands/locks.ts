@@ -1,8 +1,10 @@
 /** A locked service is out of its site's hands. The full member that decides a site's request enforces that. */
+
 import type { PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { addsRoute } from '../../events/log/outline.ts';
 import { destinationOf } from '../../events/net/route-choice.ts';
+import { setsRoutes } from '../../events/route-settings.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { takesFrom, trafficOf } from '../../projections/locks.ts';
@@ -24,7 +26,7 @@ const serviceOf = ({ entity, data }: AnyNewEvent): string =>
 function* routesAfter(views: Views, events: readonly AnyNewEvent[]): Work<readonly RouteView[]> {
   const keys = new Set(
     events.flatMap((event) => {
-      if (event.type === 'route.include_local_set') return event.data.routes;
+      if (setsRoutes(event)) return event.data.routes;
       return addsRoute(event) || event.type === 'route.updated' || event.type === 'route.choice_set'
         ? event.entity
         : [];

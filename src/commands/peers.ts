@@ -4,15 +4,11 @@ import type { EventData } from '../../events/catalogue.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError, type ErrorDetail } from '../../events/errors.ts';
 import { ADDRESS_FORM, hasValidAddress, parseAddress } from '../../events/net/address.ts';
-import {
-  type AnnouncedPorts,
-  type DataPorts,
-  DEFAULT_PORTS,
-  PORT_FIELDS,
-} from '../../events/net/data-ports.ts';
+import { type AnnouncedPorts, type DataPorts, DEFAULT_PORTS } from '../../events/net/data-ports.ts';
 import type { Scheme } from '../../events/net/endpoint.ts';
-import type { Declared } from '../../events/net/uplinks.ts';
+import { PEER_SETTINGS, type PeerSettings, SETS_PEER } from '../../events/peer-settings.ts';
 import { HandshakeError, otherReason, peerReason } from '../../events/reasons/peer.ts';
+import { isDefault, settingsIn } from '../../events/setting.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import type { PeerView, Views } from '../../projections/views.ts';
 import { decideWithdrawSecrets, type Withdrawal } from './credentials.ts';
@@ -36,16 +32,10 @@ export interface PeerCandidate {
   readonly invited: boolean;
 }
 
-/** A port that is null stays as it is, so that an answer of the API can be sent back. */
-export interface UpdatePeerCommand
-  extends RoleCommand,
-    Declared,
-    Partial<Record<keyof DataPorts, number | null>> {
-  readonly name?: string;
-  readonly address?: string;
-  readonly endpoints?: readonly string[];
-  readonly api_access?: 'open' | 'internal';
-}
+/** A port or a reach that is null stays as it is, so that an answer of the API can be sent back. */
+export type UpdatePeerCommand = Omit<PeerSettings, keyof DataPorts | keyof RoleCommand> &
+  Partial<Record<keyof DataPorts, number | null>> &
+  RoleCommand & { readonly endpoints?: readonly string[] };
 
 export const isMember = (peer: PeerView | undefined): boolean => peer?.membership === 'member';
 
@@ -186,18 +176,22 @@ export function decideUpdatePeer(
   if (command.api_access !== undefined && command.api_access !== peer.api_access) {
     data.api_access = command.api_access;
   }
-  const events: AnyNewEvent[] =
-    Object.keys(data).length > 0 ? [{ type: 'peer.updated', entity: id, data }] : [];
-  const ports = PORT_FIELDS.filter((field) => (command[field] ?? peer[field]) !== peer[field]);
-  if (ports.length > 0) {
-    requireFeature(entriesOf(views, id), 'announcedPorts');
-    const set = Object.fromEntries(ports.map((field) => [field, command[field]]));
-    events.push({ type: 'peer.ports_set', entity: id, data: set });
-  }
-  return {
-    events: [...events, ...uplinkEvents(peer, command), ...roleEvents(views, peer, command, context)],
-    result: id,
-  };
+  const events = SETS_PEER.flatMap((type): readonly AnyNewEvent[] => {
+    if (type === 'peer.uplinks_set') return uplinkEvents(peer, command);
+    const rows = PEER_SETTINGS.filter(({ added }) => added?.event === type);
+    const set = settingsIn(
+      rows,
+      command,
+      (row, value) => value != null && !sameValue(value, peer[row.field] ?? row.default),
+    );
+    // The entries dial a peer's ports. On any other setting the peer acts itself.
+    for (const { added, ...row } of rows)
+      if (added && !isDefault(row, set[row.field]))
+        requireFeature(type === 'peer.ports_set' ? entriesOf(views, id) : [peer], added.feature);
+    const written = type === 'peer.updated' ? data : set;
+    return Object.keys(written).length > 0 ? [{ type, entity: id, data: written } as AnyNewEvent] : [];
+  });
+  return { events: [...events, ...roleEvents(views, peer, command, context)], result: id };
 }
 
 /** The members that dial a peer as their exit. */

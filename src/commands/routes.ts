@@ -4,6 +4,7 @@ import type { EventData } from '../../events/catalogue.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { supports } from '../../events/features.ts';
+import { groupBy } from '../../events/group-by.ts';
 import { newRouteKey } from '../../events/ids.ts';
 import { familyOf } from '../../events/net/cidr.ts';
 import {
@@ -14,6 +15,7 @@ import {
   destinationOf,
   isNarrowed,
 } from '../../events/net/route-choice.ts';
+import { ADDED_ROUTE_SETTINGS, type AddedRouteSettings, type AddedRow } from '../../events/route-settings.ts';
 import { mapping, type Work } from '../../events/slices.ts';
 import { utcText } from '../../events/time/moment.ts';
 import type { RouteView, ServiceView, Views } from '../../projections/views.ts';
@@ -25,11 +27,10 @@ import { requireChangeable } from './gate.ts';
 import { choiceData, requireChoice, requireNarrowing } from './narrowed-routes.ts';
 import { requireService } from './services.ts';
 
-export interface RouteSettings extends AnyChoice {
+export interface RouteSettings extends AnyChoice, AddedRouteSettings {
   readonly priority: number;
   readonly source_cidr?: string | null;
   readonly dest_cidr?: string | null;
-  readonly include_local?: boolean | null;
 }
 
 /** The number of a route in its service, or its key. */
@@ -59,17 +60,27 @@ export function* decideAddRoutes(
     asked.set(ruleKey(rule), `route ${i + 1} of this request`);
     return addition(newRouteKey(context.ids), serviceId, first + i, rule);
   });
-  // An entry that is too old captures its own networks, and the route keeps that meaning after an upgrade.
-  const usual = outdatedEntry(views, service).length > 0 ? null : false;
-  const wanted = routes.map(({ include_local = usual }) => include_local);
-  const settings = [false, true].flatMap((value) =>
-    includeLocalEvents(
-      views,
-      service,
-      events.filter((_, i) => wanted[i] === value).map(({ entity }) => entity as RouteKey),
-      value,
-    ),
-  );
+  const settings = ADDED_ROUTE_SETTINGS.flatMap((row) => {
+    // An entry that is too old acts as if the setting were unset, and the route keeps that meaning after an upgrade.
+    const usual =
+      row.default === row.unset || outdatedEntry(views, service, row).length > 0 ? null : row.default;
+    const wanted = groupBy(events.keys(), (i) =>
+      routes[i]?.[row.field] === undefined ? usual : routes[i][row.field],
+    );
+    return [...wanted]
+      .sort(([a], [b]) => Number(a) - Number(b))
+      .flatMap(([value, some]) =>
+        value === null
+          ? []
+          : settingEvents(
+              views,
+              service,
+              row,
+              some.map((i) => events[i]?.entity as RouteKey),
+              value,
+            ),
+      );
+  });
   return { events: [...settings, ...events], result: routes.map((_, i) => first + i) };
 }
 
@@ -82,28 +93,25 @@ function addition(entity: RouteKey, service_id: ServiceId, number: number, rule:
 }
 
 /** The entry, if it is known to be too old. A peer that has just joined may not have stated its version yet. */
-function outdatedEntry(views: Views, service: ServiceView) {
+function outdatedEntry(views: Views, service: ServiceView, { added }: AddedRow) {
   const entry = views.peers.get(service.source_peer_id);
-  return entry?.agent_version === undefined || supports(entry.agent_version, 'localNetworks') ? [] : [entry];
+  return entry?.agent_version === undefined || supports(entry.agent_version, added.feature) ? [] : [entry];
 }
 
-function includeLocalEvents(
+function settingEvents(
   views: Views,
   service: ServiceView,
+  row: AddedRow,
   keys: readonly RouteKey[],
-  include_local: boolean | null,
-): readonly AnyNewEvent[] {
-  if (include_local === false && keys.length > 0)
-    requireFeature(outdatedEntry(views, service), 'localNetworks');
-  return Array.from({ length: Math.ceil(keys.length / MOST_ROUTES_AN_EVENT) }, (_, i) => ({
-    type: 'route.include_local_set',
-    entity: `routes:${service.id}`,
-    data: {
-      service_id: service.id,
-      routes: keys.slice(i * MOST_ROUTES_AN_EVENT, (i + 1) * MOST_ROUTES_AN_EVENT),
-      include_local,
-    },
-  }));
+  value: unknown,
+) {
+  if (value !== null && value !== row.unset)
+    requireFeature(outdatedEntry(views, service, row), row.added.feature);
+  return Array.from({ length: Math.ceil(keys.length / MOST_ROUTES_AN_EVENT) }, (_, i) => {
+    const routes = keys.slice(i * MOST_ROUTES_AN_EVENT, (i + 1) * MOST_ROUTES_AN_EVENT);
+    const data = { service_id: service.id, routes, [row.field]: value };
+    return { type: row.added.event, entity: `routes:${service.id}`, data } as AnyNewEvent;
+  });
 }
 
 /** The existing route that says the same, by name. */
@@ -145,12 +153,16 @@ export function decideUpdateRoute(
   const service = requireService(views, serviceId);
   const choosesOther = choiceText(rule) !== choiceText(route);
   if (choosesOther && isNarrowed(rule)) requireNarrowing(views, service);
-  const { include_local = route.include_local ?? null } = command;
+  const settingsFor = (key: RouteKey, held: AddedRouteSettings) =>
+    ADDED_ROUTE_SETTINGS.flatMap((row) => {
+      const { [row.field]: value = route[row.field] ?? null } = command;
+      return value === (held[row.field] ?? null) ? [] : settingEvents(views, service, row, [key], value);
+    });
   if (isNarrowed(rule) !== isNarrowed(route)) {
     refuseDuplicate(sameRoute(views, serviceId, rule), rule, '');
     const [key, number] = [newRouteKey(context.ids), views.routes.nextNumber(serviceId)];
     const events: readonly AnyNewEvent[] = [
-      ...includeLocalEvents(views, service, include_local === null ? [] : [key], include_local),
+      ...settingsFor(key, {}),
       addition(key, serviceId, number, rule),
       { type: 'route.deleted', entity: route.key, data: { service_id: serviceId } },
       ...flowEvents(serviceId, effect, route),
@@ -161,9 +173,7 @@ export function decideUpdateRoute(
   if (rule.priority !== route.priority) data.priority = rule.priority;
   if (rule.source_cidr !== route.source_cidr) data.source_cidr = rule.source_cidr;
   if (rule.dest_cidr !== route.dest_cidr) data.dest_cidr = rule.dest_cidr;
-  const events: AnyNewEvent[] = [];
-  if (include_local !== (route.include_local ?? null))
-    events.push(...includeLocalEvents(views, service, [route.key], include_local));
+  const events = settingsFor(route.key, route);
   const isUpdated = Object.keys(data).length > 1;
   if (isUpdated || choosesOther) refuseDuplicate(sameRoute(views, serviceId, rule, route.key), rule, '');
   if (isUpdated) events.push({ type: 'route.updated', entity: route.key, data });

@@ -6,13 +6,13 @@ import {
   ADDED_SETTINGS,
   addedValues,
   fieldsWrittenBy,
-  isDefault,
   peersIn,
   RELEASED_FIELDS,
   SETTINGS,
   type ServiceSettings,
   settingOf,
 } from '../../events/service-settings.ts';
+import { isDefault } from '../../events/setting.ts';
 import { fullMembers } from '../../projections/roles.ts';
 import type { ServiceView, Views } from '../../projections/views.ts';
 import { interfaceCidr } from './cidr.ts';
@@ -221,7 +221,7 @@ const canonical = (command: ServiceChange): ServiceChange =>
   Object.fromEntries(
     SETTINGS.filter(({ field }) => command[field] !== undefined).map((setting) => {
       const value = command[setting.field];
-      const isAddress = setting.kind === 'cidr' && typeof value === 'string';
+      const isAddress = setting.kind === 'cidr' && setting.family && typeof value === 'string';
       return [setting.field, isAddress ? interfaceCidr(value, setting.family, `/${setting.field}`) : value];
     }),
   );

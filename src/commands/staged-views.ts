@@ -3,7 +3,9 @@ import type { EventData } from '../../events/catalogue.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { addsRoute } from '../../events/log/outline.ts';
 import { type AnyChoice, choiceOf } from '../../events/net/route-choice.ts';
-import { fieldsWrittenBy } from '../../events/service-settings.ts';
+import { SETS_PEER } from '../../events/peer-settings.ts';
+import { type AddedRouteSettings, addedOfRoute, setsRoutes } from '../../events/route-settings.ts';
+import { fieldsWrittenBy, routeWithoutAdded } from '../../events/service-settings.ts';
 import { isPause, type Work } from '../../events/slices.ts';
 import type { Collection, PeerView, RouteView, ServiceView, Views } from '../../projections/views.ts';
 
@@ -147,13 +149,13 @@ export function stageViews(base: Views): StagedViews {
     else put({ ...row, ...(event.data as Partial<RouteView>) });
   }
 
-  function* stageIncludeLocal({ routes: keys, include_local }: EventData['route.include_local_set']): Work {
-    for (const [index, key] of keys.entries()) {
+  function* stageSetting(data: AddedRouteSettings & { readonly routes: readonly string[] }): Work {
+    for (const [index, key] of data.routes.entries()) {
       if (isPause(index)) yield;
       const route = byKey(key as RouteKey);
       if (route === undefined) continue;
-      const { include_local: _, ...row } = route;
-      put(include_local === null ? row : { include_local, ...row });
+      const settings = addedOfRoute<never>(({ field }) => (field in data ? data : route)[field] ?? undefined);
+      put({ ...settings, ...(routeWithoutAdded(route) as RouteView) });
     }
   }
 
@@ -184,14 +186,14 @@ export function stageViews(base: Views): StagedViews {
     },
     *staging(events) {
       // The setting precedes a new route in the log, and can only be staged after it.
-      const isSetting = ({ type }: AnyNewEvent) => Number(type === 'route.include_local_set');
+      const isSetting = (event: AnyNewEvent) => Number(setsRoutes(event));
       for (const [index, event] of events.toSorted((a, b) => isSetting(a) - isSetting(b)).entries()) {
         if (isPause(index)) yield;
         const { type, entity } = event;
         if (type.startsWith('service.')) stageService(entity as ServiceId, event);
-        else if (event.type === 'route.include_local_set') yield* stageIncludeLocal(event.data);
+        else if (setsRoutes(event)) yield* stageSetting(event.data);
         else if (type.startsWith('route.')) stageRoute(entity as RouteKey, event);
-        else if (['peer.updated', 'peer.ports_set', 'peer.uplinks_set'].includes(type)) {
+        else if (SETS_PEER.includes(type)) {
           const row = peers.get(entity as PeerId);
           const { version: _, ...settings } = event.data as EventData['peer.updated'];
           if (row !== undefined) peers.put(row.id, { ...row, ...settings });

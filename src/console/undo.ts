@@ -1,8 +1,10 @@
 /** The commands that undo a change. The console only shows them. */
 
 import { shellWord } from '../../cli/output/shell-word.ts';
-import { CHOICE_FIELDS } from '../../events/net/route-choice.ts';
-import { isDefault, SETTINGS } from '../../events/service-settings.ts';
+import { PEER_SETTINGS } from '../../events/peer-settings.ts';
+import { addedOfRoute, ROUTE_SETTINGS } from '../../events/route-settings.ts';
+import { SETTINGS } from '../../events/service-settings.ts';
+import { isDefault, type Row } from '../../events/setting.ts';
 import type { Change, Site } from './answers.ts';
 
 function flag(name: string, value: unknown): string {
@@ -12,16 +14,13 @@ function flag(name: string, value: unknown): string {
 }
 
 /** The old values: of the changed fields, or of all that a deleted thing had. */
-const oldFlags = ({ kind, before, fields }: Change, names: readonly string[]): readonly string[] =>
-  names
-    .filter((name) =>
+const oldFlags = ({ kind, before, fields }: Change, rows: readonly Row[]): readonly string[] =>
+  rows
+    .filter(({ field: name }) =>
       kind === 'removed' ? String(before?.[name] ?? '') !== '' : fields.some(({ field }) => field === name),
     )
-    .map((name) =>
-      flag(
-        name.replace('_cidrs', '').replaceAll('_', '-'),
-        before?.[name] ?? (name === 'protocol' ? 'any' : null),
-      ),
+    .map((row) =>
+      flag(row.flag, before?.[row.field] ?? row.default ?? (row.kind === 'choice' ? 'any' : null)),
     );
 
 const update = (command: string, flags: readonly string[]) => (flags.length === 0 ? [] : [command, ...flags]);
@@ -40,15 +39,8 @@ function undoRoute(change: Change, all: readonly Change[]): readonly string[] {
   // Deleting the new service deletes its routes. A service that is created again has a new id.
   if (owner?.kind === 'added') return [];
   const service = flag('service', owner?.kind === 'removed' ? owner.before?.name : service_id);
-  // A route of v1.4 captures local networks without saying so.
-  const before = { include_local: true, ...change.before };
-  const flags = oldFlags({ ...change, before }, [
-    'priority',
-    'source_cidr',
-    'dest_cidr',
-    ...CHOICE_FIELDS,
-    'include_local',
-  ]);
+  const before = { ...addedOfRoute(({ unset }) => unset), ...change.before };
+  const flags = oldFlags({ ...change, before }, ROUTE_SETTINGS);
   const route = change.ambiguous ? shellWord(change.id) : Number(id);
   if (change.kind === 'added') return [`routes delete ${route}`, service];
   return update(
@@ -71,20 +63,7 @@ function undoPeer(change: Change, all: readonly Change[], host: Host): readonly 
   const [was, is] = [change.before, change.after].map(isMember);
   if (is && !was) return mayDeletePeers(all, host) ? ['peers delete', shellWord(change.id)] : [];
   if (was && !is) return ['peers add', shellWord(String(change.before?.address))];
-  return is
-    ? update(
-        `peers update ${shellWord(change.id)}`,
-        oldFlags(change, [
-          'name',
-          'address',
-          'tproxy_port',
-          'tunnel_port',
-          'uplinks',
-          'standby_uplinks',
-          'api_access',
-        ]),
-      )
-    : [];
+  return is ? update(`peers update ${shellWord(change.id)}`, oldFlags(change, PEER_SETTINGS)) : [];
 }
 
 const undoCredential = ({ id, kind, after }: Change): readonly string[] =>

@@ -1,6 +1,8 @@
 import { Type } from 'typebox';
 import { ClusterIdField } from '../../../events/catalogue/fields.ts';
 import { PROTOCOLS } from '../../../events/net/route-choice.ts';
+import { ADDED_ROUTE_SETTINGS } from '../../../events/route-settings.ts';
+import { settingFields } from '../../../src/api/schemas/fields.ts';
 import { ClusterFile } from '../cluster.ts';
 import { Count, Nullable, oneOf, strict, Texts } from './strict.ts';
 
@@ -21,7 +23,7 @@ const Rule = Nullable(
       protocol: Type.Optional(Nullable(oneOf(...PROTOCOLS))),
       ports: Type.Optional(Nullable(Type.String())),
       except_cidrs: Type.Optional(Texts),
-      include_local: Type.Optional(Nullable(Type.Boolean())),
+      ...settingFields(ADDED_ROUTE_SETTINGS, Nullable),
     },
     strict,
   ),

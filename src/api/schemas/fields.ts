@@ -1,5 +1,7 @@
-import { type TArray, type TSchema, Type } from 'typebox';
+import { type TArray, type TOptional, type TSchema, type TUnsafe, Type } from 'typebox';
 import { ReachField } from '../../../events/catalogue/role.ts';
+import { schemaOf } from '../../../events/catalogue/service.ts';
+import type { Row } from '../../../events/setting.ts';
 
 export const strict = { additionalProperties: false } as const;
 export const Nullable = <S extends TSchema>(schema: S, options: { readonly description?: string } = {}) =>
@@ -45,3 +47,9 @@ export const Reach = Nullable(ReachField, {
 export const Reason = Type.Optional(
   Type.String({ description: 'The reason that the author gave for the change.' }),
 );
+
+/** The optional properties for these settings. */
+export const settingFields = <Values>(rows: readonly Row[], wrap = (schema: TSchema) => schema) =>
+  Object.fromEntries(
+    rows.map((row) => [row.field, Type.Optional(Type.With(wrap(schemaOf(row)), { description: row.help }))]),
+  ) as unknown as { [Field in keyof Values]-?: TOptional<TUnsafe<Exclude<Values[Field], undefined>>> };

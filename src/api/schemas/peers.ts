@@ -10,7 +10,8 @@ import {
   UplinkField,
 } from '../../../events/catalogue/fields.ts';
 import { InventoryItem } from '../../../events/inventory.ts';
-import { Nullable, Reach, RoleField, SecretText, strict, Time, Version } from './fields.ts';
+import { PEER_SETTINGS, type PeerSettings } from '../../../events/peer-settings.ts';
+import { Nullable, Reach, RoleField, SecretText, settingFields, strict, Time, Version } from './fields.ts';
 import { Path, UplinkHealth } from './paths.ts';
 import { LineNow } from './traffic.ts';
 
@@ -26,7 +27,8 @@ export const ClosedPort = Type.Object(
   },
   strict,
 );
-export const Peer = Type.Object(
+const Settings = settingFields<PeerSettings>(PEER_SETTINGS);
+const Described = Type.Object(
   {
     id: PeerIdField,
     name: NameField,
@@ -124,6 +126,8 @@ export const Peer = Type.Object(
   },
   strict,
 );
+/** A setting without a schema above is optional, because older agents lack it. */
+export const Peer = Type.Object({ ...Described.properties, ...Settings, ...Described.properties }, strict);
 export const OverUplinks = {
   uplink_states: Type.Optional(
     Type.Array(UplinkHealth, { description: 'Absent for a peer without uplinks.' }),
@@ -221,11 +225,8 @@ const UplinkList = Type.Array(UplinkField, {
 });
 export const UpdatePeerBody = Type.Object(
   {
-    name: Type.Optional(NameField),
-    address: Type.Optional(AddressField),
+    ...Settings,
     endpoints: Type.Optional(Type.Array(EndpointField, { minItems: 1, maxItems: 16 })),
-    api_access: Type.Optional(ApiAccess),
-    role: Type.Optional(RoleField),
     reach: Type.Optional(Reach),
     tproxy_port: Type.Optional(Nullable(PortField, { description: 'Null leaves it as it is.' })),
     tunnel_port: Type.Optional(Nullable(PortField, { description: 'Null leaves it as it is.' })),

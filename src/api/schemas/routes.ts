@@ -1,13 +1,14 @@
 import { Type } from 'typebox';
 import { PeerIdField, RouteKeyField, ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { ProtocolField } from '../../../events/catalogue/route.ts';
-import { CidrText, Nullable, Priority, RouteNumber, strict, Time, Version } from './fields.ts';
+import { ADDED_ROUTE_SETTINGS, type AddedRouteSettings } from '../../../events/route-settings.ts';
+import { CidrText, Nullable, Priority, RouteNumber, settingFields, strict, Time, Version } from './fields.ts';
 
-const IncludeLocal = Type.Optional(
-  Type.Union([Type.Boolean(), Type.Null()], {
-    description:
-      "Whether the route also captures the entry's directly connected networks. Default false. Null marks a route of v1.4, which captures them.",
-  }),
+const AddedFields = settingFields<AddedRouteSettings>(ADDED_ROUTE_SETTINGS, (schema) =>
+  Type.Union([
+    schema,
+    Type.Null({ description: 'Unset, as on a route of an agent that lacks the setting.' }),
+  ]),
 );
 /** An answer has these fields only for a narrowed route. */
 export const ChoiceFields = {
@@ -38,7 +39,7 @@ export const Route = Type.Object(
     source_cidr: Nullable(CidrText),
     dest_cidr: Nullable(CidrText),
     ...ChoiceFields,
-    include_local: IncludeLocal,
+    ...AddedFields,
     created_at: Time,
     version: Version,
   },
@@ -52,7 +53,7 @@ const RouteMatch = {
   source_cidr: Type.Optional(Nullable(CidrText)),
   dest_cidr: Type.Optional(Nullable(CidrText)),
   ...ChoiceFields,
-  include_local: IncludeLocal,
+  ...AddedFields,
 };
 export const AddRoutesBody = Type.Object(
   {

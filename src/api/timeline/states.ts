@@ -6,7 +6,10 @@ import { CATALOGUE, isKnownType } from '../../../events/catalogue.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { reasonOf } from '../../../events/explanation.ts';
 import { CHOICE_FIELDS, choiceOf } from '../../../events/net/route-choice.ts';
-import { isDefault, SERVICE_FIELDS, SETTINGS } from '../../../events/service-settings.ts';
+import { ADDED_PEER_SETTINGS } from '../../../events/peer-settings.ts';
+import { ADDED_ROUTE_SETTINGS } from '../../../events/route-settings.ts';
+import { SERVICE_FIELDS, SETTINGS } from '../../../events/service-settings.ts';
+import { isDefault } from '../../../events/setting.ts';
 import { inSlices } from '../../../events/slices.ts';
 import type { LateChanges } from '../../../events/text/late-text.ts';
 import { labelOf, valueText } from '../../../events/text/narration.ts';
@@ -29,16 +32,21 @@ const SHOWN = {
   peers: [
     'name',
     'address',
-    'tproxy_port',
-    'tunnel_port',
-    'uplinks',
-    'standby_uplinks',
+    ...ADDED_PEER_SETTINGS.map(({ field }) => field),
     'api_access',
     'membership',
     'agent_version',
   ],
   services: SERVICE_FIELDS,
-  routes: ['id', 'service_id', 'source_cidr', 'dest_cidr', ...CHOICE_FIELDS, 'priority', 'include_local'],
+  routes: [
+    'id',
+    'service_id',
+    'source_cidr',
+    'dest_cidr',
+    ...CHOICE_FIELDS,
+    'priority',
+    ...ADDED_ROUTE_SETTINGS.map(({ field }) => field),
+  ],
   credentials: ['name', 'scopes', 'revoked'],
 } as const;
 type Resource = keyof typeof SHOWN;

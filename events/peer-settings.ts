@@ -1,0 +1,74 @@
+/** The settings of a peer that an operator changes, each described once. A field is also the key in cluster.yaml. */
+import { type Description, rowsOf, type ValueOf } from './setting.ts';
+
+const PORT = {
+  kind: 'integer',
+  min: 1,
+  max: 65_535,
+  placeholder: 'PORT',
+  added: { event: 'peer.ports_set', feature: 'announcedPorts' },
+} as const;
+const LINES = {
+  kind: 'list',
+  default: [],
+  placeholder: 'UPLINK,...',
+  added: { event: 'peer.uplinks_set', feature: 'uplinks' },
+} as const;
+
+const TABLE = {
+  name: { kind: 'name', required: true, placeholder: 'NAME', help: 'Unique name of the peer.' },
+  address: {
+    kind: 'address',
+    required: true,
+    placeholder: 'HOST:PORT',
+    help: 'Address that other members dial; valid until ADVERTISE_ADDRESS changes on its host.',
+  },
+  tproxy_port: {
+    ...PORT,
+    help: 'Outside port (TCP and UDP) of its TPROXY_PORT; valid until its port settings change.',
+  },
+  tunnel_port: {
+    ...PORT,
+    help: 'Outside UDP port of its TUNNEL_PORT; valid until its port settings change.',
+  },
+  uplinks: {
+    ...LINES,
+    help: "Lines that it uses together, each INTERFACE or INTERFACE@GATEWAY; '' for none.",
+  },
+  standby_uplinks: {
+    ...LINES,
+    help: "Metered lines that it uses only while no other uplink works; '' for none.",
+  },
+  api_access: {
+    kind: 'choice',
+    choices: ['open', 'internal'],
+    default: 'open',
+    placeholder: 'ACCESS',
+    title: 'API Access',
+    help: 'open accepts all clients; internal accepts only the recovery token.',
+  },
+  // These two have events and a fold of their own (roles/).
+  role: {
+    kind: 'choice',
+    choices: ['full', 'limited'],
+    default: 'full',
+    placeholder: 'ROLE',
+    help: 'A full member may change everything. A limited member may change only its own addresses and services.',
+  },
+  reach: {
+    kind: 'list',
+    placeholder: 'CIDR,...',
+    help: "The networks to which a limited member's operator may route; '' for none.",
+  },
+} as const satisfies Record<string, Description>;
+
+export type PeerField = keyof typeof TABLE;
+export type PeerSettings = { readonly [Field in PeerField]?: ValueOf<(typeof TABLE)[Field]> };
+
+export const PEER_SETTINGS = rowsOf<PeerField, unknown>(TABLE);
+export const ADDED_PEER_SETTINGS = PEER_SETTINGS.filter(({ added }) => added);
+/** The event types whose data are settings of a peer. */
+export const SETS_PEER = [
+  'peer.updated',
+  ...new Set(PEER_SETTINGS.flatMap(({ added }) => added?.event ?? [])),
+];

@@ -1,0 +1,79 @@
+/** The settings of a route, each described once. A field is also the key in cluster.yaml. */
+import { PROTOCOLS } from './net/route-choice.ts';
+import { type Description, isDefault, rowsOf, type ValueOf } from './setting.ts';
+
+/** These decide which traffic a route takes, and are in the events of the route itself. */
+const MATCH = {
+  priority: {
+    kind: 'integer',
+    min: 0,
+    max: 65_535,
+    required: true,
+    placeholder: 'N',
+    help: '0 to 65535; among equal prefixes the higher wins.',
+  },
+  source_cidr: { kind: 'cidr', default: null, placeholder: 'CIDR', help: 'Source network.' },
+  dest_cidr: { kind: 'cidr', default: null, placeholder: 'CIDR', help: 'Destination network.' },
+  protocol: {
+    kind: 'choice',
+    choices: PROTOCOLS,
+    default: null,
+    placeholder: 'NAME',
+    help: 'Only this protocol.',
+  },
+  ports: {
+    kind: 'networks',
+    placeholder: 'PORTS',
+    help: 'Only these destination ports of TCP and UDP, such as 22,8000-8100.',
+  },
+  except_cidrs: {
+    kind: 'networks',
+    default: [],
+    flag: 'except',
+    placeholder: 'CIDR',
+    help: 'Exclude these networks from the destination.',
+  },
+} as const satisfies Record<string, Description>;
+
+/** One event sets one of these for many routes, and null unsets it. `unset`: the meaning of a route without it, also on older agents. */
+const ADDED = {
+  include_local: {
+    kind: 'boolean',
+    default: false,
+    unset: true,
+    help: "Also capture traffic to the entry's directly connected networks.",
+    added: { event: 'route.include_local_set', feature: 'localNetworks' },
+  },
+} as const satisfies Record<string, Description & Added>;
+
+type Added = Required<Pick<Description, 'added'>> & { readonly unset: unknown };
+type AddedRouteField = keyof typeof ADDED;
+/** `Unset` is null in requests and answers. A view lacks the field instead. */
+export type AddedRouteSettings<Unset = null> = {
+  readonly [Field in AddedRouteField]?: ValueOf<(typeof ADDED)[Field]> | Unset;
+};
+
+export const ADDED_ROUTE_SETTINGS = rowsOf<AddedRouteField, Added>(ADDED);
+export type AddedRow = (typeof ADDED_ROUTE_SETTINGS)[number];
+export const ROUTE_SETTINGS = [...rowsOf<keyof typeof MATCH, unknown>(MATCH), ...ADDED_ROUTE_SETTINGS];
+
+export const setsRoutes = <Event extends { readonly type: string }>(
+  event: Event,
+): event is Event & { readonly type: (typeof ADDED)[AddedRouteField]['added']['event'] } =>
+  ADDED_ROUTE_SETTINGS.some(({ added }) => added.event === event.type);
+
+/** The added settings for which `read` gives a value. */
+export function addedOfRoute<Unset = null>(read: (row: AddedRow) => unknown) {
+  const found: Record<string, unknown> = {};
+  for (const row of ADDED_ROUTE_SETTINGS) {
+    const value = read(row);
+    if (value !== undefined) found[row.field] = value;
+  }
+  return found as AddedRouteSettings<Unset>;
+}
+
+/** The added settings that differ from their defaults, each named by its field or its flag. */
+export const addedTexts = (route: AddedRouteSettings, by: 'field' | 'flag'): readonly string[] =>
+  ADDED_ROUTE_SETTINGS.filter((row) => !isDefault(row, route[row.field])).map((row) =>
+    route[row.field] === true ? row[by] : `${row[by]} ${route[row.field]}`,
+  );

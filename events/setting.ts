@@ -1,0 +1,77 @@
+/** A row in the tables of the settings of services, peers and routes. It is plain data, because every CLI command loads it. */
+import type { Feature } from './features.ts';
+
+type Kind =
+  | { readonly kind: 'name' | 'peer' | 'address'; readonly default?: undefined }
+  | { readonly kind: 'peers'; readonly default: readonly []; readonly max: number }
+  | { readonly kind: 'boolean'; readonly default: boolean }
+  | { readonly kind: 'number'; readonly default: number; readonly max: number }
+  | { readonly kind: 'integer'; readonly default?: number; readonly min: number; readonly max: number }
+  /** With the default null, the flag also takes `any`. */
+  | { readonly kind: 'choice'; readonly default: string | null; readonly choices: readonly string[] }
+  | { readonly kind: 'cidr'; readonly default: null; readonly family?: 'ipv4' | 'ipv6' }
+  /** The flag of `networks` refuses an empty item. */
+  | { readonly kind: 'list' | 'networks'; readonly default?: readonly [] };
+
+export type Description = Kind & {
+  /** CLI flag without dashes, if it is not the field, and its placeholder in help. */
+  readonly flag?: string;
+  readonly placeholder?: string;
+  /** Label in the output of `get`. */
+  readonly title?: string;
+  readonly help: string;
+  /** In cluster.yaml. */
+  readonly required?: true;
+  /** Required for every setting that v1.4.0 lacks. It gets its own event type, and stays out of the digest. */
+  readonly added?: { readonly event: string; readonly feature: Feature };
+};
+
+export type Row<Field extends string = string> = Description & {
+  readonly field: Field;
+  readonly flag: string;
+};
+
+export const rowsOf = <Field extends string, More>(table: Readonly<Record<Field, Description & More>>) =>
+  (Object.keys(table) as Field[]).map((field) => ({
+    flag: field.replaceAll('_', '-'),
+    ...table[field],
+    field,
+  }));
+
+/** `Peer` and `Address` are branded inside the agent, and plain text in requests and files. */
+export type ValueOf<One extends Kind, Peer = string, Address = string> = {
+  name: string;
+  address: string;
+  peer: Peer;
+  peers: readonly Peer[];
+  boolean: boolean;
+  number: number;
+  integer: number;
+  choice: One extends { readonly choices: readonly (infer Choice)[] } ? Choice : never;
+  cidr: Address | null;
+  list: readonly string[];
+  networks: readonly string[];
+}[One['kind']];
+
+export const isDefault = (setting: Kind, value: unknown): boolean =>
+  value == null || value === setting.default || (Array.isArray(setting.default) && String(value) === '');
+
+/** The settings in `values` that pass the test, in the order of the table. */
+export function settingsIn<Field extends string, Values extends Partial<Record<Field, unknown>>>(
+  rows: readonly Row<Field>[],
+  values: Values,
+  passes: (row: Row<Field>, value: unknown) => boolean = (_, value) => value !== undefined,
+) {
+  const found: Record<string, unknown> = {};
+  for (const row of rows) if (passes(row, values[row.field])) found[row.field] = values[row.field];
+  return found as { readonly [One in Field & keyof Values]?: Exclude<Values[One], undefined> };
+}
+
+/** The settings in `values` that differ from their defaults. */
+export const changedIn = <Field extends string, Values extends Partial<Record<Field, unknown>>>(
+  rows: readonly Row<Field>[],
+  values: Values,
+) =>
+  settingsIn(rows, values, (row, value) => !isDefault(row, value)) as {
+    readonly [One in Field & keyof Values]?: NonNullable<Values[One]>;
+  };
