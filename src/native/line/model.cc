@@ -15,6 +15,8 @@ constexpr double kLeastBufferUs = 6000;
 constexpr double kBufferHoldsUs = 60e6;
 // Times the swing above that of a line that changes about once a second: about 0.3 s on a mobile line in motion.
 constexpr double kReserveUs = 2.5e6, kCalmSwing = 0.1;
+// The window follows a growing queue on the way back by a tenth of the time that passes.
+constexpr int64_t kBackSlope = 10;
 // Reports in a row that show a queue before it counts. One late packet may have waited in a busy host (steady-flow.test.ts).
 constexpr int kFullReports = 4;
 
@@ -37,6 +39,7 @@ void Model::Report(int64_t now_us, const Feedback& feedback) {
     }
   }
   reported_at_ = now_us;
+  lasting_back_ = std::min(delay_.back(), lasting_back_ + std::min<int64_t>(passed, 100'000) / kBackSlope);
   FollowBuffer(std::min(passed, delay_.rtt()));
 
   // The sender has waited for its window or its host, or the line was silent, as when a satellite hands over.
@@ -177,7 +180,9 @@ Allowance Model::Allow(int64_t now_us) const {
   double rate = std::min(std::max(Gain() * expected, rivals_.Floor(now_us)), ceiling_.Rate());
   if (trims_) rate = std::max(rate, trim_.peak() > 0 ? trim_.Least() : 2 * rate_);
   // The window holds the queue when the line slows down, and lasts over the peer's delay in answering.
-  const int64_t holds = delay_.base() + delay_.back() + Target() * 3 / 2 + 10'000;
+  // When both directions slow down at once, each end would otherwise widen its window by the queue that the other one builds.
+  const int64_t back = std::min(delay_.back(), lasting_back_ + Target());
+  const int64_t holds = delay_.base() + back + Target() * 3 / 2 + 10'000;
   // A line that jumps also holds back acknowledgements, and then needs data to go on with.
   const double reserve = usual_.mean() * std::max(usual_.swing() - kCalmSwing, 0.0) * kReserveUs;
   const double window = (std::max(rate, usual_.After(rate_)) * Real(holds) + reserve) * sent_per_arrived;

@@ -58,6 +58,8 @@ class Model {
   bool cut_while_trimming_ = false;
   // On the meter's clock: since then the senders are backlogged; a queue stands as well; and packets are being lost.
   int64_t busy_since_ = 0, full_since_ = 0, lossy_since_ = 0;
+  // The part of the queue on the way back that has lasted.
+  int64_t lasting_back_ = 0;
   // Reports since `full_since_`.
   int full_reports_ = 0;
   // The longest recent queue. And the same at the last loss, unless that buffer has room for the usual target.

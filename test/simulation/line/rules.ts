@@ -106,9 +106,14 @@ export const RULES: Readonly<Record<string, Rule>> = {
     keeps: ['median', '<', 269.0],
   },
   'the window covers the queue of the way back': {
-    code: ['model.cc', '+ delay_.back() +', '+ 0 +'],
+    code: ['model.cc', '+ back +', '+ 0 * back +'],
     line: 'seed=4 down=9.01 up=7.02 rtt=23 flows=1 seconds=25 queue=344 uploads=1',
     keeps: ['use', '>', 0.69],
+  },
+  'but only a queue there that lasts': {
+    code: ['model.cc', 'lasting_back_ + Target()', 'delay_.back()'],
+    line: 'seed=2 down=40 up=10 rtt=60 jitter=10 loss=0.1 queue=250 flows=4 ups=4 seconds=30 steps=2000:1,1500:0.3,1500:0.7,1000:0.15,1500:0.9',
+    keeps: ['delay', '<', 780],
   },
   "the rate makes up for the line's own loss": {
     code: ['model.cc', '1 / (1 - std::min(loss_.own(),', '1 / (1 - std::min(0.0,'],
