@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 /** A folder may include its own files and those of earlier rows. */
 const LAYERS = [
   ['base'],
-  ['crypto', 'line', 'path'],
+  ['crypto', 'line', 'parity', 'path'],
   ['kcp', 'tunnel'],
   ['relay/wire'],
   ['relay/config'],

@@ -53,6 +53,7 @@ const SLOW = [
   'simulation/forks',
   'simulation/line',
   'simulation/path',
+  'simulation/repair',
   'simulation/roles',
   'simulation/spread',
   'simulation/tunnel',

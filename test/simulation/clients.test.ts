@@ -29,7 +29,7 @@ const builder = createBuilder();
 t.teardown(builder.remove);
 const program = builder.overAddon('clients', [
   '../../simulation/clients/simulate.cc',
-  ...['gauge', 'shaper'].map((name) => `../../../src/native/tunnel/${name}.cc`),
+  ...['gauge', 'repair_plan', 'shaper'].map((name) => `../../../src/native/tunnel/${name}.cc`),
 ]);
 
 const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);

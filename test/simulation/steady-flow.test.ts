@@ -8,7 +8,7 @@ t.teardown(() => builder.remove());
 const program = builder.overAddon(
   'steady',
   ['../../simulation/line/steady.cc'],
-  ['gauge', '../line/ledger', '../line/model'],
+  ['gauge', 'repair_plan', '../line/ledger', '../line/model', '../parity/gf256', '../parity/reed_solomon'],
 );
 const run = (mbps: number, seed: number): { mbps: number; full: number } =>
   JSON.parse(execFileSync(program, [String(mbps), String(seed)], { encoding: 'utf8' }));

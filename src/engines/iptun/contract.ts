@@ -55,6 +55,9 @@ export interface TunnelKeySource {
 
 export type TunnelAead = 'AES-256-GCM' | 'ChaCha20-Poly1305' | 'AEGIS-128L';
 
+/** Of the datagrams with packets in one direction. `lost` includes the repaired ones. */
+type LoadCounts = Readonly<Record<'sent' | 'lost' | 'repaired', number>>;
+
 export interface TunnelPeerStats {
   readonly peerId: string;
   readonly device: string;
@@ -91,6 +94,8 @@ export interface TunnelPeerStats {
   };
   /** Datagrams the peer sent that did not come. */
   readonly lost: number;
+  /** Only of a peer that repairs loss. The parity is that which this host has sent, with its IP headers. */
+  readonly loads?: { readonly out: LoadCounts; readonly in: LoadCounts; readonly parityBytes: number };
   readonly dropped: {
     /** No key or endpoint yet. */
     readonly unready: number;
@@ -140,6 +145,8 @@ export interface TunnelEngine {
   /** Names this host's exits, and whether each answers probes. Only their tunnels can be down. */
   review(exits: ReadonlyMap<string, boolean>): void;
   stats(): TunnelStats;
+  /** Sends a small datagram as a call does, which the peer counts and drops. False without a peer that repairs loss. */
+  sendFiller(peerId: string): boolean;
   /** The payload since the last call. After a stop it still gives the last bytes. */
   takeUsage(): readonly UsageRow[];
 }

@@ -19,7 +19,7 @@ import { TARGETS } from './prober.ts';
 import { AEGIS_128L, encodePolicy, encodeSnapshot } from './snapshot.ts';
 import { type Fit, fitOf, openTunnelSocket, pathMtu, UNKNOWN_FIT } from './socket.ts';
 import type { Probe } from './steering.ts';
-import { type PeerTotals, type Reading, sumOf, updated } from './totals.ts';
+import { FILLER, type PeerTotals, type Reading, sumOf, updated } from './totals.ts';
 
 export interface TunnelOptions {
   /** UDP, both families. */
@@ -56,6 +56,8 @@ const SILENT_MS = 3_000;
 
 /** The limit of AES-GCM for packets of up to 2 KiB (RFC 9001 appendix B.1). */
 const REKEY_AFTER_DATAGRAMS = 2 ** 28;
+
+const FILLER_BYTES = 8;
 
 const NOTHING_CARRIED: Carried = { sent: new Map(), received: new Map() };
 
@@ -425,6 +427,12 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     },
 
     takeUsage,
+
+    sendFiller(peerId) {
+      const state = states.get(peerId);
+      if (life !== 'running' || state?.totals?.repairs !== 1) return false;
+      return addon.tunnelProbe(slot, state.number, 0, FILLER_BYTES, FILLER, 0) === 0;
+    },
 
     devices() {
       const held = new Map<string, TunnelDevice>();

@@ -29,6 +29,16 @@ const PEERS: readonly (readonly [
   ['received_datagrams_total', 'Datagrams that carried them.', ({ received }) => received.datagrams],
   ['received_wire_bytes_total', 'Bytes of those datagrams.', ({ received }) => received.wireBytes],
   ['lost_datagrams', 'Datagrams the peer sent that did not arrive.', ({ lost }) => lost],
+  [
+    'repaired_datagrams_total',
+    'Lost datagrams of the peer that parity has restored.',
+    ({ loads }) => loads?.in.repaired ?? null,
+  ],
+  [
+    'sent_parity_bytes_total',
+    'Bytes of parity for the repair, with IP headers.',
+    ({ loads }) => loads?.parityBytes ?? null,
+  ],
 ];
 
 /** Why packets were not carried. */

@@ -3,6 +3,8 @@
 /** Added to a probe's ticket, these name its kind (native/tunnel/path.h). A probe without either tests a size. */
 export const ECHO = 2 ** 48;
 export const TRAIN = 2 ** 49;
+/** With this ticket the threads send a datagram of filler instead of a probe. */
+export const FILLER = 2 ** 51;
 
 export interface PathTotals {
   readonly number: number;
@@ -70,15 +72,24 @@ export interface PeerTotals {
   readonly receivedPackets: number;
   readonly receivedBytes: number;
   readonly lost: number;
+  readonly parityBytes: number;
+  /** Datagrams with packets in each direction: sent, lost on the line, and restored by parity. */
+  readonly loadsOut: number;
+  readonly lostOut: number;
+  readonly repairedOut: number;
+  readonly loadsIn: number;
+  readonly lostIn: number;
+  readonly repairedIn: number;
   readonly replayed: number;
   readonly forged: number;
   readonly malformed: number;
   readonly refused: number;
   readonly congested: number;
   readonly undelivered: number;
-  /** 1 if the peer's newest datagram says that it opens AEGIS-128L, and that it answers probes. */
+  /** 1 if the peer's newest datagram says that it opens AEGIS-128L, that it answers probes, and that it repairs loss. */
   readonly opensAegis: number;
   readonly answersProbes: number;
+  readonly repairs: number;
   readonly paths: readonly PathTotals[];
   /** Datagrams by id of the key. */
   readonly sent: ReadonlyMap<number, number>;

@@ -1,6 +1,6 @@
 #include "datagram.h"
 
-#include "reed_solomon.h"
+#include "../parity/reed_solomon.h"
 
 namespace arctic::kcp {
 

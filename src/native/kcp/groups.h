@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "datagram.h"
-#include "reed_solomon.h"
+#include "../parity/reed_solomon.h"
 
 namespace arctic::kcp {
 

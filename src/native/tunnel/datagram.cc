@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "../base/byte_order.h"
+#include "../parity/reed_solomon.h"
 
 namespace arctic::tunnel {
 namespace {
@@ -23,22 +24,37 @@ void WriteLittle(uint8_t* p, uint64_t value, int bytes) {
 
 void WriteHeader(const DatagramHeader& header, uint8_t* to) {
   to[0] = static_cast<uint8_t>(header.aead);
-  to[1] = kVersion;
+  to[1] = header.place.kind;
   to[2] = header.flags;
   to[3] = header.path;
   WriteLittle(to + 4, header.index, 4);
   WriteLittle(to + 8, header.counter, 8);
+  const GroupPlace& place = header.place;
+  if (place.kind == GroupPlace::kNone) return;
+  to[13] = place.index;
+  to[14] = place.kind == GroupPlace::kLoad ? place.follows : place.count;
+  to[15] = place.row;
 }
 
 bool ReadHeader(const uint8_t* bytes, size_t length, DatagramHeader* header) {
-  if (length < kOverhead || bytes[1] != kVersion || !path::IsValid(bytes[3])) return false;
+  if (length < kOverhead || bytes[1] < kVersion || bytes[1] > GroupPlace::kParity || !path::IsValid(bytes[3])) return false;
   if (bytes[0] < 1 || bytes[0] > kAeads) return false;
   header->aead = static_cast<Aead>(bytes[0]);
   header->flags = bytes[2];
   header->path = bytes[3];
   header->index = static_cast<uint32_t>(ReadLittle(bytes + 4, 4));
-  header->counter = ReadLittle(bytes + 8, 8);
-  return true;
+  GroupPlace& place = header->place = {static_cast<GroupPlace::Kind>(bytes[1])};
+  header->counter = ReadLittle(bytes + 8, place.kind == GroupPlace::kNone ? 8 : 5);
+  if (place.kind == GroupPlace::kNone) return true;
+  place.index = bytes[13];
+  place.row = bytes[15];
+  if (place.index >= header->counter || (header->flags & (kProbe | kAnswer)) != 0 || length == kOverhead) return false;
+  if (place.kind == GroupPlace::kLoad) {
+    place.follows = bytes[14];
+    return place.index < kMostData && place.follows <= place.index;
+  }
+  place.count = bytes[14];
+  return place.count > 0 && place.count <= kMostData && place.count <= place.index && place.row < kMostParity;
 }
 
 void WriteReceipt(const Receipt& receipt, uint8_t* to) {
@@ -47,12 +63,26 @@ void WriteReceipt(const Receipt& receipt, uint8_t* to) {
   Store64(to + 16, receipt.received.bytes);
   Store32(to + 24, receipt.arrived_us);
   Store32(to + 28, receipt.held_us);
+  if (!receipt.report) return;
+  Store32(to + 32, receipt.report->arrived);
+  Store32(to + 36, receipt.report->repaired);
+  Store32(to + 40, receipt.report->datagrams);
+  Store32(to + 44, receipt.report->runs);
+  Store32(to + 48, receipt.report->missing);
 }
 
 bool ReadReceipt(const uint8_t* text, size_t length, Receipt* receipt) {
   if (length < kReceiptLength) return false;
   *receipt = {Load64(text), {Load64(text + 8), Load64(text + 16)}, Load32(text + 24), Load32(text + 28)};
+  if (length >= kReceiptLength + kReportLength)
+    receipt->report = {Load32(text + 32), Load32(text + 36), Load32(text + 40), Load32(text + 44), Load32(text + 48)};
   return true;
+}
+
+size_t LengthOfRecords(const uint8_t* text, size_t length) {
+  size_t at = 0;
+  while (at + kRecordHeader <= length && ReadLittle(text + at, 2) != 0) at += kRecordHeader + ReadLittle(text + at, 2);
+  return at < length ? at : length;
 }
 
 void Packer::Start(size_t most_text) {
@@ -60,32 +90,32 @@ void Packer::Start(size_t most_text) {
   most_text_ = most_text;
 }
 
-bool Packer::Open(size_t room, uint8_t tos) {
+bool Packer::Open(size_t room, uint8_t tos, uint32_t flow) {
   const size_t offset =
       datagrams_.empty() ? 0 : datagrams_.back().offset + datagrams_.back().text + kOverhead;
   if (offset + kOverhead + room > arena_.size()) return false;
-  datagrams_.push_back({offset, 0, tos});
+  datagrams_.push_back({offset, 0, tos, flow});
   return true;
 }
 
-uint8_t* Packer::Append(size_t length, bool needs_csum, uint8_t tos) {
+uint8_t* Packer::Append(size_t length, uint8_t flags, uint8_t tos, uint32_t flow) {
   const size_t need = kRecordHeader + length;
   if (length == 0 || length > kMaxPacket || need + kOverhead > kMaxDatagram) return nullptr;
   const bool fits = !datagrams_.empty() && datagrams_.back().tos == tos && datagrams_.back().text != 0 &&
-                    datagrams_.back().text + need <= most_text_ &&
+                    datagrams_.back().flow == flow && datagrams_.back().text + need <= most_text_ &&
                     datagrams_.back().offset + datagrams_.back().text + kOverhead + need <= arena_.size();
-  if (!fits && !Open(need, tos)) return nullptr;
+  if (!fits && !Open(need, tos, flow)) return nullptr;
   Datagram& datagram = datagrams_.back();
   uint8_t* record = arena_.data() + datagram.offset + kHeaderLength + datagram.text;
   WriteLittle(record, length, 2);
-  record[2] = needs_csum ? kRecordNeedsCsum : 0;
+  record[2] = flags;
   record[3] = 0;
   datagram.text += need;
   return record + kRecordHeader;
 }
 
 uint8_t* Packer::AppendBlank(size_t text) {
-  if (!Open(text, 0)) return nullptr;
+  if (!Open(text, 0, 0)) return nullptr;
   datagrams_.back().text = text;
   return static_cast<uint8_t*>(memset(at(datagrams_.back().offset + kHeaderLength), 0, text));
 }
@@ -100,12 +130,13 @@ Unpacker::Result Unpacker::Feed(uint8_t* text, size_t length, uint8_t outer_tos)
     }
     const size_t size = ReadLittle(text + at, 2);
     const uint8_t flags = text[at + 2];
-    if (size > length - at - kRecordHeader || (flags & ~kRecordNeedsCsum) != 0 || text[at + 3] != 0) {
+    if (size > length - at - kRecordHeader || flags > kRecordFiller || text[at + 3] != 0) {
       result.malformed += 1;
       break;
     }
     uint8_t* bytes = text + at + kRecordHeader;
     at += kRecordHeader + size;
+    if (flags == kRecordFiller) continue;
 
     Packet packet;
     if (!ParsePacket(bytes, size, &packet)) {

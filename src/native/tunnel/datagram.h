@@ -8,9 +8,9 @@
 //
 // The type names the AEAD. Flags: bit 0, the sender opens AEGIS-128L beside the two that everyone does; bit 1, the packets are of
 // flows that send little and may be delivered before what came earlier; bit 2, the sender answers probes; bit 3, this is a probe;
-// bit 4, this is the answer to one; bit 5, the sender gives receipts; bit 6, this probe asks for a receipt, or this answer is one.
-// A receiver ignores flags that it does not know. All is authenticated, so nobody on the way can take a
-// better choice away. A datagram without records keeps an endpoint alive.
+// bit 4, this is the answer to one; bit 5, the sender gives receipts; bit 6, this probe asks for a receipt, or this answer is one;
+// bit 7, the sender repairs loss. A receiver ignores flags that it does not know. All is authenticated, so nobody on the way can
+// take a better choice away. A datagram without records keeps an endpoint alive.
 //
 // The path is the sender's number of it (path/number.h). Each path has its own counter and replay window, so a fast path cannot
 // outrun a slow one. The nonce is the counter with the path in its highest byte. A receiver before 1.7 drops every path but 0, so
@@ -24,16 +24,29 @@
 //    | ticket u64 | datagrams received u64 | their bytes u64 | clock at the probe's arrival u32 | time since then u32 |
 // The counts are the path's totals under all keys, and the times are microseconds. From 1.7, the plain answer to a ticket
 // with bit 49 has this text too, so that a train of probes shows the line's rate in one direction.
+//
+// Only a peer that has set bit 7 gets the rest. A load is a datagram with records.
+// - A probe that asks for a receipt has the path's count of sent loads (u32) behind its ticket. The receipt then ends with
+//      | loads arrived u32 | loads repaired u32 | datagrams u32 | runs of missing ones u32 | missing u32 |
+// - A record with bit 1 in its flags is filler for a line test, and is dropped.
+// - Version 2 is a load in a group, and version 3 is parity. Their counter has 40 bits, and three bytes follow it:
+//      load:   | index | follows | zero |
+//      parity: | index | count   | row  |
+//   A group is `count` consecutive counters, and begins `index` before this one. The last load of the same flow in the group lies
+//   `follows` before this one, or that byte is 0. Parity's text is that row of the code in parity/reed_solomon.h over the texts of
+//   the group's loads; a datagram of version 1 among them counts as empty. Parity is thus no longer than the longest load.
 #pragma once
 
 #include <sys/uio.h>
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "../crypto/aead.h"
 #include "../path/number.h"
+#include "loss_report.h"
 #include "packet.h"
 
 namespace arctic::tunnel {
@@ -44,6 +57,7 @@ constexpr size_t kOverhead = kHeaderLength + kTagLength;
 constexpr uint8_t kVersion = 1;
 // The transport checksum is open; the receiver's kernel completes it if the packet ever leaves the host.
 constexpr uint8_t kRecordNeedsCsum = 1;
+constexpr uint8_t kRecordFiller = 2;
 constexpr size_t kMaxDatagram = 65507;
 
 constexpr uint8_t kCanAegis = 1;
@@ -53,9 +67,13 @@ constexpr uint8_t kProbe = 8;
 constexpr uint8_t kAnswer = 16;
 constexpr uint8_t kGivesReceipts = 32;
 constexpr uint8_t kReceipt = 64;
+constexpr uint8_t kRepairs = 128;
 constexpr size_t kTicketLength = 8;
 constexpr uint64_t kTrain = uint64_t{1} << 49;
+// The engine asks for a datagram of filler as for a probe with this ticket.
+constexpr uint64_t kFiller = uint64_t{1} << 51;
 constexpr size_t kReceiptLength = 32;
+constexpr size_t kLoadsLength = 4, kReportLength = 20;
 
 using PathNumber = path::Number;
 constexpr size_t kMostPaths = (path::kMostUplinks + 1) * (path::kMostUplinks + 1);
@@ -65,20 +83,30 @@ constexpr size_t IndexOf(PathNumber number) { return (number >> 4) * size_t{path
 constexpr int kPathShift = 56;
 constexpr uint64_t OnPath(PathNumber number, uint64_t value) { return uint64_t{number} << kPathShift ^ value; }
 
-// Datagrams, and their bytes without IP and UDP.
+// Datagrams, their bytes without IP and UDP, and the loads among them.
 struct Count {
-  uint64_t datagrams = 0, bytes = 0;
+  uint64_t datagrams = 0, bytes = 0, loads = 0;
 };
 
 struct Receipt {
   uint64_t ticket = 0;
   Count received;
   uint32_t arrived_us = 0, held_us = 0;
+  std::optional<LossReport> report{};
 };
 
 void WriteReceipt(const Receipt& receipt, uint8_t* to);
 // False when the text is too short. Bytes behind a receipt are ignored.
 bool ReadReceipt(const uint8_t* text, size_t length, Receipt* receipt);
+
+// A datagram's place in a group with parity.
+struct GroupPlace {
+  // The version on the wire.
+  enum Kind : uint8_t { kNone = kVersion, kLoad, kParity };
+
+  Kind kind = kNone;
+  uint8_t index = 0, follows = 0, count = 0, row = 0;
+};
 
 struct DatagramHeader {
   Aead aead;
@@ -86,6 +114,7 @@ struct DatagramHeader {
   uint32_t index;
   uint64_t counter;
   PathNumber path = 0;
+  GroupPlace place{};
 
   CipherNonce nonce() const { return NonceOf(aead, OnPath(path, counter)); }
 };
@@ -98,6 +127,9 @@ inline bool MayOvertake(const uint8_t* bytes, size_t length) {
   return length >= kOverhead && bytes[1] == kVersion && (bytes[2] & kOvertakes) != 0;
 }
 
+// The length of a restored text without the zeros that pad it.
+size_t LengthOfRecords(const uint8_t* text, size_t length);
+
 // Fills datagrams with records, one after the other in one arena, so that a run of equal lengths is one UDP_SEGMENT send.
 class Packer {
  public:
@@ -105,13 +137,14 @@ class Packer {
     size_t offset;  // Of the header in the arena.
     size_t text;    // Length of the records.
     uint8_t tos;
+    uint32_t flow;
   };
 
   Packer() : arena_(kCapacity) {}
   // Empties the arena. `most_text` is what a datagram's records may amount to; one larger record travels alone.
   void Start(size_t most_text);
-  // Where to write a packet of `length` bytes; null when the arena is full.
-  uint8_t* Append(size_t length, bool needs_csum, uint8_t tos);
+  // Where to write a packet of `length` bytes; null when the arena is full. Packets of different `flow`s share no datagram.
+  uint8_t* Append(size_t length, uint8_t flags, uint8_t tos, uint32_t flow = 0);
   // A datagram of `text` zeros instead of records. Answers where they are; null when the arena is full.
   uint8_t* AppendBlank(size_t text);
   uint8_t* at(size_t offset) { return arena_.data() + offset; }
@@ -120,7 +153,7 @@ class Packer {
  private:
   // A frame of 64 KiB cut for the smallest MTU of IPv4 hosts, twice.
   static constexpr size_t kCapacity = 256 * 1024;
-  bool Open(size_t room, uint8_t tos);
+  bool Open(size_t room, uint8_t tos, uint32_t flow);
 
   std::vector<uint8_t> arena_;
   std::vector<Datagram> datagrams_;

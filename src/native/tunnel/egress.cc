@@ -86,10 +86,21 @@ void Egress::Run() {
       // A signal may be for a peer or a key of a table that came with it.
       Adopt();
       for (const PeerEntry& entry : table_->peers)
-        for (const Signal& signal : entry.peer->TakeSignals())
-          if (Path* path = entry.Find(signal.path)) sender_.Send(entry, *path, signal);
+        for (const Signal& signal : entry.peer->TakeSignals()) Send(entry, signal);
     }
   }
+}
+
+void Egress::Send(const PeerEntry& entry, const Signal& signal) {
+  if (signal.flag != kProbe || signal.ticket != kFiller) {
+    if (Path* path = entry.Find(signal.path)) sender_.Send(entry, *path, signal);
+    return;
+  }
+  Label label;
+  label.path = entry.calls;
+  pacer_.Notice(label);
+  sender_.SendFiller(entry, *entry.paths[entry.calls].path, signal.size);
+  pacer_.EndBatch(entry);
 }
 
 void Egress::Visit(const PeerEntry& entry, size_t budget) {
@@ -167,7 +178,7 @@ void Egress::Frame(const PeerEntry& entry, uint8_t* frame, size_t length, Label 
     return;
   }
   sender_.Aim(entry, path, flags);
-  sender_.Append(segments, frame + sizeof header, label.use);
+  sender_.Append(segments, frame + sizeof header, label);
 }
 
 uint8_t Egress::Place(const PeerEntry& entry, uint32_t flow, size_t length) {
@@ -206,6 +217,7 @@ int Egress::Shape() {
     Shaper& shaper = limit->shaper;
     if (shaper.empty()) continue;
     shaper.SetPace(PaceOf(*limit));
+    shaper.Charge(limit->uncharged.exchange(0, std::memory_order_relaxed));
     const uint64_t now = MonotonicNanoseconds();
     while (auto packet = shaper.Pop(now)) pacer_.Forward(*entry, std::move(*packet), 0);
     Add(entry->peer->totals.dropped_limit, shaper.TakeDropped());

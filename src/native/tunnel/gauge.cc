@@ -47,14 +47,20 @@ void Gauge::Notice(int64_t now, Traffic traffic) {
 }
 
 int64_t Gauge::HeedsAt(Traffic traffic) const {
-  const int64_t sample_at = std::max<int64_t>(newest_.at + kSampleUs, 0);
+  const int64_t sample_at = std::max<int64_t>(sampled_at_ + kSampleUs, 0);
   if (traffic != Traffic::kBulk) return sample_at;
   return std::min(sample_at, std::max(local_until_, bulk_until_ - kBulkHoldsUs + kNoticeUs));
 }
 
 int64_t Gauge::ProbeAt(int64_t now) const {
   if (sample_wanted_) return now;
-  return now < bulk_until_ ? std::max(newest_.at + kProbeUs, now) : kNever;
+  return now < bulk_until_ || loss_wanted_ ? std::max(newest_.at + kProbeUs, now) : kNever;
+}
+
+uint64_t Gauge::NoticeLoads(int64_t now, uint64_t loads) {
+  const uint64_t due = newest_.count.loads + plan_.Spacing();
+  loss_wanted_ = loads > due && now >= local_until_;
+  return now < local_until_ ? UINT64_MAX : loss_wanted_ ? loads + plan_.Spacing() : due;
 }
 
 std::optional<Pace> Gauge::Allow(int64_t now, Count sent, size_t headers, double weight) {
@@ -86,15 +92,17 @@ uint64_t Gauge::Probe(int64_t now, Count sent, size_t headers, std::optional<boo
   // The model pauses only backlogged senders, and would misread a pause that is not obeyed.
   const bool backlogged =
       now < bulk_until_ && now >= contested_until_ && now - newest_.at < kNoticeUs && (slack ? !*slack : flowing);
-  newest_ = {newest_.ticket + 1, now, sent, headers, backlogged, !slack};
+  const bool is_bulk = now < bulk_until_;
+  newest_ = {newest_.ticket + 1, now, sent, headers, backlogged, !slack, is_bulk, !is_bulk && !sample_wanted_};
+  if (!newest_.is_for_loss) sampled_at_ = now;
   if (unanswered_.size() == kMostUnanswered) unanswered_.pop_front();
   unanswered_.push_back(newest_);
-  sample_wanted_ = false;
+  sample_wanted_ = loss_wanted_ = false;
   usual_ *= kUsualFade;
   return newest_.ticket;
 }
 
-void Gauge::OnReceipt(int64_t now, const Receipt& receipt) {
+void Gauge::OnReceipt(int64_t now, const Receipt& receipt, LossTotals* totals) {
   if (unanswered_.empty() || receipt.ticket < unanswered_.front().ticket || receipt.ticket > newest_.ticket) return;
   line::Feedback feedback;
   feedback.backlogged = true;
@@ -108,6 +116,11 @@ void Gauge::OnReceipt(int64_t now, const Receipt& receipt) {
   feedback.rtt_us = std::max<int64_t>(now - probe.at - receipt.held_us, 1);
   feedback.one_way_us = receipt.arrived_us - static_cast<uint32_t>(probe.at);
   CountArrivals(probe, receipt.received, &feedback);
+  if (receipt.report && totals != nullptr) {
+    const LossSample seen = balance_.Note(static_cast<uint32_t>(probe.count.loads), *receipt.report, totals);
+    const auto bytes = static_cast<double>(WireBytes(answered_.count, probe.count, probe.headers));
+    plan_.Note(now, feedback, share_.Show(now), seen, bytes / static_cast<double>(probe.at - answered_.at + 1));
+  }
   answered_ = probe;
   received_ = receipt.received;
   heard_at_ = now;
@@ -117,7 +130,7 @@ void Gauge::OnReceipt(int64_t now, const Receipt& receipt) {
     local_until_ = now + kLocalHoldsUs;
     bulk_until_ = 0;
   }
-  if (now < local_until_) return;
+  if (now < local_until_ || probe.is_for_loss) return;
   // Without the time for which the peer has held the receipt. The bytes until the next one would seem to have taken less.
   share_.Report(std::min(now, probe.at + feedback.rtt_us), feedback);
   FollowQueue(now);
@@ -150,7 +163,8 @@ void Gauge::FollowQueue(int64_t now) {
 
 void Gauge::CountArrivals(const Sent& probe, Count received, line::Feedback* feedback) {
   // Counts over a long time are no rate, and those of a peer that has restarted begin anew.
-  if (probe.at - answered_.at > kBulkHoldsUs || received.datagrams <= received_.datagrams || received.bytes < received_.bytes) {
+  const bool is_rate = probe.is_bulk && probe.at - answered_.at <= kBulkHoldsUs;
+  if (!is_rate || received.datagrams <= received_.datagrams || received.bytes < received_.bytes) {
     feedback->backlogged = false;
     surplus_ = 0;
     return;

@@ -11,6 +11,7 @@
 
 #include "../line/ledger.h"
 #include "datagram.h"
+#include "repair_plan.h"
 #include "shaper.h"
 
 namespace arctic::tunnel {
@@ -38,8 +39,11 @@ class Gauge {
   // The ticket of a probe that leaves now. `slack`: the flows were held back and have not used their pace; none if they were
   // not held back.
   uint64_t Probe(int64_t now, Count sent, size_t headers, std::optional<bool> slack);
-  // The peer is authenticated and still not believed.
-  void OnReceipt(int64_t now, const Receipt& receipt);
+  // The peer is authenticated and still not believed. The loads that a report accounts for are added to `totals`.
+  void OnReceipt(int64_t now, const Receipt& receipt, LossTotals* totals = nullptr);
+  // For a peer that repairs: the count of sent loads. Answers the count at which the next probe for loss is due.
+  uint64_t NoticeLoads(int64_t now, uint64_t loads);
+  std::optional<Protection> Protect(int64_t now) const { return plan_.Protect(now, share_.Show(now)); }
   // The next time for Allow and ProbeIsDue.
   int64_t DueAt(int64_t now) const { return std::min(ProbeAt(now), changes_at_); }
 
@@ -50,6 +54,8 @@ class Gauge {
     Count count;
     size_t headers = 0;
     bool backlogged = false, presumed = false;
+    // Only the counts of bulk traffic reach the model. It hears nothing of a probe that only measures the loss.
+    bool is_bulk = false, is_for_loss = false;
   };
 
   int64_t ProbeAt(int64_t now) const;
@@ -57,8 +63,10 @@ class Gauge {
   void FollowQueue(int64_t now);
 
   line::Share share_;
-  int64_t bulk_until_ = 0, local_until_ = 0, changes_at_ = kNever;
-  bool sample_wanted_ = false;
+  int64_t bulk_until_ = 0, local_until_ = 0, changes_at_ = kNever, sampled_at_ = Sent{}.at;
+  bool sample_wanted_ = false, loss_wanted_ = false;
+  RepairPlan plan_;
+  LossBalance balance_;
   std::deque<Sent> unanswered_;
   Sent newest_, answered_;
   // The peer's count in the receipt for `answered_`, and the datagrams that have arrived after they were counted as lost.

@@ -20,7 +20,9 @@ void Ingress::Run() {
   pollfd watched[3] = {{ports_.first(), POLLIN, 0}, {slot.fd(), POLLIN, 0}, {ports_.fresh(), POLLIN, 0}};
   size_t turns = 0;
   while (!slot.stopped()) {
-    if (sleeps_.Wait(-1, [&](int most) { return poll(watched, 3, most); }) < 0 && errno != EINTR) return;
+    const int timeout = ExpireGroups();
+    for (Delivery& delivery : deliveries_) delivery.Wake();
+    if (sleeps_.Wait(timeout, [&](int most) { return poll(watched, 3, most); }) < 0 && errno != EINTR) return;
     if ((watched[1].revents & POLLIN) != 0) slot.Drain();
     slot.Take(&table_);
     bool fresh = (watched[2].revents & POLLIN) != 0;
@@ -40,7 +42,6 @@ void Ingress::Run() {
       entry_ = nullptr;
       slot.Take(&table_);
     } while (!waiting_.empty() && !slot.stopped());
-    for (Delivery& delivery : deliveries_) delivery.Wake();
   }
 }
 
@@ -163,7 +164,8 @@ void Ingress::Datagram(uint8_t* bytes, size_t length, const Message& arrival) {
       }
       continue;
     }
-    ReplayWindow& window = key.WindowOf(header);
+    Inbound& inbound = key.InboundOf(header);
+    ReplayWindow& window = inbound.window;
     const bool newest = header.counter > window.highest();
     totals.lost.fetch_add(window.Accept(header.counter), std::memory_order_relaxed);
     AddAlone(key.received, 1);
@@ -178,24 +180,35 @@ void Ingress::Datagram(uint8_t* bytes, size_t length, const Message& arrival) {
       entry.peer->opens_aegis.store((header.flags & kCanAegis) != 0, std::memory_order_relaxed);
       entry.peer->answers_probes.store((header.flags & kCanAnswer) != 0, std::memory_order_relaxed);
       entry.peer->gives_receipts.store((header.flags & kGivesReceipts) != 0, std::memory_order_relaxed);
+      entry.peer->repairs.store((header.flags & kRepairs) != 0, std::memory_order_relaxed);
       // Version 1.4 answers no probe, but its next datagram comes to the port that has reached it.
       if (follows) path.Follow(arrival.path, arrival.fresh, (header.flags & (kAnswer | kCanAnswer)) != kCanAnswer);
     }
-    if ((header.flags & kProbe) != 0) return OnProbe(entry, header, arrival, bytes + kHeaderLength, text);
+    if ((header.flags & kProbe) != 0) return OnProbe(entry, header, arrival, bytes + kHeaderLength, text, &inbound);
     if ((header.flags & kAnswer) != 0) return OnAnswer(entry, header, arrival, bytes + kHeaderLength, text);
+    if (entry.tun && text > 0 && header.place.kind != GroupPlace::kParity) AddAlone(path.received_loads, 1);
+    // The decoder must see every load of its group, or it would restore the others wrongly.
+    if (header.place.kind != GroupPlace::kNone) return Decode(entry, it->second.key, {header, bytes + kHeaderLength, text, arrival.tos});
     if (!entry.tun || text == 0) return;
-    AddAlone(path.received_loads, 1);
-    if (entry_ != &entry) unpacker_.Flush();
-    entry_ = &entry;
-    const Unpacker::Result result = unpacker_.Feed(bytes + kHeaderLength, text, arrival.tos);
-    if (result.malformed != 0) Add(totals.malformed, result.malformed);
-    if (result.refused != 0) Add(totals.refused, result.refused);
-    if (result.congested != 0) Add(totals.congested, result.congested);
-    return;
+    entry.peer->arrivals[IndexOf(header.path)].report.arrived += 1;
+    // The sender has suspended the repair. This load must not overtake those that wait.
+    if (inbound.decoder.is_open() && newest) GiveUp(&entry, &inbound.decoder);
+    return Unpack(entry, bytes + kHeaderLength, text, arrival.tos);
   }
 }
 
-void Ingress::OnProbe(const PeerEntry& entry, const DatagramHeader& header, const Message& arrival, const uint8_t* text, size_t length) {
+void Ingress::Unpack(const PeerEntry& entry, uint8_t* text, size_t length, uint8_t tos) {
+  Totals& totals = entry.peer->totals;
+  if (entry_ != &entry) unpacker_.Flush();
+  entry_ = &entry;
+  const Unpacker::Result result = unpacker_.Feed(text, length, tos);
+  if (result.malformed != 0) Add(totals.malformed, result.malformed);
+  if (result.refused != 0) Add(totals.refused, result.refused);
+  if (result.congested != 0) Add(totals.congested, result.congested);
+}
+
+void Ingress::OnProbe(const PeerEntry& entry, const DatagramHeader& header, const Message& arrival, const uint8_t* text, size_t length,
+                      Inbound* inbound) {
   Signal answer{0, kAnswer, kOverhead + kTicketLength, length < kTicketLength ? 0 : Load64(text)};
   const Path* listed = header.path == 0 ? nullptr : entry.Find(path::Turned(header.path));
   if (listed != nullptr) answer.path = listed->number;
@@ -208,8 +221,12 @@ void Ingress::OnProbe(const PeerEntry& entry, const DatagramHeader& header, cons
   if ((header.flags & kReceipt) != 0 || (answer.ticket & kTrain) != 0) {
     if (length < kTicketLength) return Add(entry.peer->totals.malformed, 1);
     answer.size = kOverhead + kReceiptLength;
-    answer.received = listed != nullptr ? listed->received() : entry.peer->strays.CountOf(header.path);
+    answer.count = listed != nullptr ? listed->received() : entry.peer->strays.CountOf(header.path);
     answer.arrived_at = Microseconds(MonotonicNanoseconds());
+    if ((header.flags & kReceipt) != 0 && length >= kTicketLength + kLoadsLength) {
+      answer.size += kReportLength;
+      answer.report = Report(entry.peer.get(), header, inbound, Load32(text + kTicketLength));
+    }
   }
   entry.peer->Queue(answer, entry.paths.size());
   egress_->Wake();
@@ -231,7 +248,9 @@ void Ingress::OnAnswer(const PeerEntry& entry, const DatagramHeader& header, con
   } else if (path != nullptr) {
     receipt.ticket = OnPath(number, ticket);
     std::lock_guard<std::mutex> guard(path->line.mutex);
-    path->line.gauge.OnReceipt(Microseconds(MonotonicNanoseconds()), receipt);
+    path->line.gauge.OnReceipt(Microseconds(MonotonicNanoseconds()), receipt, &entry.peer->totals.loads_out);
+    // The next load lets the pacer follow the new plan.
+    if (receipt.report) path->line.heeds_loads.store(0, std::memory_order_relaxed);
   }
 }
 

@@ -45,6 +45,7 @@ class Egress {
   static constexpr size_t kLeastVisit = 60 * 1024, kMostVisit = 1024 * 1024;
 
   void Adopt();
+  void Send(const PeerEntry& entry, const Signal& signal);
   // Sends what the device has, up to `budget` bytes of it.
   void Visit(const PeerEntry& entry, size_t budget);
   // Reads until nothing is there or `budget` is used up; what may overtake is sent at once. False when nothing more was there.
@@ -105,7 +106,9 @@ class Ingress : private Receiver {
   // Delivers the datagrams of one kind; answers how many are of the other.
   size_t Datagrams(size_t slot, bool overtaking);
   void Datagram(uint8_t* bytes, size_t length, const Message& arrival);
-  void OnProbe(const PeerEntry& entry, const DatagramHeader& header, const Message& arrival, const uint8_t* text, size_t length);
+  void Unpack(const PeerEntry& entry, uint8_t* text, size_t length, uint8_t tos);
+  void OnProbe(const PeerEntry& entry, const DatagramHeader& header, const Message& arrival, const uint8_t* text, size_t length,
+               Inbound* inbound);
   void OnAnswer(const PeerEntry& entry, const DatagramHeader& header, const Message& arrival, const uint8_t* text, size_t length);
   // Whether it is a datagram of ours under a receiver index we gave; counted when not.
   bool Known(const uint8_t* bytes, size_t length, DatagramHeader* header);
@@ -114,6 +117,24 @@ class Ingress : private Receiver {
   bool MayDeliver(const Packet& packet, const uint8_t* bytes, size_t length) override;
   bool TakesUdpFrames() const override { return entry_->udp_frames; }
   void Deliver(const Packet& first, const iovec* parts, int count, size_t packets, size_t bytes) override;
+
+  // The repair (ingress_repair.cc). A null entry drops the loads.
+  void Decode(const PeerEntry& entry, const std::shared_ptr<ReceiveKey>& key, const RepairDecoder::Arrival& arrival);
+  void GiveUp(const PeerEntry* entry, RepairDecoder* decoder);
+  void DeliverReady(const PeerEntry* entry, size_t from);
+  // Gives up the groups whose parity is overdue. Answers the milliseconds until the next one, or -1.
+  int ExpireGroups();
+  // `sent`: the probe's count of loads.
+  static LossReport Report(Peer* peer, const DatagramHeader& probe, Inbound* inbound, uint32_t sent);
+
+  struct OpenGroup {
+    std::shared_ptr<ReceiveKey> key;
+    Inbound* inbound;
+    uint32_t peer;
+  };
+  std::vector<OpenGroup> open_;
+  // The decoders' output, which lasts until the unpacker has been flushed.
+  RepairDecoder::Ready ready_;
 
   ShortSleeps sleeps_;
   Ports& ports_;

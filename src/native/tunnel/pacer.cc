@@ -39,7 +39,10 @@ void Pacer::EndBatch(const PeerEntry& entry) {
     auto [traffic, held] = std::exchange(batch_[at], {});
     if (!entry.peer->gives_receipts.load(std::memory_order_relaxed)) traffic = Traffic::kNone;
     const auto& heeds_at = traffic == Traffic::kBulk ? path.line.heeds_bulk_at : path.line.heeds_sparse_at;
-    if (held || (traffic != Traffic::kNone && Microseconds(MonotonicNanoseconds()) >= heeds_at.load(std::memory_order_relaxed)))
+    const bool repairs = path.repair.is_on.load(std::memory_order_relaxed) ||
+                         path.sent_loads.load(std::memory_order_relaxed) > path.line.heeds_loads.load(std::memory_order_relaxed);
+    if (held || repairs ||
+        (traffic != Traffic::kNone && Microseconds(MonotonicNanoseconds()) >= heeds_at.load(std::memory_order_relaxed)))
       Tend(entry, path, traffic);
   }
 }
@@ -72,15 +75,19 @@ void Pacer::Tend(const PeerEntry& entry, Path& path, Traffic traffic) {
   Line& line = path.line;
   Gauge& gauge = line.gauge;
   Shaper& shaper = line.shaper;
+  const Ends ends = path.ends();
   // Bytes of IP and UDP in front of a datagram.
-  const size_t headers = path.ends().ipv4() ? 28 : 48;
+  const size_t headers = ends.ipv4() ? 28 : 48;
+  const bool may_repair = entry.peer->repairs.load(std::memory_order_relaxed);
   std::lock_guard<std::mutex> guard(line.mutex);
   const uint64_t now_ns = MonotonicNanoseconds();
   const int64_t now = Microseconds(now_ns);
   gauge.Notice(now, traffic);
   const std::optional<Pace> pace = gauge.Allow(now, path.sent(), headers, gauge.Weigh(now, shaper.claims()));
   if (pace) line.held_until.store(Gauge::kNever, std::memory_order_release);
+  const uint64_t parity = path.repair.uncharged.exchange(0, std::memory_order_relaxed);
   if (line.holds()) {
+    shaper.Charge(parity);
     Pace draining = shaper.pace();
     draining.rate *= kDrainGain;
     shaper.SetPace(pace.value_or(draining));
@@ -90,12 +97,17 @@ void Pacer::Tend(const PeerEntry& entry, Path& path, Traffic traffic) {
     Add(entry.peer->totals.dropped_line, shaper.TakeDropped());
     if (!pace && shaper.empty()) line.held_until.store(now + kInOrderUs, std::memory_order_release);
   }
+  const int64_t parity_at = sender_.TendRepair(entry, path, may_repair ? gauge.Protect(now) : std::nullopt);
+  const uint64_t heeds_loads = may_repair ? gauge.NoticeLoads(now, path.sent().loads) : UINT64_MAX;
+  line.heeds_loads.store(heeds_loads, std::memory_order_relaxed);
   if (gauge.ProbeIsDue(now)) {
     const std::optional<bool> slack = pace ? std::optional(shaper.TakeSlack()) : std::nullopt;
-    const uint64_t ticket = gauge.Probe(Microseconds(MonotonicNanoseconds()), path.sent(), headers, slack);
-    sender_.Send(entry, path, {path.number, kProbe | kReceipt, kOverhead + kTicketLength, ticket});
+    const Count sent = path.sent();
+    const uint64_t ticket = gauge.Probe(Microseconds(MonotonicNanoseconds()), sent, headers, slack);
+    const auto size = static_cast<uint16_t>(kOverhead + kTicketLength + (may_repair ? kLoadsLength : 0));
+    sender_.Send(entry, path, {path.number, kProbe | kReceipt, size, ticket, std::nullopt, sent});
   }
-  int64_t due_at = gauge.DueAt(now);
+  int64_t due_at = std::min(gauge.DueAt(now), parity_at);
   if (!shaper.empty()) due_at = std::min(due_at, now + (pace ? Microseconds(shaper.Wait()) + 1 : 1000));
   line.heeds_sparse_at.store(gauge.HeedsAt(Traffic::kSparse), std::memory_order_relaxed);
   line.heeds_bulk_at.store(gauge.HeedsAt(Traffic::kBulk), std::memory_order_relaxed);

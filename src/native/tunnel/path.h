@@ -12,6 +12,7 @@
 #include "../base/udp_path.h"
 #include "datagram.h"
 #include "gauge.h"
+#include "repair_encoder.h"
 #include "shaper.h"
 #include "socket.h"
 
@@ -33,11 +34,22 @@ struct Line {
   const size_t keeper;
   // These are written under the lock. They spare the lock to traffic that is not held back.
   std::atomic<int64_t> due_at{Gauge::kNever}, heeds_sparse_at{0}, heeds_bulk_at{0};
+  // The count of sent loads at which the gauge wants to probe for loss.
+  std::atomic<uint64_t> heeds_loads{0};
   // kNever while all packets pass the shaper. Afterwards no packet may overtake until the last of those has surely arrived.
   std::atomic<int64_t> held_until{0};
   std::mutex mutex;
   Gauge gauge;
   Shaper shaper{Shaper::Holds::kBulk};
+};
+
+// The parity of a path. A thread may take this lock while it holds the line's, but not the other way round.
+struct Repair {
+  std::atomic<bool> is_on{false};
+  // Bytes of parity that the line's shaper has yet to count.
+  std::atomic<uint64_t> uncharged{0};
+  std::mutex mutex;
+  RepairEncoder encoder;
 };
 
 // What the answers to a path's probes have shown. The engine's tickets name the kind of a probe (src/engines/iptun/totals.ts).
@@ -102,7 +114,10 @@ class Path {
   Path(PathNumber number, std::shared_ptr<Socket> socket, std::shared_ptr<line::Ledger> ledger, size_t keeper)
       : number(number), socket(std::move(socket)), line(std::move(ledger), keeper) {}
 
-  Count sent() const { return {sent_datagrams.load(std::memory_order_relaxed), sent_bytes.load(std::memory_order_relaxed)}; }
+  Count sent() const {
+    constexpr auto kOrder = std::memory_order_relaxed;
+    return {sent_datagrams.load(kOrder), sent_bytes.load(kOrder), sent_loads.load(kOrder)};
+  }
   Count received() const {
     return {received_datagrams.load(std::memory_order_relaxed), received_bytes.load(std::memory_order_relaxed)};
   }
@@ -159,8 +174,9 @@ class Path {
   // It sends from the tunnel's port.
   const std::shared_ptr<Socket> socket;
   Line line;
+  Repair repair;
   Answers answers;
-  std::atomic<uint64_t> sent_packets{0}, sent_datagrams{0}, sent_bytes{0}, unsegmented_until_ns{0};
+  std::atomic<uint64_t> sent_packets{0}, sent_datagrams{0}, sent_bytes{0}, sent_loads{0}, unsegmented_until_ns{0};
   // The errno of the last echo, or 0. It is EAGAIN also while the socket's queue does not drain.
   std::atomic<uint64_t> send_error{0};
   // The first egress thread's: the bytes in that queue at the last echo, and the echoes in a row at which they had not fallen.

@@ -47,6 +47,13 @@ class Readings {
     Counter("receivedPackets", t.received_packets);
     Counter("receivedBytes", t.received_bytes);
     Counter("lost", static_cast<uint64_t>(std::max<int64_t>(t.lost, 0)));
+    Counter("parityBytes", t.parity_bytes);
+    Counter("loadsOut", t.loads_out.sent);
+    Counter("lostOut", t.loads_out.lost);
+    Counter("repairedOut", t.loads_out.repaired);
+    Counter("loadsIn", t.loads_in.sent);
+    Counter("lostIn", t.loads_in.lost);
+    Counter("repairedIn", t.loads_in.repaired);
     Counter("replayed", t.replayed);
     Counter("forged", t.forged);
     Counter("malformed", t.malformed);
@@ -55,6 +62,7 @@ class Readings {
     Counter("undelivered", t.undelivered);
     Counter("opensAegis", peer.opens_aegis);
     Counter("answersProbes", peer.answers_probes);
+    Counter("repairs", peer.repairs);
     Keys("sent", known.sending, [](const SendKey& key) { return key.sent(); });
     Keys("received", known.receiving, [](const ReceiveKey& key) { return key.received.load(); });
     const size_t counted = text_.size();

@@ -12,8 +12,8 @@
 
 namespace arctic::tunnel {
 
-// Past this counter a key sends nothing more. TypeScript renews keys long before. The byte above it is the path's in the nonce.
-constexpr uint64_t kLastCounter = (uint64_t{1} << 56) - 1;
+// Past this counter a key sends nothing more. TypeScript renews keys long before. A header with a group has room for no more.
+constexpr uint64_t kLastCounter = (uint64_t{1} << 40) - 1;
 
 // A thread may lose its core between taking counters and sending them. The other threads then wait, because they would move the
 // peer's replay window past its datagrams.

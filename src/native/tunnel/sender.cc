@@ -31,35 +31,39 @@ bool IsStalled(Path& path) {
 
 }  // namespace
 
-void Sender::Append(const Segmenter& segments, const uint8_t* whole, Use use) {
+void Sender::Append(const Segmenter& segments, const uint8_t* whole, const Label& label) {
   size_t bytes = 0;
   for (size_t i = 0; i < segments.count(); ++i) {
     const Segment segment = segments.At(i);
-    uint8_t* to = Room(segment.length, segment.needs_csum, segments.packet().tos);
+    uint8_t* to = Room(segment.length, segment.needs_csum ? kRecordNeedsCsum : 0, segments.packet().tos, label);
     if (to == nullptr) continue;
     segments.Write(i, to);
     bytes += segment.length;
   }
-  NoteUsage(use, whole, bytes);
+  NoteUsage(label.use, whole, bytes);
 }
 
 void Sender::Append(const Shaper::Queued& packet) {
-  uint8_t* to = Room(packet.bytes.size(), packet.needs_csum, packet.tos);
+  uint8_t* to = Room(packet.bytes.size(), packet.needs_csum ? kRecordNeedsCsum : 0, packet.tos, packet.label);
   if (to == nullptr) return;
   memcpy(to, packet.bytes.data(), packet.bytes.size());
   NoteUsage(packet.label.use, packet.bytes.data(), packet.bytes.size());
 }
 
-uint8_t* Sender::Room(size_t length, bool needs_csum, uint8_t tos) {
-  uint8_t* to = packer_.Append(length, needs_csum, tos);
+uint8_t* Sender::Room(size_t length, uint8_t flags, uint8_t tos, const Label& label) {
+  // A load that waits for a repair must not delay another flow.
+  const uint32_t flow = protects_ ? label.flow : 0;
+  const bool is_full = protects_ && packer_.datagrams().size() == RepairEncoder::kMaxBatch;
+  uint8_t* to = is_full ? nullptr : packer_.Append(length, flags, tos, flow);
   if (to == nullptr) {
     Flush();
-    to = packer_.Append(length, needs_csum, tos);
+    to = packer_.Append(length, flags, tos, flow);
   }
   if (to == nullptr) {
     Add(entry_->peer->totals.dropped_unready, 1);
     return nullptr;
   }
+  if (protects_) services_[packer_.datagrams().size() - 1] = label.use.service;
   packets_ += 1;
   bytes_ += length;
   return to;
@@ -84,11 +88,14 @@ void Sender::Send(const PeerEntry& entry, Path& path, const Signal& signal) {
   // The peer's backlog of our packets is no part of a receipt's round trip.
   Aim(entry, path, is_receipt ? signal.flag | kOvertakes : signal.flag);
   uint8_t* text = packer_.AppendBlank(ticketed ? signal.size - kOverhead : 0);
-  if (!is_probe && signal.size == kOverhead + kReceiptLength) {
+  if (!is_probe && signal.size >= kOverhead + kReceiptLength) {
     const int64_t held = Microseconds(MonotonicNanoseconds()) - signal.arrived_at;
-    WriteReceipt({signal.ticket, signal.received, static_cast<uint32_t>(signal.arrived_at), static_cast<uint32_t>(held)}, text);
+    const auto arrived = static_cast<uint32_t>(signal.arrived_at);
+    WriteReceipt({signal.ticket, signal.count, arrived, static_cast<uint32_t>(held), signal.report}, text);
   } else if (ticketed) {
     Store64(text, OnPath(is_probe ? path.number : 0, signal.ticket));
+    if (signal.flag == (kProbe | kReceipt) && signal.size == kOverhead + kTicketLength + kLoadsLength)
+      Store32(text + kTicketLength, static_cast<uint32_t>(signal.count.loads));
   }
   if (is_echo) path.answers.OnProbe(signal.ticket, Microseconds(MonotonicNanoseconds()));
   if (!is_echo || signal.to) return Flush(signal.to ? &*signal.to : nullptr);
@@ -98,33 +105,42 @@ void Sender::Send(const PeerEntry& entry, Path& path, const Signal& signal) {
 }
 
 void Sender::Flush(const Ends* to) {
-  const auto& datagrams = packer_.datagrams();
-  if (datagrams.empty()) return;
+  if (packer_.datagrams().empty()) return;
   usage.Commit();
+  const bool are_loads = packets_ > 0;
+  Add(path_->sent_packets, std::exchange(packets_, 0));
+  Add(entry_->peer->totals.sent_bytes, std::exchange(bytes_, 0));
+  const Ends ends = to != nullptr ? *to : path_->ends();
+  if (protects_) return FlushProtected(ends);
+  Transmit(ends, are_loads, nullptr);
+}
+
+void Sender::Transmit(const Ends& ends, bool are_loads, const Placer& placer) {
+  const auto& datagrams = packer_.datagrams();
   const PeerEntry& entry = *entry_;
   Totals& totals = entry.peer->totals;
-  // Probes go on while an uplink is gone, and are no lost traffic.
-  const bool counts = packets_ > 0;
-  Add(path_->sent_packets, std::exchange(packets_, 0));
-  Add(totals.sent_bytes, std::exchange(bytes_, 0));
-  const Ends ends = to != nullptr ? *to : path_->ends();
   const PathNumber number = entry.numbered ? path_->number : 0;
   SendKey* key = entry.send.get();
   SendCounter* counter = key == nullptr || ends.remote.sin6_port == 0 ? nullptr : key->counters[IndexOf(number)].get();
   const uint64_t first = counter == nullptr ? 0 : counter->Reserve(datagrams.size());
   if (first == 0) {
-    if (counts) Add(totals.dropped_unready, datagrams.size());
+    // Probes go on while an uplink is gone, and are no lost traffic.
+    if (are_loads) Add(totals.dropped_unready, datagrams.size());
     packer_.Start(entry.most_text);
     return;
   }
   size_t bytes = 0;
   const bool aegis = aegis_ && key->aegis[thread_].ok() && entry.peer->opens_aegis.load(std::memory_order_relaxed);
   Cipher& cipher = aegis ? key->aegis[thread_] : key->ciphers[thread_];
-  const auto flags = static_cast<uint8_t>(flags_ | kCanAnswer | kGivesReceipts | (aegis_ ? kCanAegis : 0));
+  const auto flags =
+      static_cast<uint8_t>((placer ? 0 : flags_) | kCanAnswer | kGivesReceipts | kRepairs | (aegis_ ? kCanAegis : 0));
   DatagramHeader header{aegis ? Aead::kAegis128L : key->aead, flags, key->index, first, number};
   bool sealed = true;
   for (const Packer::Datagram& datagram : datagrams) {
     uint8_t* at = packer_.at(datagram.offset);
+    const auto place = placer ? placer(header.counter - first, header.counter, at + kHeaderLength) : GroupPlace{};
+    sealed = sealed && place;
+    header.place = place.value_or(GroupPlace{});
     WriteHeader(header, at);
     sealed = cipher.Seal(header.nonce(), at, kHeaderLength, at + kHeaderLength, datagram.text) && sealed;
     bytes += datagram.text + kOverhead;
@@ -132,10 +148,11 @@ void Sender::Flush(const Ends* to) {
   }
   if (sealed) {
     const size_t refused = SendRuns(SocketOf(*path_, ends), ends);
-    if (refused > 0 && counts) Add(totals.dropped_socket, refused);
+    if (refused > 0 && are_loads) Add(totals.dropped_socket, refused);
     Add(path_->sent_datagrams, datagrams.size());
     Add(path_->sent_bytes, bytes);
-  } else {
+    if (are_loads) Add(path_->sent_loads, datagrams.size());
+  } else if (are_loads) {
     // Text that may not be encrypted stays here.
     Add(totals.dropped_unready, datagrams.size());
   }

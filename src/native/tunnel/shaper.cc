@@ -89,6 +89,11 @@ std::optional<Shaper::Queued> Shaper::Pop(uint64_t now_ns) {
   return std::nullopt;
 }
 
+void Shaper::Charge(size_t bytes) {
+  // The parity of flows that pass may exceed the rate, and must not stop the others for good.
+  tokens_ = std::max(tokens_ - static_cast<double>(bytes), std::min(tokens_, -static_cast<double>(Room())));
+}
+
 uint64_t Shaper::Wait() const {
   return tokens_ > 0 || !passing_.empty() ? 0 : static_cast<uint64_t>((1 - tokens_) / pace_.rate * 1e9);
 }

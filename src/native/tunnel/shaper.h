@@ -50,6 +50,8 @@ class Shaper {
   void Push(Queued&& packet, uint64_t now_ns);
   // The next packet, if it may leave now.
   std::optional<Queued> Pop(uint64_t now_ns);
+  // Counts bytes that have left beside the packets, as parity does.
+  void Charge(size_t bytes);
   // Nanoseconds from the last Pop until the next packet may leave.
   uint64_t Wait() const;
 

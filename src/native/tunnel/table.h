@@ -24,6 +24,7 @@
 #include "askers.h"
 #include "path.h"
 #include "policy.h"
+#include "repair_decoder.h"
 #include "send_counter.h"
 #include "shaper.h"
 #include "spread.h"
@@ -65,6 +66,14 @@ struct SendKey {
   std::array<std::unique_ptr<SendCounter>, kMostPaths> counters;
 };
 
+// The state of one path's counters under one key.
+struct Inbound {
+  ReplayWindow window;
+  RepairDecoder decoder;
+  // The gaps up to this counter have been reported.
+  uint64_t reported = 0;
+};
+
 // Only the ingress thread opens.
 class ReceiveKey {
  public:
@@ -78,14 +87,17 @@ class ReceiveKey {
   Cipher* Of(Aead aead);
 
   bool MayAccept(const DatagramHeader& header) const {
-    const auto& window = windows_[IndexOf(header.path)];
-    return window ? window->MayAccept(header.counter) : header.counter != 0;
+    const auto& inbound = inbound_[IndexOf(header.path)];
+    return inbound ? inbound->window.MayAccept(header.counter) : header.counter != 0;
   }
   // For an authenticated datagram, since the first one of a path takes memory.
-  ReplayWindow& WindowOf(const DatagramHeader& header) {
-    auto& window = windows_[IndexOf(header.path)];
-    if (!window) window = std::make_unique<ReplayWindow>();
-    return *window;
+  Inbound& InboundOf(const DatagramHeader& header) {
+    auto& inbound = inbound_[IndexOf(header.path)];
+    if (inbound) return *inbound;
+    inbound = std::make_unique<Inbound>();
+    // Earlier datagrams may have come before the key.
+    inbound->reported = header.counter;
+    return *inbound;
   }
 
   const uint32_t index;
@@ -94,12 +106,13 @@ class ReceiveKey {
  private:
   uint8_t keys_[kAeads][kKeyLength];
   std::unique_ptr<Cipher> ciphers_[kAeads];
-  std::unique_ptr<ReplayWindow> windows_[kMostPaths];
+  std::unique_ptr<Inbound> inbound_[kMostPaths];
 };
 
 // Of all paths together. Each path counts its own datagrams.
 struct Totals {
-  std::atomic<uint64_t> sent_bytes{0};
+  // Parity counts with its IP headers.
+  std::atomic<uint64_t> sent_bytes{0}, parity_bytes{0};
   // Read from the TUN device and not sent: no key or endpoint, the socket refused, the queue of a limit or of the line was too long.
   std::atomic<uint64_t> dropped_unready{0}, dropped_socket{0}, dropped_limit{0}, dropped_line{0};
   // Egress, delivery and ingress threads each write their own cache line.
@@ -107,6 +120,7 @@ struct Totals {
   std::atomic<uint64_t> received_bytes{0};
   alignas(64) std::atomic<int64_t> lost{0};
   std::atomic<uint64_t> replayed{0}, forged{0}, malformed{0}, refused{0}, congested{0}, undelivered{0};
+  LossTotals loads_out, loads_in;
 };
 
 // A datagram without records that waits for the first egress thread.
@@ -119,9 +133,10 @@ struct Signal {
   uint64_t ticket = 0;
   // Instead of the endpoint that the path follows.
   std::optional<Ends> to{};
-  // For a receipt: the counts and the time at the probe's arrival.
-  Count received{};
+  // For a receipt: the counts and the time at the probe's arrival. For its probe: the sent counts.
+  Count count{};
   int64_t arrived_at = 0;
+  std::optional<LossReport> report{};
 };
 
 class Peer {
@@ -133,7 +148,13 @@ class Peer {
   Swarms swarms;
   Strays strays;
   // As its newest datagram says.
-  std::atomic<bool> opens_aegis{false}, answers_probes{false}, gives_receipts{false};
+  std::atomic<bool> opens_aegis{false}, answers_probes{false}, gives_receipts{false}, repairs{false};
+  // The loads of each of its paths, by IndexOf. Only the ingress thread uses them.
+  struct Arrivals {
+    LossReport report;
+    LossBalance balance;
+  };
+  std::array<Arrivals, kMostPaths> arrivals{};
   // For readings.h.
   std::vector<uint64_t> last_read;
 
@@ -176,6 +197,8 @@ struct Limit {
   const size_t sender;
   // Outside the lock, so that the main thread never waits for a send.
   std::atomic<uint64_t> bits_per_second{1};
+  // Bytes of parity that the shaper has yet to count.
+  std::atomic<uint64_t> uncharged{0};
   std::mutex mutex;
   Shaper shaper{Shaper::Holds::kAll};
 };

@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <map>
 
-#include "../../../src/native/kcp/gf256.h"
+#include "../../../src/native/parity/gf256.h"
 #include "parts.h"
 #include "virtual_link.h"
 

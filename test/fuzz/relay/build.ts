@@ -40,6 +40,7 @@ export const ASSOCIATIONS = [
   ...below('relay/wire'),
   ...below('kcp', ['endpoint.cc', 'endpoint_sockets.cc', 'ports.cc']),
   ...below('line'),
+  ...below('parity'),
   ...below('crypto'),
 ];
 /** The whole relay. */
@@ -47,6 +48,7 @@ export const RELAY = [
   ...below('relay', ['binding.cc']),
   ...below('kcp'),
   ...below('line'),
+  ...below('parity'),
   ...below('crypto'),
 ];
 

@@ -17,10 +17,35 @@ const LIBRARIES = ['-l:libcrypto.so.3', '-lpthread'];
 
 /** All but the threads and their sockets. */
 export const CORE = [
-  ...['datagram', 'gauge', 'packet', 'policy', 'shaper', 'spread', 'table'],
+  ...[
+    'datagram',
+    'gauge',
+    'packet',
+    'policy',
+    'repair_decoder',
+    'repair_encoder',
+    'repair_plan',
+    'shaper',
+    'spread',
+    'table',
+  ],
   ...['../crypto/aead', '../crypto/aegis128l', '../line/ledger', '../line/model'],
+  ...['../parity/gf256', '../parity/reed_solomon'],
 ];
-export const WHOLE = [...CORE, 'loop', 'table_slot', 'egress', 'pacer', 'sender', 'ingress', 'delivery'];
+export const WHOLE = [
+  ...CORE,
+  ...[
+    'loop',
+    'table_slot',
+    'egress',
+    'pacer',
+    'sender',
+    'sender_repair',
+    'ingress',
+    'ingress_repair',
+    'delivery',
+  ],
+];
 
 export const CORPUS = join(HERE, 'corpus');
 /** Inputs that are kept: each names a case of a format, or reaches code that no other does (`found-`). */
@@ -30,7 +55,12 @@ export interface Builder {
   /** `sanitizers` as -fsanitize has them; with `fuzzer` among them by clang. */
   program(name: string, files: readonly string[], sanitizers: string, parts: readonly string[]): string;
   /** Without sanitizers, over the objects of the add-on as `npm run build` has left them. */
-  overAddon(name: string, files: readonly string[], parts: readonly string[]): string;
+  overAddon(
+    name: string,
+    files: readonly string[],
+    parts: readonly string[],
+    options?: readonly string[],
+  ): string;
   remove(): void;
 }
 
@@ -48,8 +78,12 @@ export function createBuilder(): Builder {
       const options = ['-g', '-O1', `-fsanitize=${sanitizers}`, '-fno-sanitize-recover=all'];
       return compile(sanitizers.includes('fuzzer') ? 'clang++' : 'g++', name, [...options, ...sources]);
     },
-    overAddon: (name, files, parts) =>
-      compile('g++', name, [...own(files), ...parts.map((part) => join(ADDON_OBJECTS, `${part}.o`))]),
+    overAddon: (name, files, parts, options = []) =>
+      compile('g++', name, [
+        ...options,
+        ...own(files),
+        ...parts.map((part) => join(ADDON_OBJECTS, `${part}.o`)),
+      ]),
     remove: () => rmSync(directory, { recursive: true, force: true }),
   };
 }

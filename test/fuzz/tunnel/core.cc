@@ -17,6 +17,7 @@
 #include "../../../src/native/tunnel/table.h"
 #include "pacing.h"
 #include "paths.h"
+#include "repair.h"
 
 using namespace arctic;
 using namespace arctic::tunnel;
@@ -501,6 +502,13 @@ void Contesting() {
   Require(holds_after(500'000, 0), "holding resumes when that queue is gone");
 }
 
+void FuzzRepair() {
+  std::vector<uint8_t> bytes(Pick(1200));
+  for (uint8_t& byte : bytes) byte = static_cast<uint8_t>(Pick(256));
+  Repairing(bytes.data(), bytes.size());
+  Decoding(bytes.data(), bytes.size());
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -530,6 +538,7 @@ int main(int argc, char** argv) {
       FuzzSharedBlocks();
       FuzzSnapshot();
       FuzzPaths();
+      FuzzRepair();
     }
   } while (time(nullptr) < end);
   printf("rounds %llu\n", static_cast<unsigned long long>(rounds));

@@ -22,6 +22,7 @@
 #include "../../../src/native/tunnel/table.h"
 #include "pacing.h"
 #include "paths.h"
+#include "repair.h"
 #include "states.h"
 
 using namespace arctic::tunnel;
@@ -325,6 +326,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     case 11: Counting(bytes, length); break;
     case 12: Spreading(bytes, length); break;
     case 13: Numbering(bytes, length); break;
+    case 14: Repairing(bytes, length); break;
+    case 15: Decoding(bytes, length); break;
     default: break;
   }
   free(bytes);

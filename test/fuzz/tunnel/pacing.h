@@ -90,16 +90,20 @@ inline void Gauging(const uint8_t* bytes, size_t length) {
   uint64_t newest = 0;
   int64_t probed_at = 0;
   std::map<uint64_t, Count> probes;
+  LossTotals totals;
+  LossReport report;
   const auto tend = [&](Traffic traffic, std::optional<bool> slack) {
     gauge.Notice(now, traffic);
     const std::optional<Pace> pace = gauge.Allow(now, sent, 28, 1);
     if (pace) Require(pace->rate >= 8'000 && pace->rate <= pace->usual && pace->usual < 62.5e6, "a pace between its bounds");
+    if (const auto protection = gauge.Protect(now))
+      Require(protection->Rows(1) >= 1 && protection->Rows(kMostData) <= 17, "parity between its bounds");
     if (gauge.ProbeIsDue(now)) {
       Require(now - probed_at >= 10'000, "probes are 10 ms apart");
       probed_at = now;
       newest = gauge.Probe(now, sent, 28, slack);
       probes[newest] = sent;
-      sent = {sent.datagrams + 1, sent.bytes + 40};
+      sent = {sent.datagrams + 1, sent.bytes + 40, sent.loads};
     }
     Require(gauge.DueAt(now) > now, "the thread may sleep");
     return pace.has_value();
@@ -111,19 +115,22 @@ inline void Gauging(const uint8_t* bytes, size_t length) {
     switch (step[0] % 4) {
       case 0:
       case 1:
-        sent = {sent.datagrams + step[2], sent.bytes + step[2] * 1400u};
+        sent = {sent.datagrams + step[2], sent.bytes + step[2] * 1400u, sent.loads + step[2]};
         tend(step[3] % 4 == 0 ? Traffic::kSparse : Traffic::kBulk, step[3] < 128 ? std::optional(step[3] < 32) : std::nullopt);
         break;
       case 2:
         // Nearly true.
         receipt = {newest - step[2] % 8, probes[newest - step[2] % 8], static_cast<uint32_t>(now), step[3] * 10u};
         receipt.received.datagrams -= step[0] / 4;
-        gauge.OnReceipt(now, receipt);
+        report = {static_cast<uint32_t>(receipt.received.loads) - report.missing - step[0] / 32, report.repaired + step[0] / 64,
+                  static_cast<uint32_t>(receipt.received.datagrams), report.runs + step[0] / 128, report.missing + step[0] / 32};
+        receipt.report = report;
+        gauge.OnReceipt(now, receipt, &totals);
         break;
       default:
         if (!ReadReceipt(step + 4, length - i - 4, &receipt)) break;
         if (step[2] != 0) receipt.ticket = newest - step[2] % 8;
-        gauge.OnReceipt(now, receipt);
+        gauge.OnReceipt(now, receipt, &totals);
     }
   }
   for (const int64_t end = now + 3'100'000; now < end; now += 50'000) tend(Traffic::kBulk, false);

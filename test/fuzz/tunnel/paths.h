@@ -56,7 +56,7 @@ inline void Numbering(const uint8_t* bytes, size_t length) {
     const bool fresh = seen[number].insert(header.counter).second;
     Require(key.MayAccept(header) == fresh, "a counter is accepted once on each path");
     if (!fresh) continue;
-    Require(key.WindowOf(header).Accept(header.counter) >= -1, "a late datagram fills one gap");
+    Require(key.InboundOf(header).window.Accept(header.counter) >= -1, "a late datagram fills one gap");
     const CipherNonce nonce = header.nonce();
     Require(nonces.emplace(nonce.bytes, nonce.bytes + sizeof nonce.bytes).second, "no nonce is used twice");
     now += bytes[i + 2] * 1000;

@@ -21,7 +21,7 @@ class Cubic {
     if (sent_ == acked_) heard_at_ = now_;
     // A few packets a step: a sender's own link is faster than the line, but not infinitely so.
     for (int burst = 0; burst < 8 && static_cast<double>(sent_ - acked_) < window_; burst += 1) {
-      there_.Send(now_, 1500, [this, number = ++sent_, at = now_] {
+      carry([this, number = ++sent_, at = now_] {
         received += 1448;
         back_.Send(now_, 26, [this, number, at] { OnAck(number, now_ - at); });
       });
@@ -29,6 +29,8 @@ class Cubic {
   }
 
   uint64_t received = 0;
+  // Takes a packet to the receiver.
+  std::function<void(std::function<void()>)> carry = [this](auto arrive) { there_.Send(now_, 1500, std::move(arrive)); };
 
  private:
   void OnAck(uint64_t number, int64_t rtt) {

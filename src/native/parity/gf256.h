@@ -4,7 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 
-namespace arctic::kcp {
+namespace arctic {
 
 uint8_t GfMultiply(uint8_t a, uint8_t b);
 // `a` is not 0.
@@ -12,4 +12,4 @@ uint8_t GfInverse(uint8_t a);
 // to[i] += factor * from[i]; the two do not overlap.
 void GfMultiplyAdd(uint8_t factor, const uint8_t* from, uint8_t* to, size_t length);
 
-}  // namespace arctic::kcp
+}  // namespace arctic

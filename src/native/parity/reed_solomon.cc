@@ -6,7 +6,7 @@
 
 #include "gf256.h"
 
-namespace arctic::kcp {
+namespace arctic {
 namespace {
 
 // Rows and columns of the Cauchy matrix are named by different elements of the field.
@@ -98,4 +98,4 @@ size_t ParityFor(size_t data, double loss, double residual) {
   return kMostParity;
 }
 
-}  // namespace arctic::kcp
+}  // namespace arctic

@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <vector>
 
-namespace arctic::kcp {
+namespace arctic {
 
 constexpr size_t kMostData = 64;
 constexpr size_t kMostParity = 48;
@@ -43,4 +43,4 @@ bool RecoverShards(const Shard* data, size_t count, const Shard* parity, size_t 
 // most `residual` probability. At most kMostParity.
 size_t ParityFor(size_t data, double loss, double residual);
 
-}  // namespace arctic::kcp
+}  // namespace arctic

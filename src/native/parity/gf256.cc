@@ -6,7 +6,7 @@
 #include <immintrin.h>
 #endif
 
-namespace arctic::kcp {
+namespace arctic {
 namespace {
 
 constexpr unsigned kPolynomial = 0x11d;
@@ -100,4 +100,4 @@ void GfMultiplyAdd(uint8_t factor, const uint8_t* from, uint8_t* to, size_t leng
   AddScalar(factor, from + done, to + done, length - done);
 }
 
-}  // namespace arctic::kcp
+}  // namespace arctic

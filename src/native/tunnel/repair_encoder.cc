@@ -1,0 +1,63 @@
+#include "repair_encoder.h"
+
+#include <algorithm>
+
+namespace arctic::tunnel {
+namespace {
+
+// A call's packet is repaired within its playout time of 60 ms.
+constexpr int64_t kMaxOpenUs = 45'000;
+// A group of a transfer closes after a quarter of the round trip, because a loss stalls its flow until then.
+constexpr size_t kTransferLoads = 8;
+constexpr int64_t kMinOpenUs = 10'000;
+// Room for one more batch, and for the probes between the loads.
+constexpr size_t kFullCount = kMostData - RepairEncoder::kMaxBatch - 4;
+// With jumbo frames, this keeps a group within the decoder's budget.
+constexpr size_t kFullBytes = 128 * 1024;
+
+}  // namespace
+
+GroupPlace RepairEncoder::Add(int64_t now, uint64_t stream, const Load& load) {
+  if (stream != stream_ || load.counter - first_ >= kMostData || load.counter - first_ < count()) Close();
+  if (members_.empty()) {
+    stream_ = stream;
+    first_ = load.counter;
+    opened_at_ = now;
+  }
+  const size_t index = load.counter - first_;
+  const auto before = std::find_if(members_.rbegin(), members_.rend(), [&](const Member& one) { return one.flow == load.flow; });
+  const size_t follows = before == members_.rend() ? 0 : index - before->index;
+  members_.push_back({index, texts_.size(), load.length, load.flow, load.service});
+  texts_.insert(texts_.end(), load.text, load.text + load.length);
+  return {GroupPlace::kLoad, static_cast<uint8_t>(index), static_cast<uint8_t>(follows)};
+}
+
+int64_t RepairEncoder::DueAt() const {
+  if (members_.empty()) return kNever;
+  if (count() >= kFullCount || texts_.size() >= kFullBytes) return opened_at_;
+  return opened_at_ +
+         (members_.size() < kTransferLoads ? kMaxOpenUs : std::clamp(protection_.rtt_us / 4, kMinOpenUs, kMaxOpenUs));
+}
+
+ParityEncoder RepairEncoder::Parity(uint64_t stream) const {
+  size_t longest = 0;
+  for (const Member& one : members_) longest = std::max(longest, one.length);
+  ParityEncoder parity(longest);
+  if (members_.empty() || stream != stream_) return parity;
+  parity.Begin(protection_.Rows(count()));
+  for (const Member& one : members_) parity.Add(one.index, texts_.data() + one.offset, one.length);
+  return parity;
+}
+
+std::optional<GroupPlace> RepairEncoder::PlaceOfParity(uint64_t counter, size_t row) const {
+  if (counter - first_ > UINT8_MAX) return std::nullopt;
+  return GroupPlace{GroupPlace::kParity, static_cast<uint8_t>(counter - first_), 0, static_cast<uint8_t>(count()),
+                    static_cast<uint8_t>(row)};
+}
+
+void RepairEncoder::Close() {
+  members_.clear();
+  texts_.clear();
+}
+
+}  // namespace arctic::tunnel

@@ -1,0 +1,70 @@
+// The sender's part in the repair: it adds loads to the path's group, and sends the group's parity.
+#include <string.h>
+
+#include "clock.h"
+#include "sender.h"
+
+namespace arctic::tunnel {
+namespace {
+
+// Names the sequence of a path's counters.
+uint64_t StreamOf(const PeerEntry& entry, const Path& path) {
+  return uint64_t{entry.send ? entry.send->index : 0} << 8 | (entry.numbered ? path.number : 0);
+}
+
+}  // namespace
+
+void Sender::FlushProtected(const Ends& ends) {
+  RepairEncoder& encoder = path_->repair.encoder;
+  // The lock keeps the loads of all threads in the order of their counters.
+  std::lock_guard<std::mutex> guard(path_->repair.mutex);
+  const int64_t now = Microseconds(MonotonicNanoseconds());
+  Transmit(ends, true, [&](size_t at, uint64_t counter, const uint8_t* text) {
+    const Packer::Datagram& datagram = packer_.datagrams()[at];
+    return encoder.Add(now, StreamOf(*entry_, *path_), {counter, datagram.flow, services_[at], text, datagram.text});
+  });
+  if (encoder.DueAt() <= now) SendParity(ends);
+}
+
+int64_t Sender::TendRepair(const PeerEntry& entry, Path& path, const std::optional<Protection>& protection) {
+  Aim(entry, path, 0);
+  Flush();
+  RepairEncoder& encoder = path.repair.encoder;
+  std::lock_guard<std::mutex> guard(path.repair.mutex);
+  if (protection) encoder.Protect(*protection);
+  if (!protection && encoder.DueAt() == RepairEncoder::kNever) encoder = {};
+  path.repair.is_on.store(protection.has_value(), std::memory_order_relaxed);
+  if (encoder.DueAt() <= Microseconds(MonotonicNanoseconds())) SendParity(path.ends());
+  return encoder.DueAt();
+}
+
+void Sender::SendParity(const Ends& ends) {
+  Repair& repair = path_->repair;
+  const ParityEncoder parity = repair.encoder.Parity(StreamOf(*entry_, *path_));
+  for (size_t row = 0; row < parity.parity(); ++row) {
+    uint8_t* text = packer_.AppendBlank(parity.length());
+    if (text != nullptr) memcpy(text, parity.shard(row), parity.length());
+  }
+  const size_t bytes = packer_.datagrams().size() * (parity.length() + kOverhead + (ends.ipv4() ? 28 : 48));
+  if (bytes > 0)
+    Transmit(ends, false,
+             [&](size_t row, uint64_t counter, const uint8_t*) { return repair.encoder.PlaceOfParity(counter, row); });
+  Add(entry_->peer->totals.parity_bytes, bytes);
+  Add(repair.uncharged, bytes);
+  if (!entry_->limits.empty()) {
+    repair.encoder.Apportion([&](uint32_t service, double part) {
+      const auto limit = entry_->limits.find(service);
+      if (limit != entry_->limits.end()) Add(limit->second->uncharged, static_cast<uint64_t>(part * static_cast<double>(bytes)));
+    });
+  }
+  repair.encoder.Close();
+}
+
+void Sender::SendFiller(const PeerEntry& entry, Path& path, size_t length) {
+  if (!entry.send || !entry.peer->repairs.load(std::memory_order_relaxed)) return;
+  Aim(entry, path, 0);
+  uint8_t* to = Room(length, kRecordFiller, 0, {});
+  if (to != nullptr) memset(to, 0, length);
+}
+
+}  // namespace arctic::tunnel

@@ -1,0 +1,156 @@
+// One direction of a tunnel under a virtual clock: the real labels, gauge, shaper, encoder and decoder, joined as the threads do.
+// It keeps its own record of each packet, and counts those that arrive changed, twice or out of order.
+#pragma once
+
+#include <map>
+
+#include "../../../src/native/base/byte_order.h"
+#include "../../../src/native/tunnel/gauge.h"
+#include "../../../src/native/tunnel/repair_decoder.h"
+#include "../../../src/native/tunnel/repair_encoder.h"
+#include "../line/wire.h"
+
+namespace simulation {
+
+using namespace arctic;
+using namespace arctic::tunnel;
+
+class Tunnel {
+ public:
+  Tunnel(const int64_t* now, Wire* there, Wire* back, bool repairs)
+      : now_(*now), there_(*there), back_(*back), repairs_(repairs) {}
+
+  void Send(uint16_t port, size_t length, std::function<void()> arrive) {
+    std::vector<uint8_t> bytes = PacketOf(port, length, ++numbered_);
+    Packet packet;
+    ParsePacket(bytes.data(), length, &packet);
+    const Label label = flows_.Note(1, packet, bytes.data(), length, Nanoseconds());
+    on_the_way_[numbered_] = std::move(arrive);
+    gauge_.Notice(now_, label.bulk ? Traffic::kBulk : Traffic::kSparse);
+    if (holds_) return shaper_.Push({std::move(bytes), false, 0, label}, Nanoseconds());
+    SendLoad(bytes, label.flow);
+  }
+
+  void Step() {
+    const std::optional<Pace> pace = gauge_.Allow(now_, sent_, kHeaders, gauge_.Weigh(now_, shaper_.claims()));
+    holds_ = pace || !shaper_.empty();
+    if (holds_) shaper_.Charge(uncharged_);
+    uncharged_ = 0;
+    Pace draining = shaper_.pace();
+    draining.rate *= 1.1;
+    if (holds_) shaper_.SetPace(pace.value_or(draining));
+    while (const auto packet = shaper_.Pop(Nanoseconds())) SendLoad(packet->bytes, packet->label.flow);
+    protection_ = repairs_ ? gauge_.Protect(now_) : std::nullopt;
+    if (protection_) encoder_.Protect(*protection_);
+    if (encoder_.DueAt() <= now_) SendParity();
+    if (repairs_) gauge_.NoticeLoads(now_, sent_.loads);
+    if (gauge_.ProbeIsDue(now_))
+      Probe(gauge_.Probe(now_, sent_, kHeaders, pace ? std::optional(shaper_.TakeSlack()) : std::nullopt));
+    if (decoder_.DueAt() <= now_) decoder_.Close(&ready_);
+    Deliver();
+  }
+
+  // Bytes on the line in both directions, and those of the loads among them.
+  uint64_t wire_bytes = 0, load_bytes = 0;
+  uint64_t wrong = 0, reordered = 0;
+  LossTotals totals;
+
+ private:
+  static constexpr size_t kHeaders = 28;
+
+  static std::vector<uint8_t> PacketOf(uint16_t port, size_t length, uint32_t number) {
+    std::vector<uint8_t> bytes{0x45, 0, 0, 0, 0, 0, 0, 0, 64, kUdp, 0, 0, 10, 0, 0, 1, 10, 0, 0, 2};
+    bytes.resize(length, static_cast<uint8_t>(number * 2654435761u >> 24));
+    Store16(&bytes[2], static_cast<uint16_t>(length));
+    Store32(&bytes[20], port);
+    Store32(&bytes[28], number);
+    return bytes;
+  }
+  uint64_t Nanoseconds() const { return static_cast<uint64_t>(now_) * 1000; }
+
+  void SendLoad(const std::vector<uint8_t>& packet, uint32_t flow) {
+    std::vector<uint8_t> text{static_cast<uint8_t>(packet.size()), static_cast<uint8_t>(packet.size() >> 8), 0, 0};
+    text.insert(text.end(), packet.begin(), packet.end());
+    sent_.loads += 1;
+    load_bytes += text.size() + kOverhead + kHeaders;
+    Transmit(protection_ ? encoder_.Add(now_, 0, {sent_.datagrams + 1, flow, 0, text.data(), text.size()}) : GroupPlace{}, text);
+    if (encoder_.DueAt() <= now_) SendParity();
+  }
+  void SendParity() {
+    const ParityEncoder parity = encoder_.Parity(0);
+    for (size_t row = 0; row < parity.parity(); ++row) {
+      Transmit(*encoder_.PlaceOfParity(sent_.datagrams + 1, row), {parity.shard(row), parity.shard(row) + parity.length()});
+      uncharged_ += parity.length() + kOverhead + kHeaders;
+    }
+    encoder_.Close();
+  }
+  void Transmit(GroupPlace place, const std::vector<uint8_t>& text) {
+    Carry(text.size(), [this, place, text](uint64_t counter) {
+      if (place.kind == GroupPlace::kNone) {
+        if (counter == window_.highest()) decoder_.Close(&ready_);
+        ready_.push_back({text});
+        report_.arrived += 1;
+      } else {
+        const DatagramHeader header{Aead::kAegis128L, 0, 0, counter, 0, place};
+        const bool is_new = decoder_.Take(now_, {header, text.data(), text.size(), 0}, window_, true, &ready_);
+        if (is_new && place.kind == GroupPlace::kLoad) report_.arrived += 1;
+      }
+      Deliver();
+    });
+  }
+  void Probe(uint64_t ticket) {
+    Carry(kTicketLength + (repairs_ ? kLoadsLength : 0), [this, ticket](uint64_t counter) {
+      report_.CountGaps(window_, reported_, counter);
+      reported_ = std::max(reported_, counter);
+      const Receipt receipt{ticket, received_, static_cast<uint32_t>(now_), 0, repairs_ ? std::optional(report_) : std::nullopt};
+      const size_t length = kHeaders + kOverhead + kReceiptLength + (repairs_ ? kReportLength : 0);
+      wire_bytes += length;
+      back_.Send(now_, length, [this, receipt] { gauge_.OnReceipt(now_, receipt, &totals); });
+    });
+  }
+  template <typename Arrive>
+  void Carry(size_t text, Arrive arrive) {
+    sent_.bytes += text + kOverhead;
+    wire_bytes += text + kOverhead + kHeaders;
+    there_.Send(now_, text + kOverhead + kHeaders, [this, text, arrive, counter = ++sent_.datagrams] {
+      window_.Accept(counter);
+      received_ = {received_.datagrams + 1, received_.bytes + text + kOverhead};
+      arrive(counter);
+    });
+  }
+
+  void Deliver() {
+    for (const ReadyLoad& load : std::exchange(ready_, {})) {
+      const std::vector<uint8_t> packet(load.text.begin() + kRecordHeader, load.text.end());
+      const uint16_t port = Load16(&packet.at(22));
+      const uint32_t number = Load32(&packet.at(28));
+      auto sent = on_the_way_.extract(number);
+      report_.repaired += load.repaired;
+      reordered += number < std::exchange(newest_[port], number);
+      const bool is_right = sent && packet == PacketOf(port, packet.size(), number);
+      if (is_right) sent.mapped()();
+      wrong += !is_right;
+    }
+  }
+
+  const int64_t& now_;
+  Wire &there_, &back_;
+  const bool repairs_;
+  Flows flows_;
+  Gauge gauge_{std::make_shared<line::Ledger>()};
+  Shaper shaper_{Shaper::Holds::kBulk};
+  RepairEncoder encoder_;
+  RepairDecoder decoder_;
+  RepairDecoder::Ready ready_;
+  ReplayWindow window_;
+  std::optional<Protection> protection_;
+  Count sent_, received_;
+  LossReport report_;
+  uint64_t reported_ = 0, uncharged_ = 0;
+  uint32_t numbered_ = 0;
+  bool holds_ = false;
+  std::map<uint32_t, std::function<void()>> on_the_way_;
+  std::map<uint16_t, uint32_t> newest_;
+};
+
+}  // namespace simulation
