@@ -1,3 +1,4 @@
+import { callLossText } from '../../events/call-loss.ts';
 import { EXIT } from '../../events/errors.ts';
 import { BOUNDS, DIRECTIONS, figureText, type Transfer, WAYS } from '../../events/line-test.ts';
 import { serviceId } from '../client/resolve.ts';
@@ -48,6 +49,7 @@ function describe(result: LineTest, { output }: Context): string {
       ['Line', `${result.entry} -> ${result.exit} (service ${result.service})`],
       ['Round Trip', milliseconds(result.round_trip_ms)],
       ['Loss', lossText(result)],
+      ['Call Loss', (result.call_loss && callLossText(result.call_loss)) ?? '-'],
     ]),
     output.renderTable(rows, [
       { title: 'DIRECTION', value: ({ direction }) => direction },

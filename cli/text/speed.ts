@@ -1,4 +1,5 @@
 /** Why a service was as fast or slow as it was: the first lines of `history`. */
+import { callLossText } from '../../events/call-loss.ts';
 import { DIRECTIONS, figureText } from '../../events/line-test.ts';
 import { megabitsText, paceText } from '../../events/text/throughput.ts';
 import { spanText, utcText } from '../../events/time/moment.ts';
@@ -61,12 +62,14 @@ function measuredFields({ measurement, entry: { name, error } }: Speed): readonl
   if (measurement.measured_ms === 0) return [['Unknown', [`${name} has no measurements of this time`]]];
   const { download, upload, connections, failures, other_services } = measurement;
   const unmeasured = unmeasuredText(measurement);
+  const calls = measurement.call_loss && callLossText(measurement.call_loss);
   return [
     ['Download', paceLines(download)],
     ['Upload', paceLines(upload)],
     ['Incomplete', unmeasured === undefined ? [] : [unmeasured]],
     ['Connections', connections || failures ? [`${connections ?? 0} new, ${failures ?? 0} failed`] : []],
     ['Line', lineLines(measurement)],
+    ['Call loss', calls === undefined ? [] : [calls]],
     ['Clients', clientLines(measurement)],
     ['Same line', other_services.slice(0, MOST).map((one) => userLine(`service ${one.name}`, one))],
   ];

@@ -81,6 +81,7 @@ export function wireApi(
       random,
       keys: gossip.keys,
       engine,
+      tunnel,
       takeHeld: held?.take,
     },
     logger,

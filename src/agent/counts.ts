@@ -107,7 +107,7 @@ export async function startCounts(
       const ofPeers = (await lines?.take(payload.services)) ?? null;
       const uplinks = share(lines?.takeDevices() ?? new Map(), ownUplinks(), reports);
       for (const row of uplinks) addBytes(totals, row.uplink, row);
-      return { ...payload, lines: ofPeers, uplinks };
+      return { ...payload, lines: ofPeers, uplinks, tunnels: tunnel.stats().peers };
     },
   };
 }

@@ -1,4 +1,5 @@
 /** The limit of a service in the minute of the timeline's mark, and its line beside the usual values. */
+import { callLossText } from '../../events/call-loss.ts';
 import { paceText } from '../../events/text/throughput.ts';
 import { rateText, rounded } from './format.ts';
 import { Table } from './parts.tsx';
@@ -19,6 +20,7 @@ export function LineThen({ entry, service, at }: { entry: string; service: strin
     api.get('/v1/measurements', { service, since: at, until: at }, { host: entry }),
   );
   if (!data?.download || !data.upload) return null;
+  const calls = data.call_loss && callLossText(data.call_loss);
   const row = (title: string, ...cells: readonly string[]) => (
     <tr key={title}>
       <th scope="row">{title}</th>
@@ -33,6 +35,7 @@ export function LineThen({ entry, service, at }: { entry: string; service: strin
         {row('Download', paceText(data.download))}
         {row('Upload', paceText(data.upload))}
         {data.connections !== null && row('New connections', `${data.connections}, ${data.failures} failed`)}
+        {calls && row('Call loss', calls)}
       </Table>
       {data.line && (
         <Table columns={['Line', 'Then', 'Usually']}>

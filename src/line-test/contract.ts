@@ -1,4 +1,5 @@
 import type { PeerId } from '../../events/brand.ts';
+import type { CallLosses } from '../../events/call-loss.ts';
 import type { Bounds, Direction, LineFigures, Way } from '../../events/line-test.ts';
 
 export interface LineTestOrder {
@@ -25,7 +26,9 @@ export interface LineTestProgress {
 /** A test that both hosts have admitted. They stay taken until `measure` has ended. */
 export interface BegunLineTest {
   /** Rejects with the signal's reason, or with UNAVAILABLE when the agent stops. */
-  measure(report: (progress: LineTestProgress) => void): Promise<LineFigures>;
+  measure(
+    report: (progress: LineTestProgress) => void,
+  ): Promise<LineFigures & { readonly call_loss?: CallLosses }>;
 }
 
 export interface LineTester {

@@ -12,6 +12,7 @@ import {
   type Way,
 } from '../../events/line-test.ts';
 import { countBulk, sendBulk } from './bulk.ts';
+import { measureCall } from './call.ts';
 import type { Channel } from './channel.ts';
 import { createConnections, ExitBusy, Fault } from './connections.ts';
 import type { BegunLineTest, LineTestOrder, LineTestProgress } from './contract.ts';
@@ -51,14 +52,17 @@ export async function beginAtEntry(host: Host, order: LineTestOrder): Promise<Be
     }
   }
 
-  async function pingFor(probe: Probe, ms: number, everyMs: number) {
-    const pings = probe.ping(everyMs);
+  async function wait(ms: number): Promise<void> {
     await new Promise<void>((resolve) => {
       clock.after(ms, resolve);
       signal.addEventListener('abort', () => resolve());
     });
-    pings.stop();
     signal.throwIfAborted();
+  }
+
+  async function pingFor(probe: Probe, ms: number, everyMs: number) {
+    const pings = probe.ping(everyMs);
+    await wait(ms).finally(pings.stop);
     return pings.answered;
   }
 
@@ -151,13 +155,17 @@ export async function beginAtEntry(host: Host, order: LineTestOrder): Promise<Be
 
   return {
     async measure(report) {
-      const idle = await measureIdle(idleProbe, idleWay);
+      idleProbe.askForCall();
+      const [idle, call_loss] = await Promise.all([
+        measureIdle(idleProbe, idleWay),
+        measureCall(host, exit.id, wait),
+      ]);
       // The directions alternate, so that the data which a transfer leaves on the line is not in the way of the next.
       const ordinaryDown = await transfer('ordinary', 'download', report);
       const ordinaryUp = await transfer('ordinary', 'upload', report);
       const download = { ordinary: ordinaryDown, arctic: await transfer('arctic', 'download', report) };
       const upload = { ordinary: ordinaryUp, arctic: await transfer('arctic', 'upload', report) };
-      return { exit_peer_id: exit.id, ...idle, download, upload };
+      return { exit_peer_id: exit.id, ...idle, call_loss, download, upload };
     },
   };
 }

@@ -10,6 +10,7 @@ import {
 } from '../../events/line-test.ts';
 import { descriptorOf } from '../native/acknowledged-bytes.ts';
 import { countBulk, sendBulk } from './bulk.ts';
+import { sendCall } from './call.ts';
 import type { Channel } from './channel.ts';
 import { countersOf, type Host } from './host.ts';
 import { Hello, Question, receive, type Welcome } from './messages.ts';
@@ -63,18 +64,28 @@ export function createExit(host: Host, logger: Logger, isEntry: () => boolean): 
     return current;
   }
 
-  async function answerProbe(channel: Channel): Promise<void> {
-    for (let questions = 0, counted = 0; questions < MOST_QUESTIONS && counted < MOST_COUNTERS; questions++) {
-      const { counters } = await receive(channel, Question);
-      if (counters) counted += 1;
-      channel.send(counters ? countersOf(host, channel) : {});
+  async function answerProbe(channel: Channel, peerId: string): Promise<void> {
+    let stopCall: (() => void) | undefined;
+    try {
+      for (
+        let questions = 0, counted = 0;
+        questions < MOST_QUESTIONS && counted < MOST_COUNTERS;
+        questions++
+      ) {
+        const { counters, call } = await receive(channel, Question);
+        if (counters) counted += 1;
+        if (call) stopCall ??= sendCall(host, peerId);
+        channel.send(counters ? countersOf(host, channel) : {});
+      }
+    } finally {
+      stopCall?.();
     }
   }
 
-  async function work(channel: Channel, job: Hello['job'], { bounds, endsAt }: Test): Promise<void> {
+  async function work(channel: Channel, job: Hello['job'], { bounds, endsAt, peerId }: Test): Promise<void> {
     const left = endsAt - clock.monotonic();
     channel.limit(job === 'probe' ? left : Math.min(left, transferLimitMs(bounds)));
-    if (job === 'probe') return answerProbe(channel);
+    if (job === 'probe') return answerProbe(channel, peerId);
     // The samples go on after the last byte: the entry's relay notices a closed socket when it writes to it.
     if (job === 'upload') return countBulk(channel, transferBytes(bounds), clock, channel.send);
     void sendBulk(channel, transferBytes(bounds));

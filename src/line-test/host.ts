@@ -2,6 +2,7 @@
 import { Socket } from 'node:net';
 import type { PeerId } from '../../events/brand.ts';
 import type { Clock, Random } from '../../events/clock.ts';
+import type { TunnelEngine } from '../engines/iptun/contract.ts';
 import type { CarrierKeys, TproxyEngine } from '../engines/tproxy/contract.ts';
 import type { Resolver } from '../kernel/contract.ts';
 import type { MarkedConnectorOptions } from '../kernel/marked-connector.ts';
@@ -17,6 +18,7 @@ export interface Host {
   readonly random: Random;
   readonly keys: Pick<CarrierKeys, 'current' | 'byId'>;
   readonly engine: Pick<TproxyEngine, 'openTestFlow' | 'onTestFlow' | 'configured' | 'carriage' | 'stats'>;
+  readonly tunnel: Pick<TunnelEngine, 'sendFiller' | 'stats'>;
   /** A connection to the API of a peer that holds connections to this host. */
   readonly takeHeld?: ((peer: PeerId) => Promise<Socket>) | undefined;
   /** SO_MARK of the agent's own connections, which no service captures. */

@@ -27,7 +27,11 @@ export const Welcome = Type.Union([
 ]);
 export type Welcome = Static<typeof Welcome>;
 
-export const Question = Type.Object({ counters: Type.Optional(Type.Literal(true)) });
+export const Question = Type.Object({
+  counters: Type.Optional(Type.Literal(true)),
+  /** The exit begins its half of the call (call.ts). An exit before 1.8 ignores this. */
+  call: Type.Optional(Type.Literal(true)),
+});
 
 export const Counters = Type.Object({
   /** The host's monotonic clock. */

@@ -11,6 +11,7 @@ export interface Ping {
 export interface Probe {
   /** Pings at a steady pace, without waiting for answers. The list grows as they come. */
   ping(everyMs: number): { readonly answered: readonly Ping[]; stop(): void };
+  askForCall(): void;
   /** The counters of the entry and the exit, once all earlier pings are answered; undefined if that takes until `deadline`. */
   counters(deadline: number): Promise<{ readonly entry: Counters; readonly exit: Counters } | undefined>;
 }
@@ -41,6 +42,7 @@ export function createProbe(channel: Channel, clock: Clock, own: () => Counters)
       })();
       return { answered, stop: () => cancel() };
     },
+    askForCall: () => ask({ call: true }, () => {}),
     counters: (deadline) =>
       new Promise((resolve) => {
         const giveUp = () => resolve(undefined);

@@ -3,6 +3,7 @@
  * `counts/` collects the bytes from the engines and the kernel.
  */
 import type { Static } from 'typebox';
+import type { LoadCounts } from '../../events/call-loss.ts';
 import type { RouteUsage } from '../../events/effect.ts';
 import type { Work } from '../../events/slices.ts';
 import type { ClientsNow, Measurement, Usage } from '../api/schemas/measurements.ts';
@@ -59,6 +60,11 @@ export interface Counted {
   readonly uplinks?: readonly UplinkBytes[];
   /** Of the services that enter here, as `UsageRow` has them. */
   readonly flows?: readonly ServiceFlows[];
+  /** Unlike the rest, these are the totals since the tunnel to each peer began. */
+  readonly tunnels?: readonly {
+    readonly peerId: string;
+    readonly loads?: Record<'out' | 'in', LoadCounts>;
+  }[];
 }
 
 export interface Counts {

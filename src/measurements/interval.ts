@@ -59,6 +59,8 @@ export const PATH = {
   meanLossPpm: 10,
   linkBytes: 12,
   resentBytes: 13,
+  /** The tunnel's datagrams with packets. */
+  loads: { out: { sent: 14, lost: 15, repaired: 16 }, in: { sent: 17, lost: 18, repaired: 19 } },
 } as const;
 
 export type Way = keyof typeof BYTES;

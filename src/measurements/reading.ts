@@ -96,6 +96,15 @@ function readPath({ ms, relay, grown }: Counters, cells: Cells, peerId: string):
   }
 }
 
+function readLoads({ counted, grown }: Counters, cells: Cells): void {
+  for (const { peerId, loads } of counted.tunnels ?? [])
+    for (const way of loads ? WAYS : [])
+      for (const name of ['sent', 'lost', 'repaired'] as const) {
+        const more = grown(`${peerId} loads ${way} ${name}`, loads?.[way][name] ?? 0);
+        count(figuresOf(cells, subjectOf(peerId)), PATH.loads[way][name], more);
+      }
+}
+
 /** The payload of each side of a service, over all peers, and the peer that carried most of it. */
 function readPayload({ ms, counted }: Counters, cells: Cells) {
   const sides = new Map<string, { tcp: ByWay; other: ByWay; peerId: string; most: number }>();
@@ -124,6 +133,7 @@ export function readCounters(counters: Counters): Reading {
     countBytes(figuresOf(cells, subjectOfUplink(uplink)), sent, received, ms);
   for (const peerId of new Set([relay.carriers, relay.kcp, relay.lines].flatMap(Object.keys)))
     readPath(counters, cells, peerId);
+  readLoads(counters, cells);
 
   const rateMs = Math.max(LEAST_RATE_MS, ms);
   const bitsOf = (bytes = 0): number => (bytes * 8_000) / rateMs;

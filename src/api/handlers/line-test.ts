@@ -121,7 +121,8 @@ export function lineTestEndpoints(app: App, context: ApiContext): void {
       });
       const answer = startAnswer(reply);
       try {
-        const figures = await test.measure(answer.progress);
+        // The released event has no field for the call.
+        const { call_loss, ...figures } = await test.measure(answer.progress);
         answer.result({
           service_id: service.id,
           service: service.name,
@@ -129,6 +130,7 @@ export function lineTestEndpoints(app: App, context: ApiContext): void {
           exit: exit.name,
           bounds,
           ...figures,
+          ...(call_loss && { call_loss }),
           gain: { download: gainOf(figures.download), upload: gainOf(figures.upload) },
           verdict: verdictOf(figures),
           event_id: await record(request, service, figures),

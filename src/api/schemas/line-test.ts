@@ -2,6 +2,7 @@ import { Type } from 'typebox';
 import { EventIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { ServiceLineTested } from '../../../events/catalogue/line-test.ts';
 import { BOUNDS } from '../../../events/line-test.ts';
+import { CallLosses } from './call-loss.ts';
 import { Nullable, strict } from './fields.ts';
 
 export const LineTestBody = Type.Object(
@@ -24,6 +25,7 @@ export const LineTest = Type.Object(
     exit: Type.String(),
     bounds: Type.Required(LineTestBody, strict),
     ...ServiceLineTested.properties,
+    call_loss: Type.Optional(CallLosses),
     gain: Type.Object(
       { download: Gain, upload: Gain },
       { ...strict, description: "Arctic's rate divided by that of ordinary TCP; null if either failed." },

@@ -2,6 +2,7 @@
 import { Type } from 'typebox';
 import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { PAST_LIMITS } from '../../../events/text/throughput.ts';
+import { CallLosses } from './call-loss.ts';
 import { Nullable, strict, Time } from './fields.ts';
 
 const Count = (description: string) => Type.Number({ minimum: 0, description });
@@ -147,6 +148,7 @@ export const Measurement = Type.Object(
     failures: Unknowable('TCP connections that were refused or failed.'),
     line: Nullable(LineValues, { description: 'The line to that peer in the period.' }),
     usual_line: Nullable(LineValues, { description: 'Its medians in the week around the period.' }),
+    call_loss: Type.Optional(CallLosses),
     other_services: Type.Array(
       Type.Object({ service_id: ServiceIdField, name: Type.String(), ...rates }, strict),
       {

@@ -1,4 +1,5 @@
 /** The speed of a service in a past period, its limit, and the line beside its usual values. */
+import { type CallLosses, callLossOf } from '../../../events/call-loss.ts';
 import { rounded } from '../../../events/line-test.ts';
 import { sorting, type Work } from '../../../events/slices.ts';
 import type { Period, SpeedAnswer, SpeedQuery } from '../contract.ts';
@@ -68,6 +69,16 @@ function lineOf(cells: Cells, { peerId, side }: Subject): LineValues {
   };
 }
 
+function callLossesOf(cells: Cells, { peerId, side }: Subject): CallLosses {
+  const figures = sumOf(cells, isPathTo(peerId));
+  const lossOf = (way: Way) => {
+    const { sent, lost, repaired } = PATH.loads[way];
+    return callLossOf({ sent: at(figures, sent), lost: at(figures, lost), repaired: at(figures, repaired) });
+  };
+  const { download, upload } = waysOf(side);
+  return { download: lossOf(download), upload: lossOf(upload) };
+}
+
 const ifKnown = (line: LineValues): LineValues | null =>
   Object.values(line).some((value) => value !== null) ? line : null;
 
@@ -130,6 +141,7 @@ export function* speedOf(sources: Sources, query: SpeedQuery): Work<SpeedAnswer>
     failures: sum.ms === 0 ? null : at(figures, SERVICE.failures),
     line: main ? ifKnown(lineOf(sum.cells, main)) : null,
     usual_line: main ? yield* usualLine(sources, period, main) : null,
+    ...(main && { call_loss: callLossesOf(sum.cells, main) }),
     other_services: largestOf(neighbours)
       .slice(0, MOST_NAMED)
       .map((cell) => ({
