@@ -71,10 +71,8 @@ t.test('a sender that reacts to loss takes no more of a congested line', async (
     const [repaired, plain] = [1, 0].map((repair) =>
       play({ ...scene, rtt: 60, download: 1, seconds: 90, repair }),
     );
-    // Senders in step share a line unevenly, so a fair share counts as well.
-    const fair = Math.max(plain.mbit, (plain.mbit + plain.othersMbit) / (1 + (scene.neighbours ?? 0)));
     const taken = repaired.mbit * (1 + repaired.cost);
-    t.ok(taken < 1.25 * fair && repaired.othersMbit >= 0.9 * plain.othersMbit, JSON.stringify(scene), {
+    t.ok(taken < 1.25 * plain.mbit && repaired.othersMbit >= 0.9 * plain.othersMbit, JSON.stringify(scene), {
       repaired,
       plain,
     });

@@ -32,7 +32,8 @@ int64_t Sender::TendRepair(const PeerEntry& entry, Path& path, const std::option
   RepairEncoder& encoder = path.repair.encoder;
   std::lock_guard<std::mutex> guard(path.repair.mutex);
   if (protection) encoder.Protect(*protection);
-  if (!protection && encoder.DueAt() == RepairEncoder::kNever) encoder = {};
+  // The open group gets no parity then, because the loads that it restores would arrive behind later ones.
+  if (!protection) encoder = {};
   path.repair.is_on.store(protection.has_value(), std::memory_order_relaxed);
   if (encoder.DueAt() <= Microseconds(MonotonicNanoseconds())) SendParity(path.ends());
   return encoder.DueAt();

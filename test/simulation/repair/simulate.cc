@@ -33,11 +33,17 @@ int main() {
   Tunnel tunnel(&now, &there, &back, repairs != 0);
   // The model of cubic takes a lost acknowledgement for a lost packet.
   settings.loss = settings.reordered = 0;
-  Wire acks(settings, 1);
-  Cubic own(&now, &there, &acks);
+  // Without jitter, senders run in step, and their shares depend on their order.
+  settings.jitter = 3000;
+  std::mt19937_64 random(static_cast<uint64_t>(seed));
+  std::deque<Wire> acks;
+  for (int i = 0; i <= neighbours; ++i) acks.emplace_back(settings, random());
+  Cubic own(&now, &there, &acks.back());
   own.carry = [&](std::function<void()> arrive) { tunnel.Send(443, 1436, std::move(arrive)); };
   std::list<Cubic> others;
-  for (int i = 0; i < neighbours; ++i) others.emplace_back(&now, &there, &acks);
+  for (int i = 0; i < neighbours; ++i) others.emplace_back(&now, &there, &acks[static_cast<size_t>(i)]);
+  std::vector<Cubic*> senders(downloads != 0 ? 1 : 0, &own);
+  for (Cubic& other : others) senders.push_back(&other);
 
   const int64_t until = kFromUs + seconds * 1'000'000;
   std::vector<int64_t> delays;
@@ -47,9 +53,10 @@ int main() {
       own.received = tunnel.wire_bytes = tunnel.load_bytes = 0;
       for (Cubic& other : others) other.received = 0;
     }
-    for (Wire* wire : {&there, &back, &acks}) wire->Deliver(now);
-    for (Cubic& other : others) other.Step();
-    if (downloads != 0) own.Step();
+    for (Wire* wire : {&there, &back}) wire->Deliver(now);
+    for (Wire& wire : acks) wire.Deliver(now);
+    std::shuffle(senders.begin(), senders.end(), random);
+    for (Cubic* sender : senders) sender->Step();
     if (calls != 0 && now % 20'000 == 0) {
       const bool counts = now >= kFromUs && now < until - 1'000'000;
       said += counts;

@@ -42,6 +42,7 @@ class Tunnel {
     while (const auto packet = shaper_.Pop(Nanoseconds())) SendLoad(packet->bytes, packet->label.flow);
     protection_ = repairs_ ? gauge_.Protect(now_) : std::nullopt;
     if (protection_) encoder_.Protect(*protection_);
+    if (!protection_) encoder_.Close();
     if (encoder_.DueAt() <= now_) SendParity();
     if (repairs_) gauge_.NoticeLoads(now_, sent_.loads);
     if (gauge_.ProbeIsDue(now_))
