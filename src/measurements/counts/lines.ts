@@ -68,7 +68,9 @@ const configurationOf = ({ chains, sets }: NftTable) => [
 export function createLineCounts(options: LineCountsOptions, deps: LineCountsDeps) {
   const { clock, kernel, logger } = deps;
   const { nft } = kernel;
-  let table: { held: NftTable; owned: boolean; grow: Growth; growDevices: Growth } | undefined;
+  let table:
+    | { held: NftTable; inputs: string; owned: boolean; grow: Growth; growDevices: Growth }
+    | undefined;
   /** The generation of nftables at the last comparison. */
   let checkedAt: number | undefined;
   let owners: Owners = new Map();
@@ -111,16 +113,22 @@ export function createLineCounts(options: LineCountsOptions, deps: LineCountsDep
     const now = clock.monotonic();
     if (last !== undefined || (failure !== undefined && now - failure.at < RETRY_MS)) return;
     owners = ownersOf(deps.places(), owners, now);
-    const wanted = compileLines({ ...options, peers: [...owners.values()], devices: deps.devices() });
+    const peers = [...owners.values()].map(({ address, ports }) => ({ address, ports }));
+    const devices = deps.devices();
+    // Each reading comes here, and compiling the table would be a tenth of an idle agent's work.
+    const inputs = JSON.stringify([peers, devices]);
+    if (table?.inputs === inputs) return;
+    const wanted = compileLines({ ...options, peers, devices });
     if (table !== undefined) {
       const changes = changesOf(table.held, wanted);
       if (changes.length > 0) await nft.changeTable(wanted, changes);
-      table.held = wanted;
+      Object.assign(table, { held: wanted, inputs });
     } else if (owners.size > 0) {
       const owned = options.firewallOwner && (await kernel.features()).nftOwner;
       await nft.replaceTable({ ...wanted, owned });
       table = {
         held: wanted,
+        inputs,
         owned,
         grow: createGrowth((hex) => deps.mtuTo(textOfAddress(hex) ?? '') ?? USUAL_MTU),
         growDevices: createGrowth(() => USUAL_MTU),
