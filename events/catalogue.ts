@@ -37,6 +37,7 @@ import {
   ClockSkewDetected,
   DriftFound,
   DriftRepaired,
+  FallbackSwitched,
   GuardLifted,
   HandshakeFailed,
   HandshakeSucceeded,
@@ -319,6 +320,18 @@ export const CATALOGUE = {
     'A standby uplink began to carry the traffic to a peer.',
   ),
   'peer.standby_ended': row('local', 1, PathsSwitched, 'The traffic to a peer left a standby uplink.'),
+  'peer.fallback_began': row(
+    'local',
+    1,
+    FallbackSwitched,
+    'The traffic with a peer began to avoid a closed port.',
+  ),
+  'peer.fallback_ended': row(
+    'local',
+    1,
+    FallbackSwitched,
+    'The traffic with a peer returned to its usual port.',
+  ),
   'service.unreachable': row(
     'local',
     1,

@@ -30,6 +30,8 @@ export const FEATURES = {
   siteProofs: { since: '1.8.0', title: 'signed bodies in the requests of limited members' },
   reasons: { since: '1.8.0', title: 'the reason of a change' },
   localWitnesses: { since: '1.8.0', title: 'witnesses of local events' },
+  apiLinks: { since: '1.8.0', title: "links on the API's port" },
+  tunnelLinks: { since: '1.8.0', title: 'the tunnel over TCP' },
 } as const satisfies Record<string, { readonly since: string; readonly title: string }>;
 
 export type Feature = keyof typeof FEATURES;

@@ -6,6 +6,17 @@ import { type DataEndpoint, type DataPorts, DEFAULT_PORTS } from '../events/net/
 import { authorityOf } from '../events/net/endpoint.ts';
 import type { PeerView } from './views.ts';
 
+/** The port of the peer's API at one of its hosts. Undefined for an agent that takes no links there. */
+export function apiPortOf(peer: PeerView, host: string): number | undefined {
+  if (!supports(peer.agent_version, 'apiLinks')) return undefined;
+  const withPort = (url: string): string =>
+    /:\d+$/.test(url) ? authorityOf(url) : `${authorityOf(url)}:${url.startsWith('https:') ? 443 : 80}`;
+  const all = [peer.address, peer.inside_address ?? [], peer.endpoints]
+    .flat()
+    .map((one) => splitAddress(withPort(one)));
+  return (all.find((one) => one.host === host) ?? all[0])?.port;
+}
+
 /**
  * The recorded address, and then the other hosts of gossip's `endpoints`.
  *

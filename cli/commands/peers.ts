@@ -1,6 +1,7 @@
 import { EXIT } from '../../events/errors.ts';
 import { ADDRESS_FORM, formatAddress } from '../../events/net/address.ts';
 import { PEER_SETTINGS, type PeerSettings } from '../../events/peer-settings.ts';
+import { FALLBACK_TEXTS } from '../../events/text/fallback-text.ts';
 import { roleText } from '../../events/text/role-text.ts';
 import { uplinksText } from '../../events/text/uplink-text.ts';
 import { portsReason } from '../../src/health/closed-ports.ts';
@@ -64,6 +65,9 @@ function fieldsOf(row: Peer, thirds: readonly Peer[] = []): readonly (readonly [
       ? [['Traffic', `${at.host}${ip}, carriers ${at.tproxy_port}, tunnel ${at.tunnel_port}`] as const]
       : []),
     ...(row.calls_back ? [['Links', 'the peer dials them, because this host cannot'] as const] : []),
+    ...(row.fallbacks
+      ? [['Fallback', row.fallbacks.map((one) => FALLBACK_TEXTS[one].short).join('; ')] as const]
+      : []),
     ['State', show(row, 'state')],
     ...(reached === undefined ? [] : [['Reached', reached] as const]),
     ...(row.key_exchange === undefined ? [] : [['Key Exchange', row.key_exchange] as const]),

@@ -1,6 +1,7 @@
 import type { Static } from 'typebox';
 import { EXIT } from '../../events/errors.ts';
 import { reasonSuffix } from '../../events/text/describe.ts';
+import { FALLBACK_TEXTS } from '../../events/text/fallback-text.ts';
 import { isPosition, utcText } from '../../events/time/moment.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { type Incident, incidentsOf, worstFirst } from '../../projections/verdict/incidents.ts';
@@ -169,6 +170,20 @@ function outageSections(hosts: Hosts): readonly Section[] {
     : [{ title: 'Connections that lost their link', entries, more: 'status --all | less' }];
 }
 
+/** Absent while all traffic uses its usual ports. */
+function noteSections(hosts: Hosts): readonly Section[] {
+  const entries = hosts.flatMap(({ name, answer }) =>
+    (answer?.cluster.peers ?? []).flatMap((peer) =>
+      (peer.fallbacks ?? []).map(
+        (one) => `note: ${labelOf(hosts, name)}${FALLBACK_TEXTS[one].began(peer.name)}.`,
+      ),
+    ),
+  );
+  return entries.length === 0
+    ? []
+    : [{ title: 'Notes', entries, more: hosts.length > 1 ? 'status --all | less' : 'doctor' }];
+}
+
 /** Absent without uplinks. */
 function pathSections(hosts: Hosts): readonly Section[] {
   const entries = hosts.flatMap(({ name, answer }) =>
@@ -335,6 +350,7 @@ export const status: Run = async (context, input) => {
         services instanceof Refusal
           ? refused('Services', services)
           : serviceSection(services, cluster, hosts),
+        ...noteSections(hosts),
         ...pathSections(hosts),
         ...outageSections(hosts),
         ...(activity instanceof Refusal

@@ -121,6 +121,7 @@ export async function askAgent(
       version: row.agent_version,
       isMissed: exits.has(row.id) && row.calls_back !== true,
       closedPorts: row.closed_ports ?? [],
+      fallbacks: row.fallbacks,
       lag: row.lag,
       heardBy: row.heard_by ?? null,
       reachedBy: row.reached_by ?? null,

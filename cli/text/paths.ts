@@ -43,6 +43,9 @@ export function pathTables(
         ...(paths.some(({ narrowed_to }) => narrowed_to)
           ? [figure('MTU', 1, ({ narrowed_to }) => String(narrowed_to ?? '-'))]
           : []),
+        ...(paths.some(({ tunnel_link }) => tunnel_link)
+          ? [{ title: 'TUNNEL', value: ({ tunnel_link }: Path) => (tunnel_link ? 'TCP' : 'UDP') }]
+          : []),
         figure('RATE TO', 5, ({ line }) => pathRateText(line?.out)),
         figure('RATE FROM', 4, ({ line }) => pathRateText(line?.in)),
         figure('SENT', 3, ({ sent_bytes }) => sizeText(sent_bytes)),

@@ -145,5 +145,9 @@ export const RecoveryUsed = Type.Object(
 /** Null is the routing of a host without uplinks. */
 const End = Type.Union([UplinkField, Type.Null()]);
 const Paths = Type.Array(Type.Object({ uplink: End, peer_uplink: End }, strict), { maxItems: 25 });
+export const FallbackField = Type.Union([Type.Literal('api_port'), Type.Literal('tunnel_link')], {
+  description: "`api_port`: links use the API's port. `tunnel_link`: the tunnel uses TCP in place of UDP.",
+});
+export const FallbackSwitched = Type.Object({ fallback: FallbackField }, strict);
 /** `paths` have changed, and `carrying` have the traffic to the peer afterwards. */
 export const PathsSwitched = Type.Object({ paths: Paths, reason: Reason, carrying: Paths }, strict);

@@ -5,6 +5,7 @@ import { figuresText } from '../line-test.ts';
 import { choiceSuffix, choiceText } from '../net/route-choice.ts';
 import { utcText } from '../time/moment.ts';
 import { HEADLINES, measureText } from './deviation-text.ts';
+import { FALLBACK_TEXTS } from './fallback-text.ts';
 import { reachText } from './role-text.ts';
 import { carryingText, switchText, uplinksText } from './uplink-text.ts';
 
@@ -218,6 +219,8 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
     `standby to peer ${name(entity)} in use: ${d.reason}; ${carryingText(d)}`,
   'peer.standby_ended': (d, entity, name) =>
     `standby to peer ${name(entity)} left: ${d.reason}; ${carryingText(d)}`,
+  'peer.fallback_began': (d, entity, name) => FALLBACK_TEXTS[d.fallback].began(name(entity)),
+  'peer.fallback_ended': (d, entity, name) => FALLBACK_TEXTS[d.fallback].ended(name(entity)),
   'service.unreachable': (d, entity, name) => `target of service ${name(entity)} unreachable: ${d.reason}`,
   'service.reachable': (_, entity, name) => `target of service ${name(entity)} reachable again`,
   'service.tunnel_down': (d, entity, name) => `tunnel of service ${name(entity)} down: ${d.reason}`,

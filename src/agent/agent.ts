@@ -17,6 +17,7 @@ import { wireDecisions } from './decisions.ts';
 import type { DescriptorStore } from './descriptor-store.ts';
 import { wireEnforcement } from './enforcement.ts';
 import { startEngines } from './engines.ts';
+import { wireFallbacks } from './fallbacks.ts';
 import { wireHandover } from './handover.ts';
 import { wireMeasurements } from './measurements.ts';
 import { wirePaths } from './paths.ts';
@@ -83,6 +84,7 @@ async function assemble(
   const enforcement = wireEnforcement(core, peering, engines, handover);
   const decisions = wireDecisions(core, peering);
   const paths = wirePaths(core, peering, engines, enforcement.record);
+  wireFallbacks(core, peering, engines, enforcement.record);
   const api = wireApi(core, peering, engines, enforcement, decisions, measurements, paths);
 
   const { identity, version, damper } = core;

@@ -15,7 +15,7 @@ import { installedPath } from '../installation.ts';
 import { createMarkedConnector } from '../kernel/marked-connector.ts';
 import { createLineTester } from '../line-test/tester.ts';
 import type { Measurements } from '../measurements/contract.ts';
-import { acknowledgedBytes } from '../native/acknowledged-bytes.ts';
+import { acknowledgedBytes, descriptorOf } from '../native/acknowledged-bytes.ts';
 import type { Paths } from '../paths/contract.ts';
 import { watchCertificate } from './certificate.ts';
 import type { Core } from './core.ts';
@@ -113,6 +113,7 @@ export function wireApi(
       advertise,
       peerSide: gossip,
       isHeld: (socket) => held?.isServed(socket) === true,
+      acceptLink: (socket, hello) => engine.acceptLink(descriptorOf(socket), hello),
       reconcilers,
       detours: failover.detours.current,
       isClone: core.isClone.current,
@@ -144,6 +145,7 @@ export function wireApi(
     if (request.url === held?.target) held?.onConnect(request, socket, head, proved);
     else lineTester.onConnect(request, socket, proved);
   });
+  engine.onProved((remoteAddress) => api.vouch({ remoteAddress }));
   held?.serveWith((socket) => server.emit('connection', socket));
   if (tls !== undefined && server instanceof TlsServer)
     undo.add(

@@ -57,8 +57,11 @@ const RULES: Partial<Record<EventType, Rule>> = {
   'drift.repaired': pass('repaired'),
 };
 
-const ruleOf = (event: AnyNewEvent): Rule | undefined =>
-  event.type === 'service.exit_changed' ? outage(event.data.plane) : RULES[event.type];
+const ruleOf = (event: AnyNewEvent): Rule | undefined => {
+  if (event.type === 'peer.fallback_began' || event.type === 'peer.fallback_ended')
+    return outage(event.data.fallback);
+  return event.type === 'service.exit_changed' ? outage(event.data.plane) : RULES[event.type];
+};
 
 /** Damping begins with a recovery, so a program that knows no summaries sees one long outage. */
 const beginsOutage = ({ type }: AnyNewEvent): boolean => /\.(unreachable|passed_by|tunnel_down)$/.test(type);

@@ -48,7 +48,8 @@ export async function wirePeering(
   const addresses: PeerAddresses = wirePeerAddresses(core, {
     listed: (peer) => gossip.dataEndpoints(peer),
     uplinks: () => uplinks.state(),
-    probe: (peer, at, proved): void => tries.probe(peer, { address: at.ip, port: at.tproxy_port }, proved),
+    probe: (peer, at, proved): void =>
+      tries.probe(peer, { address: at.ip, port: at.tproxy_port, host: at.host }, proved),
   });
   const { resolver } = addresses;
   const uplinks = await wireUplinks(core, resolver.known);
@@ -106,6 +107,7 @@ export async function wirePeering(
         return marks.length > 0 ? marks : [MARK.own];
       },
       otherHosts: (peer) => uplinkHosts(peer).flatMap(({ ip, standby }) => (standby ? [] : [ip])),
+      apiPort: (peer, host) => gossip.apiPort(peer, host),
       keys: { current: (peer) => gossip.keys.current(peer) },
       port: tunnelPort,
     },
@@ -149,7 +151,7 @@ export async function wirePeering(
       uplinkHosts,
       rewind,
       ...(protocols === undefined ? {} : { protocols }),
-      dataPlane: { ...tries.plane, inUse: addresses.inUse },
+      dataPlane: { ...tries.plane, inUse: addresses.inUse, isWithoutUdp: tunnel.isOverLink },
     },
   );
 

@@ -35,7 +35,7 @@ export interface ReconciliationDeps {
   readonly desired: Desired;
   readonly keepsGuard: () => boolean;
   readonly kernel: Kernel;
-  readonly gossip: Pick<GossipService, 'observed' | 'onPathsChanged'>;
+  readonly gossip: Pick<GossipService, 'observed' | 'onPathsChanged' | 'apiPort'>;
   readonly addresses: Pick<PeerAddresses, 'of' | 'onChanged'>;
   readonly uplinks: Uplinks;
   readonly enginePaths: EnginePaths;
@@ -61,8 +61,9 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
     await pauseIfDue();
     await desired.catchUp();
   };
+  const dataEndpointOf = (peer: PeerId) => deps.addresses.of(peer) ?? deps.gossip.observed(peer).dialed_at;
   const endpointFor = (port: keyof DataPorts) => (peer: PeerId) => {
-    const at = deps.addresses.of(peer) ?? deps.gossip.observed(peer).dialed_at;
+    const at = dataEndpointOf(peer);
     return at && { host: at.ip ?? at.host, port: at[port] };
   };
   const pathsOf = deps.enginePaths.to;
@@ -72,6 +73,7 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
     desired: () => desired.part('tproxy'),
     awaitFirewall: () => Promise.race([reconcilers.applied('firewall'), pause(FIREWALL_WAIT_MS)]),
     endpointOf: endpointFor('tproxy_port'),
+    apiPortOf: (peer) => deps.gossip.apiPort(peer, dataEndpointOf(peer)?.host ?? ''),
     pathsOf,
   });
   const reconcilers: Reconcilers = createReconcilers(

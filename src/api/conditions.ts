@@ -179,6 +179,7 @@ export function factsOf(context: ApiContext): Facts {
           ...(status.forked_at === null ? {} : { forkedAt: status.forked_at }),
           version: status.agent_version,
           closedPorts: status.closed_ports,
+          fallbacks: status.fallbacks,
           lag: status.lag,
           clockSkewMs: status.clock_skew_ms,
           ...(status.changes_held_until === null ? {} : { changesHeldUntil: status.changes_held_until }),

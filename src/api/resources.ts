@@ -4,6 +4,7 @@ import { ADDED_PEER_SETTINGS } from '../../events/peer-settings.ts';
 import { addedOfRoute } from '../../events/route-settings.ts';
 import { addedValues } from '../../events/service-settings.ts';
 import { changedIn } from '../../events/setting.ts';
+import type { Fallback } from '../../events/text/fallback-text.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { credentialName } from '../../projections/names.ts';
@@ -69,10 +70,18 @@ export function peerResource(context: ApiContext, peer: PeerView) {
         : null,
     heard_by: isLocal ? [peer.id] : (observed.heard_by ?? null),
     calls_back: context.traffic.callsBack(peer.id),
+    ...fallbacksOf(context, peer),
     reached_by: observed.reached_by ?? null,
     ...(observed.hybrid !== undefined && { key_exchange: observed.hybrid ? 'X25519+ML-KEM-768' : 'X25519' }),
     reached_through: observed.reached_by === 'member' ? (observed.through ?? []) : [],
   };
+}
+
+function fallbacksOf({ traffic, tunnels }: ApiContext, { id }: PeerView) {
+  const fallbacks: Fallback[] = [];
+  if (traffic.usesApiPort?.(id)) fallbacks.push('api_port');
+  if (tunnels.isOverLink?.(id)) fallbacks.push('tunnel_link');
+  return fallbacks.length > 0 && { fallbacks };
 }
 
 function stateOf(peer: PeerView, isLocal: boolean, observed: 'pending' | 'active' | 'unreachable') {

@@ -46,6 +46,7 @@ import { routeEndpoints } from './handlers/routes.ts';
 import { serviceEndpoints } from './handlers/services.ts';
 import { answerError, errorBody } from './http/error-answers.ts';
 import { serialise } from './http/json.ts';
+import { helloOf } from './http/links.ts';
 import { type SharedPort, screenPlain, sharePort } from './http/plain-http.ts';
 import { isOwnSocket } from './http/proxy.ts';
 import { represent } from './http/representation.ts';
@@ -297,7 +298,12 @@ function createFastify(
       limitConnections(server, { clock, warn: (fields, text) => logger.warn(fields, text) });
       return server;
     },
-    clientErrorHandler: refuseConnection,
+    clientErrorHandler(error, socket) {
+      const hello = helloOf(error, socket);
+      if (hello === undefined) return refuseConnection(error, socket);
+      context.acceptLink?.(socket, hello);
+      socket.destroy();
+    },
     frameworkErrors: (error, request, reply) => answerError(logger, error, request, reply),
   }).withTypeProvider<TypeBoxTypeProvider>();
 

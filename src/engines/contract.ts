@@ -48,6 +48,17 @@ export interface EnginePath {
   readonly sharers?: number;
 }
 
+/** An authenticated TCP connection that the relay has made for the tunnel. Its receiver owns `fd`. */
+export interface TunnelLink {
+  readonly fd: number;
+  readonly peerId: string;
+  /** Of its path. */
+  readonly number: number;
+  readonly isDialer: boolean;
+  /** The initiator of the session has dialed it. */
+  readonly isOfInitiator: boolean;
+}
+
 /** The last failure that an engine has seen on a path. */
 export type PathCause =
   /** Packets leave, and nothing returns. */
@@ -85,6 +96,8 @@ export interface PathReport extends PathEvidence {
   /** The engine may put traffic on it now. False for a standby that is not needed. */
   readonly carries: boolean;
   readonly rttMs: number | null;
+  /** Of the tunnel: its datagrams take a TCP link in place of UDP. */
+  readonly isOverLink?: true;
   /** The IP address from which the peer was last heard on it. Behind NAT nothing else tells whose bytes those are. */
   readonly remoteIp?: string;
   /** Totals since the engine's start, without IP, TCP and UDP headers. */

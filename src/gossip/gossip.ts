@@ -91,6 +91,7 @@ export interface GossipService extends Gossip {
   forgetSightings(isLost: (host: string) => boolean): void;
   /** Where traffic may go to a peer, the recorded address first. */
   dataEndpoints: Machine['dataEndpoints'];
+  apiPort: Machine['apiPort'];
   sourceOf: Machine['sourceOf'];
   /** Reports that a sighting, or the `dialed_at` of a peer, may have changed. Returns the function that unsubscribes. */
   onPathsChanged(listener: () => void): () => void;
@@ -256,6 +257,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
     sightings: machine.sightings,
     forgetSightings: machine.forgetSightings,
     dataEndpoints: machine.dataEndpoints,
+    apiPort: machine.apiPort,
     sourceOf: machine.sourceOf,
     onPathsChanged(listener) {
       pathListeners.add(listener);

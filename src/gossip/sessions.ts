@@ -132,6 +132,7 @@ export function createSessions(deps: { readonly local: PeerId; readonly monotoni
           chacha: supports(session.version, 'chacha'),
           paths: supports(session.version, 'uplinks'),
           rests: supports(session.version, 'restingStandbys'),
+          tunnelLinks: supports(session.version, 'tunnelLinks'),
         };
 
   return {

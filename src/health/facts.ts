@@ -2,6 +2,7 @@ import type { EventData } from '../../events/catalogue.ts';
 import type { Deviation } from '../../events/deviation.ts';
 import type { Scheme } from '../../events/net/endpoint.ts';
 import type { PeerReasonCode } from '../../events/reasons/peer.ts';
+import type { Fallback } from '../../events/text/fallback-text.ts';
 import type { Fault, Verdict } from '../../events/verdict.ts';
 import type { DialTimeouts, Loop, LostDials, TproxyStats } from '../engines/tproxy/contract.ts';
 import type { CloneReport, ClosedPort, Stall } from '../gossip/contract.ts';
@@ -289,6 +290,8 @@ export interface PeerFacts {
   readonly forkedAt?: number;
   /** Ports of the traffic that were found closed between the two. */
   readonly closedPorts: readonly ClosedPort[];
+  /** How the traffic avoids closed ports. */
+  readonly fallbacks?: readonly Fallback[] | undefined;
   readonly lag: number;
   /** Its clock minus ours. */
   readonly clockSkewMs: number | null;

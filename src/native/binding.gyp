@@ -107,6 +107,7 @@
         "relay/peer/lines.cc",
         "relay/peer/liveness.cc",
         "relay/peer/pool.cc",
+        "relay/peer/port_search.cc",
         "relay/peer/sizer.cc",
         "relay/peer/spreader.cc",
         "relay/relay.cc",

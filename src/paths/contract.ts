@@ -27,6 +27,8 @@ export interface Path {
   readonly reason_code?: FaultCode;
   /** The longest IP packet that passes, if that is less than the route's MTU. */
   readonly narrowedTo?: number;
+  /** Its tunnel takes a TCP link in place of UDP. */
+  readonly isOverLink?: boolean;
   /** Of the state, in milliseconds since the epoch. */
   readonly since: number;
   readonly transports: Partial<Record<PathReport['transport'], Phase>>;

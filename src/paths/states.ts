@@ -82,6 +82,7 @@ function figuresOf(reports: readonly Report[]) {
     receivedBytes: reports.reduce((sum, one) => sum + one.receivedBytes, 0),
     line: reports.find(({ line }) => line?.out ?? line?.in)?.line,
     ...(sizes.length > 0 && { narrowedTo: Math.min(...sizes) }),
+    ...(reports.some(({ isOverLink }) => isOverLink) && { isOverLink: true }),
   };
 }
 

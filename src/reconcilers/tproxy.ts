@@ -24,6 +24,7 @@ export interface TproxyDeps {
   readonly awaitFirewall?: () => Promise<void>;
   /** Where a peer's carriers listen; undefined while its address is not known. */
   readonly endpointOf: (peer: PeerId) => { readonly host: string; readonly port: number } | undefined;
+  readonly apiPortOf?: (peer: PeerId) => number | undefined;
   readonly pathsOf?: (peer: PeerId) => readonly EnginePath[] | undefined;
 }
 
@@ -52,7 +53,8 @@ export function createTproxyReconciler(deps: TproxyDeps): Reconciler<
     servicesOf(entries, exits).peerIds.flatMap((peerId) => {
       const endpoint = deps.endpointOf(peerId);
       const paths = deps.pathsOf?.(peerId);
-      return endpoint ? [{ peerId, ...endpoint, ...(paths && { paths }) }] : [];
+      const apiPort = deps.apiPortOf?.(peerId);
+      return endpoint ? [{ peerId, ...endpoint, ...(apiPort && { apiPort }), ...(paths && { paths }) }] : [];
     });
 
   const lastExits = new WeakMap<DesiredTproxyService, TproxyExit>();
@@ -165,4 +167,8 @@ const describeService = (one: TproxyService): string =>
 const describeExit = (one: TproxyExit): string =>
   `${describeService(one)}, ${sizeOf(one.allowed)} destinations`;
 const describePeer = (one: TproxyPeer): string =>
-  [`${one.host}:${one.port}`, ...describePaths(one.paths)].join(', ');
+  [
+    `${one.host}:${one.port}`,
+    ...(one.apiPort ? [`API port ${one.apiPort}`] : []),
+    ...describePaths(one.paths),
+  ].join(', ');

@@ -27,7 +27,7 @@ const REPORT_EVERY_MS = 60_000;
 
 export interface Strangers {
   /** A member or an operator has proved itself on this connection. Its network has no budget for a while, because a site shares one address. */
-  vouch(socket: Socket): void;
+  vouch(socket: Pick<Socket, 'remoteAddress'>): void;
 }
 
 interface Dependencies {
@@ -37,7 +37,8 @@ interface Dependencies {
   readonly isExempt: (socket: Socket) => boolean;
 }
 
-const networkBehind = (socket: Socket): string => networkOf(socket.remoteAddress ?? 'unknown');
+const networkBehind = (socket: Pick<Socket, 'remoteAddress'>): string =>
+  networkOf(socket.remoteAddress ?? 'unknown');
 
 export function limitStrangers(
   server: Server,

@@ -37,6 +37,7 @@ export const Path = Type.Object(
     since: Time,
     transports: Type.Object({ tcp: Phase, kcp: Phase, tunnel: Phase }, strict),
     rtt_ms: Nullable(Type.Number({ minimum: 0 })),
+    tunnel_link: Type.Optional(Type.Boolean({ description: 'Its tunnel uses TCP in place of UDP.' })),
     narrowed_to: Type.Optional(
       Type.Integer({
         description: "The longest IP packet that passes, if that is less than the route's MTU.",

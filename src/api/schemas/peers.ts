@@ -9,6 +9,7 @@ import {
   ServiceIdField,
   UplinkField,
 } from '../../../events/catalogue/fields.ts';
+import { FallbackField } from '../../../events/catalogue/local.ts';
 import { InventoryItem } from '../../../events/inventory.ts';
 import { PEER_SETTINGS, type PeerSettings } from '../../../events/peer-settings.ts';
 import { Nullable, Reach, RoleField, SecretText, settingFields, strict, Time, Version } from './fields.ts';
@@ -111,6 +112,11 @@ const Described = Type.Object(
       description:
         'It is an exit of the queried agent, which cannot dial its carrier port. So it dials the links itself.',
     }),
+    fallbacks: Type.Optional(
+      Type.Array(FallbackField, {
+        description: 'How the traffic with it avoids closed ports. Absent: it does not.',
+      }),
+    ),
     reached_by: Nullable(Type.Union([Type.Literal('direct'), Type.Literal('held'), Type.Literal('member')]), {
       description:
         'How the queried agent reaches its API: by a dial, over a connection that the peer holds, or through a member. ' +

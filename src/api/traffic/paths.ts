@@ -17,6 +17,7 @@ export function overUplinks(watch: Paths, peerId: string) {
     transports: path.transports,
     rtt_ms: path.rttMs && rounded(path.rttMs),
     ...(path.narrowedTo && { narrowed_to: path.narrowedTo }),
+    ...(path.isOverLink && { tunnel_link: true }),
     sent_bytes: path.sentBytes,
     received_bytes: path.receivedBytes,
     ...(path.line && { line: lineOf(path.line) }),

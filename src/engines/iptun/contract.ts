@@ -3,7 +3,7 @@
  * enter JavaScript.
  */
 
-import type { EnginePath, EngineRoutes, PathReport, Phase, UsageRow } from '../contract.ts';
+import type { EnginePath, EngineRoutes, PathReport, Phase, TunnelLink, UsageRow } from '../contract.ts';
 
 export interface TunnelSide {
   /** The service that takes what no route names (one with an interface of its own), or null. */
@@ -46,7 +46,9 @@ export interface TunnelKeys {
 /** Keys of pairs, from the handshake. */
 export interface TunnelKeySource {
   /** The session to send under; undefined before a handshake. `paths`: the peer's agent tells paths apart. */
-  current(peerId: string): { readonly sessionId: string; readonly paths?: boolean } | undefined;
+  current(
+    peerId: string,
+  ): { readonly sessionId: string; readonly paths?: boolean; readonly tunnelLinks?: boolean } | undefined;
   /** Keys of the current session for an epoch, 0 to 2^32 - 1. */
   tunnelKeys(peerId: string, epoch: number): TunnelKeys | undefined;
   /** Called when a session ends: its keys must die within a second. */
@@ -144,6 +146,12 @@ export interface TunnelEngine {
   devices(): ReadonlyMap<string, TunnelDevice>;
   /** Names this host's exits, and whether each answers probes. Only their tunnels can be down. */
   review(exits: ReadonlyMap<string, boolean>): void;
+  /** Sets the maker of the links for paths without UDP. `switched`: `isOverLink` may have changed. */
+  onLinks(links: { dial(peerId: string, path: number): void; switched(): void }): void;
+  /** The calls to the peer take a TCP link in place of UDP. */
+  isOverLink(peerId: string): boolean;
+  /** Uses the link, or closes it. */
+  attachLink(link: TunnelLink): void;
   stats(): TunnelStats;
   /** Sends a small datagram as a call does, which the peer counts and drops. False without a peer that repairs loss. */
   sendFiller(peerId: string): boolean;

@@ -19,7 +19,7 @@ import { TARGETS } from './prober.ts';
 import { AEGIS_128L, encodePolicy, encodeSnapshot } from './snapshot.ts';
 import { type Fit, fitOf, openTunnelSocket, pathMtu, UNKNOWN_FIT } from './socket.ts';
 import type { Probe } from './steering.ts';
-import { FILLER, type PeerTotals, type Reading, sumOf, updated } from './totals.ts';
+import { FILLER, LINK, type PeerTotals, type Reading, sumOf, updated } from './totals.ts';
 
 export interface TunnelOptions {
   /** UDP, both families. */
@@ -75,6 +75,7 @@ interface PeerState {
   role: Role;
   /** By its last session: it tells paths apart. */
   numbered: boolean;
+  takesLinks: boolean;
   /** Monotonic; undefined for never. */
   heardAt: number | undefined;
   /** As of the last tick. */
@@ -112,6 +113,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
   let behind = false;
   let cancelTick = () => {};
   let unsubscribe = () => {};
+  let links: Parameters<TunnelEngine['onLinks']>[0] | undefined;
   /** One change of devices at a time. */
   let turn: Promise<unknown> = Promise.resolve();
 
@@ -141,6 +143,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       paths: new PeerPaths((to, mark) => pathMtu(addon, to, mark ?? options.ownMark)),
       role: 'other',
       numbered: false,
+      takesLinks: false,
       heardAt: undefined,
       phase: 'probing',
       totals: undefined,
@@ -237,6 +240,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     let dirty = false;
     const due: [peer: number, probes: readonly Probe[]][] = [];
     for (const [peerId, state] of states) {
+      const wasOverLink = state.paths.isOverLink;
       if (look(state, now, refused.unknown > unknownBefore)) dirty = true;
       if (!wantedPeers.has(peerId) && state.keyring.empty) {
         states.delete(peerId);
@@ -246,16 +250,26 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       if (state.config === undefined) continue;
       const session = keys.current(peerId);
       if (session !== undefined) state.numbered = session.paths === true;
-      const { changed, probes } = state.paths.steer(now, {
+      if (session !== undefined) state.takesLinks = session.tunnelLinks === true;
+      const {
+        changed,
+        probes,
+        links: orders,
+      } = state.paths.steer(now, {
         numbered: state.numbered,
+        takesLinks: state.takesLinks,
         answers: state.totals?.answersProbes === 1,
         role: state.role,
       });
+      for (const { path, order } of orders)
+        if (order === 'dial') links?.dial(peerId, path);
+        else addon.tunnelAttach(slot, state.number, path, -1, 0);
       if (fitDevice(state) || changed) dirty = true;
       // Without a key the probes are lost, so a peer without a session fails like any other.
       if (probes.length > 0 && state.keyring.send !== undefined) due.push([state.number, probes]);
       const { phase } = state.paths;
       if (phase === 'suspect' && state.phase !== phase) deps.doubt?.(peerId);
+      if (state.paths.isOverLink !== wasOverLink || (wasOverLink && state.phase !== phase)) links?.switched();
       state.phase = phase;
     }
     if (dirty || behind) publishOrSay();
@@ -353,6 +367,8 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     );
     for (const state of leaving) {
       state.config = undefined;
+      for (const { number, link } of state.totals?.paths ?? [])
+        if (link !== LINK.closed) addon.tunnelAttach(slot, state.number, number, -1, 0);
       state.paths.clear();
       setPolicy(state);
     }
@@ -424,6 +440,19 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
         const answers = exits.get(state.peerId);
         state.role = answers === undefined ? 'other' : answers ? 'exit' : 'mute';
       }
+    },
+
+    onLinks(given) {
+      links = given;
+    },
+    isOverLink: (peerId) => wantedPeers.has(peerId) && states.get(peerId)?.paths.isOverLink === true,
+    attachLink({ fd, peerId, number, ...origin }) {
+      const state = life === 'running' ? states.get(peerId) : undefined;
+      const isTaken =
+        state?.config !== undefined &&
+        state.paths.takesLink(clock.monotonic(), number, origin) &&
+        addon.tunnelAttach(slot, state.number, number, fd, origin.isDialer ? 1 : 0) === 0;
+      if (!isTaken) addon.close(fd);
     },
 
     takeUsage,

@@ -2,10 +2,11 @@
 import { isIP } from 'node:net';
 import type { EnginePath, PathReport, Phase } from '../contract.ts';
 import type { TunnelPeer } from './contract.ts';
+import { LinkFallback, type LinkOrigin } from './link-fallback.ts';
 import { PathSize } from './path-size.ts';
 import type { SnapshotEndpoint, SnapshotPaths } from './snapshot.ts';
 import { type Probe, type SteeredPeer, Steering } from './steering.ts';
-import { NO_TOTALS, type PathTotals, type PeerTotals, packetsOf } from './totals.ts';
+import { LINK, NO_TOTALS, type PathTotals, type PeerTotals, packetsOf } from './totals.ts';
 
 /** How often the kernel is asked for a path's MTU, ms. */
 const MTU_CHECK_MS = 5_000;
@@ -18,15 +19,24 @@ interface PathState {
   config: EnginePath | undefined;
   endpoint: SnapshotEndpoint;
   readonly size: PathSize;
+  readonly fallback: LinkFallback;
   checkedAt: number;
   totals: PathTotals;
   /** A peer before 1.7 sends all as path 0. This part of it counts for this path, which was in use; path 0 has the negative sum. */
   credit: Record<(typeof CREDITED)[number], number>;
 }
 
-const AT_REST = { changed: false, probes: [] };
+export interface Steered {
+  /** The threads first need a new snapshot. */
+  readonly changed: boolean;
+  readonly probes: readonly Probe[];
+  readonly links: readonly { readonly path: number; readonly order: 'dial' | 'close' }[];
+}
+
+const AT_REST: Steered = { changed: false, probes: [], links: [] };
 const CREDITED = ['receivedDatagrams', 'receivedWireBytes', 'receivedLoads'] as const;
 const addressOf = (path: PathState): Address | undefined => path.totals.endpoint ?? path.endpoint.to;
+const waits = (path: PathState): boolean => (path.config ? path.config.ip : path.endpoint.to) === undefined;
 
 function credited({ totals, credit }: PathState): PathTotals {
   const sum = { ...totals };
@@ -60,6 +70,16 @@ export class PeerPaths {
     return this.#calls.size.passes === 'small';
   }
 
+  /** The calls take a TCP link in place of UDP. */
+  get isOverLink(): boolean {
+    return this.#calls.totals.link === LINK.open;
+  }
+
+  /** Path 0 is only the last resort beside other paths, and gets no link then. */
+  get #linkable(): readonly PathState[] {
+    return this.#further.length > 0 ? this.#further : [this.#zero];
+  }
+
   get #calls(): PathState {
     return this.#further.find(({ number }) => number === this.#steering.calls) ?? this.#zero;
   }
@@ -70,6 +90,7 @@ export class PeerPaths {
       config: undefined,
       endpoint: { to: undefined, token: 0 },
       size: new PathSize(),
+      fallback: new LinkFallback(),
       checkedAt: Number.NEGATIVE_INFINITY,
       totals: NO_TOTALS,
       credit: { receivedDatagrams: 0, receivedWireBytes: 0, receivedLoads: 0 },
@@ -119,6 +140,14 @@ export class PeerPaths {
     this.#steering.renew();
   }
 
+  /** Whether the path takes a link that the relay has made. */
+  takesLink(now: number, number: number, origin: LinkOrigin): boolean {
+    const path = this.#linkable.find((one) => one.number === number);
+    if (!path?.fallback.takes(now, origin, path.totals)) return false;
+    this.#restsUntil = Number.NEGATIVE_INFINITY;
+    return true;
+  }
+
   count(paths: readonly PathTotals[]): void {
     const calls = this.#calls;
     const hasNoChoice = this.#further.length === 0 && this.phase === 'up';
@@ -128,7 +157,13 @@ export class PeerPaths {
       // A hub has many busy peers. Their packets alone need no look at once.
       const isRoutine =
         hasNoChoice && totals.echoes === path.totals.echoes && packetsOf(totals) !== packetsOf(path.totals);
-      if (!isRoutine) this.#restsUntil = Number.NEGATIVE_INFINITY;
+      const isSwitched = (totals.link === LINK.open) !== (path.totals.link === LINK.open);
+      if (!isRoutine || isSwitched) this.#restsUntil = Number.NEGATIVE_INFINITY;
+      if (isSwitched) {
+        if (totals.link === LINK.open) this.#steering.judgeOf(path.number)?.retry();
+        this.#steering.greet(path.number);
+        path.size.doubt();
+      }
       if (totals.endpoint?.address !== path.totals.endpoint?.address)
         path.checkedAt = Number.NEGATIVE_INFINITY;
       if (path === this.#zero && path !== calls && !this.#numbered)
@@ -140,8 +175,8 @@ export class PeerPaths {
     }
   }
 
-  /** Call it ten times a second. Answers the probes to send. `changed`: the threads first need a new snapshot. */
-  steer(now: number, peer: SteeredPeer): { readonly changed: boolean; readonly probes: readonly Probe[] } {
+  /** Call it ten times a second. */
+  steer(now: number, peer: SteeredPeer): Steered {
     if (now < this.#restsUntil) return AT_REST;
     this.#numbered = peer.numbered;
     const paths = [...this.#further, this.#zero].map((path) => {
@@ -150,7 +185,7 @@ export class PeerPaths {
         number: path.number,
         standby: path.config?.standby === true,
         sharers: path.config?.sharers ?? 1,
-        waits: (path.config ? path.config.ip : path.endpoint.to) === undefined,
+        waits: waits(path),
         hasEndpoint: addressOf(path) !== undefined,
         totals: path.credit.receivedDatagrams > 0 ? credited(path) : path.totals,
         size: path.size,
@@ -167,7 +202,27 @@ export class PeerPaths {
         const shown = before.further[at];
         return shown?.takesBulk !== takesBulk || shown.bytesPerSecond !== bytesPerSecond;
       });
-    return { changed, probes };
+    const links: Steered['links'][number][] = [];
+    for (const path of peer.takesLinks ? this.#all.values() : []) {
+      const { order, trials = [] } = this.#stepLink(now, path);
+      if (order !== undefined) links.push({ path: path.number, order });
+      probes.push(...trials.map((trial) => ({ ...trial, path: path.number })));
+    }
+    return { changed, probes, links };
+  }
+
+  /** UDP on an active path is better than a link, and any active path is better than a standby. */
+  #stepLink(now: number, path: PathState) {
+    const isStandby = (one: PathState): boolean => one.config?.standby === true;
+    const isBetter = (one: PathState): boolean =>
+      one !== path &&
+      this.#steering.judgeOf(one.number)?.works === true &&
+      (isStandby(one) === isStandby(path) ? one.totals.link === LINK.closed : isStandby(path));
+    const { fallback, totals, number } = path;
+    const isInUse = totals.link !== LINK.closed && this.#steering.of(number).carries;
+    const isSpare = !this.#linkable.includes(path) || (!isInUse && this.#linkable.some(isBetter));
+    const judge = this.#steering.judgeOf(number) ?? { dead: false, failing: 0, overdue: 0 };
+    return fallback.step(now, { judge, totals, waits: waits(path), isSpare });
   }
 
   /** The longest datagram that passes on all paths that carry. */
@@ -215,6 +270,7 @@ export class PeerPaths {
         transport: 'tunnel',
         ...steering.verdict(number, now),
         ...(size.narrowedTo !== undefined && { narrowedTo: size.narrowedTo }),
+        ...(totals.link === LINK.open && { isOverLink: true }),
         sentBytes: totals.sentWireBytes,
         receivedBytes: totals.receivedWireBytes + credit.receivedWireBytes,
         ...(totals.receivedDatagrams > 0 && totals.endpoint && { remoteIp: totals.endpoint.address }),

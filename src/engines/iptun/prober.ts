@@ -13,7 +13,7 @@ import type { Judge } from './judge.ts';
 import type { PathTotals } from './totals.ts';
 
 /** In the order of `Target` in native/tunnel/loop.h. */
-export const TARGETS = ['current', 'configured', 'fresh'] as const;
+export const TARGETS = ['current', 'configured', 'fresh', 'udp'] as const;
 export type Target = (typeof TARGETS)[number];
 
 /** From this period on, an end follows the other's echoes. It then waits a tenth longer, but at most this much. */

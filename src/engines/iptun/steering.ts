@@ -15,7 +15,7 @@ import { type PathSize, SMALLEST_PROBE } from './path-size.ts';
 import { PeerPhase, type Role } from './peer-phase.ts';
 import { type Duty, followerPeriod, Prober, type Target } from './prober.ts';
 import { Scout } from './scout.ts';
-import { type PathTotals, packetsOf } from './totals.ts';
+import { LINK, type PathTotals, packetsOf } from './totals.ts';
 
 /**
  * Between echoes: on the other paths while one carries packets, on a peer's only path then, on the path of the calls to an exit,
@@ -27,6 +27,8 @@ const PERIOD = { beside: 500, alone: 2_000, exit: 3_000, rest: 25_000 };
  * A NAT that has lost its state drops all that the peer sends, and only this end can mend that.
  */
 const SILENCE_MS = { busy: 1_000, rest: 4_000 };
+/** An echo costs twice as much on a link, so both times at rest are this much longer there. */
+const LINK_REST_MS = 4_000;
 /** The most between the echoes on that path while it is dead: to an exit, and to another peer. */
 const RETRY_MS = { exit: 1_000, other: 5_000 };
 /** Paths at rest are steered this often. A hub has many. A longer time between two calls of `update` is a pause of this host. */
@@ -75,6 +77,8 @@ export interface SteeredPeer {
   /** Its datagrams say that it answers probes. */
   readonly answers: boolean;
   readonly role: Role;
+  /** It takes a TCP link in place of UDP. */
+  readonly takesLinks?: boolean;
 }
 
 export interface Probe {
@@ -153,6 +157,10 @@ export class Steering {
       rttMs: judge.works ? (judge.delay ?? null) : null,
       ...judge.evidence(now),
     };
+  }
+
+  judgeOf(number: number): Judge | undefined {
+    return this.#find(number)?.judge;
   }
 
   /** Makes an echo due on that path, or on all. */
@@ -251,7 +259,7 @@ export class Steering {
   #rankOf({ path, judge }: Way): number {
     if (!judge.works) return judge.answers > 0 ? RANK.narrow : RANK.none;
     if (path.number === 0) return RANK.spare;
-    const sound = judge.proven && !judge.stalled;
+    const sound = judge.proven && !judge.stalled && path.totals.link !== LINK.open;
     if (path.standby) {
       if (path.number !== this.calls && this.#awaitsActive()) return RANK.none;
       return sound ? RANK.standby : RANK.shakyStandby;
@@ -334,8 +342,9 @@ export class Steering {
     };
     let [period, retry] = [periodOf(), Infinity];
     if (way === calls && !way.saves) {
-      const silence = SILENCE_MS[busy ? 'busy' : 'rest'];
-      if (peer.role === 'exit') period = Math.min(period, PERIOD.exit);
+      const longer = path.totals.link === LINK.open ? LINK_REST_MS : 0;
+      const silence = busy ? SILENCE_MS.busy : SILENCE_MS.rest + longer;
+      if (peer.role === 'exit') period = Math.min(period, PERIOD.exit + longer);
       if (now - judge.heardAt >= silence && !judge.dead) period = Math.min(period, silence);
       retry = RETRY_MS[peer.role === 'exit' ? 'exit' : 'other'];
     }

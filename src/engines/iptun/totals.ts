@@ -1,10 +1,14 @@
 /** The counters of the native threads. They arrive by name, and only when they have changed (native/tunnel/readings.h). */
 
-/** Added to a probe's ticket, these name its kind (native/tunnel/path.h). A probe without either tests a size. */
+/** Added to a probe's ticket, these name its kind (native/tunnel/path.h). A probe without any tests a size. */
 export const ECHO = 2 ** 48;
 export const TRAIN = 2 ** 49;
 /** With this ticket the threads send a datagram of filler instead of a probe. */
 export const FILLER = 2 ** 51;
+export const TRIAL = 2 ** 50;
+
+/** The states of a path's TCP link (native/tunnel/link.h). An open one carries its datagrams. */
+export const LINK = { closed: 0, greeting: 1, open: 2 } as const;
 
 export interface PathTotals {
   readonly number: number;
@@ -27,6 +31,10 @@ export interface PathTotals {
   readonly trainUs: number;
   /** The errno of the last echo, or 0. It is EAGAIN also while the socket's queue does not drain. */
   readonly sendError: number;
+  /** The count of answered trials, which are the probes over UDP beside a link. */
+  readonly trials: number;
+  /** One of `LINK`. */
+  readonly link: number;
   /** 1 while it sends from another port than the tunnel's, and while any of its ends differs from the configured ones. */
   readonly onFreshPort: number;
   readonly roams: number;
@@ -49,6 +57,8 @@ export const NO_TOTALS: PathTotals = {
   cars: 0,
   trainUs: 0,
   sendError: 0,
+  trials: 0,
+  link: LINK.closed,
   onFreshPort: 0,
   roams: 0,
   endpoint: null,

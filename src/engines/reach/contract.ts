@@ -16,5 +16,7 @@ export interface DataPlane {
   readonly ports: DataPorts;
   /** Where the traffic to the peer goes, once there is any. */
   inUse?(peer: PeerId): DataEndpoint | undefined;
+  /** The tunnel to the peer takes a TCP link. */
+  isWithoutUdp?(peer: PeerId): boolean;
   try(peer: PeerId, at: DataEndpoint, token: string): DataPlaneTry;
 }

@@ -19,6 +19,9 @@ const AGAIN = 200;
 /** Probes share a HELLO for so long, ms. A peer keeps only four unconfirmed ones of a session, and the relay needs one. */
 const SAME_HELLO = 5_000;
 
+/** The API's port is tried this much later than the carriers' port, ms. It counts only if that one has not answered. */
+const API_AFTER = 1_500;
+
 type Way = Target & { readonly mark: number };
 type Tried = (over: DataPort['protocol'], reached: boolean) => void;
 
@@ -27,6 +30,8 @@ export interface DataPlaneTriesDependencies extends Omit<ReachDependencies, 'mar
   readonly marksTo: (address: string) => readonly number[];
   /** The IP addresses of the peer's active uplinks. A port is open if it answers at any of them. */
   readonly otherHosts: (peer: PeerId) => readonly string[];
+  /** Undefined for a peer that takes no links there. */
+  readonly apiPort: (peer: PeerId, host: string) => number | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly keys: { current(peer: PeerId): CarrierSession | undefined };
@@ -100,10 +105,17 @@ export function createDataPlaneTries(ports: DataPlane['ports'], deps: DataPlaneT
     stops.push(stop);
   };
 
+  /** Tries a link at the API's port, as the relay does when the carriers' port stays silent. */
+  const tryApi = (peer: PeerId, way: Way, stops: (() => void)[], proved: () => void): void => {
+    const session = deps.keys.current(peer);
+    if (session === undefined) return;
+    stops.push(tryCarrier(way, session, { ...deps, mark: way.mark }, (reached) => reached && proved()));
+  };
+
   /** Ends by itself. An earlier end would be a failed handshake to the peer. */
   const probe = (
     peer: PeerId,
-    target: Target & { readonly mark?: number },
+    target: Target & { readonly mark?: number; readonly host?: string },
     proved: (over: DataPort['protocol']) => void,
   ): void => {
     const end = (): void => {
@@ -112,11 +124,12 @@ export function createDataPlaneTries(ports: DataPlane['ports'], deps: DataPlaneT
     };
     const stops = [clock.after(PATIENCE, end)];
     probes.add(end);
-    onEachWay(
-      [target.address],
-      target.port,
-      (way) => tryCarriers(peer, way, stops, (over, reached) => reached && proved(over)),
-      target.mark,
+    const onWays = (port: number | undefined, run: (way: Way) => void): void => {
+      if (port !== undefined) onEachWay([target.address], port, run, target.mark);
+    };
+    onWays(target.port, (way) => tryCarriers(peer, way, stops, (over, reached) => reached && proved(over)));
+    onWays(deps.apiPort(peer, target.host ?? target.address), (way) =>
+      tryApi(peer, way, stops, () => proved('tcp')),
     );
   };
 
@@ -129,6 +142,7 @@ export function createDataPlaneTries(ports: DataPlane['ports'], deps: DataPlaneT
       const stops: (() => void)[] = [];
       const tried = new Map<DataPort, boolean>();
       let ended = false;
+      let api: 'trying' | 'reached' | undefined;
 
       const start = async (): Promise<void> => {
         const [address] = await deps.resolver.lookup(ip ?? host);
@@ -142,19 +156,36 @@ export function createDataPlaneTries(ports: DataPlane['ports'], deps: DataPlaneT
             if (reached || unrefused === 0) tried.set(over === 'tcp' ? overTcp : overKcp, reached);
           });
         });
+        const apiPort = deps.apiPort(peer, host);
+        if (apiPort !== undefined) {
+          api = 'trying';
+          const tryApis = (): void => {
+            if (tried.get(overTcp) === true) return;
+            onEachWay(addresses, apiPort, (way) =>
+              tryApi(peer, way, stops, () => {
+                api = 'reached';
+              }),
+            );
+          };
+          stops.push(clock.after(API_AFTER, tryApis));
+        }
         onEachWay(addresses, tunnel_port, (way) => stops.push(repeat(way, portTest(token), () => {})));
       };
       // Without an address, or without a way there, nothing is heard, and time says so.
       start().catch(() => {});
       stops.push(
         clock.after(PATIENCE, () => {
+          if (api === 'trying') api = undefined;
           for (const port of [overTcp, overKcp]) if (!tried.has(port)) tried.set(port, false);
         }),
       );
 
       return {
-        closed: () =>
-          tried.size < 2 ? undefined : [overTcp, overKcp].filter((port) => tried.get(port) === false),
+        closed() {
+          // With links on the API's port, the traffic needs the carriers' port for neither protocol.
+          if (api !== undefined && tried.get(overTcp) !== true) return api === 'reached' ? [] : undefined;
+          return tried.size < 2 ? undefined : [overTcp, overKcp].filter((port) => tried.get(port) === false);
+        },
         heard: listening.heard,
         end() {
           if (ended) return;

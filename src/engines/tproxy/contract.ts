@@ -1,4 +1,4 @@
-import type { EnginePath, EngineRoutes, PathReport, Phase, UsageRow } from '../contract.ts';
+import type { EnginePath, EngineRoutes, PathReport, Phase, TunnelLink, UsageRow } from '../contract.ts';
 import type { Carriage, TransportSetting } from '../kcp/carriage.ts';
 import type { KcpStats } from '../kcp/stats.ts';
 import type { Line } from '../line/contract.ts';
@@ -36,6 +36,8 @@ export interface TproxyPeer {
   /** `host` and `port` of the peer's carrier listener (TPROXY_PORT). */
   readonly host: string;
   readonly port: number;
+  /** Its API's port, which takes links while `port` cannot be reached. Absent for an older agent. */
+  readonly apiPort?: number;
   /** Absent while neither host has uplinks. They replace `host`. */
   readonly paths?: readonly EnginePath[];
 }
@@ -159,6 +161,8 @@ export interface CarrierSession {
   readonly paths?: boolean;
   /** The peer's agent has the feature `restingStandbys`. */
   readonly rests?: boolean;
+  /** The peer's agent has the feature `tunnelLinks`. */
+  readonly tunnelLinks?: boolean;
 }
 
 export interface FlowCounters {
@@ -291,6 +295,8 @@ export interface TproxyStats {
         readonly turnedAway: number;
         /** This entry cannot dial the peer, which dials the links instead. */
         readonly calledBack?: boolean;
+        /** The open links at the API's port of either host. Absent: none. */
+        readonly apiLinks?: number;
         readonly phase?: Phase;
         /** This side's sending, sampled: seconds behind. */
         readonly path?: {
@@ -334,6 +340,12 @@ export interface TestFlow {
   readonly serviceId: string;
 }
 
+export interface LinkListeners {
+  tunnelLink(link: TunnelLink): void;
+  /** `usesApiPort` may have changed. */
+  switched(): void;
+}
+
 export interface TproxyEngine {
   /**
    * Opens the transparent listeners (entry) and the carrier listener (exit). `parcel` is the descriptor that `handOver` gave the
@@ -367,6 +379,8 @@ export interface TproxyEngine {
   carriage(serviceId: string, exit?: string): Carriage | undefined;
   /** Whether this entry gets its links to the peer by callbacks. */
   callsBack(peerId: string): boolean;
+  /** Whether links with the peer are at the API's port of either host. */
+  usesApiPort(peerId: string): boolean;
   /** Peers that should be reached over KCP and answer over TCP only, and the UDP port they were asked on. */
   silentOverKcp(): readonly { readonly peerId: string; readonly port: number }[];
   /** The rates that show a throttle on UDP between this entry and the peer, as a clause. */
@@ -375,6 +389,14 @@ export interface TproxyEngine {
   openTestFlow(serviceId: string): TestFlow | undefined;
   /** Sets the one receiver of the flows that entries open so. Without one they are closed. */
   onTestFlow(receive: (flow: TestFlow) => void): void;
+  /** Takes a copy of a connection to the API's port as a link. `head` has been read from it. */
+  acceptLink(fd: number, head: Uint8Array): void;
+  /** Sets the one receiver of the addresses from which peers have made such links. */
+  onProved(receive: (address: string) => void): void;
+  /** Dials a link for the tunnel, if this host's dials on that path work. */
+  dialTunnelLink(peerId: string, path: number): void;
+  /** Sets the one set of listeners. Without them the tunnel's links are closed. */
+  onLinks(listeners: LinkListeners): void;
   /** Port of the local transparent listener that the firewall names in `tproxy to`. */
   readonly listenPort: number;
   /** Whether the engine serves the packet queue with the number `listenPort`, in which captured SYNs wait. */

@@ -24,6 +24,7 @@ import {
 } from './bound-listeners.ts';
 import type {
   CarrierKeys,
+  LinkListeners,
   OwnServices,
   TestFlow,
   TproxyConfig,
@@ -115,6 +116,8 @@ export function createTproxyEngine(
   let listenPort = chosen.listenPort;
   let unsubscribe: () => void = () => undefined;
   let receiveTestFlow = ({ fd }: TestFlow): void => void addon.close(fd);
+  let receiveProved = (_address: string): void => {};
+  let links: LinkListeners = { tunnelLink: ({ fd }) => void addon.close(fd), switched() {} };
   const byPath = oncePerTick(readStats);
   const counters = oncePerTick((): TproxyStats & { readonly flows?: number } =>
     statsByPeer(byPath(), config),
@@ -213,6 +216,9 @@ export function createTproxyEngine(
       else if (event.kind === 'want') handOverCurrent(event.peer);
       else if (event.kind === 'flows') views.ready(event.token, event.flows);
       else if (event.kind === 'test') receiveTestFlow(event);
+      else if (event.kind === 'tunnel-link') links.tunnelLink(event);
+      else if (event.kind === 'api-port') links.switched();
+      else if (event.kind === 'proved') receiveProved(event.address);
       else if (event.kind === 'path') pathKinds.review();
       else if (event.kind === 'kcp') selection.review();
       else if (event.kind === 'own') void answerOwn(event.question, event.clientPort);
@@ -388,6 +394,7 @@ export function createTproxyEngine(
         allowed: relayRules(allowed),
       }),
     callsBack: (peerId) => counters().carriers[peerId]?.calledBack === true,
+    usesApiPort: (peerId) => (counters().carriers[peerId]?.apiLinks ?? 0) > 0,
     silentOverKcp() {
       const { kcp, carriers } = counters();
       const answers = (peerId: string): boolean => carriers[peerId]?.phase === 'up';
@@ -421,6 +428,16 @@ export function createTproxyEngine(
     },
     onTestFlow(receive) {
       receiveTestFlow = receive;
+    },
+    acceptLink(fd, head) {
+      if (slot !== undefined) relay.relayAcceptLink(slot, fd, head);
+    },
+    onProved(receive) {
+      receiveProved = receive;
+    },
+    dialTunnelLink: (peerId, number) => command({ kind: 'dialTunnel', peerId, number }),
+    onLinks(listeners) {
+      links = listeners;
     },
     get holdsSyns() {
       return holdsSyns;

@@ -33,6 +33,7 @@ interface Commands {
   setPath: { peerId: string; number: number; short: boolean };
   sampleFlows: { token: number; serviceId: string };
   resetFlows: { serviceId: string; chosen: Rules; sparedMs: number; allowed: Rules };
+  dialTunnel: { peerId: string; number: number };
   resetAll: unknown;
   stopAccepting: unknown;
 }
@@ -50,10 +51,11 @@ export function relayService(service: TproxyService, chosen?: 'tcp' | 'kcp', avo
 }
 
 /** Throws RangeError unless `host` is an address. */
-export const relayPeer = ({ peerId, host, port, paths = [] }: TproxyPeer) => ({
+export const relayPeer = ({ peerId, host, port, apiPort = 0, paths = [] }: TproxyPeer) => ({
   peerId,
   address: addressBytes(host),
   port,
+  apiPort,
   paths: paths.map(({ ip, sharers = 1, ...path }) => ({
     ...path,
     sharers,

@@ -1,7 +1,7 @@
 /** The events of the relay's threads, and their lines in the log. */
 
 import { errnoName } from '../../native/addon.ts';
-import type { LineLogger, Phase } from '../contract.ts';
+import type { LineLogger, Phase, TunnelLink } from '../contract.ts';
 import type { Failures, FlowView, TestFlow } from './contract.ts';
 import type { WarnSeldom } from './rate-limited-log.ts';
 
@@ -18,6 +18,7 @@ interface Events {
   hub: { question: string };
   flows: { token: number; flows: FlowView[] };
   test: TestFlow;
+  'tunnel-link': TunnelLink;
   // About a service.
   client: Service & { address: string };
   found: Service;
@@ -47,6 +48,8 @@ interface Events {
   budget: { flows: number; wanted: number };
   datagrams: { port: number; error: number };
   descriptors: unknown;
+  'api-port': unknown;
+  proved: { address: string };
   'handed-over': { connections: number };
   adopted: { connections: number; reset: number };
 }

@@ -91,9 +91,11 @@ export function statsByPeer({ activity = {}, ...relay }: RelayStats, config: Tpr
         ['bytesSent', 'bytesRetransmitted'],
       );
       const up = current.map((key) => relay.carriers[key]).filter((one) => one?.phase === 'up');
+      const apiLinks = links.reduce((sum, one) => sum + (one.apiLinks ?? 0), 0);
       carriers[peerId] = {
         ...sumsOf(links, LINK_COUNTS),
         calledBack: up.length > 0 ? up.every((one) => one?.calledBack) : links.some((one) => one.calledBack),
+        ...(apiLinks > 0 && { apiLinks }),
         phase: best(current.map((key) => relay.carriers[key]?.phase)),
         path: { rttMs: 0, leastRttMs: 0, ...measured, ...bytes },
       };

@@ -87,6 +87,7 @@ export interface Machine {
   sightings(): readonly Sighting[];
   forgetSightings(isLost: (host: string) => boolean): void;
   dataEndpoints: Reach['listed'];
+  apiPort: Reach['apiPort'];
   /** The IP address from which the peer last dialed this host. */
   sourceOf(peer: PeerId): string | undefined;
   /** Tells every peer that we go. */
@@ -406,6 +407,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     sightings: sightings.all,
     forgetSightings: sightings.forget,
     dataEndpoints: reach.listed,
+    apiPort: reach.apiPort,
     sourceOf: sightings.sourceOf,
     ways,
     findWay(peer, done) {

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { PeerId } from '../../../events/brand.ts';
 import { supports } from '../../../events/features.ts';
 import type { DataEndpoint, DataPort } from '../../../events/net/data-ports.ts';
-import { dataEndpointsOf } from '../../../projections/data-endpoint.ts';
+import { apiPortOf, dataEndpointsOf } from '../../../projections/data-endpoint.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import type { DataPlaneTry } from '../../engines/reach/contract.ts';
 import type { ClosedPort } from '../contract.ts';
@@ -16,6 +16,8 @@ import type { Link } from './links.ts';
 export interface Reach {
   /** Where the data planes may dial a peer, the recorded address first. */
   listed(peer: PeerId): readonly DataEndpoint[];
+  /** The port at which the peer's API takes links at one of those hosts. */
+  apiPort(peer: PeerId, host: string): number | undefined;
   /** Where the data planes dial a peer. */
   endpointOf(peer: PeerId): DataEndpoint | undefined;
   /** Tries both ways, and notes what is closed in the link; `done` when that is known, or cannot be. */
@@ -81,13 +83,20 @@ export function createReach(deps: ReachDeps, options: { readonly heartbeat: numb
   /** Older peers that were tested for the sake of this host's announced ports. */
   const checked = new WeakSet<Link>();
 
-  const listed: Reach['listed'] = (peer) => {
+  const viewOf = (peer: PeerId) => {
     const view = views.peers.get(peer);
-    if (view === undefined || plane === undefined) return [];
     const { lastEndpoint, foundAt } = links.get(peer) ?? {};
     const isJoinedThere =
       isLimited(views, identity.peerId) && foundAt !== undefined && lastEndpoint?.endsWith(`//${foundAt}`);
-    return dataEndpointsOf(isJoinedThere ? { ...view, address: foundAt } : view, plane.ports, lastEndpoint);
+    return view && isJoinedThere ? { ...view, address: foundAt } : view;
+  };
+  const listed: Reach['listed'] = (peer) => {
+    const view = viewOf(peer);
+    return view && plane ? dataEndpointsOf(view, plane.ports, links.get(peer)?.lastEndpoint) : [];
+  };
+  const apiPort: Reach['apiPort'] = (peer, host) => {
+    const view = viewOf(peer);
+    return view && apiPortOf(view, host);
   };
   const endpointOf: Reach['endpointOf'] = (peer) => plane?.inUse?.(peer) ?? listed(peer)[0];
   const isOlder = (peer: PeerId): boolean =>
@@ -177,6 +186,7 @@ export function createReach(deps: ReachDeps, options: { readonly heartbeat: numb
 
   return {
     listed,
+    apiPort,
     endpointOf,
     test,
     answer(link, { token, found }) {
@@ -222,7 +232,8 @@ export function createReach(deps: ReachDeps, options: { readonly heartbeat: numb
         const link = links.get(peer);
         due.delete(peer);
         if (link === undefined || link.closed.length === 0) continue;
-        if (link.state === 'active') test(link, () => {});
+        // A tunnel over TCP tries UDP itself, for far fewer bytes.
+        if (link.state === 'active' && plane?.isWithoutUdp?.(peer) !== true) test(link, () => {});
         else due.set(peer, now + retryUnreachable(options.heartbeat));
       }
     },

@@ -282,8 +282,11 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     summary: "The host's own firewall may block peers.",
     symptoms: ['Agent not responding', 'Peers cannot communicate', 'Connection timeout'],
     dependsOn: ['host-no-privilege'],
-    detect: ({ kernel }) =>
+    detect: ({ kernel, peers }) =>
       kernel?.closedInputs.map(({ table, chain, rule, ports, listing }) => ({
+        // The peers get around these ports.
+        ...(peers?.some(({ fallbacks }) => fallbacks) &&
+          peers.every(({ state }) => state === 'active') && { severity: 'info' as const }),
         subject: `${table} ${chain}`,
         text: `${rule} keeps peers from ${ports.join(', ')}.`,
         remedy: `Accept those ports from the peers; '${listing}' shows the chain.`,

@@ -1,5 +1,6 @@
 /** The conditions about a peer's API, carrier and tunnel ports. */
 import { supports } from '../../../events/features.ts';
+import { FALLBACK_TEXTS, type Fallback } from '../../../events/text/fallback-text.ts';
 import { portsReason } from '../closed-ports.ts';
 import type { Condition } from '../contract.ts';
 import type { PeerFacts } from '../facts.ts';
@@ -19,14 +20,43 @@ const portsAdvice = ({ name, version }: PeerFacts): string =>
     ? `${name} runs v${version}, which needs both directions open. It ignores announced ports and dials its own port numbers.`
     : "One direction is enough. If a NAT forwards other numbers, give them with 'arctic peers update PEER --tproxy-port PORT --tunnel-port PORT'.";
 
+const ofFallback = (fallback: Fallback, remedy: string) =>
+  ofPeers(({ name, fallbacks }) =>
+    fallbacks?.includes(fallback) ? { text: `${FALLBACK_TEXTS[fallback].began(name)}.`, remedy } : undefined,
+  );
+
 export const PEER_PORT_CONDITIONS: readonly Condition[] = [
+  {
+    code: 'peer-links-on-api-port',
+    severity: 'info',
+    area: 'peers',
+    summary: "Links with a peer use the API's port, because the carrier port cannot be reached.",
+    symptoms: [],
+    dependsOn: [],
+    detect: ofFallback(
+      'api_port',
+      'No action is needed. KCP works only with TPROXY_PORT open for TCP and UDP; the links then return by themselves.',
+    ),
+  },
+  {
+    code: 'peer-tunnel-over-tcp',
+    severity: 'info',
+    area: 'peers',
+    summary: 'The tunnel to a peer uses TCP, because UDP does not pass.',
+    symptoms: [],
+    dependsOn: [],
+    detect: ofFallback(
+      'tunnel_link',
+      'No action is needed. On a lossy line calls are better with TUNNEL_PORT (UDP) open; the tunnel then returns by itself.',
+    ),
+  },
   {
     code: 'peer-ports-closed',
     severity: 'warning',
     area: 'peers',
     summary: 'Ports that the traffic between two peers needs are closed.',
     symptoms: ['Traffic is not being routed', 'Peers cannot communicate', 'High latency'],
-    dependsOn: ['peer-name-unresolved', 'peer-routing-loop'],
+    dependsOn: ['peer-name-unresolved', 'peer-routing-loop', 'peer-tunnel-over-tcp'],
     detect: ofPeers((peer) => {
       const { name, address, closedPorts } = peer;
       const closed = portsReason(closedPorts);
@@ -62,7 +92,7 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary: 'The carrier port of a peer cannot be reached.',
     symptoms: ['Traffic is not being routed', 'High latency', 'TProxy engine not applying config'],
-    dependsOn: ['peer-name-unresolved', 'peer-unreachable', 'peer-api-closed'],
+    dependsOn: ['peer-name-unresolved', 'peer-unreachable', 'peer-api-closed', 'peer-links-on-api-port'],
     detect: ofPeers((peer) => {
       const { name, tried } = peer;
       if (tried?.carrier === undefined || !tried.resolves || dialsIn(peer)) return undefined;
@@ -78,7 +108,7 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary: 'The carrier port of a peer cannot be reached, so the peer has to dial this host.',
     symptoms: [],
-    dependsOn: ['peer-name-unresolved'],
+    dependsOn: ['peer-name-unresolved', 'peer-links-on-api-port'],
     detect: ofPeers((peer) =>
       dialsIn(peer)
         ? {
@@ -95,7 +125,7 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary: 'The tunnel port of a peer is closed.',
     symptoms: ['Peers cannot communicate', 'IP tunnel not applying config'],
-    dependsOn: ['peer-name-unresolved', 'peer-unreachable', 'peer-api-closed'],
+    dependsOn: ['peer-name-unresolved', 'peer-unreachable', 'peer-api-closed', 'peer-tunnel-over-tcp'],
     detect: ofPeers((peer) => {
       const { name, tried } = peer;
       if (tried?.tunnel === undefined || !tried.resolves || dialsIn(peer)) return undefined;
@@ -111,7 +141,13 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary: 'A peer does not answer over KCP; its services go over TCP.',
     symptoms: ['High latency'],
-    dependsOn: ['peer-name-unresolved', 'peer-unreachable', 'peer-api-closed'],
+    dependsOn: [
+      'peer-name-unresolved',
+      'peer-unreachable',
+      'peer-api-closed',
+      'peer-links-on-api-port',
+      'peer-tunnel-over-tcp',
+    ],
     detect: ofPeersWith('kcpSilent', ({ name, kcpSilent }) =>
       kcpSilent == null
         ? undefined

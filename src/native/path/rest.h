@@ -19,8 +19,8 @@ class Rest {
   // Bytes of IPv6 packets in both directions. A handshake includes the link's orderly end, and a lost link its retransmissions.
   static constexpr int64_t kPing = 272, kSyns = 240, kHandshake = 1100, kLostLink = 700, kCall = 330;
   static constexpr int64_t kHellos = 240, kAssociation = 1000;
-  // The warm link, the exit's call link, the entry's direct dial to an exit that calls back, and KCP.
-  enum Dial { kLink, kCallLink, kDirect, kHello };
+  // The warm link, the exit's call link, the entry's direct dial to an exit that calls back, KCP, and the probe of port.h.
+  enum Dial { kLink, kCallLink, kDirect, kHello, kOtherPort };
 
   // `turn_us` is the minute, or 0 for a path that never rests. `place` counts the host's other standby paths before this one.
   void Configure(int64_t turn_us, uint32_t sharers, uint32_t place) {
@@ -47,7 +47,7 @@ class Rest {
     if (!rests(now)) return true;
     const int64_t tried_at = tried_at_[dial];
     if (failing && tried_at != 0 && !HasTurn(now, tried_at + (kTurns[dial] - 1) * period())) return false;
-    // KCP and the direct dial leave half of the burst to the links, which a takeover needs.
+    // The other dials leave half of the burst to the links, which a takeover needs.
     return paid_until_ - now < Price(dial == kLink || dial == kCallLink ? kBurst : kBurst / 2);
   }
   void OnDial(Dial dial, int64_t now) { tried_at_[dial] = now; }
@@ -67,14 +67,14 @@ class Rest {
   static constexpr int64_t kBytesPerTurn = 840;
   // Enough to replace everything after a new session.
   static constexpr int64_t kBurst = 8000;
-  static constexpr int64_t kTurns[] = {1, 1, 10, 4};
+  static constexpr int64_t kTurns[] = {1, 1, 10, 4, 10};
   static constexpr int64_t kAwakeUs = 2'000'000;
   static constexpr uint32_t kMaxSharers = 100'000;
 
   int64_t Price(int64_t bytes) const { return period() * bytes / kBytesPerTurn; }
 
   std::atomic<int64_t> turn_us_{0}, sharers_{1}, place_{0}, paid_until_{0};
-  std::array<std::atomic<int64_t>, 4> tried_at_{};
+  std::array<std::atomic<int64_t>, 5> tried_at_{};
   Latest woken_;
 };
 

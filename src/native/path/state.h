@@ -130,8 +130,10 @@ class Kcp : public Transport {
     return other_way ? Doubts(unanswered_us) : unanswered_us > kDownUs;
   }
   void OnUnansweredFor(int64_t us) { Doubts(us) ? OnSilence() : OnAnswer(); }
-  // The wait after so many HELLOs.
-  static int64_t HelloWait(int attempts) { return attempts < 8 ? kSecond / 5 << attempts / 2 : 5 * kSecond; }
+  // The wait after so many HELLOs. After a minute the line probably passes no UDP at all.
+  static int64_t HelloWait(int attempts) {
+    return attempts < 8 ? kSecond / 5 << attempts / 2 : (attempts < 20 ? 5 : 25) * kSecond;
+  }
 };
 
 // A link on which the peer's kernel owes an acknowledgement, or its agent an answer.

@@ -21,6 +21,8 @@ export interface RelayAddon {
   relayTakeUsage(slot: number): string;
   /** Enters the service of this mark with a flow of a line test; answers the caller's socket. */
   relayOpenTestFlow(slot: number, mark: number): number;
+  /** Takes a copy of a connection to the API's port as a link. `head` has been read from it, and is at most a HELLO. */
+  relayAcceptLink(slot: number, fd: number, head: Uint8Array): number;
   /** Keeps the carrier listeners open when the relay stops accepting. */
   relayHoldListeners(slot: number): number;
   /** Joins the threads; answers a parcel with the resumable flows, or -ENOENT if there are none. `relayStop` still follows. */

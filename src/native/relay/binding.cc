@@ -47,7 +47,7 @@ std::string TakeEvents(int slot) {
   const auto relay = Relays::Find(slot);
   if (!relay) return "[]";
   Json events = relay->events().Drain();
-  relay->events().TakeTestFlows(&events);
+  relay->events().TakeSockets(&events);
   return events.text();
 }
 
@@ -70,6 +70,11 @@ std::string ListenersOf(int parcel) {
 int OpenTestFlow(int slot, uint32_t mark) {
   const auto relay = Relays::Find(slot);
   return relay ? relay->OpenTestFlow(mark) : -EBADF;
+}
+
+int AcceptLink(int slot, int fd, Bytes head) {
+  const auto relay = Relays::Find(slot);
+  return relay ? relay->AcceptLink(fd, {head.data, head.data + head.length}) : -EBADF;
 }
 
 int HandOver(int slot) {
@@ -108,6 +113,7 @@ NAPI_MODULE_INIT() {
   Export<ListenersOf>(env, exports, "relayTakeListeners");
   Export<OpenTestFlow>(env, exports, "relayOpenTestFlow");
   Export<Method<&Relay::HoldListeners>>(env, exports, "relayHoldListeners");
+  Export<AcceptLink>(env, exports, "relayAcceptLink");
   Export<HandOver>(env, exports, "relayHandOver");
   Export<Inherit>(env, exports, "relayInherit");
   Export<Method<&Relay::Adopt>>(env, exports, "relayAdopt");

@@ -117,6 +117,7 @@ void Loop::OnDialed(Link* link) {
   if (link->role == Link::Role::kCaller) return caller_.OnDialed(link);
   if (link->role == Link::Role::kProbe) return callbacks_.OnProbed(link);
   if (link->role == Link::Role::kSizer) return sizer_.OnDialed(link);
+  if (link->role == Link::Role::kPortProbe) return port_search_.OnDialed(link);
   if (link->role == Link::Role::kCalledFor) return pool_.OnUnasked(link);
   pool_.OnDialed(link);
 }
@@ -196,6 +197,8 @@ bool Loop::Dispatch(Link* link, FrameType type, const uint8_t* payload, size_t l
 void Loop::OnClosed(Link* link, Flow* flow, const char* reason) {
   if (link->role == Link::Role::kCaller || link->role == Link::Role::kTurning) return caller_.OnClosed(link);
   if (link->role == Link::Role::kSizer) return sizer_.OnClosed(link);
+  if (link->role == Link::Role::kPortProbe) return port_search_.OnClosed(link);
+  if (link->role == Link::Role::kTunnel) return;
   if (!link->carrier()) return callbacks_.OnClosed(link);
   // Either end has given the link up. Only the sender can see that its data does not arrive.
   if (flow != nullptr && reason != nullptr && link->bundle == nullptr &&
@@ -224,6 +227,7 @@ void Loop::ReadMail() {
   const Overloaded read{
       [this](std::shared_ptr<const Order>& order) { Obey(*order); },
       [this](Captured& captured) { entry_.OnForwarded(std::move(captured)); },
+      [this](ApiLink& link) { links_.Accept(link.socket.Release(), link.from, link.head); },
       [this](MovedLink& moved) { Adopt(moved.link); },
       [this](LinkWanted& wanted) { pool_.OnWanted(directory_.PathOf(wanted.path)); },
       [this](LinksSilent& silent) { liveness_.OnSilent(directory_.PathOf(silent.path), silent); },
@@ -311,6 +315,7 @@ void Loop::Apply(const Configuration& config) {
 void Loop::Renew(Path* path) {
   path->tcp->OnMoved();
   path->tcp->size.Forget();
+  path->counters->port.Reset();
   path->counters->renewed.Note(thread_.now());
   path->rest->Retry();
 }
@@ -372,10 +377,19 @@ void Loop::Apply(const SetPath& given) {
   pool_.Retire([&](Link* link) { return link->options.short_path && paced.count(link) > 0; });
 }
 
+// The end that makes the path's links also makes this one.
+void Loop::Apply(const DialTunnel& order) {
+  Path* path = directory_.PathOf(order.path);
+  if (!thread_.first() || !path->configured || path->peer->current == nullptr) return;
+  const bool dials = path->peer->warm && path->tcp->reached() && path->counters->called == 0;
+  if (dials || caller_.HasCallLink(path)) links_.Dial(path, Link::Role::kTunnel);
+}
+
 void Loop::Beat() {
   thread_.After(&beating_, path::kBeatUs, [this] { Beat(); });
   liveness_.Check();
   sizer_.Review();
+  port_search_.Review();
   resumption_.Review();
   spreader_.Review();
   callbacks_.Review();

@@ -9,6 +9,7 @@
 #include "peer/callbacks.h"
 #include "peer/caller.h"
 #include "peer/liveness.h"
+#include "peer/port_search.h"
 #include "peer/sizer.h"
 #include "shared.h"
 
@@ -43,6 +44,7 @@ class Loop final : private Thread::Handler, private Links::Handler {
   void Apply(const SetSession& given);
   void Apply(const Retire& retire);
   void Apply(const SetPath& given);
+  void Apply(const DialTunnel& order);
   void Renew(Path* path);
   void Adopt(Link* link);
   void Adopt(Flow* flow, Peer* peer);
@@ -77,6 +79,7 @@ class Loop final : private Thread::Handler, private Links::Handler {
   Caller caller_{thread_, directory_, shared_.capacity, links_, lines_, pool_};
   Liveness liveness_{thread_, links_, flows_, congestion_, shared_.mail};
   Sizer sizer_{thread_, directory_, links_, flows_};
+  PortSearch port_search_{thread_, directory_, links_, flows_, pool_, caller_};
   Resumption resumption_{thread_, directory_, links_, flows_, pool_, lines_, entry_, exit_, shared_.mail};
   Listeners listeners_;
   Pollable mailbox_{Pollable::Kind::kMail};

@@ -103,7 +103,7 @@ inline void Read(Fields& in, PathSetting& to) {
 
 inline void Read(Fields& in, PeerAddress& to) {
   const std::optional<Address> address = ReadAddress(in("peerId", to.id));
-  in.Require("address", address.has_value())("port", to.port)("paths", to.paths);
+  in.Require("address", address.has_value())("port", to.port)("paths", to.paths)("apiPort", to.api_port);
   to.address = address.value_or(Address{});
 }
 
@@ -129,6 +129,10 @@ inline void Read(Fields& in, SetPath& to) {
   bool is_short = false;
   in("peerId", to.path.peer)("number", to.path.number)("short", is_short).Require("number", path::IsValid(to.path.number));
   to.kind = is_short ? PathKind::kShort : PathKind::kLong;
+}
+
+inline void Read(Fields& in, DialTunnel& to) {
+  in("peerId", to.path.peer)("number", to.path.number).Require("number", path::IsValid(to.path.number));
 }
 
 inline void Read(Fields& in, ResetFlows& to) {
@@ -161,6 +165,7 @@ inline void Read(Fields& in, Command& to) {
   if (kind == "setPath") return Read(in, to.emplace<SetPath>());
   if (kind == "sampleFlows") return Read(in, to.emplace<SampleFlows>());
   if (kind == "resetFlows") return Read(in, to.emplace<ResetFlows>());
+  if (kind == "dialTunnel") return Read(in, to.emplace<DialTunnel>());
   if (kind == "resetAll") return void(to.emplace<ResetAll>());
   in.Require("kind", kind == "stopAccepting");
   to.emplace<StopAccepting>();

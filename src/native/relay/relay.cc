@@ -98,6 +98,17 @@ int Relay::OpenTestFlow(uint32_t mark) {
   return ends[1];
 }
 
+int Relay::AcceptLink(int fd, std::vector<uint8_t> head) {
+  // A dialer sends nothing more before it is answered.
+  if (head.size() > kHelloLength) return -EPROTO;
+  sockaddr_storage from;
+  if (socklen_t length = sizeof from; getpeername(fd, reinterpret_cast<sockaddr*>(&from), &length) < 0) return -errno;
+  Descriptor copy(fcntl(fd, F_DUPFD_CLOEXEC, 3));
+  if (copy.fd() < 0) return -errno;
+  shared_->mail.Send(api_links_++ % counters().threads.size(), ApiLink{std::move(copy), from, std::move(head)});
+  return 0;
+}
+
 void Relay::Post(Command command) {
   // The part of a command that is done once for all threads.
   const Overloaded prepare{

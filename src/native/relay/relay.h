@@ -39,6 +39,8 @@ class Relay {
   void Post(Command command);
   // Enters the service of this mark with a flow of a line test. Answers the caller's end of it, or -errno.
   int OpenTestFlow(uint32_t mark);
+  // Takes a duplicate of a connection to the API's port, from which `head` has been read. 0 or -errno.
+  int AcceptLink(int fd, std::vector<uint8_t> head);
   Counters& counters();
   Json Stats();
   Events& events();
@@ -50,6 +52,8 @@ class Relay {
   std::vector<std::unique_ptr<Loop>> loops_;
   std::vector<pthread_t> threads_;
   ServiceTable entries_, exits_;
+  // The threads take turns at the links of the API's port.
+  size_t api_links_ = 0;
   std::vector<std::weak_ptr<Descriptor>> carrier_listeners_;
   std::vector<std::shared_ptr<Descriptor>> held_listeners_;
   std::unique_ptr<Inheritance> inheritance_;

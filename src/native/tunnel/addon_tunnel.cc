@@ -53,9 +53,15 @@ int64_t Name(int slot, uint32_t peer, const std::string& name) {
 
 // tunnelProbe(slot, peer, path, size, ticket, target): 0 or -errno.
 int64_t Probe(int slot, uint32_t peer, uint8_t path, uint16_t size, uint64_t ticket, uint8_t target) {
-  if (target > static_cast<uint8_t>(tunnel::Target::kFresh)) return -EINVAL;
+  if (target > static_cast<uint8_t>(tunnel::Target::kUdp)) return -EINVAL;
   const auto loop = Loops::Find(slot);
   return loop && loop->Probe(peer, path, size, ticket, static_cast<tunnel::Target>(target)) ? 0 : -ENOENT;
+}
+
+// tunnelAttach(slot, peer, path, fd, isDialer): 0, and the threads own the descriptor; or -errno.
+int64_t Attach(int slot, uint32_t peer, uint8_t path, int fd, int is_dialer) {
+  const auto loop = Loops::Find(slot);
+  return loop && loop->Attach(peer, path, fd, is_dialer != 0) ? 0 : -ENOENT;
 }
 
 // tunnelRead(slot): the counters that have changed (readings.h), or null in JSON.
@@ -86,6 +92,7 @@ void RegisterTunnel(napi_env env, napi_value exports) {
   Export<Policy>(env, exports, "tunnelPolicy");
   Export<Name>(env, exports, "tunnelName");
   Export<Probe>(env, exports, "tunnelProbe");
+  Export<Attach>(env, exports, "tunnelAttach");
   Export<Read>(env, exports, "tunnelRead");
   Export<TakeUsage>(env, exports, "tunnelTakeUsage");
   Export<PrepareTun>(env, exports, "tunnelPrepareTun");

@@ -32,7 +32,7 @@ void Ingress::Run() {
       // Under a backlog the ports take turns at the free slots.
       const bool fresh_first = turns % 2 == 0;
       if (!fresh_first) Receive(nullptr);
-      if (std::exchange(fresh, true)) ports_.EachReadable([this](const auto& socket) { Receive(socket); });
+      if (std::exchange(fresh, true)) ports_.EachReadable([this](const auto& socket) { Receive(socket); }, [this](Link& link) { ReceiveFrom(link); });
       if (fresh_first) Receive(nullptr);
       turns += 1;
       Work();
@@ -87,6 +87,13 @@ void Ingress::Receive(const std::shared_ptr<Socket>& fresh) {
     unpacker_.Flush();
     if (count < room) return;
   }
+}
+
+void Ingress::ReceiveFrom(Link& link) {
+  link_buffer_.resize(Link::kBuffer);
+  const Message arrival{};
+  link.Receive(link_buffer_.data(), [&](uint8_t* bytes, size_t length) { Datagram(bytes, length, arrival); });
+  unpacker_.Flush();
 }
 
 void Ingress::Work() {
@@ -216,7 +223,7 @@ void Ingress::OnProbe(const PeerEntry& entry, const DatagramHeader& header, cons
   // A peer that cannot tell paths apart follows every datagram, so its answer takes the path in use.
   else if (!entry.numbered) answer.path = entry.paths[entry.calls].path->number;
   // The path has just followed the probe. The peer's next datagram may come from another port, at which it hears nothing.
-  if (!answer.to) answer.to = entry.Find(answer.path)->ends();
+  if (!answer.to) answer.to = entry.Find(answer.path)->EndsToAnswer(arrival.path);
   answer.flag |= header.flags & kReceipt;
   if ((header.flags & kReceipt) != 0 || (answer.ticket & kTrain) != 0) {
     if (length < kTicketLength) return Add(entry.peer->totals.malformed, 1);

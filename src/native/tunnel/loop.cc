@@ -142,10 +142,22 @@ bool Loop::Probe(uint32_t peer, PathNumber path, uint16_t size, uint64_t ticket,
   one->path->Expire(now);
   const auto fresh = target == Target::kFresh ? ports_->OpenFresh() : nullptr;
   if (target == Target::kFresh && !fresh) return false;
-  if (target != Target::kCurrent) probe.to.emplace(fresh ? one->path->Try(fresh, now) : one->path->ends(true));
+  if (target == Target::kUdp) probe.to.emplace(one->path->udp_ends());
+  else if (target != Target::kCurrent) probe.to.emplace(fresh ? one->path->Try(fresh, now) : one->path->ends(true));
   found->second.peer->Queue(probe, paths.size());
   egress_slots_[0].Wake();
   return true;
+}
+
+bool Loop::Attach(uint32_t peer, PathNumber path, int fd, bool is_dialer) {
+  const auto found = builder_.known().find(peer);
+  if (!running_ || found == builder_.known().end()) return false;
+  for (const PathEntry& one : found->second.paths) {
+    if (one.path->number != path) continue;
+    one.path->Attach(fd < 0 ? nullptr : ports_->OpenLink(fd, is_dialer));
+    return true;
+  }
+  return false;
 }
 
 std::string Loop::TakeUsage() {

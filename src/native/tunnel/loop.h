@@ -101,6 +101,8 @@ class Ingress : private Receiver {
 
   // Takes what the socket has while there is room, and delivers what may overtake. Null: the socket of the tunnel's port.
   void Receive(const std::shared_ptr<Socket>& fresh);
+  // Delivers at once, because the sender has put the datagrams in order.
+  void ReceiveFrom(Link& link);
   // Delivers of what waits.
   void Work();
   // Delivers the datagrams of one kind; answers how many are of the other.
@@ -148,15 +150,15 @@ class Ingress : private Receiver {
   // Of the frame that the unpacker collects.
   Use use_;
   Unpacker unpacker_{this};
-  std::vector<uint8_t> buffers_;
+  std::vector<uint8_t> buffers_, link_buffer_;
   std::array<Message, kSlots> messages_{};
   // The slots that are free, and those that wait in the order of their arrival.
   std::vector<size_t> free_;
   std::deque<size_t> waiting_;
 };
 
-// Where a probe goes: by the ends that its path follows, to the configured endpoint, or there from a fresh port.
-enum class Target : uint8_t { kCurrent, kConfigured, kFresh };
+// Where a probe goes: by the ends that its path follows, to the configured endpoint, there from a fresh port, or over UDP beside a link.
+enum class Target : uint8_t { kCurrent, kConfigured, kFresh, kUdp };
 
 // All threads over one bound UDP socket, of which it holds its own descriptor.
 class Loop {
@@ -172,6 +174,8 @@ class Loop {
   void Name(uint32_t peer, std::string name) { builder_.Name(peer, std::move(name)); }
   // Sends a probe (see Signal). False when the peer or the path is not known, or no fresh port can be opened.
   bool Probe(uint32_t peer, PathNumber path, uint16_t size, uint64_t ticket, Target target);
+  // Gives a path a link, of which it owns `fd`; -1 closes its link. False when the peer or the path is not known.
+  bool Attach(uint32_t peer, PathNumber path, int fd, bool is_dialer);
   // The counters that have changed since the last call, as JSON.
   std::string Read() { return readings_.Take(totals_, builder_.known()); }
   // The payload since the last call, as JSON.

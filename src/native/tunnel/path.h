@@ -12,6 +12,7 @@
 #include "../base/udp_path.h"
 #include "datagram.h"
 #include "gauge.h"
+#include "link.h"
 #include "repair_encoder.h"
 #include "shaper.h"
 #include "socket.h"
@@ -56,7 +57,7 @@ struct Repair {
 // The first egress thread calls OnProbe, and the ingress thread OnAnswer. Times are microseconds.
 class Answers {
  public:
-  static constexpr uint64_t kEcho = uint64_t{1} << 48;
+  static constexpr uint64_t kEcho = uint64_t{1} << 48, kTrial = uint64_t{1} << 50;
 
   void OnProbe(uint64_t ticket, int64_t now) {
     if ((ticket & kEcho) != 0) SlotOf(ticket).store(ticket << 32 | static_cast<uint32_t>(now), std::memory_order_relaxed);
@@ -78,6 +79,8 @@ class Answers {
       }
       train_us = arrived - train_began_;
       cars += 1;
+    } else if ((ticket & kTrial) != 0) {
+      trials += 1;
     } else if (ticket > sized) {
       sized = ticket;
     }
@@ -87,6 +90,8 @@ class Answers {
   std::atomic<uint64_t> sized{0};
   // The count of echoes, and the ticket and the round trip of the last one.
   std::atomic<uint64_t> echoes{0}, echoed{0}, rtt_us{0};
+  // The count of answered trials, which are the probes over UDP beside a link.
+  std::atomic<uint64_t> trials{0};
   // A train is a burst of probes with one ticket: that ticket, the count of answers, and the time from the first arrival to the
   // last.
   std::atomic<uint64_t> train{0}, cars{0}, train_us{0};
@@ -105,8 +110,12 @@ struct Ends : UdpPath {
     return remote.sin6_port == other.remote.sin6_port && IN6_ARE_ADDR_EQUAL(&remote.sin6_addr, &other.remote.sin6_addr);
   }
 
+  bool over_link() const { return link != nullptr; }
+
   // The socket of a fresh port (ports.h). Null for the tunnel's port.
   std::shared_ptr<Socket> fresh{};
+  // It takes the place of UDP. `remote` is its other end then.
+  std::shared_ptr<Link> link{};
 };
 
 class Path {
@@ -125,13 +134,32 @@ class Path {
   // The remote port is 0 while no endpoint is known.
   Ends ends(bool configured = false) const {
     std::lock_guard<std::mutex> guard(mutex_);
-    return configured ? Ends{configured_} : ends_;
+    if (configured) return {configured_};
+    return link_ && link_->state() == Link::State::kOpen ? Ends{{link_->remote()}, nullptr, link_} : ends_;
+  }
+  // They follow the peer beside a link too.
+  Ends udp_ends() const {
+    std::lock_guard<std::mutex> guard(mutex_);
+    return ends_;
+  }
+  // An answer returns over UDP if its probe came so. A datagram from a link has no remote port.
+  Ends EndsToAnswer(const UdpPath& seen) const { return seen.remote.sin6_port == 0 ? ends() : udp_ends(); }
+  Link::State link_state() const {
+    std::lock_guard<std::mutex> guard(mutex_);
+    return link_ ? link_->state() : Link::State::kClosed;
+  }
+  // Replaces the link. Null returns the path to UDP.
+  void Attach(std::shared_ptr<Link> link) {
+    std::lock_guard<std::mutex> guard(mutex_);
+    link_.swap(link);
+    moves += 1;
   }
   // `mark`: 0 for that of the socket.
   void Configure(const sockaddr_in6& endpoint, uint32_t mark) {
     std::lock_guard<std::mutex> guard(mutex_);
     configured_ = {endpoint, {}, false, mark};
     ends_ = {configured_};
+    link_.reset();
     moves += 1;
   }
   // The ends for a probe from a fresh port. The port of the last try closes, unless the path has moved there.
@@ -150,6 +178,7 @@ class Path {
   // Takes the ends of an authenticated datagram. Any datagram returns the path to the tunnel's port, but only an `answer` moves
   // it to the port that it tries. So the tunnel's port wins where both work.
   void Follow(const UdpPath& seen, const std::shared_ptr<Socket>& fresh, bool answer) {
+    if (seen.remote.sin6_port == 0) return;
     std::lock_guard<std::mutex> guard(mutex_);
     if (fresh == ends_.fresh && ends_.SameRemote(seen) && IN6_ARE_ADDR_EQUAL(&ends_.local, &seen.local)) return;
     if (fresh && fresh != ends_.fresh && !(answer && fresh == tried_)) return;
@@ -197,6 +226,7 @@ class Path {
   Ends ends_;
   UdpPath configured_;
   std::shared_ptr<Socket> tried_;
+  std::shared_ptr<Link> link_;
   int64_t tried_at_ = 0;
 };
 

@@ -4,7 +4,8 @@
 // uses it. Each path therefore sends on a socket of its own. These share the tunnel's port, and only the first socket receives
 // there.
 //
-// A path whose translation in a NAT has gone stale also gets a fresh port, which the kernel chooses. That socket receives too.
+// A path whose translation in a NAT has gone stale also gets a fresh port, which the kernel chooses. That socket receives too,
+// and so does the link of a path that passes no UDP.
 #pragma once
 
 #include <fcntl.h>
@@ -16,6 +17,7 @@
 #include <unordered_map>
 
 #include "../base/udp_path.h"
+#include "link.h"
 #include "socket.h"
 
 namespace arctic::tunnel {
@@ -29,7 +31,7 @@ class Ports {
     if (const int failed = Prepare(bound)) return failed;
     first_ = std::make_shared<Socket>(fcntl(bound, F_DUPFD_CLOEXEC, 3));
     if (first_->fd < 0) return -errno;
-    epoll_ = std::make_unique<Socket>(epoll_create1(EPOLL_CLOEXEC));
+    epoll_ = std::make_shared<Socket>(epoll_create1(EPOLL_CLOEXEC));
     if (epoll_->fd < 0) return -errno;
     // The port was bound without this option, so a second agent is still refused. The filter needs a group of two.
     Set(bound, SOL_SOCKET, SO_REUSEPORT, 1);
@@ -41,7 +43,7 @@ class Ports {
   }
 
   int first() const { return first_->fd; }
-  // Readable while a socket with a fresh port is.
+  // Readable while a socket with a fresh port or a link is ready.
   int fresh() const { return epoll_->fd; }
 
   // A socket that sends from the tunnel's port. It is the first one if the kernel gives no other.
@@ -62,16 +64,28 @@ class Ports {
     return epoll_ctl(epoll_->fd, EPOLL_CTL_ADD, socket->fd, &event) == 0 ? socket : nullptr;
   }
 
-  // Calls `each` with some of the fresh sockets that have datagrams. They take turns from call to call.
-  template <typename F>
-  void EachReadable(const F& each) {
+  // Owns `fd`. Null on failure.
+  std::shared_ptr<Link> OpenLink(int fd, bool is_dialer) {
+    auto link = std::make_shared<Link>(fd, is_dialer, epoll_);
+    std::lock_guard<std::mutex> guard(mutex_);
+    links_[fd] = link;
+    return link->Start() ? link : nullptr;
+  }
+
+  // Calls `each` with some of the fresh sockets that have datagrams, and `each_link` with links that have bytes. They take turns
+  // from call to call.
+  template <typename F, typename G>
+  void EachReadable(const F& each, const G& each_link) {
     epoll_event events[kMaxReadable];
     const int count = epoll_wait(epoll_->fd, events, kMaxReadable, 0);
     for (int i = 0; i < count; ++i) {
       std::unique_lock<std::mutex> lock(mutex_);
       const std::shared_ptr<Socket> socket = fresh_[events[i].data.fd].lock();
+      const std::shared_ptr<Link> link = links_[events[i].data.fd].lock();
       lock.unlock();
       if (socket) each(socket);
+      if (link && (events[i].events & EPOLLOUT) != 0) link->OnWritable();
+      if (link && events[i].events != EPOLLOUT) each_link(*link);
     }
   }
 
@@ -123,11 +137,12 @@ class Ports {
 
   UdpName name_{};
   std::shared_ptr<Socket> first_;
-  std::unique_ptr<Socket> epoll_;
+  std::shared_ptr<Socket> epoll_;
   bool shares_ = false;
   std::mutex mutex_;
   // By descriptor, so a closed socket's entry is used again.
   std::unordered_map<int, std::weak_ptr<Socket>> fresh_;
+  std::unordered_map<int, std::weak_ptr<Link>> links_;
 };
 
 }  // namespace arctic::tunnel

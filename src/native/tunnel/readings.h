@@ -92,14 +92,17 @@ class Readings {
     Counter("cars", a.cars);
     Counter("trainUs", a.train_us);
     Counter("sendError", path.send_error);
-    if (Differs(path.moves)) WriteEnds(path);
+    Counter("trials", a.trials);
+    const auto link = static_cast<uint64_t>(path.link_state());
+    Counter("link", link);
+    if (Differs(path.moves << 2 | link)) WriteEnds(path);
     Finish(begin, "number", path.number);
   }
 
   void WriteEnds(const Path& path) {
-    const Ends ends = path.ends();
+    const Ends ends = path.ends(), udp = path.udp_ends();
     Field("onFreshPort", ends.fresh != nullptr);
-    Field("roams", ends.fresh || ends.pinned || !ends.SameRemote(path.ends(true)));
+    Field("roams", udp.fresh || udp.pinned || !udp.SameRemote(path.ends(true)));
     if (ends.remote.sin6_port == 0) {
       text_ += "\"endpoint\":null,";
       return;

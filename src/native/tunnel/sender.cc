@@ -160,7 +160,8 @@ void Sender::Transmit(const Ends& ends, bool are_loads, const Placer& placer) {
   packer_.Start(entry.most_text);
 }
 
-size_t Sender::SendRuns(int socket, const UdpPath& ends) {
+size_t Sender::SendRuns(int socket, const Ends& ends) {
+  if (ends.over_link()) return ends.link->Send(packer_);
   const auto& datagrams = packer_.datagrams();
   const bool segments = path_->unsegmented_until_ns == 0 || MonotonicNanoseconds() >= path_->unsegmented_until_ns;
   mmsghdr messages[kMostRuns];

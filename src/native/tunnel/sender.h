@@ -52,7 +52,7 @@ class Sender {
   void SendParity(const Ends& ends);
   void NoteUsage(Use use, const uint8_t* packet, size_t length);
   // These answer how many datagrams the socket has refused.
-  size_t SendRuns(int socket, const UdpPath& ends);
+  size_t SendRuns(int socket, const Ends& ends);
   size_t SendSingly(int socket, UdpPath ends, size_t first, size_t count);
 
   const bool aegis_;

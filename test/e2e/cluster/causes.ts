@@ -27,9 +27,10 @@ const wasDown = (had: Had, site: Site) =>
   (['stopped', 'killed', 'restarted'] as const).some((how) => had(`${how} ${site}`));
 const wasSilent = (had: Had, site: Site) =>
   wasDown(had, site) || linesOf(site).every((line) => had(`cut ${line}`));
+const lackedPorts = (had: Had, site: Site) => had(`no UDP ${site}`) || had(`no carrier port ${site}`);
 const wasHurt = (had: Had, site: Site) =>
   wasDown(had, site) ||
-  had(`no UDP ${site}`) ||
+  lackedPorts(had, site) ||
   had(`forgotten ${site}`) ||
   linesOf(site).some((line) => had(`cut ${line}`));
 
@@ -46,8 +47,9 @@ const concerned = ({ host, sites, services }: Alarm): Site[] => {
   return [host, ...(named.length > 0 ? named : partnersOf(host))];
 };
 
-const byOutage = (alarm: Alarm, had: Had) =>
-  concerned(alarm).some((site) => wasSilent(had, site) || had(`no UDP ${site}`));
+const byOutage = (alarm: Alarm, had: Had) => concerned(alarm).some((site) => wasSilent(had, site));
+const byClosedPort = (alarm: Alarm, had: Had) =>
+  byOutage(alarm, had) || concerned(alarm).some((site) => lackedPorts(had, site));
 /** The dials of a hub fail while the site beyond it is silent. */
 const byOutageOnWay = ({ services }: Alarm, had: Had) =>
   services.some((name) => sitesOf(workloadOf(name)).some((site) => wasSilent(had, site)));
@@ -57,13 +59,13 @@ const byLostPeer = ({ host, sites }: Alarm, had: Had) =>
   [host, 'hq' as const, ...sites].some((site) => wasSilent(had, site));
 /** A path that is used only by UDP dies with it, and the agents cannot tell at which end. */
 const byThatLine = ({ host, sites: [owner = host], uplinks }: Alarm, had: Had) =>
-  [owner, ...partnersOf(owner)].some((site) => had(`no UDP ${site}`)) ||
+  [owner, ...partnersOf(owner)].some((site) => lackedPorts(had, site)) ||
   had(`misled ${owner}`) ||
   uplinks.some((uplink) => had(`cut ${owner}/${uplink}`));
 /** After an outage of the far end's lines, the standby may be the first to answer. */
 const byLostPath = (_: Alarm, had: Had) =>
   had('cut shop/wan0') ||
-  partnersOf('shop').some((site) => had(`no UDP ${site}`)) ||
+  partnersOf('shop').some((site) => lackedPorts(had, site)) ||
   (['hq', 'dr'] as const).some((site) => linesOf(site).every((line) => had(`cut ${line}`)));
 const byTampering = ({ host }: Alarm, had: Had) => had(`tampered ${host}`);
 const byRebuild = ({ host }: Alarm, had: Had) => had(`rebuilt ${host}`);
@@ -85,6 +87,7 @@ const CAUSES: Readonly<Record<string, (alarm: Alarm, had: Had) => boolean>> = {
   'peer-unreachable': byLostPeer,
   'peer-pending': byLostPeer,
   'peer.path_failed': (alarm, had) => concerned(alarm).some((site) => wasHurt(had, site)),
+  'peer.fallback_began': (alarm, had) => concerned(alarm).some((site) => wasHurt(had, site)),
   'peer.standby_began': byLostPath,
   'uplink-standby-in-use': byLostPath,
   'uplink-down': byThatLine,
@@ -98,8 +101,8 @@ const CAUSES: Readonly<Record<string, (alarm: Alarm, had: Had) => boolean>> = {
   'service-on-fallback': byOutage,
   'service-standby-down': byOutage,
   'tunnel-one-way': byOutage,
-  'peer-kcp-silent': byOutage,
-  'peer-tunnel-closed': byOutage,
+  'peer-kcp-silent': byClosedPort,
+  'peer-tunnel-closed': byClosedPort,
   'service-without-route': ({ services }, had) => services.some((name) => had(`unrouted ${name}`)),
   'service-dials-time-out': byOutageOnWay,
   'service-dials-fail': byOutageOnWay,
@@ -190,7 +193,7 @@ export const needlessOutages = (story: Story): string[] =>
       for (let ms = story.began; ms < story.ended; ms += 1_000) {
         const had: Had = (effect) =>
           lasted(story, effect, ms, 3_000, effect.startsWith('restarted') ? RESTART_MS : HOLD_DOWN_MS);
-        const wasLost = (site: Site) => wasSilent(had, site) || (plane === 'udp' && had(`no UDP ${site}`));
+        const wasLost = (site: Site) => wasSilent(had, site);
         const hadNoWay = workload.services.some(
           ({ name, entry, exits }) =>
             wasLost(entry) || exits.every(wasLost) || had(`filtered ${entry}`) || had(`unrouted ${name}`),

@@ -19,6 +19,8 @@ const PORTS = `{ ${WORKLOADS.map(({ port }) => port)} }`;
 /** Direct traffic is spared, because no agent can mend its way. */
 const SPARED = `meta l4proto { tcp, udp } th sport ${PORTS} accept; meta l4proto { tcp, udp } th dport ${PORTS} accept`;
 
+const CARRIER_PORT = 'meta l4proto { tcp, udp } th dport 61000 drop';
+
 /** Port 81 redirects like a provider's portal. Port 82 accepts like a proxy whose own line is dead, and says nothing. */
 const MIDDLEBOX = `
 const { createServer } = require('node:net');
@@ -79,6 +81,16 @@ const atSite = (script: (device: string) => string, mend = (_: string) => ''): L
     return () => sh(world, site, `${mend(device)}\n${listed.stdout}`);
   },
 });
+
+/** Filters that the agents get around, so the traffic stays carried. */
+export const CLOSED_PORTS = {
+  'block UDP': { rules: ['meta l4proto udp drop'], lacks: ['no UDP'] },
+  'close the carrier port': { rules: [CARRIER_PORT], lacks: ['no carrier port'] },
+  "leave only the API's port": {
+    rules: [CARRIER_PORT, 'meta l4proto udp drop'],
+    lacks: ['no UDP', 'no carrier port'],
+  },
+} as const;
 
 export const LINE_FAULTS = {
   'let a portal take the line': intercepting('{ 80, 443, 8080 }', 81),

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Answer } from '../../../cli/answers.ts';
 import { findLine } from '../../../ops/lab/uplinks.ts';
 import { intrude } from './intruder.ts';
-import { LINE_FAULTS, type LineFault, PAIRED, redial, whileFaulty } from './lines.ts';
+import { CLOSED_PORTS, LINE_FAULTS, type LineFault, PAIRED, redial, whileFaulty } from './lines.ts';
 import {
   LINES,
   linesOf,
@@ -86,6 +86,31 @@ const lineSteps = Object.fromEntries(
     }),
   ]),
 ) as Record<keyof typeof LINE_FAULTS, Step>;
+
+const portSteps = Object.fromEntries(
+  Object.entries(CLOSED_PORTS).map(([name, { rules, lacks }]) => [
+    name,
+    step<Site>({
+      targets: SITES,
+      weight: 2,
+      lasts: true,
+      holds: (site) => `lines ${site}`,
+      effects: (site) => lacks.map((lack) => `${lack} ${site}` as const),
+      run(world, site) {
+        const devices = `{ ${linesOf(site).map((line) => findLine(world.lab, line).provider.name)} }`;
+        const drops = ['iifname', 'oifname'].flatMap((end) =>
+          rules.map((rule) => `${end} ${devices} ${rule}`),
+        );
+        return whileTable(
+          world,
+          'core',
+          `ports_${site}`,
+          `type filter hook forward priority -10; ${drops.join('; ')}`,
+        );
+      },
+    }),
+  ]),
+) as Record<keyof typeof CLOSED_PORTS, Step>;
 
 const NAMES = SERVICES.map(({ name }) => name);
 const onService = {
@@ -180,18 +205,7 @@ export const STEPS = {
     effects: cutOff,
     run: (world, site) => whileCut(world, linesOf(site)),
   }),
-  'block UDP': step<Site>({
-    targets: SITES,
-    weight: 2,
-    lasts: true,
-    holds: (site) => `lines ${site}`,
-    effects: (site) => [`no UDP ${site}`],
-    run(world, site) {
-      const devices = `{ ${linesOf(site).map((line) => findLine(world.lab, line).provider.name)} }`;
-      const drops = ['iifname', 'oifname'].map((end) => `${end} ${devices} meta l4proto udp drop`).join('; ');
-      return whileTable(world, 'core', `udp_${site}`, `type filter hook forward priority -10; ${drops}`);
-    },
-  }),
+  ...portSteps,
   'restart the NAT router': step<Site>({
     targets: ['shop', 'depot'],
     weight: 1,

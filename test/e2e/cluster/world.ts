@@ -9,7 +9,7 @@ import { endsOf, type Site, serviceNamed } from './plan.ts';
 
 /** An effect of a step, by which it explains what agents and clients record (causes.ts). */
 export type Effect =
-  | `${'stopped' | 'killed' | 'restarted' | 'tampered' | 'filtered' | 'no UDP' | 'forgotten' | 'intruded'} ${Site}`
+  | `${'stopped' | 'killed' | 'restarted' | 'tampered' | 'filtered' | 'no UDP' | 'no carrier port' | 'forgotten' | 'intruded'} ${Site}`
   /** `rebuilt`: the host knows older services, or none. `lost`: its own record of that time is gone. */
   | `${'rebuilt' | 'lost' | 'misled' | 'forked' | 'lossy'} ${Site}`
   | `cut ${string}`

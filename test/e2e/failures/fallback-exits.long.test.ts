@@ -2,6 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
+import { TUNNEL_LINKS } from '../scenes/closed-ports.ts';
 import { createCluster, eventually } from '../scenes/cluster.ts';
 import { operator } from '../scenes/operator.ts';
 import { serve } from '../scenes/watched-line.ts';
@@ -60,7 +61,7 @@ for (const transport of ['tcp', 'kcp'])
     await eventually('it carries on', async () => held.output().length > received + 20);
     t.ok(held.running, 'a connection over the second exit survives the return');
 
-    await block('udp dport 51840');
+    await block(`${TUNNEL_LINKS} drop; udp dport 51840`);
     await gives(SECOND, 'udp');
     t.equal(await ask('tcp'), FIRST, 'a blocked tunnel moves alone');
     t.match(

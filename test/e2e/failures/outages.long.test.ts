@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { createMovableClock, type MovableClock } from '../../../ops/lab/movable-clock.ts';
 import { mountSmallDisk } from '../../fault/tmpfs.ts';
+import { TUNNEL_LINKS } from '../scenes/closed-ports.ts';
 import { type ClusterOptions, callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 import { operator } from '../scenes/operator.ts';
 import { SERVER_ROUTES, serve, watchLine } from '../scenes/watched-line.ts';
@@ -106,7 +107,7 @@ for (const FIREWALL_OWNER of ['1', '0'])
   );
 
 t.test(
-  'a tunnel port that is blocked in one direction: other protocols follow on_failure',
+  'a tunnel that is blocked in one direction, and gets no link: other protocols follow on_failure',
   LONG,
   async (t) => {
     const { lab, call, path, ask, gives, prints } = await createService(
@@ -117,7 +118,8 @@ t.test(
     const block = (host: string) =>
       lab.exec(host, [
         'nft',
-        'table inet block { chain in { type filter hook input priority 0; udp dport 4500 drop; }; }',
+        `table inet block { chain in { type filter hook input priority 0; udp dport 4500 drop; ${TUNNEL_LINKS} drop; };
+          chain out { type filter hook output priority 0; ${TUNNEL_LINKS} drop; }; }`,
       ]);
     const onOldFlow = () => ask('udp', undefined, 'client', 7002);
     t.equal(await onOldFlow(), CARRIED);

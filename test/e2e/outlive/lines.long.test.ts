@@ -1,6 +1,7 @@
 /** Connections outlive each fault of a line. The agents have their default settings. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
+import { LINKS_ON_API_PORT } from '../scenes/closed-ports.ts';
 import { learns, renumber } from '../scenes/renumber.ts';
 import { serveSourceEcho } from '../scenes/source-echo.ts';
 import { createSite, read, within } from './site.ts';
@@ -16,7 +17,7 @@ for (const onFailure of ['direct', 'reject'] as const)
     const isCarried = await serveSourceEcho(lab);
     const ask = 'import socket; print(socket.create_connection(("10.91.3.2", 7000), 9).recv(99))';
 
-    await site.cut('meta l4proto { tcp, udp } th dport 61000');
+    await site.cut(`${LINKS_ON_API_PORT} drop; meta l4proto { tcp, udp } th dport 61000`);
     await site.failedOver();
     await within('a new connection follows on_failure', async () => {
       const { stdout, stderr } = await lab.exec('client', ['python3', '-c', ask], { check: false });

@@ -2,6 +2,7 @@ import { existsSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { bareHosts } from '../scenes/bare-hosts.ts';
+import { LINKS_ON_API_PORT } from '../scenes/closed-ports.ts';
 import { joinAndRoute, operate, placeAndTest, SUMMARY, setUpFirst } from './usual-way.ts';
 
 t.setTimeout(600_000);
@@ -73,9 +74,10 @@ t.test('two bare hosts, by hand at 80x24, with one pasted line', async (t) => {
   t.same(Object.keys(JSON.parse(repeated.stdout)), ['did', 'commands', 'cluster_yaml', 'proof']);
 
   await t.test('with TCP 61000 dropped, the last lines name the port', async (t) => {
-    // One open direction would be enough.
+    // One open direction would be enough, and so would links on the API's port.
     const chains = ['input', 'output'].map(
-      (hook) => `chain ${hook} { type filter hook ${hook} priority 0; tcp dport 61000 drop; };`,
+      (hook) =>
+        `chain ${hook} { type filter hook ${hook} priority 0; tcp dport 61000 drop; ${LINKS_ON_API_PORT} drop; };`,
     );
     await lab.exec('exit', ['nft', `table inet site { ${chains.join(' ')} }`]);
     const person = operate(entry.setup('--prove', `10.91.3.2:${PORT}`));

@@ -1,5 +1,6 @@
 /** Faults of exits that cause no switch, and the check for keepalived. */
 import t from 'tap';
+import { TUNNEL_LINKS } from '../scenes/closed-ports.ts';
 import { sourceSeen } from '../scenes/source-echo.ts';
 import { createSites, within } from './site.ts';
 
@@ -58,7 +59,7 @@ t.test('failover has no blind spot', { timeout: 400_000 }, async (t) => {
 
   await t.test('a standby that cannot carry is named', async (t) => {
     await within('the standby is well', async () => !(await condition('entry', 'service-standby-down')));
-    await block('spare', 'udp dport 51840');
+    await block('spare', `${TUNNEL_LINKS} drop; udp dport 51840`);
     t.match(
       await within('its tunnel', () => condition('entry', 'service-standby-down')),
       /spare: UDP port 51840/,

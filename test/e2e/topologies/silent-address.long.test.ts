@@ -136,8 +136,9 @@ t.test('the tunnel leaves an address that drops UDP in one direction', LIMIT, as
     'nft',
     `table ip udp_cut { chain in { type filter hook input priority 0; iifname wan0 meta l4proto udp drop; }; }`,
   ]);
-  await scene.carries();
-  t.equal(await scene.inUse(), V6);
+  // A link carries the tunnel meanwhile.
+  await eventually('the tunnel moves', async () => (await scene.inUse()) === V6, WAIT);
+  await t.resolves(scene.carries());
 });
 
 t.test('an exit announces the successor of its deprecated address', LIMIT, async (t) => {

@@ -34,7 +34,7 @@ void Misbehave(uint16_t carriers, uint16_t server, uint16_t closed) {
     send(link.fd, noise.data(), noise.size(), MSG_NOSIGNAL);
     return;
   }
-  const FrameType other = rng() % 2 == 0 ? FrameType::kCalls : FrameType::kTurn;
+  const FrameType others[] = {FrameType::kCalls, FrameType::kTurn, FrameType::kTunnel}, other = others[rng() % 3];
   Require(link.Shake(carriers, rng() % 4 == 0 ? other : FrameType::kConfirm), "a member's handshake");
   uint32_t flow = 0;
   for (unsigned frames = rng() % 40; frames > 0; frames -= 1) {
@@ -103,6 +103,22 @@ void Misbehave(uint16_t carriers, uint16_t server, uint16_t closed) {
     }
     if (!sent) return;
   }
+}
+
+// The API has read the first bytes of a connection to its port, and passes both on.
+void ArriveByApi(Relay* relay) {
+  uint16_t port = 0;
+  const Descriptor listener(ListenOn(&port)), dialer(ConnectTo(port)), accepted(accept(listener.fd(), nullptr, nullptr));
+  std::vector<uint8_t> bytes(kHelloLength + rng() % 100);
+  for (uint8_t& byte : bytes) byte = static_cast<uint8_t>(rng());
+  const bool is_member = rng() % 2 == 0;
+  if (is_member) EncodeHello(kSession, Nonce{}, Suite::kAes256Gcm, bytes.data());
+  const size_t head = std::min<size_t>(bytes.size(), 1 + rng() % (kHelloLength + 8));
+  const int error = relay->AcceptLink(accepted.fd(), {bytes.data(), bytes.data() + head});
+  Require((error == 0) == (head <= kHelloLength), "at most a HELLO is passed on");
+  send(dialer.fd(), bytes.data() + head, bytes.size() - head, MSG_NOSIGNAL);
+  uint8_t welcome[kWelcomeLength];
+  if (is_member && error == 0) Require(ReadFully(dialer.fd(), welcome, sizeof welcome), "a HELLO in two parts is answered");
 }
 
 void BeHonest(uint16_t carriers, uint16_t server) {
@@ -217,6 +233,7 @@ int main(int count, char** arguments) {
     relay.Post(listen);
     for (const time_t end = time(nullptr) + seconds; time(nullptr) < end; rounds += 1) {
       Misbehave(carriers, server, closed);
+      if (rounds % 10 == 0) ArriveByApi(&relay);
       if (rounds % 20 == 0) BeHonest(carriers, server);
       AnswerEvents(&relay);
     }

@@ -156,7 +156,7 @@ void LineTests(World* world) {
   Require(Refused(&addressed, EACCES), "a destination without a port");
   Json events = Json::Array();
   const auto taken = [&] {
-    world->relay.events().TakeTestFlows(&events);
+    world->relay.events().TakeSockets(&events);
     return events.text() != "[]";
   };
   Require(!taken(), "the agent gets neither");

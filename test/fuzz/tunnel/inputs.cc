@@ -7,7 +7,7 @@
 //   7  lengths and marks of packets that leave together
 //   8  a rate, then lengths and flows of packets that are held to it, and when they come
 //   9  traffic to a peer, and its receipts    10  a packet beside a call
-//  11  runs of clients and their bytes
+//  11  runs of clients and their bytes     20  the stream of a link, and datagrams that wait for one
 #include <stdlib.h>
 #include <string.h>
 
@@ -20,6 +20,7 @@
 #include "../../../src/native/tunnel/datagram.h"
 #include "../../../src/native/tunnel/policy.h"
 #include "../../../src/native/tunnel/table.h"
+#include "link.h"
 #include "pacing.h"
 #include "paths.h"
 #include "repair.h"
@@ -328,6 +329,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     case 13: Numbering(bytes, length); break;
     case 14: Repairing(bytes, length); break;
     case 15: Decoding(bytes, length); break;
+    case 20: Linking(bytes, length); break;
     default: break;
   }
   free(bytes);

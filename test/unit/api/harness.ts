@@ -106,6 +106,7 @@ export function createHarness(
   t: Pick<Test, 'teardown'>,
   listen: {
     readonly isHeld?: () => boolean;
+    readonly acceptLink?: NonNullable<ApiDeps['acceptLink']>;
     readonly port?: number;
     readonly trustedProxies?: readonly string[];
     readonly operatorNetworks?: readonly string[];
@@ -285,6 +286,7 @@ export function createHarness(
       advertise: () => ({ address: '192.0.2.1:8080', endpoints: ['http://192.0.2.1:8080'] }),
       peerSide,
       ...(listen.isHeld && { isHeld: listen.isHeld }),
+      ...(listen.acceptLink && { acceptLink: listen.acceptLink }),
       acknowledgedBytes,
       reconcilers,
       networks: () => networks,

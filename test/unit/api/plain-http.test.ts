@@ -164,3 +164,23 @@ t.test('silent connections count against the limit, and make room for a client',
   t.equal(await held[0]?.answer, '');
   t.notOk(held[2]?.socket.destroyed);
 });
+
+t.test(
+  "the relay gets a connection that begins with a link's HELLO, with or without a certificate",
+  async (t) => {
+    const hello = Buffer.concat([Buffer.from('ARC1'), Buffer.alloc(48, 7)]);
+    const onPath = Buffer.from(hello).fill(0x91, 2, 3);
+    for (const certificate of [{}, { tls }]) {
+      const taken: Buffer[] = [];
+      const acceptLink = (_: unknown, head: Buffer) => void taken.push(head);
+      const { port } = await createHarness(t, { ...certificate, acceptLink }).listening();
+      for (const bytes of [hello, onPath]) t.equal(await send(port, bytes).answer, '');
+      t.match(await send(port, 'XRC1').answer, /^HTTP.1.1 400/);
+      const used = send(port, 'GET /livez HTTP/1.1\r\nHost: agent\r\n\r\n');
+      await once(used.socket, 'data');
+      used.socket.write(hello);
+      t.match(await used.answer, /HTTP.1.1 400/, 'not after a request');
+      t.same(taken, [hello, onPath]);
+    }
+  },
+);

@@ -381,6 +381,8 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
     closedPorts: [{ protocol: 'udp', port: 51_840, direction: 'out', host: '192.0.2.2' }],
   }),
   'peer-api-closed': peer({ tried: { ...PEER.tried, api: 'connection timeout' } }),
+  'peer-links-on-api-port': peer({ fallbacks: ['api_port'] }),
+  'peer-tunnel-over-tcp': peer({ fallbacks: ['tunnel_link'] }),
   'peer-kcp-silent': peer({ kcpSilent: 61_000 }),
   'peer-udp-throttled': peer({ throttle: 'downloads had 2.0 Mbit/s over KCP and 46 Mbit/s over TCP' }),
   'peer-carrier-closed': peer({ tried: { ...PEER.tried, carrier: 'connection refused' } }),

@@ -6,6 +6,7 @@
 #include <optional>
 #include <utility>
 
+#include "../../path/port.h"
 #include "../wire/frames.h"
 
 namespace arctic::relay {
@@ -17,6 +18,7 @@ class Calls {
     uint64_t number = 0;
     size_t thread = 0;
     uint32_t rtt_us = 0;
+    path::Port port = path::Port::kCarrier;
   };
 
   Holder holder() {
@@ -24,9 +26,9 @@ class Calls {
     return holder_;
   }
   // Answers the link's number.
-  uint64_t Hold(size_t thread, uint32_t rtt_us) {
+  uint64_t Hold(size_t thread, uint32_t rtt_us, path::Port port) {
     const std::lock_guard lock(mutex_);
-    holder_ = {++numbers_, thread, rtt_us};
+    holder_ = {++numbers_, thread, rtt_us, port};
     return numbers_;
   }
   // False for a link that was replaced before.

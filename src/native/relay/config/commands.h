@@ -54,6 +54,8 @@ struct PeerAddress {
   uint16_t port = 0;
   // Empty for path 0 alone.
   std::vector<PathSetting> paths = {};
+  // 0 if the peer takes no links there.
+  uint16_t api_port = 0;
 };
 
 struct Configure {
@@ -116,6 +118,10 @@ struct SetPath {
   path::Id path;
   PathKind kind = PathKind::kUnknown;
 };
+// Asks for a link for the tunnel; the event `tunnel-link` brings it. It is ignored unless this host's dials on the path work.
+struct DialTunnel {
+  path::Id path;
+};
 // Asks for a view of the flows; the event `flows` with this token brings it.
 struct SampleFlows {
   uint32_t token = 0;
@@ -124,6 +130,6 @@ struct SampleFlows {
 };
 
 using Command = std::variant<Limits, Configure, SetSession, NoSession, Retire, Listen, StopAccepting, ResetAll, ListenDatagrams,
-                             SampleFlows, SetPath, ListenSyns, OwnVerdict, SetRules, ResetFlows>;
+                             SampleFlows, SetPath, ListenSyns, OwnVerdict, SetRules, ResetFlows, DialTunnel>;
 
 }  // namespace arctic::relay

@@ -33,16 +33,18 @@ Json CarrierStats(const PathCounters& of) {
                   {"leastRttMs", Millis(of.least_rtt_us)},
                   {"bytesSent", of.sent},
                   {"bytesRetransmitted", of.retransmitted}};
-  return {{"idle", of.idle},
-          {"leased", of.leased},
-          {"dialed", of.dialed},
-          {"accepted", of.accepted},
-          {"reused", of.reused},
-          {"failed", of.failed},
-          {"turnedAway", of.turned_away},
-          {"calledBack", of.called != 0},
-          {"phase", NameOf(of.tcp.phase())},
-          {"path", path}};
+  Json json{{"idle", of.idle},
+            {"leased", of.leased},
+            {"dialed", of.dialed},
+            {"accepted", of.accepted},
+            {"reused", of.reused},
+            {"failed", of.failed},
+            {"turnedAway", of.turned_away},
+            {"calledBack", of.called != 0},
+            {"phase", NameOf(of.tcp.phase())},
+            {"path", path}};
+  if (of.port.api_links > 0) json.Set("apiLinks", of.port.api_links);
+  return json;
 }
 
 Json Judgement(const path::Finding& found, int64_t proven_at, int64_t now_us) {

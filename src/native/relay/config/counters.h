@@ -11,6 +11,7 @@
 
 #include "../../base/usage.h"
 #include "../../line/ledger.h"
+#include "../../path/port.h"
 #include "../../path/rest.h"
 #include "../../path/state.h"
 #include "json.h"
@@ -76,6 +77,7 @@ struct PathCounters {
   // At an exit: whether the entry's links arrive, or this host's callbacks do.
   path::Transport served{path::kDownUs};
   path::Rest rest;
+  path::PortChoice port;
   // The peer's last new session, or its return from an outage of all paths. Earlier failures say nothing about the present.
   Latest renewed;
   // These count only beside other paths.

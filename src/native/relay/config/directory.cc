@@ -161,6 +161,7 @@ Directory::Changes Directory::Apply(const Configuration& config, int64_t now_us)
   for (const PeerAddress& given : config.peers) {
     Peer* peer = PeerOf(given.id);
     peer->configured = true;
+    peer->api_port = given.api_port;
     Configure(peer, given, now_us, &changes);
     for (Path* path : peer->configured_paths) path->place = path->standby ? standbys++ : 0;
   }

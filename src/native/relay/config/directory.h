@@ -40,6 +40,8 @@ struct Peer {
   bool wanted = false, warm = false;
   // It is the entry of a service that exits here.
   bool served = false;
+  // 0 if it takes no links there.
+  uint16_t api_port = 0;
   // Links are dialed under this session.
   std::shared_ptr<Session> current;
   // When its newest session became known.

@@ -9,6 +9,7 @@ namespace {
 constexpr size_t kMostEvents = 1024;
 // A line test opens one flow at a time.
 constexpr size_t kMostTestFlows = 8;
+constexpr size_t kMaxTunnelLinks = 256;
 
 }  // namespace
 
@@ -40,11 +41,23 @@ bool Events::AddTestFlow(Descriptor socket, const std::string& peer, const std::
   return true;
 }
 
-void Events::TakeTestFlows(Json* events) {
+void Events::AddTunnelLink(Descriptor socket, Json fields) {
+  fields.Set("kind", "tunnel-link");
+  {
+    const std::lock_guard lock(mutex_);
+    if (tunnel_links_.size() >= kMaxTunnelLinks) return;
+    tunnel_links_.emplace_back(std::move(socket), std::move(fields));
+  }
+  signal_.Raise();
+}
+
+void Events::TakeSockets(Json* events) {
   const std::lock_guard lock(mutex_);
-  for (auto& [socket, event] : std::exchange(test_flows_, {})) {
-    event.Set("fd", socket.Release());
-    events->Push(event);
+  for (auto* waiting : {&test_flows_, &tunnel_links_}) {
+    for (auto& [socket, event] : std::exchange(*waiting, {})) {
+      event.Set("fd", socket.Release());
+      events->Push(event);
+    }
   }
 }
 

@@ -32,8 +32,10 @@ class Events {
   void AddToSample(uint32_t token, std::vector<Listed> flows);
   // Keeps the agent's end of a line test's flow. False if too many wait.
   bool AddTestFlow(Descriptor socket, const std::string& peer, const std::string& service);
-  // Adds an event `test` for each. The caller owns the descriptors in them.
-  void TakeTestFlows(Json* events);
+  // Keeps a link for the tunnel, or closes it if too many wait.
+  void AddTunnelLink(Descriptor socket, Json fields);
+  // Adds an event `test` or `tunnel-link` for each. The caller owns the descriptors in them.
+  void TakeSockets(Json* events);
 
  private:
   struct Sample {
@@ -46,7 +48,7 @@ class Events {
   std::mutex mutex_, samples_mutex_;
   std::vector<Json> events_;
   std::map<uint32_t, Sample> samples_;
-  std::vector<std::pair<Descriptor, Json>> test_flows_;
+  std::vector<std::pair<Descriptor, Json>> test_flows_, tunnel_links_;
 };
 
 }  // namespace arctic::relay

@@ -36,6 +36,11 @@ struct Path {
   // When it was configured, or last failed while the peer's paths changed.
   int64_t configured_at = 0;
 
+  // Such callbacks are better than links to the exit's API port, because they also open the path for KCP.
+  bool IsCalledAtCarrierPort() const {
+    const Calls::Holder holder = pool->calls.holder();
+    return holder.number != 0 && holder.port == path::Port::kCarrier;
+  }
   path::Rank Rank(int64_t now_us) const {
     return configured ? path::RankOf(tcp->phase(), standby, now_us - configured_at < path::kSecond) : path::Rank::kUnused;
   }

@@ -105,10 +105,16 @@ struct Link : Pollable {
     kProbe,
     // It only tries a size of segments. The acceptor takes it for a carrier.
     kSizer,
+    // The same for the other port of the peer.
+    kPortProbe,
+    // It goes to the tunnel when its handshake ends.
+    kTunnel,
   };
   Link() : Pollable(Kind::kLink) {}
 
   Role role = Role::kAccepted;
+  // The port of the host that has accepted the connection.
+  path::Port port = path::Port::kCarrier;
   // It counts among the peer's links at this exit.
   bool admitted = false;
   Stage stage = Stage::kHello;
@@ -183,6 +189,8 @@ struct Link : Pollable {
   bool pooled() const { return dialer() && carrier() && bundle == nullptr; }
   // A carrier whose TCP connection this host has made.
   bool sized_here() const { return (role == Role::kDialed || role == Role::kTurned) && bundle == nullptr; }
+  // When the peer was last heard on a link that it has dialed at this port.
+  Latest& dialed_in() const { return port == path::Port::kApi ? path->counters->port.dialed_in : path->tcp->dialed_in; }
   bool undecided() const { return early != nullptr || resume != nullptr; }
   bool in_use() const { return flow != nullptr || undecided() || refusing; }
   bool resumes() const { return stage == Stage::kEstablished && session->resumes; }

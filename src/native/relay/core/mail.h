@@ -18,13 +18,19 @@ struct SharedListener {
 };
 struct Quit {};
 using Order = std::variant<Limits, Configuration, SetSession, NoSession, Retire, SharedListener, StopAccepting, ResetAll,
-                           ListenDatagrams, SampleFlows, SetPath, ListenSyns, OwnVerdict, SetRules, ResetFlows, Quit>;
+                           ListenDatagrams, SampleFlows, SetPath, ListenSyns, OwnVerdict, SetRules, ResetFlows, DialTunnel, Quit>;
 
 // A captured connection.
 struct Captured {
   Descriptor socket;
   uint32_t mark;
   Open open;
+};
+// A connection to the API's port, and the beginning of a HELLO that the API has read from it.
+struct ApiLink {
+  Descriptor socket;
+  sockaddr_storage from;
+  std::vector<uint8_t> head;
 };
 // A link, with its flow if it has one, that now belongs to the receiver.
 struct MovedLink {
@@ -64,7 +70,7 @@ struct CallNews {
   path::Id path;
 };
 using Letter = std::variant<std::shared_ptr<const Order>, Captured, MovedLink, LinkWanted, LinksSilent, MovedFlow,
-                            FlowNews, CallNews, std::unique_ptr<Inheritance>>;
+                            FlowNews, CallNews, ApiLink, std::unique_ptr<Inheritance>>;
 
 class Mail {
  public:

@@ -14,17 +14,20 @@ namespace {
 constexpr int kLongestRetryOption = 44;
 // The most that TCP_KEEPIDLE takes, in seconds.
 constexpr int kLongestKeepIdle = 32767;
+// The API spares a peer's address its budget for strangers for ten minutes after each such event.
+constexpr int64_t kVouchEveryUs = 10 * path::kSecond;
 
 int KeepIdle(const Limits& limits) { return std::max(1, static_cast<int>(limits.user_timeout / 3000)); }
 
 FrameType ConfirmationOf(Link::Role role) {
   if (role == Link::Role::kCaller) return FrameType::kCalls;
+  if (role == Link::Role::kTunnel) return FrameType::kTunnel;
   return role == Link::Role::kTurning ? FrameType::kTurn : FrameType::kConfirm;
 }
 
 }  // namespace
 
-Link* Links::Dial(Path* path, Link::Role role, std::optional<path::Size::Step> step) {
+Link* Links::Dial(Path* path, Link::Role role, std::optional<path::Size::Step> step, std::optional<path::Port> port) {
   if (!path->address) {
     errno = EDESTADDRREQ;
     return nullptr;
@@ -41,8 +44,13 @@ Link* Links::Dial(Path* path, Link::Role role, std::optional<path::Size::Step> s
   // The SYN announces it, so it also limits the peer's segments.
   const int headers = path->address->width == 4 ? 40 : 60;
   if (*step > 0) SetInt(dialed.fd(), IPPROTO_TCP, TCP_MAXSEG, path::Size::kPackets[*step] - headers);
+  if (!port) {
+    path->counters->port.OnDial(thread_.now());
+    port = path->counters->port.port();
+  }
+  if (path->peer->api_port == 0) port = path::Port::kCarrier;
   sockaddr_storage to;
-  const socklen_t length = ToSockaddr(*path->address, path->port, &to);
+  const socklen_t length = ToSockaddr(*path->address, port == path::Port::kApi ? path->peer->api_port : path->port, &to);
   if (connect(dialed.fd(), reinterpret_cast<sockaddr*>(&to), length) < 0 && errno != EINPROGRESS) return nullptr;
   Link* link = Begin(dialed.Release());
   link->stage = Link::Stage::kConnect;
@@ -50,6 +58,7 @@ Link* Links::Dial(Path* path, Link::Role role, std::optional<path::Size::Step> s
   link->path = path;
   link->session = path->peer->current;
   link->role = role;
+  link->port = *port;
   link->options.step = *step;
   Charge(link, path::Rest::kSyns);
   return link;
@@ -70,7 +79,7 @@ void Links::NoteFailedDial(Link* link) {
   }
 }
 
-void Links::Accept(int fd, const sockaddr_storage& from) {
+void Links::Accept(int fd, const sockaddr_storage& from, const std::vector<uint8_t>& head) {
   Address address;
   uint16_t port = 0;
   FromSockaddr(from, &address, &port);
@@ -84,6 +93,13 @@ void Links::Accept(int fd, const sockaddr_storage& from) {
   Link* link = Begin(fd);
   link->source = std::move(source);
   link->readable = link->writable = true;
+  if (!head.empty()) {
+    link->port = path::Port::kApi;
+    link->in = buffers_.Take();
+    if (link->in == nullptr) return Close(link, "there is no memory for its input");
+    std::copy(head.begin(), head.end(), link->in.get());
+    link->end = head.size();
+  }
   Read(link);
 }
 
@@ -200,7 +216,8 @@ bool Links::Confirmed(Link* link, FrameType type, const uint8_t* payload) {
   memory_.Resize(link, 0);
   link->path->tcp->OnLinked(thread_.now(), link->begun_at);
   if (link->dialer()) {
-    const bool carries = link->role != Link::Role::kCaller && link->role != Link::Role::kSizer;
+    const bool carries = link->role != Link::Role::kCaller && link->role != Link::Role::kSizer && link->role != Link::Role::kPortProbe;
+    link->path->counters->port.OnAnswer(link->port);
     if (carries && link->congestion.least_rtt_us >= kLongPathUs) link->path->tcp->size.OnLongPath();
     type = ConfirmationOf(link->role);
     Append(link, type, link->transcript.data(), link->transcript.size());
@@ -208,9 +225,18 @@ bool Links::Confirmed(Link* link, FrameType type, const uint8_t* payload) {
     if (link->dead) return true;
   } else {
     capacity_.EndHandshake(std::exchange(link->source, {}));
-    if (type == FrameType::kConfirm) link->path->tcp->dialed_in.Note(thread_.now());
+    if (type == FrameType::kConfirm) link->dialed_in().Note(thread_.now());
+    if (socklen_t length = sizeof remote; link->port == path::Port::kApi && link->path->counters->port.vouched.Due(thread_.now(), kVouchEveryUs) &&
+                                          getpeername(link->fd, reinterpret_cast<sockaddr*>(&remote), &length) == 0) {
+      thread_.Emit("proved", {{"address", RemoteText(remote)}});
+    }
   }
   link->stage = Link::Stage::kEstablished;
+  if (type == FrameType::kTunnel) {
+    HandToTunnel(link);
+    return true;
+  }
+  CountApiLink(link, true);
   if (type == FrameType::kCalls && !link->dialer()) link->role = Link::Role::kCallee;
   if (link->dialer() == (type != FrameType::kConfirm)) link->path->tcp->opener_heard.Note(thread_.now());
   if (type == FrameType::kTurn) {
@@ -228,6 +254,29 @@ bool Links::Confirmed(Link* link, FrameType type, const uint8_t* payload) {
   // Retired between HELLO and CONFIRM.
   if (!link->dead && link->session->retired) Close(link, "the session of the carrier has been retired");
   return true;
+}
+
+// The tunnel gets the socket alone, so it is closed if the relay still holds bytes of it.
+void Links::HandToTunnel(Link* link) {
+  const bool is_dialer = link->dialer();
+  link->role = Link::Role::kTunnel;
+  if (link->admitted) capacity_.EndLink(link->peer->id);
+  capacity_.RemoveSocket();
+  thread_.Unwatch(link);
+  Descriptor socket(std::exchange(link->fd, -1));
+  if (link->begin == link->end && link->out.empty() && !link->session->retired) {
+    thread_.events().AddTunnelLink(std::move(socket), {{"peerId", link->peer->id},
+                                                       {"number", uint64_t{link->path->id.number}},
+                                                       {"isDialer", is_dialer},
+                                                       {"isOfInitiator", is_dialer == link->session->initiator}});
+  }
+  Remove(link, nullptr);
+}
+
+void Links::CountApiLink(const Link* link, bool has_begun) {
+  if (link->port != path::Port::kApi) return;
+  std::atomic<uint64_t>& count = link->path->counters->port.api_links;
+  if ((has_begun ? count++ : --count) == 0) thread_.Emit("api-port");
 }
 
 }  // namespace arctic::relay

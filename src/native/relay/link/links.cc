@@ -23,7 +23,8 @@ void Links::OnEvents(Link* link) {
       // EHOSTUNREACH also stands for a gateway that answers no ARP.
       if (error != EHOSTUNREACH && error != ETIMEDOUT) link->watch.cause = path::Cause::kRefused;
       if (link->pooled()) {
-        if (error == ECONNREFUSED && !link->retiring) link->path->tcp->OnRefused(thread_.now());
+        // An agent that restarts keeps only its carrier port open.
+        if (error == ECONNREFUSED && !link->retiring && link->port == path::Port::kCarrier) link->path->tcp->OnRefused(thread_.now());
         if (!link->peer->HasOtherUp(link->path)) thread_.Emit("dial", {{"peer", link->peer->id}, {"error", error}});
       }
       Close(link, nullptr);
@@ -87,7 +88,7 @@ void Links::Read(Link* link) {
         if (link->path->id.number != 0) link->path->counters->received += static_cast<uint64_t>(got);
         // An exit dials its call link.
         if (link->role == Link::Role::kCaller || (link->carrier() && !link->dialer())) link->path->tcp->opener_heard.Note(thread_.now());
-        if (link->role == Link::Role::kAccepted) link->path->tcp->dialed_in.Note(thread_.now());
+        if (link->role == Link::Role::kAccepted) link->dialed_in().Note(thread_.now());
       }
       balancer_.Note(link, static_cast<size_t>(got));
       memory_.OnRead(link, static_cast<size_t>(got));
@@ -436,6 +437,7 @@ void Links::Close(Link* link, const char* reason) {
   if (link->dialer() && link->stage != Link::Stage::kEstablished) NoteFailedDial(link);
   if (link->dialer() && link->watch.asked_at != 0) Charge(link, path::Rest::kLostLink);
   if (link->admitted) capacity_.EndLink(link->peer->id);
+  if (link->stage == Link::Stage::kEstablished) CountApiLink(link, false);
   capacity_.RemoveSocket();
   if (link->watch.sending) congestion_.Count(link);
   // The end of the last flow may still be on its way. But FIN without BYE would say that this agent has ended.

@@ -34,9 +34,12 @@ class Links {
   // For a loop that may close links.
   std::vector<Link*> Snapshot() const { return {links_.begin(), links_.end()}; }
 
-  // Null with errno set if the dial fails at once. Without `step` its segments have the path's size.
-  Link* Dial(Path* path, Link::Role role = Link::Role::kDialed, std::optional<path::Size::Step> step = std::nullopt);
-  void Accept(int fd, const sockaddr_storage& from);
+  // Null with errno set if the dial fails at once. Without `step` its segments have the path's size, and without `port` it goes to
+  // the path's port.
+  Link* Dial(Path* path, Link::Role role = Link::Role::kDialed, std::optional<path::Size::Step> step = std::nullopt,
+             std::optional<path::Port> port = std::nullopt);
+  // `head`: the bytes that the API has read from a connection to its own port.
+  void Accept(int fd, const sockaddr_storage& from, const std::vector<uint8_t>& head = {});
   // Continues the handshakes that wait for this session; null if TypeScript does not know it.
   void OnSession(const SessionId& id, const std::shared_ptr<Session>& session);
   Link* OpenStream(kcp::Endpoint* endpoint, kcp::Line* line, kcp::Stream* stream, bool dialer);
@@ -80,6 +83,8 @@ class Links {
   void ContinueHello(Link* link, std::shared_ptr<Session> session);
   void Agree(Link* link, bool dialer_is_initiator, const Nonce& acceptor, Suite suite);
   bool Confirmed(Link* link, FrameType type, const uint8_t* payload);
+  void HandToTunnel(Link* link);
+  void CountApiLink(const Link* link, bool has_begun);
 
   void DropInput(Link* link);
   // False when the link is closed.

@@ -20,7 +20,7 @@ void Callbacks::OnCallLink(Link* link) {
   State& state = states_[link->path];
   if (state.link != nullptr) links_.Close(state.link, nullptr);
   state.link = link;
-  state.number = link->path->pool->calls.Hold(thread_.index(), link->congestion.least_rtt_us);
+  state.number = link->path->pool->calls.Hold(thread_.index(), link->congestion.least_rtt_us, link->port);
   Announce(CallNews::Kind::kLink, link->path);
 }
 
@@ -78,6 +78,7 @@ void Callbacks::Decide(Path* path, State& state) {
       path->rest->Allows(path::Rest::kDirect, now, called)) {
     path->rest->OnDial(path::Rest::kDirect, now);
     state.probe_at = now + (held ? kProbeEveryUs : kMostBackoffUs);
+    if (path->IsCalledAtCarrierPort()) path->counters->port.Reset();
     state.probe = links_.Dial(path, Link::Role::kProbe);
   }
   const bool probing = state.probe != nullptr && now - state.probe->begun_at < kLeadUs + 3 * int64_t{holder.rtt_us};

@@ -10,6 +10,8 @@ constexpr int64_t kLeadUs = 500 * 1000;
 constexpr int64_t kHurriedUs = 1000 * 1000;
 // An entry that has never answered is probably behind NAT itself.
 constexpr int64_t kLongestBackoffUs = 30 * 1000 * 1000;
+// Its links arrive at the API's port meanwhile.
+constexpr int64_t kServedBackoffUs = 4 * kLongestBackoffUs;
 // Twice the dials that an entry has under way.
 constexpr size_t kMostTurning = 128;
 
@@ -75,7 +77,11 @@ void Caller::Review(Path* path, State& state) {
   const int64_t usual = Micros(thread_.limits().ping_every) * (path->standby ? 10 : 5) / 3;
   Judge(path, state, std::max(usual, path->rest->Patience()));
   const int64_t patience = path->rest->rests(now) ? path->rest->Patience() : usual;
-  if (state.missed_since != 0 && dialed_in > state.missed_since) HangUp(path, state);
+  const int64_t dialed_api = path->counters->port.dialed_in;
+  const bool is_served_by_api = dialed_api != 0 && now - dialed_api < patience && !IsOverdue(path);
+  if (std::exchange(state.is_served_by_api, is_served_by_api) && !is_served_by_api) state.dial_at = state.backoff_us = 0;
+  const bool is_needless = state.link != nullptr && state.link->port == path::Port::kApi && dialed_api > state.link->begun_at;
+  if (is_needless || (state.missed_since != 0 && dialed_in > state.missed_since)) HangUp(path, state);
   if (state.missed_since == 0) {
     if (now - dialed_in < patience && !IsOverdue(path)) return;
     state.missed_since = now;
@@ -108,7 +114,7 @@ bool Caller::Works(Path* path, Link* link) {
 }
 
 void Caller::Dial(Path* path, State& state, bool only_active) {
-  const int64_t longest = state.answered ? kMostBackoffUs : kLongestBackoffUs;
+  const int64_t longest = state.answered ? kMostBackoffUs : state.is_served_by_api ? kServedBackoffUs : kLongestBackoffUs;
   state.backoff_us = std::min(longest, std::max(kHurriedUs, 2 * state.backoff_us));
   state.dial_at = thread_.now() + (IsUrgent(path, state) ? kHurriedUs : state.backoff_us);
   if (path->peer->current == nullptr) return thread_.Emit("want", {{"peer", path->peer->id}});
@@ -121,7 +127,8 @@ void Caller::Dial(Path* path, State& state, bool only_active) {
     path->mark = lender->mark;
     if (!only_active || !lender->standby) break;
   }
-  if (Link* link = links_.Dial(path, Link::Role::kCaller)) {
+  const auto port = state.is_served_by_api ? std::optional(path::Port::kCarrier) : std::nullopt;
+  if (Link* link = links_.Dial(path, Link::Role::kCaller, std::nullopt, port)) {
     state.dials.insert(link);
   } else if (errno == ENETUNREACH || errno == EHOSTUNREACH || errno == EADDRNOTAVAIL) {
     state.cause = path::Cause::kNoRoute;

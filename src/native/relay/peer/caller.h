@@ -22,6 +22,9 @@ class Caller {
   void OnDialed(Link* link);
   void OnClosed(Link* link);
   void OnCall(Link* link, const Call& call);
+  // It has a call link on the path, and it needs one.
+  bool HasCallLink(const Path* path) const { return states_.count(path) > 0 && states_.at(path).link != nullptr; }
+  bool IsCalling(const Path* path) const { return states_.count(path) > 0 && states_.at(path).missed_since != 0; }
   void Stop() { stopped_ = true; }
 
  private:
@@ -35,6 +38,8 @@ class Caller {
     int64_t dial_at = 0, backoff_us = 0;
     // The entry has answered a call link since its own links last arrived.
     bool answered = false;
+    // The entry's links arrive at this host's API port. Only a call link to its carrier port would be better.
+    bool is_served_by_api = false;
     // The call link leads to an old address, or has an old session.
     bool stale = false;
     // Towards an older entry: the uplink for the next dial, and whether the call link is on a standby.

@@ -32,6 +32,7 @@ constexpr Range kLengths[] = {
     {32, 32},                                // CALLS
     {32, 32},                                // TURN
     {kCallLength, kCallLength},              // CALL
+    {32, 32},                                // TUNNEL
 };
 
 static_assert(WholeSegments(1448) == 45 * 1448 - 20 && WholeSegments(1460) == 44 * 1460 - 20, "a path of 1,500 bytes");
@@ -50,7 +51,7 @@ bool IsMapped(const Address& address) {
 bool DecodeHeader(const uint8_t* bytes, Header* header) {
   const uint8_t type = bytes[0];
   const uint32_t length = Load32(bytes) & 0xffffff;
-  if (type == 0 || type > static_cast<uint8_t>(FrameType::kCall)) return false;
+  if (type == 0 || type > static_cast<uint8_t>(FrameType::kTunnel)) return false;
   if (length < kLengths[type].least || length > kLengths[type].most) return false;
   header->type = static_cast<FrameType>(type);
   header->length = length;

@@ -36,6 +36,8 @@ enum class FrameType : uint8_t {
   kCalls = 17,
   kTurn = 18,
   kCall = 19,
+  // It takes the place of the dialer's CONFIRM too, and is the last frame.
+  kTunnel = 20,
 };
 
 constexpr size_t kHeaderLength = 4;
@@ -120,7 +122,9 @@ struct Call {
   uint64_t token = 0;
 };
 
-inline bool IsConfirmation(FrameType type) { return type == FrameType::kConfirm || type == FrameType::kCalls || type == FrameType::kTurn; }
+inline bool IsConfirmation(FrameType type) {
+  return type == FrameType::kConfirm || type == FrameType::kCalls || type == FrameType::kTurn || type == FrameType::kTunnel;
+}
 
 // False for an unknown type or a length the type does not allow; known before any payload is awaited.
 bool DecodeHeader(const uint8_t* bytes, Header* header);

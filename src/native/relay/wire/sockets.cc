@@ -80,8 +80,9 @@ void FromSockaddr(const sockaddr_storage& from, Address* address, uint16_t* port
     return;
   }
   const auto& six = reinterpret_cast<const sockaddr_in6&>(from);
-  address->width = 16;
-  memcpy(address->bytes, &six.sin6_addr, 16);
+  // The API listens for both families with one socket.
+  address->width = IN6_IS_ADDR_V4MAPPED(&six.sin6_addr) ? 4 : 16;
+  memcpy(address->bytes, six.sin6_addr.s6_addr + 16 - address->width, address->width);
   *port = ntohs(six.sin6_port);
 }
 
