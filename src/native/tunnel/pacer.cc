@@ -97,7 +97,7 @@ void Pacer::Tend(const PeerEntry& entry, Path& path, Traffic traffic) {
     Add(entry.peer->totals.dropped_line, shaper.TakeDropped());
     if (!pace && shaper.empty()) line.held_until.store(now + kInOrderUs, std::memory_order_release);
   }
-  const int64_t parity_at = sender_.TendRepair(entry, path, may_repair ? gauge.Protect(now) : std::nullopt);
+  const int64_t parity_at = sender_.TendRepair(entry, path, may_repair && !ends.over_link() ? gauge.Protect(now) : std::nullopt);
   const uint64_t heeds_loads = may_repair ? gauge.NoticeLoads(now, path.sent().loads) : UINT64_MAX;
   line.heeds_loads.store(heeds_loads, std::memory_order_relaxed);
   if (gauge.ProbeIsDue(now)) {
