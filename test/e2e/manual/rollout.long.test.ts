@@ -35,12 +35,15 @@ t.test('rollout.md', LIMIT, async (t) => {
   t.notMatch(first.stdout + first.stderr, 'sec_', 'its output has no secret');
 
   const loop = page.take('for branch', network);
-  const roll = (branches: readonly string[]) =>
-    run('server', loop.replace('paris rome oslo', branches.join(' ')), { timeout: 500_000 });
-  const { stdout, stderr } = await roll(BY_SSH);
-  t.equal(stdout.match(/^Ready:/gm)?.length, BY_SSH.length, 'all are ready', { stdout, stderr });
+  const roll = (branches: readonly string[], text = loop) =>
+    run('server', text.replace('paris rome oslo', branches.join(' ')), { timeout: 500_000 });
+  const { stdout, stderr } = await roll(BY_SSH.slice(1));
+  t.equal(stdout.match(/^Ready:/gm)?.length, BY_SSH.length - 1, 'all are ready', { stdout, stderr });
   t.notMatch(stdout, 'failed');
-  t.match((await roll(['paris'])).stdout, /^Ready:/m, 'the loop runs again');
+  t.match((await roll(['rome'])).stdout, /^Ready:/m, 'the loop runs again');
+  const bare = await roll(['paris'], loop.replace(/ --name .* --dest-cidr \S+/, ''));
+  t.match(bare.stdout, 'Ready: service paris-london carries 10.91.3.0/24', 'the defaults give the same');
+  await run('london', 'arctic setup --unattended');
 
   const { token } = await listed(`peers invite --role limited --reach ${SERVER_NETWORK.ipv4} --expires 7d`);
   const userData = parse(page.take('#cloud-config', { ...network, TOKEN: token }));
@@ -54,9 +57,9 @@ t.test('rollout.md', LIMIT, async (t) => {
     peers.map(({ name, role, endpoints }) => `${name} ${role} ${endpoints[0]?.split(':')[0]}`).sort(),
     ['london full https', ...BRANCHES.map((name) => `${name} limited https`)].sort(),
   );
-  t.match(
-    await listed('services list'),
-    BRANCHES.map(() => ({ transport_type: 'auto' })),
+  t.strictSame(
+    (await listed('services list')).map(({ transport_type }: { transport_type: string }) => transport_type),
+    BRANCHES.map(() => 'auto'),
   );
   for (const name of BRANCHES)
     t.equal((await run(name, 'curl -sm 20 http://10.91.3.2/')).stdout, '10.91.3.1', `${name} is carried`);
