@@ -57,10 +57,12 @@ export const ADDED_ROUTE_SETTINGS = rowsOf<AddedRouteField, Added>(ADDED);
 export type AddedRow = (typeof ADDED_ROUTE_SETTINGS)[number];
 export const ROUTE_SETTINGS = [...rowsOf<keyof typeof MATCH, unknown>(MATCH), ...ADDED_ROUTE_SETTINGS];
 
+const TYPES = new Set(ADDED_ROUTE_SETTINGS.map(({ added }) => added.event));
+
 export const setsRoutes = <Event extends { readonly type: string }>(
   event: Event,
 ): event is Event & { readonly type: (typeof ADDED)[AddedRouteField]['added']['event'] } =>
-  ADDED_ROUTE_SETTINGS.some(({ added }) => added.event === event.type);
+  TYPES.has(event.type);
 
 /** The added settings for which `read` gives a value. */
 export function addedOfRoute<Unset = null>(read: (row: AddedRow) => unknown) {

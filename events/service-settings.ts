@@ -199,8 +199,12 @@ export function mapPeers(setting: Description, value: unknown, replace: (peer: s
   return setting.kind === 'peers' ? peers : (peers[0] ?? value);
 }
 
-const without = (rows: readonly Row[], values: object): object =>
-  Object.fromEntries(Object.entries(values).filter(([key]) => !rows.some(({ field }) => field === key)));
+function without(rows: readonly Row[], values: object): object {
+  const rest: Record<string, unknown> = {};
+  for (const key in values)
+    if (!rows.some(({ field }) => field === key)) rest[key] = values[key as keyof object];
+  return rest;
+}
 
 export const routeWithoutAdded = (route: object): object => without(ADDED_ROUTE_SETTINGS, route);
 

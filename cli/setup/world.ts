@@ -39,7 +39,7 @@ export const refuseFlag = (flag: string, fault: string): never => {
 };
 
 export const missing = (what: string, flags: string): never => {
-  throw usageFailure(`setup needs ${what}: give ${flags}, or run it on a terminal without --yes.`);
+  throw usageFailure(`setup needs ${what}: give ${flags}, or answer its questions on a terminal.`);
 };
 
 /** The value of a flag that passes the check of its question. */

@@ -182,7 +182,7 @@ export class Routes implements RouteCollection {
     return entry.service;
   }
 
-  /** May come before or after the routes themselves. */
+  /** `data` has one added setting. It may come before or after the routes themselves. */
   set(keys: readonly RouteKey[], data: AddedRouteSettings, stamp: Stamp): void {
     const [[field, value] = ['']] = Object.entries(settingsIn(ADDED_ROUTE_SETTINGS, data));
     const written = { [field]: { value, stamp } };
