@@ -183,11 +183,14 @@ export function summaryOf(world: World, plan: Plan): readonly Line[] {
 }
 
 /** What the plan does that only flags and settings change. */
-export function fixedFacts({ running, unit, settings }: World): string {
+export function fixedFacts({ running, unit, settings, input }: World): string {
+  const withoutUnit = input.flag('foreground')
+    ? 'The agent then runs in the foreground.'
+    : 'The agent starts in the background, and not at boot.';
   const agent = running
     ? 'The agent runs already.'
     : unit
       ? 'The agent starts now and at every boot (arctic.service).'
-      : 'The agent starts in the background, and not at boot.';
+      : withoutUnit;
   return `${agent} Its settings are in ${settings.configDir}, its event log in ${settings.dataDir}.`;
 }

@@ -3,18 +3,18 @@ import { readFileSync, realpathSync } from 'node:fs';
 /** Values of `container` where the root is replaced at each upgrade. Arctic's image sets the first. LXC and nspawn keep their roots. */
 const APPLICATION_CONTAINERS = ['oci', 'docker', 'podman'];
 
-/** Pure. Whether a path lies on the root mount or in memory, by the text of /proc/self/mountinfo. */
+/** Pure. Whether a path lies on the root mount or on a tmpfs of its own, by the text of /proc/self/mountinfo. */
 export function isOffVolumes(path: string, mountinfo: string): boolean {
-  let holder = { point: '/', type: '' };
+  let holder = { point: '', isVolume: false };
   for (const line of mountinfo.split('\n')) {
-    const [, escaped, type = ''] = /^(?:\S+ ){4}(\S+) .* - (\S+) /.exec(line) ?? [];
+    const [, root, escaped, type] = /^(?:\S+ ){3}(\S+) (\S+) .* - (\S+) /.exec(line) ?? [];
     const point = escaped?.replace(/\\([0-7]{3})/g, (_, octal) =>
       String.fromCharCode(Number.parseInt(octal, 8)),
     );
     if (point !== undefined && `${path}/`.startsWith(`${point}/`) && point.length >= holder.point.length)
-      holder = { point, type };
+      holder = { point, isVolume: type !== 'tmpfs' || root !== '/' };
   }
-  return holder.point === '/' || holder.type === 'tmpfs';
+  return !holder.isVolume;
 }
 
 /** Whether an existing directory ends with the container in which this process runs. */

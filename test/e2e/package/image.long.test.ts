@@ -50,8 +50,9 @@ t.test('the image', { timeout: 1_800_000 }, async (t) => {
     const machine = await createMachine(lab, name, 13, { '/mnt': shared }, PODMAN, { nests: true });
     machines.push(machine);
     await machine.boot();
-    // The machine's root is an overlay, which cannot hold another.
+    // The machine's root is an overlay, which cannot hold another. Its cgroup has no controller for a limit of processes.
     await machine.sh(`mkdir -p /var/lib/containers; mount -t tmpfs none /var/lib/containers
+      printf '[containers]\\npids_limit = 0\\n' >/etc/containers/containers.conf
       podman load -i ${image}; cp /mnt/${name}.yaml /root/compose.yaml; touch /root/token
       echo 1 >/proc/sys/net/ipv4/ip_forward`);
     return machine;
