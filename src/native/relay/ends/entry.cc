@@ -9,8 +9,7 @@ namespace {
 
 // Dials for waiting SYNs: at most this many, and a quarter of the flows, because a SYN does not prove its sender.
 constexpr size_t kMostHeld = 1024;
-// A dialed connection waits this long for its client: the kernel repeats a SYN-ACK after 1 s and 3 s. A later client gets a new
-// dial.
+// A dialed connection waits this long for its client: the kernel repeats a SYN-ACK after 1 s and 3 s. A later client gets a new dial.
 constexpr int64_t kHandshakeUs = 4000 * 1000;
 
 // The mark that the firewall has written into a SYN's acknowledgement number (src/reconcilers/firewall/stamp.ts), or 0.
@@ -79,8 +78,7 @@ void Entry::Accept(int fd, const sockaddr_storage& from, uint16_t listen_port) {
     }
   }
   if (!looped) return Take({Descriptor(fd), mark, std::move(open)});
-  if (std::optional<Junction::Onward> onward = junction_.Take(open))
-    return Take({Descriptor(fd), onward->mark, std::move(onward->open)});
+  if (std::optional<Junction::Onward> onward = junction_.Take(open)) return Take({Descriptor(fd), onward->mark, std::move(onward->open)});
   RefuseStray({Descriptor(fd), mark, std::move(open)});
 }
 
@@ -102,8 +100,7 @@ bool Entry::NeedsFirstThread(const ServiceState* service, const Open& open) {
   // A flow that waits for a TCP link may get KCP instead.
   const auto has_link = [this, &config] {
     const std::vector<Path*>& paths = directory_.PeerOf(config.peer)->configured_paths;
-    return std::any_of(paths.begin(), paths.end(),
-                       [this](const Path* path) { return path->counters->idle > 0 && !spreader_.HasBetter(path); });
+    return std::any_of(paths.begin(), paths.end(), [this](const Path* path) { return path->counters->idle > 0 && !spreader_.HasBetter(path); });
   };
   return config.kcp || (config.probed && !has_link()) || destinations_.HasDialFor(open);
 }
@@ -211,13 +208,9 @@ void Entry::OnClosing(Flow* flow, int error) {
   const Service& service = *flow->service->config;
   if (flow->waiting() && error == ECONNRESET && pool_.WasFullSince(flow->waits_for, flow->begun_at)) error = ENOBUFS;
   if (!flow->connected()) {
-    if (error == ENOBUFS || error == EMFILE || error == ENFILE)
-      thread_.Emit("exit-full", {{"service", service.id}, {"peer", service.peer}});
-    if (error == ELOOP)
-      thread_.Emit("looped", {{"peer", service.peer},
-                              {"service", service.id},
-                              {"destination", AddressText(flow->open.destination)},
-                              {"loop", "reported"}});
+    if (error == ENOBUFS || error == EMFILE || error == ENFILE) thread_.Emit("exit-full", {{"service", service.id}, {"peer", service.peer}});
+    if (error == ELOOP) thread_.Emit("looped", {{"peer", service.peer}, {"service", service.id}, {"destination", AddressText(flow->open.destination)},
+                                                {"loop", "reported"}});
     if (flow->open.way.hubs > 0) {
       Junction::Report(flow->fd, error == 0 ? ECONNRESET : error);
     } else if (destinations_.in_use()) {
