@@ -10,6 +10,10 @@ const remedyFor = (locked: readonly LockedSysctl[]): string => {
   );
 };
 
+/** Without accept_ra=2, a host that begins to forward IPv6 loses the routes that it has learned from its router. */
+const mustPrecede = (other: LockedSysctl, one: LockedSysctl): boolean =>
+  one.key.endsWith('.forwarding') && other.key.endsWith('.accept_ra') && other.value === '2';
+
 export const CONTAINER_CONDITIONS: readonly Condition[] = [
   {
     code: 'sysctl-required',
@@ -24,7 +28,7 @@ export const CONTAINER_CONDITIONS: readonly Condition[] = [
         .map((one) => ({
           subject: one.key,
           text: `${one.key} is ${one.observed} and read-only, but ${one.neededFor} needs ${one.value}.`,
-          remedy: remedyFor([one]),
+          remedy: remedyFor([...lockedSysctls.filter((other) => mustPrecede(other, one)), one]),
         })),
   },
   {
