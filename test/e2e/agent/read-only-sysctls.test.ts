@@ -2,10 +2,11 @@
 import t from 'tap';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
 import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
-import { serveSourceEcho } from '../scenes/source-echo.ts';
+import { READ_ONLY_SYSCTLS } from '../scenes/contained.ts';
+import { serveSourceEcho, sourceSeen } from '../scenes/source-echo.ts';
 
 const CONTAINED = [
-  ...['unshare', '--mount', 'sh', '-ec', 'mount --bind -o ro /proc/sys /proc/sys; exec "$@"', 'sh'],
+  ...READ_ONLY_SYSCTLS,
   ...['setpriv', '--bounding-set=-all,+net_admin,+net_raw,+dac_read_search'],
 ];
 const SERVER = `import socket
@@ -24,7 +25,7 @@ t.test('a read-only /proc/sys', { timeout: 120_000 }, async (t) => {
   const call = callerOf(member(0));
   const echo = await serveSourceEcho(lab);
   lab.spawn('server', ['python3', '-c', SERVER]);
-  const { ipv6 } = lab.host('server').address;
+  const { ipv4, ipv6 } = lab.host('server').address;
   const { id } = JSON.parse(
     await call('POST', '/v1/services', {
       name: 'web',
@@ -41,6 +42,7 @@ t.test('a read-only /proc/sys', { timeout: 120_000 }, async (t) => {
   });
   t.ok(await echo('tcp'));
   t.ok(await echo('udp'));
+  t.equal(await sourceSeen(lab, 'entry', ipv4, 'tcp'), '10.91.3.1', "the entry's own connection");
   t.equal(
     (await eventually('IPv6', () => lab.exec('client', ['python3', '-c', CLIENT, ipv6]))).stdout.trim(),
     lab.host('exit').interfaces.find(({ name }) => name === 'lan0')?.ipv6,

@@ -11,6 +11,7 @@ import { lanHostOf } from '../../../ops/lab/topology.ts';
 import { unitLimits } from '../../../ops/lab/unit-limits.ts';
 import { hostOf } from '../scenes/bare-hosts.ts';
 import { eventually, obtainToken } from '../scenes/cluster.ts';
+import { READ_ONLY_SYSCTLS } from '../scenes/contained.ts';
 import type { Person } from '../scenes/terminal.ts';
 import { operate, SUMMARY } from '../setup/usual-way.ts';
 import { type Copy, copyState } from './copies.ts';
@@ -108,8 +109,9 @@ export async function createWizardCluster(t: Test, program: readonly string[]) {
       () => 254,
     );
     const env = { ADVERTISE_ADDRESS: undefined, API_OPERATOR_NETWORKS: '127.0.0.1', ...values };
-    // A release runs as root.
-    const limits = process.env['CLUSTER_RELEASE'] ? [] : await unitLimits();
+    // A release runs as root. The shop cannot write kernel parameters, as in a container.
+    const container = site === 'shop' ? READ_ONLY_SYSCTLS : [];
+    const limits = process.env['CLUSTER_RELEASE'] ? [] : [...container, ...(await unitLimits())];
     agents[site] = await lab.startAgent(site, {
       env,
       program: [...limits, ...program],
