@@ -80,6 +80,12 @@ t.test('the README leads to every page', async (t) => {
   );
 });
 
+t.test('the pages under Start and Operate have fewer than 23,000 words', async (t) => {
+  const [index = ''] = /^\| Start .*^\| Reference /ms.exec(read('README.md')) ?? [];
+  const words = matches(index, /\]\((\S+\.md)\)/g).flatMap((page) => matches(read(page), /(\S+)/g)).length;
+  t.ok(words > 0 && words < 23_000, `${words} words; details belong on the pages under Reference`);
+});
+
 t.test('every arctic command parses', async (t) => {
   t.strictSame(commandsIn("host# arctic a 'b;' \\\n--c; X=1 arctic d > e # arctic f"), ["a 'b;'  --c", 'd ']);
   for (const page of PAGES) {
