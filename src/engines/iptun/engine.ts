@@ -19,7 +19,7 @@ import { TARGETS } from './prober.ts';
 import { AEGIS_128L, encodePolicy, encodeSnapshot } from './snapshot.ts';
 import { type Fit, fitOf, openTunnelSocket, pathMtu, UNKNOWN_FIT } from './socket.ts';
 import type { Probe } from './steering.ts';
-import { FILLER, LINK, type PeerTotals, type Reading, sumOf, updated } from './totals.ts';
+import { FILLER, type PeerTotals, type Reading, sumOf, updated } from './totals.ts';
 
 export interface TunnelOptions {
   /** UDP, both families. */
@@ -80,6 +80,7 @@ interface PeerState {
   heardAt: number | undefined;
   /** As of the last tick. */
   phase: Phase;
+  isOverLink: boolean;
   totals: PeerTotals | undefined;
 }
 
@@ -146,6 +147,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       takesLinks: false,
       heardAt: undefined,
       phase: 'probing',
+      isOverLink: false,
       totals: undefined,
     };
     states.set(peerId, made);
@@ -240,7 +242,6 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     let dirty = false;
     const due: [peer: number, probes: readonly Probe[]][] = [];
     for (const [peerId, state] of states) {
-      const wasOverLink = state.paths.isOverLink;
       if (look(state, now, refused.unknown > unknownBefore)) dirty = true;
       if (!wantedPeers.has(peerId) && state.keyring.empty) {
         states.delete(peerId);
@@ -267,9 +268,10 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       if (fitDevice(state) || changed) dirty = true;
       // Without a key the probes are lost, so a peer without a session fails like any other.
       if (probes.length > 0 && state.keyring.send !== undefined) due.push([state.number, probes]);
-      const { phase } = state.paths;
+      const { phase, isOverLink } = state.paths;
       if (phase === 'suspect' && state.phase !== phase) deps.doubt?.(peerId);
-      if (state.paths.isOverLink !== wasOverLink || (wasOverLink && state.phase !== phase)) links?.switched();
+      if (isOverLink !== state.isOverLink || (isOverLink && state.phase !== phase)) links?.switched();
+      state.isOverLink = isOverLink;
       state.phase = phase;
     }
     if (dirty || behind) publishOrSay();
@@ -367,8 +369,8 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     );
     for (const state of leaving) {
       state.config = undefined;
-      for (const { number, link } of state.totals?.paths ?? [])
-        if (link !== LINK.closed) addon.tunnelAttach(slot, state.number, number, -1, 0);
+      for (const { number } of state.totals?.paths ?? [])
+        addon.tunnelAttach(slot, state.number, number, -1, 0);
       state.paths.clear();
       setPolicy(state);
     }
