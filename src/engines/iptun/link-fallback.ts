@@ -14,8 +14,8 @@ import { LINK, type PathTotals, TRIAL } from './totals.ts';
 
 /** UDP fails for so long before a link is dialed. The path has tried a fresh port by then, and is not down yet. */
 const DIAL_AFTER_MS = 2_500;
-/** Between dials. A link that never carries an answer doubles the time. */
-const REDIAL_MS = 2_000;
+/** Between requests, which the relay ignores while TCP fails or it dials. A link that never carries an answer doubles the time. */
+const REDIAL_MS = 500;
 const MAX_REDIAL_MS = 60_000;
 /** A link is closed once its greeting or its echoes have failed for so long. A new one is faster than TCP's backoff. */
 const DEAD_MS = 3_000;

@@ -382,7 +382,9 @@ void Loop::Apply(const DialTunnel& order) {
   Path* path = directory_.PathOf(order.path);
   if (!thread_.first() || !path->configured || path->peer->current == nullptr) return;
   const bool dials = path->peer->warm && path->tcp->reached() && path->counters->called == 0;
-  if (dials || caller_.HasCallLink(path)) links_.Dial(path, Link::Role::kTunnel);
+  if (!dials && !caller_.HasCallLink(path)) return;
+  const auto is_under_way = [path](const Link* link) { return link->path == path && link->role == Link::Role::kTunnel; };
+  if (std::none_of(links_.all().begin(), links_.all().end(), is_under_way)) links_.Dial(path, Link::Role::kTunnel);
 }
 
 void Loop::Beat() {

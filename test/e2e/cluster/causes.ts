@@ -108,9 +108,12 @@ const CAUSES: Readonly<Record<string, (alarm: Alarm, had: Had) => boolean>> = {
   'service-dials-fail': byOutageOnWay,
   'traffic-unencrypted': byTampering,
   'traffic-dropped': (alarm, had) => had(`filtered ${alarm.host}`) || byTampering(alarm, had),
-  // A client gives up on a lossy line before its connection has moved, and the exit may miss that end.
+  // A client gives up on a lossy line or a closed port before its connection has moved, and the exit may miss that end.
   'traffic-failed': (alarm, had) =>
-    had('lossy hq') || byOutageOnWay(alarm, had) || alarm.services.some((name) => resetsExplained(name, had)),
+    had('lossy hq') ||
+    concerned(alarm).some((site) => had(`no carrier port ${site}`)) ||
+    byOutageOnWay(alarm, had) ||
+    alarm.services.some((name) => resetsExplained(name, had)),
   'traffic-lingering': isDirect,
   'traffic-far-side': isDirect,
 };

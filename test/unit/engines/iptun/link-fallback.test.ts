@@ -57,7 +57,7 @@ t.test('a link is dialed only for a dead path that this host can dial and needs'
   t.equal(createEnd().run(9_000, { judge: DEAD, isSpare: true }).order, undefined);
   const end = createEnd();
   t.match(end.run(9_000, { judge: DEAD }), { order: 'dial', after: 0 });
-  t.match(end.run(9_000, { judge: DEAD }), { order: 'dial', after: 2_000 });
+  t.match(end.run(9_000, { judge: DEAD }), { order: 'dial', after: 500 });
   end.run(100);
   t.notOk(end.takes(), 'UDP has answered during the dial');
   t.ok(end.takes(ACCEPTED), "the peer's link needs no such reason");
