@@ -109,7 +109,7 @@ export const LINE_FAULTS = {
     ...filtering(linesOf('hq'), (device) => [SPARED, ...bothWays(device, 'numgen random mod 100 < 70 drop')]),
     effects: (line) => [`cut ${line}`, 'lossy hq'],
   },
-  // The tunnel repairs this loss, and must deliver no packet twice or changed.
+  // On the depot's long paths the tunnel repairs this loss, and must deliver no packet twice or changed.
   'lose some packets on the line': {
     ...filtering(LINES, (device) => [SPARED, ...bothWays(device, 'numgen random mod 100 < 3 drop')]),
     effects: () => [],

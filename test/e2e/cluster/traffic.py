@@ -52,14 +52,24 @@ def abort(writer):
     writer.transport.abort()
 
 
-def datagrams(address, port, receive):
+def datagrams(address, own_port, port, receive):
+    """Sends and receives texts. Each datagram has the time of its sending, so that a duplicate shows."""
     one = socket.socket(socket.AF_INET6 if ':' in address else socket.AF_INET, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
-    one.bind((address, port))
-    asyncio.get_running_loop().add_reader(one, lambda: receive(*one.recvfrom(2000)))
+    one.bind((address, own_port))
+    seen = set()
 
-    def send(data, to):
+    def read():
+        data, peer = one.recvfrom(2000)
+        text = opened(port, data) or ''
+        if text in seen:
+            note(port, 'wrong', 'duplicate', text)
+        seen.add(text)
+        receive(text.split(' ')[0], peer)
+    asyncio.get_running_loop().add_reader(one, read)
+
+    def send(text, to):
         try:
-            one.sendto(data, to)
+            one.sendto(sealed(port, '%s %d' % (text, time.monotonic_ns())), to)
         except OSError:
             pass
     return send
@@ -85,12 +95,12 @@ async def serve(address, port):
 
     # As in a real call, the server speaks by its own clock. Either end's packet may then be the first that conntrack sees.
     callers = {}
-    send = datagrams(address, port, lambda data, peer: callers.update({opened(port, data): (peer, time.monotonic())}))
+    send = datagrams(address, port, port, lambda text, peer: callers.update({text: (peer, time.monotonic())}))
     async with await asyncio.start_server(echo, address, port):
         async for _ in ticks(0.093):
             for peer, heard in callers.values():
                 if time.monotonic() - heard < CALL_TIMEOUT:
-                    send(sealed(port, peer[0]), peer)
+                    send(peer[0], peer)
 
 
 async def calls(port, sources, servers):
@@ -99,13 +109,13 @@ async def calls(port, sources, servers):
     async def call(number):
         family = int(number == 0)
 
-        def receive(data, peer):
-            heard[number] = way(opened(port, data))
+        def receive(text, peer):
+            heard[number] = way(text)
             if peer[:2] != (servers[family], port):
                 note(port, 'wrong', 'sender', *peer[:2])
-        send = datagrams(sources[family], 0, receive)
+        send = datagrams(sources[family], 0, port, receive)
         async for _ in ticks(0.1):
-            send(sealed(port, str(number)), (servers[family], port))
+            send(number, (servers[family], port))
 
     async def report():
         async for _ in ticks(0.5):

@@ -36,8 +36,8 @@ int main() {
   // Without jitter, senders run in step, and their shares depend on their order.
   settings.jitter = 3000;
   std::mt19937_64 random(static_cast<uint64_t>(seed));
-  std::deque<Wire> acks;
-  for (int i = 0; i <= neighbours; ++i) acks.emplace_back(settings, random());
+  std::deque<Wire> acks{Wire(settings, random())};
+  for (int i = 0; i < neighbours; ++i) acks.emplace_back(settings, random());
   Cubic own(&now, &there, &acks.back());
   own.carry = [&](std::function<void()> arrive) { tunnel.Send(443, 1436, std::move(arrive)); };
   std::list<Cubic> others;
