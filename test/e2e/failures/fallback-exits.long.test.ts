@@ -61,7 +61,7 @@ for (const transport of ['tcp', 'kcp'])
     await eventually('it carries on', async () => held.output().length > received + 20);
     t.ok(held.running, 'a connection over the second exit survives the return');
 
-    await block(`${TUNNEL_LINKS} drop; udp dport 51840`);
+    await block(`${TUNNEL_LINKS} drop; udp sport 51840 drop; udp dport 51840`);
     await gives(SECOND, 'udp');
     t.equal(await ask('tcp'), FIRST, 'a blocked tunnel moves alone');
     t.match(

@@ -118,7 +118,7 @@ t.test(
     const block = (host: string) =>
       lab.exec(host, [
         'nft',
-        `table inet block { chain in { type filter hook input priority 0; udp dport 4500 drop; ${TUNNEL_LINKS} drop; };
+        `table inet block { chain in { type filter hook input priority 0; udp dport 4500 drop; udp sport 4500 drop; ${TUNNEL_LINKS} drop; };
           chain out { type filter hook output priority 0; ${TUNNEL_LINKS} drop; }; }`,
       ]);
     const onOldFlow = () => ask('udp', undefined, 'client', 7002);
