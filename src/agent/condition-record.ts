@@ -142,7 +142,14 @@ export function createConditionRecord(host: string, clock: Pick<Clock, 'now' | '
     });
   }
 
+  const isConfirmed = ({ seenAt }: Episode, now: number): boolean =>
+    now >= Math.max(settledAt, seenAt + CONFIRM_MS);
+
   return {
+    /** The next review would record a condition, if its finding is still there. */
+    isAboutToRecord: (): boolean =>
+      [...episodes.values()].some((one) => !one.isRecorded && isConfirmed(one, clock.monotonic())),
+
     /** Takes all findings that hold now. */
     review(findings: readonly Finding[]): readonly AnyNewEvent[] {
       const now = clock.monotonic();
@@ -181,11 +188,7 @@ export function createConditionRecord(host: string, clock: Pick<Clock, 'now' | '
         }
         Object.assign(episode, { finding, run });
         if (episode.isRecorded) events.push(...grown(episode, now));
-        if (
-          episode.isRecorded ||
-          (!finding.deviation && now < Math.max(settledAt, episode.seenAt + CONFIRM_MS))
-        )
-          continue;
+        if (episode.isRecorded || (!finding.deviation && !isConfirmed(episode, now))) continue;
         episode.isRecorded = true;
         events.push(began(episode));
       }

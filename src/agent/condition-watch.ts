@@ -58,7 +58,8 @@ export function createConditionWatch({
   }
 
   const looks = recurring(clock, LOOK_MS, () => {
-    if (clock.monotonic() >= due) attempt(evaluateAll);
+    // The last evaluation may be many seconds old, and one glimpse of a condition must not confirm itself.
+    if (clock.monotonic() >= due || history.isAboutToRecord()) attempt(evaluateAll);
     attempt(() => review(record));
   });
 
