@@ -130,12 +130,14 @@ function stateOf({ path, verdict, last }: Look, looks: readonly Look[]): State {
   return carrying.some(counts) ? 'carrying' : 'ready';
 }
 
+/** A transport also sends when it answers the peer, which is no try of its own. */
 const untriedOf = ({ path, last }: Look): readonly Report[] =>
   path.reports.filter(
     (one) =>
       isDown(one) &&
       last?.untried.some(
-        ({ transport, sentBytes }) => transport === one.transport && sentBytes === one.sentBytes,
+        ({ transport, sentBytes, receivedBytes }) =>
+          transport === one.transport && (sentBytes === one.sentBytes || receivedBytes < one.receivedBytes),
       ),
   );
 

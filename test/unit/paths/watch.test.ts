@@ -264,24 +264,23 @@ t.test('a standby lacks a protocol only after a try since its return', async (t)
   const over = (transport: Report['transport'], own: number, phase: Phase, sentBytes = 0) =>
     report(own, phase, own === 1, { transport, sentBytes });
   const active = [report(1, 'up'), over('kcp', 1, 'up'), over('tunnel', 1, 'up')];
-  const lack = async (tcp: Phase, tunnel: Phase, sentBytes: number) => {
-    await during(
-      9_000,
-      ...active,
-      over('tcp', 2, tcp),
-      over('kcp', 2, 'down'),
-      over('tunnel', 2, tunnel, sentBytes),
-    );
+  const lack = async (tcp: Phase, tunnel: Phase, sentBytes: number, receivedBytes = 0) => {
+    await during(9_000, ...active, over('tcp', 2, tcp), over('kcp', 2, 'down'), {
+      ...over('tunnel', 2, tunnel, sentBytes),
+      receivedBytes,
+    });
     return watch.uplinksOf('site')[1]?.reason_code;
   };
   t.strictSame(
     [
       await lack('down', 'down', 0),
       await lack('up', 'down', 0),
-      await lack('up', 'down', 80),
-      await lack('up', 'up', 160),
+      // It has only answered a probe of the peer.
+      await lack('up', 'down', 40, 40),
+      await lack('up', 'down', 80, 40),
+      await lack('up', 'up', 160, 80),
     ],
-    ['silent', undefined, 'no_udp', undefined],
+    ['silent', undefined, undefined, 'no_udp', undefined],
   );
 });
 
