@@ -2,4 +2,4 @@ import t from 'tap';
 import { testSeeds } from './life.ts';
 
 t.setTimeout(600_000);
-testSeeds(t, [214], 6);
+testSeeds(t, [7], 6);
