@@ -115,7 +115,9 @@ uint64_t RepairPlan::Spacing() const {
 LossSample RepairPlan::Believed(int64_t now, LossSample own, const line::View& line) const {
   if (now - noted_at_ > kStaleUs) own.Shrink(kRecent / 4);
   const double loss = line.own_loss_ppm / 1e6;
-  if ((line.flags & line::View::kLossKnown) != 0) own.Add({1, loss, 0, 1, loss, loss}, std::max(kBorrowed - own.datagrams, 0.0));
+  // A short transfer leaves the model unsure of the amount, but not of the loss.
+  if (loss > 0 || (line.flags & line::View::kLossKnown) != 0)
+    own.Add({1, loss, 0, 1, loss, loss}, std::max(kBorrowed - own.datagrams, 0.0));
   return own;
 }
 
