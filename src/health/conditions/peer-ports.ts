@@ -96,8 +96,13 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
     detect: ofPeers((peer) => {
       const { name, tried } = peer;
       if (tried?.carrier === undefined || !tried.resolves || dialsIn(peer)) return undefined;
+      // Idle links outlast the closing of their port, so the agent may not have moved them yet.
+      const movesLinks =
+        supports(peer.version, 'apiLinks') && !peer.closedPorts.some(({ protocol }) => protocol === 'tcp');
+      const effect = movesLinks ? "new links use the API's port" : 'accelerated connections fail';
       return {
-        text: `TCP ${tried.carrierPort} of ${name} (TPROXY_PORT) cannot be reached: ${tried.carrier}; accelerated connections fail.`,
+        ...(movesLinks && { severity: 'info' as const }),
+        text: `TCP ${tried.carrierPort} of ${name} (TPROXY_PORT) cannot be reached: ${tried.carrier}; ${effect}.`,
         remedy: `Open TCP ${tried.carrierPort} between the hosts. ${portsAdvice(peer)}`,
       };
     }),

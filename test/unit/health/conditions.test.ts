@@ -547,6 +547,14 @@ t.test('a consequence is not shown beside its cause', async (t) => {
   );
 });
 
+t.test("a closed carrier port is only a note while links can use the API's port", async (t) => {
+  const tried = { ...PEER.tried, carrier: 'connection timeout' };
+  const severityOf = (facts: Partial<Facts>) =>
+    evaluate({ ...WELL, ...facts }).findings.find(({ code }) => code === 'peer-carrier-closed')?.severity;
+  t.equal(severityOf(peer({ version: '1.8.0', isMissed: true, tried })), 'info');
+  t.equal(severityOf(peer({ version: '1.7.0', isMissed: true, tried })), 'critical');
+});
+
 t.test('a host that was bootstrapped again is left alone: its old peer is what has to go', async (t) => {
   const old = {
     ...PEER,
