@@ -147,6 +147,7 @@ export interface ClusterOptions extends LabOptions {
   /** The `arctic` of one host; that of this tree unless given. */
   readonly programOf?: (host: LabHost) => Promise<readonly string[]>;
   readonly license?: LicenseTerms;
+  readonly apiPort?: number;
   /** `lab.restartAgent` keeps connections. */
   readonly descriptorStore?: boolean;
   /** Makes the agents sites with these lines; the others are public. No agent is told its address. */
@@ -173,6 +174,7 @@ export async function createCluster(options: ClusterOptions = {}): Promise<TestC
             ...(await options.envOf?.(host)),
           },
           descriptorStore: options.descriptorStore ?? false,
+          apiPort: options.apiPort ?? 8080,
           ...(program === undefined ? {} : { program }),
         });
       }),

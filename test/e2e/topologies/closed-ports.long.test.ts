@@ -64,6 +64,18 @@ t.test("a branch behind NAT that reaches only the API's port is an entry and an 
   await t.resolves(within('both ends are recorded', () => recorded('fallback_ended')));
 });
 
+t.test('a site that may only dial TCP 443 joins and carries everything', LIMIT, async (t) => {
+  const sites = await createSites(t, { branch: 'public', hq: 'public' }, { apiPort: 443, join: false });
+  await sites.lab.exec('branch', [
+    'nft',
+    `table inet hotel { chain out { type filter hook postrouting priority 500; oifname wan0 tcp dport 443 accept; oifname wan0 drop; }; }`,
+  ]);
+  await sites.call('branch', 'POST', '/v1/peers', { address: sites.memberOf('hq').agent.address });
+  await sites.addService('branch', 'hq', { on_failure: 'reject', transport_type: 'auto' });
+  for (const protocol of ['tcp', 'udp'] as const) await sites.carries('branch', 'hq', protocol);
+  await t.resolves(uses(sites, 'branch', 'hq', BOTH));
+});
+
 t.test('connections outlive a closed carrier port, restarts and the return', LIMIT, async (t) => {
   const site = await createSite(t, { link: { rateMbit: 20, delayMs: 20 }, descriptorStore: true });
   const { lab } = site;
