@@ -53,7 +53,7 @@ export const CONTAINER_CONDITIONS: readonly Condition[] = [
   {
     code: 'data-not-on-volume',
     severity: 'warning',
-    area: 'database',
+    area: 'host',
     summary: "The container's data directory is not on a volume.",
     symptoms: [],
     dependsOn: [],
