@@ -181,7 +181,7 @@ Allowance Model::Allow(int64_t now_us) const {
   if (trims_) rate = std::max(rate, trim_.peak() > 0 ? trim_.Least() : 2 * rate_);
   // The window holds the queue when the line slows down, and lasts over the peer's delay in answering.
   // When both directions slow down at once, each end would otherwise widen its window by the queue that the other one builds.
-  const int64_t back = std::min(delay_.back(), lasting_back_ + Target());
+  const int64_t back = delay_.queue() > Target() ? std::min(delay_.back(), lasting_back_ + Target()) : delay_.back();
   const int64_t holds = delay_.base() + back + Target() * 3 / 2 + 10'000;
   // A line that jumps also holds back acknowledgements, and then needs data to go on with.
   const double reserve = usual_.mean() * std::max(usual_.swing() - kCalmSwing, 0.0) * kReserveUs;

@@ -53,7 +53,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   'the least of a few samples is the queue': {
     code: ['delay.h', 'std::clamp<int64_t>(base_ / 16, 4000, 20000)', '0'],
     line: 'seed=20 down=41 rtt=51 queue=150 jitter=50 seconds=8',
-    keeps: ['use', '>', 0.69],
+    keeps: ['use', '>', 0.72],
   },
   "an alarm adds little to the line's own loss": {
     code: ['loss.h', 'alarm ? 1.3 * usual : raised', 'raised'],
