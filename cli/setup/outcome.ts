@@ -16,21 +16,33 @@ import { makeService, untilApplied } from './carry-out.ts';
 import { otherFamily, ownNetwork, type Sites } from './far-networks.ts';
 import { prove } from './prove.ts';
 import { type Surroundings, sitesOf } from './service-interview.ts';
-import { causesIn, concerning, type Obstacle, type Outcome } from './verdict.ts';
+import { causesIn, concerning, isUndecided, type Obstacle, type Outcome } from './verdict.ts';
 
 /** A new service is bypassed for a moment, until its first carrier is up. */
 const SECOND_LOOK_MS = 2_000;
 
-async function diagnose(context: Context, subjects: readonly string[]): Promise<readonly Finding[]> {
+/** The agent needs a few probes to find that a carrier port is closed, and whether links can use the API's port instead. */
+const MAX_UNDECIDED_MS = 30_000;
+
+/** `hasFailed`: a connection through the service has just failed. */
+async function diagnose(
+  context: Context,
+  subjects: readonly string[],
+  hasFailed = false,
+): Promise<readonly Finding[]> {
   const look = async () => {
     context.terminal.status('checking the way to the other host ...');
     // Setup concerns this host, whatever --url names.
     const { findings } = await examine({ ...context, url: undefined }, { full: false, forwarded: false });
     context.terminal.status('');
-    return concerning(findings, subjects);
+    return findings;
   };
-  const first = await look();
-  return first.length === 0 ? first : sleep(SECOND_LOOK_MS).then(look);
+  const deadline = context.clock.monotonic() + MAX_UNDECIDED_MS;
+  let findings = await look();
+  if (concerning(findings, subjects).length > 0) findings = await sleep(SECOND_LOOK_MS).then(look);
+  while (isUndecided(findings, subjects, hasFailed) && context.clock.monotonic() < deadline)
+    findings = await sleep(SECOND_LOOK_MS).then(look);
+  return concerning(findings, subjects);
 }
 
 /** Services that still name the peer that this host was before. */
@@ -89,9 +101,12 @@ export async function findOutcome(
         () => undefined,
         toFailure,
       );
-  const findings = await diagnose(context, [name, wanted.targetName]);
+  const subjects = [name, wanted.targetName];
+  let findings = await diagnose(context, subjects);
   const tried =
     wanted.prove && fault === undefined ? await prove(work, { id, name }, wanted.prove) : undefined;
+  if (tried?.proved === false && causesIn(findings).length === 0)
+    findings = await diagnose(context, subjects, true);
   const [cause] = causesIn(findings);
   const destinations = wanted.destination.split(',');
   const leftOut = otherFamily(sites, destinations);

@@ -57,6 +57,22 @@ export const concerning = (findings: readonly Finding[], subjects: readonly stri
     return ['kernel', 'ports', 'license', 'reconcilers'].includes(area);
   });
 
+/**
+ * A peer's carrier port is closed, and the agent has yet to find out whether another way works. Links that the peer dials are such a way,
+ * unless a connection `hasFailed` on them.
+ */
+export const isUndecided = (
+  findings: readonly Finding[],
+  subjects: readonly string[],
+  hasFailed: boolean,
+): boolean =>
+  findings.some(
+    ({ code, severity, subject = '' }) =>
+      severity === 'info' &&
+      subjects.includes(subject) &&
+      (code === 'peer-carrier-closed' || (hasFailed && code === 'peer-calls-back')),
+  );
+
 export const causesIn = (findings: readonly Finding[]): readonly Finding[] =>
   findings.filter(({ severity }) => severity === 'critical');
 

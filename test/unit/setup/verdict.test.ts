@@ -1,5 +1,5 @@
 import t from 'tap';
-import { concerning, type Outcome, verdictOf } from '../../../cli/setup/verdict.ts';
+import { concerning, isUndecided, type Outcome, verdictOf } from '../../../cli/setup/verdict.ts';
 import type { Finding } from '../../../src/health/contract.ts';
 
 const finding = (area: Finding['area'], severity: Finding['severity'], subject?: string): Finding => ({
@@ -33,6 +33,16 @@ t.test('only findings in the way of the new service count', async (t) => {
     finding('clock', 'warning'),
   ];
   t.same(concerning([...others, ...kept], ['web', 'london']), kept);
+});
+
+t.test('a closed carrier port is undecided until the agent has tried the other ways', async (t) => {
+  const closed = { ...finding('peers', 'info', 'london'), code: 'peer-carrier-closed' };
+  const calledBack = { ...closed, code: 'peer-calls-back' };
+  t.ok(isUndecided([closed], ['london'], false));
+  t.notOk(isUndecided([closed], ['tokyo'], false));
+  t.notOk(isUndecided([{ ...closed, severity: 'critical' }], ['london'], true));
+  t.notOk(isUndecided([calledBack], ['london'], false), 'an exit behind NAT causes no wait');
+  t.ok(isUndecided([calledBack], ['london'], true));
 });
 
 t.test("doctor's cause outweighs its consequences", async (t) => {
