@@ -28,10 +28,10 @@ const LINK = {
 /** The shares of this much memory that the relay may fill, bytes. */
 export const budgetsFor = (memory: number) => ({
   /**
-   * Data that may wait in the links' receive buffers for clients and servers that read slowly, before further links have smaller
-   * ones. It is half of what TCP may have there before the kernel holds it back.
+   * Data that may wait in the sockets of links and flows, for a slow line or a slow reader, before all get their smallest buffers.
+   * It is half of what TCP may have there before the kernel holds it back.
    */
-  unread: Math.floor(memory / 32),
+  socketBudget: Math.floor(memory / 32),
   /** Data that all flows together retain until the peer acknowledges it. */
   resumeBudget: Math.min(Math.floor(memory / 16), 2 ** 30),
 });

@@ -84,7 +84,7 @@ class Bundle : public std::enable_shared_from_this<Bundle> {
 
  private:
   static constexpr size_t kMostUnsent = 256 * 1024;
-  static constexpr size_t kUnsentInAll = 32 * 1024 * 1024;
+  static constexpr size_t kUnsentInAll = 8 * 1024 * 1024;
   // Windows are shares of these: of what first windows take together, and of all while little is held. Whoever reads may have
   // half of what kPromised leaves besides, so that conversations at rest cost the others little. With thousands of
   // readers that have stopped they add up to less than kMostHeld; a peer that sends beyond loses the flow.

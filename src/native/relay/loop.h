@@ -61,13 +61,13 @@ class Loop final : private Thread::Handler, private Links::Handler {
   Directory directory_{shared_.counters, shared_.rosters, shared_.pools};
   OwnHost own_host_{shared_.events};
   Congestion congestion_{thread_};
-  Memory memory_{thread_, shared_.unread};
+  Memory memory_{thread_, shared_.waiting};
   Balancer balancer_{thread_, shared_.loads};
   Links links_{thread_, *this, directory_, shared_.capacity, congestion_, memory_, balancer_};
   Pacing pacing_{thread_, links_.all()};
   LineReports line_reports_{thread_, links_};
   Training training_{thread_, links_};
-  Flows flows_{thread_, links_, congestion_, shared_.capacity, shared_.replays};
+  Flows flows_{thread_, links_, congestion_, memory_, shared_.capacity, shared_.replays};
   Watchdog watchdog_{thread_, links_, flows_, congestion_};
   Pool pool_{thread_, links_, flows_, training_, shared_.mail};
   Spreader spreader_{thread_, directory_, links_, flows_};

@@ -72,7 +72,7 @@ inline void Read(Fields& in, Limits& to) {
     ("rekeyAfter", to.rekey_after)("userTimeout", to.user_timeout)("silenceTimeout", to.silence_timeout)
     ("mostFlows", to.most_flows)("mostServiceFlows", to.most_service_flows)("mostPeerFlows", to.most_peer_flows)
     ("flowIdleTimeout", to.flow_idle_timeout)("keepalive", to.keepalive)("mostHandshakes", to.most_handshakes)
-    ("mostSourceHandshakes", to.most_source_handshakes)("unread", to.unread)("resumeTimeout", to.resume_timeout)
+    ("mostSourceHandshakes", to.most_source_handshakes)("socketBudget", to.socket_budget)("resumeTimeout", to.resume_timeout)
     ("resumeBudget", to.resume_budget)("ownMark", to.own_mark)("aegis", aegis);
   to.suite = FastestSuite(aegis);
 }

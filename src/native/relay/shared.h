@@ -25,8 +25,8 @@ struct Shared {
   // The connections that the exit has dialed.
   KeySet dialed;
   Junction junction;
-  // Bytes that wait in the receive buffers of stalled links.
-  std::atomic<uint64_t> unread{0};
+  // Bytes that wait in the sockets of links and flows for a slow line or reader.
+  std::atomic<uint64_t> waiting{0};
 };
 
 }  // namespace arctic::relay

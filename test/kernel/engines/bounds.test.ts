@@ -251,7 +251,7 @@ t.test('a slow reader is not taken for an idle one, on either end', async (t) =>
 
 t.test('readers that have stopped do not take the memory that TCP has', async (t) => {
   // Of a host that has 1 GB.
-  await lab.restart('entry', { unread: 2 ** 25 });
+  await lab.restart('entry', { socketBudget: 2 ** 25 });
   await lab.serve(4, 5_080, (socket) => void pour(socket, Buffer.alloc(2 ** 20), LARGE));
   const readers = Array.from({ length: 8 }, () => lab.dial(SERVER.v4, 5_080).pause());
   const waiting = async (): Promise<number> => {

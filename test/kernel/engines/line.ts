@@ -3,7 +3,8 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import type { Test } from 'tap';
 import { compileTool } from '../../../ops/lab/build-tools.ts';
-import { ENTRY_LINK, EXIT_LINK, type Lab } from './lab.ts';
+import type { Netns } from '../netns.ts';
+import { ENTRY_LINK, EXIT, EXIT_LINK, type Lab, SERVER } from './lab.ts';
 
 export type Line = ReturnType<typeof lineOf>;
 
@@ -48,20 +49,46 @@ export function lineOf(lab: Lab) {
   };
 }
 
-/** Routes the engines over an emulated line, `long0`, with that delay in each direction. */
-export async function emulate(t: Test, lab: Lab, mbit: number, delayMs: number): Promise<void> {
-  const { entry, exit } = lab.spaces;
-  const line = [entry.path, 'long0', exit.path, 'long0', mbit, delayMs, 0, 0, 40, 1, 1];
+type End = readonly [space: Netns, address: string];
+
+async function join(t: Test, [near, far]: readonly [End, End], mbit: number, delayMs: number): Promise<void> {
+  const line = [near[0].path, 'long0', far[0].path, 'long0', mbit, delayMs, 0, 0, 40, 1, 1];
   const emulator = spawn(await compileTool('linkemulator'), line.map(String));
   t.teardown(() => emulator.kill());
   await once(emulator.stderr, 'data');
-  for (const [space, own, other] of [
-    [entry, ENTRY_LINK, EXIT_LINK],
-    [exit, EXIT_LINK, ENTRY_LINK],
+  for (const [[space, own], [, other]] of [
+    [near, far],
+    [far, near],
   ] as const) {
     await space.exec('ip', 'link', 'set', 'long0', 'up');
     await space.exec('ip', 'address', 'add', own, 'peer', other, 'dev', 'long0');
   }
+}
+
+/** Puts an emulated line between the exit and the server, with that delay in each direction. */
+export function distance(t: Test, { spaces }: Lab, mbit: number, delayMs: number): Promise<void> {
+  return join(
+    t,
+    [
+      [spaces.exit, EXIT.v4],
+      [spaces.server, SERVER.v4],
+    ],
+    mbit,
+    delayMs,
+  );
+}
+
+/** Routes the engines over an emulated line, `long0`, with that delay in each direction. */
+export function emulate(t: Test, { spaces }: Lab, mbit: number, delayMs: number): Promise<void> {
+  return join(
+    t,
+    [
+      [spaces.entry, ENTRY_LINK],
+      [spaces.exit, EXIT_LINK],
+    ],
+    mbit,
+    delayMs,
+  );
 }
 
 /** The same, with all links dialed anew over it. */

@@ -17,7 +17,7 @@ struct Limits {
   uint32_t most_flows = 0, most_service_flows = 0, most_peer_flows = 0, flow_idle_timeout = 0, keepalive = 0;
   uint32_t most_handshakes = 0, most_source_handshakes = 0;
   uint32_t resume_timeout = 0, own_mark = 0;
-  uint64_t unread = 0, resume_budget = 0;
+  uint64_t socket_budget = 0, resume_budget = 0;
   // The fastest on this host.
   Suite suite = Suite::kAes256Gcm;
   // Only for the fuzzer, which fails a dial with most of its inputs.

@@ -34,6 +34,16 @@ struct Ration {
   uint64_t waits = 0, wait_us = 0;
 };
 
+// The notes of Memory on a flow's own socket.
+struct FlowBuffer {
+  // Its receive buffer: not read yet, kept at its first size, or sized by the kernel.
+  enum { kNew, kLocked, kTuned } input = kNew;
+  // Bytes that its link has taken since it was last full.
+  uint64_t unhindered = 0;
+  // The limit of its unsent bytes; 0 is the kernel's.
+  uint32_t unsent = 0;
+};
+
 // The state of a flow with an id, which can outlive its link.
 struct Continuity {
   Peer* peer = nullptr;
@@ -110,6 +120,7 @@ struct Flow : Pollable {
   // It has lost one link already.
   bool retried = false;
   Ration ration;
+  FlowBuffer buffer;
   // Our direction and the peer's.
   Ended sent = Ended::kNo, received = Ended::kNo;
   // Decrypted and not yet taken by the local socket.

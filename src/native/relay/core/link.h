@@ -46,6 +46,9 @@ struct LinkShare {
   int64_t kept_up_at = 0;
 };
 
+// The limit of the unsent bytes of a slow or new link.
+constexpr uint32_t kMinUnsent = 32 * 1024;
+
 // The notes of Memory on a link.
 struct LinkBuffer {
   uint32_t size = 0;
@@ -53,6 +56,10 @@ struct LinkBuffer {
   uint64_t read = 0;
   uint32_t segments = 0;
   int64_t looked_at = 0;
+  // The limit of its unsent bytes, the bytes that it has taken since that was set, and when that was.
+  uint32_t unsent = kMinUnsent;
+  uint64_t sent = 0;
+  int64_t rated_at = 0;
 };
 
 // The notes of Liveness and Watchdog on a link.

@@ -227,9 +227,11 @@ void Flows::Read(Flow* flow) {
       thread_.Queue(flow);
       return;
     }
-    const size_t record = limited ? limiter_.Allow(flow, flow->link->record) : flow->link->record;
+    const size_t room = memory_.Allow(flow), largest = std::min(flow->link->record, room);
+    const size_t record = limited ? limiter_.Allow(flow, largest) : largest;
     if (record == 0) return;
-    const Rooms rooms = TakeRooms(flow, record, limited || flow->link->stream != nullptr ? 1 : kFramesAtOnce);
+    const size_t frames = std::clamp<size_t>(room / kMaxPayload, 1, kFramesAtOnce);
+    const Rooms rooms = TakeRooms(flow, record, limited || flow->link->stream != nullptr ? 1 : frames);
     const ssize_t got = Receive(flow->fd, rooms);
     const int error = got < 0 ? errno : 0;
     const auto bytes = static_cast<size_t>(std::max<ssize_t>(got, 0));
@@ -246,6 +248,7 @@ void Flows::Read(Flow* flow) {
       flow->timer.Cancel();
     }
     Forward(flow, rooms, bytes);
+    if (got > 0 && !flow->dead && flow->link != nullptr) memory_.OnSent(flow, bytes);
     if (got > 0 || error == EINTR) continue;
     flow->readable = false;
     if (got < 0) {
@@ -299,6 +302,7 @@ void Flows::Write(Flow* flow, const uint8_t* bytes, size_t length) {
     flow->no_delay = true;
     SetInt(flow->fd, IPPROTO_TCP, TCP_NODELAY, 1);
   }
+  memory_.LimitOutput(flow);
   while (flow->writable && length > 0) {
     const ssize_t sent = send(flow->fd, bytes, length, MSG_NOSIGNAL);
     if (sent >= 0) {

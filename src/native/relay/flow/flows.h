@@ -9,8 +9,8 @@ namespace arctic::relay {
 
 class Flows {
  public:
-  Flows(Thread& thread, Links& links, Congestion& congestion, Capacity& capacity, ReplayMemory& replays)
-      : thread_(thread), links_(links), congestion_(congestion), capacity_(capacity), replays_(replays), limiter_(thread) {}
+  Flows(Thread& thread, Links& links, Congestion& congestion, const Memory& memory, Capacity& capacity, ReplayMemory& replays)
+      : thread_(thread), links_(links), congestion_(congestion), memory_(memory), capacity_(capacity), replays_(replays), limiter_(thread) {}
 
   const FlowSet& all() const { return flows_; }
   // For a loop that may end flows.
@@ -106,6 +106,7 @@ class Flows {
   Thread& thread_;
   Links& links_;
   Congestion& congestion_;
+  const Memory& memory_;
   Capacity& capacity_;
   ReplayMemory& replays_;
   Limiter limiter_;

@@ -50,6 +50,7 @@ void Store(Flow* flow, ParcelWriter& parcel) {
   stored.resumes = resume.count;
   stored.parked = {reinterpret_cast<const char*>(flow->parked.data()) + flow->parked_at, flow->parked.size() - flow->parked_at};
   stored.retained = {reinterpret_cast<const char*>(retained.data()), retained.size()};
+  Memory::Unlock(flow);
   parcel.AddFlow(stored, std::exchange(flow->fd, -1));
   flow->local = Local::kClosed;
   flow->resume.replay.DropBefore(flow->bytes_in);

@@ -18,9 +18,6 @@ constexpr size_t kBulkRead = 8 * 1024;
 constexpr int64_t kSilenceUs = 1000 * 1000;
 // A faster handshake means a short path, until SetPath tells its kind. SHORT_RTT_MS of path-kind.ts.
 constexpr uint32_t kShortPathUs = 1000;
-// Unsent bytes in a socket. Without a bound, large buffers are slower and unsteady. On a short path, data that outlasts the
-// caches is copied at half the speed.
-constexpr int kLowWater = 1024 * 1024, kShortLowWater = 128 * 1024;
 
 // One timeout is ordinary loss.
 void NoteProgress(Link* link, const PathSample& path, int64_t now_us) {
@@ -38,7 +35,6 @@ void Congestion::Set(int fd, bool short_path) {
   // Refused by a kernel that has it not; the one in force is reported.
   const char* name = short_path ? "cubic" : "bbr";
   setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, name, static_cast<socklen_t>(strlen(name)));
-  SetInt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, short_path ? kShortLowWater : kLowWater);
 }
 
 void Congestion::OnEstablished(Link* link) {

@@ -18,6 +18,17 @@ constexpr uint32_t kMost = 16 * 1024 * 1024;
 constexpr uint64_t kFirst = 1024 * 1024;
 // The rate may double twice before the sender hears of more room, and a lost packet holds the window for several round trips.
 constexpr uint64_t kRoundTrips = 6;
+// A link's unsent bytes last this long at its rate, so a late thread does not leave the line idle.
+constexpr uint64_t kUnsentUs = 100'000;
+// More unsent bytes are slower and unsteady. On a short path, data that outlasts the caches is copied at half the speed.
+constexpr uint32_t kMaxUnsent = 1024 * 1024, kMaxShortUnsent = 128 * 1024;
+// Unsent bytes get this part of the largest receive buffer.
+constexpr uint32_t kUnsentShare = 4;
+constexpr int64_t kRateEveryUs = 1'000'000;
+// SO_BUF_LOCK and SOCK_RCVBUF_LOCK of Linux 5.15.
+constexpr int kBufferLockOption = 72, kReceiveLock = 2;
+// The kernel enlarges a receive buffer only when a round trip brings more than any before it, so an unlocked one needs room for that.
+constexpr int kUnlockedBuffer = 512 * 1024;
 
 // Without the right to force a size, as in a container, net.core.rmem_max would cap it far below the kernel's own choice.
 bool Force(int fd, int option, uint32_t bytes) {
@@ -25,9 +36,24 @@ bool Force(int fd, int option, uint32_t bytes) {
   return setsockopt(fd, SOL_SOCKET, option, &value, sizeof value) == 0;
 }
 
+// Even a slow link takes this much at once: its unsent bytes, the rest of a large packet, its first window and one read.
+uint64_t Absorbed(const Link* link) { return 2 * uint64_t{link->buffer.unsent} + 192 * 1024; }
+
+// A conversation of KCP has its bundle's limit.
+void ApplyUnsent(const Link* link) {
+  if (link->stream == nullptr) SetInt(link->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, static_cast<int>(link->buffer.unsent));
+}
+
+uint64_t Queued(int fd, unsigned long queue) {
+  int bytes = 0;
+  return fd >= 0 && ioctl(fd, queue, &bytes) == 0 ? static_cast<uint64_t>(bytes) : 0;
+}
+
 }  // namespace
 
 void Memory::Prepare(int fd) const {
+  // Training needs this much. The first flow that sends lowers it.
+  SetInt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, kMaxUnsent);
   Force(fd, SO_SNDBUFFORCE, kMost);
   Force(fd, SO_RCVBUFFORCE, kMost);
 }
@@ -54,14 +80,67 @@ void Memory::OnRead(Link* link, size_t bytes) const {
   Resize(link, arrived * std::max(link->congestion.least_rtt_us, path.arrived_rtt_us) / static_cast<uint64_t>(passed));
 }
 
+// The kernel takes each burst of reads for the rate of a sender on the LAN, and would let a megabyte wait for a slow link.
+size_t Memory::Allow(Flow* flow) const {
+  Link* link = flow->link;
+  const uint32_t unsent = link->buffer.unsent;
+  if (link->buffer.rated_at == 0) {
+    link->buffer.rated_at = thread_.now();
+    ApplyUnsent(link);
+  }
+  if (flow->buffer.input == FlowBuffer::kNew) {
+    const bool locks = unsent == kMinUnsent && Force(flow->fd, kBufferLockOption, kReceiveLock);
+    flow->buffer.input = locks ? FlowBuffer::kLocked : FlowBuffer::kTuned;
+  }
+  return unsent == kMinUnsent ? unsent : 2 * size_t{unsent};
+}
+
+void Memory::OnSent(Flow* flow, size_t bytes) const {
+  Link* link = flow->link;
+  FollowRate(link, bytes);
+  // A link that takes all may be waiting for a distant sender, which the locked buffer holds back.
+  flow->buffer.unhindered = link->writable ? flow->buffer.unhindered + bytes : 0;
+  if (flow->buffer.unhindered > Absorbed(link) || (link->buffer.unsent > kMinUnsent && most_ > kLeast)) Unlock(flow);
+}
+
+void Memory::FollowRate(Link* link, size_t bytes) const {
+  LinkBuffer& buffer = link->buffer;
+  const int64_t passed = std::max<int64_t>(thread_.now() - buffer.rated_at, 1);
+  buffer.sent += bytes;
+  if (buffer.sent <= Absorbed(link) && passed < kRateEveryUs) return;
+  buffer.rated_at = thread_.now();
+  const uint64_t wanted = std::max<uint64_t>(std::exchange(buffer.sent, 0) * kUnsentUs / static_cast<uint64_t>(passed), buffer.unsent / 2);
+  const uint64_t limit = std::min(link->options.short_path ? kMaxShortUnsent : kMaxUnsent, most_ / kUnsentShare);
+  const auto unsent = static_cast<uint32_t>(std::max<uint64_t>(std::min(wanted, limit), kMinUnsent));
+  if (std::exchange(buffer.unsent, unsent) != unsent) ApplyUnsent(link);
+}
+
+void Memory::Unlock(Flow* flow) {
+  if (std::exchange(flow->buffer.input, FlowBuffer::kTuned) != FlowBuffer::kLocked) return;
+  int size = 0;
+  if (socklen_t length = sizeof size; getsockopt(flow->fd, SOL_SOCKET, SO_RCVBUF, &size, &length) == 0 && size < kUnlockedBuffer) {
+    SetBuffer(flow->fd, SO_RCVBUFFORCE, SO_RCVBUF, kUnlockedBuffer / 2);
+    SetInt(flow->fd, IPPROTO_TCP, TCP_WINDOW_CLAMP, kUnlockedBuffer);
+  }
+  SetInt(flow->fd, SOL_SOCKET, kBufferLockOption, 0);
+}
+
+// While the budget is ample, the kernel's own limit holds.
+void Memory::LimitOutput(Flow* flow) const {
+  const uint32_t unsent = most_ == kMost ? 0 : most_ / kUnsentShare;
+  if (flow->bytes_out < kLeast / kUnsentShare || std::exchange(flow->buffer.unsent, unsent) == unsent) return;
+  SetInt(flow->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, static_cast<int>(unsent));
+}
+
 void Memory::Review(const LinkSet& links) {
   uint64_t here = 0;
   for (const Link* link : links) {
-    int waiting = 0;
-    if (link->stalled && link->stream == nullptr && ioctl(link->fd, SIOCINQ, &waiting) == 0) here += static_cast<uint64_t>(waiting);
+    const int local = link->flow == nullptr ? -1 : link->flow->fd;
+    if (link->stalled) here += Queued(link->fd, SIOCINQ) + Queued(local, SIOCOUTQ);
+    if (!link->writable) here += Queued(link->fd, SIOCOUTQNSD) + Queued(local, SIOCINQ);
   }
-  const uint64_t unread = unread_ += here - std::exchange(unread_here_, here);
-  const uint64_t left = thread_.limits().unread > unread ? thread_.limits().unread - unread : 0;
+  const uint64_t waiting = waiting_ += here - std::exchange(waiting_here_, here);
+  const uint64_t left = thread_.limits().socket_budget > waiting ? thread_.limits().socket_budget - waiting : 0;
   most_ = kMost;
   while (most_ > kLeast && most_ > left / kShare) most_ /= 2;
 }

@@ -1,28 +1,37 @@
-// Sizes the socket buffers of links. A receive buffer follows the rate of its link, because a reader that pauses pulls a whole
-// buffer over the line. That data waits in the memory that the kernel allows TCP on the whole host (net.ipv4.tcp_mem), so buffers
-// also stay smaller while much of it waits.
+// Sizes the socket buffers of links and of their flows. Buffers follow a flow's rate, because a fast sender fills all of them in
+// front of a slow line or a reader that pauses. All buffers stay smaller while much data waits in them, under one budget.
 #pragma once
 
-#include "../core/link.h"
+#include "../core/flow.h"
 
 namespace arctic::relay {
 
 class Memory {
  public:
-  // `unread` is the sum over all threads.
-  Memory(Thread& thread, std::atomic<uint64_t>& unread) : thread_(thread), unread_(unread) {}
+  // `waiting` is the sum over all threads.
+  Memory(Thread& thread, std::atomic<uint64_t>& waiting) : thread_(thread), waiting_(waiting) {}
 
   // Before the connection is made, when the largest buffer decides the window's scale.
   void Prepare(int fd) const;
   // Lets the buffer hold a few round trips of so many bytes each. It never shrinks.
   void Resize(Link* link, uint64_t in_flight) const;
   void OnRead(Link* link, size_t bytes) const;
+  // Before a read from the flow's own socket. Answers how many bytes the read may take.
+  size_t Allow(Flow* flow) const;
+  // The flow's link has taken these bytes.
+  void OnSent(Flow* flow, size_t bytes) const;
+  // Before a write to the flow's own socket.
+  void LimitOutput(Flow* flow) const;
+  // Returns the receive buffer of the flow's own socket to the kernel's tuning.
+  static void Unlock(Flow* flow);
   void Review(const LinkSet& links);
 
  private:
+  void FollowRate(Link* link, size_t bytes) const;
+
   Thread& thread_;
-  std::atomic<uint64_t>& unread_;
-  uint64_t unread_here_ = 0;
+  std::atomic<uint64_t>& waiting_;
+  uint64_t waiting_here_ = 0;
   uint32_t most_ = 0;
 };
 

@@ -50,5 +50,5 @@ t.test("the relay's budgets follow the smallest limit on memory", async (t) => {
     ['4:memory:/', { 'memory/memory.limit_in_bytes': '9223372036854771712' }, installed],
   ] as const)
     t.equal(usableMemory(hostWith(t, cgroup, files), installed), memory, JSON.stringify(files));
-  t.same(budgetsFor(limit), { unread: 2 ** 24, resumeBudget: 2 ** 25 });
+  t.same(budgetsFor(limit), { socketBudget: 2 ** 24, resumeBudget: 2 ** 25 });
 });
