@@ -11,6 +11,8 @@ import { createConditionRecord } from './condition-record.ts';
 const LOOK_MS = 1_000;
 /** The pause between two evaluations of the whole table: 200 times the cost of the last one, within these limits. */
 const PAUSE = { factor: 200, leastMs: 1_500, mostMs: 15_000 };
+/** The pause once neither the log nor the findings have changed for `afterMs`. */
+const REST = { pauseMs: 5_000, afterMs: 30_000 };
 
 export interface ConditionWatchDeps {
   readonly clock: Clock;
@@ -34,6 +36,7 @@ export function createConditionWatch({
   const history = createConditionRecord(host, clock);
   let standing: readonly Finding[] = [];
   let due = 0;
+  let seen = { state: '', since: 0 };
 
   function attempt(work: () => void): void {
     try {
@@ -48,8 +51,11 @@ export function createConditionWatch({
     due = begun + PAUSE.mostMs;
     const all = facts.all();
     standing = all.agent?.bootstrapped ? evaluate(all).findings.filter(({ deviation }) => !deviation) : [];
+    const state = [all.agent?.position, ...standing.map(({ code }) => code)].join();
+    if (state !== seen.state) seen = { state, since: begun };
+    const least = begun - seen.since >= REST.afterMs ? REST.pauseMs : PAUSE.leastMs;
     const pause = (clock.monotonic() - begun) * PAUSE.factor;
-    due = begun + Math.min(PAUSE.mostMs, Math.max(PAUSE.leastMs, pause));
+    due = begun + Math.min(PAUSE.mostMs, Math.max(least, pause));
   }
 
   function review(write: typeof record, more = (): readonly AnyNewEvent[] => []): void {

@@ -119,21 +119,26 @@ export function createSessions(deps: { readonly local: PeerId; readonly monotoni
     }
   };
 
-  const carrierSession = (session: Session | undefined): CarrierKey | undefined =>
-    session === undefined || session.isProbation
-      ? undefined
-      : {
-          sessionId: session.id,
-          peerId: session.peerId,
-          key: session.keys.carrier,
-          initiator: session.side === 'initiator',
-          version: session.version,
-          resumes: supports(session.version, 'resumption'),
-          chacha: supports(session.version, 'chacha'),
-          paths: supports(session.version, 'uplinks'),
-          rests: supports(session.version, 'restingStandbys'),
-          tunnelLinks: supports(session.version, 'tunnelLinks'),
-        };
+  /** The engines ask many times a second. */
+  const carrierKeys = new WeakMap<Session, CarrierKey>();
+
+  const carrierSession = (session: Session | undefined): CarrierKey | undefined => {
+    if (session === undefined || session.isProbation) return undefined;
+    const key = carrierKeys.get(session) ?? {
+      sessionId: session.id,
+      peerId: session.peerId,
+      key: session.keys.carrier,
+      initiator: session.side === 'initiator',
+      version: session.version,
+      resumes: supports(session.version, 'resumption'),
+      chacha: supports(session.version, 'chacha'),
+      paths: supports(session.version, 'uplinks'),
+      rests: supports(session.version, 'restingStandbys'),
+      tunnelLinks: supports(session.version, 'tunnelLinks'),
+    };
+    carrierKeys.set(session, key);
+    return key;
+  };
 
   return {
     add(session) {

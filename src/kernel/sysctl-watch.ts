@@ -8,6 +8,9 @@ const POLL_MS = 1_000;
 /** Hundreds of interfaces have thousands of parameters. Those are read in rotation, so many at each poll. */
 const KEYS_A_POLL = 250;
 
+/** A netconf notice follows each change of these. */
+const ANNOUNCED = /\.(forwarding|ip_forward|rp_filter)$/;
+
 export interface WatchedSysctl {
   readonly sysctl: PlainSysctl;
   /** Reads all known parameters, and calls back if another program changed one. A call during a check makes that one read again. */
@@ -61,7 +64,7 @@ export function watchSysctl(plain: PlainSysctl): WatchedSysctl {
     poll(onChange) {
       let unread: string[] = [];
       const timer = setInterval(() => {
-        if (unread.length === 0) unread = [...known.keys()];
+        if (unread.length === 0) unread = [...known.keys()].filter((key) => !ANNOUNCED.test(key));
         void reread(unread.splice(0, KEYS_A_POLL)).then((changed) => {
           if (changed) onChange();
         });

@@ -1,13 +1,13 @@
-/** A busy host evaluates its conditions rarely. */
-import t from 'tap';
+/** A busy host, and one at rest, evaluate their conditions rarely. */
+import t, { type Test } from 'tap';
 import { createConditionWatch } from '../../../src/agent/condition-watch.ts';
 import { createHarness } from '../api/harness.ts';
 
-t.test('a condition that one slow evaluation has seen is recorded only if it lasts', async (t) => {
+async function watched(t: Test, costMs: number) {
   const agent = createHarness(t);
   await agent.bootstrap();
   const fault = { path: '/data/measurements.db', cause: 'failed' as const };
-  let [now, faultUntil, look] = [0, 0, () => {}];
+  let [now, faultUntil, evaluations, look] = [0, 0, 0, () => {}];
   const recorded: string[] = [];
   createConditionWatch({
     clock: {
@@ -22,7 +22,8 @@ t.test('a condition that one slow evaluation has seen is recorded only if it las
     facts: {
       traffic: agent.api.facts.traffic,
       all() {
-        now += 100;
+        now += costMs;
+        evaluations += 1;
         return { ...agent.api.facts.all(), measurementFault: now < faultUntil ? fault : null };
       },
     },
@@ -38,7 +39,11 @@ t.test('a condition that one slow evaluation has seen is recorded only if it las
     }
   }
   const count = () => recorded.filter((one) => /condition.began.*measurements/.test(one)).length;
+  return { pass, count, evaluations: () => evaluations };
+}
 
+t.test('a condition that one slow evaluation has seen is recorded only if it lasts', async (t) => {
+  const { pass, count } = await watched(t, 100);
   // The evaluations are 15 s apart, so some of these glimpses meet one.
   for (let round = 0; round < 30; round += 1) {
     pass(2, true);
@@ -46,5 +51,15 @@ t.test('a condition that one slow evaluation has seen is recorded only if it las
   }
   t.equal(count(), 0);
   pass(25, true);
+  t.equal(count(), 1);
+});
+
+t.test('a host at rest evaluates every 5 s, and still records a condition that lasts 10 s', async (t) => {
+  const { pass, count, evaluations } = await watched(t, 0);
+  pass(100, false);
+  const before = evaluations();
+  pass(100, false);
+  t.equal(evaluations() - before, 20);
+  pass(11, true);
   t.equal(count(), 1);
 });
