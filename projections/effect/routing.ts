@@ -15,7 +15,7 @@ export interface RoutedService extends Omit<Hop, 'route'> {
   readonly namedExits: readonly string[];
   /** The entry also takes traffic that arrives through another service. */
   readonly isChained: boolean;
-  /** The entry is an exit too, and one of its running services can lead to a third peer. */
+  /** The entry is an exit too, and one of its services can lead to a third peer, or is stopped and refuses. */
   readonly isAtHub: boolean;
   readonly routes: readonly RoutedRoute[];
 }
@@ -41,9 +41,12 @@ export function routingOf(state: RoutingState): Routing {
     .filter((one) => isCarried(state, one))
     .flatMap((one) => exitsOf(state, one).map((to) => ({ from: one.source_peer_id, to })));
   const [leaving, arriving] = [groupBy(links, ({ from }) => from), groupBy(links, ({ to }) => to)];
+  const refusing = new Set(held.filter((one) => !isCarried(state, one)).map((one) => one.source_peer_id));
   const hubs = new Set(
-    [...arriving.keys()].filter((id) =>
-      arriving.get(id)?.some(({ from }) => leaving.get(id)?.some(({ to }) => to !== from)),
+    [...arriving.keys()].filter(
+      (id) =>
+        refusing.has(id) ||
+        arriving.get(id)?.some(({ from }) => leaving.get(id)?.some(({ to }) => to !== from)),
     ),
   );
   return held.map((service) => {

@@ -92,8 +92,14 @@ export function createDesired(deps: DesiredDeps): Desired {
   }
 
   const firewallServices = servicesOf('firewall', firewallDigester);
-  const hasThirdParty = memoLast(({ entries, exits }: DesiredServices['tproxy']) =>
-    exits.some((exit) => entries.some((entry) => exitsOfEntry(entry).some((peer) => peer !== exit.peer_id))),
+  /** A service that only the firewall has is stopped, and refuses the traffic of every peer. */
+  const hasThirdParty = memoLast(
+    ({ entries, exits }: DesiredServices['tproxy'], { services }: DesiredServices['firewall']) =>
+      exits.some(
+        (exit) =>
+          services.length > entries.length ||
+          entries.some((entry) => exitsOfEntry(entry).some((peer) => peer !== exit.peer_id)),
+      ),
   );
   const firewall = memoLast(
     ({ part, digest }: ReturnType<typeof firewallServices>, captured: Routes['classes'], isHub: boolean) => {
@@ -114,7 +120,11 @@ export function createDesired(deps: DesiredDeps): Desired {
     interfaces: servicesOf('interfaces', jsonDigest),
     iptun: servicesOf('iptun', jsonDigest),
     firewall: () =>
-      firewall(firewallServices(), atOnce(routes()).classes, hasThirdParty(projections.desired('tproxy'))),
+      firewall(
+        firewallServices(),
+        atOnce(routes()).classes,
+        hasThirdParty(projections.desired('tproxy'), projections.desired('firewall')),
+      ),
     tproxy: () => tproxy(tproxyServices(), atOnce(routes()).routes),
   };
 

@@ -144,6 +144,28 @@ t.test("a change at a hub concerns the hub's branches", async (t) => {
   ]);
 });
 
+t.test('a hub whose only onward service is stopped still delivers to its own network', async (t) => {
+  const { history, route, service, effect, removePeer } = makeCluster();
+  route(service(1, 1, 2), null, '10.0.0.0/8');
+  route(service(2, 2, 3, 'reject'), null, '10.0.0.0/8', { local: true });
+  const own = [{ interface: 'lan', address: '', cidr: '10.2.0.0/24', leads_to: [] }];
+  const stopped = effect(() => removePeer(3), new Map([[peer(2), own]]), UNLIMITED);
+  const log = new MemoryLog();
+  log.append(history.events);
+  const projections = createProjections({ localPeer: peer(2) }, { log, clock: new VirtualClock() });
+  projections.start();
+  const hub = desiredIn(projections, observed(own)).hub();
+  for (const [dest, way, changes] of [
+    ['10.2.0.9', 'delivered', 0],
+    ['10.3.0.9', 'refused', 1],
+  ] as const) {
+    const flow = { source: '10.1.0.9', dest, protocol: 'tcp', port: 80 } as const;
+    const [client = '', server = ''] = [flow.source, dest].map((one) => addressHex(hostCidr(one)));
+    t.equal(hub?.onward(peer(1), client, server, { protocol: 6, port: 80 }).way, way, dest);
+    t.equal(changesOf(stopped, peer(1), flow).length, changes, 'the effect agrees');
+  }
+});
+
 t.test(
   'an entry keeps its own networks, and the effect names the hosts whose networks it lacks',
   async (t) => {
