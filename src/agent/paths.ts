@@ -18,7 +18,7 @@ export function wirePaths(
   { counts, pathReports }: Engines,
   record: Core['record'],
 ) {
-  const { clock, views, identity, projections, registry } = core;
+  const { clock, views, identity, projections, registry, logger } = core;
   const switches = new Map<string, { peerId: string; change: string; count: number }>();
   const { resolver } = addresses;
   const visit = createVisitor({ addon: core.addon, kernel: core.kernel, clock, resolver });
@@ -52,6 +52,9 @@ export function wirePaths(
       for (const { entity: peerId, type } of events) {
         const count = (switches.get(peerId + type)?.count ?? 0) + 1;
         switches.set(peerId + type, { peerId, change: type.replace('peer.', ''), count });
+        if (type !== 'peer.path_failed') continue;
+        const reports = pathReports().filter((one) => one.peerId === peerId);
+        logger.info({ peer_id: peerId, reports }, 'a path has failed');
       }
       record(events);
     },
