@@ -30,7 +30,14 @@ const TURNS_FROM_MS = 100_000;
 
 const NEVER = Number.NEGATIVE_INFINITY;
 
-export const followerPeriod = (period: number): number => period + Math.min(period / 10, FOLLOWS_FROM_MS);
+/** A dead standby without credit is tried once in so many periods. */
+const SPENT_PERIODS = 2;
+
+const followerPeriod = (period: number): number => period + Math.min(period / 10, FOLLOWS_FROM_MS);
+
+/** Of the peer on a standby that works. Behind NAT only its next try opens the path, if a short outage has taken one echo. */
+export const longestSilence = (period: number, isBehindNat: boolean): number =>
+  (isBehindNat ? 1 + SPENT_PERIODS : 1) * followerPeriod(period);
 
 export interface Duty {
   /** Between echoes while all is well, and the most between those of a dead path. */
@@ -118,7 +125,10 @@ export class Prober {
     const judge = this.#judge;
     if (judge.overdue > 0 && judge.awaits && !(judge.dead && budget?.lends === false)) return now;
     if (judge.dead)
-      return this.#probedAt + (budget?.spares === false ? 2 * period : Math.min(retry, judge.failing / 4));
+      return (
+        this.#probedAt +
+        (budget?.spares === false ? SPENT_PERIODS * period : Math.min(retry, judge.failing / 4))
+      );
     if (this.#unknownSince !== undefined && budget?.lends !== false)
       return this.#probedAt + Math.min(period, 1_000 + (now - this.#unknownSince) / 4);
     if (!this.#follows || period < FOLLOWS_FROM_MS) return this.#probedAt + period;
