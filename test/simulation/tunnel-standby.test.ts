@@ -73,20 +73,22 @@ t.test('a standby behind NAT is not down after its use, whichever end probes fir
   t.same(blamed, []);
 });
 
-t.test('the exit blames a standby behind NAT only when the site has had its next try', async (t) => {
-  const blames = (deadMs: number, announced: boolean) => {
-    const draw = draws(1);
-    const standby = draw.line({ standby: true });
-    const site = draw.site({ lines: [draw.line(), standby], sharers: 3, announced });
-    site.run(10_000);
-    // The site's echo falls into this outage, and its retries use up the budget.
-    standby.deadUntil = site.now() + deadMs;
-    let wasDown = false;
-    site.run(360_000, [], () => {
-      wasDown ||= site.reportsOn(standby, ['exit'])[0]?.phase === 'down';
-    });
-    return wasDown;
-  };
-  for (const announced of [false, true])
-    t.same([blames(125_000, announced), blames(FOREVER, announced)], [false, true]);
-});
+t.test(
+  'a site that has spent its credit in a short outage still sends the echo that the exit awaits',
+  async (t) => {
+    for (const announced of [false, true]) {
+      const draw = draws(1);
+      const standby = draw.line({ standby: true });
+      const site = draw.site({ lines: [draw.line(), standby], sharers: 3, announced });
+      site.run(10_000);
+      standby.deadUntil = site.now() + 25_000;
+      site.renew('site');
+      site.run(30_000);
+      t.equal(site.reportsOn(standby, ['site'])[0]?.phase, 'down');
+      const phases = new Set<string | undefined>();
+      site.run(110_000, [], () => phases.add(site.reportsOn(standby, ['exit'])[0]?.phase));
+      t.notOk(phases.has('down'), 'the exit does not blame the repaired line');
+      t.equal(site.reportsOn(standby, ['site'])[0]?.phase, 'up');
+    }
+  },
+);

@@ -30,14 +30,7 @@ const TURNS_FROM_MS = 100_000;
 
 const NEVER = Number.NEGATIVE_INFINITY;
 
-/** A dead standby without credit is tried once in so many periods. */
-const SPENT_PERIODS = 2;
-
-const followerPeriod = (period: number): number => period + Math.min(period / 10, FOLLOWS_FROM_MS);
-
-/** Of the peer on a standby that works. Behind NAT only its next try opens the path, if a short outage has taken one echo. */
-export const longestSilence = (period: number, isBehindNat: boolean): number =>
-  (isBehindNat ? 1 + SPENT_PERIODS : 1) * followerPeriod(period);
+export const followerPeriod = (period: number): number => period + Math.min(period / 10, FOLLOWS_FROM_MS);
 
 export interface Duty {
   /** Between echoes while all is well, and the most between those of a dead path. */
@@ -124,11 +117,12 @@ export class Prober {
   #nextAt(now: number, { period, retry, budget }: Duty): number {
     const judge = this.#judge;
     if (judge.overdue > 0 && judge.awaits && !(judge.dead && budget?.lends === false)) return now;
-    if (judge.dead)
-      return (
-        this.#probedAt +
-        (budget?.spares === false ? SPENT_PERIODS * period : Math.min(retry, judge.failing / 4))
-      );
+    if (judge.dead) {
+      if (budget?.spares !== false) return this.#probedAt + Math.min(retry, judge.failing / 4);
+      // The peer still awaits the regular echo, and would blame a line that has long been repaired.
+      const regularAt = judge.heardAt + period;
+      return this.#probedAt < regularAt ? regularAt : this.#probedAt + 2 * period;
+    }
     if (this.#unknownSince !== undefined && budget?.lends !== false)
       return this.#probedAt + Math.min(period, 1_000 + (now - this.#unknownSince) / 4);
     if (!this.#follows || period < FOLLOWS_FROM_MS) return this.#probedAt + period;

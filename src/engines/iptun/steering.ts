@@ -13,7 +13,7 @@ import { Budget, standbyPeriod } from './budget.ts';
 import { Judge } from './judge.ts';
 import { type PathSize, SMALLEST_PROBE } from './path-size.ts';
 import { PeerPhase, type Role } from './peer-phase.ts';
-import { type Duty, longestSilence, Prober, type Target } from './prober.ts';
+import { type Duty, followerPeriod, Prober, type Target } from './prober.ts';
 import { Scout } from './scout.ts';
 import { LINK, type PathTotals, packetsOf } from './totals.ts';
 
@@ -245,8 +245,7 @@ export class Steering {
     const fits = size.passes && (size.passes === 'all' || (size.passes === 'most' && isOnlyOne()));
     const period = standby ? standbyPeriod(sharers) : PERIOD.rest;
     const opensWithin = path.hasEndpoint ? undefined : numbered ? period : Infinity;
-    const isPeerBehindNat = path.waits || (totals.roams > 0 && totals.onFreshPort === 0);
-    const reopensWithin = way.saves ? longestSilence(period, isPeerBehindNat) : undefined;
+    const reopensWithin = way.saves ? followerPeriod(period) : undefined;
     way.judge.observe(now, { totals, step, fits, opensWithin, reopensWithin, numbered });
     if (isVoid || (way.judge.phase === 'down' && way.judge.dead)) size.doubt();
     return way;

@@ -140,7 +140,7 @@ export function createSite(options: SiteOptions, fraction: () => number) {
     end.counted = true;
     end.isHeard = true;
     counts.receivedDatagrams += 1;
-    if (side === 'exit') Object.assign(counts, { endpoint: HEARD_AT, roams: Number(announced) });
+    if (side === 'exit') counts.endpoint = HEARD_AT;
     if (side === 'exit' && sent > returnPath.counter) Object.assign(returnPath, { number, counter: sent });
     const { kind, ticket = 0, probe, arrivedAt = 0, fresh } = datagram;
     if (side === 'exit') heardFresh[fresh ? 'add' : 'delete'](number);
@@ -196,9 +196,9 @@ export function createSite(options: SiteOptions, fraction: () => number) {
     phase: () => ends.site.paths.phase,
     /** The longest IP packet that an end sends. */
     mtuOf: (side: Side) => ends[side].paths.largest + HEADERS,
-    /** Both ends have a new session. */
-    renew() {
-      for (const { paths } of Object.values(ends)) paths.renew();
+    /** Both ends, or one so far, have a new session. */
+    renew(only?: Side) {
+      for (const side of only ? [only] : (['site', 'exit'] as const)) ends[side].paths.renew();
     },
     /** The site's line that carries the calls of that end. */
     lineOf: (side: Side): Line | undefined => linesOf(callsOf(side))[0],
