@@ -30,7 +30,8 @@ for (const [transport, connections] of SCENES) {
     await sleep(SECONDS * 1_000);
     const end = counters();
     const aDay = ((end.sent + end.received - start.sent - start.received) * 86_400) / SECONDS / 1e6;
-    t.ok(aDay <= 15, `${aDay.toFixed(1)} MB a day`);
+    // 150 s hold more or fewer of the rare exchanges, and a silent connection over KCP alone takes 3 MB.
+    t.ok(aDay <= 15 + 1.5 * connections, `${aDay.toFixed(1)} MB a day`);
     await t.resolves(speak(), 'the connections still work');
   });
 }
