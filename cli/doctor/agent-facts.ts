@@ -106,6 +106,16 @@ export async function askAgent(
   const exits = new Set(
     (services ?? []).flatMap((row) => (row.source_peer_id === self ? namedExits(row) : [])),
   );
+  const cutOff = new Set(
+    (services ?? []).flatMap((row) =>
+      row.source_peer_id === self &&
+      row.verdict?.faults.some(
+        ({ cause, protocols, hub }) => cause === 'exit_down' && protocols !== 'non_tcp' && !hub,
+      )
+        ? namedExits(row)
+        : [],
+    ),
+  );
   const peers = remote.map(
     (row, at): PeerFacts => ({
       id: show(row, 'id'),
@@ -120,6 +130,7 @@ export async function askAgent(
       isUnrelated: row.unrelated === true,
       version: row.agent_version,
       isMissed: exits.has(row.id) && row.calls_back !== true,
+      isCutOff: cutOff.has(row.id),
       closedPorts: row.closed_ports ?? [],
       fallbacks: row.fallbacks,
       lag: row.lag,

@@ -318,6 +318,8 @@ export interface PeerFacts {
   readonly version?: string | null;
   /** A service from this host has it as an exit, and it does not call back. Only doctor tells. */
   readonly isMissed?: boolean;
+  /** A service from this host has it as an exit, and reaches no exit over TCP. Only doctor tells. */
+  readonly isCutOff?: boolean;
   /** How requests reach its API. Null or absent: not at all, or unknown. */
   readonly reachedBy?: 'direct' | 'held' | 'member' | null;
   /** Of the session with it. Absent without one, or if the agent is older than 1.8. */

@@ -7,13 +7,17 @@ import type { PeerFacts } from '../facts.ts';
 import { handshakeRemedy } from './handshake-advice.ts';
 import { ofPeers, ofPeersWith } from './of-peers.ts';
 
+/** Neither the probes of the ports, which are rare, nor a service has found that no link can be made. */
+const mayHaveLinks = ({ isCutOff, closedPorts }: PeerFacts): boolean =>
+  isCutOff !== true && !closedPorts.some(({ protocol }) => protocol === 'tcp');
+
 /** This host cannot dial the peer's carrier port, and need not: the peer dials this host. */
-const dialsIn = ({ tried, version, state, isMissed, closedPorts }: PeerFacts): boolean =>
-  tried?.carrier !== undefined &&
-  supports(version, 'announcedPorts') &&
-  state === 'active' &&
-  isMissed !== true &&
-  !closedPorts.some(({ protocol }) => protocol === 'tcp');
+const dialsIn = (peer: PeerFacts): boolean =>
+  peer.tried?.carrier !== undefined &&
+  supports(peer.version, 'announcedPorts') &&
+  peer.state === 'active' &&
+  peer.isMissed !== true &&
+  mayHaveLinks(peer);
 
 const portsAdvice = ({ name, version }: PeerFacts): string =>
   typeof version === 'string' && !supports(version, 'announcedPorts')
@@ -97,8 +101,7 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
       const { name, tried } = peer;
       if (tried?.carrier === undefined || !tried.resolves || dialsIn(peer)) return undefined;
       // Idle links outlast the closing of their port, so the agent may not have moved them yet.
-      const movesLinks =
-        supports(peer.version, 'apiLinks') && !peer.closedPorts.some(({ protocol }) => protocol === 'tcp');
+      const movesLinks = supports(peer.version, 'apiLinks') && mayHaveLinks(peer);
       const effect = movesLinks ? "new links use the API's port" : 'accelerated connections fail';
       return {
         ...(movesLinks && { severity: 'info' as const }),

@@ -553,6 +553,8 @@ t.test("a closed carrier port is only a note while links can use the API's port"
     evaluate({ ...WELL, ...facts }).findings.find(({ code }) => code === 'peer-carrier-closed')?.severity;
   t.equal(severityOf(peer({ version: '1.8.0', isMissed: true, tried })), 'info');
   t.equal(severityOf(peer({ version: '1.7.0', isMissed: true, tried })), 'critical');
+  for (const isMissed of [true, false])
+    t.equal(severityOf(peer({ version: '1.8.0', isMissed, isCutOff: true, tried })), 'critical');
 });
 
 t.test('a host that was bootstrapped again is left alone: its old peer is what has to go', async (t) => {
