@@ -60,6 +60,8 @@ t.test('doctor names the faults of an entry beside its router', { timeout: 400_0
     /^Now: if its packets reach entry, encrypted/m,
   );
 
+  // Gossip of the third host would otherwise pass the entry, and count as a use of the service.
+  await sh('core', `ip route add ${FAR.network} dev lan1 table 22; ip rule add from 10.91.22.1 lookup 22`);
   await routerRoutes('add');
   t.match(await finds(0, 'peer-routing-loop', 'service-unused'), {
     severity: 'critical',
