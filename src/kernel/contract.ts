@@ -233,6 +233,8 @@ export interface Address {
   readonly metric: number;
   /** Duplicate address detection found another host with it (IFA_F_DADFAILED, IPv6): it is not used. */
   readonly duplicate: boolean;
+  /** Differs after the address was removed and added again, but not after a renewal (`cstamp`). */
+  readonly creation?: string;
   /** An IPv6 privacy address (RFC 8981), or a deprecated one: the host will give it up. */
   readonly temporary?: true;
   /** The preferred lifetime of this IPv6 address is over (RFC 4862), as after a change of the prefix. */

@@ -117,8 +117,11 @@ export function createUplinksReconciler(
         ? NO_UPLINKS
         : { uplinks: uplinks.map(stateOf), networks: [...local, ...networks] };
     if (differences.length === 0) routed(own);
+    // The kernel deletes the routes of an address with it, and a DHCP client may add the address again before the next pass.
+    const created = uplinks.flatMap(({ ways }) => ways.map(({ addresses }) => addresses[0]?.creation));
     return {
       differences,
+      ...(uplinks.length > 0 && { inputs: created.join() }),
       add: { routes: routes.add, rules: rules.addRules },
       remove: { routes: routes.remove, rules: rules.deleteRules },
       own,

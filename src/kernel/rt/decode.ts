@@ -63,6 +63,7 @@ export function readAddress(
     protocol: value.protocol,
     metric: value.metric ?? 0,
     duplicate: (flags & IFA_F_DADFAILED) !== 0,
+    ...(value.times !== undefined && { creation: value.times.slice(16, 24) }),
     ...(isPassing && { temporary: true }),
     ...(isPassing && (flags & IFA_F_DEPRECATED) !== 0 && { deprecated: true }),
   };

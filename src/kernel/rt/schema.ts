@@ -68,6 +68,8 @@ export const addressSchema = {
   address: [1, 'hex'],
   local: [2, 'hex'],
   label: [3, 'str'],
+  /** struct ifa_cacheinfo */
+  times: [6, 'hex'],
   flags: [8, 'u32'],
   metric: [9, 'u32'],
   protocol: [11, 'u8'],

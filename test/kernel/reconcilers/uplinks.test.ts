@@ -1,4 +1,5 @@
 /** The routing of uplinks, as `ip route get` sees it. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import { uplinksOf } from '../../../events/net/uplinks.ts';
 import { ipBatch } from '../../../ops/lab/namespaces.ts';
@@ -61,7 +62,7 @@ async function createHost(t: Test, commands: readonly string[], uplinks = ['wan1
     );
   await pass();
   const by = (uplink: number, to = FAR) => get(`${to} mark ${uplinkMark(uplink)}`);
-  return { kernel, netns, ip, pass, get, by, reconciler, uplinks: () => own.uplinks };
+  return { kernel, netns, ip, plan, pass, get, by, reconciler, uplinks: () => own.uplinks };
 }
 
 t.test("marks and answers take their uplink, and other traffic the host's routes", async (t) => {
@@ -233,6 +234,21 @@ t.test("an uplink's table has the options of the host's routes, and follows them
   t.notMatch(await get(2, FAR6), /mtu/);
   await ip(`route change default via 192.0.2.1 table ${uplinkMark(1)} proto kernel mtu 600`);
   t.match(await pass(), [/mtu 1492/, /mtu 600/], 'a changed copy is drift');
+});
+
+t.test('routes that went with an address are no drift, although it is back before the pass', async (t) => {
+  const { ip, plan, pass } = await createHost(t, [...TWO_LINES, ...DEFAULTS]);
+  const { inputs } = await plan();
+  await sleep(20);
+  await ip('address replace 192.0.2.2/24 dev wan1 valid_lft 900 preferred_lft 900');
+  t.equal((await plan()).inputs, inputs, 'a renewal hides no drift');
+  await ip(
+    'address delete 192.0.2.2/24 dev wan1',
+    'address add 192.0.2.2/24 dev wan1',
+    DEFAULTS[0] as string,
+  );
+  t.not((await plan()).inputs, inputs);
+  t.match(await pass(), [/^route /]);
 });
 
 t.test('drift is named and repaired', async (t) => {
