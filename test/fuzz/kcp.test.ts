@@ -39,6 +39,7 @@ t.test('the core keeps to its memory and its promises', { timeout: 900_000 }, as
     join(HERE, 'kcp', 'association.cc'),
     join(HERE, 'kcp', 'bundles.cc'),
     ...core.map((name) => join(NATIVE, 'kcp', name)),
+    ...['gf256', 'reed_solomon'].map((name) => join(NATIVE, 'parity', `${name}.cc`)),
     join(NATIVE, 'line', 'ledger.cc'),
     join(NATIVE, 'line', 'model.cc'),
     ...['aead', 'aegis128l', 'keys', 'traffic_key'].map((name) => join(NATIVE, 'crypto', `${name}.cc`)),
