@@ -111,7 +111,11 @@ t.test('a star', async (t) => {
       // Another host with the same private address, as every site has one.
       const address = lab.host('west').address.ipv4;
       await lab.exec('east', ['ip', 'address', 'add', `${address}/32`, 'dev', 'lo']);
-      const { status, text } = await forward(sites, 'east', 'west', 'GET', '/v1/services');
+      // East may ask the hub first.
+      const { status, text } = await within('east tries the address', async () => {
+        const answer = await forward(sites, 'east', 'west', 'GET', '/v1/services');
+        return !answer.text.includes('through another member') && answer;
+      });
       t.equal(status, 503);
       t.match(text, /could not be reached .*: its (address leads to another agent|answers do not verify)/);
     });
