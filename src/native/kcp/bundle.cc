@@ -120,7 +120,7 @@ void Bundle::TellReadable(Stream* stream) {
 }
 
 void Bundle::TellWritable(Stream* stream) {
-  if (stream->told_writable || stream->owner == nullptr || stream->send.unsent() > MostUnsent() / 2) return;
+  if (stream->told_writable || stream->owner == nullptr || stream->send.unsent() > MostUnsent(stream) / 2) return;
   stream->told_writable = true;
   writable.push_back(stream);
 }
@@ -225,7 +225,7 @@ bool Bundle::Urgent() const {
 
 Segment* Bundle::NextOf(Stream* stream, const Lane& lane) const {
   // A source that keeps the conversation full leaves at least half of the most.
-  return stream->send.Next(&lane == lanes.lead() ? 0 : std::min(lanes.LeastBacklog(lane), MostUnsent() / 4));
+  return stream->send.Next(&lane == lanes.lead() ? 0 : std::min(lanes.LeastBacklog(lane), MostUnsent(stream) / 4));
 }
 
 // The conversation whose turn it is on this lane.

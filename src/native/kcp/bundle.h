@@ -33,7 +33,7 @@ class Bundle : public std::enable_shared_from_this<Bundle> {
   Stream* Open();
   void SetClient(Stream* stream, line::Client client) { turns_.SetClient(stream, client); }
   void Write(Stream* stream, const uint8_t* bytes, size_t length);
-  bool Writable(const Stream* stream) const { return stream->send.unsent() < MostUnsent(); }
+  bool Writable(const Stream* stream) const { return stream->send.unsent() < MostUnsent(stream); }
   size_t Peek(const Stream* stream, uint8_t* to, size_t room) const { return stream->receive.Peek(to, room); }
   void Consume(Stream* stream, size_t length, int64_t now_us);
   // The owner lets go: what it has written still arrives, what comes is thrown away.
@@ -94,7 +94,9 @@ class Bundle : public std::enable_shared_from_this<Bundle> {
   static constexpr uint32_t kMostAhead = 8192;
   static constexpr size_t kMostMissing = 2 * kMostAhead;
 
-  size_t MostUnsent() const { return std::min(kUnsentInAll / (streams_.size() + 1), kMostUnsent); }
+  size_t MostUnsent(const Stream* stream) const {
+    return std::min(std::max(kUnsentInAll / (streams_.size() + 1), stream->earned_unsent), kMostUnsent);
+  }
   uint32_t FirstWindow() const {
     const uint32_t share = kFirstInAll / static_cast<uint32_t>(streams_.size() + 1);
     return std::max(ReceiveQueue::kLeastWindow, std::min(ReceiveQueue::kFirstWindow, share));

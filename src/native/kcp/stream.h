@@ -164,6 +164,8 @@ struct Stream {
   line::Client client = 0;
   std::optional<Order::iterator> turn;
   // In the association's lists.
+  // Its owner has found it fast enough for so many unsent bytes, however many conversations there are.
+  size_t earned_unsent = 0;
   bool told_readable = false, told_writable = true, tell_window = false, killed = false, overrun = false;
   int tell_again = 0;
 };

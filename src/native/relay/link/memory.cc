@@ -39,9 +39,11 @@ bool Force(int fd, int option, uint32_t bytes) {
 // Even a slow link takes this much at once: its unsent bytes, the rest of a large packet, its first window and one read.
 uint64_t Absorbed(const Link* link) { return 2 * uint64_t{link->buffer.unsent} + 192 * 1024; }
 
-// A conversation of KCP has its bundle's limit.
+// A slow conversation of KCP has only its share of the bundle's limit.
 void ApplyUnsent(const Link* link) {
-  if (link->stream == nullptr) SetInt(link->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, static_cast<int>(link->buffer.unsent));
+  const uint32_t unsent = link->buffer.unsent;
+  if (link->stream == nullptr) return SetInt(link->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, static_cast<int>(unsent));
+  link->stream->earned_unsent = unsent > kMinUnsent ? unsent : 0;
 }
 
 uint64_t Queued(int fd, unsigned long queue) {
@@ -110,7 +112,7 @@ void Memory::FollowRate(Link* link, size_t bytes) const {
   if (buffer.sent <= Absorbed(link) && passed < kRateEveryUs) return;
   buffer.rated_at = thread_.now();
   const uint64_t wanted = std::max<uint64_t>(std::exchange(buffer.sent, 0) * kUnsentUs / static_cast<uint64_t>(passed), buffer.unsent / 2);
-  const uint64_t limit = std::min(link->options.short_path ? kMaxShortUnsent : kMaxUnsent, most_ / kUnsentShare);
+  const uint64_t limit = std::min(link->stream == nullptr && link->options.short_path ? kMaxShortUnsent : kMaxUnsent, most_ / kUnsentShare);
   const auto unsent = static_cast<uint32_t>(std::max<uint64_t>(std::min(wanted, limit), kMinUnsent));
   if (std::exchange(buffer.unsent, unsent) != unsent) ApplyUnsent(link);
 }
