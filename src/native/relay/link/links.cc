@@ -442,6 +442,8 @@ void Links::Close(Link* link, const char* reason) {
   if (link->watch.sending) congestion_.Count(link);
   // The end of the last flow may still be on its way. But FIN without BYE would say that this agent has ended.
   if (link->flow == nullptr) SetResetOnClose(link->fd, says_bye && (reason != nullptr || !link->out.empty()));
+  // The API may still hold its copy of a socket that it has passed on, and epoll reports a socket until its last copy is closed.
+  thread_.Unwatch(link);
   close(link->fd);
   link->fd = -1;
   link->in.reset();
