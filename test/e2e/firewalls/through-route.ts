@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Test } from 'tap';
 import { ADDRESSES, inventFirewall, PORTS } from '../../kernel/firewalls/rulesets.ts';
 import { dial, outcome } from '../../kernel/tcp-ends.ts';
-import { createCluster, eventually } from '../scenes/cluster.ts';
+import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 import { siteOf } from '../scenes/routed-site.ts';
 
 /** The relay keeps a verdict for 100 ms. */
@@ -35,6 +35,8 @@ export async function openedPorts(
   const ends = ADDRESSES.flatMap((address) => PORTS.map((port) => ({ address, port })));
   const carried = new Map<number, typeof ends>();
   await underEach(async (seed) => {
+    // A busy exit may still owe verdicts on the last firewall, and those hold from their arrival.
+    await callerOf(member(1))('GET', '/v1/cluster/status');
     await sleep(VERDICT_EXPIRY_MS);
     const answers = await Promise.all(ends.map(({ address, port }) => ask(address, port, 'client', 600)));
     carried.set(
