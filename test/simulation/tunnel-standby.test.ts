@@ -92,3 +92,19 @@ t.test(
     }
   },
 );
+
+t.test('an exit that has spent its credit in short outages follows the next echo of the site', async (t) => {
+  const draw = draws(1);
+  const standby = draw.line({ standby: true });
+  const site = draw.site({ lines: [draw.line(), standby], sharers: 3, announced: true });
+  site.run(10_000);
+  for (let outages = 3; outages > 0; outages -= 1) {
+    standby.deadUntil = site.now() + 25_000;
+    site.renew('exit');
+    site.run(30_000);
+    if (outages > 1) site.renew('site');
+    site.run(3_000);
+  }
+  site.run(130_000);
+  t.equal(site.reportsOn(standby, ['exit'])[0]?.phase, 'up');
+});

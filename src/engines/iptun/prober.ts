@@ -49,6 +49,7 @@ export class Prober {
   dueAt = NEVER;
   readonly #judge: Judge;
   #probedAt = NEVER;
+  #calledAt = NEVER;
   #heardAt = NEVER;
   #echoes: number;
   #greets = false;
@@ -80,10 +81,12 @@ export class Prober {
     const { period, budget } = duty;
     const since = now - this.#probedAt;
     const affords = budget?.lends !== false;
+    // Without credit, a path that has failed may still follow the peer's regular echo: only then is a NAT open.
+    const isTurn = judge.heardAt === now && now - this.#calledAt >= 0.9 * period;
     const called =
       this.#heard !== false &&
       (judge.answers === 0
-        ? affords && since >= SPACING_MS
+        ? (affords || isTurn) && since >= SPACING_MS
         : period >= FOLLOWS_FROM_MS &&
           judge.heardAt === now &&
           since >= (this.#heard === 'woken' && affords ? FOLLOWS_FROM_MS : 0.9 * period));
@@ -95,6 +98,7 @@ export class Prober {
       return this.#takesTurn(now, totals, duty) ? { ticket: 0, targets: ['current'] } : undefined;
     this.#follows = duty.waits || (called && judge.works);
     this.#probedAt = now;
+    if (called) this.#calledAt = now;
     this.#greets = this.#heard = false;
     if (returns) this.#returnAt = now + RETURN_MS;
     return { ticket: judge.echo(now), targets: returns ? ['configured'] : this.#targets(now, totals, duty) };
@@ -121,7 +125,8 @@ export class Prober {
       if (budget?.spares !== false) return this.#probedAt + Math.min(retry, judge.failing / 4);
       // The peer still awaits the regular echo, and would blame a line that has long been repaired.
       const regularAt = judge.heardAt + period;
-      return this.#probedAt < regularAt ? regularAt : this.#probedAt + 2 * period;
+      const isOwed = judge.heardAt < this.#probedAt && this.#probedAt < regularAt;
+      return isOwed ? regularAt : this.#probedAt + 2 * period;
     }
     if (this.#unknownSince !== undefined && budget?.lends !== false)
       return this.#probedAt + Math.min(period, 1_000 + (now - this.#unknownSince) / 4);

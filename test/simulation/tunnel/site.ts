@@ -140,7 +140,7 @@ export function createSite(options: SiteOptions, fraction: () => number) {
     end.counted = true;
     end.isHeard = true;
     counts.receivedDatagrams += 1;
-    if (side === 'exit') counts.endpoint = HEARD_AT;
+    if (side === 'exit') Object.assign(counts, { endpoint: HEARD_AT, roams: Number(announced) });
     if (side === 'exit' && sent > returnPath.counter) Object.assign(returnPath, { number, counter: sent });
     const { kind, ticket = 0, probe, arrivedAt = 0, fresh } = datagram;
     if (side === 'exit') heardFresh[fresh ? 'add' : 'delete'](number);
