@@ -85,6 +85,7 @@ export async function wirePeering(
           keys: {
             current: (peer) => gossip.keys.current(peer),
             tunnelKeys: (peer, epoch) => gossip.tunnelKeys(peer as PeerId, epoch),
+            onCurrent: (listener) => gossip.keys.onCurrent(listener),
             onRetired: (listener) => gossip.keys.onRetired(listener),
           },
           doubt: (peer) => addresses.doubt(peer as PeerId),

@@ -73,6 +73,8 @@ export interface NativeAddon {
   tunnelAttach(slot: number, peer: number, path: number, fd: number, isDialer: 0 | 1): number;
   /** The counters that have changed since the last call, as `Reading` of src/engines/iptun/totals.ts in JSON. */
   tunnelRead(slot: number): string;
+  /** Silences the bell, and answers its descriptor. With `arms` 1, the threads make it readable after their next work. */
+  tunnelBell(slot: number, arms: 0 | 1): number;
   /** The payload since the last call, as `UsageRow[]` of src/engines/contract.ts, with numbers for services and peers. */
   tunnelTakeUsage(slot: number): string;
   /** Turns a TUN descriptor's checksum and segmentation offloads on; 1 with those of UDP, 0 without, or -errno. */

@@ -51,6 +51,8 @@ export interface TunnelKeySource {
   ): { readonly sessionId: string; readonly paths?: boolean; readonly tunnelLinks?: boolean } | undefined;
   /** Keys of the current session for an epoch, 0 to 2^32 - 1. */
   tunnelKeys(peerId: string, epoch: number): TunnelKeys | undefined;
+  /** Called when `current` has a new answer. */
+  onCurrent(listener: () => void): () => void;
   /** Called when a session ends: its keys must die within a second. */
   onRetired(listener: (sessionId: string) => void): () => void;
 }

@@ -1,7 +1,7 @@
 import { inSlices } from '../../../events/slices.ts';
 import type { Link, Rtnetlink } from '../../kernel/contract.ts';
-import { type LineAtlas, type NativeAddon, systemCall } from '../../native/addon.ts';
-import type { Phase, UsageRow } from '../contract.ts';
+import { type LineAtlas, type NativeAddon, READABLE, systemCall } from '../../native/addon.ts';
+import type { UsageRow } from '../contract.ts';
 import type {
   TunnelConfig,
   TunnelDevice,
@@ -10,16 +10,17 @@ import type {
   TunnelPeer,
   TunnelPolicy,
 } from './contract.ts';
-import { closeDevice, type HeldDevice, isIntact, openDevice, setUpDevice } from './device.ts';
-import { type Carried, defaultAead, Keyring } from './keyring.ts';
+import { closeDevice, isIntact, openDevice, setUpDevice } from './device.ts';
+import { defaultAead, Keyring } from './keyring.ts';
 import { PeerPaths } from './peer-paths.ts';
-import type { Role } from './peer-phase.ts';
+import { look, newPeerState, type PeerState, restsUntil, steer } from './peer-state.ts';
 import { type PeerFacts, statsOf } from './peer-stats.ts';
 import { TARGETS } from './prober.ts';
 import { AEGIS_128L, encodePolicy, encodeSnapshot } from './snapshot.ts';
-import { type Fit, fitOf, openTunnelSocket, pathMtu, UNKNOWN_FIT } from './socket.ts';
+import { fitOf, openTunnelSocket, pathMtu } from './socket.ts';
 import type { Probe } from './steering.ts';
-import { FILLER, type PeerTotals, type Reading, sumOf, updated } from './totals.ts';
+import { createTicker } from './ticker.ts';
+import { FILLER, type PeerTotals, type Reading, updated } from './totals.ts';
 
 export interface TunnelOptions {
   /** UDP, both families. */
@@ -49,40 +50,10 @@ export interface TunnelDeps {
   readonly doubt?: (peerId: string) => void;
 }
 
-/** How often keys, endpoints and counters are looked at, ms. After a restart each end waits for a look of the other. */
-const TICK_MS = 100;
-/** A peer unheard for so long, while unknown keys come in, may have moved on to epochs we have not made. */
-const SILENT_MS = 3_000;
-
 /** The limit of AES-GCM for packets of up to 2 KiB (RFC 9001 appendix B.1). */
 const REKEY_AFTER_DATAGRAMS = 2 ** 28;
 
 const FILLER_BYTES = 8;
-
-const NOTHING_CARRIED: Carried = { sent: new Map(), received: new Map() };
-
-interface PeerState {
-  readonly peerId: string;
-  /** Number in the native tables; also of its policy. */
-  readonly number: number;
-  readonly keyring: Keyring;
-  /** Undefined: no service needs the peer any more, its keys are kept until their sessions end. */
-  config: TunnelPeer | undefined;
-  device: HeldDevice | undefined;
-  policy: TunnelPolicy | undefined;
-  fit: Fit;
-  readonly paths: PeerPaths;
-  role: Role;
-  /** By its last session: it tells paths apart. */
-  numbered: boolean;
-  takesLinks: boolean;
-  /** Monotonic; undefined for never. */
-  heardAt: number | undefined;
-  /** As of the last tick. */
-  phase: Phase;
-  isOverLink: boolean;
-  totals: PeerTotals | undefined;
-}
 
 /** The IP tunnel. One instance a process: another one under the same sessions would use counters again. */
 export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): TunnelEngine {
@@ -112,8 +83,8 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
   const counted = new Map<number, PeerTotals>();
   /** The threads lack a change, so the next tick publishes again. */
   let behind = false;
-  let cancelTick = () => {};
-  let unsubscribe = () => {};
+  let bell = -1;
+  let subscriptions: (() => void)[] = [];
   let links: Parameters<TunnelEngine['onLinks']>[0] | undefined;
   /** One change of devices at a time. */
   let turn: Promise<unknown> = Promise.resolve();
@@ -130,26 +101,15 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     if (known) return known;
     const number = ids.push(peerId) - 1;
     systemCall('tunnelName', addon.tunnelName(slot, number, peerId), peerId);
-    const made: PeerState = {
+    const made = newPeerState({
       peerId,
       number,
       keyring: new Keyring(peerId, keyringOptions, keys, () => {
         keyIds += 1;
         return keyIds;
       }),
-      config: undefined,
-      device: undefined,
-      policy: undefined,
-      fit: UNKNOWN_FIT,
       paths: new PeerPaths((to, mark) => pathMtu(addon, to, mark ?? options.ownMark)),
-      role: 'other',
-      numbered: false,
-      takesLinks: false,
-      heardAt: undefined,
-      phase: 'probing',
-      isOverLink: false,
-      totals: undefined,
-    };
+    });
     states.set(peerId, made);
     return made;
   }
@@ -218,50 +178,23 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     mtu: state.fit.mtu,
   });
 
-  /** Looks at keys and counters; true when the threads need a new snapshot. */
-  function look(state: PeerState, now: number, unknownCame: boolean): boolean {
-    const before = state.totals;
-    const after = counted.get(state.number);
-    state.totals = after;
-    if (after !== before) {
-      if (sumOf(after, 'receivedDatagrams') !== sumOf(before, 'receivedDatagrams')) state.heardAt = now;
-      if (after) state.paths.count(after.paths);
-    }
-    const silent = now - (state.heardAt ?? Number.NEGATIVE_INFINITY) > SILENT_MS;
-    if (unknownCame && silent) state.keyring.widen();
-    const { changed, switched } = state.keyring.update(now, after ?? NOTHING_CARRIED);
-    if (switched) state.paths.renew();
-    else if (state.keyring.unheard(now)) state.paths.greet();
-    return changed;
-  }
-
-  function tick(): void {
+  /** Answers when time alone makes the next one necessary. */
+  function tick(): number {
+    addon.tunnelBell(slot, 1);
     const now = clock.monotonic();
     const unknownBefore = refused.unknown;
     if (states.size > 0) read();
     let dirty = false;
     const due: [peer: number, probes: readonly Probe[]][] = [];
     for (const [peerId, state] of states) {
-      if (look(state, now, refused.unknown > unknownBefore)) dirty = true;
+      if (look(state, counted.get(state.number), now, refused.unknown > unknownBefore)) dirty = true;
       if (!wantedPeers.has(peerId) && state.keyring.empty) {
         states.delete(peerId);
         counted.delete(state.number);
         dirty = true;
       }
       if (state.config === undefined) continue;
-      const session = keys.current(peerId);
-      if (session !== undefined) state.numbered = session.paths === true;
-      if (session !== undefined) state.takesLinks = session.tunnelLinks === true;
-      const {
-        changed,
-        probes,
-        links: orders,
-      } = state.paths.steer(now, {
-        numbered: state.numbered,
-        takesLinks: state.takesLinks,
-        answers: state.totals?.answersProbes === 1,
-        role: state.role,
-      });
+      const { changed, probes, links: orders } = steer(state, now, keys.current(peerId));
       for (const { path, order } of orders)
         if (order === 'dial') links?.dial(peerId, path);
         else addon.tunnelAttach(slot, state.number, path, -1, 0);
@@ -278,6 +211,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     for (const [peer, probes] of due)
       for (const { path, size, ticket, target } of probes)
         addon.tunnelProbe(slot, peer, path, size, ticket, TARGETS.indexOf(target));
+    return behind ? now : Math.min(...[...states.values()].map(restsUntil));
   }
 
   function publishOrSay(): void {
@@ -288,11 +222,9 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     }
   }
 
-  function schedule(): void {
-    cancelTick = clock.after(TICK_MS, () => {
-      tick();
-      if (life === 'running') schedule();
-    });
+  const ticker = createTicker(clock, tick);
+  function hurry(): void {
+    if (life === 'running' && slot >= 0) ticker.hurry();
   }
 
   /** Follows the paths' MTU; true when the largest datagram has changed. */
@@ -354,7 +286,11 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     }
     socket = bound;
     slot = opened;
-    schedule();
+    bell = addon.pollStart(addon.tunnelBell(slot, 0), READABLE, () => {
+      addon.tunnelBell(slot, 0);
+      hurry();
+    });
+    hurry();
   }
 
   async function reconfigure(next: TunnelConfig, keepsDevices: boolean): Promise<void> {
@@ -391,13 +327,13 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       state.config = peer;
       behind = true;
       state.paths.configure(peer);
-      look(state, now, false);
+      look(state, counted.get(state.number), now, false);
     }
     publish();
   }
 
   const inTurn = <T>(work: () => Promise<T>): Promise<T> => {
-    const result = turn.then(work);
+    const result = turn.then(work).finally(hurry);
     turn = result.catch(() => undefined);
     return result;
   };
@@ -406,20 +342,25 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     async start() {
       if (life !== 'new') throw new Error('a tunnel engine starts once: its keys would be used again');
       life = 'running';
-      unsubscribe = keys.onRetired((sessionId) => {
-        let ours = false;
-        for (const state of states.values()) if (state.keyring.retire(sessionId)) ours = true;
-        if (ours) publishOrSay();
-      });
+      subscriptions = [
+        keys.onCurrent(hurry),
+        keys.onRetired((sessionId) => {
+          let ours = false;
+          for (const state of states.values()) if (state.keyring.retire(sessionId)) ours = true;
+          if (ours) publishOrSay();
+          hurry();
+        }),
+      ];
     },
 
     stop: () =>
       inTurn(async () => {
         if (life !== 'running') return;
         life = 'stopped';
-        cancelTick();
-        unsubscribe();
+        ticker.stop();
+        for (const unsubscribe of subscriptions) unsubscribe();
         if (slot >= 0) {
+          addon.pollStop(bell);
           lastUsage = takeUsage();
           addon.tunnelClose(slot);
           addon.close(socket);
@@ -454,7 +395,8 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
         state?.config !== undefined &&
         state.paths.takesLink(clock.monotonic(), number, origin) &&
         addon.tunnelAttach(slot, state.number, number, fd, origin.isDialer ? 1 : 0) === 0;
-      if (!isTaken) addon.close(fd);
+      if (isTaken) hurry();
+      else addon.close(fd);
     },
 
     takeUsage,

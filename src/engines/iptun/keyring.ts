@@ -96,6 +96,10 @@ export class Keyring {
   get epoch(): number | null {
     return this.#sending?.epoch ?? null;
   }
+  /** `update` finds nothing new before this time, unless a session or a count changes. */
+  get restsUntil(): number {
+    return this.#goodUntil;
+  }
   /** When the session in use was first seen. */
   get since(): number | undefined {
     return this.#sendingSession?.since;

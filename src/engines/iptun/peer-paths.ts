@@ -65,6 +65,11 @@ export class PeerPaths {
     return this.#steering.phase;
   }
 
+  /** `steer` does nothing before this time, unless a count changes. */
+  get restsUntil(): number {
+    return this.#restsUntil;
+  }
+
   /** The path of the calls, which is the best one, passes only small packets. */
   get isTooNarrow(): boolean {
     return this.#calls.size.passes === 'small';
@@ -175,7 +180,7 @@ export class PeerPaths {
     }
   }
 
-  /** Call it ten times a second. */
+  /** Call it ten times a second, except while it rests. */
   steer(now: number, peer: SteeredPeer): Steered {
     if (now < this.#restsUntil) return AT_REST;
     this.#numbered = peer.numbered;

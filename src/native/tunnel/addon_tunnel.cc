@@ -70,6 +70,14 @@ std::string Read(int slot) {
   return loop ? loop->Read() : "null";
 }
 
+// tunnelBell(slot, arms): silences the bell, and answers its descriptor or -errno.
+int64_t ResetBell(int slot, int arms) {
+  const auto loop = Loops::Find(slot);
+  if (!loop) return -ENOENT;
+  loop->bell().Reset(arms != 0);
+  return loop->bell().fd();
+}
+
 std::string TakeUsage(int slot) {
   const auto loop = Loops::Find(slot);
   return loop ? loop->TakeUsage() : "[]";
@@ -94,6 +102,7 @@ void RegisterTunnel(napi_env env, napi_value exports) {
   Export<Probe>(env, exports, "tunnelProbe");
   Export<Attach>(env, exports, "tunnelAttach");
   Export<Read>(env, exports, "tunnelRead");
+  Export<ResetBell>(env, exports, "tunnelBell");
   Export<TakeUsage>(env, exports, "tunnelTakeUsage");
   Export<PrepareTun>(env, exports, "tunnelPrepareTun");
   Export(env, exports, "tunnelHasAes", HasAes);

@@ -27,8 +27,8 @@ Pace PaceOf(const Limit& limit) {
 
 }  // namespace
 
-Egress::Egress(bool aegis, size_t number, std::deque<TableSlot>* slots)
-    : number_(number), slots_(*slots), sender_(aegis, number), pacer_(&sender_, number, slots) {}
+Egress::Egress(bool aegis, size_t number, std::deque<TableSlot>* slots, Bell* bell)
+    : number_(number), slots_(*slots), bell_(*bell), sender_(aegis, number), pacer_(&sender_, number, slots) {}
 
 Egress::~Egress() {
   if (epoll_ >= 0) close(epoll_);
@@ -64,7 +64,9 @@ void Egress::Run() {
   TableSlot& slot = slots_[number_];
   while (!slot.stopped()) {
     Adopt();
-    const int count = sleeps_.Wait(Shape(), [&](int most) {
+    const int timeout = Shape();
+    bell_.Ring();
+    const int count = sleeps_.Wait(timeout, [&](int most) {
       return epoll_wait(epoll_, events.data(), static_cast<int>(events.size()), most);
     });
     if (count < 0 && errno != EINTR) return;

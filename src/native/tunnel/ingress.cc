@@ -11,8 +11,9 @@
 
 namespace arctic::tunnel {
 
-Ingress::Ingress(Ports* ports, bool aegis, SocketTotals* totals, TableSlot* egress, std::deque<Delivery>* deliveries)
-    : ports_(*ports), aegis_(aegis), totals_(totals), egress_(egress), deliveries_(*deliveries), buffers_(kSlots * kBuffer) {
+Ingress::Ingress(Ports* ports, bool aegis, SocketTotals* totals, TableSlot* egress, std::deque<Delivery>* deliveries, Bell* bell)
+    : ports_(*ports), aegis_(aegis), totals_(totals), egress_(egress), deliveries_(*deliveries), bell_(*bell),
+      buffers_(kSlots * kBuffer) {
   for (size_t slot = kSlots; slot-- > 0;) free_.push_back(slot);
 }
 
@@ -37,6 +38,7 @@ void Ingress::Run() {
       turns += 1;
       Work();
       usage.Commit();
+      bell_.Ring();
       // Wake-ups are expensive, and a backlog means that this thread is the bottleneck: one for each turn.
       if (!deliveries_.empty()) deliveries_[turns % deliveries_.size()].Wake();
       entry_ = nullptr;

@@ -81,16 +81,17 @@ int PrepareTun(int fd) {
 }
 
 int Loop::Start(int socket, bool aegis, size_t threads, std::shared_ptr<line::Atlas> atlas) {
+  if (bell_.fd() < 0) return -EMFILE;
   ports_ = std::make_unique<Ports>();
   if (const int failed = ports_->Start(socket)) return failed;
   const bool usable = aegis && HasAegis();
   builder_ = TableBuilder(threads, std::move(atlas), [this] { return ports_->OpenShared(); });
   for (size_t i = 0; i < threads; ++i) {
     egress_slots_.emplace_back();
-    egress_.emplace_back(usable, i, &egress_slots_);
+    egress_.emplace_back(usable, i, &egress_slots_, &bell_);
     if (threads > 1) deliveries_.emplace_back();
   }
-  ingress_ = std::make_unique<Ingress>(ports_.get(), usable, &totals_, &egress_slots_[0], &deliveries_);
+  ingress_ = std::make_unique<Ingress>(ports_.get(), usable, &totals_, &egress_slots_[0], &deliveries_, &bell_);
   Publish(std::make_shared<const Table>());
   for (size_t i = 0; i < threads; ++i) threads_.push_back(Spawn("arctic-tun-out", i, &egress_[i]));
   for (size_t i = 0; i < deliveries_.size(); ++i) threads_.push_back(Spawn("arctic-tun-in", i + 1, &deliveries_[i]));

@@ -17,6 +17,7 @@
 
 #include "../base/short_sleeps.h"
 #include "../base/usage.h"
+#include "bell.h"
 #include "datagram.h"
 #include "delivery.h"
 #include "flows.h"
@@ -31,7 +32,7 @@ namespace arctic::tunnel {
 class Egress {
  public:
   // `slots`: of all egress threads, by number.
-  Egress(bool aegis, size_t number, std::deque<TableSlot>* slots);
+  Egress(bool aegis, size_t number, std::deque<TableSlot>* slots, Bell* bell);
   ~Egress();
   void Run();
   Usage& usage() { return sender_.usage; }
@@ -61,6 +62,7 @@ class Egress {
 
   size_t number_;
   std::deque<TableSlot>& slots_;
+  Bell& bell_;
   int epoll_ = -1;
   std::shared_ptr<const Table> table_;
   // The limits that this thread sends for.
@@ -76,7 +78,7 @@ class Egress {
 
 class Ingress : private Receiver {
  public:
-  Ingress(Ports* ports, bool aegis, SocketTotals* totals, TableSlot* egress, std::deque<Delivery>* deliveries);
+  Ingress(Ports* ports, bool aegis, SocketTotals* totals, TableSlot* egress, std::deque<Delivery>* deliveries, Bell* bell);
   void Run();
   TableSlot slot;
   Usage usage;
@@ -144,6 +146,7 @@ class Ingress : private Receiver {
   SocketTotals* totals_;
   TableSlot* egress_;
   std::deque<Delivery>& deliveries_;
+  Bell& bell_;
   size_t frames_since_sleep_ = 0;
   std::shared_ptr<const Table> table_;
   const PeerEntry* entry_ = nullptr;
@@ -180,6 +183,7 @@ class Loop {
   std::string Read() { return readings_.Take(totals_, builder_.known()); }
   // The payload since the last call, as JSON.
   std::string TakeUsage();
+  Bell& bell() { return bell_; }
 
  private:
   void Publish(const std::shared_ptr<const Table>& table);
@@ -188,6 +192,7 @@ class Loop {
   bool running_ = false;
   SocketTotals totals_;
   Readings readings_;
+  Bell bell_;
   TableBuilder builder_;
   std::deque<TableSlot> egress_slots_;
   std::deque<Egress> egress_;

@@ -64,6 +64,7 @@ const sessions = new Map<
   { readonly peerId: string; readonly side: Direction; readonly keys: PairKeys }
 >();
 const newest = new Map<string, string>();
+let onCurrent = () => {};
 const listeners = new Set<(sessionId: string) => void>();
 let engine: TunnelEngine | undefined;
 let desired: DesiredTunnels | undefined;
@@ -134,6 +135,10 @@ async function answer(call: HostCall): Promise<unknown> {
                 receive: session.keys.tunnel(other, epoch),
               };
             },
+            onCurrent: (listener) => {
+              onCurrent = listener;
+              return () => {};
+            },
             onRetired: (listener) => {
               listeners.add(listener);
               return () => listeners.delete(listener);
@@ -147,6 +152,7 @@ async function answer(call: HostCall): Promise<unknown> {
       const keys = derivePairKeys(Buffer.from(call.secret, 'hex'), Buffer.alloc(32, 7));
       sessions.set(keys.sessionId, { peerId: call.peerId, side: call.side, keys });
       newest.set(call.peerId, keys.sessionId);
+      onCurrent();
       return keys.sessionId;
     }
     case 'retire': {

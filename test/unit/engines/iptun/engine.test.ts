@@ -14,7 +14,12 @@ function makeEngine() {
         addAddress: async () => undefined,
         deleteLink: async () => undefined,
       },
-      keys: { current: () => undefined, tunnelKeys: () => undefined, onRetired: () => nothing },
+      keys: {
+        current: () => undefined,
+        tunnelKeys: () => undefined,
+        onCurrent: () => nothing,
+        onRetired: () => nothing,
+      },
       clock: { monotonic: () => 0, after: () => nothing },
       logger: { info: nothing, warn: nothing },
     },

@@ -44,7 +44,12 @@ async function startWith(t: Test, first: TunnelPeer) {
     {
       addon: { ...Object.fromEntries(idle), ...calls },
       rt: { links: async () => [], setLink: nothing, addAddress: nothing, deleteLink: nothing },
-      keys: { current: () => undefined, tunnelKeys: () => undefined, onRetired: () => nothing },
+      keys: {
+        current: () => undefined,
+        tunnelKeys: () => undefined,
+        onCurrent: () => nothing,
+        onRetired: () => nothing,
+      },
       clock,
       logger: { info: nothing, warn: nothing },
     },

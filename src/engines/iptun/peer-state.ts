@@ -1,0 +1,90 @@
+/** The engine's state for one peer, and the steps of a tick that need no add-on. */
+import type { Phase } from '../contract.ts';
+import type { TunnelKeySource, TunnelPeer, TunnelPolicy } from './contract.ts';
+import type { HeldDevice } from './device.ts';
+import type { Carried, Keyring } from './keyring.ts';
+import type { PeerPaths, Steered } from './peer-paths.ts';
+import type { Role } from './peer-phase.ts';
+import { type Fit, UNKNOWN_FIT } from './socket.ts';
+import { type PeerTotals, sumOf } from './totals.ts';
+
+/** A peer unheard for so long, while unknown keys come in, may have moved on to epochs we have not made. */
+const SILENT_MS = 3_000;
+
+const NOTHING_CARRIED: Carried = { sent: new Map(), received: new Map() };
+
+export interface PeerState {
+  readonly peerId: string;
+  /** Number in the native tables; also of its policy. */
+  readonly number: number;
+  readonly keyring: Keyring;
+  /** Undefined: no service needs the peer any more, its keys are kept until their sessions end. */
+  config: TunnelPeer | undefined;
+  device: HeldDevice | undefined;
+  policy: TunnelPolicy | undefined;
+  fit: Fit;
+  readonly paths: PeerPaths;
+  role: Role;
+  /** By its last session: it tells paths apart. */
+  numbered: boolean;
+  takesLinks: boolean;
+  /** Monotonic; undefined for never. */
+  heardAt: number | undefined;
+  /** As of the last tick. */
+  phase: Phase;
+  isOverLink: boolean;
+  totals: PeerTotals | undefined;
+}
+
+export const newPeerState = (
+  parts: Pick<PeerState, 'peerId' | 'number' | 'keyring' | 'paths'>,
+): PeerState => ({
+  ...parts,
+  config: undefined,
+  device: undefined,
+  policy: undefined,
+  fit: UNKNOWN_FIT,
+  role: 'other',
+  numbered: false,
+  takesLinks: false,
+  heardAt: undefined,
+  phase: 'probing',
+  isOverLink: false,
+  totals: undefined,
+});
+
+/** Looks at keys and counters; true when the threads need a new snapshot. */
+export function look(
+  state: PeerState,
+  after: PeerTotals | undefined,
+  now: number,
+  unknownCame: boolean,
+): boolean {
+  const before = state.totals;
+  state.totals = after;
+  if (after !== before) {
+    if (sumOf(after, 'receivedDatagrams') !== sumOf(before, 'receivedDatagrams')) state.heardAt = now;
+    if (after) state.paths.count(after.paths);
+  }
+  const silent = now - (state.heardAt ?? Number.NEGATIVE_INFINITY) > SILENT_MS;
+  if (unknownCame && silent) state.keyring.widen();
+  const { changed, switched } = state.keyring.update(now, after ?? NOTHING_CARRIED);
+  if (switched) state.paths.renew();
+  else if (state.keyring.unheard(now)) state.paths.greet();
+  return changed;
+}
+
+export function steer(
+  state: PeerState,
+  now: number,
+  session: ReturnType<TunnelKeySource['current']>,
+): Steered {
+  if (session !== undefined) state.numbered = session.paths === true;
+  if (session !== undefined) state.takesLinks = session.tunnelLinks === true;
+  const { numbered, takesLinks, role } = state;
+  return state.paths.steer(now, { numbered, takesLinks, answers: state.totals?.answersProbes === 1, role });
+}
+
+/** When time alone gives `look` or `steer` work again. */
+export const restsUntil = ({ keyring, paths, config }: PeerState): number =>
+  Math.min(keyring.restsUntil, config === undefined ? Number.POSITIVE_INFINITY : paths.restsUntil);
