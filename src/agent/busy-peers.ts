@@ -2,12 +2,13 @@
 import type { PeerId } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
 import type { TunnelEngine } from '../engines/iptun/contract.ts';
+import { recurring } from '../engines/recurring.ts';
 import type { TproxyEngine } from '../engines/tproxy/contract.ts';
 import { exitsOf } from '../engines/tproxy/outages.ts';
 import type { GossipService } from '../gossip/gossip.ts';
 
 export interface BusyPeersDeps {
-  readonly clock: Pick<Clock, 'after'>;
+  readonly clock: Pick<Clock, 'monotonic' | 'after'>;
   readonly engine: Pick<TproxyEngine, 'configured' | 'stats'>;
   readonly tunnel: Pick<TunnelEngine, 'stats'>;
   readonly gossip: Pick<GossipService, 'wake'>;
@@ -37,13 +38,10 @@ function trafficByPeer({ engine, tunnel }: BusyPeersDeps): ReadonlyMap<string, n
 }
 
 export function watchBusyPeers(deps: BusyPeersDeps) {
-  let cancel = (): void => {};
-
-  function look(before: ReadonlyMap<string, number>): void {
+  let before: ReadonlyMap<string, number> = new Map();
+  return recurring(deps.clock, PAUSE, () => {
     const sums = trafficByPeer(deps);
     for (const [peer, sum] of sums) if (sum !== before.get(peer)) deps.gossip.wake(peer as PeerId);
-    cancel = deps.clock.after(PAUSE, () => look(sums));
-  }
-
-  return { start: (): void => look(new Map()), stop: (): void => cancel() };
+    before = sums;
+  });
 }

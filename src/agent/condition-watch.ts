@@ -59,7 +59,9 @@ export function createConditionWatch({
   }
 
   function review(write: typeof record, more = (): readonly AnyNewEvent[] => []): void {
-    const events = [...history.review([...evaluate(facts.traffic()).findings, ...standing]), ...more()];
+    const traffic = facts.traffic();
+    const deviating = traffic.deviations?.length ? evaluate(traffic).findings : [];
+    const events = [...history.review([...deviating, ...standing]), ...more()];
     if (events.length > 0) write(events);
   }
 

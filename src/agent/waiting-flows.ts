@@ -1,13 +1,14 @@
 /** Hurries the control plane while flows wait for a link: they need a session with the peer, and its address. */
 import type { PeerId } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
+import { recurring } from '../engines/recurring.ts';
 import type { TproxyEngine } from '../engines/tproxy/contract.ts';
 import { exitsOf } from '../engines/tproxy/outages.ts';
 import type { GossipService } from '../gossip/gossip.ts';
 import type { Location } from './location.ts';
 
 export interface WaitingFlowsDeps {
-  readonly clock: Pick<Clock, 'after'>;
+  readonly clock: Pick<Clock, 'monotonic' | 'after'>;
   readonly engine: Pick<TproxyEngine, 'configured' | 'stats'>;
   readonly gossip: Pick<GossipService, 'hurry'>;
   readonly location: Pick<Location, 'hurry'>;
@@ -28,14 +29,22 @@ function awaitedPeers(engine: WaitingFlowsDeps['engine']): ReadonlySet<string> {
 }
 
 export function watchWaitingFlows({ clock, engine, gossip, location }: WaitingFlowsDeps) {
-  let cancel = (): void => {};
+  const idle = recurring(clock, PAUSE.idle, look);
+  const waiting = recurring(clock, PAUSE.waiting, look);
 
   function look(): void {
     const peers = [...awaitedPeers(engine)] as PeerId[];
     const answering = peers.filter((peer) => gossip.hurry(peer));
     if (answering.length > 0) location.hurry();
-    cancel = clock.after(peers.length > 0 ? PAUSE.waiting : PAUSE.idle, look);
+    (peers.length > 0 ? idle : waiting).stop();
+    (peers.length > 0 ? waiting : idle).start();
   }
 
-  return { start: look, stop: (): void => cancel() };
+  return {
+    start: look,
+    stop(): void {
+      idle.stop();
+      waiting.stop();
+    },
+  };
 }

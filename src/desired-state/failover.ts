@@ -14,7 +14,7 @@ import type { Detours, ExitWatch, Observed, Path, ServicePaths } from './contrac
 import { observed } from './observed.ts';
 
 export interface FailoverDeps {
-  readonly clock: Pick<Clock, 'after' | 'now'>;
+  readonly clock: Clock;
   readonly projections: Pick<Projections, 'desired'>;
   readonly outages: Outages;
   readonly tunnel: Pick<TunnelEngine, 'review' | 'stats'>;

@@ -1,25 +1,50 @@
 /** A look at something from time to time. */
+import type { Clock } from '../../events/clock.ts';
 
 export interface Recurring {
-  /** The first look comes one interval from now; a second call changes nothing. */
+  /** The first look comes about one interval from now; a second call changes nothing. */
   start(): void;
   /** No look comes after this; may be started again. */
   stop(): void;
 }
 
-/**
- * Runs `look` every `ms` milliseconds between `start()` and `stop()`. The next one is set after a look has ended, so that looks
- * never overlap.
- */
-export function recurring(
-  clock: { after(ms: number, run: () => void): () => void },
-  ms: number,
-  look: () => void,
-): Recurring {
+type Timers = Pick<Clock, 'monotonic' | 'after'>;
+
+interface Beat {
+  readonly runs: Set<() => void>;
+  readonly cancel: () => void;
+}
+
+/** By clock and monotonic time. */
+const beatsOf = new WeakMap<Timers, Map<number, Beat>>();
+
+/** All runs of one time share a timer. They so share the host's wake-up, and the readings of `oncePerTick`. */
+function onBeat(clock: Timers, time: number, run: () => void): () => void {
+  const beats = beatsOf.get(clock) ?? new Map<number, Beat>();
+  beatsOf.set(clock, beats);
+  const beat: Beat = beats.get(time) ?? {
+    runs: new Set(),
+    cancel: clock.after(time - clock.monotonic(), () => {
+      beats.delete(time);
+      for (const one of beat.runs) one();
+    }),
+  };
+  beats.set(time, beat);
+  beat.runs.add(run);
+  return () => {
+    beat.runs.delete(run);
+    if (beat.runs.size > 0 || beats.get(time) !== beat) return;
+    beats.delete(time);
+    beat.cancel();
+  };
+}
+
+/** Runs `look` at the multiples of `ms` milliseconds between `start()` and `stop()`. Looks are more than half of that time apart. */
+export function recurring(clock: Timers, ms: number, look: () => void): Recurring {
   let cancel: (() => void) | undefined;
 
   function wait(): void {
-    const mine = clock.after(ms, () => {
+    const mine = onBeat(clock, (Math.round(clock.monotonic() / ms) + 1) * ms, () => {
       look();
       // A look may have stopped them, or stopped and started them.
       if (cancel === mine) wait();

@@ -4,13 +4,14 @@
  */
 import type { Clock } from '../../events/clock.ts';
 import { type Declared, MOST_UPLINKS, type Uplink, uplinksOf } from '../../events/net/uplinks.ts';
+import { recurring } from '../engines/recurring.ts';
 
 const TICK_MS = 1_000;
 /** Ticks without a member: one dial, so that a start or a single lost heartbeat changes nothing. */
 const STRANDED_AFTER = 6;
 
 export interface StrandingDeps {
-  readonly clock: Pick<Clock, 'after'>;
+  readonly clock: Pick<Clock, 'monotonic' | 'after'>;
   /** Whether this host reaches a member that can send it changes; true without any. */
   readonly isReached: () => boolean;
   /** Whether a connection uses one of the other ways. */
@@ -21,16 +22,13 @@ export interface StrandingDeps {
 export function watchStranding({ clock, isReached, isInUse, changed }: StrandingDeps) {
   let isStranded = false;
   let silentTicks = 0;
-  let cancel = (): void => {};
-  function tick(): void {
+  return recurring(clock, TICK_MS, () => {
     silentTicks = isReached() ? 0 : silentTicks + 1;
     const next = isStranded ? silentTicks > 0 || isInUse() : silentTicks >= STRANDED_AFTER;
-    cancel = clock.after(TICK_MS, tick);
     if (next === isStranded) return;
     isStranded = next;
     changed(next);
-  }
-  return { start: tick, stop: () => cancel() };
+  });
 }
 
 /** The uplinks of earlier declarations, newest first, under the numbers that the present one leaves free. `history`: oldest first. */

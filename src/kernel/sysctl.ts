@@ -1,6 +1,6 @@
 /** Kernel parameters under /proc/sys, also those of another network namespace. */
 
-import { closeSync, constants, openSync, readFileSync, writeSync } from 'node:fs';
+import { closeSync, constants, openSync, readSync, writeSync } from 'node:fs';
 import { pauseIfDue } from '../../events/slices.ts';
 import { errnoName, type NativeAddon } from '../native/addon.ts';
 import { KernelError, type PlainSysctl } from './contract.ts';
@@ -18,6 +18,8 @@ export function sysctlPath(key: string): string {
 }
 
 const READ_ONLY = ['EROFS', 'EACCES', 'EPERM'];
+/** The kernel gives a value in one read. Dozens are polled each second, so they share a buffer. */
+const room = Buffer.allocUnsafeSlow(65_536);
 
 export function createSysctl(addon: NativeAddon, netnsPath: string | undefined): PlainSysctl {
   /** Opens the file; undefined when there is no such key. */
@@ -45,7 +47,7 @@ export function createSysctl(addon: NativeAddon, netnsPath: string | undefined):
       const fd = open(key, constants.O_RDONLY);
       if (fd === undefined) return undefined;
       try {
-        return readFileSync(fd, 'utf8').trim();
+        return room.toString('utf8', 0, readSync(fd, room)).trim();
       } finally {
         closeSync(fd);
       }

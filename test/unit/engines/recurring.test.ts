@@ -17,8 +17,25 @@ t.test('looks come one interval apart, between start and stop', async (t) => {
   t.same(at, [1_100, 1_200]);
   t.equal(clock.pending(), 0);
   looks.start();
-  clock.advance(100);
+  clock.advance(150);
   t.equal(at.length, 3, 'started again');
+});
+
+t.test('looks that began apart share one timer, and one of them can stop alone', async (t) => {
+  const clock = createVirtualClock();
+  const seen: string[] = [];
+  const [fast, slow] = [100, 200].map((ms) =>
+    recurring(clock, ms, () => seen.push(`${ms} at ${clock.monotonic()}`)),
+  );
+  clock.advance(30);
+  slow.start();
+  clock.advance(40);
+  fast.start();
+  t.equal(clock.pending(), 1);
+  clock.advance(280);
+  fast.stop();
+  clock.advance(100);
+  t.same(seen, ['200 at 200', '100 at 200', '100 at 300', '200 at 400']);
 });
 
 t.test('a look that stops them is the last one', async (t) => {
