@@ -17,6 +17,7 @@ const SLOW = [
   'kernel/engines/killed',
   'kernel/engines/narrow-hop',
   'kernel/engines/native-relay',
+  'kernel/engines/own-host',
   'kernel/engines/rest',
   'kernel/engines/resume',
   'kernel/engines/resume-storm',

@@ -1,4 +1,5 @@
 /** An engine in a process of its own, led by its parent over IPC. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { systemClock } from '../../../events/clock.ts';
 import type { TproxyConfig, TproxyEngine } from '../../../src/engines/tproxy/contract.ts';
 import { createTproxyEngine } from '../../../src/engines/tproxy/engine.ts';
@@ -31,6 +32,8 @@ export type HostCall =
   | { readonly verb: 'retire'; readonly sessionId: string; readonly reason: 'renewed' | 'removed' }
   | { readonly verb: 'stats' }
   | { readonly verb: 'silent' }
+  /** How often the relay has asked about this host's own ports. */
+  | { readonly verb: 'questions' }
   | { readonly verb: 'flows'; readonly serviceId?: string }
   /** The next `start` takes the parcel over, unless `drop` closes it before. Answers whether there is one. */
   | { readonly verb: 'hand-over' }
@@ -50,6 +53,8 @@ const logger = { debug: write('debug'), info: write('info'), warn: write('warn')
 const keys = createTestKeys();
 let engine: TproxyEngine | undefined;
 let parcel: number | undefined;
+let questions = 0;
+let verdicts = Promise.resolve(undefined);
 
 function create(options: RelayOptions): TproxyEngine {
   return createTproxyEngine(
@@ -59,7 +64,11 @@ function create(options: RelayOptions): TproxyEngine {
       relay: loadRelayAddon(process.env['ARCTIC_RELAY_ADDON']),
       keys,
       // The lab's exit has no firewall.
-      ownServices: async () => undefined,
+      ownServices() {
+        questions += 1;
+        verdicts = verdicts.then(() => sleep(Number(process.env['OWN_VERDICT_MS'] ?? 0), undefined));
+        return verdicts;
+      },
       clock: systemClock,
       logger,
     },
@@ -92,6 +101,8 @@ async function handle(call: HostCall): Promise<unknown> {
       return engine?.stats();
     case 'silent':
       return engine?.silentOverKcp();
+    case 'questions':
+      return questions;
     case 'flows':
       return engine?.flows(call.serviceId);
     case 'hand-over':

@@ -7,8 +7,10 @@
 namespace arctic::relay {
 namespace {
 
-// An answer, or an open question, serves further connections of that client to that port for this long.
+// An answer serves further connections of that client to that port for this long.
 constexpr int64_t kHoldsUs = 100 * 1000;
+// An open question is not repeated sooner. Its answer is fresh when it comes, and repetitions would only bury a busy main thread.
+constexpr int64_t kAsksUs = 3000 * 1000;
 
 }  // namespace
 
@@ -46,7 +48,7 @@ std::optional<Ruling> OwnHost::Verdict(const Open& open, bool matches_own_route,
                                std::to_string(open.destination_port);
   Answer& answer = answers_[question];
   if (now_us >= answer.until) {
-    answer = {std::nullopt, now_us + kHoldsUs};
+    answer = {std::nullopt, now_us + kAsksUs};
     events_.Emit(foreign ? "hub" : "own", {{"question", question}, {"clientPort", open.source_port}});
   }
   return answer.ruling;

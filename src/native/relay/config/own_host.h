@@ -1,5 +1,5 @@
 // Guards the exit's own services. A dial to this host goes over loopback, which firewalls trust. So the relay first asks
-// TypeScript how the firewall would treat the client itself (src/host/own-services.ts).
+// TypeScript how the firewall would treat the client itself (src/host/firewall/own-services.ts).
 // A hub also asks about a dial that matches one of its own routes (src/desired-state/hub.ts).
 #pragma once
 
