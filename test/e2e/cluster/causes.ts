@@ -144,6 +144,17 @@ const hadAt =
   (effect) =>
     lasted(story, effect, ms, 3_000, AFTERMATH_MS);
 
+/** The wait of a rebuilt host begins anew at each start. So its cause lies before the downtimes that have interrupted it. */
+function beforeDowntimes(story: Story, host: Site, ms: number): number {
+  const last = story.effects.findLast(
+    ({ effect, from, until }) =>
+      wasDown((one) => one === effect, host) && from < ms && ms <= until + AFTERMATH_MS,
+  );
+  return last === undefined || hadAt(story, ms)(`rebuilt ${host}`)
+    ? ms
+    : beforeDowntimes(story, host, last.from);
+}
+
 export async function falseAlarms({ call, siteOfPeer, ids }: Cluster, story: Story): Promise<string[]> {
   const wrong: string[] = [];
   for (const host of SITES) {
@@ -164,7 +175,8 @@ export async function falseAlarms({ call, siteOfPeer, ids }: Cluster, story: Sto
       const ms = Date.parse(data.since ?? event.time);
       // A slow setup has conditions of its own, such as a service that has no route yet.
       if (ms < story.began - 3_000 || STANDING.includes(alarm.code)) continue;
-      if (!CAUSES[alarm.code]?.(alarm, hadAt(story, ms)))
+      const causedAt = alarm.code === 'changes-refused' ? beforeDowntimes(story, host, ms) : ms;
+      if (!CAUSES[alarm.code]?.(alarm, hadAt(story, causedAt)))
         wrong.push(`${story.when(ms)}: ${host} records ${alarm.code}: ${event.text}`);
     }
   }
