@@ -1,6 +1,6 @@
 /** The tunnel's bytes on a standby at rest. One path is simulated, and stands for all that share the line. */
 import t from 'tap';
-import { DAY_MS, draws, FOREVER } from './tunnel/pairs.ts';
+import { BOTH, DAY_MS, draws, FOREVER, onEveryPair } from './tunnel/pairs.ts';
 
 for (const [name, fault, announced] of [
   ['it works', {}, false],
@@ -108,3 +108,28 @@ t.test('an exit that has spent its credit in short outages follows the next echo
   site.run(130_000);
   t.equal(site.reportsOn(standby, ['exit'])[0]?.phase, 'up');
 });
+
+onEveryPair(
+  'after any outages and restarts, no end newly blames a sound standby',
+  (draw) => {
+    const [active, standby] = [draw.line({ loss: 0 }), draw.line({ standby: true, loss: 0 })];
+    const site = draw.site({ lines: [active, standby], sharers: 3, announced: draw.between(0, 3) > 1 });
+    site.run(10_000);
+    for (let faults = 8; faults > 0; faults -= 1) {
+      const ms = 100 * Math.round(draw.between(30, 250));
+      for (const line of [active, standby]) if (draw.between(0, 3) > 1) line.deadUntil = site.now() + ms;
+      if (draw.between(0, 2) > 1) site.renew(draw.between(0, 2) > 1 ? 'site' : 'exit');
+      site.run(ms + 100 * Math.round(draw.between(0, 300)), draw.between(0, 2) > 1 ? BOTH : []);
+    }
+    site.run(10_000);
+    const downs = () => site.reportsOn(standby).map(({ phase }) => phase === 'down');
+    let [before, isBlamed] = [downs(), false];
+    site.run(330_000, [], () => {
+      const now = downs();
+      isBlamed ||= now.some((isDown, end) => isDown && !before[end]);
+      before = now;
+    });
+    return { 'it is not blamed': !isBlamed, 'it is up in the end': !before.includes(true) };
+  },
+  [85, 173, 193, 669],
+);

@@ -28,7 +28,7 @@ const DOWN_MS = 3_500;
 const OPENING_MS = 2_000;
 const UNOPENED_MS = 30_000;
 /** A NAT may have forgotten a path after this silence. Only the echo of the end behind it opens the path again. */
-const FORGOTTEN_MS = 25_000;
+export const FORGOTTEN_MS = 25_000;
 /** A path that was dead must work so long before it is trusted. Each death within the third time doubles that. */
 const PROOF_MS = 3_000;
 const MAX_PROOF_MS = 24_000;
@@ -99,6 +99,8 @@ export class Judge {
   #failedAt: number | undefined;
   /** Until then the peer's next echo may still open a path that a NAT has forgotten. */
   #reopensBy = NEVER;
+  /** An unanswered echo has left so soon after the peer was heard that no NAT explains its loss. */
+  #wasTriedOpen = false;
   /** Its death is older than the peer's return. */
   #excused = false;
 
@@ -120,6 +122,7 @@ export class Judge {
   /** The ticket of an echo that leaves now. */
   echo(now: number): number {
     this.#ticket += 1;
+    this.#wasTriedOpen ||= now - this.heardAt < FORGOTTEN_MS;
     if (this.#waiting.push({ ticket: this.#ticket, at: now }) > MAX_WAITING) this.#waiting.shift();
     return this.#ticket;
   }
@@ -147,7 +150,7 @@ export class Judge {
       : opensWithin === undefined || this.#age < OPENING_MS;
     this.pending = this.answers > 0 ? fits === undefined : isNew;
     if (reopensWithin === undefined) this.#reopensBy = NEVER;
-    else if ((this.#waiting[0]?.at ?? NEVER) - this.heardAt >= FORGOTTEN_MS)
+    else if (this.#waiting.length > 0 && !this.#wasTriedOpen)
       this.#reopensBy = this.heardAt + reopensWithin + OPENING_MS;
     if (this.answers > 0) this.phase = fits === undefined ? 'probing' : fits ? 'up' : 'down';
     else if (
@@ -173,6 +176,8 @@ export class Judge {
     const settled = this.#waiting.findIndex(({ ticket }) => ticket === echoed) + 1;
     if (settled === 0) return;
     this.#waiting.splice(0, settled);
+    this.#wasTriedOpen = this.#waiting.length > 0;
+    this.#reopensBy = NEVER;
     this.answers += answers;
     this.failing = 0;
     const rtt = rttUs / 1_000;

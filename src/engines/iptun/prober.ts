@@ -9,7 +9,7 @@
  * its own at once, and then waits a little longer than the other.
  */
 import type { Budget } from './budget.ts';
-import type { Judge } from './judge.ts';
+import { FORGOTTEN_MS, type Judge } from './judge.ts';
 import type { PathTotals } from './totals.ts';
 
 /** In the order of `Target` in native/tunnel/loop.h. */
@@ -85,6 +85,7 @@ export class Prober {
     const isTurn = judge.heardAt === now && now - this.#calledAt >= 0.9 * period;
     const called =
       this.#heard !== false &&
+      now - judge.heardAt < FORGOTTEN_MS &&
       (judge.answers === 0
         ? (affords || isTurn) && since >= SPACING_MS
         : period >= FOLLOWS_FROM_MS &&
@@ -125,8 +126,7 @@ export class Prober {
       if (budget?.spares !== false) return this.#probedAt + Math.min(retry, judge.failing / 4);
       // The peer still awaits the regular echo, and would blame a line that has long been repaired.
       const regularAt = judge.heardAt + period;
-      const isOwed = judge.heardAt < this.#probedAt && this.#probedAt < regularAt;
-      return isOwed ? regularAt : this.#probedAt + 2 * period;
+      return Math.min(this.#probedAt < regularAt ? regularAt : Infinity, this.#probedAt + 2 * period);
     }
     if (this.#unknownSince !== undefined && budget?.lends !== false)
       return this.#probedAt + Math.min(period, 1_000 + (now - this.#unknownSince) / 4);
