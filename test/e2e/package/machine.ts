@@ -64,17 +64,17 @@ export async function createMachine(
   packages: readonly string[] = [],
   { nests = false } = {},
 ): Promise<Machine> {
+  // Making a root blocks for minutes. The await lets all machines do so before any command with a time limit begins.
+  const roots = await Promise.resolve([
+    debianRoot(release, [...packages, ...PACKAGES]),
+    debianRoot(12, PACKAGES),
+  ]);
   const host = lab.host(name);
   for (const part of ['upper', 'work', 'root']) mkdirSync(join(host.directory, part), { recursive: true });
   const routes = (await lab.exec(name, ['ip', 'route', 'show', 'scope', 'global'])).stdout.trim().split('\n');
   for (const device of host.interfaces) await lab.exec(name, ['ip', 'address', 'flush', device.name]);
   const argv = [
-    ...[
-      host.namespace,
-      debianRoot(release, [...packages, ...PACKAGES]),
-      debianRoot(12, PACKAGES),
-      host.directory,
-    ],
+    ...[host.namespace, ...roots, host.directory],
     ...Object.entries(mounts).map(([to, from]) => `--bind${to === '/mnt' ? '' : '-ro'}=${from}:${to}`),
     ...(nests ? ['--capability=all', '--system-call-filter=@keyring bpf'] : []),
     // The machine outlives a test that is stopped. By this variable the runner finds its init, and ends it.
