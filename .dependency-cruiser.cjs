@@ -67,11 +67,11 @@ const CONTRACTS = [
 ];
 const INNERMOST = ['events', 'projections'];
 /** Every room shares the event loop. */
-const SLICES = 'events/slices.ts';
+const PACING = ['events/slices.ts', 'events/recurring.ts'];
 
 const rooms = Object.entries(ROOMS).flatMap(([room, allowed]) => {
   const from = { path: within(room) };
-  const open = [room, SLICES, ...allowed].map(within).concat(room === 'cli' ? [AGENT, OFFLINE] : []);
+  const open = [room, ...PACING, ...allowed].map(within).concat(room === 'cli' ? [AGENT, OFFLINE] : []);
   return [
     {
       name: `room-${room.replace('/', '-')}`,

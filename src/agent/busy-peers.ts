@@ -1,8 +1,8 @@
 /** Keeps gossip at its full pace with the peers whose services have traffic. */
 import type { PeerId } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
+import { recurring } from '../../events/recurring.ts';
 import type { TunnelEngine } from '../engines/iptun/contract.ts';
-import { recurring } from '../engines/recurring.ts';
 import type { TproxyEngine } from '../engines/tproxy/contract.ts';
 import { exitsOf } from '../engines/tproxy/outages.ts';
 import type { GossipService } from '../gossip/gossip.ts';

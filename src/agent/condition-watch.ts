@@ -1,7 +1,7 @@
 /** Evaluates the table of conditions while the agent runs, for the record. */
 import type { Clock } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { recurring } from '../engines/recurring.ts';
+import { recurring } from '../../events/recurring.ts';
 import type { Finding } from '../health/contract.ts';
 import { evaluate } from '../health/evaluate.ts';
 import type { Facts } from '../health/facts.ts';

@@ -1,7 +1,7 @@
 /** Hurries the control plane while flows wait for a link: they need a session with the peer, and its address. */
 import type { PeerId } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
-import { recurring } from '../engines/recurring.ts';
+import { recurring } from '../../events/recurring.ts';
 import type { TproxyEngine } from '../engines/tproxy/contract.ts';
 import { exitsOf } from '../engines/tproxy/outages.ts';
 import type { GossipService } from '../gossip/gossip.ts';

@@ -3,10 +3,10 @@
 import type { PeerId, ServiceId } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
+import { type Recurring, recurring } from '../../events/recurring.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import type { Projections } from '../../projections/runner.ts';
 import type { TunnelEngine, TunnelStats } from '../engines/iptun/contract.ts';
-import { type Recurring, recurring } from '../engines/recurring.ts';
 import type { Outages } from '../engines/tproxy/outages.ts';
 import { bypassedTunnels, exitsOfEntry } from './adjust.ts';
 import { choosePaths, nextOutage, type Outage, type Plane, reasonOf } from './choose-exit.ts';

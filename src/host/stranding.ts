@@ -4,7 +4,7 @@
  */
 import type { Clock } from '../../events/clock.ts';
 import { type Declared, MOST_UPLINKS, type Uplink, uplinksOf } from '../../events/net/uplinks.ts';
-import { recurring } from '../engines/recurring.ts';
+import { recurring } from '../../events/recurring.ts';
 
 const TICK_MS = 1_000;
 /** Ticks without a member: one dial, so that a start or a single lost heartbeat changes nothing. */

@@ -2,7 +2,7 @@
 import type { Clock } from '../../events/clock.ts';
 import type { OutcomeCount, OutcomeSource, SampleFlow, Suspect } from '../../events/deviation.ts';
 import { groupBy } from '../../events/group-by.ts';
-import { type Recurring, recurring } from '../engines/recurring.ts';
+import { type Recurring, recurring } from '../../events/recurring.ts';
 import type { Nft, NftSet, NftTable } from '../kernel/contract.ts';
 import { textOfAddress } from '../kernel/rt/cidr.ts';
 import { clearMap } from '../reconcilers/firewall/clear-counts.ts';

@@ -1,7 +1,7 @@
 /** The outcome `failed`, from the TCP engine. */
 import type { Clock } from '../../events/clock.ts';
 import type { OutcomeSource } from '../../events/deviation.ts';
-import { type Recurring, recurring } from '../engines/recurring.ts';
+import { type Recurring, recurring } from '../../events/recurring.ts';
 import type { Failures, TproxyEngine } from '../engines/tproxy/contract.ts';
 import { hexOfAddress } from '../kernel/rt/cidr.ts';
 import { TCP } from './growth.ts';

@@ -1,4 +1,5 @@
-// Tells the main thread that the counters may have changed, so that it need not poll an idle tunnel. It rings once for each arming.
+// Tells the main thread that the counters may have changed, so that it need not poll an idle tunnel.
+// It rings once for each arming.
 #pragma once
 
 #include <sys/eventfd.h>

@@ -2,12 +2,12 @@
 
 import t from 'tap';
 import type { PeerId, ServiceId } from '../../../events/brand.ts';
+import { recurring } from '../../../events/recurring.ts';
 import { createProjections } from '../../../projections/runner.ts';
 import { servicesNow } from '../../../src/api/verdicts.ts';
 import { createDesired } from '../../../src/desired-state/desired.ts';
 import { createFailover } from '../../../src/desired-state/failover.ts';
 import { observed } from '../../../src/desired-state/observed.ts';
-import { recurring } from '../../../src/engines/recurring.ts';
 import { marksOfServices } from '../../../src/reconcilers/iptun/desired.ts';
 import { createSingle } from '../../simulation/tunnel/single.ts';
 import { History, peer } from '../projections/history.ts';

@@ -62,7 +62,7 @@ t.test('the bell rings once for each arming, and only after work', async (t) => 
     addon.tunnelClose(slot);
     addon.close(socket);
   });
-  const sendUntilCounted = async (count) => {
+  const sendUntilCounted = async (count: number) => {
     sender.send('a stray datagram', port, '127.0.0.1');
     do await sleep(100);
     while (JSON.parse(addon.tunnelRead(slot)).foreign < count);

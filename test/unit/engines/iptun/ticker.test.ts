@@ -2,9 +2,9 @@ import t from 'tap';
 import { createTicker } from '../../../../src/engines/iptun/ticker.ts';
 import { createVirtualClock } from '../tproxy/virtual-clock.ts';
 
-function start(restMs) {
+function start(restMs: number) {
   const clock = createVirtualClock();
-  const at = [];
+  const at: number[] = [];
   const ticker = createTicker(clock, () => {
     at.push(clock.monotonic());
     return clock.monotonic() + restMs;
@@ -18,7 +18,7 @@ t.test('an engine ticks as often as it has work, between ten times and once a se
     [-Infinity, 99],
     [500, 20],
     [Infinity, 10],
-  ]) {
+  ] as const) {
     const { clock, at } = start(restMs);
     clock.advance(10_000);
     t.equal(at.length, ticks, `with work after ${restMs} ms`);

@@ -1,5 +1,5 @@
 /** A look at something from time to time. */
-import type { Clock } from '../../events/clock.ts';
+import type { Clock } from './clock.ts';
 
 export interface Recurring {
   /** The first look comes about one interval from now; a second call changes nothing. */

@@ -1,6 +1,6 @@
 import t from 'tap';
-import { recurring } from '../../../src/engines/recurring.ts';
-import { createVirtualClock } from './tproxy/virtual-clock.ts';
+import { recurring } from '../../../events/recurring.ts';
+import { createVirtualClock } from '../engines/tproxy/virtual-clock.ts';
 
 t.test('looks come one interval apart, between start and stop', async (t) => {
   const clock = createVirtualClock();
@@ -24,9 +24,8 @@ t.test('looks come one interval apart, between start and stop', async (t) => {
 t.test('looks that began apart share one timer, and one of them can stop alone', async (t) => {
   const clock = createVirtualClock();
   const seen: string[] = [];
-  const [fast, slow] = [100, 200].map((ms) =>
-    recurring(clock, ms, () => seen.push(`${ms} at ${clock.monotonic()}`)),
-  );
+  const every = (ms: number) => recurring(clock, ms, () => seen.push(`${ms} at ${clock.monotonic()}`));
+  const [fast, slow] = [every(100), every(200)];
   clock.advance(30);
   slow.start();
   clock.advance(40);
