@@ -18,7 +18,7 @@ interface Beat {
 /** By clock and monotonic time. */
 const beatsOf = new WeakMap<Timers, Map<number, Beat>>();
 
-/** All runs of one time share a timer. They so share the host's wake-up, and the readings of `oncePerTick`. */
+/** All runs of one time share a timer. So they share the host's wake-up, and the readings of `oncePerTick`. */
 function onBeat(clock: Timers, time: number, run: () => void): () => void {
   const beats = beatsOf.get(clock) ?? new Map<number, Beat>();
   beatsOf.set(clock, beats);
