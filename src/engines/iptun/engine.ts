@@ -290,7 +290,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       addon.tunnelBell(slot, 0);
       hurry();
     });
-    hurry();
+    systemCall('pollStart', bell);
   }
 
   async function reconfigure(next: TunnelConfig, keepsDevices: boolean): Promise<void> {
