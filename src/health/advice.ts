@@ -1,4 +1,4 @@
-/** Fits every remedy to the role of the host that prints it, so that no condition has to remember the role. Pure. */
+/** Fits every remedy to the host that prints it, so that no condition has to remember its role or its container. Pure. */
 import type { Facts, OwnRole } from './facts.ts';
 
 interface Member {
@@ -38,7 +38,7 @@ function needsFullMember(
 }
 
 /** On a limited member, a remedy also names the commands that only a full member may run, and where. */
-export function fitRemedy(remedy: string, facts: Facts): string {
+function fitToRole(remedy: string, facts: Facts): string {
   const { ownRole } = facts;
   if (!ownRole?.isLimited) return remedy;
   const commands = [...remedy.matchAll(COMMAND)].flatMap(([, command = '', rest = '']) =>
@@ -48,4 +48,13 @@ export function fitRemedy(remedy: string, facts: Facts): string {
   const list = new Intl.ListFormat('en').format(new Set(commands));
   const where = ownRole.otherFull.slice(0, MAX_NAMED).join(' or ') || 'a full member';
   return `This host is a limited member, so run ${list} on ${where}. ${remedy}`;
+}
+
+const IN_A_CONTAINER =
+  "A container has no systemd: use 'docker compose restart' and 'docker compose logs' on its host.";
+
+export function fitRemedy(remedy: string, facts: Facts): string {
+  const fitted = fitToRole(remedy, facts);
+  const lacksSystemd = facts.host?.isInContainer && /\b(systemctl|journalctl) /.test(remedy);
+  return lacksSystemd ? `${fitted} ${IN_A_CONTAINER}` : fitted;
 }

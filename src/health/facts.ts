@@ -85,7 +85,9 @@ export interface HostFacts {
   readonly netAdmin: boolean;
   /** Where the data directory is, or will be. */
   readonly dataDir: string;
-  /** That directory ends with its container. */
+  /** A container engine runs the agent, not systemd. */
+  readonly isInContainer?: boolean;
+  /** The data directory ends with its container. */
   readonly isDataEphemeral?: boolean;
   /** The kernel's clock is kept by NTP; undefined when nobody here can tell. */
   readonly clockSynchronised: boolean | undefined;

@@ -2,7 +2,7 @@ import { existsSync, readFileSync, statfsSync } from 'node:fs';
 import { release } from 'node:os';
 import { dirname } from 'node:path';
 import type { HostFacts } from './facts.ts';
-import { isEphemeral } from './volume.ts';
+import { isEphemeral, isInContainer } from './volume.ts';
 
 /** linux/capability.h */
 const CAP_NET_ADMIN = 12n;
@@ -46,6 +46,7 @@ export const hostFacts = (dataDir: string): Omit<HostFacts, 'clockSynchronised'>
   kernelRelease: release(),
   netAdmin: hasNetAdmin(),
   dataDir,
+  isInContainer: isInContainer(),
   isDataEphemeral: isEphemeral(existing(dataDir)),
   freeBytes: freeBytes(dataDir),
   tracked: trackedConnections(),

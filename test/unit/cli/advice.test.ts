@@ -6,6 +6,7 @@ import { withCredential } from '../../../cli/text/advice.ts';
 import { isBehindNat } from '../../../projections/desired/site-networks.ts';
 import { fitRemedy, ownRoleOf } from '../../../src/health/advice.ts';
 import { evaluate } from '../../../src/health/evaluate.ts';
+import { hostFacts } from '../../../src/health/host.ts';
 
 const MEMBERS = [
   { id: 'peer_hq', name: 'hq' },
@@ -31,6 +32,17 @@ t.test('a limited member names the host that may run a command', async (t) => {
     const remedy = `Run 'arctic ${command}'.`;
     t.equal(fitRemedy(remedy, at('peer_shop')) === remedy, isOwn, command);
   }
+});
+
+t.test('a remedy with systemd names the commands for a container', async (t) => {
+  const remedyOf = (isInContainer: boolean) =>
+    evaluate({
+      now: 0,
+      host: { ...hostFacts('/'), isInContainer, clockSynchronised: true },
+      agent: { url: 'https://localhost:8080', silence: 'connection refused' },
+    }).findings.find(({ code }) => code === 'agent-silent')?.remedy;
+  t.match(remedyOf(true), /systemctl start arctic.*'docker compose restart' and 'docker compose logs'/);
+  t.match(remedyOf(false), /run 'arctic setup'\.$/);
 });
 
 t.test('only the only full member misses a backup', async (t) => {
