@@ -89,7 +89,11 @@ function send({ request, endless, holds }: Load): void {
   const statuses = new Map<string, number>();
   function open(host: number): void {
     const tcp = connectTcp({ host: '10.91.1.1', port: 8080, localAddress: `${prefix}.${host}` });
-    const socket = connect({ socket: tcp, rejectUnauthorized: false }).on('error', () => {});
+    // The dearest group that the agent accepts.
+    const socket = connect({ socket: tcp, rejectUnauthorized: false, ecdhCurve: 'P-384' }).on(
+      'error',
+      () => {},
+    );
     socket.write(request);
     if (holds) return;
     const pump = () => socket.write(endless ?? '', (error) => error || setImmediate(pump));

@@ -6,6 +6,7 @@ import { hostname } from 'node:os';
 import { Server as TlsServer } from 'node:tls';
 import { Agent as HttpAgent, Pool } from 'undici';
 import { rejectingServices } from '../../projections/verdict/facts.ts';
+import { tlsOptionsOf } from '../api/http/tls-options.ts';
 import { createApi } from '../api/server.ts';
 import { isMember } from '../commands/peers.ts';
 import { isHeldEndpoint } from '../gossip/held/endpoint.ts';
@@ -151,7 +152,7 @@ export function wireApi(
     undo.add(
       'certificate',
       watchCertificate(tls, core, (renewed) => {
-        server.setSecureContext({ ...renewed, minVersion: 'TLSv1.2' });
+        server.setSecureContext(tlsOptionsOf(renewed));
         // The API's health conditions read it there.
         Object.assign(tls, renewed);
         announceCertificate(renewed.cert);

@@ -50,6 +50,7 @@ import { helloOf } from './http/links.ts';
 import { type SharedPort, screenPlain, sharePort } from './http/plain-http.ts';
 import { isOwnSocket } from './http/proxy.ts';
 import { represent } from './http/representation.ts';
+import { tlsOptionsOf } from './http/tls-options.ts';
 import { validatorCompiler } from './http/validation.ts';
 import { allowWriteBack } from './http/write-back.ts';
 import { limitConnections } from './limits/connections.ts';
@@ -291,7 +292,7 @@ function createFastify(
         options.tls === undefined
           ? createHttpServer(limits, handler)
           : (createHttpsServer(
-              { ...limits, ...options.tls, minVersion: 'TLSv1.2' },
+              { ...limits, ...tlsOptionsOf(options.tls) },
               screenPlain(handler),
             ) as unknown as Server);
       if (options.tls !== undefined) sharedPort = sharePort(server, clock, HEADERS_TIMEOUT_MS);

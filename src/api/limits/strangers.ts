@@ -7,8 +7,11 @@ import type { Socket } from 'node:net';
 import type { Clock } from '../../../events/clock.ts';
 import { networkOf } from '../../identity/network.ts';
 
-/** Milliseconds of CPU, estimated from the worst cases of ops/bench/strangers.ts. The dearest byte is one of a body in chunks of one byte. */
-const COST = { connection: 1, request: 1, byte: 0.001 } as const;
+/**
+ * Milliseconds of CPU, estimated from the worst cases of ops/bench/strangers.ts: a TLS handshake with P-384, and a body in chunks of
+ * one byte.
+ */
+const COST = { connection: 5, request: 1, byte: 0.001 } as const;
 
 const LIMITS = {
   /** Of a core, for one network. */
