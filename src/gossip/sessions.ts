@@ -159,7 +159,10 @@ export function createSessions(deps: { readonly local: PeerId; readonly monotoni
     },
     end,
     endAll(peer, reason) {
-      for (const session of ofPeer.get(peer) ?? []) end(session, reason);
+      const all = ofPeer.get(peer) ?? [];
+      // Otherwise the end of one would make the next current, and the engines would dial under it.
+      ofPeer.delete(peer);
+      for (const session of all) end(session, reason);
     },
     sweep(now) {
       for (const session of byId.values()) {

@@ -75,3 +75,26 @@ t.test('when the newest session ends, those who follow are given the one before 
   sessions.end(newer, 'renewed');
   t.same(said, ['current older', 'retired newer']);
 });
+
+t.test('when all sessions with a peer end, none becomes current on the way', async (t) => {
+  const sessions = createSessions({ local: LOCAL, monotonic: () => 0 });
+  // Both hosts have begun a handshake at once, and the first session is preferred.
+  for (const side of ['initiator', 'responder'] as const)
+    sessions.add(
+      newSession({
+        version: 'v1.5.0',
+        peerId: PEER,
+        side,
+        keys: derivePairKeys(new Uint8Array(32).fill(3), Buffer.from(side)),
+        establishedAt: 0,
+        offset: 0,
+        confirmed: true,
+        endsAt: undefined,
+      }),
+    );
+  const said: string[] = [];
+  sessions.onCurrent(() => said.push('current'));
+  sessions.onRetired((_, reason) => said.push(reason));
+  sessions.endAll(PEER, 'removed');
+  t.same([said, sessions.size], [['removed', 'removed'], 0]);
+});
