@@ -22,6 +22,7 @@ const SLOW = [
   'kernel/engines/resume',
   'kernel/engines/resume-storm',
   'kernel/engines/standby',
+  'kernel/engines/stops',
   'kernel/engines/threads',
   'kernel/engines/wrong-answers',
   'kernel/firewalls/invented',

@@ -193,7 +193,9 @@ class Tcp : private Transport {
     OnProven(now);
     linked_at_ = std::max<int64_t>(linked_at_, begun_at);
   }
-  void OnMade(int64_t now, int64_t begun_at) {
+  // `direct`: this host has dialed the link, at the carrier port.
+  void OnMade(int64_t now, int64_t begun_at, bool direct) {
+    port_open_ = direct;
     made_at_ = now;
     dialed_at_ = begun_at;
     OnReached();
@@ -227,17 +229,21 @@ class Tcp : private Transport {
   void OnConnected(int64_t now) {
     if (HasEnded(now)) ended_at_ = now;
   }
-  void OnRefused(int64_t now) {
-    if (HasEnded(now)) gone_at_ = sure_at_ = now;
+  // `stops`: the peer has said farewell. Its port stays open only if a successor takes its flows over.
+  void OnRefused(int64_t now, bool stops) {
+    if ((port_open_.exchange(false) && stops) || HasEnded(now)) gone_at_ = sure_at_ = now;
   }
   // A dialer says BYE before it closes an idle link, so a bare FIN is its kernel's or a proxy's. A peer that lives dials again.
-  void OnClosedWithoutBye(int64_t now) {
-    if (now - Alive() >= kLatelyUs) return;
+  void OnClosedWithoutBye(int64_t now, bool stops) {
+    if (!stops && now - Alive() >= kLatelyUs) return;
     sure_at_ = now + kAloneUs;
     gone_at_ = now;
   }
   // The path leads elsewhere now, so the signs of its old links and its new dials do not add up.
-  void OnMoved() { ended_at_ = 0; }
+  void OnMoved() {
+    ended_at_ = 0;
+    port_open_ = false;
+  }
   // When this path showed that the peer's agent has ended, and its flows with it; or 0. It holds unless any path outlives it.
   int64_t GoneAt(int64_t now) const { return now >= sure_at_ ? gone_at_.load() : 0; }
   // Data that was on its way still arrives.
@@ -341,6 +347,8 @@ class Tcp : private Transport {
 
   std::mutex mutex_;
   int64_t failing_since_ = 0;
+  // The last link was direct, and no dial has been refused since.
+  std::atomic<bool> port_open_{false};
   Latest heard_, heard_since_, proven_, datagram_, doubted_, pinged_, asked_, probed_;
   std::atomic<int64_t> made_at_{0}, dialed_at_{0}, fault_at_{0}, cut_at_{0}, ended_at_{0}, gone_at_{0}, sure_at_{0},
       linked_at_{0}, survived_us_{0}, survived_at_{0};

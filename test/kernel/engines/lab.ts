@@ -78,6 +78,8 @@ export interface Lab {
   restart(side: 'entry' | 'exit', options: Partial<RelayOptions>): Promise<void>;
   /** The same with a handover: no engine runs during `gap`, and the next one has a new session. */
   handOver(side: 'entry' | 'exit', gap?: () => Promise<unknown>): Promise<void>;
+  /** An agent says that it stops, so the other one ends all their sessions. */
+  farewell(from: 'entry' | 'exit'): Promise<void>;
   /** Tells the entry where the exit is now. */
   moveExit(host: string): Promise<void>;
   moveEntry(host: string): Promise<void>;
@@ -252,6 +254,7 @@ export async function startLab(
   const sockets = new Set<Socket>();
   const servers = new Set<Server>();
   let sessionId = '';
+  const sessionIds: string[] = [];
 
   function track(fd: number): Socket {
     const socket = new Socket({ fd, allowHalfOpen: true, ...{ manualStart: true } });
@@ -270,6 +273,7 @@ export async function startLab(
   async function agree(): Promise<string> {
     const key = randomBytes(32).toString('hex');
     sessionId = randomBytes(16).toString('hex');
+    sessionIds.push(sessionId);
     const [left, right] = hosts;
     await left?.call({
       verb: 'session',
@@ -393,6 +397,10 @@ export async function startLab(
         await gap?.();
         await start(host);
         await agree();
+      },
+      async farewell(from) {
+        for (const id of sessionIds.splice(0))
+          await (from === 'entry' ? right : left).call({ verb: 'retire', sessionId: id, reason: 'renewed' });
       },
       async moveExit(host) {
         entryConfig = { ...entryConfig, peers: peersAt('exit', host, twoLines) };

@@ -67,6 +67,12 @@ async function during(fault: Promise<() => Promise<void>>, ms: number): Promise<
   await mend();
 }
 
+/** The farewell of a stopping agent may be lost. */
+async function restart(lab: Lab, side: 'entry' | 'exit', random: Random): Promise<void> {
+  if (random(2) === 0) await lab.farewell(side);
+  await lab.handOver(side, () => sleep(random(500)));
+}
+
 function faultsOf(lab: Lab, line: Line, random: Random): Record<string, () => Promise<unknown>> {
   return {
     cuts: () => during(line.cut(10 + random(40)), 1_000),
@@ -74,8 +80,8 @@ function faultsOf(lab: Lab, line: Line, random: Random): Record<string, () => Pr
     'no UDP': () => during(line.blockUdp(), 2_500),
     'the entry moves': () => line.renumber('entry'),
     'the exit moves': () => line.renumber('exit'),
-    'the entry restarts': () => lab.handOver('entry', () => sleep(random(500))),
-    'the exit restarts': () => lab.handOver('exit', () => sleep(random(500))),
+    'the entry restarts': () => restart(lab, 'entry', random),
+    'the exit restarts': () => restart(lab, 'exit', random),
     'both restart': () => lab.handOver('entry', () => lab.handOver('exit')),
   };
 }
@@ -143,7 +149,7 @@ export async function runStorm(
     faults[`line ${dying} dies`] = () => during(line.kill(dying), 2_000 + random(5_000));
     faults[`line ${dying} is dead through a restart`] = async () => {
       const mend = await line.kill(dying);
-      await lab.handOver(random(2) === 0 ? 'entry' : 'exit', () => sleep(random(500)));
+      await restart(lab, random(2) === 0 ? 'entry' : 'exit', random);
       await sleep(2_000);
       await mend();
     };

@@ -82,7 +82,7 @@ struct World {
       const bool made = dial->done_at != 0 && now >= dial->done_at, failed = now - dial->begun_at >= 5 * kSecond;
       if (made) {
         state.OnLinked(now, dial->begun_at);
-        state.OnMade(now, dial->begun_at);
+        state.OnMade(now, dial->begun_at, true);
         for (Link& link : links) {
           if (!link.open) link = {true, era, 0, 0, 0, 0, 0, link.moved_at, link.strikes};
         }
@@ -132,7 +132,7 @@ struct World {
     rtt = Between(1, 30) * kTick;
     if (scene == "slow") loss = static_cast<double>(Between(30, 55)) / 100;
     links.resize(static_cast<size_t>(scene == "slow" ? Between(100, 300) : Between(1, 8)));
-    state.OnMade(now, now);
+    state.OnMade(now, now, true);
     for (; now < kEnd; now += kTick) {
       Disturb();
       Connect();
@@ -140,7 +140,7 @@ struct World {
         if (link.open) Send(link);
       }
       // During an outage a firewall may refuse dials, and a portal may accept them.
-      if (now < gap_until && !dials.empty()) random() % 2 == 0 ? state.OnRefused(now) : state.OnConnected(now);
+      if (now < gap_until && !dials.empty()) random() % 2 == 0 ? state.OnRefused(now, false) : state.OnConnected(now);
       if (now % kBeatUs == 0) Beat();
     }
   }

@@ -62,6 +62,8 @@ struct Peer {
   bool rests = false;
 
   Path* PathOf(path::Number number) { return &paths.at(number); }
+  // Its agent has said farewell, which ends all its sessions.
+  bool Stops() const { return current == nullptr; }
   bool TellsPaths() const { return current != nullptr && current->paths; }
   size_t WarmLinks(const Path& path, const Limits& limits) const {
     if (!warm || !path.configured) return path.witnessed ? 1 : 0;

@@ -85,9 +85,9 @@ void Watchdog::Check() {
     if (link->in_use()) continue;
     if (!link->dialer()) {
       // An OPEN of the dialer, who may hear of a renewal later, can be on its way; and so can the end of the last flow to it.
-      // The dialer may learn of a renewal later, and use the link meanwhile.
-      const int64_t patience =
-          link->retiring ? Micros(limits.handshake_timeout) : std::max(silence, 2 * link->path->rest->period());
+      // The link of a dialer that stops may lie in its parcel, and then shows whether a successor comes.
+      const bool replaced = link->retiring && !link->peer->Stops();
+      const int64_t patience = replaced ? Micros(limits.handshake_timeout) : std::max(silence, 2 * link->path->rest->period());
       if (!link->watch.sending && thread_.now() - std::max(link->heard_at, link->idle_since) >= patience)
         links_.Close(link, nullptr);
       continue;

@@ -24,7 +24,8 @@ void Links::OnEvents(Link* link) {
       if (error != EHOSTUNREACH && error != ETIMEDOUT) link->watch.cause = path::Cause::kRefused;
       if (link->pooled()) {
         // An agent that restarts keeps only its carrier port open.
-        if (error == ECONNREFUSED && !link->retiring && link->port == path::Port::kCarrier) link->path->tcp->OnRefused(thread_.now());
+        const bool closed = error == ECONNREFUSED && !link->retiring && link->port == path::Port::kCarrier;
+        if (closed) link->path->tcp->OnRefused(thread_.now(), link->peer->Stops());
         if (!link->peer->HasOtherUp(link->path)) thread_.Emit("dial", {{"peer", link->peer->id}, {"error", error}});
       }
       Close(link, nullptr);
@@ -36,7 +37,6 @@ void Links::OnEvents(Link* link) {
       StartHello(link);
     } else {
       // A probe of Pool::Hurry. The peer has ended its session, and its port is held for its next agent.
-      link->path->tcp->OnEnded(thread_.now());
       link->stage = Link::Stage::kAwaitSession;
     }
   }
@@ -114,9 +114,7 @@ void Links::NoteEnd(Link* link, bool orderly) {
   if (link->stage != Link::Stage::kEstablished || !SamplePath(link->fd, &path)) return;
   const int64_t now = thread_.now();
   PathCounters& counters = *link->path->counters;
-  // An agent that stops ends its session first. Other retired links may lead to an earlier address.
-  const bool stops = link->peer->current == nullptr && link->begun_at >= counters.renewed;
-  if (link->role == Link::Role::kDialed && (!link->retiring || stops)) {
+  if (link->role == Link::Role::kDialed && !link->retiring) {
     // A firewall's reset may also answer a keepalive, or the acknowledgement of data. An idle link that has just had an answer
     // has passed the firewall.
     const int64_t lately = now - path::kBeatUs - 2 * int64_t{path.rtt_us};
@@ -127,11 +125,11 @@ void Links::NoteEnd(Link* link, bool orderly) {
     const bool unprompted = quiet && (path.acknowledged || fresh) && path.probes == 0;
     const bool only_witness = counters.idle == 0 && now - counters.lost >= path::kDownUs;
     counters.lost.Note(now);
-    if (unprompted || only_witness || stops) link->path->tcp->OnEnded(now);
+    if (unprompted || only_witness) link->path->tcp->OnEnded(now);
   }
   // After an error that a send has taken, recv reports an end, too.
   const bool bare_fin = orderly && path.finished && link->flow == nullptr;
-  if (!link->dialer() && link->resumes() && bare_fin) link->path->tcp->OnClosedWithoutBye(now);
+  if (!link->dialer() && link->resumes() && bare_fin) link->path->tcp->OnClosedWithoutBye(now, link->peer->Stops());
 }
 
 // Only a link with unfinished input has a buffer.

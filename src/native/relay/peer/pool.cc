@@ -121,7 +121,8 @@ void Pool::OnDialed(Link* link) {
   Stock& stock = StockOf(link->path);
   stock.path->counters->dialed += 1;
   if (!stock.path->tcp->reached()) stock.path->rest->Retry();
-  stock.path->tcp->OnMade(thread_.now(), link->begun_at);
+  const bool direct = link->role == Link::Role::kDialed && link->port == path::Port::kCarrier;
+  stock.path->tcp->OnMade(thread_.now(), link->begun_at, direct);
   // The peer has lost its address or its use meanwhile. A thread that learns this late replaces the links that the others close.
   if (!Keeps(*stock.path) || (!stock.path->peer->wanted && !stock.path->witnessed)) link->retiring = true;
   // Offered first, or another thread would miss the link in the count and dial one more.
