@@ -24,7 +24,8 @@ await t.test('a flow that moves on no link is reset at last', { timeout: 300_000
   const lab = await startLab();
   t.teardown(() => lab.stop());
   await whenWarm(lab);
-  await lineOf(lab).fault('narrow', 'meta length > 1000 drop');
+  // Narrower than the shortest segments that the relay tries.
+  await lineOf(lab).fault('narrow', 'meta length > 500 drop');
   await lab.serve(4, 5_000, (socket) => socket.write(Buffer.alloc(50_000)));
   await lab.serve(4, 5_001, (socket) => socket.resume());
   const [download, upload] = [lab.dial(SERVER.v4, 5_000), lab.dial(SERVER.v4, 5_001)];
