@@ -136,6 +136,7 @@ export async function askAgent(
       lag: row.lag,
       heardBy: row.heard_by ?? null,
       reachedBy: row.reached_by ?? null,
+      reachedThrough: row.reached_through ?? [],
       keyExchange: row.key_exchange,
       clockSkewMs:
         tried[at]?.clockSkewMs ?? (typeof row.clock_skew_ms === 'number' ? row.clock_skew_ms : null),

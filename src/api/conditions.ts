@@ -191,6 +191,7 @@ export function factsOf(context: ApiContext): Facts {
           reportsFork: forked === true,
           heardBy: status.heard_by,
           reachedBy: status.reached_by,
+          reachedThrough: status.reached_through,
           keyExchange: status.key_exchange,
         };
       }),

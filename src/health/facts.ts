@@ -324,6 +324,8 @@ export interface PeerFacts {
   readonly isCutOff?: boolean;
   /** How requests reach its API. Null or absent: not at all, or unknown. */
   readonly reachedBy?: 'direct' | 'held' | 'member' | null;
+  /** The members that pass requests on to it. */
+  readonly reachedThrough?: readonly string[];
   /** Of the session with it. Absent without one, or if the agent is older than 1.8. */
   readonly keyExchange?: string | undefined;
   /** What this host found when it tried by itself. */

@@ -138,7 +138,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
       const why = reason ?? tried?.api ?? 'it does not answer';
       const code = reason === null ? tried?.apiCode : peer.reasonCode;
       if (peer.reachedBy === 'member') {
-        const hub = namesOf(peer.heardBy?.slice(0, 1), facts);
+        const hub = namesOf(peer.reachedThrough?.slice(0, 1), facts);
         return {
           text: `peer ${name} (${address}) shares a service with this host, but neither reaches the other: ${why}.`,
           remedy:
@@ -244,7 +244,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
       const far = facts.peers?.filter(({ state, reachedBy }) => state === 'active' && reachedBy === 'member');
       if (!far?.length) return far && [];
       const hubs = namesOf(
-        far.flatMap(({ heardBy }) => heardBy?.slice(0, 1) ?? []),
+        far.flatMap(({ reachedThrough }) => reachedThrough?.slice(0, 1) ?? []),
         facts,
       );
       return [

@@ -595,6 +595,15 @@ t.test('a host that was bootstrapped again is left alone: its old peer is what h
       }
 });
 
+t.test('an indirect peer is reached through the member that passes requests on', async (t) => {
+  // This host has heard the peer itself until a moment ago.
+  const far = { ...PEER, id: 'peer_far', name: 'far', heardBy: ['peer_here'], reachedThrough: [PEER.id] };
+  const said = (state: string) =>
+    JSON.stringify(evaluate({ ...WELL, peers: [{ ...far, state, reachedBy: 'member' }, PEER] }).findings);
+  t.match(said('active'), 'reaches far only through New York.');
+  t.match(said('unreachable'), 'chain through New York');
+});
+
 t.test('the table is sound', async (t) => {
   const codes = CONDITIONS.map(({ code }) => code);
   t.equal(new Set(codes).size, codes.length, 'codes are unique');
