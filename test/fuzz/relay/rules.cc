@@ -75,6 +75,12 @@ struct World {
     relay.Post(session);
   }
   void Forget(bool removed) {
+    // A renewal brings the next session first.
+    SetSession next;
+    next.id = {10};
+    next.peer = "peer";
+    next.current = true;
+    if (!removed) relay.Post(next);
     Retire retire;
     retire.id = kSession;
     retire.peer = "peer";
