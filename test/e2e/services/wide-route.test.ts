@@ -1,40 +1,11 @@
-/** A site's internet through an exit. The link-local server has an ordinary address, in a namespace of the lab. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import t, { type Test } from 'tap';
+import t from 'tap';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
-import { releaseCommand } from '../../../ops/lab/release.ts';
-import { callerOf, createCluster } from '../scenes/cluster.ts';
-import { operator } from '../scenes/operator.ts';
 import { serve } from '../scenes/watched-line.ts';
+import { EXIT, internetThroughExit, SERVER } from './wide-route.ts';
 
-const [SERVER, EXIT] = ['169.254.7.2', '169.254.7.1'];
 const oneLine = (text: string) => text.replace(/\s+/g, ' ');
-
-async function internetThroughExit(t: Test, entry: readonly string[]) {
-  const cluster = await createCluster({
-    programOf: async ({ name }) => (name === 'entry' ? entry : arcticCommand()),
-  });
-  const { lab, member } = cluster;
-  t.teardown(() => lab.destroy());
-  await lab.exec('server', ['ip', 'address', 'add', `${SERVER}/24`, 'dev', 'eth0']);
-  await lab.exec('exit', ['ip', 'address', 'add', `${EXIT}/24`, 'dev', 'lan0']);
-  // The server answers from the address that was asked.
-  await lab.exec('server', ['ip', 'route', 'replace', '169.254.7.0/24', 'dev', 'eth0', 'src', SERVER]);
-  // Only a carried packet can reach the server: the entry's own routing ends here.
-  await lab.exec('entry', ['ip', 'route', 'add', '169.254.7.0/24', 'dev', 'lan0']);
-  const run = operator(cluster, 0);
-  await run('services', 'create', '--name', 'internet', '--target-peer', 'exit', '--on-failure', 'reject');
-  const { ask, gives } = await serve(lab);
-  const add = (dest: string) =>
-    run('routes', 'add', '--service', 'internet', '--priority', '100', '--dest-cidr', dest);
-  const reaches = async () => {
-    await callerOf(member(0))('POST', '/v1/cluster/sync', {});
-    const seen = await Promise.all([ask('tcp', SERVER), ask('udp', SERVER), ask('tcp', SERVER, 'entry')]);
-    return seen.filter((one) => /^\d/.test(one));
-  };
-  return { lab, run, add, gives, reaches };
-}
 
 t.test(
   'a wide route leads to no link-local address, and says that IPv6 goes directly',
@@ -71,18 +42,5 @@ t.test(
     await add(`${SERVER}/32`);
     for (const protocol of ['tcp', 'udp'] as const)
       t.ok(await gives(EXIT, protocol, SERVER), `a route that names it, ${protocol}`);
-  },
-);
-
-t.test(
-  'the exit refuses the link-local traffic that an older entry captures',
-  { timeout: 240_000 },
-  async (t) => {
-    const { add, gives, reaches } = await internetThroughExit(t, await releaseCommand('1.7.0'));
-    await add('0.0.0.0/0');
-    for (const protocol of ['tcp', 'udp'] as const) await gives('10.91.3.1', protocol);
-    t.same(await reaches(), []);
-    await add(`${SERVER}/32`);
-    for (const protocol of ['tcp', 'udp'] as const) t.ok(await gives(EXIT, protocol, SERVER), protocol);
   },
 );
