@@ -5,19 +5,22 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { ROOT } from './lab.ts';
 
-export const RELEASES = ['1.4.0', '1.5.0', '1.6.0', '1.7.0'] as const;
+export const RELEASES = ['1.4.0', '1.5.0', '1.6.0', '1.7.0', '1.8.0'] as const;
 export type Release = (typeof RELEASES)[number];
 
 /** For tests of a feature that came with 1.6. */
 export const RELEASES_BEFORE_1_6: readonly Release[] = ['1.4.0', '1.5.0'];
 /** For tests of a feature that came with 1.7. */
 export const RELEASES_BEFORE_1_7: readonly Release[] = [...RELEASES_BEFORE_1_6, '1.6.0'];
+/** For tests of a feature that came with 1.8. */
+export const RELEASES_BEFORE_1_8: readonly Release[] = [...RELEASES_BEFORE_1_7, '1.7.0'];
 
 const COMMITS: Readonly<Record<Release, string>> = {
   '1.4.0': 'df70af98e2102fbce885d0c706b2249890bc505c',
   '1.5.0': '27300672452f306327f98a2e82fb1a7276eed2f6',
   '1.6.0': '321c098bd584f534d0e12d8aeea5eb5008fb6949',
   '1.7.0': '0c1375fd79616ae1da8c171c9e38ff7db9e17e61',
+  '1.8.0': '8ebf6941c1baf47f4e4935037e464578789dfcde',
 };
 
 /**

@@ -2,5 +2,5 @@
 import { releaseCommand } from '../lab/release.ts';
 import { hostBinaries } from '../package/binaries.ts';
 
-await releaseCommand('1.7.0');
+await releaseCommand('1.8.0');
 if (process.argv.includes('--long')) hostBinaries();

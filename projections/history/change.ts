@@ -61,6 +61,10 @@ const FOLDS_BEFORE_1_7 = [FOLD_OF_1_4, FOLD_OF_1_5, FOLD_OF_1_6];
 /** The fold of version 1.7.0. It and the earlier ones counted these types, and did not read them. */
 const FOLD_OF_1_7 = 58_287_510;
 const ADDED_SINCE_1_7 = ['service.lock_set'];
+const FOLDS_BEFORE_1_8 = [...FOLDS_BEFORE_1_7, FOLD_OF_1_7];
+/** The fold of version 1.8.0. It and the earlier ones counted these types, and did not read them. */
+const FOLD_OF_1_8 = 113_780_440;
+const ADDED_SINCE_1_8: readonly string[] = [];
 
 function asIn14({ before, after }: Change, { type, entity }: WrittenEvent): Change {
   const kind = /^(license|cluster)\./.test(type) ? type.slice(0, 3) : entity.slice(0, entity.indexOf('_'));
@@ -102,7 +106,7 @@ export function createChanges(): Changes {
     },
     follow(version) {
       followed = version - (this.version - FOLD_VERSION);
-      return [...FOLDS_BEFORE_1_7, FOLD_OF_1_7, FOLD_VERSION].includes(followed);
+      return [...FOLDS_BEFORE_1_8, FOLD_OF_1_8, FOLD_VERSION].includes(followed);
     },
     nameOf: namesIn(fold),
     members: () => fold.peers.list().flatMap(({ id, membership }) => (membership === 'member' ? [id] : [])),
@@ -118,7 +122,8 @@ export function createChanges(): Changes {
       const data = upcast(written.type, written.version, written.data) ?? written.data;
       const type =
         (FOLDS_BEFORE_1_7.includes(followed) && ADDED_SINCE_1_6.includes(written.type)) ||
-        (followed !== FOLD_VERSION && ADDED_SINCE_1_7.includes(written.type))
+        (FOLDS_BEFORE_1_8.includes(followed) && ADDED_SINCE_1_7.includes(written.type)) ||
+        (followed !== FOLD_VERSION && ADDED_SINCE_1_8.includes(written.type))
           ? 'newer'
           : written.type;
       const change = applyChange(fold, { ...written, type, data } as unknown as StoredEvent);

@@ -119,7 +119,7 @@ t.test('every command of the troubleshooting page', { timeout: 580_000 }, async 
       public_key: /=$/,
       license_id: /^lic_/,
       cluster_id: /^clu_/,
-      version: 'v1.8.0',
+      version: 'v1.9.0',
     });
     await shows('curl http://REMOTE_IP:8080/livez', /"ok"/);
     await shows('ssh user@REMOTE_IP curl http://LOCAL_IP:8080/livez', /"ok"/);

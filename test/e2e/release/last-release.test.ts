@@ -1,4 +1,4 @@
 import t from 'tap';
 import { mainJobBeside } from './main-job.ts';
 
-t.test('the main job beside 1.7.0', { timeout: 600_000 }, (t) => mainJobBeside(t, '1.7.0', 'exit'));
+t.test('the main job beside 1.8.0', { timeout: 600_000 }, (t) => mainJobBeside(t, '1.8.0', 'exit'));

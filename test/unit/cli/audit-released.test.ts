@@ -3,7 +3,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { releasedFiles } from '../../../fixtures/audit/make.ts';
-import { RELEASES } from '../../../ops/lab/release.ts';
+import { SIGNERS } from '../../../fixtures/histories/make.ts';
+import { RELEASES, RELEASES_BEFORE_1_8 } from '../../../ops/lab/release.ts';
 import { createHome } from './run-cli.ts';
 
 t.setTimeout(120_000);
@@ -33,4 +34,12 @@ for (const release of RELEASES)
         [],
         `${log}, without the license`,
       );
+    if (RELEASES_BEFORE_1_8.includes(release)) return;
+    const keys = Object.values(SIGNERS).map(({ publicKey }) => Buffer.from(publicKey).toString('base64'));
+    const demand = [`--root-key=${keys.join()}`, '--witnesses=1', '--until=2025-01-01T00:00:40Z'];
+    t.same(
+      (await verify('calm-witnessed.jsonl', ...demand)).faults,
+      [],
+      'the signature of its witness counts',
+    );
   });

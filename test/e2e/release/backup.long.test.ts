@@ -1,0 +1,34 @@
+/** From 1.8 on a backup holds the API's certificate. Each version restores the backup of the other one. */
+import { readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import t from 'tap';
+import { arcticCommand, operatorEnvironment } from '../../../ops/lab/agent.ts';
+import { RELEASES, RELEASES_BEFORE_1_8, releaseCommand } from '../../../ops/lab/release.ts';
+import { createTlsSite } from '../scenes/tls-site.ts';
+
+for (const release of RELEASES.filter((one) => !RELEASES_BEFORE_1_8.includes(one)))
+  t.test(`${release}: a backup with a certificate`, { timeout: 600_000 }, async (t) => {
+    const [released, current] = [await releaseCommand(release), arcticCommand()];
+    const { lab, start, certificateOf } = await createTlsSite(t);
+    const host = lab.host('exit');
+    const file = join(lab.directory, 'backup.tar.gz');
+    const own = { DATA_DIR: join(host.directory, 'data'), CONFIG_DIR: join(host.directory, 'config') };
+    const tls = { API_TLS_CERT: certificateOf('exit'), API_TLS_KEY: join(host.directory, 'api.key') };
+    const bare = { DATA_DIR: join(lab.directory, 'data'), CONFIG_DIR: join(lab.directory, 'config') };
+    const run = (program: readonly string[], env: Record<string, string>, ...words: string[]) =>
+      lab.exec('exit', [...program, ...words], { env: { ...operatorEnvironment(host), ...env } });
+
+    for (const [maker, restorer] of [
+      [released, current],
+      [current, released],
+    ] as const) {
+      await start('exit', { program: maker });
+      await run(maker, { ...own, ...tls }, 'backup', file, '--yes');
+      await lab.agents.at(-1)?.stop();
+      for (const directory of Object.values(bare)) rmSync(directory, { recursive: true, force: true });
+      await run(restorer, bare, 'restore', file, '--yes');
+      t.same(readFileSync(join(bare.DATA_DIR, 'peer.key')), readFileSync(join(own.DATA_DIR, 'peer.key')));
+      t.same(readFileSync(join(bare.CONFIG_DIR, 'api.crt')), readFileSync(tls.API_TLS_CERT));
+      await run(restorer, bare, 'log', 'verify', '--full', '--db', join(bare.DATA_DIR, 'arctic.db'));
+    }
+  });
