@@ -59,6 +59,7 @@ import {
   PeerAddressAdopted,
   PeerAdmitted,
   PeerForked,
+  PeerHistoryPinned,
   PeerLeft,
   PeerMoved,
   PeerPortsAnnounced,
@@ -69,6 +70,7 @@ import {
   PeerUplinksAnnounced,
   PeerUplinksSet,
 } from './catalogue/peer.ts';
+import { DroppedChange, HistoryRewound, LogRewound } from './catalogue/rewind.ts';
 import { InvitationLimited, PeerLimitAccepted, PeerLimited, PeerRaised } from './catalogue/role.ts';
 import {
   RouteAdded,
@@ -97,8 +99,9 @@ import type { Stream } from './stream.ts';
  * - `fact`: it counts if it is about that member.
  * - `credential`: it counts for the credentials of that member's site.
  * - `joining`: every host writes it on its way into a cluster. There it has no effect and raises no condition.
+ * - `record`: it is that member's own account of its history, and changes no view.
  */
-type WhenLimited = 'fact' | 'credential' | 'joining';
+type WhenLimited = 'fact' | 'credential' | 'joining' | 'record';
 
 /**
  * Everything that can happen. One row a type: its stream, its current version, the schema of its data and a one-line
@@ -196,6 +199,12 @@ export const CATALOGUE = {
   'peer.raised': row('config', 1, PeerRaised, 'A full member made a limited peer full.'),
   'peer.left': row('config', 1, PeerLeft, 'A peer left the cluster by its own decision.', 'fact'),
   'peer.removed': row('config', 1, PeerRemoved, 'A member removed a peer.'),
+  'peer.history_pinned': row(
+    'config',
+    1,
+    PeerHistoryPinned,
+    'A full member named the last event of a former member that counts.',
+  ),
   'peer.forked': row(
     'config',
     1,
@@ -262,6 +271,14 @@ export const CATALOGUE = {
     'A client secret was replaced; the old one has a grace period.',
   ),
   'credential.revoked': row('config', 1, CredentialRevoked, 'An OAuth2 client was revoked.', 'credential'),
+  'history.rewound': row(
+    'config',
+    1,
+    HistoryRewound,
+    'An operator ended a fork by dropping one of two histories.',
+    'record',
+  ),
+  'history.change_dropped': row('config', 1, DroppedChange, 'A change that a rewind dropped.', 'record'),
   'change.explained': row(
     'config',
     1,
@@ -305,6 +322,12 @@ export const CATALOGUE = {
   'guard.lifted': row('local', 1, GuardLifted, 'The guard was removed while no agent ran.'),
   'log.stalled': row('local', 1, LogStalled, 'The log is writable again after a time in which it was not.'),
   'log.restored': row('local', 1, LogRestored, 'The event log was replaced with a backup.'),
+  'log.rewound': row(
+    'local',
+    1,
+    LogRewound,
+    'The event log was replaced with a copy that lacks a dropped history.',
+  ),
   'log.lost': row('local', 1, LogLost, 'The log lacks local events that a peer has witnessed.'),
   'log.resumed': row('local', 1, LogResumed, 'A restored host accepts changes again.'),
   'handshake.succeeded': row('local', 1, HandshakeSucceeded, 'A handshake gave a new session.'),

@@ -32,6 +32,8 @@ export const FEATURES = {
   localWitnesses: { since: '1.8.0', title: 'witnesses of local events' },
   apiLinks: { since: '1.8.0', title: "links on the API's port" },
   tunnelLinks: { since: '1.8.0', title: 'the tunnel over TCP' },
+  finalRemovals: { since: '1.9.0', title: "the pinned end of a former member's history" },
+  rewindRecords: { since: '1.9.0', title: 'the record of a rewind' },
 } as const satisfies Record<string, { readonly since: string; readonly title: string }>;
 
 export type Feature = keyof typeof FEATURES;

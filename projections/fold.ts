@@ -5,7 +5,7 @@ import { readable } from '../events/gate/readable.ts';
 import type { Forks } from '../events/log/contract.ts';
 import { isAboutRoutes } from '../events/log/outline.ts';
 import { type Claim, claimOf } from '../events/roles/claims.ts';
-import { meaningOf, type Signed, wasLimited } from '../events/roles/standing.ts';
+import { cutOf, isPastEnd, meaningOf, type Signed, wasLimited } from '../events/roles/standing.ts';
 import { setsRoutes } from '../events/route-settings.ts';
 import { atOnce, type Work } from '../events/slices.ts';
 import { sha256 } from './digest.ts';
@@ -37,7 +37,7 @@ export interface Touched {
 }
 
 /** Raise when the meaning of the fold changes; snapshots of another meaning are then not used. */
-const REVISION = 15;
+const REVISION = 16;
 /**
  * Version of the fold as it stands in snapshots: its revision and the versions of the events it understands, because an event
  * of a newer version is passed over until an upgrade, and has to be folded then.
@@ -72,9 +72,9 @@ interface Dump {
  * nothing.
  *
  * An origin that signed two histories ends where they part (`peer.forked`, the lowest number of any), whichever of them a host
- * holds. Of a limited member only the types count that the catalogue allows it. An event that was folded before a fork or a
- * limit was known cannot be taken out again: the fold is then `outdated`, and whoever has the events folds them anew with the
- * `claims` known from the first (`settled` in replay.ts).
+ * holds. A former member ends at its pin. Of a limited member only the types count that the catalogue allows it. An event that was
+ * folded before a fork, a pin or a limit was known cannot be taken out again: the fold is then `outdated`, and whoever has the
+ * events folds them anew with the `claims` known from the first (`settled` in replay.ts).
  */
 export class Fold implements Views {
   readonly peers: Peers;
@@ -90,7 +90,7 @@ export class Fold implements Views {
   readonly #seen = new Map<PeerId, SequenceSet>();
   readonly #roles: Roles;
   #rolesView: RolesView | undefined;
-  /** The last number of each origin that was left out past its fork. */
+  /** The last number of each origin that was left out past its fork or its pin. */
   readonly #skipped = new Map<PeerId, number>();
   /** Of the last event. */
   #origin = '' as PeerId;
@@ -171,7 +171,7 @@ export class Fold implements Views {
     // Each event brings a copy of its own; of what is kept, all have the same.
     if (event.origin !== this.#origin) this.#origin = event.origin;
     const origin = this.#origin;
-    if (event.seq >= (standing.forks.get(origin) ?? Number.POSITIVE_INFINITY)) {
+    if (event.seq >= cutOf(standing, origin)) {
       this.#skipped.set(origin, Math.max(event.seq, this.#skipped.get(origin) ?? 0));
       return false;
     }
@@ -235,10 +235,11 @@ export class Fold implements Views {
 
   #outcomeOf(event: Signed): 'counts' | 'ignored' | 'refused' {
     const { standing } = this.#roles;
+    if (isPastEnd(standing, event)) return 'ignored';
     if (!wasLimited(standing, event)) return 'counts';
     const meaning = meaningOf(standing, event);
     if (meaning === 'joining') return 'ignored';
-    if (meaning !== 'credential') return meaning === 'fact' ? 'counts' : 'refused';
+    if (meaning !== 'credential') return meaning === undefined ? 'refused' : 'counts';
     const owner = this.#sites.get(event.entity as ClientId, event.origin)?.made_by ?? event.origin;
     return owner === event.origin ? 'counts' : 'refused';
   }

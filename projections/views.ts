@@ -45,7 +45,7 @@ export interface PeerView extends PeerSettings {
   readonly reach?: readonly string[];
   /** Has its own `peer.registered` arrived, or do we only know the admission. */
   readonly registered: boolean;
-  /** Set by `peer.removed`: last sequence number that stands. */
+  /** Set by `peer.removed`: the last sequence number that stands, until the history is pinned (`RolesView.ends`). */
   readonly last_seq: number | undefined;
   /** It signed two histories that part at this sequence number: from there on nothing of it counts. Absent for everyone else. */
   readonly forked_at?: number;
@@ -170,9 +170,9 @@ export interface RolesView extends Standing {
   readonly refusals: ReadonlyMap<PeerId, Refusals>;
   /** The number of an origin's last event here, refused ones included. */
   lastSeqOf(origin: PeerId): number;
-  /** Whether an event has no effect because its origin was limited. */
+  /** Whether an event has no effect because its origin was limited or had departed. */
   ignores(event: Signed): boolean;
-  /** The same, except for the events with which a host joins. */
+  /** Whether that is because of a limit, except for the events with which a host joins. */
   refuses(event: Signed): boolean;
 }
 

@@ -1,31 +1,86 @@
 import { EXIT } from '../../events/errors.ts';
-import { printable } from '../../events/text/describe.ts';
+import { droppedText, printable } from '../../events/text/describe.ts';
+import type { AnswerTo } from '../answers.ts';
 import type { Run } from '../command.ts';
+import { Failure, Refusal } from '../failure.ts';
 import { askedHostText } from '../parse/named-host.ts';
+
+type Plan = AnswerTo<'GET /v1/cluster/rewind'>;
+
+const NO_FORK = 'This host knows no second history of its own. Nothing was changed.\n';
+
+function changesText({ changes = [], incomplete = [] }: Partial<Plan>): readonly string[] {
+  const lines = changes.map((change) => `  ${change.repeated ? '!' : '-'} ${droppedText(change)}`);
+  if (changes.some(({ repeated }) => repeated))
+    lines.push('The changes with ! take a right away, and are made again.');
+  if (incomplete.length > 0)
+    lines.push(`The list is incomplete: ${incomplete.join(', ')} holds more, and has not sent it yet.`);
+  return lines.map(printable);
+}
+
+const planText = (plan: Plan, members: boolean): string =>
+  [
+    printable(
+      members
+        ? `A rewind of the members drops these changes, which ${plan.holders.join(', ')} holds:`
+        : `A rewind takes the history that ${plan.holders.join(', ') || 'a member'} holds, and drops these changes:`,
+    ),
+    ...changesText(plan),
+  ].join('\n');
+
+function outcomeText(answer: AnswerTo<'POST /v1/cluster/rewind'>, isShown: boolean): string {
+  const { from_seq, aside, changes, dropped, unlisted } = answer;
+  if (from_seq === null) return NO_FORK;
+  // An agent before 1.9 lists only the first of its own changes.
+  const list = changes
+    ? changesText(answer)
+    : [
+        ...dropped.map((sentence) => `  ${printable(sentence)}`),
+        ...(unlisted ? [`  and ${unlisted} more`] : []),
+      ];
+  return [
+    ...(isShown || list.length === 0 ? [] : ['Dropped these changes:', ...list]),
+    aside === null
+      ? `This host keeps its history. Members drop their events of it from number ${from_seq} on when they connect.`
+      : `The agent restarts and fetches the members' history. Its former log: arctic events list --db ${printable(aside)}/arctic.db`,
+    "Repeat the other changes that you want once 'arctic status' no longer reports changes-refused.",
+    '',
+  ].join('\n');
+}
 
 export const rewind: Run = async (context, input) => {
   const client = await context.hostClient();
   const members = input.flag('members');
+  const choice = { members, ...(input.toggle('repeat') === false && { repeat: false }) };
+  const isDryRun = input.flag('dry-run');
+  const asks = context.terminal.canAsk && !input.flag('yes');
+  const plan = await client.get('/v1/cluster/rewind', { query: choice }).catch((error: unknown) => {
+    if (!(error instanceof Refusal) || ![404, 405].includes(error.status)) throw error;
+    return undefined;
+  });
+  if (isDryRun) {
+    if (plan === undefined)
+      throw new Failure(EXIT.general, '--dry-run needs v1.9.0 or later on the agent. Nothing was changed.');
+    await context.output.either(plan, () =>
+      plan.from_seq === null ? NO_FORK : `${planText(plan, members)}\n\nDry run: nothing was changed.\n`,
+    );
+    return EXIT.success;
+  }
+  const isShown = asks && plan?.from_seq != null;
+  if (isShown) context.terminal.note(planText(plan, members));
+  if (plan === undefined)
+    context.terminal.note(
+      'Note: this agent is older than 1.9. It does not list the changes first, and does not repeat removals, limits or revocations.',
+    );
   const host = await askedHostText(client);
-  await context.confirm(
-    members
-      ? `Keep the history of ${host}, and drop the other one on all members? Its changes are lost, also admissions, removals and revocations.`
-      : `Drop the changes that ${host} has made since its history forked, and restart its agent? Open connections are reset.`,
-  );
-  const answer = await client.post('/v1/cluster/rewind', { body: { members } });
-  const { from_seq, aside, dropped, unlisted } = answer;
-  await context.output.either(answer, () =>
-    from_seq === null
-      ? 'This host knows no second history of its own. Nothing was changed.\n'
-      : aside === null
-        ? `This host accepts changes again. Members drop their events of it from number ${from_seq} on when they connect.\n`
-        : [
-            "Dropped these changes. Repeat the wanted ones once 'arctic status' no longer reports changes-refused:",
-            ...dropped.map((sentence) => `  ${printable(sentence)}`),
-            ...(unlisted ? [`  and ${unlisted} more`] : []),
-            `The agent restarts and fetches the members' history. Its former log: arctic events list --db ${printable(aside)}/arctic.db`,
-            '',
-          ].join('\n'),
-  );
+  if (!asks || plan?.from_seq !== null)
+    await context.confirm(
+      members
+        ? `Keep the history of ${host}, and drop the other one on all members?`
+        : `Drop the changes that ${host} has made since its history forked, and restart its agent? Open connections are reset.`,
+    );
+  const body = plan === undefined ? { members } : { ...choice, ...(asks && { approved: plan.digest }) };
+  const answer = await client.post('/v1/cluster/rewind', { body });
+  await context.output.either(answer, () => outcomeText(answer, isShown));
   return EXIT.success;
 };

@@ -3,7 +3,7 @@ import { EXIT } from '../../events/errors.ts';
 import { FEATURES, supports } from '../../events/features.ts';
 import { groupBy } from '../../events/group-by.ts';
 import { ADDED_PEER_SETTINGS, PEER_SETTINGS, type PeerField } from '../../events/peer-settings.ts';
-import { WRITE_OUTCOMES } from '../../events/reasons/conflict.ts';
+import { isVoid } from '../../events/reasons/conflict.ts';
 import { ADDED_ROUTE_SETTINGS } from '../../events/route-settings.ts';
 import { ADDED_SETTINGS, peersIn } from '../../events/service-settings.ts';
 import type { ListedEvent, Route } from '../answers.ts';
@@ -78,8 +78,7 @@ export async function* changesNewestFirst(client: Client, range: Query = {}): As
   async function* read(types: readonly string[]): AsyncGenerator<ListedEvent> {
     const query = { type: [...types, ...KEPT_TYPES].join(','), order: 'desc', ...range, limit: PAGE };
     for await (const event of client.pages('/v1/events', 'events', query))
-      if (!event.evidence && !event.lost?.some(({ reason }) => reason === WRITE_OUTCOMES.refused))
-        yield event;
+      if (!event.evidence && !event.lost?.some(isVoid)) yield event;
   }
   for (const types of [UNDONE_TYPES, ...OLDER_TYPES])
     try {

@@ -78,18 +78,33 @@ export const CLUSTER: Group = {
       changes: true,
       summary: "End a fork of this host's own history.",
       description:
-        'A host that was changed after its return to a snapshot has two histories. This command drops the changes made since ' +
-        'that return, lists them, and restarts the agent, which then fetches the history that the members hold. The former ' +
-        'log is kept in DATA_DIR. Limited members that hold the dropped changes rewind by themselves. A rewind resets open connections.',
+        'A host that was changed after its return to a snapshot has two histories. This command lists the changes made since ' +
+        'that return, drops them, and restarts the agent, which then fetches the history that the members hold. Dropped removals, ' +
+        'limits and revocations are made again. All members keep a record of the rewind, and the former log stays in DATA_DIR. ' +
+        'Limited members that hold the dropped changes rewind by themselves. A rewind resets open connections.',
       flags: [
         {
           name: 'members',
           type: 'boolean',
           summary: "Keep this host's history, and drop that of the members. Only on the only full member.",
         },
+        {
+          name: 'dry-run',
+          type: 'boolean',
+          summary: 'List the changes that would be dropped, and change nothing.',
+        },
+        {
+          name: 'repeat',
+          negated: true,
+          type: 'boolean',
+          summary: 'Do not make the dropped removals, limits and revocations again.',
+        },
       ],
-      examples: [{ line: 'arctic cluster rewind', says: "when 'arctic doctor' reports own-history-forked" }],
-      json: { api: 'Rewound' },
+      examples: [
+        { line: 'arctic cluster rewind', says: "when 'arctic doctor' reports own-history-forked" },
+        { line: 'arctic cluster rewind --members --dry-run', says: 'see the changes of the other history' },
+      ],
+      json: { anyOf: [{ api: 'Rewound' }, { api: 'RewindPlan' }] },
       load: async () => (await import('../commands/rewind.ts')).rewind,
     },
     {

@@ -1,7 +1,7 @@
 import type { Hlc } from '../../events/brand.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
-import { WRITE_OUTCOMES } from '../../events/reasons/conflict.ts';
-import { dampedSentences, describeEvent, printable, REFUSED } from '../../events/text/describe.ts';
+import { isVoid } from '../../events/reasons/conflict.ts';
+import { dampedSentences, describeEvent, printable } from '../../events/text/describe.ts';
 import { timeOf } from '../../events/time/hlc.ts';
 import { utcText } from '../../events/time/moment.ts';
 import type { Answer, ItemOf, ListedEvent } from '../answers.ts';
@@ -56,7 +56,8 @@ export const remarksText = (row: Remarks): string => `${lostText(row)}${override
 /** ` (priority lost to event 12 of london: written later)`; nothing for a write that lost nothing. */
 function lostText(row: Remarks): string {
   const lost = row.lost ?? [];
-  if (lost.some(({ reason }) => reason === WRITE_OUTCOMES.refused)) return ` (${REFUSED})`;
+  const refusal = lost.find(isVoid);
+  if (refusal !== undefined) return ` (${refusal.reason})`;
   const fields = new Map<string, string[]>();
   for (const one of lost) {
     const winner = one.winning_event;
@@ -96,7 +97,7 @@ function overrideText(row: Remarks): string {
 
 /** What became of a field the event wrote: `in force`, or which event won, why, and what it says. */
 function outcomeText(one: Outcome): string {
-  if (one.reason === WRITE_OUTCOMES.refused) return REFUSED;
+  if (isVoid(one)) return one.reason;
   if (one.stands) return `${show(one, 'field')} in force`;
   const lost = `${show(one, 'field')} lost to ${show(one, 'winner')} (${show(one, 'reason')})`;
   const winner = one.winning_event;

@@ -29,6 +29,10 @@ export const UNKNOWN_TO_1_7: ReadonlySet<string> = new Set([
   'change.explained_locally',
   'agent.configured',
   'log.lost',
+  'log.rewound',
+  'history.rewound',
+  'history.change_dropped',
+  'peer.history_pinned',
 ]);
 
 export function narrateAsReleased(event: AnyEvent, change: FieldChange, nameOf: NameOf): string {

@@ -43,3 +43,5 @@ export const CidrField = Type.String({ minLength: 3, maxLength: 43 });
 export const TimestampField = Type.String({ format: 'date-time' });
 export const HlcField = Type.String({ pattern: '^[0-9a-f]{12}\\.[0-9a-f]{4}$' });
 export const PortField = Type.Integer({ minimum: 1, maximum: 65_535 });
+/** SHA-256 of an event, hex. */
+export const HashField = Type.String({ pattern: '^[0-9a-f]{64}$' });

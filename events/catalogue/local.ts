@@ -44,7 +44,7 @@ export const LogRestored = Type.Object(
 /** A witness holds a checkpoint that this host signed over local events which its log does not have. */
 export const LogLost = Type.Object(
   {
-    /** A restore or a rewind has dropped them, and its `log.restored` follows the kept events. */
+    /** A restore or a rewind has dropped them, and its `log.restored` or `log.rewound` follows the kept events. */
     restored: Type.Boolean(),
     /** The number of the last local event before the loss, and how many are lost at least. */
     kept: Type.Integer({ minimum: 0 }),

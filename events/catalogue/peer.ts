@@ -5,6 +5,7 @@ import {
   ClusterIdField,
   EndpointField,
   EventIdField,
+  HashField,
   LicenseIdField,
   NameField,
   PeerIdField,
@@ -118,7 +119,7 @@ export const PeerLeft = Type.Object({ peer_id: PeerIdField }, { additionalProper
 const Branch = Type.Object(
   {
     id: EventIdField,
-    hash: Type.String({ pattern: '^[0-9a-f]{64}$' }),
+    hash: HashField,
     /** Null: the event is not the last of its transaction, or its bytes are too many; the member that found the fork keeps them. */
     body: Type.Union([Type.String({ maxLength: 16_384 }), Type.Null()]),
     signature: Type.Union([Type.String({ pattern: '^[A-Za-z0-9+/]{86}==$' }), Type.Null()]),
@@ -141,10 +142,29 @@ export const PeerRemoved = Type.Object(
     /** Last `config` sequence number of the removed peer that stands; later ones are refused everywhere. */
     last_seq: Type.Integer({ minimum: 0 }),
     /**
-     * Removals this one only completes: a member that held later events of the peer when it learned of the removal says so, and
-     * everybody takes them in. It is undone together with them.
+     * Removals that this one only extends to later events of the peer. It is undone together with them. Agents since 1.9 follow
+     * `peer.history_pinned` instead.
      */
     extends: Type.Optional(Type.Array(EventIdField, { minItems: 1, maxItems: 64 })),
+  },
+  { additionalProperties: false },
+);
+
+export const MAX_DEPARTURES = 64;
+
+/**
+ * The entity is a former member. Its history is the chain that ends with this event, and nothing else that it signs counts
+ * (roles/ends.ts). An admission that undoes one of the `departures` undoes the pin.
+ */
+export const PeerHistoryPinned = Type.Object(
+  {
+    last_seq: Type.Integer({ minimum: 0 }),
+    hash: HashField,
+    /** The time of the first pin. A full member that had stored later events by then repeats it with a larger `last_seq`. */
+    as_of_ms: Type.Integer({ minimum: 0 }),
+    departures: Type.Array(EventIdField, { minItems: 1, maxItems: MAX_DEPARTURES }),
+    /** One of the departures is the peer's own leave. A host that holds another chain of the peer cannot see that event. */
+    left: Type.Boolean(),
   },
   { additionalProperties: false },
 );

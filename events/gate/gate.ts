@@ -10,7 +10,7 @@ import { meaningOf, type Standing, standingOf, wasLimited } from '../roles/stand
 import { faultOf } from './readable.ts';
 
 /** The origin of such an event has seen the secret of a credential. */
-const SECRET_TYPES = ['credential.created', 'credential.issued', 'credential.rotated'];
+export const SECRET_TYPES = ['credential.created', 'credential.issued', 'credential.rotated'];
 /** The gate has to learn every event of these types, in the order of the log. */
 export const DECIDING_TYPES: readonly string[] = [...CLAIM_TYPES, 'peer.registered', ...SECRET_TYPES];
 

@@ -75,8 +75,10 @@ export interface Cut {
   readonly seq: number;
   /** Values of `meta` that change with it. */
   readonly meta: Readonly<Record<string, string>>;
+  /** The operator, the peer that asked for it, or the agent itself. */
+  readonly actor: Actor;
   /** The operator's reason. */
-  readonly reason?: string;
+  readonly reason?: string | undefined;
 }
 
 export interface PageOptions {

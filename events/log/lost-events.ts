@@ -5,6 +5,9 @@ import { isoTime } from '../time/hlc.ts';
 import type { LogReader } from './contract.ts';
 import { type LocalChain, lastLocal, localEvent } from './local-chain.ts';
 
+/** The first event after a restore, and after a rewind. The host then refuses changes until `log.resumed`. */
+export const REPLACES_LOG: readonly string[] = ['log.restored', 'log.rewound'];
+
 export type Loss = ArcticEvent<'log.lost'>;
 
 /** In the order in which they were found. */
@@ -36,7 +39,7 @@ export function decideLoss(
     log.recordedAt(event.position) ?? now;
   const kept = lastLocal(log, (event) => recordedAt(event) <= time);
   const [last, next] = [localEvent(log, kept), log.chain(log.origin, 'local', kept + 1, LOOK_AHEAD)];
-  const begins = next.find(({ type }) => type === 'log.restored' || type === 'agent.started');
+  const begins = next.find(({ type }) => REPLACES_LOG.includes(type) || type === 'agent.started');
   const witnessed_at = isoTime(time);
   // Each witness holds another checkpoint of one lost history, and a hostile one may show all that it has ever got.
   const isRecorded = lossesIn(log).some(
@@ -51,7 +54,7 @@ export function decideLoss(
     type: 'log.lost',
     entity: log.origin,
     data: {
-      restored: !isAltered && begins?.type === 'log.restored',
+      restored: !isAltered && begins !== undefined && REPLACES_LOG.includes(begins.type),
       kept,
       count: size === undefined || isAltered ? 1 : size - kept,
       from: last === undefined || isAltered ? null : isoTime(recordedAt(last)),

@@ -55,7 +55,7 @@ function copyChain(present: LogReader, log: Log, origin: PeerId, publicKey: stri
 
 /**
  * Writes a log to the new file `to`: the present one up to the first event of the cut, the later `config` events of its other
- * origins, and `log.restored`. Later local events stay behind, as at a restore. No agent may have the log open.
+ * origins, and `log.rewound`. Later local events stay behind, as at a restore. No agent may have the log open.
  */
 export function writeRewound(from: string, to: string, cut: Cut, deps: LogDeps): void {
   const present = openLogReader({ path: from });
@@ -67,14 +67,10 @@ export function writeRewound(from: string, to: string, cut: Cut, deps: LogDeps):
     copyBeginning(from, to, position, cut);
     const log = openLog({ path: to, origin: present.origin }, deps);
     try {
-      const backup_created_at = isoTime(present.recordedAt(first.position) ?? deps.clock.now());
-      const restored = {
-        type: 'log.restored',
-        entity: log.origin,
-        data: { backup_created_at, position },
-      } as const;
-      log.append(withReason([restored], cut.reason, 'local'), {
-        actor: { kind: 'system', id: null, address: null },
+      const since = isoTime(present.recordedAt(first.position) ?? deps.clock.now());
+      const data = { origin: cut.origin, from_seq: cut.seq, position, since };
+      log.append(withReason([{ type: 'log.rewound', entity: log.origin, data }], cut.reason, 'local'), {
+        actor: cut.actor,
         correlationId: newCorrelationId(createIds(deps)),
       });
       // An origin that appears only later may owe its admission and its limit to the dropped events.

@@ -6,6 +6,11 @@ export const WRITE_OUTCOMES = {
   deletedConcurrently: 'concurrent delete wins',
   forked: 'past a fork of its origin',
   refused: 'refused: its host is a limited member',
+  departed: 'ignored: its host is no longer a member',
 } as const;
 
 export type WriteOutcome = (typeof WRITE_OUTCOMES)[keyof typeof WRITE_OUTCOMES];
+
+/** The whole event has no effect, although it lost to no other. */
+export const isVoid = ({ reason }: { readonly reason: string }): boolean =>
+  reason === WRITE_OUTCOMES.refused || reason === WRITE_OUTCOMES.departed;

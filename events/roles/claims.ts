@@ -1,4 +1,4 @@
-/** The events that say whose events count: forks and roles. `standing.ts` judges them together. */
+/** The events that say whose events count: forks, roles and departures. `standing.ts` judges them together. */
 import type { EventId, Hlc, PeerId } from '../brand.ts';
 import { versionOf } from '../catalogue.ts';
 import type { AnyEvent, StoredEvent } from '../envelope.ts';
@@ -26,13 +26,34 @@ export type Raise = About & { readonly kind: 'raise'; readonly undoes: readonly 
 export type Acceptance = Said & { readonly kind: 'acceptance'; readonly limit: EventId };
 /** Its date is the seniority of the origin. */
 export type Registration = Said & { readonly kind: 'registration' };
-export type Claim = Fork | Limit | Raise | Acceptance | Registration;
+export type Pin = About & {
+  readonly kind: 'pin';
+  readonly hash: string;
+  readonly asOf: number;
+  readonly left: boolean;
+  readonly departures: readonly EventId[];
+};
+type Removal = Said & { readonly kind: 'removal'; readonly peer: PeerId };
+type Readmission = Said & {
+  readonly kind: 'readmission';
+  readonly peer: PeerId;
+  readonly undoes: readonly string[];
+};
+export type Claim = Fork | Limit | Raise | Acceptance | Registration | Pin | Removal | Readmission;
 
 /** A bootstrap writes `peer.registered` as its third event. */
 export const REGISTRATION_SEQ = 3;
 
 /** The types of all claims but registrations, which matter only beside these. */
-export const CLAIM_TYPES = ['peer.forked', 'peer.limited', 'peer.raised', 'peer.limit_accepted'] as const;
+export const CLAIM_TYPES = [
+  'peer.forked',
+  'peer.limited',
+  'peer.raised',
+  'peer.limit_accepted',
+  'peer.history_pinned',
+  'peer.removed',
+  'peer.admitted',
+] as const;
 
 const consents = new WeakMap<Limit, boolean>();
 
@@ -68,6 +89,18 @@ export function claimOf(stored: StoredEvent): Claim | undefined {
       return isOwn ? { ...said, kind: 'acceptance', limit: event.data.limit as EventId } : undefined;
     case 'peer.registered':
       return isOwn && seq <= REGISTRATION_SEQ ? { ...said, kind: 'registration' } : undefined;
+    case 'peer.history_pinned': {
+      const { last_seq: after, hash, as_of_ms: asOf, left, departures } = event.data;
+      return isOwn
+        ? undefined
+        : { ...said, kind: 'pin', peer, after, hash, asOf, left, departures: departures as EventId[] };
+    }
+    case 'peer.removed':
+      return { ...said, kind: 'removal', peer };
+    case 'peer.admitted': {
+      const undoes = event.data.readmits;
+      return isOwn || undoes === undefined ? undefined : { ...said, kind: 'readmission', peer, undoes };
+    }
     default:
       return undefined;
   }

@@ -1,4 +1,4 @@
-/** Whose events count, given all claims: where forked histories end, and for which of its events a member was limited. */
+/** Whose events count, given all claims: where the histories of forked and former members end, and for which of its events a member was limited. */
 import type { EventId, PeerId } from '../brand.ts';
 import { CATALOGUE, isKnownType } from '../catalogue.ts';
 import type { AnyNewEvent } from '../envelope.ts';
@@ -6,6 +6,7 @@ import { groupBy } from '../group-by.ts';
 import { isCidr } from '../net/cidr.ts';
 import { type Claim, isConsented, REGISTRATION_SEQ } from './claims.ts';
 import { decideClaims } from './contest.ts';
+import { type End, endsOf, withinEnds } from './ends.ts';
 import { covers, ENDLESS, merged, type Span } from './spans.ts';
 
 export const ROLES = ['full', 'limited'] as const;
@@ -35,6 +36,8 @@ export interface Terms {
 export interface Standing {
   /** The first number of a forked origin that does not count. */
   readonly forks: ReadonlyMap<PeerId, number>;
+  /** Of the former members whose history is pinned. */
+  readonly ends: ReadonlyMap<PeerId, End>;
   readonly terms: ReadonlyMap<PeerId, Terms>;
   /** When each member was limited, in order and without overlaps. A raise leaves its span here. */
   readonly spans: ReadonlyMap<PeerId, readonly Span[]>;
@@ -51,7 +54,23 @@ export function standingOf(claims: readonly Claim[]): Standing {
   return standing;
 }
 
+/** Roles come first, so a limited member pins nobody. A pin can void a fork, and so bring the pins behind that fork into force. */
 function judge(claims: readonly Claim[]): Standing {
+  let standing: Standing = { ...judgeRoles(claims), ends: new Map() };
+  for (;;) {
+    const before = standing;
+    const ends = endsOf(
+      claims,
+      (claim) => !wasLimited(before, claim) && claim.seq < (before.forks.get(claim.origin) ?? ENDLESS),
+    );
+    if (ends.size <= before.ends.size) return { ...before, ends };
+    const kept = withinEnds(claims, ends);
+    if (kept.length === claims.length && before.ends.size === 0) return { ...before, ends };
+    standing = { ...judgeRoles(kept), ends };
+  }
+}
+
+function judgeRoles(claims: readonly Claim[]): Omit<Standing, 'ends'> {
   const outcome = decideClaims(claims);
   const forks = new Map<PeerId, number>();
   for (const { peer, after } of outcome.forks)
@@ -107,11 +126,19 @@ export interface Signed extends Pick<AnyNewEvent, 'entity'> {
 export const wasLimited = ({ spans }: Standing, { origin, seq }: Pick<Signed, 'origin' | 'seq'>): boolean =>
   covers(spans.get(origin), seq);
 
+export const isPastEnd = ({ ends }: Standing, { origin, seq }: Pick<Signed, 'origin' | 'seq'>): boolean =>
+  seq > (ends.get(origin)?.seq ?? seq);
+
+/** The first number of an origin that a fork or a pin excludes; infinite for none. */
+export const cutOf = ({ forks, ends }: Standing, origin: PeerId): number =>
+  Math.min(forks.get(origin) ?? ENDLESS, (ends.get(origin)?.seq ?? ENDLESS) + 1);
+
 /** The meaning of an event of a limited member, by the catalogue. Undefined: it is refused. */
 export function meaningOf({ terms, joined }: Standing, { type, entity, data, origin, seq }: Signed) {
   if (!isKnownType(type) || seq > (terms.get(origin)?.lastSeq ?? ENDLESS)) return undefined;
   const { limited } = CATALOGUE[type];
   if (limited === 'joining') return seq < (joined.get(origin) ?? 0) ? limited : undefined;
+  if (limited === 'record') return limited;
   if (limited === 'credential') return entity.startsWith('cli_') ? limited : undefined;
   // Operators and compose files choose a peer by its name.
   const renames = type === 'peer.registered' ? seq > REGISTRATION_SEQ : 'name' in data;

@@ -104,6 +104,10 @@ export const lossText = (
         ? 'in a restore or a rewind'
         : 'without a recorded restore, as after a return to a snapshot');
 
+/** `peer paris removed (2026-12-26 01:33:55 UTC, by hq-admin) -- reason: stolen`. */
+export const droppedText = ({ text, time, actor, reason }: EventData['history.change_dropped']): string =>
+  `${text} (${utcText(time)}, by ${actor})${reasonSuffix(reason)}`;
+
 const explained = ({ reason, events }: EventData['change.explained']): string =>
   `reason for the next ${events === 1 ? 'event' : `${events} events`}: ${reason}`;
 
@@ -157,6 +161,8 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
     d.extends === undefined
       ? `peer ${name(d.peer_id)} removed; its history stands up to event ${d.last_seq}`
       : `peer ${name(d.peer_id)} stays removed; its history stands up to event ${d.last_seq}, which had been received before`,
+  'peer.history_pinned': (d, entity, name) =>
+    `history of former member ${name(entity)} ends at its event ${d.last_seq} (${short(d.hash)})`,
   'peer.forked': (d, _, name) =>
     `peer ${name(d.peer_id)} signed two histories; its events are ignored from number ${d.seq} on (${d.first.id}, ${d.second.id})`,
   'service.created': (d, _, name) =>
@@ -187,6 +193,11 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'credential.rotated': (d, entity, name) =>
     `secret of ${name(entity)} rotated; the previous one is accepted until ${time(d.previous_valid_until_ms)}`,
   'credential.revoked': (_, entity, name) => `credential ${name(entity)} revoked`,
+  'history.rewound': (d) =>
+    `history rewound at ${utcText(d.at)}: dropped ${count(d.changes, 'change')} ${d.dropped_by === 'host' ? 'on the rewinding host' : 'on the other hosts'}, ` +
+    `from event ${d.abandons[0]?.seq} on${reasonSuffix(d.reason)}`,
+  'history.change_dropped': (d) =>
+    `dropped by a rewind${d.repeated ? ' and made again' : ''}: ${droppedText(d)}`,
   'change.explained': explained,
   'change.explained_locally': explained,
   'credential.used': (d, _, name) => `credential ${name(d.client_id)} used`,
@@ -204,6 +215,8 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'log.stalled': (d) => `the log could not be written since ${d.since}; the events that waited follow`,
   'log.restored': (d) =>
     `log restored to position ${d.position}, from the backup of ${time(Date.parse(d.backup_created_at))}`,
+  'log.rewound': (d, _, name) =>
+    `log rewound to position ${d.position}: dropped the events of ${name(d.origin)} from number ${d.from_seq} on`,
   'log.lost': (d, _, name) => `this host ${lossText(d)}; ${name(d.witness)} holds its signature over them`,
   'log.resumed': ({ caught_up_with: member }, _, name) =>
     `changes resumed after a restore, ${member === null ? 'without asking a member' : `caught up with ${name(member)}`}`,

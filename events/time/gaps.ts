@@ -18,7 +18,13 @@ export interface Gap {
 }
 
 /** The events that begin or end a run of the agent, or a gap. */
-export const BOUNDARIES = ['agent.started', 'agent.stopped', 'log.restored', 'log.stalled'] as const;
+export const BOUNDARIES = [
+  'agent.started',
+  'agent.stopped',
+  'log.restored',
+  'log.rewound',
+  'log.stalled',
+] as const;
 
 export const lastBoundary = (log: RunLog, until: Position): AnyEvent | undefined =>
   log.pages({ types: BOUNDARIES, until, limit: 1 }, { reverse: true }).next().value?.[0];
@@ -48,16 +54,20 @@ function lostSince(log: RunLog, start: AnyEvent): number | undefined {
   return loss?.data.from == null ? undefined : Date.parse(loss.data.from);
 }
 
+/** The time from which a restore or a rewind has dropped the local events. */
+function replacedSince(event: AnyEvent | undefined): string | undefined {
+  if (event?.type === 'log.restored') return event.data.backup_created_at;
+  return event?.type === 'log.rewound' ? event.data.since : undefined;
+}
+
 /** The gap between two consecutive boundaries, if there is one. */
 export function gapBetween(
   log: RunLog,
   begin: AnyEvent | undefined,
   end: AnyEvent | undefined,
 ): Gap | undefined {
-  if (begin?.type === 'log.restored')
-    return { cause: 'log_restored', from: Date.parse(begin.data.backup_created_at), end };
-  if (end?.type === 'log.restored')
-    return { cause: 'log_restored', from: Date.parse(end.data.backup_created_at), end };
+  const replaced = replacedSince(begin) ?? replacedSince(end);
+  if (replaced !== undefined) return { cause: 'log_restored', from: Date.parse(replaced), end };
   const lost = end?.type === 'agent.started' ? lostSince(log, end) : undefined;
   if (!isRunning(begin)) return lost === undefined ? undefined : { cause: 'log_restored', from: lost, end };
   if (end?.type === 'agent.stopped') return undefined;

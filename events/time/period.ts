@@ -17,7 +17,7 @@ export const CAUSES = {
   agent_crashed: 'agent crashed',
   guard_lifted: 'guard lifted',
   pass_failed: 'a reconciler failed',
-  log_restored: 'log restored from a backup or snapshot',
+  log_restored: 'log rewound, or restored from a backup or snapshot',
   log_stalled: 'the log could not be written',
   log_ended: 'the log ends',
   hub_silent: 'the hub gave no answer',

@@ -160,6 +160,7 @@ const WHEN_LIMITED = {
   fact: 'counts if about itself',
   credential: 'counts for its site',
   joining: 'no effect',
+  record: 'kept as its own record',
   refused: 'refused',
 };
 

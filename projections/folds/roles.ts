@@ -1,6 +1,6 @@
 import type { EventId, PeerId } from '../../events/brand.ts';
 import type { Claim } from '../../events/roles/claims.ts';
-import { judgementOf, type Standing, standingOf, wasLimited } from '../../events/roles/standing.ts';
+import { cutOf, judgementOf, type Standing, standingOf, wasLimited } from '../../events/roles/standing.ts';
 
 /** The refused events of one member. */
 export interface Refusals {
@@ -51,12 +51,13 @@ export class Roles {
     this.#isJudged = true;
     const [before, now] = [this.#standing, standingOf(this.claims)];
     this.#standing = now;
-    const endOf = ({ forks }: Standing, peer: PeerId) => forks.get(peer) ?? Number.POSITIVE_INFINITY;
     const differs = (peer: PeerId): boolean =>
-      lastSeqOf(peer) >= endOf(now, peer) ||
-      endOf(now, peer) > endOf(before, peer) ||
+      lastSeqOf(peer) >= cutOf(now, peer) ||
+      cutOf(now, peer) > cutOf(before, peer) ||
       judgementOf(now, peer, lastSeqOf(peer)) !== judgementOf(before, peer, lastSeqOf(peer));
-    const peers = new Set([before, now].flatMap(({ forks, spans }) => [...forks.keys(), ...spans.keys()]));
+    const peers = new Set(
+      [before, now].flatMap(({ forks, ends, spans }) => [...forks.keys(), ...ends.keys(), ...spans.keys()]),
+    );
     return [...peers].some(differs) ? 'outdated' : 'current';
   }
 

@@ -38,7 +38,7 @@ export function tellChange(log: History, stored: StoredEvent, nameOf: NameOf): L
 const isChange = ({ stream, type }: StoredEvent): boolean =>
   stream === 'config'
     ? !type.startsWith('cluster.lock_') && type !== 'change.explained'
-    : ['log.restored', 'log.lost', 'agent.started', 'agent.configured'].includes(type);
+    : ['log.restored', 'log.rewound', 'log.lost', 'agent.started', 'agent.configured'].includes(type);
 
 /** A limited member's own bootstrap changes nothing in the cluster that it joins. */
 const isOfJoining = (entry: Entry): boolean => !isChecked(entry) && entry.reason === 'joining';

@@ -5,8 +5,7 @@ import type { Position } from '../../events/brand.ts';
 import type { StoredEvent } from '../../events/envelope.ts';
 import { groupBy } from '../../events/group-by.ts';
 import type { LogReader } from '../../events/log/contract.ts';
-import { WRITE_OUTCOMES } from '../../events/reasons/conflict.ts';
-import { REFUSED } from '../../events/text/describe.ts';
+import { isVoid, WRITE_OUTCOMES } from '../../events/reasons/conflict.ts';
 import { labelOf } from '../../events/text/narration.ts';
 import { momentOf, utcText } from '../../events/time/moment.ts';
 import { upcast } from '../../events/upcast.ts';
@@ -26,7 +25,8 @@ export function createAnnotator(log: RemarkedLog & PeriodLog, contested: Contest
       const event = { ...body, data, position } as StoredEvent;
       remarks ??= createRemarks(log, nameOf);
       const { lost = [], overridden = [] } = remarks.inStory(event, contested(event));
-      if (lost.some(({ reason }) => reason === WRITE_OUTCOMES.refused)) return [REFUSED];
+      const refusal = lost.find(isVoid);
+      if (refusal !== undefined) return [refusal.reason];
       const winnerText = ({ reason, winning_event: winner }: ToldOutcome): string => {
         if (winner === null || reason === WRITE_OUTCOMES.forked) return 'a fork of its host';
         const origin = log.get(winner.id)?.origin ?? '';

@@ -38,7 +38,7 @@ const TYPES = [
   'drift.traffic_counted',
   'drift.traffic_ended',
 ];
-const RUN_ENDS = ['agent.started', 'agent.stopped', 'log.restored'];
+const RUN_ENDS = ['agent.started', 'agent.stopped', 'log.restored', 'log.rewound'];
 
 export function pointOf(log: EpisodeLog, moment: Moment, edge: 'first' | 'last'): Point {
   if (!('position' in moment)) return { position: log.positionAt(moment[edge]), ms: moment[edge] };

@@ -2,7 +2,8 @@ import type { EventId } from '../../events/brand.ts';
 import type { AnyEvent, StoredEvent } from '../../events/envelope.ts';
 import { faultOf } from '../../events/gate/readable.ts';
 import { CHOICE_FIELDS } from '../../events/net/route-choice.ts';
-import { WRITE_OUTCOMES, type WriteOutcome } from '../../events/reasons/conflict.ts';
+import { isVoid, WRITE_OUTCOMES, type WriteOutcome } from '../../events/reasons/conflict.ts';
+import { isPastEnd } from '../../events/roles/standing.ts';
 import { SERVICE_FIELDS } from '../../events/service-settings.ts';
 import type { Fold } from '../fold.ts';
 import { PEER_FIELDS } from '../folds/peers.ts';
@@ -21,9 +22,9 @@ export interface FieldOutcome {
 /** The one outcome of a refused event. It names itself as the winner, because it lost to none. */
 const refusalOf = (fold: Fold, event: StoredEvent): readonly FieldOutcome[] | undefined => {
   if (event.stream !== 'config' || !fold.roles().ignores(event)) return undefined;
-  return fold.roles().refuses(event)
-    ? [{ field: 'event', stands: false, winner: event.id, reason: WRITE_OUTCOMES.refused }]
-    : [];
+  const outcome = { field: 'event', stands: false, winner: event.id };
+  if (isPastEnd(fold.roles(), event)) return [{ ...outcome, reason: WRITE_OUTCOMES.departed }];
+  return fold.roles().refuses(event) ? [{ ...outcome, reason: WRITE_OUTCOMES.refused }] : [];
 };
 
 /** Explains what became of a write to a peer, service or route, field by field. Other events have no outcome. */
@@ -84,9 +85,7 @@ export function contestedFields(fold: Fold, event: StoredEvent): readonly FieldO
 
 /** Whether a write lost for this reason lost a conflict, whoever came first. */
 export const isConflict = (reason: FieldOutcome['reason']): boolean =>
-  reason === WRITE_OUTCOMES.refused ||
-  reason === WRITE_OUTCOMES.deletedConcurrently ||
-  reason === WRITE_OUTCOMES.forked;
+  isVoid({ reason }) || reason === WRITE_OUTCOMES.deletedConcurrently || reason === WRITE_OUTCOMES.forked;
 
 /** A field in which a write met another value, written by another host. */
 export interface Rival {

@@ -26,6 +26,7 @@ import type {
   UplinkFacts,
 } from '../health/facts.ts';
 import type { ApiContext } from './context.ts';
+import { formerMemberFacts } from './former-members.ts';
 import { licenseResource, peerStatus } from './resources.ts';
 import { deviationFacts } from './traffic/deviations.ts';
 import { servicesNow } from './verdicts.ts';
@@ -141,6 +142,7 @@ export function factsOf(context: ApiContext): Facts {
         .map(({ name }) => name),
     },
     roles: roleFacts(views),
+    formerMembers: formerMemberFacts(context),
     ownRole: ownRoleOf(
       views.peers.list().filter(({ membership }) => membership === 'member'),
       context.identity.peerId,
@@ -148,7 +150,7 @@ export function factsOf(context: ApiContext): Facts {
     membership: {
       local: own?.membership ?? 'member',
       ...(own?.forked_at === undefined ? {} : { forkedAt: own.forked_at }),
-      foundForkAt: context.peerSide.ownFork(),
+      ownFork: context.peerSide.ownFork(),
       ...(hold === undefined ? {} : { hold }),
       setAside: views.peers
         .list()

@@ -41,6 +41,8 @@ export interface Caller {
 declare module 'fastify' {
   interface FastifyRequest {
     caller: Caller;
+    /** Gossip has found the sender to be a member. */
+    isProvenPeer: boolean;
   }
   interface FastifySchema {
     /** Keeps the route out of the OpenAPI document. */

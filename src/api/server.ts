@@ -129,6 +129,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
   const putInLane = createLanes(context);
 
   app.decorateRequest('caller', null as never);
+  app.decorateRequest('isProvenPeer', false);
   app.addHook('onRequest', async (request, reply) => {
     reply.header('x-request-id', request.id);
     // A pipelined request waits for the answer before it. Until then its response has no socket, and would not report a close.
@@ -142,8 +143,8 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
   // Gossip, or the member that a request was forwarded to, has checked the proof. Anybody's hello gets an answer.
   app.addHook('onSend', async (request, reply) => {
     const scope = operationOf(request.method, request.routeOptions.url ?? '')?.scope ?? 'none';
-    const needsProof = scope === 'peer' ? request.url === '/v1/peer/gossip' : scope !== 'none';
-    if (needsProof && reply.statusCode === 200) strangers.vouch(request.socket);
+    const isProven = scope === 'peer' ? request.isProvenPeer : scope !== 'none';
+    if (isProven && reply.statusCode === 200) strangers.vouch(request.socket);
   });
   const described: Described[] = [];
   const dryRuns: RouteOptions[] = [];

@@ -1,6 +1,7 @@
 import type { ClientId, PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
+import { CATALOGUE } from '../../events/catalogue.ts';
 import type { Clock, Random } from '../../events/clock.ts';
-import type { Actor, AnyEvent } from '../../events/envelope.ts';
+import type { Actor, AnyEvent, AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { isExplanation } from '../../events/explanation.ts';
 import type { Ids } from '../../events/ids.ts';
@@ -9,7 +10,7 @@ import { atOnce, calling, type Work } from '../../events/slices.ts';
 import type { Views } from '../../projections/views.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { dryRunOf } from './dry-run.ts';
-import { revokedCredential } from './gate.ts';
+import { requireBelonging, revokedCredential } from './gate.ts';
 import { explained } from './reason.ts';
 import { requireOwnFacts, requiringSiteRights } from './site-rights.ts';
 
@@ -90,6 +91,7 @@ export function createExecutor(deps: {
       const context = { now: clock.now(), actor, localPeer, ids, fraction: () => random.fraction(), fence };
       const { events, result } = yield* decide(views, context);
       if (events.length === 0 && !request.dryRun) return { events: [], result };
+      if (views.roles().ends.has(localPeer) && events.some(isShared)) requireBelonging(views, context);
       requireOwnFacts(views, localPeer, events);
       const transaction = explained(views, localPeer, events, request.reason);
       if (site !== undefined) yield* requiringSiteRights(views, site.id, events);
@@ -114,6 +116,8 @@ export function createExecutor(deps: {
     executeInSlices: (request, decide) => log.writes.run(executing(request, decide), 'last'),
   };
 }
+
+const isShared = ({ type }: AnyNewEvent): boolean => CATALOGUE[type].stream === 'config';
 
 const withoutReason = (events: readonly AnyEvent[]): readonly AnyEvent[] =>
   events[0] !== undefined && isExplanation(events[0]) ? events.slice(1) : events;

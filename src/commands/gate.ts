@@ -91,6 +91,18 @@ export function revokedCredential(views: Views, localPeer: PeerId, client: Clien
   return new ArcticError('UNAUTHORIZED', `credential ${client} was revoked, and its tokens with it${why}`);
 }
 
+/** A rewound log lacks the revocation until the host may sign it again. */
+export function refuseLockedOut(
+  rewind: { locksOut(id: string): boolean },
+  { client_id, made_by }: CredentialView,
+): void {
+  if (!rewind.locksOut(client_id) && !rewind.locksOut(made_by)) return;
+  throw new ArcticError(
+    'UNAUTHORIZED',
+    `credential ${client_id} was revoked, rotated or limited in the history that this host has rewound, and the rewind repeats that. Use another credential, or the recovery token.`,
+  );
+}
+
 /** All gates, for changes of peers, services and routes. */
 export function requireChangeable(views: Views, context: DecisionContext): LicenseDocumentView {
   const license = requireWritable(views, context);

@@ -258,12 +258,15 @@ export function newsOf(
 /**
  * Removes a peer. Its events up to `lastSeq`, the last that this host holds, stand; later ones are refused everywhere.
  * Services that name it stay, and report that their peer is gone: it may be added again. The credentials made on its host go with it.
+ *
+ * @param isDisputed a member has not accepted an earlier removal, so this host signs it too
  */
 export function decideRemovePeer(
   views: Views,
   id: PeerId,
   lastSeq: number,
   context: DecisionContext,
+  isDisputed = false,
 ): Decision<Withdrawal> {
   requireChangeable(views, context);
   if (id === context.localPeer) {
@@ -273,12 +276,13 @@ export function decideRemovePeer(
     );
   }
   const peer = requirePeer(views, id);
-  if (peer.membership === 'removed') {
+  if (peer.membership === 'removed' && !isDisputed) {
     throw new ArcticError('NOT_FOUND', `peer ${id} (${peer.name}) was removed already.`);
   }
   const { events, result } = decideWithdrawSecrets(views, id, context);
+  const last_seq = views.roles().ends.get(id)?.seq ?? lastSeq;
   return {
-    events: [{ type: 'peer.removed', entity: id, data: { peer_id: id, last_seq: lastSeq } }, ...events],
+    events: [{ type: 'peer.removed', entity: id, data: { peer_id: id, last_seq } }, ...events],
     result,
   };
 }

@@ -1,4 +1,5 @@
 import type { PeerId } from '../../events/brand.ts';
+import type { EventData } from '../../events/catalogue.ts';
 import type { Actor } from '../../events/envelope.ts';
 import type { InventoryItem } from '../../events/inventory.ts';
 import type { DataEndpoint, DataPort } from '../../events/net/data-ports.ts';
@@ -36,10 +37,15 @@ export interface Gossip {
    */
   resume(context: Author): boolean;
   /**
-   * Ends a fork of this host's own history. `host`: the agent starts again without its own version. `members`: they drop theirs.
+   * Ends a fork of this host's own history.
    * @throws ArcticError when a full member has published the fork
    */
-  rewind(who: 'host' | 'members', context: Author): Rewound;
+  rewind(command: RewindCommand, context: Author): Rewound;
+  /** The changes that `rewind` would drop, and the same refusals. */
+  planRewind(command: RewindCommand): RewindPlan;
+  ownFork(): OwnFork | undefined;
+  /** Whether an unfinished rewind is about to remove, limit or revoke this peer or credential again. */
+  locksOut(id: string): boolean;
   /** One round with everybody, now: handshakes that are due, digests, pulls. Resolves when done or after `timeoutMs`. */
   sync(timeoutMs?: number): Promise<void>;
   /** Has the witnesses cosign this host's history now. Resolves when they have answered, or after `timeoutMs`. */
@@ -57,9 +63,35 @@ export interface Gossip {
   leave(): Promise<void>;
 }
 
-export interface Rewound {
+export interface RewindCommand {
+  /** `host`: the agent starts again without its own version. `members`: they drop theirs. */
+  readonly who: 'host' | 'members';
+  /** Make the dropped removals, limits and revocations again. */
+  readonly repeat: boolean;
+  /** The digest of the plan that the operator has seen. */
+  readonly approved?: string | undefined;
+}
+
+export interface RewindPlan {
   /** The number of the first event that is dropped; null without a fork. */
   readonly from_seq: number | null;
+  readonly changes: readonly EventData['history.change_dropped'][];
+  /** The names of the hosts that hold the other history, and of those that have not sent all of it. */
+  readonly holders: readonly string[];
+  readonly incomplete: readonly string[];
+  readonly digest: string;
+}
+
+/** A second history of this host that no full member has published. */
+export interface OwnFork {
+  readonly seq: number;
+  /** The names of the hosts that hold it. */
+  readonly holders: readonly string[];
+  /** False while no member holds it. */
+  readonly refusesChanges: boolean;
+}
+
+export interface Rewound extends RewindPlan {
   /** The directory that gets the present log; null when this host drops nothing. */
   readonly aside: string | null;
 }
@@ -110,6 +142,8 @@ export interface PeerObservation {
   readonly stalled?: Stall;
   /** The peer reports a second history of its own. */
   readonly forked?: boolean;
+  /** Former members of which the peer keeps counting other events than this host. */
+  readonly disputes?: readonly PeerId[];
   /** Why the peer receives no changes, although it answers. */
   readonly cut_off?: PeerReason | undefined;
   /** How requests reach the peer's API. Null or absent: they do not. */
@@ -162,4 +196,6 @@ export interface PeerResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: Uint8Array;
+  /** The sender is a member, or has returned events that this host lacked. */
+  readonly isProven?: boolean;
 }

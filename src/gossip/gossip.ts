@@ -105,7 +105,6 @@ export interface GossipService extends Gossip {
   wake(peer: PeerId): void;
   /** Why `config` events must not be appended here now; undefined while they may. */
   holdReason(): string | undefined;
-  ownFork: Machine['ownFork'];
   /** Throws UNAVAILABLE with that reason. To be asked before every write. */
   requireAppendable(): void;
 }
@@ -277,7 +276,9 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
     reconnect: () => transport.reconnect(),
     resume: machine.resume,
     rewind: machine.rewind,
+    planRewind: machine.planRewind,
     ownFork: machine.ownFork,
+    locksOut: machine.locksOut,
     observed: (peer) => machine.observed(peer),
     held,
     findWay: (peer) => new Promise<Way>((resolve) => writes.whenFree(() => machine.findWay(peer, resolve))),

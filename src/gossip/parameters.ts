@@ -194,9 +194,6 @@ export const UNKNOWN_TRIES = 8;
 /** How long the larger peer id waits for the smaller one's handshake before it starts its own, ms. */
 export const yieldToSmaller = (heartbeat: number): number => heartbeat / 2;
 
-/** How long a member must go on holding more of a removed peer than its removal lets stand before that is taken in, ms. */
-export const beyondPatience = (heartbeat: number): number => 4 * heartbeat;
-
 /** How long the exact place of a fork is looked for before the number that was found is given, ms. */
 export const forkSearch = (heartbeat: number): number => 3 * heartbeat;
 

@@ -5,7 +5,7 @@ import type { PeerReasonCode } from '../../events/reasons/peer.ts';
 import type { Fallback } from '../../events/text/fallback-text.ts';
 import type { Fault, Verdict } from '../../events/verdict.ts';
 import type { DialTimeouts, Loop, LostDials, TproxyStats } from '../engines/tproxy/contract.ts';
-import type { CloneReport, ClosedPort, Stall } from '../gossip/contract.ts';
+import type { CloneReport, ClosedPort, OwnFork, Stall } from '../gossip/contract.ts';
 import type { LockedSysctl } from '../kernel/contract.ts';
 import type { StorageFault } from '../measurements/contract.ts';
 import type { UplinkHealth } from '../paths/contract.ts';
@@ -34,6 +34,7 @@ export interface Facts {
   readonly untrustedLicense?: UntrustedLicenseFacts | null;
   readonly trust?: TrustFacts;
   readonly membership?: MembershipFacts;
+  readonly formerMembers?: FormerMemberFacts;
   /** The local events that this host has lost. */
   readonly losses?: readonly EventData['log.lost'][];
   /** `tooOld`: names of the members whose agents do not know invitations. */
@@ -263,9 +264,24 @@ export interface TrustFacts {
   readonly fault: string | undefined;
 }
 
+export interface FormerMemberFacts {
+  readonly all: readonly {
+    readonly id: string;
+    readonly name: string;
+    readonly wasFull: boolean;
+    /** Its stored events past its pin, and when the last one arrived (ms since the epoch). */
+    readonly ignored: number;
+    readonly ignoredAt: number;
+    /** Names of the members that count other events of it: those before 1.9, and the others. */
+    readonly olderAgents: readonly string[];
+    readonly disputedBy: readonly string[];
+  }[];
+  /** Names of the full members before 1.9. */
+  readonly olderFullMembers: readonly string[];
+}
+
 export interface MembershipFacts {
-  /** The number at which this host itself has found a second history of its own. */
-  readonly foundForkAt?: number | undefined;
+  readonly ownFork?: OwnFork | undefined;
   /** What this host is to its cluster. */
   readonly local: 'member' | 'left' | 'removed' | 'set_aside';
   /** Its key signed two histories: from this event of its own on nothing of it counts. */

@@ -4,6 +4,7 @@ import { CLONE_CONDITIONS } from './conditions/clones.ts';
 import { CONNECTION_CONDITIONS } from './conditions/connections.ts';
 import { CONTAINER_CONDITIONS } from './conditions/container.ts';
 import { FAILOVER_CONDITIONS } from './conditions/failover.ts';
+import { FORMER_MEMBER_CONDITIONS } from './conditions/former-members.ts';
 import { GUARD_CONDITIONS } from './conditions/guard.ts';
 import { HOST_CONDITIONS } from './conditions/host.ts';
 import { LICENSE_CONDITIONS } from './conditions/license.ts';
@@ -32,6 +33,7 @@ export const CONDITIONS: readonly Condition[] = [
   ...PEER_PORT_CONDITIONS,
   ...UPLINK_CONDITIONS,
   ...REPLICATION_CONDITIONS,
+  ...FORMER_MEMBER_CONDITIONS,
   ...LICENSE_CONDITIONS,
   ...ADMISSION_CONDITIONS,
   ...ROLE_CONDITIONS,

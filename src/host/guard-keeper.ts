@@ -8,6 +8,7 @@ import type { Clock } from '../../events/clock.ts';
 import type { AnyEvent, StoredEvent } from '../../events/envelope.ts';
 import { isChecked } from '../../events/gate/gate.ts';
 import type { Log, VersionVector } from '../../events/log/contract.ts';
+import { REPLACES_LOG } from '../../events/log/lost-events.ts';
 import { outlineOf } from '../../events/log/outline.ts';
 import { inSlices } from '../../events/slices.ts';
 import { timeOf } from '../../events/time/hlc.ts';
@@ -135,7 +136,9 @@ export function createGuardKeeper(configDir: string, deps: GuardKeeperDeps) {
       // A guard that an older agent left has no file.
       const vector = (await readSavedGuard(configDir).catch(() => undefined))?.vector ?? {};
       const isThere = await hasGuard(kernel.nft);
-      isRestoring = log.read({ types: ['log.restored', 'log.resumed'] }).at(-1)?.type === 'log.restored';
+      isRestoring = REPLACES_LOG.includes(
+        log.read({ types: [...REPLACES_LOG, 'log.resumed'] }).at(-1)?.type ?? '',
+      );
       if (isThere && isBehind(vector)) awaited = vector;
       subscriptions = [
         log.subscribe(follow),

@@ -19,6 +19,9 @@ export interface MemoryLog extends GossipLog {
   before(position: number): readonly AnyEvent[];
 }
 
+/** A copy of a log has the same objects, and so the same times. */
+const storedAt = new WeakMap<AnyEvent, number>();
+
 /** A log without a disk, held to the same rules: chained, signed, and received through the real examination. */
 export function createMemoryLog(
   options: {
@@ -69,6 +72,7 @@ export function createMemoryLog(
       pins.set(event.origin, event.data.public_key);
   const store = (added: readonly AnyEvent[]): void => {
     for (const event of added) {
+      storedAt.set(event, deps.clock.now());
       events.push(event);
       chain(event.origin, event.stream).push(event);
     }
@@ -160,6 +164,7 @@ export function createMemoryLog(
       return list.slice(fromSeq - 1, end);
     },
     read: (filter) => events.filter((event) => filter.types?.includes(event.type) ?? true),
+    recordedAt: (position) => storedAt.get(events[position - 1] as AnyEvent),
     subscribe(listener) {
       listeners.add(listener);
       return () => listeners.delete(listener);

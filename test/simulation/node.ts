@@ -319,20 +319,25 @@ export class Node {
     this.start();
   }
 
-  #rewind({ origin, seq, meta }: Cut): void {
+  #rewind({ origin, seq, meta, actor }: Cut): void {
     const before = this.log.before((this.log.range(origin, seq, 1)[0]?.position ?? 0) - 1);
     const others = new Set(before.map((event) => event.origin).filter((one) => one !== origin));
     const later = this.log.events.slice(before.length);
     const events = [
       ...before,
-      ...later.filter((event) => event.stream === 'config' && others.has(event.origin)),
-    ].map((event, index) => ({ ...event, position: (index + 1) as Position }));
+      ...later
+        .filter((event) => event.stream === 'config' && others.has(event.origin))
+        .map((event, index) => ({ ...event, position: (before.length + index + 1) as Position })),
+    ];
     this.rewinds += 1;
-    this.restoreBackup({
+    this.revert({
       events,
       meta: new Map([...this.log.stored, ...Object.entries(meta)]),
-      marked: undefined,
+      marked: origin === this.peerId ? undefined : this.marked,
     });
+    const data = { origin, from_seq: seq, position: before.length, since: '2026-01-01T00:00:00.000Z' };
+    this.log.append([{ type: 'log.rewound', entity: this.peerId, data }], { ...SYSTEM_CONTEXT, actor });
+    this.start();
   }
 
   #digest: { readonly head: number; readonly text: string } | undefined;
@@ -348,7 +353,7 @@ export class Node {
     return Object.entries(this.log.versionVector())
       .map(([origin, held]): [string, number, string] => {
         const peer = this.views.peers.get(origin as PeerId);
-        const removed = peer?.membership === 'removed' ? (peer.last_seq ?? held) : held;
+        const removed = this.views.roles().ends.get(origin as PeerId)?.seq ?? peer?.last_seq ?? held;
         const seq = Math.min(held, removed, (this.views.forks.get(origin as PeerId) ?? held + 1) - 1);
         return [origin, seq, this.log.range(origin as PeerId, seq, 1)[0]?.hash ?? ''];
       })

@@ -13,7 +13,7 @@ import { type Node, SYSTEM_CONTEXT, World } from './world.ts';
 export const REACH = ['10.2.0.0/16'];
 
 /** `isAlone`: `second` stays outside, so `hq` is the only full member. */
-export function rolesScene(seed: number, { isAlone = false } = {}) {
+export function rolesScene(seed: number, { isAlone = false, version: usual = 'v1.7.0' } = {}) {
   const world = new World(seed);
   const { random } = world;
   const clock = world.time.clock(() => 0);
@@ -26,7 +26,7 @@ export function rolesScene(seed: number, { isAlone = false } = {}) {
     return result;
   }
 
-  function host(version = 'v1.7.0', skew = 0, name?: string): Node {
+  function host(version = usual, skew = 0, name?: string): Node {
     world.time.advance(10);
     const node = world.add({ version, name });
     node.skew = skew;

@@ -123,6 +123,8 @@ export class SharedLog implements GossipLog {
 
   read: GossipLog['read'] = () => [];
 
+  recordedAt: GossipLog['recordedAt'] = () => undefined;
+
   subscribe: GossipLog['subscribe'] = (listener) => {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);

@@ -1,7 +1,9 @@
 /** Hosts of a star go back to earlier states. Nobody touches a branch, and the operator types only what a refusal prints. */
 import t from 'tap';
+import type { ClientId } from '../../events/brand.ts';
 import { isLimited } from '../../projections/roles.ts';
 import type { Disk } from './node.ts';
+import { rightsIn } from './rights.ts';
 import { holds, starScene } from './star.ts';
 import { type Node, SYSTEM_CONTEXT } from './world.ts';
 
@@ -10,7 +12,10 @@ const [first = 1, count = 2] = process.env['DAY_SEEDS']?.split(',').map(Number) 
 t.setTimeout(3_600_000);
 
 function live(seed: number) {
-  const { world, hq, offline, branch, change, accepts, untilAccepts, settle } = starScene(seed);
+  const scene = starScene(seed);
+  const { world, hq, offline, branch, change, accepts, untilAccepts, settle } = scene;
+  const rights = rightsIn(scene);
+  const secrets = Array.from({ length: 3 }, () => rights.credential(hq));
   const chance = (share: number): boolean => world.random.fraction() < share;
   const pick = <T>(items: readonly T[]) => items[Math.floor(world.random.fraction() * items.length)] as T;
   const story: string[] = [];
@@ -47,13 +52,16 @@ function live(seed: number) {
     if (isBackup && isCutOff && accepts(node))
       return { fault: 'a restored host accepts changes alone', story };
     if (accepts(node)) for (let i = pick([1, 1, 5, 700]); i > 0; i -= 1) change(node);
+    if (node === hq && accepts(hq)) rights.revoke(hq, secrets[day] as ClientId);
     offline.clear();
     world.time.advance(70_000);
-    if (/arctic cluster rewind/.test(node.running.holdReason() ?? '')) {
+    if (node.running.ownFork() !== undefined) {
       story.push('rewind');
-      node.running.rewind('host', SYSTEM_CONTEXT);
+      node.running.rewind({ who: 'host', repeat: true }, SYSTEM_CONTEXT);
       world.time.advance(10);
     }
+    world.until(() => accepts(node) || (day === 2 && rights.returnedAt(hq) !== undefined), 120_000);
+    if (day === 2 && rights.returnedAt(hq)) return { fault: rights.returnedAt(hq), story };
     if (!untilAccepts(node)) return { fault: node.running.holdReason(), story };
     kept.push(change(node), change(hq));
     if (!world.until(() => world.converged(), 120_000)) return { fault: 'the hosts differ', story };
@@ -64,6 +72,8 @@ function live(seed: number) {
     return { fault: 'a change is lost', story };
   if (!all.every((node) => branches.every(({ peerId }) => isLimited(node.views, peerId))))
     return { fault: 'a role was raised', story };
+  const returned = all.map(rights.returnedAt).find(Boolean);
+  if (returned) return { fault: returned, story };
   if (all.some((node) => node.views.forks.size > 0)) return { fault: 'a fork was published', story };
   return { fault: undefined, story };
 }

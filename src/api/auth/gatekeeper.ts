@@ -8,6 +8,7 @@ import {
   limitedRefusal,
   misplacedCredential,
   notBootstrapped,
+  refuseLockedOut,
   revokedCredential,
   suspended,
 } from '../../commands/gate.ts';
@@ -213,6 +214,7 @@ export function createGatekeeper(context: ApiContext) {
     if (credential?.revoked) context.refusals.noteFailedSignIn(request, claims.clientId, 'revoked');
     if (credential === undefined || credential.revoked)
       throw revokedCredential(views, localPeer, claims.clientId);
+    refuseLockedOut(context.peerSide, credential);
     // A full member binds a token to this host when it forwards a request to it.
     const isForwarded = claims.isBound && credential.site === undefined;
     const misplaced = isForwarded ? undefined : misplacedCredential(views, localPeer, credential);

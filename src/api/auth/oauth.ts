@@ -3,7 +3,7 @@ import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
 import type { FastifyRequest } from 'fastify';
 import { ArcticError } from '../../../events/errors.ts';
 import { parseClientId } from '../../../events/ids.ts';
-import { misplacedCredential, revokedCredential } from '../../commands/gate.ts';
+import { misplacedCredential, refuseLockedOut, revokedCredential } from '../../commands/gate.ts';
 import { covers, knownScopes, parseScopes, SCOPES } from '../../commands/scopes.ts';
 import { networkOf } from '../../identity/network.ts';
 import { secretMatches } from '../../identity/secrets.ts';
@@ -85,6 +85,7 @@ export function oauthEndpoints(app: App, context: ApiContext): void {
         if (credential === undefined || !matches)
           throw new ArcticError('UNAUTHORIZED', 'the client id or the client secret is wrong.');
         if (credential.revoked) throw revokedCredential(views, identity.peerId, credential.client_id);
+        refuseLockedOut(context.peerSide, credential);
         const misplaced = misplacedCredential(views, identity.peerId, credential);
         if (misplaced !== undefined) throw misplaced;
         const held = knownScopes(credential.scopes);

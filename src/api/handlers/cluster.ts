@@ -1,5 +1,5 @@
+import type { Static } from 'typebox';
 import { actorName } from '../../../events/text/describe.ts';
-import { tellEvent } from '../../../events/text/narration.ts';
 import { namesIn } from '../../../projections/names.ts';
 import {
   decideAcquireLock,
@@ -9,11 +9,12 @@ import {
   liveLock,
 } from '../../commands/cluster.ts';
 import { notBootstrapped } from '../../commands/gate.ts';
+import type { RewindCommand } from '../../gossip/contract.ts';
 import { evaluate } from '../../health/evaluate.ts';
 import { factsOf } from '../conditions.ts';
 import { type ApiContext, type App, actorOf, commandOf, emptyBody } from '../context.ts';
 import { conditionResource, licenseResource, lockResource, peerStatus } from '../resources.ts';
-import { AcquireLockBody, InitBody, RewindBody } from '../schemas/cluster.ts';
+import { AcquireLockBody, InitBody, RewindBody, RewindQuery } from '../schemas/cluster.ts';
 import { overUplinks } from '../traffic/paths.ts';
 import { resumptionOf } from '../traffic/traffic.ts';
 
@@ -84,20 +85,22 @@ export function clusterEndpoints(app: App, context: ApiContext): void {
     return { resumed: context.peerSide.resume({ actor, correlationId, reason }) };
   });
 
+  const rewindOf = ({ members, repeat = true, approved }: Static<typeof RewindBody>): RewindCommand => ({
+    who: members ? 'members' : 'host',
+    repeat,
+    approved,
+  });
+
+  app.get('/v1/cluster/rewind', { schema: { querystring: RewindQuery } }, (request) =>
+    context.peerSide.planRewind(rewindOf(request.query)),
+  );
+
   app.post('/v1/cluster/rewind', { preValidation: emptyBody, schema: { body: RewindBody } }, (request) => {
     const { actor, correlationId, reason } = commandOf(request);
-    const rewound = context.peerSide.rewind(request.body.members ? 'members' : 'host', {
-      actor,
-      correlationId,
-      reason,
-    });
-    const from = rewound.aside === null ? null : rewound.from_seq;
-    const dropped = from === null ? [] : log.chain(identity.peerId, 'config', from, MAX_DROPPED);
-    return {
-      ...rewound,
-      dropped: dropped.map((event) => tellEvent(log.check(event), namesIn(views))),
-      unlisted: from === null ? 0 : (log.versionVector()[identity.peerId] ?? 0) - from + 1 - dropped.length,
-    };
+    const rewound = context.peerSide.rewind(rewindOf(request.body), { actor, correlationId, reason });
+    const own = rewound.aside === null ? [] : rewound.changes;
+    const dropped = own.slice(0, MAX_DROPPED).map(({ text }) => text);
+    return { ...rewound, dropped, unlisted: own.length - dropped.length };
   });
 
   const lockAnswer = () => {

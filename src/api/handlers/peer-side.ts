@@ -30,6 +30,7 @@ export function peerSideEndpoints(app: App, context: ApiContext): void {
           remoteAddress: request.caller.address,
           held: context.isHeld?.(request.socket) === true,
         });
+        request.isProvenPeer = answer.isProven === true;
         return reply.code(answer.status).headers(answer.headers).send(Buffer.from(answer.body));
       },
     });

@@ -3,6 +3,7 @@ import type { PeerId } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { ArcticError } from '../../../events/errors.ts';
 import { supports } from '../../../events/features.ts';
+import { isChecked } from '../../../events/gate/gate.ts';
 import { HandshakeError } from '../../../events/reasons/peer.ts';
 import { calling } from '../../../events/slices.ts';
 import type { PeerView } from '../../../projections/views.ts';
@@ -19,9 +20,11 @@ import {
   memberAt,
   requirePeer,
 } from '../../commands/peers.ts';
+import { decideRepeats, restrictionsIn } from '../../commands/repeats.ts';
 import { decideReplacePeer } from '../../commands/replace.ts';
 import { covers } from '../../commands/scopes.ts';
 import { type ApiContext, type App, actorOf, type Caller, commandOf, etag } from '../context.ts';
+import { disputing } from '../former-members.ts';
 import { PagingQuery, pageOf } from '../http/paging.ts';
 import { peerResource } from '../resources.ts';
 import {
@@ -169,9 +172,15 @@ export function peerEndpoints(app: App, context: ApiContext): void {
 
   app.delete('/v1/peers/:id', { schema: { params: PeerParams } }, (request) => {
     const id = request.params.id as PeerId;
-    const { events, result } = executor.execute(commandOf(request, id), (now, at) =>
-      decideRemovePeer(now, id, log.versionVector()[id] ?? 0, at),
-    );
+    const { events, result } = executor.execute(commandOf(request, id), (now, at) => {
+      const held = log.versionVector()[id] ?? 0;
+      const decision = decideRemovePeer(now, id, held, at, disputing(context, id).length > 0);
+      // A published fork has voided the peer's later events, also those that took a right away.
+      const { forked_at: from } = requirePeer(now, id);
+      const voided =
+        from === undefined ? [] : log.chain(id, 'config', from, held).map(log.check).filter(isChecked);
+      return { ...decision, events: [...decision.events, ...decideRepeats(now, restrictionsIn(voided), at)] };
+    });
     return removal(id, events, result);
   });
 

@@ -7,6 +7,7 @@ import {
   PublicKeyField,
 } from '../../../events/catalogue/fields.ts';
 import { LicenseState } from '../../../events/catalogue/license.ts';
+import { DroppedChange } from '../../../events/catalogue/rewind.ts';
 import { Nullable, strict, Time } from './fields.ts';
 import { OverUplinks, Peer } from './peers.ts';
 import { Resumption } from './traffic.ts';
@@ -111,19 +112,51 @@ export const Resumed = Type.Object(
   { resumed: Type.Boolean({ description: 'False: the host was not waiting for a member.' }) },
   strict,
 );
-export const RewindBody = Type.Object(
+export const RewindQuery = Type.Object(
   {
     members: Type.Optional(
       Type.Boolean({ description: "Keep this host's history, and drop that of the members." }),
     ),
+    repeat: Type.Optional(
+      Type.Boolean({
+        description: 'Make the dropped removals, limits and revocations again. The default is true.',
+      }),
+    ),
+  },
+  strict,
+);
+export const RewindBody = Type.Object(
+  {
+    ...RewindQuery.properties,
+    approved: Type.Optional(
+      Type.String({
+        maxLength: 64,
+        description: 'The `digest` of a plan. The rewind fails if it would drop other changes.',
+      }),
+    ),
+  },
+  strict,
+);
+export const RewindPlan = Type.Object(
+  {
+    from_seq: Type.Union([Type.Integer({ minimum: 1 }), Type.Null()], {
+      description: 'The number of the first dropped event. Null: the host knows no second history.',
+    }),
+    changes: Type.Array(DroppedChange, { description: 'All dropped changes, oldest first.' }),
+    holders: Type.Array(Type.String(), {
+      description: 'The names of the hosts that hold the other history.',
+    }),
+    incomplete: Type.Array(Type.String(), {
+      description: 'The holders that have not sent all dropped changes yet.',
+    }),
+    digest: Type.String(),
   },
   strict,
 );
 export const Rewound = Type.Object(
   {
-    from_seq: Type.Union([Type.Integer({ minimum: 1 }), Type.Null()], {
-      description: 'The number of the first dropped event. Null: the host knows no second history.',
-    }),
+    ...Type.Partial(RewindPlan).properties,
+    from_seq: RewindPlan.properties.from_seq,
     aside: Type.Union([Type.String(), Type.Null()], {
       description: 'The directory that keeps the present log. Null: this host drops nothing.',
     }),

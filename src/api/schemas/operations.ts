@@ -7,6 +7,7 @@ import {
   InitAnswer,
   LockAnswer,
   Resumed,
+  RewindPlan,
   Rewound,
   Triggered,
 } from './cluster.ts';
@@ -416,6 +417,13 @@ export const OPERATIONS = {
     scope: 'admin',
     suspended: true,
     answers: { 200: Resumed },
+  },
+  'GET /v1/cluster/rewind': {
+    id: 'planRewind',
+    summary: 'List the changes that a rewind would drop',
+    scope: 'admin',
+    suspended: true,
+    answers: { 200: RewindPlan },
   },
   'POST /v1/cluster/rewind': {
     id: 'rewindHistory',

@@ -7,6 +7,7 @@ import type { PeerId } from '../../../events/brand.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import type { Vector } from '../messages.ts';
 import type { MachineDeps } from './core.ts';
+import { isExact } from './forks.ts';
 import type { Applied, History } from './history.ts';
 import type { Link } from './links.ts';
 import type { Tip } from './tips.ts';
@@ -48,11 +49,7 @@ export function createCopies(
       if (outcome.kind !== 'equivocation' && outcome.kind !== 'abandoned') return;
       link.copy = 'other';
       if (outcome.kind === 'abandoned') link.partsAt = outcome.first;
-      else if (
-        outcome.held.seq === outcome.offered.seq &&
-        outcome.held.prev_hash === outcome.offered.prev_hash
-      )
-        link.partsAt = { seq: outcome.seq, hash: outcome.offered.hash };
+      else if (isExact(outcome)) link.partsAt = { seq: outcome.seq, hash: outcome.offered.hash };
     },
     /** Understates this host's own tip, so that a peer that cannot be asked sends the events in doubt by itself. */
     vectorFor(link: Link): Vector {

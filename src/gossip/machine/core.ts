@@ -40,6 +40,8 @@ export interface MachineDeps {
    * @throws ArcticError when the log cannot be replaced
    */
   readonly rewind?: (cut: Cut) => string;
+  /** Set by the machine itself: see `OpenRewinds.locksOut`. */
+  readonly locksOut?: (peer: PeerId) => boolean;
   /** Takes the events of a flapping peer out of those that are about to be appended. */
   readonly damp?: (events: readonly AnyNewEvent[]) => readonly AnyNewEvent[];
   /** Makes and judges checkpoints; without it none are exchanged. */
@@ -97,7 +99,16 @@ export interface Agreement {
 /** The part of the log that gossip uses. */
 export type GossipLog = Pick<
   Log,
-  'origin' | 'head' | 'append' | 'receiving' | 'versionVector' | 'range' | 'read' | 'subscribe' | 'meta'
+  | 'origin'
+  | 'head'
+  | 'append'
+  | 'receiving'
+  | 'versionVector'
+  | 'range'
+  | 'read'
+  | 'recordedAt'
+  | 'subscribe'
+  | 'meta'
 >;
 
 export interface Profile {

@@ -20,6 +20,7 @@ import { type MachineDeps, once } from './core.ts';
 import { followGap } from './gap.ts';
 import type { Hearsay } from './hearsay.ts';
 import { type Applied, type History, lagOf, tipsOf } from './history.ts';
+import type { Intake } from './intake.ts';
 import { type Link, partners, sample } from './links.ts';
 import type { Rest } from './rest.ts';
 import type { Rewinds } from './rewind.ts';
@@ -39,8 +40,7 @@ export interface ExchangeDeps extends Omit<TransferDeps, 'withholds'> {
   /** A peer has returned events of this host that its log lacked. */
   readonly onReturned: () => void;
   readonly rest: Pick<Rest, 'proposes' | 'pinged' | 'ponged'>;
-  /** How long a member must hold on to events of a removed peer before they are taken in, ms. */
-  readonly beyondPatience: number;
+  readonly intake: Intake;
   /** An origin's events come from a clock this far ahead, ms. */
   readonly onAhead: (origin: PeerId, ms: number) => void;
 }
@@ -59,22 +59,18 @@ export interface Exchange {
   ping(link: Link, done: (result: CallResult) => void): void;
   /** Answers a request of the peer. */
   answering(link: Link, request: Request): Work<Reply>;
-  /** Stores the transactions of the wanted origins that a push completes. */
-  receiving(link: Link, parcel: Parcel, isWanted?: (origin: PeerId) => boolean): Work<readonly Received[]>;
+  /** The batches that a push completes. */
+  accept(link: Link, parcel: Parcel): readonly Batch[];
+  applying(link: Link, batch: Batch, by: 'push' | 'pull'): Work<Applied>;
   /** See copies.ts. */
   withholds(link: Link): boolean;
   /** The peer says it holds this many of our own events. */
   remembers(link: Link, seq: number): void;
-  /** How many of this host's own events another host holds and this one does not. */
-  forgotten(): number;
+  /** The peers that hold events of this host which it lacks, and how many. */
+  forgotten(): ReadonlyMap<PeerId, number>;
 }
 
-interface Received {
-  readonly origin: PeerId;
-  /** The number of the batch's last event. */
-  readonly last: number;
-  readonly outcome: Applied;
-}
+const NO_TIPS: ReadonlyMap<PeerId, Tip> = new Map();
 
 export function createExchange(deps: ExchangeDeps): Exchange {
   const { history, links } = deps;
@@ -118,6 +114,7 @@ export function createExchange(deps: ExchangeDeps): Exchange {
     if (remote.digest === history.digest()) {
       copies.same(link);
       link.compared = true;
+      noteEnds(link, NO_TIPS);
     }
     link.differsSince = remote.digest === history.digest() ? undefined : (link.differsSince ?? now);
     // Most differences end within a heartbeat, and need no search through every origin.
@@ -127,22 +124,15 @@ export function createExchange(deps: ExchangeDeps): Exchange {
         : followGap(link.gap, { ours: history.tips(), theirs: link.known, limitOf: history.limitOf }, now);
   };
 
-  /**
-   * A member that goes on holding more of a removed peer than we let stand cannot learn of the removal: its author was removed
-   * itself, on the other side of a partition. Its word counts then, or the two would differ for ever.
-   */
-  const granted = (link: Link): ReadonlySet<PeerId> => {
-    const since = deps.machine.clock.monotonic() - deps.beyondPatience;
-    return new Set([...link.beyond].flatMap(([origin, seen]) => (seen <= since ? [origin] : [])));
-  };
-  const noteBeyond = (link: Link, theirs: Iterable<readonly [PeerId, Tip]>): void => {
-    const member = deps.machine.views.peers.get(link.peer)?.membership === 'member';
-    const now = deps.machine.clock.monotonic();
+  /** The peer has not accepted the pin of these former members. It may count their removal of the pin's author. */
+  const noteEnds = (link: Link, theirs: ReadonlyMap<PeerId, Tip>): void => {
     const seen = new Map<PeerId, number>();
-    if (member)
-      for (const [origin, tip] of theirs)
-        if (history.beyondRemoval(origin, tip.seq)) seen.set(origin, link.beyond.get(origin) ?? now);
-    if (seen.size > 0 || link.beyond.size > 0) link.beyond = seen;
+    for (const [origin, end] of deps.machine.views.roles().ends) {
+      const tip = theirs.get(origin);
+      if (tip !== undefined && tip.seq >= end.seq && tip.hash !== end.hash)
+        seen.set(origin, link.disputes.get(origin) ?? deps.machine.clock.monotonic());
+    }
+    if (seen.size > 0 || link.disputes.size > 0) link.disputes = seen;
   };
 
   /**
@@ -172,7 +162,7 @@ export function createExchange(deps: ExchangeDeps): Exchange {
     const origin = batch.origin as PeerId;
     if (last !== undefined) raise(link, origin, last.seq, last.hash);
     try {
-      const outcome = yield* history.applying(link.peer, batch, by === 'pull' ? granted(link) : undefined);
+      const outcome = yield* deps.intake.taking(link, batch);
       if (origin === identity.peerId) {
         copies.sent(link, last?.seq ?? 0, outcome);
         if (outcome.kind === 'appended' && outcome.events.length > 0) deps.onReturned();
@@ -197,22 +187,11 @@ export function createExchange(deps: ExchangeDeps): Exchange {
     }
   }
 
-  function* receiving(link: Link, parcel: Parcel, isWanted = (_: PeerId) => true): Work<readonly Received[]> {
-    const received: Received[] = [];
-    for (const batch of transfer.accept(link, parcel)) {
-      const origin = batch.origin as PeerId;
-      if (!isWanted(origin)) continue;
-      const outcome = yield* applying(link, batch, 'push');
-      received.push({ origin, last: batch.events.at(-1)?.seq ?? 0, outcome });
-    }
-    return received;
-  }
-
   /** Fetches range after range until nothing is wanted or nothing moves. */
   const pull = (link: Link, done: () => void): void => {
     const wants = link.pulling
       ? []
-      : history.wants(link.peer, link.known, claimed(), granted(link)).slice(0, PULL_ORIGINS);
+      : deps.intake.wants(link, history.wants(link.peer, link.known, claimed())).slice(0, PULL_ORIGINS);
     link.pullAgain ||= link.pulling;
     if (wants.length === 0) {
       done();
@@ -232,10 +211,12 @@ export function createExchange(deps: ExchangeDeps): Exchange {
       const stuck = new Set(wants.map(([origin]) => origin));
       for (const batch of batches) {
         const outcome = yield* applying(link, batch, 'pull');
+        const asked = wants.find(([origin]) => origin === batch.origin)?.[1] ?? Infinity;
+        const isKept = (deps.intake.keptOf(link, batch.origin as PeerId) ?? 0) > asked;
         // What is dated ahead of this host's clock, or finds a full disk, is there all the same and comes in later.
-        if (outcome.kind === 'appended' || outcome.kind === 'ahead' || outcome.kind === 'unwritten')
+        if (isKept || outcome.kind === 'appended' || outcome.kind === 'ahead' || outcome.kind === 'unwritten')
           stuck.delete(batch.origin as PeerId);
-        progress ||= outcome.kind === 'appended' && outcome.events.length > 0;
+        progress ||= isKept || (outcome.kind === 'appended' && outcome.events.length > 0);
         progress ||= history.searching(batch.origin as PeerId, link.peer);
       }
       // A claim to hold more of our own history that is not made good must not keep this host from writing.
@@ -418,7 +399,7 @@ export function createExchange(deps: ExchangeDeps): Exchange {
       }
       const theirs = tipsOf(reply.vector);
       link.known.reset(history.tips(), theirs);
-      noteBeyond(link, theirs);
+      noteEnds(link, theirs);
       noteDispute(link, theirs.get(identity.peerId));
       copies.shown(link, theirs.get(identity.peerId));
       showProgress(link, theirs);
@@ -440,7 +421,8 @@ export function createExchange(deps: ExchangeDeps): Exchange {
   return {
     compare,
     ping,
-    receiving,
+    accept: transfer.accept,
+    applying,
     withholds: copies.withholds,
     remembers(link, seq) {
       if (seq > history.held(identity.peerId)) raise(link, identity.peerId, seq, '');
@@ -505,10 +487,18 @@ export function createExchange(deps: ExchangeDeps): Exchange {
           return { kind: 'pong', state: own, added };
         }
         case 'push': {
-          const received = yield* receiving(link, request);
+          const received: { readonly origin: PeerId; readonly outcome: Applied }[] = [];
+          for (const batch of transfer.accept(link, request))
+            received.push({ origin: batch.origin as PeerId, outcome: yield* applying(link, batch, 'push') });
           if (received.some(({ outcome }) => outcome.kind === 'gap' || outcome.kind === 'unknown'))
             deps.machine.clock.after(0, () => pull(link, () => {}));
-          return { kind: 'ack', have: received.map(({ origin }) => [origin, history.held(origin)]) };
+          return {
+            kind: 'ack',
+            have: received.map(({ origin }) => [
+              origin,
+              deps.intake.keptOf(link, origin) ?? history.held(origin),
+            ]),
+          };
         }
         case 'offer': {
           const tips = tipsOf(request.vector);
@@ -532,16 +522,17 @@ export function createExchange(deps: ExchangeDeps): Exchange {
     },
     forgotten() {
       const own = history.held(identity.peerId);
-      let most = own;
+      const lacking = new Map<PeerId, number>();
       const now = deps.machine.clock.monotonic();
       for (const link of links.values()) {
         if (link.partsAt !== undefined) continue;
-        if (!isLimited(deps.machine.views, link.peer))
-          most = Math.max(most, link.known.get(identity.peerId)?.seq ?? 0);
+        let held = 0;
+        if (!isLimited(deps.machine.views, link.peer)) held = link.known.get(identity.peerId)?.seq ?? 0;
         // The mere word of a limited member keeps this host from writing only until the events could have come.
-        else if (now < (link.claimsUntil ?? now)) most = Math.max(most, link.heldOfOurs);
+        else if (now < (link.claimsUntil ?? now)) held = link.heldOfOurs;
+        if (held > own) lacking.set(link.peer, held - own);
       }
-      return most - own;
+      return lacking;
     },
   };
 }

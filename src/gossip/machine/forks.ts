@@ -27,7 +27,9 @@ export interface Forks {
   /** The first sequence number of an origin that does not count; infinite for one history. */
   endOf(origin: PeerId): number;
   /** Evidence came in. True when the place where the histories part is still to be found. */
-  found(origin: PeerId, outcome: Extract<ReceiveOutcome, { kind: 'equivocation' }>): boolean;
+  found(origin: PeerId, outcome: Equivocation): boolean;
+  /** Keeps the evidence, and judges nobody. */
+  note(origin: PeerId, outcome: Equivocation): void;
   /** The fork of this host's own history, as this host has found it. */
   own(): Readonly<Finding> | undefined;
   /** The other history of this host is given up. */
@@ -48,6 +50,12 @@ interface Finding {
   /** Monotonic ms. */
   readonly since: number;
 }
+
+export type Equivocation = Extract<ReceiveOutcome, { kind: 'equivocation' }>;
+
+/** The two events are the first that differ. */
+export const isExact = ({ held, offered }: Equivocation): boolean =>
+  held.seq === offered.seq && held.prev_hash === offered.prev_hash;
 
 type Claim = EventData['peer.forked'];
 
@@ -109,13 +117,20 @@ export function createForks(deps: ForksDeps): Forks {
     return 1;
   };
 
-  const endOf = (origin: PeerId): number =>
-    Math.min(
-      views.peers.get(origin)?.forked_at ?? Number.POSITIVE_INFINITY,
-      findings.get(origin)?.seq ?? Number.POSITIVE_INFINITY,
-    );
+  /** A second history of a former member is evidence, and moves no end. */
+  const isFormer = (origin: PeerId): boolean =>
+    origin !== identity.peerId &&
+    (views.roles().ends.has(origin) || (views.peers.get(origin)?.departures.length ?? 0) > 0);
 
-  const tell = (origin: PeerId, { seq, first, second }: Finding): void => {
+  const endOf = (origin: PeerId): number => {
+    const finding = findings.get(origin);
+    return Math.min(
+      views.peers.get(origin)?.forked_at ?? Number.POSITIVE_INFINITY,
+      finding === undefined || isFormer(origin) ? Number.POSITIVE_INFINITY : finding.seq,
+    );
+  };
+
+  const tell = (origin: PeerId, { seq, first, second }: Pick<Finding, 'seq' | 'first' | 'second'>): void => {
     // Both signed versions are the evidence; either alone proves nothing.
     deps.record([
       {
@@ -124,17 +139,22 @@ export function createForks(deps: ForksDeps): Forks {
         data: { origin, seq, first: first.id, second: second.id },
       },
     ]);
-    report(
-      'warn',
-      'two different events were signed under one sequence number; the events of their origin are ignored from there on',
-      {
-        origin,
-        seq,
-        first: first.id,
-        second: second.id,
-        remedy: "'arctic doctor' names the steps",
-      },
-    );
+    report('warn', 'two different events were signed under one sequence number', {
+      origin,
+      seq,
+      first: first.id,
+      second: second.id,
+      ...(!isFormer(origin) && { remedy: "'arctic doctor' names the steps" }),
+    });
+  };
+
+  const note: Forks['note'] = (origin, { seq, held, offered }) => {
+    const key = `gossip.noted_equivocation.${origin}`;
+    const noted = log.meta.get(key);
+    // A former member can sign any number of histories, so only its first is kept.
+    if (noted && (origin !== identity.peerId || noted.includes(offered.hash))) return;
+    log.meta.set(key, JSON.stringify({ held, offered }));
+    tell(origin, { seq, first: held, second: offered });
   };
 
   /** What this host has to say: what it found itself, or what it knows only from a history that is cut off itself. */
@@ -143,7 +163,11 @@ export function createForks(deps: ForksDeps): Forks {
     const now = clock.monotonic();
     const want = (claim: Claim): void => {
       const origin = claim.peer_id as PeerId;
-      if (origin !== identity.peerId && claim.seq < (wanted.get(origin)?.seq ?? Number.POSITIVE_INFINITY))
+      if (
+        origin !== identity.peerId &&
+        !isFormer(origin) &&
+        claim.seq < (wanted.get(origin)?.seq ?? Number.POSITIVE_INFINITY)
+      )
         wanted.set(origin, claim);
     };
     for (const [origin, finding] of findings) {
@@ -159,16 +183,12 @@ export function createForks(deps: ForksDeps): Forks {
     const claims = log
       .read({ types: ['peer.forked'] })
       .filter((event) => event.type === 'peer.forked')
-      .filter((event) => !views.roles().ignores(event));
+      .filter((event) => !views.roles().ignores(event))
+      .filter(({ origin, seq }) => seq <= (views.peers.get(origin)?.last_seq ?? seq));
     const ends = new Map<PeerId, number>();
     for (const { origin, seq, data } of claims) {
-      const reporter = views.peers.get(origin);
-      const last = Math.min(
-        endOf(origin) - 1,
-        reporter?.membership === 'removed' ? (reporter.last_seq ?? 0) : Number.POSITIVE_INFINITY,
-      );
       const of = data.peer_id as PeerId;
-      if (seq <= last) ends.set(of, Math.min(data.seq, ends.get(of) ?? Number.POSITIVE_INFINITY));
+      if (seq < endOf(origin)) ends.set(of, Math.min(data.seq, ends.get(of) ?? Number.POSITIVE_INFINITY));
     }
     for (const { data } of claims) {
       const of = data.peer_id as PeerId;
@@ -189,8 +209,14 @@ export function createForks(deps: ForksDeps): Forks {
     changed() {
       stale = true;
     },
-    found(origin, { seq, held, offered }) {
-      const exact = held.seq === offered.seq && held.prev_hash === offered.prev_hash;
+    note,
+    found(origin, outcome) {
+      const { seq, held, offered } = outcome;
+      const exact = isExact(outcome);
+      if (isFormer(origin)) {
+        if (exact) note(origin, outcome);
+        return !exact;
+      }
       // Until the place is known, this may be a history that was given up.
       const mayBeAbandoned =
         origin === identity.peerId && !exact && deps.abandoned.of(origin).some((one) => one.seq <= seq);

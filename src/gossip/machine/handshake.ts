@@ -89,6 +89,7 @@ function refuseParty(
   if (!mayBeKeyOf(party.peer_id as PeerId, party.public_key)) return FAILURES.invalidSignature;
   // Only an operator of a member brings back who was removed; the decision has the last word.
   if (known?.membership === 'removed' && !invited) return FAILURES.removed;
+  if (deps.locksOut?.(party.peer_id as PeerId)) return FAILURES.catchingUp;
   // The key pinned for it; a peer that comes with another one is not that peer.
   if (known !== undefined && known.public_key !== party.public_key) return FAILURES.invalidSignature;
   if (party.customer_id !== deps.views.license()?.customer_id) return FAILURES.licenseMismatch;

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import type { PeerId } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import type { ReceiveOutcome } from '../../../events/log/contract.ts';
+import { GENESIS_HASH } from '../../../events/proof/chain.ts';
 import { isMadeOfKey } from '../../../events/proof/peer-id.ts';
 import { LIMITED_EVENT_BYTES } from '../../../events/roles/standing.ts';
 import type { Work } from '../../../events/slices.ts';
@@ -18,10 +19,12 @@ export type Applied =
   | ReceiveOutcome
   /** We have no key for the origin yet, or not from that peer: they wait at the sender. */
   | { readonly kind: 'unknown' }
-  /** The origin's history ends before these events (removed, or forked). */
+  /** The origin's history ends before these events (departed, or forked). */
   | { readonly kind: 'closed' }
   /** The events belong to a history that was given up, and `first` begins it. */
   | { readonly kind: 'abandoned'; readonly first: Tip }
+  /** The events are kept outside the log, up to `last`: the sender may continue. */
+  | { readonly kind: 'kept'; readonly last: number }
   /** The log could not be written. */
   | { readonly kind: 'unwritten' };
 
@@ -43,30 +46,26 @@ export interface History {
   /** What was added since this host had that digest; undefined when it does not remember it. */
   addedSince(digest: string): Vector | undefined;
   held(origin: PeerId): number;
-  /**
-   * Which events to ask of a peer with these tips; `claimed` origins are under way from elsewhere, and those of `granted` are
-   * taken in beyond the end a removal gave them.
-   */
+  /** Which events to ask of a peer with these tips; `claimed` origins are under way from elsewhere. */
   wants(
     from: PeerId,
     theirs: Iterable<readonly [PeerId, Tip]>,
     claimed: ReadonlySet<PeerId>,
-    granted?: ReadonlySet<PeerId>,
   ): [PeerId, number][];
   /** Whole transactions after the given numbers, within PULL_EVENTS and PULL_BYTES, at least one; see `Log.range` for `inParts`. */
   batches(wants: readonly (readonly [PeerId, number])[], inParts?: boolean): Batch[];
-  applying(from: PeerId, batch: Batch, granted?: ReadonlySet<PeerId>): Work<Applied>;
+  applying(from: PeerId, origin: PeerId, events: readonly AnyEvent[]): Work<Applied>;
+  /** The same for a stranger: a second history starts no search and no judgement. */
+  extending(origin: PeerId, events: readonly AnyEvent[]): Work<Applied>;
+  /** The last stored event of an origin, whether it stands or not. */
+  head(origin: PeerId): Tip;
   /** A batch of this peer has brought the place of a fork closer; there is more to ask. */
   searching(origin: PeerId, peer: PeerId): boolean;
-  /** Last sequence number of the origin that stands; infinite for whoever was not removed, did not fork and is not limited. */
+  /** Last sequence number of the origin that stands; infinite for a full member without a fork. */
   limitOf(origin: PeerId): number;
-  /** Holding this much of an origin is more than its removal lets stand, and no fork excludes it. */
-  beyondRemoval(origin: PeerId, seq: number): boolean;
   /** To be called with the outline of every transaction. */
   appended(events: readonly AnyEvent[]): void;
 }
-
-const NONE: ReadonlySet<PeerId> = new Set();
 
 export const tipsOf = (vector: Vector): Map<PeerId, Tip> =>
   new Map(vector.map(([origin, seq, hash]) => [origin as PeerId, { seq, hash }]));
@@ -132,17 +131,19 @@ export function createHistory(
     }),
   );
 
-  /** A removed peer's later events are nobody's history. */
-  const lastBeforeRemoval = (origin: PeerId): number => {
+  /** A former member's later events are nobody's history. Until the pin arrives, a member that left ends with the stored ones. */
+  const lastAsMember = (origin: PeerId): number => {
     const peer = views.peers.get(origin);
-    return peer?.membership === 'removed' && peer.last_seq !== undefined
-      ? peer.last_seq
-      : Number.POSITIVE_INFINITY;
+    const hasLeft = peer?.membership === 'left' && origin !== deps.identity.peerId;
+    const unpinned = hasLeft ? (heads.get(origin)?.seq ?? 0) : peer?.last_seq;
+    return views.roles().ends.get(origin)?.seq ?? unpinned ?? Number.POSITIVE_INFINITY;
   };
-  /** No completion of a removal moves this end. */
-  const lastOf = (origin: PeerId): number =>
-    Math.min(forks.endOf(origin) - 1, views.roles().terms.get(origin)?.lastSeq ?? Number.POSITIVE_INFINITY);
-  const limitOf = (origin: PeerId): number => Math.min(lastBeforeRemoval(origin), lastOf(origin));
+  const limitOf = (origin: PeerId): number =>
+    Math.min(
+      lastAsMember(origin),
+      forks.endOf(origin) - 1,
+      views.roles().terms.get(origin)?.lastSeq ?? Number.POSITIVE_INFINITY,
+    );
   /** A limited member's events up to the first that is too large. */
   const withinSize = (origin: PeerId, events: readonly AnyEvent[]): readonly AnyEvent[] => {
     const terms = views.roles().terms.get(origin);
@@ -200,6 +201,7 @@ export function createHistory(
   const takes = (origin: PeerId, from: PeerId): boolean =>
     origin === deps.identity.peerId ||
     (views.peers.get(origin) !== undefined &&
+      !deps.locksOut?.(origin) &&
       (joining.size === 0 || joining.has(from) || isMadeOfKey(origin) || heads.get(origin) !== undefined));
   /** Keys its events may be signed with: one, unless members contradict each other about a peer that has not spoken here yet. */
   const keysOf = (origin: PeerId): readonly Uint8Array[] => {
@@ -247,6 +249,14 @@ export function createHistory(
     digest = undefined;
   };
 
+  /** Of these events, the first of a history that was given up. */
+  const abandonedIn = (origin: PeerId, events: readonly AnyEvent[]): Tip | undefined => {
+    const first = abandoned
+      .of(origin)
+      .find(({ seq, hash }) => events[seq - (events[0]?.seq ?? 0)]?.hash === hash);
+    return first && tipAt(origin, first.seq)?.hash !== first.hash ? first : undefined;
+  };
+
   /** Whole answers towards the fork: the newest events first, then halves. */
   const nextQuestion = (search: Search): number => {
     const { common, differs, asked } = search;
@@ -269,8 +279,8 @@ export function createHistory(
     digest: currentDigest,
     held,
     limitOf,
-    beyondRemoval: (origin, seq) => Math.min(seq, lastOf(origin)) > lastBeforeRemoval(origin),
-    wants(from, theirs, claimed, granted = NONE) {
+    head: (origin) => heads.get(origin) ?? { seq: 0, hash: GENESIS_HASH },
+    wants(from, theirs, claimed) {
       const wanted: [PeerId, number][] = [];
       for (const [origin, tip] of theirs) {
         if (claimed.has(origin) || !takes(origin, from)) continue;
@@ -279,8 +289,12 @@ export function createHistory(
           wanted.push([origin, nextQuestion(search)]);
           continue;
         }
-        // Only the exact place lets this host end its own fork, so that search begins again after any interruption.
-        const isSought = origin === deps.identity.peerId && forks.own()?.exact === false;
+        // Only the exact place lets this host end its own fork, or drop a false chain of a former member. So these searches
+        // begin again after any interruption.
+        const isSought =
+          origin === deps.identity.peerId
+            ? forks.own()?.exact === false
+            : tip.hash === views.roles().ends.get(origin)?.hash && held(origin) === tip.seq;
         if (isSought && tip.hash !== '' && tipAt(origin, tip.seq)?.hash !== tip.hash) {
           const begun: Search = { peer: from, common: 0, differs: tip.seq, asked: 0 };
           searches.set(origin, begun);
@@ -288,8 +302,7 @@ export function createHistory(
           continue;
         }
         const have = held(origin);
-        const limit = granted.has(origin) ? lastOf(origin) : limitOf(origin);
-        if (Math.min(tip.seq, limit) > have) {
+        if (Math.min(tip.seq, limitOf(origin)) > have) {
           // Our own lost events come first: until they are back this host must not write.
           if (origin === deps.identity.peerId) wanted.unshift([origin, have]);
           else wanted.push([origin, have]);
@@ -330,13 +343,18 @@ export function createHistory(
       }
       return result;
     },
-    *applying(from, batch, granted = NONE) {
-      const origin = batch.origin as PeerId;
-      const events = withinSize(origin, batch.events as unknown as readonly AnyEvent[]);
+    *extending(origin, events) {
+      const first = abandonedIn(origin, events);
+      if (first !== undefined) return { kind: 'abandoned', first };
+      if (deps.locksOut?.(origin) || (events.at(-1)?.seq ?? 0) > limitOf(origin)) return { kind: 'closed' };
+      return yield* receiving(origin, events);
+    },
+    *applying(from, origin, offered) {
+      const end = lastAsMember(origin);
+      const events = withinSize(origin, offered).filter(({ seq }) => seq <= end);
       // An origin may return to a history that it had given up.
-      const isOffered = ({ seq, hash }: Tip) => events[seq - (events[0]?.seq ?? 0)]?.hash === hash;
-      const first = from === origin ? undefined : abandoned.of(origin).find(isOffered);
-      if (first !== undefined && tipAt(origin, first.seq)?.hash !== first.hash) {
+      const first = from === origin ? undefined : abandonedIn(origin, events);
+      if (first !== undefined) {
         searches.delete(origin);
         return { kind: 'abandoned', first };
       }
@@ -352,12 +370,7 @@ export function createHistory(
       if (last === undefined) return { kind: 'closed' };
       const search = searches.get(origin);
       // Past a fork of this host, its own events show where the histories part.
-      const isOwn = origin === deps.identity.peerId;
-      const limit = isOwn
-        ? lastBeforeRemoval(origin)
-        : granted.has(origin)
-          ? lastOf(origin)
-          : limitOf(origin);
+      const limit = origin === deps.identity.peerId ? end : limitOf(origin);
       // A search for a fork reads past the end, which must not let a limited member store more.
       const isSearching =
         search?.peer === from && last.seq <= (views.roles().terms.get(origin)?.lastSeq ?? last.seq);

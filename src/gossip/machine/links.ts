@@ -8,6 +8,7 @@ import type { MachineDeps } from './core.ts';
 import type { Gap } from './gap.ts';
 import { Known } from './known.ts';
 import type { Parts } from './parts.ts';
+import type { Unproven } from './pinned-chain.ts';
 import type { Skew } from './skew.ts';
 import type { Tip } from './tips.ts';
 
@@ -113,8 +114,10 @@ export interface Link {
   gap: Gap | undefined;
   /** Monotonic time since which every heartbeat has shown another history than this host's. */
   differsSince: number | undefined;
-  /** Removed origins of which the peer holds more than the removal lets stand, and since when that is seen (monotonic ms). */
-  beyond: ReadonlyMap<PeerId, number>;
+  /** Former members of which the peer counts other events than this host, and since when that is seen (monotonic ms). */
+  disputes: ReadonlyMap<PeerId, number>;
+  /** Events of a former member that the peer has sent so far (pinned-chain.ts). */
+  unproven: Unproven | undefined;
   /** The beginning of a transaction that the peer is pushing. */
   pushed: Parts | undefined;
   /** The beginning of a transaction whose pull failed; the next pull continues it. */
@@ -192,7 +195,8 @@ export const createLink = (peer: PeerId): Link => ({
   remote: undefined,
   gap: undefined,
   differsSince: undefined,
-  beyond: NONE,
+  disputes: NONE,
+  unproven: undefined,
   pushed: undefined,
   pulled: undefined,
   pushing: false,
@@ -230,7 +234,9 @@ export function partners(deps: MachineDeps): PeerView[] {
   const { peerId } = deps.identity;
   // Out of the cluster ourselves, by our own decision or another's: there is nobody to talk to.
   if (!isPartner(deps.views.peers.get(peerId))) return [];
-  return deps.views.peers.list().filter((view) => view.id !== peerId && isPartner(view));
+  return deps.views.peers
+    .list()
+    .filter((view) => view.id !== peerId && isPartner(view) && !deps.locksOut?.(view.id));
 }
 
 /** Fisher-Yates with the given randomness; `count` distinct elements. */

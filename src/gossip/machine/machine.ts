@@ -11,7 +11,6 @@ import type { Sighting } from '../../commands/contract.ts';
 import type { PeerObservation, PeerRequest, PeerResponse, Way } from '../contract.ts';
 import type { Request } from '../messages.ts';
 import {
-  beyondPatience,
   contactLifetime,
   forkReport,
   forkSearch,
@@ -29,23 +28,26 @@ import { cannotChange, type JoinCommand, type MachineDeps, once, SYSTEM } from '
 import { cutOffOf, followDelivery } from './delivery.ts';
 import { createExchange } from './exchange.ts';
 import { createForks } from './forks.ts';
+import { createFormerMembers } from './former-members.ts';
 import { givenNames, mayTakeName } from './given-names.ts';
 import { createHearsay } from './hearsay.ts';
 import { createHistory, lagOf } from './history.ts';
 import { createHolding } from './holding.ts';
+import { createIntake } from './intake.ts';
 import { join } from './join.ts';
 import { createJoinHold } from './join-hold.ts';
 import type { Link } from './links.ts';
 import { createLocalWitnessing } from './local-witness.ts';
 import { createMembership } from './membership.ts';
+import { createOpenRewinds } from './open-rewinds.ts';
 import { createOrphans } from './orphans.ts';
+import { createOtherHistories } from './other-histories.ts';
 import { clockHoldReason } from './own-clock.ts';
 import { createOwnHistory, type OwnHistory } from './own-history.ts';
 import { createProbation } from './probation.ts';
 import { createReach, type Reach } from './reach.ts';
 import { createRecall } from './recall.ts';
 import { createReception } from './reception.ts';
-import { createRemovals } from './removals.ts';
 import { createRest } from './rest.ts';
 import { createRewinds, type Rewinds } from './rewind.ts';
 import { createSightings } from './sightings.ts';
@@ -96,8 +98,9 @@ export interface Machine {
   holdReason(): string | undefined;
   resume: OwnHistory['resume'];
   rewind: Rewinds['rewind'];
-  /** The number at which this host has found a second history of its own. */
-  ownFork(): number | undefined;
+  planRewind: Rewinds['plan'];
+  ownFork: Rewinds['ownFork'];
+  locksOut(id: string): boolean;
   renewSessions(): void;
   /** See `Membership.hurry`. */
   hurry(peer: PeerId): boolean;
@@ -119,7 +122,9 @@ const NEVER_SEEN: PeerObservation = {
 };
 
 /** Creates the machine; nothing happens before `start`. The log and the views must be caught up by then. */
-export function createMachine(options: MachineOptions, deps: MachineDeps): Machine {
+export function createMachine(options: MachineOptions, given: MachineDeps): Machine {
+  const open = createOpenRewinds(given);
+  const deps = { ...given, locksOut: open.locksOut };
   const { clock, identity, log, views } = deps;
   const { heartbeat, handshakeTimeout = HANDSHAKE_TIMEOUT, pushAllLimit = PUSH_ALL_LIMIT } = options;
   const ids = createIds(deps);
@@ -162,7 +167,8 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     }
   };
 
-  const abandoned = createAbandoned(deps);
+  const abandoned = createAbandoned(deps, open);
+  const others = createOtherHistories(deps);
   const forks = createForks({
     machine: deps,
     abandoned,
@@ -172,7 +178,17 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     searchFor: forkSearch(heartbeat),
   });
   const history = createHistory(deps, forks, abandoned, joining);
-  const rewinds = createRewinds({ machine: deps, forks, history, abandoned });
+  const rewinds = createRewinds({
+    machine: deps,
+    links,
+    forks,
+    history,
+    abandoned,
+    others,
+    open,
+    holdReason: () => appendReason(),
+    isCatchingUp: () => ownHistory.isCatchingUp(),
+  });
 
   const holding = createHolding(
     { machine: deps, links, hurry: (link) => membership.hurry(link) },
@@ -211,6 +227,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
 
   const rest = createRest(deps, links, { heartbeat, rests: options.rests === true });
   const hearsay = createHearsay(deps, { links, ways, rest, history }, heartbeat);
+  const intake = createIntake({ machine: deps, links, history, forks, others, rewinds });
   const exchange = createExchange({
     machine: deps,
     history,
@@ -224,7 +241,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     onReturned: () => ownHistory.returned(),
     rest,
     pushAllLimit,
-    beyondPatience: beyondPatience(heartbeat),
+    intake,
     onAhead(origin, ms) {
       held.set(origin, deps.clock.now() + ms - SKEW_LIMIT);
       // Events of its own that come back say that its clock is behind, and the links to its peers tell that.
@@ -243,6 +260,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     links,
     exchange,
     forks,
+    others,
     record,
     heartbeat,
     disputeLimit: forkReport(heartbeat),
@@ -252,15 +270,17 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
   const clockReason = (): string | undefined => clockHoldReason(links.values(), views);
   const appendReason = (): string | undefined => holdReason() ?? clockReason();
 
-  const removals = createRemovals({
+  const formers = createFormerMembers({
     machine: deps,
+    history,
     record,
     holdReason: appendReason,
-    endOf: forks.endOf,
-    patience: heartbeat,
+    drop: (first) => rewinds.drop(first.origin, first),
+    maxDelay: heartbeat,
   });
   const orphans = createOrphans({
     machine: deps,
+    links,
     forks,
     record,
     holdReason: appendReason,
@@ -300,7 +320,19 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
   const reception = createReception({
     joinHold,
     probation: createProbation(deps, sessions),
-    recall: createRecall({ machine: deps, sessions, links, exchange }, heartbeat),
+    recall: createRecall(
+      {
+        machine: deps,
+        sessions,
+        links,
+        exchange,
+        history,
+        intake,
+        others,
+        isCatchingUp: ownHistory.isCatchingUp,
+      },
+      heartbeat,
+    ),
     machine: deps,
     ids,
     channel,
@@ -333,7 +365,8 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     history.appended(events);
     localWitnessing.appended(events);
     exchange.note(events);
-    removals.changed();
+    abandoned.appended(events);
+    formers.appended(events);
     if (events.some((event) => event.stream === 'config' && event.entity.startsWith('peer_'))) {
       forks.changed();
       orphans.changed();
@@ -346,6 +379,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
       flushDue = false;
       if (!running || leaving) return;
       reviewNames();
+      formers.review();
       exchange.flush();
       if (membership.review()) membership.tick();
     });
@@ -364,10 +398,11 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     holding.tick();
     joinHold.review();
     ownHistory.review();
+    rewinds.review();
+    formers.review();
     const acceptance = acceptanceOf(deps);
     if (acceptance.length > 0 && appendReason() === undefined) record(acceptance);
     if (!isLimited(views, identity.peerId)) {
-      removals.review();
       forks.review();
       orphans.review();
     }
@@ -422,6 +457,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
       ownHistory.start();
       // Gossip passes every event on as it was signed, also those that the gate holds back.
       unsubscribe = log.subscribe((events) => onAppended(outlineOf(events) as readonly AnyEvent[]));
+      atOnce(rewinds.starting());
       membership.review();
       // Whoever starts has news to fetch: it does not wait for the smaller id to begin.
       for (const link of links.values())
@@ -491,6 +527,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
       const link = links.get(peer);
       if (link === undefined) return { ...NEVER_SEEN, dialed_at: reach.endpointOf(peer) };
       const { gap } = link;
+      const overdue = clock.monotonic() - contactLifetime(heartbeat, links.size);
       const lasted = gap === undefined ? 0 : gap.seenAt - gap.since;
       return {
         ...membership.stateOf(link),
@@ -510,7 +547,8 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
         certificate: link.certificate ?? null,
         unwritable: link.remote?.unwritable === true,
         forked: link.remote?.forked === true,
-        cut_off: cutOffOf(link, clock.monotonic() - contactLifetime(heartbeat, links.size)),
+        disputes: [...link.disputes].flatMap(([origin, since]) => (since <= overdue ? origin : [])),
+        cut_off: cutOffOf(link, overdue),
         heard_by: hearsay.heardBy(link),
         ...(gap &&
           lasted >= contactLifetime(heartbeat, links.size) && {
@@ -530,7 +568,9 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     holdReason: appendReason,
     resume: ownHistory.resume,
     rewind: rewinds.rewind,
-    ownFork: () => forks.own()?.seq,
+    planRewind: rewinds.plan,
+    ownFork: rewinds.ownFork,
+    locksOut: open.locksOut,
     hurry(peer) {
       const link = links.get(peer);
       return running && !leaving && link !== undefined && membership.hurry(link);

@@ -1,11 +1,15 @@
 import type { PeerId } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
+import { isPastEnd, wasLimited } from '../../../events/roles/standing.ts';
+import { fullMembers } from '../../../projections/roles.ts';
 import type { PeerView } from '../../../projections/views.ts';
 import type { MachineDeps } from './core.ts';
 import type { Forks } from './forks.ts';
+import type { Link } from './links.ts';
 
 export interface OrphansDeps {
   readonly machine: MachineDeps;
+  readonly links: ReadonlyMap<PeerId, Link>;
   readonly forks: Pick<Forks, 'endOf'>;
   readonly record: (events: readonly AnyNewEvent[]) => void;
   readonly holdReason: () => string | undefined;
@@ -36,7 +40,10 @@ export function createOrphans(deps: OrphansDeps): Orphans {
     const stand = new Set<string>();
     const fell = new Map<string, string>();
     for (const event of log.read({ types: ['peer.admitted'] })) {
-      if (event.type !== 'peer.admitted' || views.roles().ignores(event)) continue;
+      const roles = views.roles();
+      if (event.type !== 'peer.admitted' || wasLimited(roles, event)) continue;
+      const pinnedAt = roles.ends.get(event.origin)?.asOf ?? 0;
+      if (isPastEnd(roles, event) && (log.recordedAt(event.position) ?? pinnedAt) >= pinnedAt) continue;
       const { peer_id, public_key } = event.data;
       if (event.seq < forks.endOf(event.origin)) stand.add(peer_id);
       else fell.set(peer_id, public_key);
@@ -58,6 +65,16 @@ export function createOrphans(deps: OrphansDeps): Orphans {
       if (views.peers.get(identity.peerId)?.membership !== 'member') return;
       if (deps.holdReason() !== undefined) return;
       const found = orphaned();
+      // A host that is cut off may not know that the author of those admissions was removed.
+      const isUnheard = (peer: PeerView): boolean => {
+        const link = deps.links.get(peer.id);
+        const isHeard = link?.state === 'active' && link.compared;
+        return link !== undefined && !isHeard && peer.forked_at === undefined && !found.includes(peer);
+      };
+      if (found.length > 0 && fullMembers(views).some(isUnheard)) {
+        due.clear();
+        return;
+      }
       const now = clock.monotonic();
       for (const id of due.keys()) if (!found.some((peer) => peer.id === id)) due.delete(id);
       for (const { id, public_key, address, endpoints } of found) {

@@ -7,6 +7,7 @@ import { cannotChange, type JoinContext, type MachineDeps, type Mark } from './c
 import type { Exchange } from './exchange.ts';
 import type { Forks } from './forks.ts';
 import { isPartner, type Link, partners } from './links.ts';
+import type { OtherHistories } from './other-histories.ts';
 import { createRestore, GIVE_UP, listNames, resumed } from './restore.ts';
 
 export interface OwnHistoryDeps {
@@ -14,6 +15,7 @@ export interface OwnHistoryDeps {
   readonly links: ReadonlyMap<PeerId, Link>;
   readonly exchange: Pick<Exchange, 'forgotten'>;
   readonly forks: Pick<Forks, 'endOf'>;
+  readonly others: Pick<OtherHistories, 'holders'>;
   readonly record: (events: readonly AnyNewEvent[]) => void;
   /** How long a peer's tips alone keep this host from writing, ms. They prove no fork. */
   readonly disputeLimit: number;
@@ -34,6 +36,8 @@ export interface OwnHistory {
   appended(events: readonly AnyEvent[]): void;
   /** Why this host must not append `config` events now; undefined when it may. */
   holdReason(): string | undefined;
+  /** This host knows that its log may lack events. */
+  isCatchingUp(): boolean;
   /** A peer has returned events of this host that its log lacked. */
   returned(): void;
   /** Records the end of a restore. */
@@ -86,6 +90,9 @@ export function createOwnHistory(deps: OwnHistoryDeps): OwnHistory {
     save();
   };
 
+  const namesOf = (ids: Iterable<PeerId>): string =>
+    listNames([...ids].map((id) => views.peers.get(id)?.name ?? id));
+
   const slowClock = (): string =>
     deps.isBehindItself()
       ? "; they are dated in the future of its clock, which is behind, so set it ('timedatectl', 'chronyc tracking')"
@@ -119,11 +126,10 @@ export function createOwnHistory(deps: OwnHistoryDeps): OwnHistory {
         `If they cannot dial this host, run 'arctic peers add ${strangers[0]?.address}'; ${GIVE_UP}`
       );
     const silent = missing.peers.filter(({ id }) => links.get(id)?.compared === false);
-    if (silent.length > 0) {
-      const names = silent.map(({ id }) => views.peers.get(id)?.name ?? id);
-      return `${what}; still to answer: ${listNames(names)}; ${GIVE_UP}`;
-    }
-    if (exchange.forgotten() > 0) return `${what}${slowClock()}`;
+    if (silent.length > 0)
+      return `${what}; still to answer: ${namesOf(silent.map(({ id }) => id))}; ${GIVE_UP}`;
+    const holders = exchange.forgotten();
+    if (holders.size > 0) return `${what} (${namesOf(holders.keys())})${slowClock()}`;
     giveUp('every peer was asked');
     return undefined;
   };
@@ -133,15 +139,16 @@ export function createOwnHistory(deps: OwnHistoryDeps): OwnHistory {
     if (end === Number.POSITIVE_INFINITY) return undefined;
     const what =
       "this host's key signed two histories (a second host with its key, or a restored copy of its database)";
+    const holders = listNames(deps.others.holders().map(({ name }) => name)) || 'all members';
     return views.peers.get(identity.peerId)?.forked_at === undefined
-      ? `${what}, so its changes from number ${end} on do not reach all members; run 'arctic cluster rewind' on this host`
+      ? `${what}, so its changes from number ${end} on do not reach ${holders}; run 'arctic cluster rewind' on this host`
       : `${what}, so all hosts ignore its events from number ${end} on; remove it from the cluster and bootstrap it again`;
   };
 
   const fetchingReason = (): string | undefined => {
     const forgotten = exchange.forgotten();
-    if (forgotten > 0)
-      return `this host lost ${forgotten} of its own events (restored from an older backup?) and is fetching them from its peers${slowClock()}`;
+    if (forgotten.size > 0)
+      return `this host lost ${Math.max(...forgotten.values())} of its own events (restored from an older backup?) and is fetching them from its peers (${namesOf(forgotten.keys())})${slowClock()}`;
     if (phase === 'stopped') return undefined;
     const since = clock.monotonic() - deps.disputeLimit;
     const disputing = [...links.values()].find(({ disputesSince = since }) => disputesSince > since);
@@ -155,12 +162,10 @@ export function createOwnHistory(deps: OwnHistoryDeps): OwnHistory {
     const expectsCalls =
       clock.monotonic() - startedAt < 1.5 * deps.heartbeat &&
       known.every(({ heardAt }) => heardAt === undefined);
-    const open = known.filter(
-      (link) => !link.attempted || (expectsCalls && isLimited(views, link.peer)),
-    ).length;
-    return open === 0 && !starting
+    const open = known.filter((link) => !link.attempted || (expectsCalls && isLimited(views, link.peer)));
+    return open.length === 0 && !starting
       ? undefined
-      : `this host has just started and compares its log with its peers' (still to answer: ${open})`;
+      : `this host has just started and compares its log with its peers' (still to answer: ${namesOf(starting ? knownAtStart : open.map(({ peer }) => peer))})`;
   };
 
   const holdReason = (): string | undefined => {
@@ -189,6 +194,7 @@ export function createOwnHistory(deps: OwnHistoryDeps): OwnHistory {
       if (others || last !== undefined || events.some(({ type }) => type === 'log.resumed')) save();
     },
     holdReason,
+    isCatchingUp: () => missing !== undefined || restore.isPending(),
     returned() {
       wasAlone = false;
       // The mark accounts for the events that it counts.

@@ -21,7 +21,7 @@ export interface Probation {
   answer(session: Session, request: Request): Reply | undefined;
 }
 
-export const EMPTY: Reply = {
+export const EMPTY: Extract<Reply, { kind: 'pong' }> = {
   kind: 'pong',
   state: { digest: '0'.repeat(64), head: 0, projection: null },
   vector: [],

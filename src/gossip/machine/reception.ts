@@ -113,7 +113,7 @@ export function createReception(deps: ReceptionDeps): Reception {
       session: agreement.keys.sessionId,
       sealed: sealCredentials(agreement.keys, 'responder', clock.now(), credentials),
     });
-    if (recall.admits(waiting, party.peer_id, remoteAddress))
+    if (recall.admits(waiting, party.peer_id, remoteAddress, agreement.credentials.license))
       return respond(200, accept(recall.begin(agreement, remoteAddress)));
     const outcome = judge(waiting, agreement);
     if ('failure' in outcome) return refuse(outcome.failure);
@@ -205,7 +205,12 @@ export function createReception(deps: ReceptionDeps): Reception {
         : yield* recall.answering(opened.session, opened.request);
       return reply === undefined
         ? noSession()
-        : { status: 200, headers: SEALED_HEADERS, body: opened.answer(reply) };
+        : {
+            status: 200,
+            headers: SEALED_HEADERS,
+            body: opened.answer(reply),
+            isProven: recall.hasReturned(opened.session),
+          };
     }
     const link = links.get(opened.session.peerId);
     if (link === undefined) return noSession();
@@ -232,7 +237,7 @@ export function createReception(deps: ReceptionDeps): Reception {
     }
     // The first word under a new session: compare the logs from this side too.
     if (fresh) clock.after(0, () => membership.contact(link, () => {}));
-    return { status: 200, headers: SEALED_HEADERS, body };
+    return { status: 200, headers: SEALED_HEADERS, body, isProven: true };
   }
 
   return {

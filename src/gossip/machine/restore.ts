@@ -1,15 +1,19 @@
 import type { PeerId } from '../../../events/brand.ts';
 import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
+import { REPLACES_LOG } from '../../../events/log/lost-events.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import type { PeerView } from '../../../projections/views.ts';
 import type { MachineDeps } from './core.ts';
 import { type Link, partners } from './links.ts';
 
 export const GIVE_UP = "if they are gone for good, run 'arctic cluster resume'";
-/** Peers named in a refusal; the others follow once one answers. */
-export const MAX_NAMED = 10;
 /** Set while a host without `log.restored` catches up. */
-const REVERTED_KEY = 'gossip.reverted';
+export const REVERTED_KEY = 'gossip.reverted';
+
+const PAST: Readonly<Record<string, string>> = {
+  'log.restored': 'was restored from a backup',
+  'log.rewound': 'was rewound',
+};
 
 export const resumed = (local: PeerId, member: PeerId | null): AnyNewEvent => ({
   type: 'log.resumed',
@@ -17,9 +21,14 @@ export const resumed = (local: PeerId, member: PeerId | null): AnyNewEvent => ({
   data: { caught_up_with: member },
 });
 
-export const listNames = (names: readonly string[]): string =>
-  names.slice(0, MAX_NAMED).join(', ') +
-  (names.length > MAX_NAMED ? ` and ${names.length - MAX_NAMED} more` : '');
+/** Peers named in a refusal: every site of a large star, within the 2,000 characters of a recorded condition. */
+const MAX_NAMED_LENGTH = 1_200;
+
+export function listNames(names: readonly string[]): string {
+  const named: string[] = [];
+  for (const name of names) if (named.join(', ').length < MAX_NAMED_LENGTH) named.push(name);
+  return named.join(', ') + (names.length > named.length ? ` and ${names.length - named.length} more` : '');
+}
 
 /**
  * The time between a return to an older state and `log.resumed`. Only members can tell which events the host has signed since,
@@ -30,11 +39,17 @@ export const listNames = (names: readonly string[]): string =>
  */
 export function createRestore(machine: MachineDeps, links: ReadonlyMap<PeerId, Link>, dialIn: number) {
   const { clock, identity, log, views } = machine;
-  let isRestored = false;
+  /** The event that began the wait. */
+  let began: string | undefined;
   let isReverted = Boolean(log.meta.get(REVERTED_KEY));
-  const isRestore = (events: readonly AnyEvent[]): boolean =>
-    events.reduce((is, { type }) => type === 'log.restored' || (is && type !== 'log.resumed'), isRestored);
-  isRestored = isRestore(log.read({ types: ['log.restored', 'log.resumed'] }));
+  function follow(events: readonly AnyEvent[]): void {
+    for (const { type } of events) {
+      if (REPLACES_LOG.includes(type)) began = type;
+      else if (type === 'log.resumed') began = undefined;
+    }
+  }
+  follow(log.read({ types: [...REPLACES_LOG, 'log.resumed'] }));
+  const isPending = (): boolean => began !== undefined || isReverted;
 
   function setReverted(value: boolean): void {
     isReverted = value;
@@ -58,19 +73,19 @@ export function createRestore(machine: MachineDeps, links: ReadonlyMap<PeerId, L
 
   return {
     appended(events: readonly AnyEvent[]): void {
-      isRestored = isRestore(events);
+      follow(events);
       if (isReverted && events.some(({ type }) => type === 'log.resumed')) setReverted(false);
     },
     /** A peer has returned events of this host that nothing here knew of. */
     reverted(): void {
-      if (!isRestored && !isReverted) setReverted(true);
+      if (!isPending()) setReverted(true);
     },
     comparedWith: (): PeerId | undefined => partners(machine).find(({ id }) => links.get(id)?.compared)?.id,
-    isPending: (): boolean => isRestored || isReverted,
+    isPending,
     /** `own`: the events of this host in its log. `startedAt`: monotonic ms. */
     holdReason(own: number, startedAt: number): string | undefined {
-      if (!isRestored && !isReverted) return undefined;
-      const what = `this host ${isRestored ? 'was restored from a backup' : 'went back to an older state'}, and members may hold newer events of it`;
+      if (!isPending()) return undefined;
+      const what = `this host ${PAST[began ?? ''] ?? 'went back to an older state'}, and members may hold newer events of it`;
       const all = partners(machine);
       const full = all.filter(({ id }) => !isLimited(views, id));
       if (all.length === 0)

@@ -13,8 +13,7 @@ const namesOf = (ids: readonly string[] | null | undefined, { peers = [] }: Fact
 function isExplained(peer: PeerFacts, { membership }: Facts): boolean {
   if (peer.reasonCode !== 'other_history' && peer.reasonCode !== 'receives_nothing') return false;
   // Only the agent knows the causes, and a check from outside gets its conditions.
-  if (peer.stalled === undefined || (membership?.forkedAt ?? membership?.foundForkAt) !== undefined)
-    return true;
+  if (peer.stalled === undefined || (membership?.forkedAt ?? membership?.ownFork) !== undefined) return true;
   const hasCause =
     peer.stalled !== null || peer.unwritable === true || Math.abs(peer.clockSkewMs ?? 0) > MAX_SKEW_MS;
   return peer.reasonCode === 'receives_nothing' && hasCause;
@@ -49,7 +48,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     dependsOn: ['left-cluster'],
     detect({ membership }) {
       if (membership === undefined) return undefined;
-      const { forkedAt, foundForkAt } = membership;
+      const { forkedAt, ownFork } = membership;
       if (forkedAt !== undefined)
         return [
           {
@@ -59,12 +58,33 @@ export const PEER_CONDITIONS: readonly Condition[] = [
               "'arctic peers delete PEER_ID' on another full member, bootstrap this host again, and add it.",
           },
         ];
-      if (foundForkAt === undefined) return [];
+      if (!ownFork?.refusesChanges) return [];
       return [
         {
-          text: `this host's key signed two histories: a member holds other events from number ${foundForkAt} on, so this host refuses changes.`,
+          text: `this host's key signed two histories: ${ownFork.holders.join(', ') || 'a member'} holds other events from number ${ownFork.seq} on, so this host refuses changes.`,
           remedy:
-            "Stop any copy of this machine. Then run 'arctic cluster rewind' here: it takes the members' history, and lists the changes to repeat.",
+            "Stop any copy of this machine. Then run 'arctic cluster rewind' here: it lists the changes that it would drop, and then takes the members' history.",
+        },
+      ];
+    },
+  },
+  {
+    code: 'lost-history-found',
+    severity: 'critical',
+    area: 'peers',
+    summary: 'A host that is no member holds a history that this host has lost, and was admitted in it.',
+    symptoms: ['Peers cannot communicate'],
+    dependsOn: ['left-cluster', 'own-history-forked'],
+    detect({ membership }) {
+      const fork = membership?.ownFork;
+      if (fork === undefined || fork.refusesChanges) return membership && [];
+      const names = fork.holders.join(', ');
+      return [
+        {
+          text: `${names} joined in a history that this host lost in a restore or a snapshot, from its event ${fork.seq} on. This host has made other changes since, so ${names} is no member and is cut off.`,
+          remedy:
+            `To take that history back, run 'arctic cluster rewind' here: it first lists the changes that it would drop. ` +
+            `To keep this one, run 'arctic cluster rewind --members', and set ${names} up again with a new invitation.`,
         },
       ];
     },
@@ -188,7 +208,8 @@ export const PEER_CONDITIONS: readonly Condition[] = [
           text: `peer ${name} (${address}) ${reason}.`,
           remedy:
             'Find the cloned machine or the restored database that has its key. Then, on a full member, run ' +
-            `'arctic peers delete ${id}', bootstrap that host again, add it with --replace ${id}, and repeat its changes since the fork.`,
+            `'arctic peers delete ${id}' at once: the removals, limits and revocations that ${name} made since the fork count again only then. ` +
+            `Bootstrap that host again, add it with --replace ${id}, and repeat its other changes.`,
         };
       if (!reportsFork) return undefined;
       return {

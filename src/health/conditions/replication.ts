@@ -43,6 +43,7 @@ export const REPLICATION_CONDITIONS: readonly Condition[] = [
       'peer-changes-held',
       'own-history-forked',
       'peer-forked',
+      'removal-disputed',
     ],
     detect: ofPeersWith('stalled', ({ name, stalled }) => {
       if (stalled == null) return undefined;

@@ -45,6 +45,8 @@ import { desiredIn } from '../reconcilers/kernel-reconcilers.ts';
 
 const DAY = 86_400_000;
 
+const PLAN = { from_seq: 1, changes: [], holders: [], incomplete: [], digest: '' };
+
 export interface Answer {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
@@ -106,6 +108,7 @@ export function createHarness(
   t: Pick<Test, 'teardown'>,
   listen: {
     readonly isHeld?: () => boolean;
+    readonly locksOut?: (id: string) => boolean;
     readonly acceptLink?: NonNullable<ApiDeps['acceptLink']>;
     readonly port?: number;
     readonly trustedProxies?: readonly string[];
@@ -171,7 +174,9 @@ export function createHarness(
     holdReason: () => undefined,
     ownFork: () => undefined,
     witness: async () => {},
-    rewind: () => ({ from_seq: 1, aside: null }),
+    rewind: () => ({ ...PLAN, aside: null }),
+    planRewind: () => PLAN,
+    locksOut: listen.locksOut ?? (() => false),
     findWay: async () => ({ by: 'address' }),
     observed: () => ({
       state: listen.peerState?.() ?? 'active',

@@ -47,13 +47,20 @@ for (const [whose, before] of [
 
       const { origin } = whose === 'own' ? own : far;
       const deps = { signer: createSigner(seedOf(1)), clock, random: systemRandom, onError: t.error };
-      writeRewound(from, to, { origin, seq: before + 1, meta: { changed: 'new' } }, deps);
+      writeRewound(
+        from,
+        to,
+        { origin, seq: before + 1, meta: { changed: 'new' }, actor: operator.actor },
+        deps,
+      );
       t.equal(verifyLog({ path: to }).fault, undefined);
       const [former, rewound] = [openHost({ path: from, clock }), openHost({ path: to, clock })];
       t.teardown(() => void [former.close(), rewound.close()]);
       t.equal(former.head, head + 1);
       t.same(rewound.versionVector(), { ...vector, [origin]: before }, 'and nothing of a later origin');
       t.same(['kept', 'changed'].map(rewound.meta.get), ['old', 'new']);
-      t.equal(rewound.read({ types: ['log.restored'] }).length, 1);
+      t.match(rewound.read({ types: ['log.restored', 'log.rewound'] }), [
+        { type: 'log.rewound', actor: operator.actor, data: { origin, from_seq: before + 1 } },
+      ]);
     },
   );

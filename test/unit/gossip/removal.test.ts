@@ -1,5 +1,6 @@
 import t from 'tap';
 import type { PeerId } from '../../../events/brand.ts';
+import type { AnyEvent } from '../../../events/envelope.ts';
 import { type Node, World } from '../../simulation/world.ts';
 
 t.setTimeout(300_000);
@@ -58,22 +59,79 @@ t.test('what a removed peer signed before its removal stands on every member', a
   }
 });
 
-t.test('two that remove each other in a partition are both out, and the rest agrees', async (t) => {
-  for (const seed of [11, 12, 13]) {
-    const { world, nodes } = cluster(5, seed);
-    const [a, b, c, d, e] = nodes;
-    if (!a || !b || !c || !d || !e) throw new Error('five hosts are needed');
-    world.groups = (node) => (node === a || node === d ? 0 : 1);
-    a.write('a before');
-    c.write('c before');
-    remove(a, c.peerId);
-    remove(c, a.peerId);
-    world.time.advance(5_000);
-    world.groups = undefined;
-    t.ok(world.until(only(world, [b, d, e]), 120_000), 'the others agree');
-    for (const node of [b, d, e])
-      for (const gone of [a, c]) t.equal(node.views.peers.get(gone.peerId)?.membership, 'removed');
-  }
+t.test(
+  'two that remove each other: each camp keeps its removal, until an operator repeats one',
+  async (t) => {
+    for (const seed of [11, 12]) {
+      const { world, nodes } = cluster(5, seed);
+      const [a, b, c, d, e] = nodes;
+      if (!a || !b || !c || !d || !e) throw new Error('five hosts are needed');
+      const membership = (at: Node) => [a, c].map(({ peerId }) => at.views.peers.get(peerId)?.membership);
+      world.groups = (node) => (node === a || node === d ? 0 : 1);
+      remove(a, c.peerId);
+      world.time.advance(2_000);
+      remove(c, a.peerId);
+      world.time.advance(5_000);
+      world.groups = undefined;
+      world.time.advance(40_000);
+      t.same(membership(d), ['member', 'removed'], 'no member brings the later removal');
+      t.same(d.running.observed(b.peerId).disputes, [c.peerId]);
+      t.same(b.running.observed(d.peerId).disputes, [a.peerId]);
+      remove(d, c.peerId);
+      t.ok(world.until(() => new Set([a, b, d, e].map((node) => node.digest())).size === 1, 120_000));
+      t.same(membership(e), ['member', 'removed']);
+      world.time.advance(5_000);
+      t.same(d.running.observed(b.peerId).disputes, []);
+    }
+  },
+);
+
+t.test('a member that missed a removal drops what it received after it, and keeps the rest', async (t) => {
+  const { world, nodes } = cluster(3, 41);
+  const [a, b, c] = nodes;
+  if (!a || !b || !c) throw new Error('three hosts are needed');
+  world.groups = (node) => (node === a ? 0 : 1);
+  c.write('as a member');
+  world.time.advance(2_000);
+  remove(a, c.peerId);
+  world.time.advance(2_000);
+  c.write('as a former member');
+  world.time.advance(2_000);
+  t.equal(b.views.peers.get(c.peerId)?.agent_version, 'as a former member');
+  world.groups = undefined;
+  t.ok(world.until(() => a.digest() === b.digest(), 60_000));
+  for (const node of [a, b]) t.equal(node.views.peers.get(c.peerId)?.agent_version, 'as a member');
+  t.equal(b.rewinds, 0);
+});
+
+t.test('a fork that such a member has reported is void, and the false chain leaves its log', async (t) => {
+  const { world, nodes } = cluster(3, 51);
+  const [a, b, c] = nodes;
+  if (!a || !b || !c) throw new Error('three hosts are needed');
+  const backup = c.disk();
+  world.groups = (node) => (node === b ? 0 : 1);
+  c.write('true');
+  world.time.advance(2_000);
+  remove(a, c.peerId);
+  world.time.advance(2_000);
+  world.groups = (node) => (node === a ? 0 : 1);
+  c.revert(backup);
+  c.write('false');
+  c.start();
+  world.time.advance(5_000);
+  t.equal(b.views.peers.get(c.peerId)?.agent_version, 'false');
+  const { id, hash } = c.config().at(-1) as AnyEvent;
+  const branch = { id, hash, body: null, signature: null };
+  b.append({
+    type: 'peer.forked',
+    entity: c.peerId,
+    data: { peer_id: c.peerId, seq: 4, first: branch, second: branch },
+  });
+  world.groups = undefined;
+  t.ok(world.until(() => a.digest() === b.digest(), 60_000));
+  for (const node of [a, b])
+    t.match(node.views.peers.get(c.peerId), { agent_version: 'true', forked_at: undefined });
+  t.same([a.rewinds, b.rewinds], [0, 1]);
 });
 
 t.test('an admission undoes a removal with everything that only completed it', async (t) => {

@@ -128,7 +128,7 @@ for (const who of ['host', 'members'] as const)
     hq.kill();
     hq.start();
     t.match(hq.running.holdReason(), /signed two histories/, 'also after a restart');
-    hq.running.rewind(who, SYSTEM_CONTEXT);
+    hq.running.rewind({ who, repeat: true }, SYSTEM_CONTEXT);
     world.time.advance(10);
     t.ok(untilAccepts(hq));
     const later = change(hq);
@@ -143,7 +143,7 @@ for (const who of ['host', 'members'] as const)
       [hq, ahead, behind].map(({ rewinds }) => rewinds),
       who === 'host' ? [1, 0, 1] : [0, 1, 0],
     );
-    t.same(hq.running.rewind(who, SYSTEM_CONTEXT), { from_seq: null, aside: null });
+    t.match(hq.running.rewind({ who, repeat: true }, SYSTEM_CONTEXT), { from_seq: null, aside: null });
   });
 
 t.test('a limited member cannot make others drop its history', async (t) => {
@@ -159,7 +159,10 @@ t.test('a limited member cannot make others drop its history', async (t) => {
   change(shop);
   offline.clear();
   world.time.advance(20_000);
-  t.throws(() => shop.running.rewind('members', SYSTEM_CONTEXT), /only for the only full member/);
+  t.throws(
+    () => shop.running.rewind({ who: 'members', repeat: true }, SYSTEM_CONTEXT),
+    /only for the only full member/,
+  );
 });
 
 t.test('a member that answers but receives nothing is noticed, and so is its recovery', async (t) => {
@@ -216,7 +219,12 @@ t.test('a line that fails in the middle of a long history delays its return only
   for (let i = 0; i < 1_100; i += 1) change(hq);
   const shop = branch();
   hq.restoreBackup(backup);
-  world.time.advance(60_000, () => (hq.log.versionVector()[hq.peerId] ?? 0) > 100);
+  let isUnderWay = false;
+  world.tap = ({ body }) => {
+    isUnderWay ||= body.length > 20_000;
+    return body;
+  };
+  world.time.advance(60_000, () => isUnderWay);
   offline.add(shop);
   world.time.advance(35_000);
   t.equal(hq.views.peers.get(shop.peerId), undefined);
@@ -237,7 +245,7 @@ t.test('a branch that was admitted only in the dropped history does not bring th
   const late = branch();
   offline.clear();
   world.time.advance(20_000);
-  hq.running.rewind('host', SYSTEM_CONTEXT);
+  hq.running.rewind({ who: 'host', repeat: true }, SYSTEM_CONTEXT);
   world.time.advance(10);
   t.ok(untilAccepts(hq));
   world.time.advance(200_000, () => !accepts(hq));

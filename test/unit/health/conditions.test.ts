@@ -23,6 +23,15 @@ const NOW = Date.parse('2026-06-01T12:00:00Z');
 const BRANCH = { id: 'peer_01JD0000000000000000000002', name: 'paris', eventsLeft: 5_000, refused: null };
 const ROLES = { full: ['london', 'rome'], tooOld: [], limited: [BRANCH], anySource: [] };
 
+const former = (facts: object, olderFullMembers: string[] = []) => ({
+  formerMembers: {
+    all: [
+      { ...BRANCH, wasFull: true, ignored: 0, ignoredAt: NOW, olderAgents: [], disputedBy: [], ...facts },
+    ],
+    olderFullMembers,
+  },
+});
+
 const UPLINK = {
   peerId: BRANCH.id,
   peer: 'paris',
@@ -345,6 +354,16 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
   'peer-pending': peer({ state: 'pending' }),
   'left-cluster': { membership: { local: 'removed', setAside: [] } },
   'own-history-forked': { membership: { local: 'member', forkedAt: 6, setAside: [] } },
+  'lost-history-found': {
+    membership: {
+      local: 'member',
+      ownFork: { seq: 6, holders: ['paris'], refusesChanges: false },
+      setAside: [],
+    },
+  },
+  'removal-disputed': former({ disputedBy: ['oslo'] }),
+  'former-member-changes-ignored': former({ ignored: 2 }),
+  'removal-not-final': former({}, ['oslo']),
   'changes-refused': {
     membership: { local: 'member', hold: 'its clock is 95 s ahead of that of New York', setAside: [] },
   },

@@ -1,0 +1,56 @@
+/** Gathers the facts about former members, for their health conditions. */
+import type { PeerId } from '../../events/brand.ts';
+import { supports } from '../../events/features.ts';
+import { isPastEnd, wasLimited } from '../../events/roles/standing.ts';
+import { isMember } from '../commands/peers.ts';
+import type { FormerMemberFacts } from '../health/facts.ts';
+import type { ApiContext } from './context.ts';
+
+type Context = Pick<ApiContext, 'views' | 'log' | 'identity' | 'peerSide'>;
+
+const othersOf = ({ views, identity }: Context) =>
+  views.peers.list().filter((peer) => isMember(peer) && peer.id !== identity.peerId);
+
+/** The members that keep counting other events of a former member. */
+export const disputing = (context: Context, former: PeerId) =>
+  othersOf(context).filter(({ id }) => context.peerSide.observed(id).disputes?.includes(former));
+
+export function formerMemberFacts(context: Context): FormerMemberFacts {
+  const { views, log } = context;
+  const roles = views.roles();
+  const formers = views.peers.list().filter(({ departures }) => departures.length > 0);
+  if (formers.length === 0) return { all: [], olderFullMembers: [] };
+  const older = othersOf(context).filter(({ agent_version }) => !supports(agent_version, 'finalRemovals'));
+  const forks = log
+    .claims()
+    .flatMap((claim) =>
+      claim.kind === 'fork' && !wasLimited(roles, claim) && !isPastEnd(roles, claim) ? claim : [],
+    );
+  const held = log.versionVector();
+  const others = othersOf(context).map((peer) => ({
+    peer,
+    disputes: context.peerSide.observed(peer.id).disputes,
+  }));
+  return {
+    olderFullMembers: older.filter(({ role }) => role === undefined).map(({ name }) => name),
+    all: formers.map(({ id, name, role, last_seq = 0 }) => {
+      const end = roles.ends.get(id)?.seq ?? Number.POSITIVE_INFINITY;
+      const wasFull = role === undefined;
+      // An older agent follows the longest removal and every reported fork.
+      const differs =
+        roles.ends.has(id) && (last_seq > end || forks.some(({ peer, after }) => peer === id && after < end));
+      const disputedBy = others.flatMap(({ peer, disputes }) => (disputes?.includes(id) ? peer : []));
+      const ignored = wasFull ? Math.max(0, (held[id] ?? 0) - end) : 0;
+      const [newest] = ignored > 0 ? log.chain(id, 'config', end + ignored, 1) : [];
+      return {
+        id,
+        name,
+        wasFull,
+        ignored,
+        ignoredAt: (newest && log.recordedAt(newest.position)) ?? 0,
+        olderAgents: older.filter((peer) => differs || disputedBy.includes(peer)).map((peer) => peer.name),
+        disputedBy: disputedBy.filter((peer) => !older.includes(peer)).map((peer) => peer.name),
+      };
+    }),
+  };
+}
