@@ -162,7 +162,8 @@ export async function secretsOfHost(
   for (const directory of [dataDir, configDir]) {
     try {
       for (const name of readdirSync(directory))
-        if (/\.key(\.retired-.*)?$/.test(name)) asOwner(directory, () => lines(join(directory, name)));
+        if (/\.key(\.retired-.*)?$/.test(name))
+          asOwner(join(directory, name), () => lines(join(directory, name)));
     } catch {
       // As above.
     }

@@ -21,7 +21,7 @@ import { basename, dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip, createGzip } from 'node:zlib';
 import { EXIT } from '../../events/errors.ts';
-import { accountOver, asOwner } from '../../events/log/owner.ts';
+import { accountBehind, accountOver, asOwner } from '../../events/log/owner.ts';
 import type { TlsFiles } from '../../src/settings.ts';
 import { errorCode, Failure, systemReason } from '../failure.ts';
 import { isRow } from '../fields.ts';
@@ -133,7 +133,8 @@ export async function makeBackup(file: string, source: Source, report: Report): 
     /** A file that the agent's user can replace is read once, with that user's rights. */
     const secured = (name: string, path: string): string => {
       const account = accountOver(path);
-      if (account === undefined || account.uid !== accountOver(dataDir)?.uid) return path;
+      if (account === undefined || account.uid !== (accountOver(dataDir) ?? accountBehind(dataDir))?.uid)
+        return path;
       const content = asOwner(path, () => readBounded(path));
       writeFileSync(join(work, name), content, { mode: 0o600 });
       return join(work, name);

@@ -1,8 +1,9 @@
 import { spawn } from 'node:child_process';
-import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
+import { closeSync, constants, mkdirSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { EXIT } from '../../events/errors.ts';
+import { writePrivateFile } from '../../src/identity/private-file.ts';
 import { Failure } from '../failure.ts';
 import { agentProgram } from './unit.ts';
 
@@ -23,7 +24,11 @@ export function startInBackground(
 ): Started {
   mkdirSync(dataDir, { recursive: true, mode: 0o700 });
   const log = backgroundLog(dataDir);
-  const file = openSync(log, 'a', 0o600);
+  const file = openSync(
+    log,
+    constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT | constants.O_NOFOLLOW,
+    0o600,
+  );
   const [program = process.execPath, ...argv] = agentProgram();
   const child = spawn(program, argv, {
     cwd: '/',
@@ -40,7 +45,8 @@ export function startInBackground(
     over = true;
   });
   child.unref();
-  if (child.pid !== undefined) writeFileSync(join(dataDir, 'agent.pid'), `${child.pid}\n`, { mode: 0o600 });
+  if (child.pid !== undefined)
+    writePrivateFile(join(dataDir, 'agent.pid'), `${child.pid}\n`, { replace: true });
   return {
     pid: child.pid ?? 0,
     log,

@@ -15,7 +15,7 @@ const LOG_FILES = ['peer.key', 'arctic.db', 'arctic.db-wal', 'arctic.db-shm'];
 /** The agent that setup started in the background. Its number may since belong to another process, so its output is checked. */
 function backgroundAgent(dataDir: string): number | undefined {
   // Such an agent has taken its directory back from the unit's user, whose files could name any process.
-  if (accountOver(dataDir) !== undefined) return undefined;
+  if (accountOver(backgroundLog(dataDir)) !== undefined) return undefined;
   try {
     const pid = Number(readFileSync(join(dataDir, 'agent.pid'), 'utf8'));
     const [output, log] = [statSync(`/proc/${pid}/fd/1`), statSync(backgroundLog(dataDir))];

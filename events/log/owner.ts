@@ -2,36 +2,56 @@
  * The installed agent has a system account, which can replace each path in its directories with a link. So root opens such a
  * path with the rights of that account: a link then leads to nothing that the account could not open itself.
  */
-import { existsSync, lstatSync, readFileSync, readlinkSync, type Stats } from 'node:fs';
+import { existsSync, lstatSync, readFileSync, readlinkSync, type Stats, statSync } from 'node:fs';
 import { dirname, isAbsolute, join, resolve } from 'node:path';
 
 /** SYS_UID_MAX of login.defs(5). A person's directory is left out, because root may keep a copy of a log there. */
 const MAX_SYSTEM_UID = 999;
 /** MAXSYMLINKS of Linux. */
 const MAX_LINKS = 40;
-const PASSWD = '/etc/passwd';
 
 export interface Account {
   readonly uid: number;
   readonly gid: number;
 }
 
+const isSystemId = (id: number): boolean => id > 0 && id <= MAX_SYSTEM_UID;
+
+/** The third and fourth field of each line: the id, and for a user its group. */
+const idsIn = (path: '/etc/passwd' | '/etc/group'): readonly (readonly number[])[] =>
+  (existsSync(path) ? readFileSync(path, 'utf8') : '')
+    .split('\n')
+    .map((line) => line.split(':').slice(2, 4).map(Number));
+
 /** The group of its directory may be root's. An account without an entry has a group of the same number. */
 function accountOf(uid: number): Account {
-  const users = existsSync(PASSWD) ? readFileSync(PASSWD, 'utf8') : '';
-  return { uid, gid: Number(new RegExp(`^[^:]*:[^:]*:${uid}:(\\d+):`, 'm').exec(users)?.[1] ?? uid) };
+  return { uid, gid: idsIn('/etc/passwd').find(([id]) => id === uid)?.[1] ?? uid };
+}
+
+/** The system account that owns a directory, or has owned it: root leaves that account's group on a directory that it takes back. */
+export function accountBehind(directory: string): Account | undefined {
+  const found = process.geteuid?.() === 0 ? entryAt(directory, statSync) : undefined;
+  if (found === undefined) return undefined;
+  const { uid, gid } = found;
+  if (isSystemId(uid)) return accountOf(uid);
+  if (uid !== 0 || gid === 0) return undefined;
+  const hasName = idsIn('/etc/group').some(([id]) => id === gid);
+  const former =
+    idsIn('/etc/passwd').find(([id = 0, group]) => isSystemId(id) && group === gid)?.[0] ??
+    (hasName ? 0 : gid);
+  return isSystemId(former) ? { uid: former, gid } : undefined;
 }
 
 /** Undefined where a path ends. Its opener says why. */
-function entryAt(path: string): Stats | undefined {
+function entryAt(path: string, look: (path: string) => Stats = lstatSync): Stats | undefined {
   try {
-    return lstatSync(path);
+    return look(path);
   } catch {
     return undefined;
   }
 }
 
-/** The account of the first directory on the path that a system account owns. Undefined if there is none, or we are not root. */
+/** The account of the first directory or link on the path that a system account owns. Undefined if there is none, or we are not root. */
 export function accountOver(path: string): Account | undefined {
   if (process.geteuid?.() !== 0) return undefined;
   const ahead = (isAbsolute(path) ? path : `${resolve()}/${path}`).split('/');
@@ -40,7 +60,7 @@ export function accountOver(path: string): Account | undefined {
     reached = join(reached, name);
     const found = entryAt(reached);
     if (found === undefined) break;
-    if (found.isDirectory() && found.uid > 0 && found.uid <= MAX_SYSTEM_UID) return accountOf(found.uid);
+    if ((found.isDirectory() || found.isSymbolicLink()) && isSystemId(found.uid)) return accountOf(found.uid);
     if (!found.isSymbolicLink() || ++links > MAX_LINKS) continue;
     const target = readlinkSync(reached);
     ahead.unshift(...target.split('/'));

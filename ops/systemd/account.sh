@@ -29,8 +29,8 @@ check() {
 # No process of the user runs now, so no link can appear between find and chown.
 lend_data() {
   mkdir -p "$data"
-  # A file with a second name may be another program's, unless root alone could have named it.
-  if [ "$(stat -c %u "$data")" = 0 ]; then set -- -type f; else set -- -type f -links 1; fi
+  # A file with a second name may be another program's, unless root alone could have named it. The group shows that the user had the directory.
+  if [ "$(stat -c %u "$data")" = 0 ] && [ "$(stat -c %g "$data")" != "$gid" ]; then set -- -type f; else set -- -type f -links 1; fi
   for path in "$data"/arctic.db* "$data"/measurements.db* "$data"/peer.key* "$data"/*.mark "$data"/before-*Z; do
     if [ -e "$path" ]; then find "$path" -xdev ! -uid "$uid" \( -type d -o "$@" \) -execdir chown -h "$uid:$gid" {} +; fi
   done

@@ -10,10 +10,22 @@ DROP_INS=/etc/systemd/system/arctic.service.d
 SCRIPT=$DROP_INS/older-agent.sh
 DROP_IN=$DROP_INS/older-agent.conf
 
-# The directory comes first, so that its former owner can add no link afterwards.
+# The user that owns a directory, or has owned it: the group stays, as in events/log/owner.ts.
+user_behind() {
+  uid=$(stat -L -c %u "$1") gid=$(stat -L -c %g "$1")
+  if [ "$uid" = 0 ] && [ "$gid" != 0 ]; then
+    uid=$(awk -F: -v gid="$gid" '$4 == gid && $3 < 1000 { print $3; exit }' /etc/passwd)
+    if [ -z "$uid" ] && [ "$(stat -L -c %G "$1")" = UNKNOWN ]; then uid=$gid; fi
+  fi
+  echo "${uid:-0}"
+}
+
+# take_back DIRECTORY USER. The directory comes first, so that its former owner can add no link afterwards. An interrupted run
+# leaves the user's links in a directory of root, so USER applies then.
 take_back() {
   if [ ! -d "$1" ]; then return; fi
   uid=$(stat -L -c %u "$1")
+  if [ "$uid" = 0 ]; then uid=$2; fi
   chown 0 "$1"
   if [ "$uid" = 0 ]; then return; fi
   chmod go-w "$1"
@@ -32,8 +44,11 @@ case $1 in
     # Only a unit with a user sets this variable.
     if [ -n "${ARCTIC_TLS_COPIES:-}" ]; then exit 0; fi
     config=${CONFIG_DIR:-/etc/arctic}
-    take_back "${DATA_DIR:-/opt/tillered}"
-    take_back "$config/guard"
+    data=${DATA_DIR:-/opt/tillered}
+    user=0
+    if [ -d "$data" ]; then user=$(user_behind "$data"); fi
+    take_back "$data" "$user"
+    take_back "$config/guard" "$user"
     if [ -L "$config/guard.json" ]; then
       if [ -f "$config/guard/guard.json" ]; then mv -fT "$config/guard/guard.json" "$config/guard.json"; else rm "$config/guard.json"; fi
     fi

@@ -5,12 +5,14 @@ import {
   chownSync,
   existsSync,
   lchownSync,
+  linkSync,
   mkdirSync,
   readdirSync,
   readFileSync,
   renameSync,
   statSync,
   symlinkSync,
+  unlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
@@ -122,13 +124,15 @@ t.test("root follows none of the user's links", ROOT_ONLY, async (t) => {
   link(join(configDir, 'guard/guard.json'), secret);
   t.throws(() => readPeerKey(join(dataDir, 'peer.key')), /root opens it as the user 917/);
   await t.rejects(readSavedGuard(configDir), /EACCES/);
-  markBackup(dataDir, 'peer_1');
   t.equal(hasBackup(dataDir, 'peer_1'), undefined);
   const source = { dataDir, configDir, tls: undefined, version: 'v1', now: 0 };
   await t.rejects(
     makeBackup(join(base, 'backup'), source, () => {}),
     /EACCES/,
   );
+  markBackup(dataDir, 'peer_1');
+  t.equal(hasBackup(dataDir, 'peer_1'), true, 'the mark replaces the link');
+  link(join(dataDir, 'alive.mark'), secret);
   link(join(dataDir, 'arctic.db'), join(closed, 'arctic.db'));
   link(join(dataDir, 'before-restore-Z'), closed);
   for (const path of ['arctic.db', 'before-restore-Z/arctic.db'])
@@ -147,7 +151,7 @@ t.test("root follows none of the user's links", ROOT_ONLY, async (t) => {
     [0, []],
     'a restore may copy settings into such a directory',
   );
-  t.notMatch(`${readdirSync(dataDir)} ${readdirSync(join(configDir, 'guard'))}`, /key|mark|guard|restore/);
+  t.notMatch(`${readdirSync(dataDir)} ${readdirSync(join(configDir, 'guard'))}`, /key|alive|guard|restore/);
   t.same([readdirSync(closed), readFileSync(secret, 'utf8'), statSync(secret).uid], before);
 });
 
@@ -170,6 +174,57 @@ t.test(
     t.same(can(AS_USER, [write]), [write]);
   },
 );
+
+/** The user's entries in directories that are root's already, as a kill during the take-back leaves them. */
+function interrupted(t: Test) {
+  const scene = host(t);
+  const { dataDir, configDir, closed, prepare, link, can } = scene;
+  const secret = join(closed, 'peer.key');
+  prepare();
+  const make = `cd data && : >"$(printf "a\\377")" && mkfifo fifo && mkdir -m 777 inner && chmod 666 arctic.db && ln -s ${secret} inner/link`;
+  t.same(can(AS_USER, [make]).length, 1);
+  for (const name of ['peer.key', 'backup.mark', 'agent.log']) link(join(dataDir, name), secret);
+  link(join(configDir, 'guard/guard.json.new'), secret);
+  for (const path of [dataDir, join(dataDir, 'inner'), join(configDir, 'guard')]) chownSync(path, 0, -1);
+  return { ...scene, secret };
+}
+
+t.test("a directory of root that still has the user's links is not trusted", ROOT_ONLY, async (t) => {
+  const { base, dataDir, configDir, secret, sh } = interrupted(t);
+  const before = readFileSync(secret, 'utf8');
+  t.throws(() => readPeerKey(join(dataDir, 'peer.key')), /root opens it as the user 917/);
+  const source = { dataDir, configDir, tls: undefined, version: 'v1', now: 0 };
+  await t.rejects(
+    makeBackup(join(base, 'backup'), source, () => {}),
+    /EACCES/,
+  );
+  markBackup(dataDir, 'peer_1');
+  t.equal(readFileSync(secret, 'utf8'), before);
+
+  takeBack({ dataDir, configDir });
+  t.equal(sh('find data config/guard ! -uid 0 -o -perm /022 -o ! -type f ! -type d').stdout, '');
+});
+
+t.test('an older unit finishes an interrupted take-back', ROOT_ONLY, async (t) => {
+  const { sh } = interrupted(t);
+  const giveBack = `sh '${installedPath('ops/systemd/older-agent.sh')}' give-back`;
+  t.match(sh(`${giveBack}; find data ! -uid 0 -o ! -type f ! -type d`), { status: 0, stdout: /^$/ });
+});
+
+t.test('a hard link stops the take-back, and the unit does not lend its file', ROOT_ONLY, async (t) => {
+  const { dataDir, configDir, closed, prepare } = host(t);
+  const [secret, name] = [join(closed, 'peer.key'), join(dataDir, 'alive.mark')];
+  prepare();
+  // The user can do this where fs.protected_hardlinks is 0.
+  linkSync(secret, name);
+  for (const _ of ['first', 'second'])
+    t.throws(() => takeBack({ dataDir, configDir }), /"alive.mark" is a hard link/);
+  t.equal(prepare().status, 0);
+  t.equal(statSync(secret).uid, 0);
+  unlinkSync(name);
+  takeBack({ dataDir, configDir });
+  t.equal(statSync(join(dataDir, 'arctic.db')).uid, 0);
+});
 
 t.test('an older unit gets every file back, and no drop-in stays', ROOT_ONLY, async (t) => {
   const { dataDir, closed, sh, prepare, link, can } = host(t);
