@@ -114,6 +114,7 @@ export function wireApi(
       advertise,
       peerSide: gossip,
       isHeld: (socket) => held?.isServed(socket) === true,
+      serviceClientOf: (socket) => engine.clientOf(descriptorOf(socket)),
       acceptLink: (socket, hello) => engine.acceptLink(descriptorOf(socket), hello),
       reconcilers,
       detours: failover.detours.current,

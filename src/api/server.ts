@@ -20,6 +20,7 @@ import { createGatekeeper } from './auth/gatekeeper.ts';
 import { createSeriesLimit } from './auth/member-metrics.ts';
 import { oauthEndpoints } from './auth/oauth.ts';
 import { createRefusals } from './auth/refusals.ts';
+import { identifyServiceClients } from './auth/service-clients.ts';
 import { noteBody, noteLastSeq, requireSignedBody } from './auth/site-requests.ts';
 import { factsOf } from './conditions.ts';
 import type { ApiContext, App } from './context.ts';
@@ -124,6 +125,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
     warn: (fields, text) => logger.warn(fields, text),
     isExempt: (socket) => isOwnSocket(socket) || deps.isHeld?.(socket) === true,
   });
+  if (deps.serviceClientOf) identifyServiceClients(app.server, views, deps.serviceClientOf);
   const admit = createGatekeeper(context);
   const pace = createPacing();
   const putInLane = createLanes(context);

@@ -5,7 +5,8 @@ import ipaddr from 'ipaddr.js';
  * its first 64 bits, because one household has all 2^64 addresses behind them.
  */
 export function networkOf(address: string): string {
-  if (!ipaddr.isValid(address)) return address;
+  // `ADDRESS@ENTRY` counts as that entry, which can state any address (src/api/auth/service-clients.ts).
+  if (!ipaddr.isValid(address)) return address.replace(/^.*@/, '');
   // IPv4 over a dual-stack socket is IPv4 again.
   const parsed = ipaddr.process(address);
   if (parsed instanceof ipaddr.IPv4) return parsed.toString();

@@ -16,6 +16,12 @@ export function createOperatorCheck(networks: readonly string[] = []): (request:
   return (request) => {
     if (networks.length === 0 || (isOwnSocket(request.socket) && !isRelayed(request))) return;
     const address = clientAddress(request);
+    if (address.includes('@'))
+      throw new ArcticError(
+        'FORBIDDEN',
+        `this agent serves only operators in its API_OPERATOR_NETWORKS, and cannot verify the address of ${address}, a client of a service. ` +
+          "Ask the agent of your own site, or have a full member lock that service with a route that names the client's source.",
+      );
     // Behind a proxy that the agent does not trust, the client's address is unknown.
     const isKnown = !isRelayed(request) || (request.ips?.length ?? 0) > 1;
     if (isKnown && allowed.check(address, familyOf(address))) return;

@@ -219,6 +219,15 @@ export interface FlowDetail {
   readonly broken: number;
 }
 
+/** The client of a connection that this exit has dialed, as the entry states it. */
+export interface ServiceClient {
+  /** Empty if the relay cannot tell which flow has the connection. */
+  readonly serviceId: string;
+  readonly address: string;
+  /** The number of hubs that the flow has passed. */
+  readonly hubs: number;
+}
+
 /** One flow as it is now. */
 export interface FlowView {
   readonly serviceId: string;
@@ -391,6 +400,8 @@ export interface TproxyEngine {
   onTestFlow(receive: (flow: TestFlow) => void): void;
   /** Takes a copy of a connection to the API's port as a link. `head` has been read from it. */
   acceptLink(fd: number, head: Uint8Array): void;
+  /** Undefined unless this exit has dialed the accepted connection `fd`, and has not reset it yet. */
+  clientOf(fd: number): ServiceClient | undefined;
   /** Sets the one receiver of the addresses from which peers have made such links. */
   onProved(receive: (address: string) => void): void;
   /** Dials a link for the tunnel, if this host's dials on that path work. */

@@ -32,6 +32,7 @@ import type {
   TproxyStats,
 } from './contract.ts';
 import { NO_FLOWS, NO_STATS } from './contract.ts';
+import { dialedClient } from './dialed-client.ts';
 import { createFailures } from './failures.ts';
 import { hubVerdict } from './hub-verdict.ts';
 import {
@@ -432,6 +433,7 @@ export function createTproxyEngine(
     acceptLink(fd, head) {
       if (slot !== undefined) relay.relayAcceptLink(slot, fd, head);
     },
+    clientOf: (fd) => (slot === undefined ? undefined : dialedClient(deps, slot, fd)),
     onProved(receive) {
       receiveProved = receive;
     },

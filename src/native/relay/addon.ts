@@ -23,6 +23,8 @@ export interface RelayAddon {
   relayOpenTestFlow(slot: number, mark: number): number;
   /** Takes a copy of a connection to the API's port as a link. `head` has been read from it, and is at most a HELLO. */
   relayAcceptLink(slot: number, fd: number, head: Uint8Array): number;
+  /** The `ServiceClient` for which the relay has dialed an accepted connection, as JSON, or `null`. `destination` is a sockaddr. */
+  relayClientOf(slot: number, fd: number, destination: Uint8Array): string;
   /** Keeps the carrier listeners open when the relay stops accepting. */
   relayHoldListeners(slot: number): number;
   /** Joins the threads; answers a parcel with the resumable flows, or -ENOENT if there are none. `relayStop` still follows. */

@@ -77,6 +77,13 @@ int AcceptLink(int slot, int fd, Bytes head) {
   return relay ? relay->AcceptLink(fd, {head.data, head.data + head.length}) : -EBADF;
 }
 
+std::string ClientOf(int slot, int fd, Bytes sockaddr) {
+  const auto relay = Relays::Find(slot);
+  sockaddr_storage destination{};
+  memcpy(&destination, sockaddr.data, std::min(sockaddr.length, sizeof destination));
+  return relay ? relay->ClientOf(fd, destination).text() : "null";
+}
+
 int HandOver(int slot) {
   const auto relay = Relays::Find(slot);
   return relay ? relay->HandOver() : -EBADF;
@@ -114,6 +121,7 @@ NAPI_MODULE_INIT() {
   Export<OpenTestFlow>(env, exports, "relayOpenTestFlow");
   Export<Method<&Relay::HoldListeners>>(env, exports, "relayHoldListeners");
   Export<AcceptLink>(env, exports, "relayAcceptLink");
+  Export<ClientOf>(env, exports, "relayClientOf");
   Export<HandOver>(env, exports, "relayHandOver");
   Export<Inherit>(env, exports, "relayInherit");
   Export<Method<&Relay::Adopt>>(env, exports, "relayAdopt");

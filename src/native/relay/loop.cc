@@ -12,8 +12,9 @@ namespace arctic::relay {
 Loop::Loop(size_t index, Shared& shared)
     : shared_(shared),
       thread_(index, shared.counters, shared.events),
-      lines_(thread_, directory_, links_, flows_, [this](Peer* peer) { entry_.Redirect(peer); },
-             [this](const path::Id& path, uint64_t token) { callbacks_.AskForKnock(path, token); }),
+      lines_(
+          thread_, directory_, links_, flows_, [this](Peer* peer) { entry_.Redirect(peer); },
+          [this](const path::Id& path, uint64_t token) { callbacks_.AskForKnock(path, token); }),
       listeners_(thread_, [this](const SharedListener& listener, int fd, const sockaddr_storage& from) {
         if (listener.captured) return entry_.Accept(fd, from, listener.port);
         links_.Accept(fd, from);
@@ -106,7 +107,7 @@ void Loop::Inherit(Inheritance& inheritance) {
     Roster& roster = *directory_.PeerOf(stored.peer)->roster;
     if (flow == nullptr && stored.side == Side::kExit) roster.StrikeOff(stored.open.id, thread_.now());
     if (flow == nullptr && stored.side == Side::kEntry) roster.Remove(stored.side, stored.open.id);
-    if (flow != nullptr && !flow->ends.empty()) shared_.dialed.Add(flow->ends);
+    if (flow != nullptr && !flow->ends.empty()) shared_.dialed.Add(flow->ends, flow->open);
     if (stored.has_socket) (flow == nullptr || flow->dead ? reset : kept) += 1;
   }
   if (!inheritance.heirs().empty()) inheritance.DismissWitnesses();
@@ -217,7 +218,8 @@ void Loop::OnClosed(Link* link, Flow* flow, const char* reason) {
   if (reason != nullptr) {
     const char* how = lost || (over_kcp && !had_tail) ? "lost" : link->stage == Link::Stage::kEstablished ? "idle" : "handshake";
     const bool covered = link->peer != nullptr && link->peer->HasOtherUp(link->path) && !over_kcp;
-    if (lost || !(quit_ || covered)) thread_.Emit(how, {{"peer", link->peer == nullptr ? "" : link->peer->id}, {"reason", reason}});
+    if (lost || !(quit_ || covered))
+      thread_.Emit(how, {{"peer", link->peer == nullptr ? "" : link->peer->id}, {"reason", reason}});
   }
   if (lost && reason != nullptr && !quit_ && !flow->resume.given_up) flows_.NoteBroken(flow, reason);
   if (lost) flows_.Reset(flow, ECONNRESET);

@@ -72,7 +72,8 @@ void Relay::Inherit(int parcel) {
   for (const Inheritance::Heir& heir : inheritance_->heirs()) {
     shared_->rosters.Of(heir.flow.peer).Claim(heir.flow.side, heir.flow.open.id);
   }
-  for (const auto& [peer, recollection] : inheritance_->recollections()) shared_->rosters.Of(peer).Restore(recollection, MonotonicUs());
+  for (const auto& [peer, recollection] : inheritance_->recollections())
+    shared_->rosters.Of(peer).Restore(recollection, MonotonicUs());
 }
 
 void Relay::Adopt() {
@@ -107,6 +108,18 @@ int Relay::AcceptLink(int fd, std::vector<uint8_t> head) {
   if (copy.fd() < 0) return -errno;
   shared_->mail.Send(api_links_++ % counters().threads.size(), ApiLink{std::move(copy), from, std::move(head)});
   return 0;
+}
+
+Json Relay::ClientOf(int fd, const sockaddr_storage& destination) {
+  sockaddr_storage source;
+  if (socklen_t length = sizeof source; getpeername(fd, reinterpret_cast<sockaddr*>(&source), &length) < 0) return nullptr;
+  Address from, to;
+  uint16_t from_port = 0, to_port = 0;
+  FromSockaddr(source, &from, &from_port);
+  FromSockaddr(destination, &to, &to_port);
+  const std::optional<Dials::Client> client = shared_->dialed.Find(from, from_port, to, to_port);
+  if (!client) return nullptr;
+  return {{"serviceId", client->service}, {"address", AddressText(client->address)}, {"hubs", client->hubs}};
 }
 
 void Relay::Post(Command command) {

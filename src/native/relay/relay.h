@@ -41,6 +41,8 @@ class Relay {
   int OpenTestFlow(uint32_t mark);
   // Takes a duplicate of a connection to the API's port, from which `head` has been read. 0 or -errno.
   int AcceptLink(int fd, std::vector<uint8_t> head);
+  // The `ServiceClient` for which the exit has dialed this accepted connection, or null.
+  Json ClientOf(int fd, const sockaddr_storage& destination);
   Counters& counters();
   Json Stats();
   Events& events();

@@ -5,13 +5,14 @@
 #include "core/balancer.h"
 #include "core/mail.h"
 #include "ends/admission.h"
+#include "ends/dials.h"
 #include "ends/junction.h"
 
 namespace arctic::relay {
 
 struct Shared {
   Shared(size_t threads, std::shared_ptr<line::Atlas> atlas)
-      : counters(threads, std::move(atlas)), events(threads), mail(threads), loads(threads) {}
+      : counters(threads, std::move(atlas)), events(threads), mail(threads), loads(threads), dialed(threads) {}
 
   Counters counters;
   Events events;
@@ -22,8 +23,7 @@ struct Shared {
   ByPeer<Roster> rosters;
   ByPeer<PoolLedger> pools;
   Destinations destinations;
-  // The connections that the exit has dialed.
-  KeySet dialed;
+  Dials dialed;
   Junction junction;
   // Bytes that wait in the sockets of links and flows for a slow line or reader.
   std::atomic<uint64_t> waiting{0};

@@ -82,6 +82,7 @@ export interface Harness {
   readonly clock: TestClock;
   readonly log: Log;
   readonly executor: Executor;
+  readonly views: ApiDeps['projections']['views'];
   readonly identity: Identity;
   readonly root: LicenseRoot;
   readonly recoveryFile: string;
@@ -417,6 +418,7 @@ export function createHarness(
     clock,
     log,
     executor,
+    views: projections.views,
     identity,
     root,
     recoveryFile,

@@ -144,7 +144,7 @@ struct Flow : Pollable {
   bool reused = false, kept_alive = false;
   // Something urgent has come: recv stops short of it, so that less than was asked for does not mean that there is no more.
   bool urgent = false;
-  // Its own connection's two ends, for a service that leads back here (exit.cc).
+  // At an exit, the key of its connection in Dials.
   std::string ends;
   // The exit's connection has TCP_NODELAY.
   bool no_delay = false;

@@ -16,8 +16,8 @@ constexpr int64_t kOwnVerdictUs = 5000 * 1000;
 // A dial that may be led back to the entry loses so much of its TTL in each round. It ends in the fourth.
 constexpr int kUsualTtl = 64, kTtlOfRound = 12, kLeastTtl = 25;
 
-std::string Ends(const Address& from, uint16_t from_port, const Open& open) {
-  return KeyOf(from, from_port) + KeyOf(open.destination, open.destination_port);
+std::string Ends(const Address& from, uint16_t from_port, const Open& open, bool transparent = false) {
+  return Dials::Key(from, from_port, open.destination, open.destination_port, transparent);
 }
 
 // Whether a whole frame of DATA has come behind the one just taken.
@@ -69,8 +69,9 @@ void Exit::RefuseOpen(Link* link, const Open& open) {
   const std::shared_ptr<ServiceState> state = directory_.Find(Side::kExit, open.service);
   thread_.counters().refused_flows += 1;
   if (state != nullptr && state->config->peer == peer) state->counters->refused += 1;
-  thread_.Emit("refused", {{"peer", peer}, {"service", open.service}, {"destination", DestinationText(open)},
-                           {"source", AddressText(open.source)}});
+  thread_.Emit(
+      "refused",
+      {{"peer", peer}, {"service", open.service}, {"destination", DestinationText(open)}, {"source", AddressText(open.source)}});
   Refuse(link, EACCES);
 }
 
@@ -115,8 +116,10 @@ bool Exit::ServeOpen(Link* link, Open* given) {
   }
   if (const char* loop = LoopOf(open, *verdict)) {
     state->counters->refused += 1;
-    thread_.Emit("looped", {{"peer", link->session->peer}, {"service", state->config->id},
-                            {"destination", AddressText(open.destination)}, {"loop", loop}});
+    thread_.Emit("looped", {{"peer", link->session->peer},
+                            {"service", state->config->id},
+                            {"destination", AddressText(open.destination)},
+                            {"loop", loop}});
     Refuse(link, ELOOP);
     return true;
   }
@@ -133,6 +136,7 @@ bool Exit::ServeOpen(Link* link, Open* given) {
   const bool data_follows = verdict->onward == 0 && DataFollows(link);
   uint16_t junction = 0;
   int fd;
+  std::unique_lock dialing = dialed_.Begin(thread_.index());
   if (verdict->onward != 0) {
     Junction::Onward onward{verdict->onward, open};
     onward.open.id = 0;
@@ -152,16 +156,17 @@ bool Exit::ServeOpen(Link* link, Open* given) {
   }
   Flow* flow = flows_.Begin(fd, Side::kExit, this, state);
   flow->junction = junction;
-  if (!state->config->transparent && junction == 0) {
+  if (junction == 0) {
     sockaddr_storage local;
     socklen_t length = sizeof local;
     Address from;
     uint16_t port = 0;
     getsockname(fd, reinterpret_cast<sockaddr*>(&local), &length);
     FromSockaddr(local, &from, &port);
-    flow->ends = Ends(from, port, open);
-    dialed_.Add(flow->ends);
+    flow->ends = Ends(from, port, open, state->config->transparent);
+    dialed_.Add(flow->ends, open);
   }
+  dialing.unlock();
   flow->open = std::move(open);
   flow->local = Local::kConnecting;
   flow->ack_held = data_follows;

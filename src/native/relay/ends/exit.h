@@ -4,6 +4,7 @@
 #include "../config/own_host.h"
 #include "../flow/flows.h"
 #include "dialer.h"
+#include "dials.h"
 #include "junction.h"
 
 namespace arctic::relay {
@@ -11,9 +12,15 @@ namespace arctic::relay {
 class Exit : public FlowOwner {
  public:
   // `dialed` has the `ends` of the flows of all threads.
-  Exit(Thread& thread, Directory& directory, Capacity& capacity, Links& links, Flows& flows, OwnHost& own_host, KeySet& dialed,
+  Exit(Thread& thread, Directory& directory, Capacity& capacity, Links& links, Flows& flows, OwnHost& own_host, Dials& dialed,
        Junction& junction)
-      : thread_(thread), directory_(directory), capacity_(capacity), links_(links), flows_(flows), own_host_(own_host), dialed_(dialed),
+      : thread_(thread),
+        directory_(directory),
+        capacity_(capacity),
+        links_(links),
+        flows_(flows),
+        own_host_(own_host),
+        dialed_(dialed),
         junction_(junction) {}
 
   // Both answer false for a frame that the format does not allow.
@@ -49,7 +56,7 @@ class Exit : public FlowOwner {
   Links& links_;
   Flows& flows_;
   OwnHost& own_host_;
-  KeySet& dialed_;
+  Dials& dialed_;
   Junction& junction_;
   RuleBook rules_;
   Dialer dialer_;
