@@ -56,8 +56,14 @@ function copyChain(present: LogReader, log: Log, origin: PeerId, publicKey: stri
 /**
  * Writes a log to the new file `to`: the present one up to the first event of the cut, the later `config` events of its other
  * origins, and `log.rewound`. Later local events stay behind, as at a restore. No agent may have the log open.
+ * Returns the version vector of the new log.
  */
-export function writeRewound(from: string, to: string, cut: Cut, deps: LogDeps): void {
+export function writeRewound(
+  from: string,
+  to: string,
+  cut: Cut,
+  deps: LogDeps,
+): ReturnType<Log['versionVector']> {
   const present = openLogReader({ path: from });
   try {
     const [first] = present.chain(cut.origin, 'config', cut.seq, 1);
@@ -76,6 +82,7 @@ export function writeRewound(from: string, to: string, cut: Cut, deps: LogDeps):
       // An origin that appears only later may owe its admission and its limit to the dropped events.
       for (const { origin, stream, publicKey } of log.chains())
         if (stream === 'config' && origin !== cut.origin) copyChain(present, log, origin, publicKey);
+      return log.versionVector();
     } finally {
       log.close();
     }

@@ -25,11 +25,15 @@ export async function rewindLog({ dataDir, configDir }: Settings, cut: Cut, asid
   try {
     work = mkdtempSync(join(dataDir, '.restore-'));
     const copy = join(work, DATABASE);
-    writeRewound(path, copy, cut, { signer, clock: systemClock, random: systemRandom, onError: () => {} });
+    const vector = writeRewound(path, copy, cut, {
+      signer,
+      clock: systemClock,
+      random: systemRandom,
+      onError: () => {},
+    });
     // The guard and the mark would wait for the dropped events.
     const guard = await readSavedGuard(configDir).catch(() => undefined);
-    if (guard)
-      await saveGuard(configDir, { ...guard, vector: { ...guard.vector, [cut.origin]: cut.seq - 1 } });
+    if (guard) await saveGuard(configDir, { ...guard, vector });
     if (cut.origin === signer.peerId) rmSync(join(dataDir, 'history.mark'), { force: true });
     mkdirSync(aside, { mode: 0o700 });
     linkSync(path, join(aside, DATABASE));

@@ -120,8 +120,8 @@ export function createFormerMembers(deps: FormerMembersDeps) {
    */
   function lateAdmission(): AnyEvent | undefined {
     const roles = views.roles();
-    if (![...roles.ends.keys()].some((id) => (log.versionVector()[id] ?? 0) > roles.lastSeqOf(id)))
-      return undefined;
+    const held = roles.ends.size > 0 ? log.versionVector() : {};
+    if ([...roles.ends].every(([id, { seq }]) => (held[id] ?? 0) <= seq)) return undefined;
     const admissions = log.read({ types: ['peer.admitted'] });
     const firstPosition = (origin: string) => log.range(origin as PeerId, 1, 1, true)[0]?.position ?? 0;
     const late = admissions.find((event) => {

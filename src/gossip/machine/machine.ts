@@ -525,7 +525,12 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
     },
     observed(peer) {
       const link = links.get(peer);
-      if (link === undefined) return { ...NEVER_SEEN, dialed_at: reach.endpointOf(peer) };
+      if (link === undefined) {
+        const reason = open.locksOut(peer)
+          ? 'it is locked out until the rewind has removed or limited it again'
+          : null;
+        return { ...NEVER_SEEN, reason, dialed_at: reach.endpointOf(peer) };
+      }
       const { gap } = link;
       const overdue = clock.monotonic() - contactLifetime(heartbeat, links.size);
       const lasted = gap === undefined ? 0 : gap.seenAt - gap.since;
