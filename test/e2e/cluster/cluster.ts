@@ -4,6 +4,7 @@ import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Test } from 'tap';
 import { parse } from 'yaml';
+import type { Answer } from '../../../cli/answers.ts';
 import { parseEnvironmentFile } from '../../../cli/config/environment-file.ts';
 import { createLab, type Lab, type LabAgent } from '../../../ops/lab/lab.ts';
 import { createNat } from '../../../ops/lab/nat.ts';
@@ -158,6 +159,11 @@ export async function createWizardCluster(t: Test, program: readonly string[]) {
   }
   const scrape = async (path: string) => (await agents.hq.request('GET', path, { token: tokens.hq })).text;
   for (const site of SITES) await takeOver(site);
+  /** Every snapshot of the head office knows this credential, so that a second history can revoke it. */
+  const laptop = await call<Answer<'POST /v1/credentials'>>('hq', 'POST', '/v1/credentials', {
+    name: 'laptop',
+  });
+  copies.hq = [await copyState({ agents, arctic }, 'hq')];
   const firstBackup = join(hosts.hq.env['HOME'] ?? '', 'arctic-root/first-backup.tar.gz');
   copies.hq = copies.hq.flatMap((copy) => [{ ...copy, backup: firstBackup }, copy]);
 
@@ -169,5 +175,5 @@ export async function createWizardCluster(t: Test, program: readonly string[]) {
     ids[name] = (await call<{ id: string }>('hq', 'POST', '/v1/services', settings)).id;
     await call('hq', 'POST', `/v1/services/${ids[name]}/routes`, { routes: routesOf(workloadOf(name)) });
   }
-  return { lab, nat, agents, peers, siteOfPeer, ids, copies, start, replace, call, scrape, arctic };
+  return { lab, nat, agents, peers, siteOfPeer, ids, copies, laptop, start, replace, call, scrape, arctic };
 }

@@ -67,7 +67,15 @@ export async function revertToSnapshot(world: World, site: Site): Promise<void> 
   await untilWell(world, site);
 }
 
-/** Nobody is in reach to return the lost events, so the change begins a second history. */
+function acceptsLaptop({ agents, laptop: { client_id, client_secret } }: World, site: Site) {
+  const body = new URLSearchParams({ grant_type: 'client_credentials', client_id, client_secret });
+  return retried(`${site} judges a secret`, async () => {
+    const { status } = await agents[site].request('POST', '/v1/oauth/token', { body });
+    return [200, 401].includes(status) && status;
+  }).then((status) => status === 200);
+}
+
+/** Nobody is in reach to return the lost events, so the changes begin a second history. Its revocation outlives the rewind. */
 export async function forkHeadOffice(world: World): Promise<void> {
   const change = (name: string) =>
     retried('hq accepts a change', () => world.call('hq', 'POST', '/v1/credentials', { name }));
@@ -76,6 +84,11 @@ export async function forkHeadOffice(world: World): Promise<void> {
   const lasts = async () => {
     await revert(world, 'hq');
     await change('second');
+    // A snapshot from after an earlier fork has the revocation already.
+    if (await acceptsLaptop(world, 'hq'))
+      await retried('hq revokes a credential', () =>
+        world.call('hq', 'DELETE', `/v1/credentials/${world.laptop.client_id}`),
+      );
   };
   await whileCut({ ...world, lasts }, linesOf('hq'));
   const remedy = await retried('hq notices its second history', async () => {
@@ -88,9 +101,18 @@ export async function forkHeadOffice(world: World): Promise<void> {
   });
   const words = /arctic (cluster [a-z]+)/.exec(remedy)?.[1]?.split(' ') ?? [];
   // The command asks to be repeated until the host has found where its histories part.
-  await retried('hq rewinds', () => run(world, 'hq', ...words, '--yes'));
+  const reason = `fork-${Date.now()}`;
+  await retried('hq rewinds', () => run(world, 'hq', ...words, '--yes', '--reason', reason));
   await untilWell(world, 'hq');
+  if (await acceptsLaptop(world, 'hq')) world.complain('hq accepts a revoked secret right after its rewind');
   await change(`third-${Date.now()}`);
+  for (const site of SITES) {
+    await untilSame(world, site);
+    if (await acceptsLaptop(world, site)) world.complain(`${site} accepts a revoked secret after the rewind`);
+  }
+  const report = await run(world, 'hq', 'audit', 'export', '--annotate');
+  if (!report.split('\n').some((row) => row.includes('history.rewound') && row.includes(reason)))
+    world.complain('the report of hq lacks the rewind');
 }
 
 const untilSame = (world: World, site: Site) =>
