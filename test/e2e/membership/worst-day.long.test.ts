@@ -1,13 +1,15 @@
 /** The only full member of branches behind NAT goes back in time. One branch runs 1.7.0, and nobody touches a branch. */
-import { cpSync, readdirSync, rmSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
 import { SERVER_NETWORK } from '../../../ops/lab/lab.ts';
 import { releaseCommand } from '../../../ops/lab/release.ts';
-import { callerOf, createCluster, eventually, type Member } from '../scenes/cluster.ts';
+import { callerOf, createCluster, eventually, type Member, obtainToken } from '../scenes/cluster.ts';
 import { operator } from '../scenes/operator.ts';
 import { serveSourceEcho } from '../scenes/source-echo.ts';
+
+const REASON = 'wrong snapshot on Monday';
 
 t.test('the head office of a star', { timeout: 900_000 }, async (t) => {
   const released = await releaseCommand('1.7.0');
@@ -32,6 +34,7 @@ t.test('the head office of a star', { timeout: 900_000 }, async (t) => {
     eventually(what, () => check().catch(() => false), 90_000);
   const conditionOf = async (by: Member, wanted: string) =>
     (await get(by, '/v1/cluster/status')).conditions.find(({ code }: { code: string }) => code === wanted);
+  const eventsOf = async (by: Member, type: string) => (await get(by, `/v1/events?type=${type}`)).events;
   const create = (name: string) =>
     until(`${name} is accepted`, async () => {
       const argv = ['--name', name, '--source-peer', 'shop', '--target-peer', 'exit'];
@@ -98,6 +101,20 @@ t.test('the head office of a star', { timeout: 900_000 }, async (t) => {
   );
 
   await t.test('is changed after a snapshot, notices it, and rewinds', async (t) => {
+    const credential = async (name: string) =>
+      JSON.parse((await atHq('credentials', 'create', '--name', name, '--scopes', 'admin', '--json')).stdout);
+    const [laptop, admin] = [await credential('laptop'), await credential('night-shift')];
+    const tokenOf = (by: Member, { client_id, client_secret }: typeof laptop) =>
+      obtainToken(by.agent, client_id, client_secret);
+    const [stolenToken, adminToken] = [await tokenOf(hq, laptop), await tokenOf(hq, admin)];
+    const answersToStolen = async () => [
+      await tokenOf(hq, laptop).then(
+        () => 'a token',
+        ({ message }) => /^no token: (\d+)/.exec(message)?.[1] ?? message,
+      ),
+      (await hq.agent.request('GET', '/v1/services', { token: stolenToken })).status,
+    ];
+    t.same(await answersToStolen(), ['a token', 200]);
     const snapshot = await takeSnapshot('snapshot');
     await setLine('shop', 'down');
     await create('two');
@@ -106,6 +123,7 @@ t.test('the head office of a star', { timeout: 900_000 }, async (t) => {
     await replaceDisk(snapshot);
     await setLine('shop', 'up');
     await create('lost');
+    t.match(await atHq('credentials', 'revoke', 'laptop', '--yes', '--reason', 'stolen'), { code: 0 });
     await until('shop has the second history', async () => (await servicesOf(shop)).includes('lost'));
     await setLine('entry', 'up');
     await until(
@@ -118,14 +136,65 @@ t.test('the head office of a star', { timeout: 900_000 }, async (t) => {
       /On exit, run 'arctic cluster rewind'/.test((await conditionOf(shop, 'peer-forked')).remedy),
     );
 
-    const rewound = await atHq('cluster', 'rewind', '--yes');
+    const stateOfHq = async () => [
+      (await get(hq, '/v1/cluster/status')).projection_digest,
+      (await get(hq, '/v1/events?type=agent.started,log.rewound,history.rewound')).events.length,
+      readdirSync(dataDir).filter((name) => name.startsWith('before-')),
+      (await conditionOf(hq, 'own-history-forked'))?.code,
+    ];
+    const before = await stateOfHq();
+    t.match(await atHq('cluster', 'rewind', '--dry-run'), {
+      code: 0,
+      stdout:
+        /that entry holds.*- service lost created.*! credential laptop revoked [^\n]*reason: stolen.*nothing was changed/s,
+    });
+    t.same(await stateOfHq(), before, 'a dry run changes nothing');
+
+    // Without a member in reach the head office waits, and cannot sign the revocation again.
+    for (const site of ['entry', 'shop']) await setLine(site, 'down');
+    const rewound = await run('cluster', 'rewind', '--yes', '--reason', REASON, '--token', adminToken);
     t.match(rewound, { code: 0, stdout: /service lost created/ });
     t.notMatch(rewound.stdout, /and -?\d+ more/);
+    await until('the log is replaced', async () => (await eventsOf(hq, 'log.rewound')).length === 1);
+    t.ok(await conditionOf(hq, 'changes-refused'));
+    t.same(await answersToStolen(), ['401', 401], 'the secret and its token are refused during the wait');
+    t.same(await eventsOf(hq, 'credential.revoked'), [], 'the revocation is not in the log yet');
+    for (const site of ['entry', 'shop']) await setLine(site, 'up');
     await create('three');
     await everywhere('main', 'one', 'two', 'three');
+    t.same(await answersToStolen(), ['401', 401]);
+    for (const one of [entry, shop]) await t.rejects(tokenOf(one, laptop), /no token: 401/);
     t.match(await run('events', 'list', '--db', /--db (\S+)/.exec(rewound.stdout)?.[1] ?? ''), {
       stdout: /lost/,
     });
+  });
+
+  await t.test('names the rewind in its exports', async (t) => {
+    const [all, report] = [join(host.directory, 'all.jsonl'), join(host.directory, 'report.csv')];
+    t.match(await atHq('audit', 'export', '--annotate', '--file', report), { code: 0 });
+    t.match(await atHq('audit', 'export', '--file', all), { code: 0 });
+    t.match(await run('audit', 'verify', all), { code: 0 });
+    t.match(await run('audit', 'verify', report, '--against', all), { code: 0 });
+    const rowsOf = (file: string, text: string) =>
+      readFileSync(file, 'utf8')
+        .split('\n')
+        .filter((row) => row.includes(text));
+    const { client_id } = (await get(hq, '/v1/credentials')).credentials.find(
+      ({ name }: { name: string }) => name === 'night-shift',
+    );
+    for (const [file, author] of [
+      [all, client_id],
+      [report, 'night-shift'],
+    ]) {
+      t.same(
+        rowsOf(file, 'history.rewound').map((row) => [row.includes(author), row.includes(REASON)]),
+        [[true, true]],
+        file,
+      );
+      t.match(rowsOf(file, 'history.change_dropped').join('\n'), /service lost created.*laptop revoked/s);
+    }
+    const restores = rowsOf(report, 'log restored');
+    t.equal(restores.length, 1, 'only the return from the backup is a restore', { restores });
   });
 
   t.ok(await isCarried('tcp'));
