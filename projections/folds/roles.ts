@@ -15,11 +15,14 @@ export class Roles {
   readonly #claims = new Map<string, Claim>();
   /** The same object until a claim is added, so that folds with the same claims share one judgement. */
   #list: readonly Claim[] | undefined;
+  /** The peers that any pin names. The removals and readmissions of others decide nothing. */
+  readonly #pinned = new Set<PeerId>();
   #standing: Standing;
   #isJudged = true;
 
   constructor(claims: readonly Claim[]) {
     for (const claim of claims) this.#claims.set(keyOf(claim), claim);
+    for (const claim of claims) if (claim.kind === 'pin') this.#pinned.add(claim.peer);
     if (this.#claims.size === claims.length) this.#list = claims;
     this.#standing = standingOf(this.claims);
   }
@@ -41,6 +44,9 @@ export class Roles {
     this.#list = undefined;
     const { forks, spans } = this.#standing;
     if (claim.kind === 'registration' && forks.size + spans.size === 0) return false;
+    if (claim.kind === 'pin') this.#pinned.add(claim.peer);
+    if ((claim.kind === 'removal' || claim.kind === 'readmission') && !this.#pinned.has(claim.peer))
+      return false;
     this.#isJudged = false;
     return !wasLimited(this.#standing, claim);
   }

@@ -131,11 +131,11 @@ export function createHistory(
     }),
   );
 
-  /** A former member's later events are nobody's history. Until the pin arrives, a member that left ends with the stored ones. */
+  /** A former member's later events are nobody's history. Until the pin arrives, a member that left ends with the folded ones. */
   const lastAsMember = (origin: PeerId): number => {
     const peer = views.peers.get(origin);
     const hasLeft = peer?.membership === 'left' && origin !== deps.identity.peerId;
-    const unpinned = hasLeft ? (heads.get(origin)?.seq ?? 0) : peer?.last_seq;
+    const unpinned = hasLeft ? views.roles().lastSeqOf(origin) : peer?.last_seq;
     return views.roles().ends.get(origin)?.seq ?? unpinned ?? Number.POSITIVE_INFINITY;
   };
   const limitOf = (origin: PeerId): number =>

@@ -50,6 +50,7 @@ const NO_TCP = 'TCP port 61000 of 192.0.2.2 cannot be reached';
 
 const WELL = {
   losses: [],
+  formerMembers: { all: [], olderFullMembers: [] },
   now: NOW,
   measurementFault: null,
   node: { version: 'v22.13.0', isBundled: false },
