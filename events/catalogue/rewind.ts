@@ -36,6 +36,7 @@ export const DroppedChange = Type.Object(
     reason: Type.Optional(Type.String({ maxLength: MAX_REASON })),
     repeated: Type.Boolean({ description: 'The change takes a right away, and the rewind makes it again.' }),
     type: Type.String({ maxLength: 100 }),
+    entity: Type.String({ maxLength: 100 }),
     seq: Seq,
     hash: HashField,
   },

@@ -40,6 +40,7 @@ import type { EventSummary } from './drift-history.ts';
 import { contestedFields } from './explain.ts';
 import { lossesOf } from './losses.ts';
 import { createRemarks, type RemarkedLog, type StoryRemarks } from './remarks.ts';
+import { rewindsAbout } from './rewinds.ts';
 import { crashesAsExit } from './service-ends.ts';
 
 export type History = RemarkedLog & Pick<LogReader, 'head' | 'read' | 'stored' | 'claims'>;
@@ -251,6 +252,7 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
   // The lost events may have been about anything. The life of the host itself has the record already.
   if (entities.size > 0 && !entities.has(log.origin))
     for (const event of lossesIn(log)) keep({ event, ms: happenedAt(log, event) });
+  for (const event of rewindsAbout(log, entities)) keep({ event, ms: happenedAt(log, event) });
   const { inStory } = createRemarks(log, nameOf);
   const tell = ({ event, change }: Entry): LifeEvent => ({
     ...lifeEvent(log, event, nameOf, change),

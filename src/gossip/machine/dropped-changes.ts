@@ -39,6 +39,7 @@ export function droppedChanges(
       ...(reason !== undefined && { reason }),
       repeated: repeated.has(event),
       type: event.type,
+      entity: event.entity,
       seq: event.seq,
       hash: event.hash,
     };

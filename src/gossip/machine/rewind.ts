@@ -28,6 +28,9 @@ import type { Tip } from './tips.ts';
 /** Dropped changes that become events: a quarter of a transaction, and a tenth of a limited member's share of the log. */
 const MAX_RECORDED = { full: 5_000, limited: 500 };
 
+const isIntroduction = (event: AnyEvent): boolean =>
+  event.type === 'peer.admitted' ? event.data.readmits === undefined : /\.(created|issued)$/.test(event.type);
+
 export interface Rewinds {
   /** See `Gossip.planRewind` and `Gossip.rewind`. */
   plan(command: RewindCommand): RewindPlan;
@@ -128,7 +131,15 @@ export function createRewinds(deps: {
     const restrictions = command.repeat
       ? dropped.flatMap((one) => restrictionsIn(one.filter(isReadable)))
       : [];
-    const repeated = new Set(restrictions);
+    const introduced = (events: readonly AnyEvent[]) =>
+      new Set(events.flatMap((event) => (isIntroduction(event) ? event.entity : [])));
+    const [lost, kept] = [introduced(dropped.flat()), introduced(chosen?.kept ?? [])];
+    // A thing that only the dropped history has needs no repeat.
+    const stays = ({ entity }: AnyEvent): boolean =>
+      !lost.has(entity) ||
+      kept.has(entity) ||
+      (command.who === 'members' && views.peers.get(entity as PeerId) !== undefined);
+    const repeated = new Set(restrictions.filter(stays));
     const plan: RewindPlan = {
       from_seq: chosen?.seq ?? null,
       changes: dropped.flatMap((one) => droppedChanges(machine, one, repeated)),

@@ -97,3 +97,38 @@ t.test('an unfinished rewind locks a credential out, and its tokens too', async 
   t.match(await signIn(), { status: 401, text: /rewound/ });
   t.equal((await send('GET', '/v1/peers', { token })).status, 401);
 });
+
+t.test(
+  'the history of a host shows its rewinds, and that of a thing the changes that one dropped',
+  async (t) => {
+    const { send, token, log, rome, job, fromRome } = await scene(t);
+    const [at, hash] = ['2026-01-01T00:00:00.000Z', 'a'.repeat(64)];
+    const change = {
+      text: 'credential job named ci',
+      time: at,
+      actor: 'rome-admin',
+      repeated: false,
+      seq: 1,
+      hash,
+    };
+    fromRome(
+      {
+        type: 'history.rewound',
+        entity: 'history',
+        data: { dropped_by: 'host', changes: 1, at, abandons: [{ seq: 1, hash }] },
+      },
+      {
+        type: 'history.change_dropped',
+        entity: 'history',
+        data: { ...change, type: 'credential.named', entity: job.client_id },
+      },
+    );
+    const rewindsOf = async (thing: string) =>
+      (await send('GET', `/v1/history?of=${thing}`, { token })).body.events
+        .map(({ type }: { type: string }) => type)
+        .filter((type: string) => type.startsWith('history.'));
+    t.same(await rewindsOf(rome), ['history.rewound']);
+    t.same(await rewindsOf(job.client_id), ['history.rewound', 'history.change_dropped']);
+    t.same(await rewindsOf(log.origin), []);
+  },
+);

@@ -156,6 +156,12 @@ t.test('a host that joined in a lost history is named, and stops no change', asy
   world.until(() => !accepts(hq), 30_000);
   t.ok(accepts(hq));
   t.match(hq.running.ownFork(), { holders: ['host-3'], refusesChanges: false });
+  const { changes } = hq.running.planRewind({ who: 'members', repeat: true });
+  t.equal(
+    changes.find(({ type }) => type === 'peer.limited')?.repeated,
+    false,
+    'that host would be no member',
+  );
   hq.running.rewind({ who: 'host', repeat: true }, OPERATOR);
   t.ok(world.until(() => world.converged(), 120_000));
   t.ok(isLimited(hq.views, late.peerId));
