@@ -174,7 +174,7 @@ t.test('every command of the troubleshooting page', { timeout: 580_000 }, async 
     await listens();
     await eventually('the first pass', async () => (await page('nft list table inet arctic')).code === 0);
     await shows('nft list table inet arctic', /10\.91\.1\.0 \. 10\.91\.3\.0/);
-    await shows('arctic version', /^arctic v1\.8\.0 /);
+    await shows('arctic version', /^arctic v1\.9\.0 /);
     await shows('journalctl -u arctic -n 100', /^time=/m);
     await shows('journalctl -u arctic --since "10 minutes ago"', /^time=/m);
   });
