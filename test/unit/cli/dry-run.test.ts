@@ -70,6 +70,7 @@ t.test('every command with --dry-run shows its effect and changes nothing', asyn
     'peers delete': ['paris', /refused: any -> 10\.2\.0\.0\/16.*\n.*-> refused \(web has no exit\)/],
     'peers replace': ['paris rome', /another exit: any -> 10\.2\.0\.0\/16.*\n.*-> to rome/],
     'peers remove-self': ['--yes', gone],
+    'cluster rewind': ['--members', /Dry run: nothing was changed/],
   };
   const flagged = GROUPS.flatMap(({ commands }) => commands).filter(
     ({ name, flags }) => !name.startsWith('compose') && flags?.some((flag) => flag.name === 'dry-run'),
