@@ -5,8 +5,7 @@ import { join } from 'node:path';
 import type { Logger } from 'pino';
 import type { Cut } from '../../events/log/contract.ts';
 import { isEphemeral } from '../health/volume.ts';
-import { loadGuard } from '../host/cleanup.ts';
-import { prepareDirectories, requireNetAdmin } from '../host/requirements.ts';
+import { prepareDirectories } from '../host/requirements.ts';
 import { takeBack } from '../identity/take-back.ts';
 import { loadFault } from '../installation.ts';
 import type { Settings } from '../settings.ts';
@@ -22,6 +21,7 @@ import { wireHandover } from './handover.ts';
 import { wireMeasurements } from './measurements.ts';
 import { wirePaths } from './paths.ts';
 import { wirePeering } from './peering.ts';
+import type { Platform } from './platform.ts';
 import { createRunRecord } from './run-record.ts';
 import { Unwinding } from './unwinding.ts';
 
@@ -42,14 +42,15 @@ export interface RunningAgent {
 
 /** Starts every part of the agent. Throws an ArcticError that says what is wrong; then nothing is left running. */
 export async function startAgent(
+  platform: Platform,
   settings: Settings,
   logger: Logger,
   options: StartOptions = {},
 ): Promise<RunningAgent> {
-  requireNetAdmin();
+  platform.requireNetAdmin();
   // First, because every later step may fail.
   if (!settings.observeOnly)
-    await loadGuard(settings).catch((error: unknown) => {
+    await platform.loadGuard(settings).catch((error: unknown) => {
       if (loadFault(error) !== undefined) throw error;
       logger.warn({ err: error }, 'could not load the saved guard');
     });
@@ -62,7 +63,7 @@ export async function startAgent(
     );
   const undo = new Unwinding(logger);
   try {
-    return await assemble(settings, logger, undo, options);
+    return await assemble(platform, settings, logger, undo, options);
   } catch (error) {
     await undo.run();
     throw error;
@@ -70,12 +71,13 @@ export async function startAgent(
 }
 
 async function assemble(
+  platform: Platform,
   settings: Settings,
   logger: Logger,
   undo: Unwinding,
   options: StartOptions,
 ): Promise<RunningAgent> {
-  const core = await openCore(settings, logger, undo, options.verify ?? 'tail');
+  const core = await openCore(platform, settings, logger, undo, options.verify ?? 'tail');
   const peering = await wirePeering(core, options);
   const handover = wireHandover(core, options.store);
   const measuring = wireMeasurements(core);

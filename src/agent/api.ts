@@ -2,7 +2,6 @@
 
 import { existsSync } from 'node:fs';
 import type { Socket } from 'node:net';
-import { hostname } from 'node:os';
 import { Server as TlsServer } from 'node:tls';
 import { Agent as HttpAgent, Pool } from 'undici';
 import { rejectingServices } from '../../projections/verdict/facts.ts';
@@ -10,7 +9,6 @@ import { tlsOptionsOf } from '../api/http/tls-options.ts';
 import { createApi } from '../api/server.ts';
 import { isMember } from '../commands/peers.ts';
 import { isHeldEndpoint } from '../gossip/held/endpoint.ts';
-import { hostFacts } from '../health/host.ts';
 import { guardPath } from '../host/saved-guard.ts';
 import { installedPath } from '../installation.ts';
 import { createMarkedConnector } from '../kernel/marked-connector.ts';
@@ -38,7 +36,7 @@ export function wireApi(
   measurements: Measurements,
   paths: Paths,
 ) {
-  const { settings, logger, undo, clock, random, ids, version, registry, kernelFacts } = core;
+  const { platform, settings, logger, undo, clock, random, ids, version, registry, kernelFacts } = core;
   const { identity, log, projections, views, recovery, rootsPath, trustRoots } = core;
   const { held } = gossip;
   /** A forwarded request holds an operator's token, so a limited member's certificate must not pass for a full one's. */
@@ -96,10 +94,11 @@ export function wireApi(
       operatorNetworks: settings.operatorNetworks,
       trustRoots: rootsPath,
       version,
-      hostName: hostname(),
+      hostName: platform.hostname(),
       consoleDirectory: settings.console ? installedPath('dist/console') : undefined,
     },
     {
+      listen: platform.listen,
       acknowledgedBytes,
       clock,
       random,
@@ -128,7 +127,7 @@ export function wireApi(
       outcomes,
       kernelFacts,
       // Only `arctic doctor` can ask systemd whether the clock is kept.
-      hostFacts: () => ({ ...hostFacts(settings.dataDir), clockSynchronised: undefined }),
+      hostFacts: () => ({ ...platform.hostFacts(settings.dataDir), clockSynchronised: undefined }),
       lockedSysctls: core.kernel.sysctl.locked,
       traffic: engine,
       tunnels: tunnel,

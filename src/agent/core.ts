@@ -1,8 +1,7 @@
 /** The parts that all others use: identity, log, projections and kernel. */
 import { join } from 'node:path';
 import type { Logger } from 'pino';
-import { collectDefaultMetrics, Registry } from 'prom-client';
-import { systemClock, systemRandom } from '../../events/clock.ts';
+import { Registry } from 'prom-client';
 import type { Actor, AnyNewEvent } from '../../events/envelope.ts';
 import { createIds, newCorrelationId, newEventId } from '../../events/ids.ts';
 import { openLog } from '../../events/log/log.ts';
@@ -13,30 +12,32 @@ import { judgeKernel } from '../host/kernel-check.ts';
 import { createLicenseTrust, requireSoundLicense } from '../identity/license-trust.ts';
 import { createRecoveryToken } from '../identity/recovery-token.ts';
 import { loadTrustRoots } from '../identity/trust-roots.ts';
-import { createKernel } from '../kernel/kernel.ts';
-import { loadAddon } from '../native/addon.ts';
-import { loadRelayAddon } from '../native/relay/addon.ts';
 import { releaseRouting } from '../reconcilers/release-routing.ts';
 import type { Settings } from '../settings.ts';
 import { readVersion } from '../version.ts';
 import { createDamper } from './damper.ts';
 import { loadIdentity } from './identity.ts';
+import type { Platform } from './platform.ts';
 import type { Unwinding } from './unwinding.ts';
 
 const SYSTEM: Actor = { kind: 'system', id: null, address: null };
 
 export type Core = Awaited<ReturnType<typeof openCore>>;
 
-export async function openCore(settings: Settings, logger: Logger, undo: Unwinding, verify: 'tail' | 'full') {
-  const clock = systemClock;
-  const random = systemRandom;
+export async function openCore(
+  platform: Platform,
+  settings: Settings,
+  logger: Logger,
+  undo: Unwinding,
+  verify: 'tail' | 'full',
+) {
+  const { clock, random } = platform;
   const version = readVersion();
-  const addon = loadAddon();
-  const relay = loadRelayAddon();
+  const addon = platform.loadAddon();
+  const relay = platform.loadRelayAddon();
   const ids = createIds({ clock, random });
   const registry = new Registry();
-  // Each sample wakes the process; the default of 10 ms would double the CPU time of an idle agent.
-  collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: 50 });
+  platform.measureProcess(registry);
 
   const logPath = join(settings.dataDir, 'arctic.db');
   const identity = loadIdentity(settings, logPath, logger, { clock, random });
@@ -46,6 +47,7 @@ export async function openCore(settings: Settings, logger: Logger, undo: Unwindi
       signer: identity,
       clock,
       random,
+      connect: platform.openDatabase,
       onError: (error) => logger.error({ err: error }, 'background work on the log failed'),
     },
   );
@@ -87,12 +89,13 @@ export async function openCore(settings: Settings, logger: Logger, undo: Unwindi
     onError: (error) => logger.warn({ err: error }, 'could not record flapping'),
   });
 
-  const kernel = createKernel({ addon });
+  const kernel = platform.createKernel({ addon });
   await undo.start('kernel', kernel);
   if (!settings.observeOnly) undo.add('routing rules', () => releaseRouting(kernel.rt));
   const kernelFacts = await judgeKernel(settings, kernel, logger);
 
   return {
+    platform,
     settings,
     logger,
     undo,

@@ -8,7 +8,6 @@ import { MARK } from '../../projections/desired/contract.ts';
 import type { PeerView } from '../../projections/views.ts';
 import { isMember } from '../commands/peers.ts';
 import type { PathReport } from '../engines/contract.ts';
-import { pathMtu } from '../engines/iptun/socket.ts';
 import type { TproxyEngine } from '../engines/tproxy/contract.ts';
 import type { Bytes, Counts } from '../measurements/contract.ts';
 import { createLineCounts } from '../measurements/counts/lines.ts';
@@ -85,7 +84,7 @@ export async function startCounts(
               .filter((peer) => peer.id !== identity.peerId && isMember(peer))
               .map(placeOf),
           devices: () => ownUplinks().map(({ device }) => device),
-          mtuTo: (address) => pathMtu(addon, { address, port: settings.tunnelPort }, MARK.own),
+          mtuTo: (address) => core.platform.pathMtu(addon, { address, port: settings.tunnelPort }, MARK.own),
           logger,
         },
       );

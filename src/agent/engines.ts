@@ -3,7 +3,6 @@ import type { PeerId } from '../../events/brand.ts';
 import { MARK } from '../../projections/desired/contract.ts';
 import { nameOfService } from '../../projections/names.ts';
 import { registerTunnelMetrics } from '../engines/iptun/metrics.ts';
-import { createTproxyEngine } from '../engines/tproxy/engine.ts';
 import { registerTproxyMetrics } from '../engines/tproxy/metrics.ts';
 import { budgetsFor, threadsFor } from '../engines/tproxy/relay-options.ts';
 import { usableCpus, usableMemory } from '../host/cgroup-limits.ts';
@@ -23,7 +22,7 @@ export async function startEngines(core: Core, peering: Peering, handover: Hando
   const { gossip, tunnel, addresses } = peering;
   const { settings, logger, undo, clock, addon, relay, kernel, registry, views } = core;
   addon.raiseFileLimit(FILE_LIMIT);
-  const engine = createTproxyEngine(
+  const engine = core.platform.createTproxyEngine(
     {
       carrierPort: settings.tproxyPort,
       threads: settings.relayThreads ?? threadsFor(usableCpus()),

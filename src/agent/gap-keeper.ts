@@ -2,7 +2,7 @@
  * Keeps the gap table in the kernel while connections need it. A descriptor owns the table, so the table ends with the connections
  * that are stored beside it. Without the owner flag it outlives a stop, as the other tables do, until the next start or a cleanup.
  */
-import type { Kernel } from '../kernel/contract.ts';
+import type { Kernel, NftTable } from '../kernel/contract.ts';
 import { holdTable } from '../kernel/nft/held-table.ts';
 import { type NativeAddon, systemCall } from '../native/addon.ts';
 import { readHostInt32 } from '../native/byte-order.ts';
@@ -19,6 +19,7 @@ export interface GapKeeperOptions {
 export interface GapKeeperDeps {
   readonly addon: NativeAddon;
   readonly kernel: Pick<Kernel, 'nft' | 'features'>;
+  readonly hold: typeof holdGapTable;
   readonly pause: (ms: number) => Promise<void>;
 }
 
@@ -41,7 +42,11 @@ function enclose(addon: NativeAddon, fd: number): number {
   }
 }
 
-export function createGapKeeper(options: GapKeeperOptions, { addon, kernel, pause }: GapKeeperDeps) {
+/** Gives the descriptor that owns the table. */
+export const holdGapTable = async (addon: NativeAddon, table: NftTable): Promise<number> =>
+  enclose(addon, await holdTable(addon, table));
+
+export function createGapKeeper(options: GapKeeperOptions, { addon, kernel, hold, pause }: GapKeeperDeps) {
   let owner = options.inherited;
 
   const has = async (wanted: { readonly family: string; readonly name: string }): Promise<boolean> =>
@@ -57,7 +62,7 @@ export function createGapKeeper(options: GapKeeperOptions, { addon, kernel, paus
       if ((await has(GAP_TABLE)) || !(await has(TABLE))) return;
       const { nftOwner, ctLabels } = await kernel.features();
       const table = compileGap(ctLabels);
-      if (options.firewallOwner && nftOwner) owner = enclose(addon, await holdTable(addon, table));
+      if (options.firewallOwner && nftOwner) owner = await hold(addon, table);
       else await kernel.nft.replaceTable(table);
       await pause(UNDER_WAY_MS);
     },

@@ -30,7 +30,7 @@ export function wireHandover(core: Core, store: DescriptorStore | undefined) {
   const pause = (ms: number): Promise<void> => new Promise((resolve) => clock.after(ms, resolve));
   const gap = createGapKeeper(
     { inherited: store?.claim(STORED.gap), firewallOwner: settings.firewallOwner },
-    { addon, kernel, pause },
+    { addon, kernel, pause, hold: core.platform.holdGapTable },
   );
   /** False if the reconcilers will not run. Such an agent closes the parcel unopened, which resets both ends. */
   const applies = !settings.observeOnly && views.cluster().cluster_id !== undefined;

@@ -1,5 +1,4 @@
 /** Keeps the recorded address of this peer true: announces a move, adopts the address of a NAT, and recognises a clone. */
-import { hostname } from 'node:os';
 import { ArcticError } from '../../events/errors.ts';
 import { formatAddress, splitAddress } from '../../events/net/address.ts';
 import { calling } from '../../events/slices.ts';
@@ -246,7 +245,7 @@ export async function createLocation(core: Core, gossip: GossipService): Promise
     address: () =>
       settings.advertiseAddress ??
       formatAddress({
-        host: (usableHere() ?? addresses.uplink[0])?.host ?? hostname(),
+        host: (usableHere() ?? addresses.uplink[0])?.host ?? core.platform.hostname(),
         port: settings.apiPort,
       }),
     isConfirmed: () => recordedHere() !== undefined || confirmed === situation(),

@@ -5,14 +5,13 @@ import type { RouteClass } from '../../projections/desired/contract.ts';
 import { findRoute } from '../../projections/desired/find-route.ts';
 import { oncePerTick } from '../engines/once-per-tick.ts';
 import type { TproxyService } from '../engines/tproxy/contract.ts';
-import { freeBytes } from '../health/host.ts';
 import type { Measurements, Side } from '../measurements/contract.ts';
 import { createMeasurements } from '../measurements/measurements.ts';
 import type { Core } from './core.ts';
 import type { Engines } from './engines.ts';
 
 /** Call it before the engines start, so that the last reading has the bytes that they carry while they stop. */
-export function wireMeasurements({ settings, logger, undo, clock, identity, log, views }: Core) {
+export function wireMeasurements({ platform, settings, logger, undo, clock, identity, log, views }: Core) {
   let stop = async (): Promise<void> => {};
   undo.add('measurements', () => stop());
 
@@ -48,7 +47,7 @@ export function wireMeasurements({ settings, logger, undo, clock, identity, log,
           isLive: (key) =>
             (views.routes.get(key as RouteKey) ?? views.services.get(key as ServiceId)) !== undefined,
           lastStart: lastStart && log.recordedAt(lastStart.position),
-          freeBytes: () => freeBytes(settings.dataDir),
+          freeBytes: () => platform.freeBytes(settings.dataDir),
         },
       );
       void measurements.start();

@@ -21,7 +21,13 @@ export function wirePaths(
   const { clock, views, identity, projections, registry, logger } = core;
   const switches = new Map<string, { peerId: string; change: string; count: number }>();
   const { resolver } = addresses;
-  const visit = createVisitor({ addon: core.addon, kernel: core.kernel, clock, resolver });
+  const visit = createVisitor({
+    addon: core.addon,
+    open: core.platform.openMarked,
+    kernel: core.kernel,
+    clock,
+    resolver,
+  });
   const watch = createPathWatch({
     clock,
     views,

@@ -1,15 +1,11 @@
 /** Wires gossip, and the tunnel with it: gossip probes the tunnel's port, and the tunnel takes its keys from gossip. */
 import { X509Certificate } from 'node:crypto';
-import { hostname } from 'node:os';
 import { join } from 'node:path';
 import type { PeerId } from '../../events/brand.ts';
 import { splitAddress } from '../../events/net/address.ts';
 import { createWitness } from '../../events/proof/witness.ts';
 import { MARK } from '../../projections/desired/contract.ts';
 import { placeOf } from '../commands/announcement.ts';
-import { createTunnelEngine } from '../engines/iptun/engine.ts';
-import { createDataPlaneTries } from '../engines/reach/port-probes.ts';
-import { createTunnelPort } from '../engines/reach/tunnel-port.ts';
 import type { TproxyEngine } from '../engines/tproxy/contract.ts';
 import { createGossip, type GossipDeps, type GossipService } from '../gossip/gossip.ts';
 import { createHistoryMark } from '../gossip/history-mark.ts';
@@ -34,7 +30,7 @@ export async function wirePeering(
   core: Core,
   { protocols, rewind }: Pick<GossipDeps, 'protocols' | 'rewind'>,
 ) {
-  const { settings, logger, undo, clock, random, version, addon, kernel } = core;
+  const { platform, settings, logger, undo, clock, random, version, addon, kernel } = core;
   const { identity, log, projections, views, licenseTrust } = core;
   const scheme: 'http' | 'https' = settings.tls === undefined ? 'http' : 'https';
   const advertise = () => {
@@ -57,6 +53,7 @@ export async function wirePeering(
     isPooled: boolean,
   ): MarkedConnectorOptions & { readonly resolver: typeof resolver } => ({
     addon,
+    open: platform.openMarked,
     mark: MARK.own,
     timeoutMs: 5_000,
     resolver,
@@ -67,11 +64,11 @@ export async function wirePeering(
     const { host } = splitAddress(views.peers.get(peer)?.address ?? '');
     return uplinks.hostsOf(peer, resolver.known(host)[0]);
   };
-  const tunnelPort = createTunnelPort(
+  const tunnelPort = platform.createTunnelPort(
     { port: settings.tunnelPort, mark: MARK.own },
     {
       addon,
-      engine: createTunnelEngine(
+      engine: platform.createTunnelEngine(
         {
           port: settings.tunnelPort,
           ownMark: MARK.own,
@@ -96,7 +93,7 @@ export async function wirePeering(
     },
   );
   const tunnel = tunnelPort.engine;
-  const tries = createDataPlaneTries(
+  const tries = platform.createDataPlaneTries(
     { tproxy_port: settings.tproxyPort, tunnel_port: settings.tunnelPort },
     {
       addon,
@@ -132,7 +129,7 @@ export async function wirePeering(
       views,
       profile: () => {
         const { address, endpoints } = placeOf(identity.peerId, advertise(), { log, views });
-        const name = views.peers.get(identity.peerId)?.name ?? hostname();
+        const name = views.peers.get(identity.peerId)?.name ?? platform.hostname();
         return { name, address, endpoints, version, certificate };
       },
       verifyLicense: licenseTrust.trusts,

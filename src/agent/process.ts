@@ -11,6 +11,7 @@ import type { RunningAgent, StartOptions } from './agent.ts';
 import { type DescriptorStore, openDescriptorStore } from './descriptor-store.ts';
 import { boundHeapGrowth, returnFreedMemory } from './heap.ts';
 import { createLogger, PRIORITY, writesToJournal } from './logging.ts';
+import { LINUX } from './platform.ts';
 import { startRuns } from './runs.ts';
 import { reportToSystemd } from './systemd-notify.ts';
 
@@ -68,7 +69,7 @@ export async function runAgent(
       stream: process.stderr,
       journal,
     });
-    agent = await startRuns(settings, logger, { ...options, store });
+    agent = await startRuns(LINUX, settings, logger, { ...options, store });
   } catch (error) {
     store?.closeUnclaimed();
     releaseTermination();

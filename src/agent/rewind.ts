@@ -1,7 +1,7 @@
 /** Replaces the event log by its rewound copy, between two runs of the agent. */
 import { existsSync, linkSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { systemClock, systemRandom } from '../../events/clock.ts';
+import type { Clock, Random } from '../../events/clock.ts';
 import type { Cut } from '../../events/log/contract.ts';
 import { lockLog } from '../../events/log/lock.ts';
 import { writeRewound } from '../../events/log/rewind.ts';
@@ -16,7 +16,12 @@ export const asideOf = ({ dataDir }: Settings, now: number): string =>
   join(dataDir, `before-restore-${new Date(now).toISOString().replaceAll(/[:.]/g, '-')}`);
 
 /** One rename changes the log, so a crash leaves either the present or the rewound one. */
-export async function rewindLog({ dataDir, configDir }: Settings, cut: Cut, aside: string): Promise<void> {
+export async function rewindLog(
+  { dataDir, configDir }: Settings,
+  cut: Cut,
+  aside: string,
+  { clock, random }: { readonly clock: Clock; readonly random: Random },
+): Promise<void> {
   const path = join(dataDir, DATABASE);
   const signer = readPeerKey(join(dataDir, 'peer.key'));
   if (signer === undefined) throw new Error(`${dataDir} has no peer.key`);
@@ -25,12 +30,7 @@ export async function rewindLog({ dataDir, configDir }: Settings, cut: Cut, asid
   try {
     work = mkdtempSync(join(dataDir, '.restore-'));
     const copy = join(work, DATABASE);
-    const vector = writeRewound(path, copy, cut, {
-      signer,
-      clock: systemClock,
-      random: systemRandom,
-      onError: () => {},
-    });
+    const vector = writeRewound(path, copy, cut, { signer, clock, random, onError: () => {} });
     // The guard and the mark would wait for the dropped events.
     const guard = await readSavedGuard(configDir).catch(() => undefined);
     if (guard) await saveGuard(configDir, { ...guard, vector });

@@ -1,10 +1,10 @@
 /** Runs the agent, and starts it again in the same process when gossip asks for a rewind of the log. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Logger } from 'pino';
 import { ArcticError } from '../../events/errors.ts';
 import type { Cut } from '../../events/log/contract.ts';
 import type { Settings } from '../settings.ts';
 import { type RunningAgent, type StartOptions, startAgent } from './agent.ts';
+import type { Platform } from './platform.ts';
 import { asideOf, rewindLog } from './rewind.ts';
 
 /** Lets the answer to the request leave first. */
@@ -12,6 +12,7 @@ const ANSWER_MS = 100;
 
 /** A later start that fails is an unhandled error, which ends the process. */
 export async function startRuns(
+  platform: Platform,
   settings: Settings,
   logger: Logger,
   options: StartOptions,
@@ -23,12 +24,12 @@ export async function startRuns(
   let fault: string | undefined;
 
   async function restart(cut: Cut, aside: string): Promise<void> {
-    await sleep(ANSWER_MS);
+    await new Promise<void>((resolve) => platform.clock.after(ANSWER_MS, resolve));
     // The descriptor store returns connections only to a new process.
     await agent?.stop('the log is rewound', { handsOver: false });
     agent = undefined;
     try {
-      await rewindLog(settings, cut, aside);
+      await rewindLog(settings, cut, aside, platform);
       logger.warn(
         { origin: cut.origin, from_seq: cut.seq, aside },
         'dropped one history of a fork, and set the former log aside',
@@ -39,7 +40,7 @@ export async function startRuns(
     }
     rewinding = undefined;
     if (isStopping) return;
-    starting = startAgent(settings, logger, { ...options, rewind });
+    starting = startAgent(platform, settings, logger, { ...options, rewind });
     agent = await starting;
   }
 
@@ -50,12 +51,12 @@ export async function startRuns(
         `the last rewind failed: ${fault}. Mend the cause, and restart the agent.`,
       );
     if (rewinding !== undefined) return rewinding.aside;
-    const aside = asideOf(settings, Date.now());
+    const aside = asideOf(settings, platform.clock.now());
     rewinding = { aside, done: starting.then(() => restart(cut, aside)) };
     return aside;
   }
 
-  let starting = startAgent(settings, logger, { ...options, rewind });
+  let starting = startAgent(platform, settings, logger, { ...options, rewind });
   agent = await starting;
   return {
     async stop(reason) {

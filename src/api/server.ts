@@ -95,7 +95,7 @@ export interface Api {
 }
 
 /** The HTTP API of one agent. Nothing listens before `start()`. */
-export function createApi(options: ApiOptions, deps: ApiDeps): Api {
+export function createApi(options: ApiOptions, deps: ApiDeps & { readonly listen?: typeof listen }): Api {
   const { clock, ids, logger, log, identity, executor, projections } = deps;
   const { views } = projections;
   const context: ApiContext = {
@@ -230,14 +230,9 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
       traffic: () => ({ now: clock.now(), deviations: deviationFacts(context) }),
     },
     async start() {
-      try {
-        // A kernel without IPv6 has no dual-stack socket; the default address must still start there.
-        const host = options.host === '::' && !existsSync(IPV6_ADDRESSES) ? '0.0.0.0' : options.host;
-        await app.listen({ host, port: options.port, backlog: 4_096 });
-      } catch (error) {
+      const { address, port } = await (deps.listen ?? listen)(app, options).catch((error: unknown) => {
         throw listenRefusal(options, error);
-      }
-      const { address, port } = app.server.address() as AddressInfo;
+      });
       logger.info({ address, port, tls: options.tls !== undefined }, 'the API is listening');
       return { host: address, port };
     },
@@ -254,6 +249,13 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
       }
     },
   };
+}
+
+export async function listen(app: App, options: Pick<ApiOptions, 'host' | 'port'>): Promise<AddressInfo> {
+  // A kernel without IPv6 has no dual-stack socket; the default address must still start there.
+  const host = options.host === '::' && !existsSync(IPV6_ADDRESSES) ? '0.0.0.0' : options.host;
+  await app.listen({ host, port: options.port, backlog: 4_096 });
+  return app.server.address() as AddressInfo;
 }
 
 /** No write is under way when the handler starts, so its reads still hold when it executes a command in the same tick. */

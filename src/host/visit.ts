@@ -21,13 +21,16 @@ export interface Destination {
   readonly device: string | undefined;
 }
 
-export function createVisitor(deps: FirewallDeps & Pick<MarkedConnectorOptions, 'addon' | 'resolver'>) {
+export function createVisitor(
+  deps: FirewallDeps & Pick<MarkedConnectorOptions, 'addon' | 'open' | 'resolver'>,
+) {
   const firewall = createFirewallReader({ elements: false }, deps);
 
   async function ask({ scheme, ip, port, mark }: Destination): Promise<Visit> {
     const client = new Client(`${scheme}://${ip.includes(':') ? `[${ip}]` : ip}:${port}`, {
       connect: createMarkedConnector({
         addon: deps.addon,
+        open: deps.open,
         resolver: deps.resolver,
         mark,
         timeoutMs: PATIENCE_MS,

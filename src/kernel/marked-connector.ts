@@ -18,6 +18,8 @@ const SAFE_MSS = 1220;
 export interface MarkedConnectorOptions {
   readonly addon: NativeAddon;
   readonly mark: number;
+  /** In place of `openMarked`. */
+  readonly open?: typeof openMarked | undefined;
   /** Opens the connection with the mark of an uplink. Gives undefined if the host's own routing decides. */
   readonly byUplink?:
     | ((
@@ -60,7 +62,7 @@ export async function dialMarked(
   for (const address of addresses) {
     try {
       const openWith = async (mark: number, signal?: AbortSignal, connected?: () => void) => {
-        const socket = await open({ ...options, mark }, address, port, signal);
+        const socket = await (options.open ?? openMarked)({ ...options, mark }, address, port, signal);
         if (target.protocol !== 'https:') return socket;
         connected?.();
         return secure(options, socket, host);
@@ -78,7 +80,7 @@ export async function dialMarked(
   throw first ?? new Error(`${host} has no address`);
 }
 
-function open(
+export function openMarked(
   options: MarkedConnectorOptions,
   address: string,
   port: number,

@@ -15,8 +15,10 @@ const MAX_ERRORS = 50 * MAX_DETAILS;
  * dropped. Query and path are text, so there a number or boolean may stand as its digits or word.
  */
 export const validatorCompiler: FastifySchemaCompiler<TSchema> = ({ schema, httpPart }) => {
-  const check = Compile(schema);
+  let check: Validator | undefined;
   return (given: unknown) => {
+    // Most operations are never called in a run, and compiling them all would delay the start.
+    check ??= Compile(schema);
     const value = httpPart === 'body' ? given : readText(schema, given);
     if (check.Check(value)) return { value };
     const details = faultsOf(schema, value, httpPart === 'body' ? '' : (httpPart ?? ''));
