@@ -14,6 +14,7 @@ import {
   type Nft,
   type NftCommit,
   type NftTable,
+  type NftTally,
   type Rtnetlink,
 } from '../../src/kernel/contract.ts';
 import { trackLockedSysctls } from '../../src/kernel/locked-sysctls.ts';
@@ -23,7 +24,7 @@ import { Transaction } from '../../src/kernel/nft/transaction.ts';
 import { sysctlPath } from '../../src/kernel/sysctl.ts';
 import { createFakeMessages, type FakeMessages } from './messages.fake.ts';
 import { modelChange, modelCompare, modelReplace } from './model.ts';
-import { createFakeNetwork } from './rtnetlink.fake.ts';
+import { createFakeNetwork, type FakeNetwork } from './rtnetlink.fake.ts';
 
 /** `nft.replaceTable`, `rt.addRule`, `sysctl.write`... */
 export type KernelOperation =
@@ -34,7 +35,11 @@ export type KernelOperation =
   | `claims.${keyof Kernel['claims']}`
   | 'features';
 
+export type KernelState = FakeNetwork['state'] & { readonly tables: readonly NftTable[] };
+
 export interface FakeKernel extends Kernel {
+  /** For packets.ts. */
+  state(): KernelState;
   /** The same kernel through another process's sockets: what it does is foreign to us. */
   readonly other: {
     readonly nft: Nft;
@@ -61,6 +66,10 @@ export interface FakeKernel extends Kernel {
 export interface FakeKernelOptions {
   readonly sysctl?: Readonly<Record<string, string>>;
   readonly features?: Partial<KernelFeatures>;
+  /** Runs when a table or the network has changed. */
+  readonly changed?: () => void;
+  /** Without it no packet has passed. */
+  readonly tallies?: (...given: Parameters<Nft['tallies']>) => readonly NftTally[];
 }
 
 const OTHER = { pid: 4711, program: 'nft' } as const;
@@ -177,6 +186,7 @@ export function createFakeKernel(options: FakeKernelOptions = {}): FakeKernel {
       if (changed) {
         generation += 1;
         lastCommit[who] = generation;
+        options.changed?.();
         if (who === 'other') notify({ subsystem: 'nftables', ...OTHER });
       }
       return { generation };
@@ -201,8 +211,8 @@ export function createFakeKernel(options: FakeKernelOptions = {}): FakeKernel {
       timedKeys: async ({ family, name }, set) =>
         tables.get(key(family, name))?.table.sets.find((one) => one.name === set.name)?.elements ?? [],
 
-      // No packet passes this kernel.
-      tallies: async () => [],
+      tallies: async (table, set) =>
+        tables.has(key(table.family, table.name)) ? (options.tallies?.(table, set) ?? []) : [],
 
       compareTable: async (family, name, expected) => {
         const table = tables.get(key(family, name))?.table;
@@ -287,7 +297,10 @@ export function createFakeKernel(options: FakeKernelOptions = {}): FakeKernel {
   const other = {
     ...OTHER,
     nft: nftOf('other'),
-    rt: network.as((subsystem) => notify({ subsystem })),
+    rt: network.as((subsystem) => {
+      options.changed?.();
+      notify({ subsystem });
+    }),
     sysctl: {
       write: async (name: string, value: string) => {
         setParameter(name, value);
@@ -304,6 +317,7 @@ export function createFakeKernel(options: FakeKernelOptions = {}): FakeKernel {
   };
   // Who changed a link, the real kernel does not say either.
   const ownRt = network.as((subsystem) => {
+    options.changed?.();
     if (subsystem === 'link') notify({ subsystem });
   }, messages.message);
 
@@ -313,6 +327,7 @@ export function createFakeKernel(options: FakeKernelOptions = {}): FakeKernel {
     otherFilters: async () => ({ legacy: [], queues: [] }),
     flows: guarded('flows', { forget }, enter),
     claims: guarded('claims', { hold }, enter),
+    state: () => ({ ...network.state, tables: [...tables.values()].map(({ table }) => table) }),
     other,
     calls,
     messages,
@@ -330,6 +345,7 @@ export function createFakeKernel(options: FakeKernelOptions = {}): FakeKernel {
           tables.set(name, { table: canonicalTable({ ...table, owned: false }), owner: undefined });
         else tables.delete(name);
       }
+      options.changed?.();
     },
     features: async () => {
       enter('features');

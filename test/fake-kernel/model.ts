@@ -40,6 +40,7 @@ export function modelCompare(
 ): Pick<NftComparison, 'deviations'> & { readonly table: NftTable } {
   const deviations: NftDeviation[] = [];
   const sets = table.sets.map((set) => {
+    if (set.timeoutMs !== undefined) return { ...set, elements: [] };
     const wanted = expected.get(set.name);
     if (wanted === undefined || !isSameKind(set, wanted)) return set;
     const held = new Map(set.elements.map((element) => [element.key, element.data]));

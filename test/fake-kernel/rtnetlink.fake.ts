@@ -25,6 +25,12 @@ const IPV6_METRIC = 1024;
 const LONGEST_NAME = 15;
 
 export interface FakeNetwork {
+  readonly state: {
+    readonly links: readonly Link[];
+    readonly addresses: readonly Address[];
+    readonly routes: readonly Route[];
+    readonly rules: readonly PolicyRule[];
+  };
   /**
    * The network through one process's sockets; `changed` hears each subsystem it changes, `message` each message it sends, and
    * may refuse it by throwing.
@@ -259,7 +265,7 @@ export function createFakeNetwork(hasIpv6Off: (device: string) => boolean = () =
     };
   }
 
-  return { as, addDevice };
+  return { as, addDevice, state: { links, addresses, routes, rules } };
 }
 
 const families = (one: IpFamily | undefined): readonly IpFamily[] =>

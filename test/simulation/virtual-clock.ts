@@ -50,6 +50,18 @@ export class VirtualTime {
     if (!stop()) this.#now = end;
   }
 
+  /** Runs the next timer. False if there is none. */
+  step(): boolean {
+    for (let next = this.#heap[0]; next !== undefined; next = this.#heap[0]) {
+      this.#pop();
+      if (next.cancelled) continue;
+      this.#now = next.at;
+      next.run();
+      return true;
+    }
+    return false;
+  }
+
   #before(a: Timer | undefined, b: Timer | undefined): boolean {
     if (a === undefined || b === undefined) return false;
     return a.at < b.at || (a.at === b.at && a.order < b.order);

@@ -1,0 +1,148 @@
+/** Sets the simulated hosts up with the wizard's requests, and gives them to the steps and rules of test/cluster. */
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { parse } from 'yaml';
+import { systemRandom } from '../../../events/clock.ts';
+import { createIds } from '../../../events/ids.ts';
+import { createLicenseRoot, issueLicense } from '../../../src/identity/license.ts';
+import { formatPublicRoot } from '../../../src/identity/trust-roots.ts';
+import type { Cluster, Plan, Site } from '../../cluster/contract.ts';
+import { actsOf } from './acts.ts';
+import type { Host } from './host.ts';
+import { arctic, connectOperators, send, urlOf } from './operator.ts';
+import { inVirtualTime, replace } from './time.ts';
+import { World } from './world.ts';
+
+const PATIENCE_MS = 240_000;
+
+async function found(world: World, plan: Plan, directory: string): Promise<Cluster> {
+  const { random, time } = world;
+  const clock = time.clock();
+  const root = createLicenseRoot(random);
+  const terms = { customerId: 'cust_lab', maxNodes: 100, maxServices: 1_000, features: [] };
+  const license = issueLicense(
+    root,
+    { ...terms, expiresAt: clock.now() + 365 * 86_400_000 },
+    { clock, ids: createIds({ clock, random }) },
+  );
+  const licenseFile = join(directory, 'license.json');
+  writeFileSync(licenseFile, JSON.stringify(license));
+  const [peers, ids, tokens]: Record<string, string>[] = [{}, {}, {}];
+  const siteOfPeer = new Map<string, Site>();
+
+  async function signIn(host: Host): Promise<void> {
+    const config = parse(readFileSync(join(host.directory, 'arctic/config.yaml'), 'utf8'));
+    const { client_id, client_secret } = config.clusters[config.current_cluster];
+    const form = new URLSearchParams({ grant_type: 'client_credentials', client_id, client_secret });
+    tokens[host.site] = JSON.parse((await send(host, 'POST', '/v1/oauth/token', {}, form)).text).access_token;
+  }
+
+  const request: Cluster['request'] = async (site, method, path, { body, to = site } = {}) => {
+    const host = world.host(site);
+    const forwarded = to === site ? {} : { 'x-arctic-peer': peers[to] };
+    const ask = () =>
+      send(host, method, path, { authorization: `Bearer ${tokens[site]}`, ...forwarded }, body);
+    const answer = await ask();
+    // Tokens expire within a life of days.
+    return answer.status === 401 ? signIn(host).then(ask) : answer;
+  };
+
+  /** A new member takes no change before it has compared its log with the others'. */
+  async function call(site: Site, method: string, path: string, body?: object) {
+    for (const deadline = time.now + PATIENCE_MS; ; await world.sleep(250)) {
+      const { status, text } = await request(site, method, path, { body }).catch((error) => ({
+        status: 503,
+        text: String(error),
+      }));
+      if (status < 300) return JSON.parse(text);
+      if (status !== 503 || time.now > deadline)
+        throw new Error(`${method} ${path} on ${site}: ${status} ${text}`);
+    }
+  }
+
+  async function setUp(site: Site, invitation?: string): Promise<void> {
+    const host = world.host(site);
+    const roots = join(host.env['CONFIG_DIR'], 'trust-roots');
+    rmSync(join(host.directory, 'arctic'), { recursive: true, force: true });
+    mkdirSync(roots, { recursive: true, mode: 0o700 });
+    writeFileSync(join(roots, 'root.pub'), formatPublicRoot(root.publicKey), { mode: 0o644 });
+    await host.start();
+    const argv = ['bootstrap', '--url', urlOf(host), '--license-file', licenseFile, '--name', site, '--json'];
+    const { code, stdout, stderr } = await arctic(host, argv);
+    if (code !== 0) throw new Error(`the bootstrap of ${site} failed: ${stderr}`);
+    host.peerId = peers[site] = JSON.parse(stdout).peer_id;
+    siteOfPeer.set(host.peerId, site);
+    await signIn(host);
+    if (invitation === undefined)
+      await call(site, 'PUT', '/v1/cluster/admission', { invitation_required: true });
+    else {
+      const [invitation_secret, address] = invitation.split('@');
+      await call(site, 'POST', '/v1/peers', { address, invitation_secret });
+    }
+    if (host.wires.length === 1) return;
+    const devices = (isStandby: boolean) =>
+      host.wires.filter(({ line }) => plan.standby.includes(line) === isStandby).map(({ device }) => device);
+    await call(site, 'PUT', `/v1/peers/${host.peerId}`, {
+      uplinks: devices(false),
+      standby_uplinks: devices(true),
+    });
+  }
+
+  for (const host of world.hosts) await host.boot();
+  await setUp('hq');
+  const reach = Object.values(plan.lan).flatMap((lan) => [`10.91.${lan}.0/24`, `fd91:${lan}::/64`]);
+  for (const site of plan.sites.filter((one) => one !== 'hq'))
+    await setUp(site, (await call('hq', 'POST', '/v1/invitations', { role: 'limited', reach })).token);
+  for (const { services, to } of plan.workloads)
+    for (const { name, entry, exits, policy } of services) {
+      const [target_peer_id, ...fallback_peer_ids] = exits.map((exit) => peers[exit]);
+      const ends = { source_peer_id: peers[entry], target_peer_id, fallback_peer_ids };
+      ids[name] = (
+        await call('hq', 'POST', '/v1/services', {
+          name,
+          ...ends,
+          on_failure: policy,
+          transport_type: 'auto',
+        })
+      ).id;
+      const routes = [`${to[0]}/32`, `${to[1]}/128`].map((dest_cidr) => ({ priority: 100, dest_cidr }));
+      await call('hq', 'POST', `/v1/services/${ids[name]}/routes`, { routes });
+    }
+  world.traffic.start(plan.workloads);
+
+  return {
+    plan,
+    ids,
+    peers,
+    siteOfPeer,
+    acts: actsOf(world, setUp),
+    now: world.now,
+    sleep: world.sleep,
+    request,
+    arctic: (site, ...argv) => arctic(world.host(site), argv),
+    witnessed: world.traffic.witnessed,
+  };
+}
+
+/** Everything in the job follows from the plan and the seed. */
+export async function withSimulatedCluster<T>(
+  plan: Plan,
+  seed: number,
+  job: (cluster: Cluster, world: World) => Promise<T>,
+): Promise<T> {
+  const directory = mkdtempSync(join(tmpdir(), 'arctic-cluster-'));
+  const world = new World(plan, seed, directory);
+  // The command line takes the system's.
+  const ends = [connectOperators(world), replace([systemRandom, 'bytes', world.random.bytes])];
+  try {
+    return await inVirtualTime(world.time, () =>
+      found(world, plan, directory)
+        .then((cluster) => job(cluster, world))
+        .finally(() => Promise.allSettled(world.hosts.map((host) => host.kill()))),
+    );
+  } finally {
+    for (const end of ends) end();
+    rmSync(directory, { recursive: true, force: true });
+  }
+}

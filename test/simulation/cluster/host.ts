@@ -1,0 +1,272 @@
+/** A simulated gateway: a fake kernel, real directories, and the product's own agent. */
+import { cpSync, mkdirSync, renameSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { pino } from 'pino';
+import type { Clock } from '../../../events/clock.ts';
+import { startRuns } from '../../../src/agent/runs.ts';
+import type { CarrierKeys } from '../../../src/engines/tproxy/contract.ts';
+import { loadSavedGuard } from '../../../src/host/saved-guard.ts';
+import type { NftTally } from '../../../src/kernel/contract.ts';
+import { readSettings } from '../../../src/settings.ts';
+import type { Plan, Site } from '../../cluster/contract.ts';
+import { createFakeKernel, type FakeKernel } from '../../fake-kernel/kernel.fake.ts';
+import { type Packet, type Passage, pass, routeOf } from '../../fake-kernel/packets.ts';
+import { createDescriptors } from './descriptors.ts';
+import type { Wire } from './network.ts';
+import { platformOf } from './platform.ts';
+import type { Relay } from './relay.ts';
+import type { MemorySocket, Owner } from './socket.ts';
+import type { Tunnel } from './tunnel.ts';
+import type { World } from './world.ts';
+
+export const LAN = 'lan0';
+const MAIN_TABLE = 254;
+const BY_DHCP = 16;
+const GATEWAY = {
+  'net.ipv4.ip_forward': '1',
+  'net.ipv6.conf.all.forwarding': '1',
+  'net.ipv4.conf.all.rp_filter': '2',
+  'net.ipv4.tcp_fwmark_accept': '0',
+};
+
+/** One process of the agent. */
+export interface Run extends Owner {
+  readonly clock: Clock;
+  isKilled: boolean;
+  /** While the API listens. */
+  port?: number;
+  accept?(socket: MemorySocket): void;
+  keys?: CarrierKeys;
+  relay?: Relay;
+  tunnel?: Tunnel;
+  agent?: ReturnType<typeof startRuns>;
+}
+
+export class Host {
+  readonly world: World;
+  readonly site: Site;
+  readonly wires: readonly Wire[];
+  readonly directory: string;
+  readonly env: Record<string, string>;
+  readonly descriptors = createDescriptors();
+  kernel!: FakeKernel;
+  run: Run | undefined;
+  peerId = '';
+  /** Grows whenever the host loses its carried connections. */
+  generation = 0;
+  skewMs = 0;
+  isDiskFull = false;
+  readonly #plan: Plan;
+  /** What waits for a frozen process. */
+  #held: (() => void)[] | undefined;
+  /** Both hold until the kernel changes. */
+  readonly #passages = new Map<string, Passage>();
+  readonly #wires = new Map<string, Wire | undefined>();
+  readonly #tallies = new Map<string, Map<string, NftTally & { at: number }>>();
+
+  constructor(world: World, plan: Plan, site: Site, parent: string) {
+    [this.world, this.#plan, this.site] = [world, plan, site];
+    this.wires = world.network.wires.filter((wire) => wire.site === site);
+    this.directory = join(parent, site);
+    const [{ address, seen }] = this.wires;
+    this.env = {
+      HOME: this.directory,
+      XDG_CONFIG_HOME: this.directory,
+      DATA_DIR: join(this.directory, 'data'),
+      CONFIG_DIR: join(this.directory, 'etc'),
+      CONSOLE: '0',
+      // The simulated network ignores it. It spares the warning about an API without TLS, which only the real cluster has.
+      API_BIND: '127.0.0.1',
+      ...(address === seen && { ADVERTISE_ADDRESS: `${address}:8080` }),
+    };
+    mkdirSync(this.directory);
+  }
+
+  get isFrozen(): boolean {
+    return this.#held !== undefined;
+  }
+
+  /** An empty kernel with the host's network, and the saved guard as the unit loads it. */
+  async boot(): Promise<void> {
+    const kernel = createFakeKernel({
+      sysctl: GATEWAY,
+      changed: () => {
+        this.#passages.clear();
+        this.#wires.clear();
+        this.world.changed();
+      },
+      tallies: (table, set) => this.#talliesOf(table.name, set.name, set.timeoutMs),
+    });
+    const { rt } = kernel.other;
+    const route = (destination: string, oif: number, more = {}) =>
+      rt.addRoute({
+        family: destination.includes(':') ? 'ipv6' : 'ipv4',
+        ...{ table: MAIN_TABLE, type: 'unicast', protocol: BY_DHCP, destination, oif, ...more },
+      });
+    for (const [at, { device, address, gateway }] of this.wires.entries()) {
+      const { index } = kernel.addDevice({ name: device });
+      await rt.addAddress(index, `${address}/24`);
+      await route(`${address}/24`, index);
+      await route('0.0.0.0/0', index, { gateway, metric: 100 + at });
+      await route('::/0', index, { gateway: 'fe80::1', metric: 100 + at });
+    }
+    const { index } = kernel.addDevice({ name: LAN });
+    const lan = this.#plan.lan[this.site];
+    for (const cidr of [`10.91.${lan}.1/24`, `fd91:${lan}::1/64`]) {
+      await rt.addAddress(index, cidr);
+      await route(cidr, index);
+    }
+    // A fallback exit has a copy of another site's servers behind a router.
+    for (const { to, servers } of this.#plan.workloads.filter(
+      ({ servers }) => servers.indexOf(this.site) > 0,
+    )) {
+      await route(`${to[0]}/24`, index, { gateway: `10.91.${lan}.2` });
+      await route(`${to[1]}/64`, index, { gateway: `fd91:${lan}::2` });
+    }
+    await loadSavedGuard(kernel.other.nft, this.env['CONFIG_DIR']);
+    this.kernel = kernel;
+    this.#passages.clear();
+    this.#wires.clear();
+    this.world.changed();
+  }
+
+  /** The line by which the host's own packet leaves. */
+  wireTo(destination: string, mark: number): Wire | undefined {
+    const key = `${destination} ${mark}`;
+    if (!this.#wires.has(key)) {
+      const state = this.kernel.state();
+      const { oif } = routeOf(state, { destination, mark }) ?? {};
+      const name = state.links.find(({ index }) => index === oif)?.name;
+      this.#wires.set(
+        key,
+        this.wires.find(({ device }) => device === name),
+      );
+    }
+    return this.#wires.get(key);
+  }
+
+  pass(packet: Packet): Passage {
+    const listenPort = this.run?.relay?.config() && this.run.relay.engine.listenPort;
+    const key = [...Object.values(packet), listenPort].join();
+    if (!this.#passages.has(key)) this.#passages.set(key, pass(this.kernel.state(), packet, listenPort));
+    return this.#passages.get(key);
+  }
+
+  tally(elements: Passage['counted'], packets: number): void {
+    for (const { table, set, key, data } of elements) {
+      const name = `${table} ${set}`;
+      if (!this.#tallies.has(name)) this.#tallies.set(name, new Map());
+      const known = this.#tallies.get(name).get(key) ?? { key, data, packets: 0, bytes: 0, idleMs: 0 };
+      this.#tallies
+        .get(name)
+        .set(key, { ...known, packets: known.packets + packets, at: this.world.time.now });
+    }
+  }
+
+  #talliesOf(table: string, set: string, timeoutMs: number): NftTally[] {
+    this.world.traffic.count();
+    const { now } = this.world.time;
+    const elements = this.#tallies.get(`${table} ${set}`) ?? new Map();
+    for (const [key, { at }] of elements) if (now - at >= timeoutMs) elements.delete(key);
+    return [...elements.values()].map(({ at, ...one }) => ({
+      ...one,
+      packets: Math.ceil(one.packets),
+      idleMs: now - at,
+    }));
+  }
+
+  loseFlows = (): void => {
+    this.generation += 1;
+    this.world.changed();
+  };
+
+  async start(): Promise<void> {
+    const { time, now, output } = this.world;
+    const startedAt = time.now;
+    let isOver = false;
+    const run: Run = {
+      sockets: new Set(),
+      isKilled: false,
+      whenAwake: (job) => (this.#held && this.run === run ? void this.#held.push(job) : job()),
+      clock: {
+        now: () => now() + this.skewMs,
+        monotonic: () => time.now - startedAt,
+        after(ms, job) {
+          let isWanted = true;
+          const cancel = time.after(Math.ceil(ms), () => run.whenAwake(() => isWanted && !isOver && job()));
+          return () => {
+            isWanted = false;
+            cancel();
+          };
+        },
+      },
+    };
+    const logger = pino(
+      { level: process.env['CLUSTER_LOG_LEVEL'] ?? 'info', base: { site: this.site } },
+      { write: (line) => void (run.isKilled || output.push(line)) },
+    );
+    this.run = run;
+    const exit = () => {
+      isOver = true;
+      for (const socket of run.sockets) socket.destroy();
+      if (this.run === run) this.run = undefined;
+      this.world.changed();
+    };
+    run.agent = startRuns(platformOf(this, run), readSettings(this.env), logger, {
+      store: this.descriptors.store,
+    }).then(
+      (agent) => ({ stop: (reason) => agent.stop(reason).finally(exit) }),
+      (error) => {
+        exit();
+        throw error;
+      },
+    );
+    await run.agent;
+  }
+
+  /** `keeps`: systemd starts the next agent, and keeps the stored descriptors for it. */
+  async stop(keeps = false): Promise<void> {
+    await (await this.run?.agent)?.stop('SIGTERM');
+    if (!keeps) this.descriptors.closeAll();
+  }
+
+  /**
+   * The agent is cut off from its kernel and the network at once. It then stops unseen, only to free its memory, and its files are put
+   * back as they were. `isSilent`: the host has lost its power, so not even the kernel closes the connections.
+   */
+  async kill(isSilent = false): Promise<void> {
+    const { run, directory } = this;
+    if (run === undefined) return;
+    const agent = await run.agent;
+    const kept = [this.env['DATA_DIR'], this.env['CONFIG_DIR']].map((path, at) => [
+      path,
+      join(directory, `kept-${at}`),
+    ]);
+    for (const [path, copy] of kept) cpSync(path, copy, { recursive: true });
+    run.isKilled = true;
+    for (const engine of [run.relay, run.tunnel]) engine?.end();
+    for (const socket of run.sockets) socket[isSilent ? 'vanish' : 'destroy']();
+    this.run = undefined;
+    this.thaw();
+    this.loseFlows();
+    this.descriptors.closeAll();
+    await this.kernel.stop();
+    await agent.stop('SIGKILL');
+    for (const [path, copy] of kept) {
+      rmSync(path, { recursive: true });
+      renameSync(copy, path);
+    }
+  }
+
+  freeze(): void {
+    this.#held ??= [];
+    this.world.changed();
+  }
+
+  thaw(): void {
+    const held = this.#held ?? [];
+    this.#held = undefined;
+    for (const job of held) this.world.time.after(0, job);
+    this.world.changed();
+  }
+}

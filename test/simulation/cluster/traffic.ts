@@ -1,0 +1,174 @@
+/** The clients of the simulated cluster, and their record. Traffic flows evenly, so only the moments at which its way changes cost time. */
+import type { Plane, Span, Witnessed, Workload } from '../../cluster/contract.ts';
+import type { Host } from './host.ts';
+import type { Account } from './usage.ts';
+import { type Hop, type Way, wayOf } from './ways.ts';
+import type { World } from './world.ts';
+
+/** In each direction and family. */
+const BYTES_PER_MS = { tcp: 24, udp: 3 };
+const PACKETS_PER_MS = { tcp: 0.002, udp: 0.02 };
+/** ops/docs/outages.md: a connection waits so long, and so long once a fallback exit has taken over. */
+const RESUME_MS = 300_000;
+const FALLBACK_MS = 30_000;
+const STALL_MS = 2_000;
+
+type Open<T> = T & { until: number };
+
+/** A carried connection that lasts until it is reset. */
+interface Connection {
+  readonly way: Way;
+  /** The generation of the flows of each host on the way. */
+  readonly generations: ReadonlyMap<Host, number>;
+  waitsSince?: number;
+}
+
+const accountsOf = ({ hops, packet }: Way) =>
+  hops.flatMap(({ serviceId, entry, exit }): [Host, Account][] => [
+    [entry, { serviceId, peerId: exit.peerId, side: 'entry', packet }],
+    [exit, { serviceId, peerId: entry.peerId, side: 'exit', packet }],
+  ]);
+
+function createClient(world: World, workload: Workload) {
+  const entry = world.host(workload.services[0].entry);
+  const fates: Record<Plane, Open<Witnessed['fates'][Plane][number]>[]> = { tcp: [], udp: [] };
+  const [readable, stalls]: Open<Span>[][] = [[], []];
+  const resets: number[] = [];
+  let ways: { way: Way; accounts: [Host, Account][] }[] = [];
+  let connection: Connection | undefined;
+  let bytes = 0;
+
+  function extend<T extends Span>(
+    spans: Open<T>[],
+    now: number,
+    next: Omit<T, keyof Span> | undefined,
+  ): void {
+    const last = spans.at(-1)?.until === Infinity ? spans.at(-1) : undefined;
+    if (last && next && Object.entries(next).every(([key, value]) => last[key] === value)) return;
+    if (last) last.until = now;
+    if (last?.from === now) spans.pop();
+    if (next) spans.push({ ...next, from: now, until: Infinity } as Open<T>);
+  }
+
+  function reasonToReset(
+    { way, generations, waitsSince = Infinity }: Connection,
+    now: number,
+  ): string | undefined {
+    const isLost = (host: Host) => host.generation !== generations.get(host);
+    const isReached = ({ entry, exit }: Hop) => entry.run?.relay?.peers.get(exit.peerId)?.reaches;
+    const isReplaced = ({ entry, exit, serviceId }: Hop) =>
+      entry.run?.relay
+        ?.config()
+        ?.entries.some((one) => one.serviceId === serviceId && one.peerId !== exit.peerId);
+    if (isLost(entry) || way.hops.some((hop) => isLost(hop.exit) && isReached(hop)))
+      return 'the peer has lost it';
+    if (now - waitsSince >= (way.hops.some(isReplaced) ? FALLBACK_MS : RESUME_MS))
+      return 'no link came in time';
+    return undefined;
+  }
+
+  function followConnection(now: number): void {
+    const [{ way }] = ways;
+    if (connection === undefined) {
+      const generations = new Map(accountsOf(way).map(([host]) => [host, host.generation]));
+      if (way.fate === 'carried') connection = { way, generations };
+      return;
+    }
+    const reason = reasonToReset(connection, now);
+    const moves = connection.way.hops.every(
+      ({ entry, exit }) => entry.run?.relay?.peers.get(exit.peerId)?.delivers,
+    );
+    const { waitsSince = now } = connection;
+    if ((moves || reason) && now - waitsSince > STALL_MS) stalls.push({ from: waitsSince, until: now });
+    connection.waitsSince = moves ? undefined : waitsSince;
+    if (reason === undefined) return;
+    for (const [host, account] of accountsOf(connection.way))
+      if (host.generation === connection.generations.get(host))
+        host.run?.relay?.broken(account, `reset: ${reason}`);
+    resets.push(now);
+    connection = undefined;
+  }
+
+  return {
+    connection: () => connection,
+    review(now: number): void {
+      const { from, to, port } = workload;
+      ways = (['tcp', 'udp'] as const)
+        .flatMap((protocol) =>
+          from.map((source, at) => ({ protocol, source, destination: to[at], port, arrival: '' })),
+        )
+        .map((packet) => wayOf(entry, workload, packet))
+        .map((way) => ({ way, accounts: way.fate === 'carried' ? accountsOf(way) : [] }));
+      for (const plane of ['tcp', 'udp'] as const) {
+        const [four, six] = ways.map(({ way }) => way).filter(({ packet }) => packet.protocol === plane);
+        extend(fates[plane], now, { fate: four.fate === six.fate ? four.fate : 'mixed', exit: four.exit });
+      }
+      extend(readable, now, ways.some(({ way }) => way.fate === 'direct') ? {} : undefined);
+      followConnection(now);
+    },
+    count(ms: number): void {
+      for (const { way, accounts } of ways) {
+        const { protocol } = way.packet;
+        for (const [host, elements] of way.counted) host.tally(elements, ms * PACKETS_PER_MS[protocol]);
+        for (const [{ run }, account] of accounts)
+          run?.[protocol === 'tcp' ? 'relay' : 'tunnel']?.carried(account, ms * BYTES_PER_MS[protocol]);
+        if (accounts.length > 0) bytes += 2 * ms * BYTES_PER_MS[protocol];
+      }
+    },
+    witnessed(now: number): Witnessed {
+      const closed = <T extends Span>(spans: readonly T[]) =>
+        spans.map((one) => ({ ...one, until: Math.min(one.until, now) }));
+      const { waitsSince = now } = connection ?? {};
+      return {
+        fates: { tcp: closed(fates.tcp), udp: closed(fates.udp) },
+        readable: closed(readable),
+        resets: [...resets],
+        stalls: [...stalls, ...(now - waitsSince > STALL_MS ? [{ from: waitsSince, until: now }] : [])],
+        wrong: [],
+        carriedBytes: { least: bytes, most: bytes },
+      };
+    },
+  };
+}
+
+export type Traffic = ReturnType<typeof createTraffic>;
+
+export function createTraffic(world: World) {
+  const clients = new Map<string, ReturnType<typeof createClient>>();
+  let countedAt = 0;
+
+  /** Gives the engines and kernels the traffic since the last call. */
+  function count(): void {
+    const ms = world.time.now - countedAt;
+    countedAt = world.time.now;
+    if (ms > 0) for (const client of clients.values()) client.count(ms);
+  }
+
+  return {
+    count,
+    start(workloads: readonly Workload[]): void {
+      for (const workload of workloads) clients.set(workload.name, createClient(world, workload));
+      world.changed();
+    },
+    review(): void {
+      count();
+      for (const client of clients.values()) client.review(world.now());
+    },
+    /** Those of all services and both sides, unless one is named. */
+    flowsAt(host: Host, serviceId?: string, side?: Account['side']): { isWaiting: boolean }[] {
+      const isHere = (hop: Hop) =>
+        side === undefined
+          ? hop.entry === host || hop.exit === host
+          : hop.serviceId === serviceId && hop[side] === host;
+      return [...clients.values()]
+        .map((client) => client.connection())
+        .filter((one) => one?.generations.get(host) === host.generation && one.way.hops.some(isHere))
+        .map(({ waitsSince }) => ({ isWaiting: waitsSince !== undefined }));
+    },
+    isWaiting: () => [...clients.values()].some((client) => client.connection()?.waitsSince !== undefined),
+    witnessed({ name }: Workload): Witnessed {
+      count();
+      return clients.get(name).witnessed(world.now());
+    },
+  };
+}

@@ -1,0 +1,78 @@
+/** Follows a client's first packet through the kernels and engines of the simulated hosts. */
+import { MARK } from '../../../projections/desired/contract.ts';
+import { findRoute } from '../../../projections/desired/find-route.ts';
+import { hexOfAddress } from '../../../src/kernel/rt/cidr.ts';
+import type { Fate, Site, Workload } from '../../cluster/contract.ts';
+import type { Packet, Passage } from '../../fake-kernel/packets.ts';
+import { type Host, LAN } from './host.ts';
+
+/** One service on the way. */
+export interface Hop {
+  readonly serviceId: string;
+  readonly entry: Host;
+  readonly exit: Host;
+}
+
+export interface Way {
+  readonly packet: Packet;
+  readonly fate: Fate;
+  readonly exit?: Site;
+  readonly hops: readonly Hop[];
+  /** By each kernel on the way. */
+  readonly counted: readonly (readonly [Host, Passage['counted']])[];
+}
+
+const inHex = new Map<string, string>();
+/** Each review asks for the same few addresses. */
+const hexOf = (address: string) =>
+  inHex.get(address) ?? inHex.set(address, hexOfAddress(address)).get(address);
+
+export function wayOf(first: Host, { servers }: Workload, packet: Packet): Way {
+  const hops: Hop[] = [];
+  const counted: Way['counted'][number][] = [];
+  const ends = [hexOf(packet.source), hexOf(packet.destination)] as const;
+  const traffic = { protocol: packet.protocol === 'tcp' ? 6 : 17, port: packet.port };
+  const serviceIn = (classes) => findRoute(classes, ...ends, traffic)?.service_id;
+  const end = (fate: Fate, exit?: Site): Way => ({ packet, fate, exit, hops, counted });
+  /** A host that lacks the server sends the traffic to the internet. */
+  const delivered = ({ site }: Host) => (servers.includes(site) ? end('carried', site) : end('direct'));
+
+  function relayed(entry: Host, mark: number): Way {
+    const { relay } = entry.run;
+    const service = relay.config().entries.find((one) => ((one.mark ^ mark) & MARK.numberMask) === 0);
+    const paths = relay.peers.get(service?.peerId);
+    const config = paths?.delivers ? paths.far.run?.relay?.config() : undefined;
+    const served = config?.exits.find(
+      (one) => one.serviceId === service.serviceId && one.peerId === entry.peerId,
+    );
+    if (served === undefined || serviceIn(served.allowed) === undefined) return end('blocked');
+    hops.push({ serviceId: service.serviceId, entry, exit: paths.far });
+    const onward = config.hub?.onward(entry.peerId, ...ends, traffic);
+    if (onward?.way === 'refused') return end('blocked');
+    return onward?.way === 'carried' ? relayed(paths.far, onward.mark) : delivered(paths.far);
+  }
+
+  function tunneled(entry: Host, device: string): Way {
+    const peerOf = ({ run }: Host, is) => run?.tunnel?.engine.configured().peers.find(is);
+    const peer = peerOf(entry, (one) => one.device === device);
+    const paths = entry.run?.tunnel.peers.get(peer?.peerId);
+    const back = paths?.delivers ? peerOf(paths.far, (one) => one.peerId === entry.peerId) : undefined;
+    const serviceId = back && serviceIn(peer.policy.entries.classes);
+    if (serviceId === undefined || serviceIn(back.policy.exits.classes) === undefined) return end('blocked');
+    hops.push({ serviceId, entry, exit: paths.far });
+    return arrives(paths.far, back.device);
+  }
+
+  function arrives(host: Host, arrival: string): Way {
+    const passage = host.pass({ ...packet, arrival });
+    counted.push([host, passage.counted]);
+    if (passage.end === 'dropped' || hops.length > 3) return end('blocked');
+    if (passage.end === 'captured') return relayed(host, passage.mark);
+    if (passage.device === LAN) return delivered(host);
+    return host.wires.some(({ device }) => device === passage.device)
+      ? end('direct')
+      : tunneled(host, passage.device);
+  }
+
+  return arrives(first, LAN);
+}
