@@ -1,0 +1,260 @@
+/** Derives the alarms that each host must and may raise. An alarm without a row is always false. Pure, and written from the manual. */
+import type { Line, Service, Site } from './contract.ts';
+import * as manual from './manual.ts';
+import { type Model, PLANES } from './model.ts';
+import { deviceOf, endsOf, HUB, linesOf, multihomed, partnersOf, servicesOf, workloadOf } from './plan.ts';
+import {
+  ALWAYS,
+  after,
+  any,
+  common,
+  every,
+  maybe,
+  not,
+  noticed,
+  plus,
+  type Spans,
+  type Truth,
+  through,
+  union,
+  without,
+} from './spans.ts';
+import { CLOCK_STEP_MS } from './steps.ts';
+
+/** By `CODE SUBJECT` of a condition, or `TYPE SUBJECT` of an event. A key without a subject stands for all subjects. */
+export type Alarms = Readonly<Record<string, Truth>>;
+
+/** The witness's own direct connections end within this time. */
+const DIRECT_CONNECTION_MS = 30_000;
+
+const offHub = ({ had }: Model, site: Site) => had(`clock far off ${site}`);
+const closedPorts = ({ had }: Model, ...sites: Site[]) =>
+  had(...sites.flatMap((site) => [`no UDP ${site}`, `no carrier port ${site}`] as const)).may;
+
+/** verdicts.md, "Counted traffic": by outcome, the times at which an end of the service may count such traffic. */
+export function countsOf(model: Model, service: Service, host: Site): Readonly<Record<string, Spans>> {
+  const { plan, had, tampered } = model;
+  const workload = workloadOf(plan, service.name);
+  const direct = (one: Service) => union(...PLANES.map((plane) => model.fatesOfService(one, plane).direct));
+  const reverse = servicesOf(plan).filter(({ entry }) => service.exits.includes(entry));
+  const onward = workload.services.slice(workload.services.indexOf(service) + 1);
+  const waits = model.waits(workload);
+  // A client gives up while its connection waits, and the other end learns of it when the link is back.
+  const failed = union(model.resets(workload), waits, ...onward.map((one) => model.noExit(one, 'tcp').may));
+  const ends = (spans: Spans) => plus(spans, manual.COUNT_END + 2 * manual.REVIEW);
+  return {
+    failed: ends(failed),
+    unencrypted: ends(through(tampered(host), waits)),
+    dropped: ends(through(union(tampered(host), plus(had(`filtered ${host}`).may, manual.RECONNECT)), waits)),
+    lingering: ends(plus(direct(service), DIRECT_CONNECTION_MS)),
+    far_side: ends(plus(union(direct(service), ...reverse.map(direct)), DIRECT_CONNECTION_MS)),
+  };
+}
+
+function ofService(model: Model, host: Site, service: Service): Alarms {
+  const { name, entry, exits } = service;
+  const { had, noExit, rejects, uses, out } = model;
+  const unrouted = had(`unrouted ${name}`);
+  const lagging = plus(through(unrouted.may, model.apart(host, HUB).may), manual.GOSSIP);
+  const everywhere = {
+    [`service-without-route ${name}`]: {
+      must: host === entry ? unrouted.must : [],
+      may: union(host === entry ? unrouted.may : lagging, had(`rebuilt ${host}`).may),
+    },
+    [`service-without-peer ${name}`]: maybe(...endsOf(service).map((site) => had(`replaced ${site}`).may)),
+  };
+  if (!endsOf(service).includes(host)) return everywhere;
+  const counts = countsOf(model, service, host);
+  const { services } = workloadOf(model.plan, name);
+  const beyond = services.slice(services.indexOf(service) + 1);
+  const farFault = union(
+    ...beyond.flatMap((one) =>
+      PLANES.flatMap((plane) => [noExit(one, plane).may, model.down(one.entry).may]),
+    ),
+    beyond.length > 0 ? (counts['failed'] ?? []) : [],
+  );
+  const atEnds = {
+    ...everywhere,
+    ...Object.fromEntries(
+      Object.entries(counts).map(([outcome, may]) => [
+        `traffic-${outcome.replace('_', '-')} ${name}`,
+        maybe(may),
+      ]),
+    ),
+    [`service-dials-fail ${name}`]: maybe(farFault),
+    [`service-dials-time-out ${name}`]: maybe(farFault),
+    [`service-hub-fault ${name}`]: maybe(farFault),
+  };
+  if (host !== entry) return atEnds;
+  const [target, ...fallbacks] = exits as [Site, ...Site[]];
+  const stopped = any(noExit(service, 'tcp'), model.causes(service)['exit_removed'] as Truth);
+  const standbyDown = any(...fallbacks.map((exit) => out(entry, exit, 'tcp')));
+  return {
+    ...atEnds,
+    [`service-direct ${name}`]: every(stopped, not(rejects(service))),
+    [`service-cut-off ${name}`]: every(stopped, rejects(service)),
+    [`service-on-fallback ${name}`]: any(...fallbacks.map((exit) => uses(service, exit))),
+    [`service-standby-down ${name}`]: {
+      must: common(standbyDown.must, uses(service, target).must),
+      may: standbyDown.may,
+    },
+    [`tunnel-one-way ${name}`]: maybe(noExit(service, 'udp').may),
+  };
+}
+
+function ofPeer(model: Model, host: Site, peer: Site): Alarms {
+  const { plan, had, apart, down, offline, switching } = model;
+  const silent = every(apart(host, peer), not(down(host)));
+  // A host that starts greets the peers that it can dial. Others find it with their next try.
+  const lines = union(offline(host).may, offline(peer).may, had(`frozen ${host}`, `frozen ${peer}`).may);
+  const away = union(
+    plus(through(lines, union(down(host).may, down(peer).may)), manual.GOSSIP),
+    plus(down(peer).may, plan.behindNat.includes(host) ? manual.GOSSIP : manual.RECONNECT),
+    plus(down(host).may, plan.behindNat.includes(peer) ? manual.GOSSIP : manual.RECONNECT),
+  );
+  const ports = plus(through(closedPorts(model, host, peer), away), manual.PORT_RETRY);
+  const hurt = union(away, ports, switching(host), switching(peer));
+  const faultyLines = [host, peer].flatMap((site) =>
+    linesOf(plan, site).map((line) => troubled(model, line)),
+  );
+  const [off, farOff] = [
+    had(`clock off ${host}`, `clock off ${peer}`),
+    any(offHub(model, host), offHub(model, peer)),
+  ];
+  const skewed = (truth: Truth, others: Truth): Truth => ({
+    must: after(without(truth.must, away, others.may), manual.GOSSIP),
+    may: plus(through(truth.may, away), manual.GOSSIP),
+  });
+  const onlyPeer = (size: 'clock off' | 'clock far off') =>
+    every(had(`${size} ${peer}`), not(had(`clock off ${host}`, `clock far off ${host}`)));
+  const held = plus(farOff.may, CLOCK_STEP_MS['clock far off'] + manual.GOSSIP);
+  const full = plus(through(had(`disk full ${peer}`, `disk full ${host}`).may, away), manual.GOSSIP);
+  const forked = plus(had(`forked ${peer}`, `forked ${host}`).may, manual.GOSSIP);
+  const aboutClocks = {
+    [`peer-clock-off ${peer}`]: maybe(skewed(any(off, farOff), maybe()).may),
+    [`peer-clock-skew ${peer}`]: maybe(skewed(farOff, maybe()).may),
+    [`clock.skew_detected ${peer}`]: maybe(held),
+    [`peer-changes-held ${peer}`]: maybe(held),
+    [`peer-unwritable ${peer}`]: maybe(full),
+    [`replication-stalled ${peer}`]: maybe(full, held, forked),
+    [`peer-forked ${peer}`]: maybe(forked),
+  };
+  // addresses.md: a branch does not record the outages of another branch, unless the two share a service.
+  if (host !== HUB && peer !== HUB && !partnersOf(plan, host).includes(peer)) return aboutClocks;
+  return {
+    ...aboutClocks,
+    [`peer-clock-off ${peer}`]: {
+      ...skewed(any(off, farOff), maybe()),
+      must: skewed(onlyPeer('clock off'), farOff).must,
+    },
+    [`peer-clock-skew ${peer}`]: {
+      ...skewed(farOff, off),
+      must: skewed(onlyPeer('clock far off'), off).must,
+    },
+    [`peer-unreachable ${peer}`]: {
+      must: after(without(silent.must, had(`replaced ${peer}`).may), manual.GOSSIP),
+      may: union(away, forked),
+    },
+    [`peer.unreachable ${peer}`]: maybe(away, forked),
+    [`peer.path_failed ${peer}`]: maybe(hurt, ...faultyLines),
+    [`peer.fallback_began ${peer}`]: maybe(hurt, ...faultyLines),
+    [`peer.standby_began ${peer}`]: maybe(onStandby(model, host).may, onStandby(model, peer).may),
+    [`peer-kcp-silent ${peer}`]: maybe(ports, away),
+    [`peer-tunnel-closed ${peer}`]: maybe(ports, away),
+    [`peer-api-closed ${peer}`]: maybe(away, ...faultyLines),
+    [`peer-carrier-closed ${peer}`]: maybe(ports, away, ...faultyLines),
+  };
+}
+
+/** An agent may still hold a fault of this line against it. A dead peer or agent delays the news of its repair. */
+function troubled(model: Model, line: Line): Spans {
+  const { plan, had, down } = model;
+  const site = line.split('/')[0] as Site;
+  const fault = union(model.cut(line).may, had(`partial ${line}`, `misled ${site}`).may);
+  const unheard = union(...partnersOf(plan, site).map((peer) => model.apart(site, peer).may), down(site).may);
+  const delay = plan.standby.includes(line) ? manual.STANDBY.repaired : manual.IDLE_PATH;
+  return plus(through(fault, unheard), delay);
+}
+
+/** uplinks.md: a standby carries traffic only while no active path works. */
+function onStandby(model: Model, site: Site): Truth {
+  const { plan, cut, offline } = model;
+  const lines = linesOf(plan, site);
+  const standby = lines.filter((line) => plan.standby.includes(line));
+  if (standby.length === 0) return maybe();
+  const active = every(...lines.filter((line) => !standby.includes(line)).map(cut));
+  const far = partnersOf(plan, site).map((peer) => offline(peer).may);
+  return {
+    must: without(active.must, ...standby.map((line) => troubled(model, line))),
+    may: plus(union(active.may, model.had(`misled ${site}`).may, ...far), manual.STANDBY.left),
+  };
+}
+
+function ofUplinks(model: Model, host: Site, owner: Site): Alarms {
+  const { plan, had, cut, broken } = model;
+  const partners = partnersOf(plan, owner);
+  if (host !== owner && !partners.includes(host)) return {};
+  const lines = linesOf(plan, owner);
+  // The owner blames a line while its peers answer over another one.
+  const blind = union(
+    host === owner ? [] : ALWAYS,
+    had(`redeclared ${owner}`).may,
+    ...partners.flatMap((peer) => [broken(owner, peer), closedPorts(model, owner, peer)]),
+  );
+  const sure = (truth: Truth, ms: number) => noticed({ ...truth, must: without(truth.must, blind) }, ms, 0);
+  return Object.fromEntries(
+    lines.flatMap((line) => {
+      const subject = host === owner ? deviceOf(line) : `${deviceOf(line)} of peer ${owner}`;
+      const may = troubled(model, line);
+      const others = lines.filter((one) => one !== line).map((one) => troubled(model, one));
+      const dead = { must: without(cut(line).must, ...others), may };
+      const rows: Alarms = plan.standby.includes(line)
+        ? {
+            'uplink-standby-down': sure(dead, manual.STANDBY.down),
+            'uplink-standby-in-use': sure(onStandby(model, owner), manual.DETECTION),
+          }
+        : { 'uplink-down': sure(dead, manual.DETECTION) };
+      return Object.entries({ ...rows, 'uplink-partial': maybe(may) }).map(([code, truth]) => [
+        `${code} ${subject}`,
+        truth,
+      ]);
+    }),
+  );
+}
+
+function ofHost(model: Model, host: Site): Alarms {
+  const { plan, had, down } = model;
+  const waiting = union(...plan.sites.map((peer) => plus(model.apart(host, peer).may, manual.GOSSIP)));
+  const rebuilt = plus(through(had(`rebuilt ${host}`).may, waiting), manual.RESTORE_HOLD);
+  const forked = plus(had(`forked ${host}`).may, manual.GOSSIP);
+  const full = plus(through(had(`disk full ${host}`).may, down(host).may), manual.GOSSIP);
+  const skewed = plus(offHub(model, host).may, CLOCK_STEP_MS['clock far off'] + manual.GOSSIP);
+  const misled = plus(had(...plan.sites.map((site) => `misled ${site}` as const)).may, manual.IDLE_PATH);
+  return {
+    'agent.crashed': maybe(had(`killed ${host}`, `rebuilt ${host}`).may),
+    'drift.found': maybe(model.tampered(host)),
+    drift: maybe(model.tampered(host)),
+    'changes-refused': maybe(rebuilt, forked, full, skewed),
+    'guard-kept': maybe(rebuilt),
+    'own-history-forked': maybe(forked),
+    'origin.quarantined': maybe(forked),
+    'local-events-lost': maybe(plus(had(`lost ${host}`).may, 8 * 86_400_000)),
+    'clock-behind-log': maybe(skewed),
+    'log.stalled': maybe(full),
+    'disk-full': maybe(full),
+    'measurements-not-stored': maybe(full),
+    'uplink-missing': maybe(misled),
+    'uplink-down wan9': maybe(misled),
+    ...Object.fromEntries(plan.sites.map((site) => [`uplink-down wan9 of peer ${site}`, maybe(misled)])),
+  };
+}
+
+export function alarmsOf(model: Model, host: Site): Alarms {
+  const { plan } = model;
+  return Object.assign(
+    ofHost(model, host),
+    ...servicesOf(plan).map((service) => ofService(model, host, service)),
+    ...plan.sites.filter((peer) => peer !== host).map((peer) => ofPeer(model, host, peer)),
+    ...multihomed(plan).map((owner) => ofUplinks(model, host, owner)),
+  );
+}

@@ -1,0 +1,104 @@
+/** Asks for the state at the end: usage, roles, the proofs of each history, and the metrics of all sites. It judges nothing. */
+import type { Answer } from '../../cli/answers.ts';
+import { iso } from './ask-past.ts';
+import type { Cluster, Site, Span } from './contract.ts';
+import { READING } from './manual.ts';
+import { endsOf, enteringAt, HUB, servicesOf, workloadOf } from './plan.ts';
+import type { Audit, Final, Usage } from './record.ts';
+import { call } from './world.ts';
+
+const HOUR_MS = 3_600_000;
+
+async function usageOf(cluster: Cluster, since: number): Promise<Usage[]> {
+  const { plan, ids } = cluster;
+  const bytesOf = (name: string) => cluster.witnessed(workloadOf(plan, name)).carriedBytes;
+  const least = new Map(servicesOf(plan).map(({ name }) => [name, bytesOf(name).least]));
+  await cluster.sleep(2 * READING);
+  const found: Omit<Usage, 'most'>[] = [];
+  for (const one of servicesOf(plan))
+    for (const site of endsOf(one)) {
+      const path = `/v1/usage?by=client&since=${iso(since - HOUR_MS)}&service=${ids[one.name]}`;
+      const { rows, total } = await call<Answer<'GET /v1/usage'>>(cluster, site, 'GET', path);
+      const sum = (row: typeof total) => row.sent_bytes + row.received_bytes;
+      const clients = Object.fromEntries(
+        rows.flatMap((row) => (row.key === null ? [] : [[row.key, sum(row)]])),
+      );
+      found.push({ site, service: one.name, bytes: sum(total), clients, least: least.get(one.name) ?? 0 });
+    }
+  // The witnesses report their counts at intervals too.
+  await cluster.sleep(READING);
+  const most = new Map(servicesOf(plan).map(({ name }) => [name, bytesOf(name).most]));
+  return found.map((one) => ({ ...one, most: most.get(one.service) ?? 0 }));
+}
+
+/** An auditor checks the history of each host, with the other hosts as its witnesses. */
+async function auditsOf(cluster: Cluster, ended: number, directory: string): Promise<Audit[]> {
+  const { plan, arctic } = cluster;
+  const identityOf = (site: Site) =>
+    call<{ public_key: string }>(cluster, site, 'GET', '/v1/cluster/identity');
+  const keys = (await Promise.all(plan.sites.map(identityOf))).map(({ public_key }) => public_key).join();
+  async function audit(site: Site, ...flags: string[]) {
+    const file = `${directory}/history-${site}.jsonl`;
+    const written = await arctic(site, 'audit', 'export', '--with-witnesses', '--file', file, ...flags);
+    if (written.code !== 0) return { faults: [written.stderr], losses: 0 };
+    const count = site === HUB ? String(plan.sites.length - 1) : '1';
+    const { stdout } = await arctic(
+      site,
+      'audit',
+      'verify',
+      file,
+      '--root-key',
+      keys,
+      '--witnesses',
+      count,
+      '--json',
+    );
+    const { faults, losses = [] }: { faults: { what: string }[]; losses?: unknown[] } = JSON.parse(stdout);
+    return { faults: faults.map(({ what }) => what), losses: losses.length };
+  }
+  return Promise.all(
+    plan.sites.map(async (site) => {
+      const whole = await audit(site);
+      const { faults } = whole.losses === 0 ? whole : await audit(site, '--since', iso(ended));
+      return { site, losses: whole.losses, faultsOfWhole: whole.faults, faults };
+    }),
+  );
+}
+
+/** Does what the Prometheus of the head office does: it discovers the members there, and scrapes each through that agent. */
+async function scrapeAll(cluster: Cluster): Promise<Final['scraped']> {
+  const { plan, peers, ids } = cluster;
+  const scraped: Record<Site, boolean> = {};
+  for (const { labels } of await call<Answer<'GET /v1/metrics/targets'>>(
+    cluster,
+    HUB,
+    'GET',
+    '/v1/metrics/targets',
+  )) {
+    const site = labels['instance'] ?? '';
+    const { text } = await cluster.request(HUB, 'GET', labels['__metrics_path__'] ?? '');
+    const verdicts = enteringAt(plan, site).map(
+      ({ name }) => `arctic_service_verdict{service="${ids[name]}",name="${name}"`,
+    );
+    scraped[site] =
+      !(site in scraped) &&
+      [`peer_id="${peers[site]}"} 1`, ...verdicts].every((piece) => text.includes(piece));
+  }
+  return scraped;
+}
+
+/** Without a `directory` for the exports, no history is audited. */
+export async function askFinal(cluster: Cluster, life: Span, directory?: string): Promise<Final> {
+  const rolesAt = async (site: Site) =>
+    (await call<Answer<'GET /v1/peers'>>(cluster, site, 'GET', '/v1/peers')).peers.map(({ name, role }) => ({
+      site,
+      peer: name,
+      role: role ?? 'full',
+    }));
+  const [usage, audits] = await Promise.all([
+    usageOf(cluster, life.from),
+    directory === undefined ? [] : auditsOf(cluster, life.until, directory),
+  ]);
+  const roles = (await Promise.all(cluster.plan.sites.map(rolesAt))).flat();
+  return { usage, audits, roles, scraped: await scrapeAll(cluster) };
+}

@@ -1,0 +1,55 @@
+/** A life with its model, as the rules take it. */
+import { type Alarms, alarmsOf } from './alarms.ts';
+import type { Fate, Plane, Site, Span, Witnessed, Workload } from './contract.ts';
+import { type Model, modelOf } from './model.ts';
+import type { Life } from './record.ts';
+import { common, moved, type Spans, union } from './spans.ts';
+import { CLOCK_STEP_MS } from './steps.ts';
+
+/** The witnesses sum their notes by the second, and the servers talk to a silent caller for one more. */
+export const RESOLUTION_MS = 2_000;
+
+export interface Case extends Life {
+  readonly model: Model;
+  readonly alarms: Readonly<Record<Site, Alarms>>;
+  /** The part of these times that lies in the life. */
+  within(spans: readonly Span[]): Spans;
+  witness(workload: Workload): Witnessed;
+  seen(workload: Workload, plane: Plane, fate: Fate): Spans;
+  /** The host's log lacks these times, or dates them by a wrong clock. */
+  blurred(site: Site): Spans;
+  /** In seconds since the schedule began. */
+  when(span: Span): string;
+}
+
+export function caseOf(life: Life): Case {
+  const { plan, began, ended } = life;
+  const model = modelOf(plan, life.effects);
+  const within = (spans: readonly Span[]) => common(union(spans), [{ from: began, until: ended }]);
+  const witness = ({ name }: Workload) => life.witnessed[name] as Witnessed;
+  const seconds = (ms: number) => ((Math.min(ms, ended) - began) / 1_000).toFixed(1);
+  return {
+    ...life,
+    model,
+    alarms: Object.fromEntries(plan.sites.map((site) => [site, alarmsOf(model, site)])),
+    within,
+    witness,
+    seen: (workload, plane, fate) =>
+      within(witness(workload).fates[plane].filter((one) => one.fate === fate)),
+    blurred: (site) =>
+      union(
+        model.unrecorded(site),
+        ...(['clock off', 'clock far off'] as const).map((size) =>
+          moved(model.had(`${size} ${site}`).may, -CLOCK_STEP_MS[size], CLOCK_STEP_MS[size]),
+        ),
+      ),
+    when: ({ from, until }) =>
+      until - from < 100 ? `${seconds(from)} s` : `${seconds(from)} to ${seconds(until)} s`,
+  };
+}
+
+export const widened = (spans: Spans): Spans => moved(spans, -RESOLUTION_MS, RESOLUTION_MS);
+export const narrowed = (spans: Spans): Spans => moved(spans, RESOLUTION_MS, -RESOLUTION_MS);
+
+/** Gives the breaches. */
+export type Rules = Readonly<Record<string, (life: Case) => readonly string[]>>;

@@ -1,0 +1,38 @@
+/** The record of the things that the steps did. The model reads nothing else. */
+import type { Line, Site } from './contract.ts';
+import { type Truth, union } from './spans.ts';
+
+export type EffectName =
+  /** No agent works at the site. A restart keeps the connections. */
+  | `${'stopped' | 'killed' | 'restarted' | 'frozen'} ${Site}`
+  /** `rebuilt`: the host knows older services or none, and may lack its guard. `lost`: its record of that time is gone. */
+  | `${'rebuilt' | 'lost' | 'forked' | 'replaced'} ${Site}`
+  /** `tampered`: another program deleted a kernel object of the agent. `forgotten`: a NAT or conntrack lost its entries. */
+  | `${'tampered' | 'forgotten' | 'filtered' | 'intruded' | 'misled' | 'redeclared'} ${Site}`
+  | `${'no UDP' | 'no carrier port' | 'disk full' | 'clock off' | 'clock far off'} ${Site}`
+  /** A `lossy` line loses most packets, and a `worn` one few or only long ones. A `partial` one passes only TCP. */
+  | `${'cut' | 'lossy' | 'worn' | 'partial'} ${Line}`
+  /** Of a service. `flipped`: its entry has the other `on_failure`. `changing`: not all ends have the last change. */
+  | `${'flipped' | 'unrouted' | 'changing'} ${string}`;
+
+/** The act that begins it runs from `from` to `began`, and the one that ends it from `ending` to `until`. */
+export interface Effect {
+  readonly name: EffectName;
+  from: number;
+  began: number;
+  ending: number;
+  until: number;
+}
+
+export type Had = (...names: readonly EffectName[]) => Truth;
+
+/** Gives the times at which any of the named effects held. */
+export const hadIn =
+  (effects: readonly Effect[]): Had =>
+  (...names) => {
+    const own = effects.filter(({ name }) => names.includes(name));
+    return {
+      must: union(own.map(({ began, ending }) => ({ from: began, until: ending }))),
+      may: union(own.map(({ from, until }) => ({ from, until: Math.max(until, from + 1) }))),
+    };
+  };

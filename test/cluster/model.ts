@@ -1,0 +1,262 @@
+/** Derives the fate of the traffic, and its causes, from a plan and the effects of a schedule. Pure, and written from the manual. */
+import type { Fate, Plan, Plane, Service, Site, Workload } from './contract.ts';
+import { type Effect, type Had, hadIn } from './effects.ts';
+import * as manual from './manual.ts';
+import { endsOf, linesOf, sitesOf } from './plan.ts';
+import {
+  after,
+  any,
+  common,
+  every,
+  FOREVER,
+  first,
+  maybe,
+  moved,
+  not,
+  outside,
+  plus,
+  type Spans,
+  type Truth,
+  through,
+  union,
+  without,
+} from './spans.ts';
+
+export const PLANES: readonly Plane[] = ['tcp', 'udp'];
+
+/** The times at which each fate is right. */
+type Fates = Readonly<Record<Exclude<Fate, 'mixed'>, Spans>>;
+
+/** The model is asked the same many times. */
+function memo<A extends readonly (string | { name: string })[], R>(derive: (...args: A) => R) {
+  const known = new Map<string, R>();
+  return (...args: A): R => {
+    const key = args.map((one) => (typeof one === 'string' ? one : one.name)).join();
+    if (!known.has(key)) known.set(key, derive(...args));
+    return known.get(key) as R;
+  };
+}
+
+/** Prolongs each outage by the delay before the entry trusts the exit again. */
+function heldDown(outages: Spans): Spans {
+  const { min, max, relapse } = manual.HOLD_DOWN;
+  let [delay, backAt] = [min, -FOREVER];
+  return union(
+    outages.map(({ from, until }) => {
+      delay = from - backAt < relapse * delay ? Math.min(max, 2 * delay) : min;
+      backAt = until + delay + manual.REVIEW;
+      return { from, until: backAt };
+    }),
+  );
+}
+
+function hostsOf(plan: Plan, had: Had) {
+  /** No agent runs, or it has no rules yet. */
+  const absent = memo((site: Site) =>
+    had(`stopped ${site}`, `killed ${site}`, `restarted ${site}`, `rebuilt ${site}`),
+  );
+  const down = memo((site: Site) => any(absent(site), had(`frozen ${site}`)));
+  const cut = (line: string) => any(had(`cut ${line}`), maybe(had(`lossy ${line}`).may));
+  const offline = memo((site: Site) => {
+    const lines = linesOf(plan, site);
+    const all = any(every(...lines.map(cut)), maybe(had(`misled ${site}`).may));
+    const active = every(...lines.filter((line) => !plan.standby.includes(line)).map(cut));
+    return any(all, maybe(common(plus(all.may, manual.GOSSIP), active.may)));
+  });
+  /** Nothing passes between the two agents. */
+  const apart = memo((host: Site, peer: Site) => any(down(peer), offline(host), offline(peer)));
+  /** Traffic moves to another path or port. */
+  const switching = memo((site: Site) => {
+    const changes = [
+      ...linesOf(plan, site).flatMap((line) => [`cut ${line}`, `worn ${line}`, `partial ${line}`] as const),
+      ...([`no UDP ${site}`, `no carrier port ${site}`, `forgotten ${site}`, `tampered ${site}`] as const),
+    ].map((name) => had(name));
+    const edges = changes.flatMap(({ may, must }) => without(may, must));
+    const lossy = had(...linesOf(plan, site).map((line) => `lossy ${line}` as const));
+    return plus(union(edges, lossy.may, had(`redeclared ${site}`).may), manual.PATH_SWITCH);
+  });
+  return { absent, down, cut, offline, apart, switching };
+}
+
+export type Model = ReturnType<typeof modelOf>;
+
+export function modelOf(plan: Plan, effects: readonly Effect[]) {
+  const had = hadIn(effects);
+  const hosts = hostsOf(plan, had);
+  const { absent, down, offline, apart, switching } = hosts;
+
+  /** The entry may lack a link to the exit. */
+  const broken = memo((entry: Site, exit: Site) =>
+    plus(union(apart(entry, exit).may, down(entry).may), manual.RECONNECT),
+  );
+  /** The entry takes the exit for dead. It knows no outage while it is down, and a frozen one keeps its opinion. */
+  const out = memo((entry: Site, exit: Site, plane: Plane | 'answer'): Truth => {
+    const silent = without(plus(apart(entry, exit).may, manual.RECONNECT), absent(entry).must);
+    const found = through(
+      after(silent, manual.MIN_OUTAGE),
+      plus(had(`frozen ${entry}`).may, manual.RECONNECT),
+    );
+    return {
+      must: after(without(apart(entry, exit).must, down(entry).may), manual.DETECTION),
+      may: plane === 'tcp' ? heldDown(found) : plus(found, manual.REVIEW),
+    };
+  });
+
+  const rejects = memo(({ name, entry, policy }: Service): Truth => {
+    const set = policy === 'reject' ? not(had(`flipped ${name}`)) : had(`flipped ${name}`);
+    const unsure = had(`rebuilt ${entry}`).may;
+    return { must: without(set.must, unsure), may: union(set.may, unsure) };
+  });
+
+  /** With `reject` there is no bypass, so the service is carried as soon as its target answers. */
+  const noExit = memo((service: Service, plane: Plane): Truth => {
+    const { entry, exits } = service;
+    const { must, may } = every(...exits.map((exit) => out(entry, exit, plane)));
+    const answers = outside(out(entry, exits[0] as Site, 'answer').may);
+    return { must, may: without(may, common(rejects(service).must, answers)) };
+  });
+
+  /** The entry sends new traffic to this exit. The tunnel follows the choice of TCP. */
+  const uses = memo(({ entry, exits }: Service, exit: Site): Truth => {
+    const skipped = exits.slice(0, exits.indexOf(exit)).map((one) => {
+      const { must, may } = out(entry, one, 'tcp');
+      return { must, may: plus(may, manual.FALLBACK_HOLD_DOWN + manual.REVIEW) };
+    });
+    const { must, may } = out(entry, exit, 'tcp');
+    return every(not(absent(entry)), not({ must, may: plus(may, manual.FALLBACK_HOLD_DOWN) }), ...skipped);
+  });
+
+  const tampered = (site: Site) => plus(through(had(`tampered ${site}`).may, down(site).may), manual.REPAIR);
+
+  const fatesOfService = memo((service: Service, plane: Plane): Fates => {
+    const { name, entry, exits } = service;
+    const unrouted = had(`unrouted ${name}`);
+    const lapse = any(absent(entry), noExit(service, plane));
+    const overExits = (of: (exit: Site) => Spans) =>
+      union(...exits.map((exit) => common(uses(service, exit).may, of(exit))));
+    const direct = union(
+      unrouted.may,
+      without(union(lapse.may, tampered(entry)), rejects(service).must),
+      had(`rebuilt ${entry}`).may,
+    );
+    const filtered = plane === 'tcp' ? had(`filtered ${entry}`) : maybe();
+    // A direct packet is seen only if its line takes it.
+    const deadEnds = endsOf(service).flatMap((site) =>
+      linesOf(plan, site).map((line) => hosts.cut(line).may),
+    );
+    return {
+      carried: without(
+        overExits((exit) => outside(apart(entry, exit).must)),
+        down(entry).must,
+        unrouted.must,
+      ),
+      direct,
+      blocked: union(
+        without(common(lapse.may, rejects(service).may), unrouted.must),
+        without(
+          overExits((exit) => union(broken(entry, exit), switching(entry), switching(exit))),
+          unrouted.must,
+        ),
+        common(direct, union(...deadEnds)),
+        without(had(`changing ${name}`).may, outside(through(unrouted.may, had(`changing ${name}`).may))),
+        had(`frozen ${entry}`).may,
+        filtered.may,
+      ),
+    };
+  });
+
+  /** A hub's service gets only the traffic that the service before it has carried. */
+  const fates = memo(
+    (workload: Workload, plane: Plane): Fates =>
+      workload.services
+        .map((one) => fatesOfService(one, plane))
+        .reduce((near, far) => ({
+          carried: common(near.carried, far.carried),
+          direct: union(near.direct, common(near.carried, far.direct)),
+          blocked: union(near.blocked, common(near.carried, far.blocked)),
+        })),
+  );
+
+  /** An open connection stays with its exit, so a fault of any exit can make it wait. */
+  const waits = memo(({ services }: Workload) =>
+    union(
+      ...services.flatMap(({ entry, exits }) =>
+        exits.flatMap((exit) => [broken(entry, exit), switching(entry), switching(exit)]),
+      ),
+      // TCP's own backoff doubles a pause between the client and the entry.
+      ...services.map(({ entry }) =>
+        had(`filtered ${entry}`, `restarted ${entry}`, `frozen ${entry}`).may.map(({ from, until }) => ({
+          from,
+          until: 2 * until - from + manual.RECONNECT,
+        })),
+      ),
+    ),
+  );
+
+  /** outages.md: the end of an agent resets its connections. Its peer learns of that at once, or else from the next agent. */
+  const resets = memo((workload: Workload) =>
+    union(
+      ...workload.services.flatMap(({ entry, exits }) =>
+        exits.flatMap((exit) => {
+          const ended = (site: Site) => had(`stopped ${site}`, `killed ${site}`).may;
+          const unheard = union(offline(entry).may, offline(exit).may, switching(entry), switching(exit));
+          const isDialed = !plan.behindNat.includes(exit) && workload.services.length === 1;
+          const told = (site: Site) => first(ended(site), manual.DETECTION);
+          const late = isDialed ? common(ended(exit), union(unheard, down(entry).may)) : ended(exit);
+          return [
+            told(entry),
+            told(exit),
+            through(union(late, workload.services.length > 1 ? ended(entry) : []), broken(entry, exit)),
+            after(broken(entry, exit), exits.length > 1 ? manual.ORPHANED : manual.RESUME),
+          ];
+        }),
+      ),
+    ),
+  );
+
+  /** The host's log says nothing reliable about these times, or dates them by a wrong clock. */
+  const unrecorded = memo((site: Site) =>
+    union(
+      moved(had(`lost ${site}`, `disk full ${site}`).may, -manual.ALIVE_MARK, manual.ALIVE_MARK),
+      had(`rebuilt ${site}`).may,
+    ),
+  );
+
+  /** By the cause of a verdict or a period at the entry (verdicts.md). */
+  const causes = memo((service: Service): Readonly<Record<string, Truth>> => {
+    const { name, entry, exits } = service;
+    const killed = had(`killed ${entry}`);
+    const stopped = had(`stopped ${entry}`, `restarted ${entry}`);
+    const replaced = maybe(...endsOf(service).map((site) => had(`replaced ${site}`).may));
+    return {
+      exit_down: noExit(service, 'tcp'),
+      tunnel_blocked: maybe(noExit(service, 'udp').may),
+      agent_stopped: stopped,
+      agent_crashed: {
+        must: killed.must,
+        may: moved(killed.may, -manual.ALIVE_MARK - manual.REVIEW, 0),
+      },
+      agent_starting: maybe(without(absent(entry).may, absent(entry).must)),
+      log_restored: maybe(unrecorded(entry)),
+      log_stalled: maybe(unrecorded(entry)),
+      exit_removed: replaced,
+      entry_removed: replaced,
+      no_route: maybe(had(`unrouted ${name}`, `rebuilt ${entry}`).may),
+      ...Object.fromEntries(exits.slice(1).map((exit) => [`fallback ${exit}`, uses(service, exit)])),
+    };
+  });
+
+  /** Packets may be readable while a service has no route or no guard. */
+  const guarded = (workload: Workload): Spans =>
+    without(
+      common(...workload.services.map((one) => rejects(one).must)),
+      ...workload.services.map(({ name }) => had(`unrouted ${name}`, `changing ${name}`).may),
+      ...sitesOf(workload).map((site) => had(`rebuilt ${site}`).may),
+    );
+
+  return {
+    ...hosts,
+    ...{ plan, had, broken, out, rejects, noExit, uses, tampered },
+    ...{ fates, fatesOfService, waits, resets, unrecorded, causes, guarded },
+  };
+}

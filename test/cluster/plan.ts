@@ -1,0 +1,85 @@
+/**
+ * The cluster that the wizard makes, and questions about any plan.
+ *
+ *   shop (NAT, with a standby) ══╗         ╔══ dr (the fallback exit, with a copy of the servers of hq)
+ *                                ╠══ core ═╣
+ *   depot (NAT) ═════════════════╝         ╚══ hq (two uplinks, the hub, the only full member)
+ */
+import type { Addresses, Line, Plan, Policy, Service, Site, Workload } from './contract.ts';
+
+export const HUB: Site = 'hq';
+
+export const addressesAt = ({ lan }: Pick<Plan, 'lan'>, site: Site, host: number): Addresses => [
+  `10.91.${lan[site]}.${host}`,
+  `fd91:${lan[site]}::${host}`,
+];
+
+export const service = (name: string, entry: Site, policy: Policy, ...exits: Site[]): Service => ({
+  name,
+  entry,
+  exits,
+  policy,
+});
+
+export function workload(
+  plan: Pick<Plan, 'lan'>,
+  host: number,
+  port: number,
+  ...services: [Service, ...Service[]]
+): Workload {
+  const [{ name, entry }] = services;
+  const servers = services.at(-1)?.exits ?? [];
+  const [from, to] = [addressesAt(plan, entry, host), addressesAt(plan, servers[0] as Site, host)];
+  return { name, port, from, to, servers, services };
+}
+
+const lan = { shop: 1, hq: 3, depot: 5, dr: 6 };
+
+export const WIZARD_PLAN: Plan = {
+  // In the order that gives them the lab's networks.
+  sites: ['shop', 'hq', 'depot', 'dr'],
+  lan,
+  lines: ['hq/wan0', 'hq/wan1', 'shop/wan0', 'shop/wan1', 'depot/wan0', 'dr/wan0'],
+  standby: ['shop/wan1'],
+  behindNat: ['shop', 'depot'],
+  // The clients of `web` and `pay` are the servers of `phones` and `tills`, so each pair has routes in both directions.
+  workloads: [
+    workload({ lan }, 10, 7001, service('web', 'shop', 'direct', 'hq', 'dr')),
+    workload({ lan }, 11, 7002, service('pay', 'shop', 'reject', 'hq', 'dr')),
+    workload({ lan }, 10, 7003, service('phones', 'hq', 'direct', 'shop')),
+    workload({ lan }, 11, 7004, service('tills', 'hq', 'reject', 'shop')),
+    workload(
+      { lan },
+      12,
+      7005,
+      service('stock', 'depot', 'reject', 'hq'),
+      service('stock-on', 'hq', 'reject', 'shop'),
+    ),
+    workload({ lan }, 13, 7006, service('mail', 'depot', 'direct', 'hq')),
+  ],
+};
+
+export const siteOf = (line: Line): Site => line.split('/')[0] as Site;
+export const deviceOf = (line: Line): string => line.split('/')[1] as string;
+export const linesOf = ({ lines }: Plan, site: Site): Line[] => lines.filter((line) => siteOf(line) === site);
+/** The sites that have declared uplinks. */
+export const multihomed = (plan: Plan): Site[] => plan.sites.filter((site) => linesOf(plan, site).length > 1);
+
+export const servicesOf = ({ workloads }: Plan): Service[] => workloads.flatMap(({ services }) => services);
+export const serviceNamed = (plan: Plan, name: string) =>
+  servicesOf(plan).find((one) => one.name === name) as Service;
+export const workloadOf = ({ workloads }: Plan, name: string) =>
+  workloads.find(({ services }) => services.some((one) => one.name === name)) as Workload;
+export const endsOf = ({ entry, exits }: Service): Site[] => [entry, ...exits];
+export const sitesOf = ({ services }: Workload): Site[] => [...new Set(services.flatMap(endsOf))];
+export const enteringAt = (plan: Plan, site: Site) => servicesOf(plan).filter(({ entry }) => entry === site);
+/** The sites at the other end of a service. */
+export const partnersOf = (plan: Plan, site: Site): Site[] => [
+  ...new Set(
+    servicesOf(plan).flatMap(({ entry, exits }) =>
+      entry === site ? exits : exits.includes(site) ? entry : [],
+    ),
+  ),
+];
+export const routesOf = ({ to: [ipv4, ipv6] }: Workload) =>
+  [`${ipv4}/32`, `${ipv6}/128`].map((dest_cidr) => ({ priority: 100, dest_cidr }));

@@ -1,0 +1,209 @@
+/** Compares the verdicts and periods with the model, with the witnesses, and with each other. */
+import { countsOf } from './alarms.ts';
+import { type Case, narrowed, type Rules } from './case.ts';
+import type { Plane, Service, Site, Span, Workload } from './contract.ts';
+import { REVIEW } from './manual.ts';
+import { PLANES } from './model.ts';
+import { serviceNamed, servicesOf, workloadOf } from './plan.ts';
+import type { Claim, Period, Said } from './record.ts';
+import { common, covers, moved, outside, type Spans, touches, union, without } from './spans.ts';
+
+const UNKNOWN = ['agent_crashed', 'log_restored', 'log_stalled'];
+/** The causes that begin an incident, each with the conditions that may stand for it. */
+const FIRST_CAUSES: Readonly<Record<string, readonly string[]>> = {
+  exit_down: ['exit_down', 'peer-unreachable', 'peer-pending'],
+  agent_stopped: ['agent_stopped'],
+  agent_crashed: ['agent_crashed'],
+};
+
+const claimText = ({ traffic, protocols, cause }: Claim) => `${traffic} (${protocols}, ${cause})`;
+const saidText = ({ when }: Case, said: Said) =>
+  `${when(said)}: ${said.question} says ${said.claims.map(claimText).join() || 'carried'} of ${said.service}`;
+
+/** The times at which a site may make this claim about the service. */
+function timesOf({ model }: Case, service: Service, site: Site, { traffic, protocols, cause }: Claim): Spans {
+  const counted = countsOf(model, service, site)[cause];
+  if (counted !== undefined) return counted;
+  if (site !== service.entry || (protocols === 'non_tcp') !== (cause === 'tunnel_blocked')) return [];
+  const may = model.causes(service)[cause]?.may ?? [];
+  if (UNKNOWN.includes(cause)) return traffic === 'unknown' ? may : [];
+  if (cause === 'no_route') return traffic === 'direct' ? may : [];
+  const rejects = model.rejects(service);
+  return common(may, { direct: outside(rejects.must), refused: rejects.may }[traffic] ?? []);
+}
+
+function againstModel(life: Case, said: Said): string[] {
+  const service = serviceNamed(life.plan, said.service);
+  const causes = life.model.causes(service);
+  const named = [...said.claims.map(({ cause }) => cause), `fallback ${said.exit}`];
+  const isExitRight = said.exit === undefined || touches(life.model.uses(service, said.exit).may, said);
+  const missing = Object.keys(causes).filter(
+    (cause) =>
+      covers(causes[cause]?.must ?? [], said) &&
+      !named.includes(cause) &&
+      !named.includes('no_route') &&
+      !(cause.startsWith('fallback') && (said.isBrief || /^(history|status)/.test(said.question))),
+  );
+  return [
+    ...said.claims
+      .filter((one) => !touches(timesOf(life, service, said.site, one), said))
+      .map(() => 'without a cause'),
+    ...missing.map((cause) => `and not ${cause}`),
+    ...(isExitRight ? [] : [`at ${said.exit}`]),
+  ].map((text) => `${saidText(life, said)}, ${text}`);
+}
+
+const concerns = (plane: Plane, { protocols }: Claim) =>
+  protocols === 'all' || protocols === (plane === 'tcp' ? 'tcp' : 'non_tcp');
+const isLapse = ({ cause, traffic }: Claim) =>
+  ['direct', 'refused'].includes(traffic) &&
+  !['lingering', 'far_side', 'unencrypted', 'exempt'].includes(cause);
+const admitsPlaintext = ({ traffic, cause }: Claim) =>
+  ['direct', 'unknown'].includes(traffic) && !['lingering', 'far_side'].includes(cause);
+
+/** The times at which the witnesses surely saw this fate, and the verdict on the service has to follow them. */
+function steady(life: Case, workload: Workload, plane: Plane, fate: 'carried' | 'direct'): Spans {
+  const { had, tampered } = life.model;
+  return without(
+    narrowed(life.seen(workload, plane, fate)),
+    ...workload.services.flatMap(({ name, entry }) => [
+      // An agent records its stop first, and carries traffic until it has ended.
+      fate === 'carried' ? had(`stopped ${entry}`, `restarted ${entry}`).may : tampered(entry),
+      // A verdict is about a service, and not about an address.
+      had(`unrouted ${name}`, `rebuilt ${entry}`).may,
+    ]),
+    // A hub joins two carried connections before its own rules are in place.
+    ...workload.services.slice(1).map(({ entry }) => life.model.absent(entry).may),
+  );
+}
+
+function againstWitnesses(life: Case, answers: readonly Said[], isWholeWay = false): string[] {
+  return life.plan.workloads.flatMap((workload) =>
+    PLANES.flatMap((plane) => {
+      const [carried, direct] = [
+        steady(life, workload, plane, 'carried'),
+        steady(life, workload, plane, 'direct'),
+      ];
+      return answers
+        .filter(({ service }) => workload.services.some(({ name }) => name === service))
+        .flatMap((said) => {
+          const own = said.claims.filter((one) => concerns(plane, one));
+          const knowsAll =
+            (isWholeWay || workload.services.length === 1) && !(said.isBrief && said.claims.length > 0);
+          if (own.some(isLapse) && covers(carried, said))
+            return `${saidText(life, said)}; its ${plane} was carried`;
+          if (knowsAll && !own.some(admitsPlaintext) && covers(direct, said))
+            return `${saidText(life, said)}; its ${plane} was direct`;
+          return [];
+        });
+    }),
+  );
+}
+
+const periodsOf = ({ past }: Case, { name, entry }: Service): Period[] =>
+  past.periods.filter(({ site, service }) => site === entry && service === name);
+
+function periodsAgainstModel(life: Case): string[] {
+  const { plan, past, model, when, within, blurred } = life;
+  const unfounded = past.periods.flatMap((period) => {
+    const right = timesOf(life, serviceNamed(plan, period.service), period.site, period);
+    return without(within([period]), moved(right, -REVIEW, REVIEW), blurred(period.site)).map(
+      (span) =>
+        `${when(span)}: ${period.site} records ${claimText(period)} of ${period.service} without a cause`,
+    );
+  });
+  const missing = servicesOf(plan).flatMap((service) =>
+    Object.keys(FIRST_CAUSES).flatMap((cause) => {
+      const recorded = union(periodsOf(life, service).filter((one) => one.cause === cause));
+      return without(within(model.causes(service)[cause]?.must ?? []), recorded, blurred(service.entry)).map(
+        (span) => `${when(span)}: the history of ${service.name} lacks ${cause}`,
+      );
+    }),
+  );
+  return [...unfounded, ...missing];
+}
+
+const periodsAgainstWitnesses = (life: Case): string[] =>
+  life.plan.workloads.flatMap((workload) =>
+    PLANES.flatMap((plane) => {
+      const periods = workload.services
+        .flatMap((one) => periodsOf(life, one))
+        .filter((one) => concerns(plane, one));
+      const blurred = union(...workload.services.map(({ entry }) => life.blurred(entry)));
+      const text = (said: string, seen: string) => (span: Span) =>
+        `${life.when(span)}: history says that the ${plane} of ${workload.name} was ${said}; it was ${seen}`;
+      const seen = (fate: 'carried' | 'direct') => without(steady(life, workload, plane, fate), blurred);
+      return [
+        ...common(seen('carried'), union(periods.filter(isLapse))).map(text('not carried', 'carried')),
+        ...without(seen('direct'), union(periods.filter(admitsPlaintext))).map(text('not direct', 'direct')),
+      ];
+    }),
+  );
+
+const recordedMoments = ({ blurred }: Case, answers: readonly Said[]) =>
+  answers.filter((said) => !touches(blurred(said.site), said));
+
+export const VERDICT_RULES: Rules = {
+  'answers about the present agree with the schedule': (life) =>
+    life.present.verdicts.flatMap((said) => againstModel(life, said)),
+  'answers about the present agree with the witnesses': (life) =>
+    againstWitnesses(life, life.present.verdicts),
+  'the history agrees with the schedule': (life) => [
+    ...periodsAgainstModel(life),
+    ...recordedMoments(life, life.past.moments).flatMap((said) =>
+      againstModel(life, { ...said, from: said.from - REVIEW, until: said.until + REVIEW }),
+    ),
+  ],
+  'the history agrees with the witnesses': (life) => {
+    const isKnown = (said: Said) =>
+      workloadOf(life.plan, said.service).services.every(({ entry }) => !touches(life.blurred(entry), said));
+    return [
+      ...periodsAgainstWitnesses(life),
+      ...againstWitnesses(life, life.past.ways.filter(isKnown), true),
+    ];
+  },
+
+  'an answer does not depend on the question': (life) =>
+    recordedMoments(life, life.past.moments).flatMap((said) => {
+      const listOf = (claims: readonly Claim[]) => claims.map(claimText).sort().join();
+      const periods = periodsOf(life, serviceNamed(life.plan, said.service));
+      const whole = listOf(periods.filter(({ from, until }) => from <= said.from && said.from < until));
+      const isSame = listOf(said.claims) === whole || said.claims.some(({ cause }) => cause === 'no_route');
+      return isSame ? [] : `${saidText(life, said)}, but the whole history says ${whole || 'carried'}`;
+    }),
+
+  'an incident names its first cause': ({ plan, model, past, when, within, blurred }) =>
+    servicesOf(plan).flatMap((service) =>
+      Object.entries(FIRST_CAUSES).flatMap(([cause, names]) => {
+        const named = past.incidents.filter(
+          (one) => one.service === service.name && names.includes(one.cause),
+        );
+        return without(
+          within(model.causes(service)[cause]?.must ?? []),
+          blurred(service.entry),
+          union(named),
+        ).map((span) => `${when(span)}: no incident of ${service.name} begins with ${cause}`);
+      }),
+    ),
+
+  'the audit report has the periods of the history': ({ plan, past }) =>
+    plan.sites.flatMap((site) =>
+      servicesOf(plan).flatMap(({ name }) => {
+        const isOwn = (one: { site: Site; service: string }) => one.site === site && one.service === name;
+        const rows = past.reported.filter(isOwn);
+        const periods = past.periods.filter(isOwn).filter(({ cause }) => cause !== 'no_route');
+        const has = ({ from, traffic }: Period) => {
+          const time = new Date(from).toISOString().slice(0, 19).replace('T', ' ');
+          return rows.some((row) => row.traffic === traffic && row.text.includes(time));
+        };
+        return rows.length === periods.length && periods.every(has)
+          ? []
+          : `the report of ${site} has ${rows.length} periods of ${name}, and the history ${periods.length}`;
+      }),
+    ),
+
+  'drift knows when no agent ran': ({ past, when, blurred }) =>
+    past.drift
+      .filter((one) => one.isMatched && !touches(blurred(one.site), one))
+      .map((one) => `${when(one)}: drift says matched on ${one.site}`),
+};
