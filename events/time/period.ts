@@ -45,6 +45,8 @@ export interface Lapse {
   readonly traffic: keyof typeof FATES;
   /** `non_tcp`: TCP was still carried. */
   readonly protocols: 'all' | 'non_tcp';
+  /** The tunnel still carried the other protocols. `protocols` then says `all`, because older members refuse a new value. */
+  readonly tcp_only?: true;
   readonly cause: Cause;
   /** The recorded reason, or the names of the peers concerned. */
   readonly detail: string | null;
@@ -107,9 +109,9 @@ const AFTER_A_CRASH = { direct: ', probably NOT encrypted', reject: ', probably 
 
 /** `non-TCP traffic refused`. */
 export function fateText(lapse: Lapse): string {
-  const { traffic, protocols, cause, on_failure, hub } = lapse;
+  const { traffic, protocols, tcp_only, cause, on_failure, hub } = lapse;
   return printable(
-    `${protocols === 'non_tcp' ? 'non-TCP traffic ' : ''}${isPartial(lapse) ? 'partly ' : ''}${FATES[traffic] ?? traffic}` +
+    `${protocols === 'non_tcp' ? 'non-TCP traffic ' : tcp_only ? 'TCP ' : ''}${isPartial(lapse) ? 'partly ' : ''}${FATES[traffic] ?? traffic}` +
       (hub
         ? ` at the hub ${hub.name} (service ${hub.service})`
         : cause === 'agent_crashed'

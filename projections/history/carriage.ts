@@ -14,6 +14,8 @@ interface Faults {
   /** The reason, while no exit works. */
   readonly tcpOutage?: string | undefined;
   readonly tunnelOutage?: string | undefined;
+  /** The tunnel has answered during the outage of TCP. */
+  readonly tunnelOutlastsTcp?: boolean;
   /** The fallback exit in use. */
   readonly tcp?: PlaneFacts | undefined;
   readonly tunnel?: PlaneFacts | undefined;
@@ -92,18 +94,23 @@ export class Carriage {
         // A pass that fails still applies the guard.
         if (data.reconciler === 'firewall') this.#guardedBefore = undefined;
         break;
-      // An outage ends at the first exit, unless a switch comes with it. The tunnel's outage is recorded only while TCP works.
+      // An outage ends at the first exit, unless a switch comes with it. An outage of TCP is one of the tunnel too, until that answers.
       case 'service.unreachable':
-        this.#note(entity, ms, { tcpOutage: data.reason, tcp: undefined, tunnelOutage: undefined });
+        this.#note(entity, ms, {
+          tcpOutage: data.reason,
+          tcp: undefined,
+          tunnelOutage: undefined,
+          tunnelOutlastsTcp: false,
+        });
         break;
       case 'service.reachable':
         this.#note(entity, ms, { tcpOutage: undefined }, ['tcp', 'tunnelOutage']);
         break;
       case 'service.tunnel_down':
-        this.#note(entity, ms, { tunnelOutage: data.reason, tunnel: undefined });
+        this.#note(entity, ms, { tunnelOutage: data.reason, tunnel: undefined, tunnelOutlastsTcp: false });
         break;
       case 'service.tunnel_up':
-        this.#note(entity, ms, { tunnelOutage: undefined }, ['tunnel']);
+        this.#note(entity, ms, { tunnelOutage: undefined, tunnelOutlastsTcp: true }, ['tunnel']);
         break;
       case 'service.exit_changed':
         this.#note(entity, ms, {
@@ -173,6 +180,7 @@ export class Carriage {
       isSuspended: this.#suspended,
       ...membershipFacts(this.#views, service),
       failures,
+      tunnelOutlastsTcp: faults.tunnelOutlastsTcp,
       planes: {
         tcp: { ...inUse(faults.tcp), outage: outage(faults.tcpOutage) },
         tunnel: { ...tunnel, outage: outage(faults.tunnelOutage ?? bypass) },

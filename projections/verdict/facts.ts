@@ -42,6 +42,8 @@ export interface ServiceFacts {
   readonly pending?: string | undefined;
   /** Only the entry has them. */
   readonly planes?: { readonly tcp: PlaneFacts; readonly tunnel: PlaneFacts } | undefined;
+  /** The tunnel answers, although TCP has no exit. */
+  readonly tunnelOutlastsTcp?: boolean | undefined;
   /** Traffic that the host counted on another way. */
   readonly counted?: readonly Fault[] | undefined;
 }

@@ -39,11 +39,14 @@ export function whileUsed<One extends Period>(
 ): readonly One[] {
   return uses.flatMap((use) => {
     const [from, until] = [later(period.from, use.from), earlier(period.until, use.until)];
-    const [hasTcp, hasTunnel] = [use.tcp === exit && period.protocols === 'all', use.tunnel === exit];
+    const [hasTcp, hasTunnel] = [
+      use.tcp === exit && period.protocols === 'all',
+      use.tunnel === exit && !period.tcp_only,
+    ];
     if (use.service_id !== period.service_id || (until !== null && until <= from) || !(hasTcp || hasTunnel))
       return [];
     // The tunnel may use another exit, which does not have this fault.
-    const isSplit = hasTcp && !hasTunnel && use.tunnel !== null;
+    const isSplit = hasTcp && use.tunnel !== exit && use.tunnel !== null;
     const hub = period.hub && { ...period.hub, is_whole: period.hub.is_whole && !isSplit };
     return { ...period, protocols: hasTcp ? 'all' : 'non_tcp', ...(hub && { hub }), from, until };
   });

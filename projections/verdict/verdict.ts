@@ -42,8 +42,10 @@ export function findingsOf(facts: ServiceFacts): Findings {
   const noExit = (one: Fault): Findings => ({ faults: [...faults, one], exits: null });
   if (facts.isSuspended) return noExit(fault('license_suspended'));
   if (absence !== undefined) return noExit(fault(absence.cause, absence.detail));
-  if (planes?.tcp.outage)
-    return noExit(fault('exit_down', planes.tcp.outage.reason, { since: planes.tcp.outage.since }));
+  if (planes?.tcp.outage) {
+    const { reason, since } = planes.tcp.outage;
+    return noExit(fault('exit_down', reason, { since, ...(facts.tunnelOutlastsTcp && { tcp_only: true }) }));
+  }
 
   const protocols = 'non_tcp';
   for (const detail of failureOf('iptun'))
@@ -93,6 +95,7 @@ export function verdictOn(facts: ServiceFacts): Verdict {
 export const faultOfPeriod = ({
   traffic,
   protocols,
+  tcp_only,
   cause,
   detail,
   on_failure,
@@ -101,6 +104,7 @@ export const faultOfPeriod = ({
   from,
 }: Period): Fault => ({
   ...{ traffic, protocols, cause, detail, on_failure },
+  ...(tcp_only && { tcp_only }),
   ...(counted && { counted }),
   ...(hub && { hub }),
   since: from,

@@ -116,7 +116,7 @@ export function wireApi(
       serviceClientOf: (socket) => engine.clientOf(descriptorOf(socket)),
       acceptLink: (socket, hello) => engine.acceptLink(descriptorOf(socket), hello),
       reconcilers,
-      detours: failover.detours.current,
+      detours: failover.inForce,
       isClone: core.isClone.current,
       guardedAtStart: existsSync(guardPath(settings.configDir)) ? rejectingServices(core.views) : new Set(),
       exits: failover,

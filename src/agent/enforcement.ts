@@ -59,6 +59,7 @@ export function wireEnforcement(
     tunnel,
     answersProbes: (exit) =>
       supports(gossip.keys.current(exit)?.version ?? views.peers.get(exit)?.agent_version, 'tunnelProbes'),
+    isPending: (plane): boolean => reconcilers.isBusy(plane === 'tcp' ? 'firewall' : 'iptun'),
     record,
   });
   const { detours } = failover;

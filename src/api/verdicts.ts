@@ -29,6 +29,10 @@ export interface ServiceNow {
 
 const planeOf = ({ exit, skipped, fault }: Path) => planeFacts(exit, skipped, fault);
 
+/** The firewall has completed a pass in this run of the agent. */
+export const hasRules = ({ reconcilers }: Pick<VerdictContext, 'reconcilers'>): boolean =>
+  reconcilers.status().some((one) => one.name === 'firewall' && one.applied_digest !== null);
+
 /** Reads the facts of the whole host once, so use the result within one tick. */
 export function servicesNow(context: VerdictContext): (service: ServiceView) => ServiceNow {
   const { views, clock, identity, reconcilers } = context;
@@ -36,7 +40,7 @@ export function servicesNow(context: VerdictContext): (service: ServiceView) => 
   const isSuspended =
     license !== undefined && licenseStateAt(license.expires_at, clock.now()) === 'suspended';
   const isClone = context.isClone();
-  const hasRules = reconcilers.status().some((one) => one.name === 'firewall' && one.applied_digest !== null);
+  const isBare = !hasRules(context);
   const deviations = deviationsByService(context);
 
   return (service) => {
@@ -55,7 +59,7 @@ export function servicesNow(context: VerdictContext): (service: ServiceView) => 
       isEntry && stop === undefined
         ? (context.detours().get(id) ?? { tcp: first, tunnel: first })
         : undefined;
-    const isStarting = isEntry && !hasRules && applied.firewall.state !== 'applied';
+    const isStarting = isEntry && isBare && applied.firewall.state !== 'applied';
     // A pass that fails still applies the guard.
     const guarded = isStarting && applied.firewall.state !== 'failed' ? context.guardedAtStart : undefined;
     const verdict = verdictOn({
@@ -67,6 +71,7 @@ export function servicesNow(context: VerdictContext): (service: ServiceView) => 
       ...membershipFacts(views, service),
       ...reconcilerFacts(applied),
       planes: paths && { tcp: planeOf(paths.tcp), tunnel: planeOf(paths.tunnel) },
+      tunnelOutlastsTcp: paths?.tunnel.outlastsTcp,
       counted: deviations.get(id)?.map((one) => countedFault(one, on_failure, isoTime(one.since))),
     });
     if (stop !== undefined) {

@@ -19,11 +19,15 @@ export interface FailoverDeps {
   readonly outages: Outages;
   readonly tunnel: Pick<TunnelEngine, 'review' | 'stats'>;
   readonly answersProbes: (exit: PeerId) => boolean;
+  /** The kernel does not have the newest choice for this plane yet. */
+  readonly isPending: (plane: Plane) => boolean;
   /** Must not throw: a switch does not wait for the log. */
   readonly record: (events: readonly AnyNewEvent[]) => void;
 }
 
 const REVIEW_EVERY_MS = 1_000;
+/** Between two looks at the rules, while a return waits for them. */
+const RULES_EVERY_MS = 50;
 const PLANES = ['tcp', 'tunnel'] as const;
 /** While TCP is down, one missing keepalive of the tunnel suffices. */
 const SILENT_WITH_TCP_MS = 30_000;
@@ -57,6 +61,11 @@ function* switches(
   const [had, has] = [before, now].map(lacksTunnelOnly);
   if (has && !had) yield { type: 'service.tunnel_down', entity, data: { reason: has.reason } };
   if (had && !has && !fault) yield { type: 'service.tunnel_up', entity, data: {} };
+  // The outage of TCP stands for the tunnel's too, until the log says otherwise.
+  const [carried, carries] = [before?.tunnel.outlastsTcp, now.tunnel.outlastsTcp];
+  if (fault && carries && !carried) yield { type: 'service.tunnel_up', entity, data: {} };
+  if (fault && carried && !carries)
+    yield { type: 'service.tunnel_down', entity, data: { reason: (now.tunnel.fault ?? fault).reason } };
   if (fault) recorded.tcp = undefined;
   if (has) recorded.tunnel = undefined;
   for (const plane of PLANES) {
@@ -73,17 +82,21 @@ function* switches(
 }
 
 const isDetour = ({ fault, skipped }: Path): boolean => fault !== null || skipped.length > 0;
+const detoursAmong = (all: Detours): Detours =>
+  new Map([...all].filter(([, { tcp, tunnel }]) => isDetour(tcp) || isDetour(tunnel)));
 
+/** The reconcilers follow `detours`. The log and every answer follow `inForce`, where an outage ends only with its rules. */
 export function createFailover(
   deps: FailoverDeps,
-): Recurring & ExitWatch & { readonly detours: Observed<Detours> } {
-  const { clock, projections, outages, tunnel, answersProbes, record } = deps;
+): Recurring & ExitWatch & { readonly detours: Observed<Detours>; inForce(): Detours } {
+  const { clock, projections, outages, tunnel, answersProbes, isPending, record } = deps;
   const detours = observed<Detours>(new Map());
+  let inForce: Detours = new Map();
+  let cancelReport: (() => void) | undefined;
   /** By service, plane and exit. */
   let known = new Map<string, Outage>();
   let standbys = new Map<ServiceId, Path['skipped']>();
   let recorded = new Map<ServiceId, Recorded>();
-  let stranded = 0;
   let bypassed: ReadonlySet<PeerId> = new Set();
 
   function review(): void {
@@ -97,13 +110,11 @@ export function createFailover(
     tunnel.review(new Map(entries.flatMap(exitsOfEntry).map((exit) => [exit, answersProbes(exit)])));
     const tunnels = tunnel.stats();
     const since = isoTime(clock.now());
-    const [last, lastRecorded] = [known, recorded];
-    recorded = new Map();
+    const last = known;
     known = new Map();
     standbys = new Map();
-    stranded = 0;
     const next = new Map<ServiceId, ServicePaths>();
-    const events: AnyNewEvent[] = [];
+    const firsts = new Map<ServiceId, PeerId>();
     for (const entry of entries) {
       const { service_id } = entry;
       const tcp = tcpReasons.get(service_id);
@@ -122,11 +133,16 @@ export function createFailover(
       // A service with `reject` is never bypassed, so it is carried as soon as its exit answers.
       const isBack = refusing.has(service_id) && outages.answers(chosen.tcp.exit);
       const paths = isBack ? { ...chosen, tcp: { ...chosen.tcp, fault: null } } : chosen;
-      const named = lastRecorded.get(service_id) ?? {};
-      recorded.set(service_id, named);
-      events.push(...switches(service_id, exits[0], used, paths, named));
-      if (isDetour(paths.tcp) || isDetour(paths.tunnel)) next.set(service_id, paths);
-      if (paths.tcp.fault !== null) stranded += 1;
+      const answers = tunnels.peers.some(
+        ({ peerId, phase }) => peerId === paths.tunnel.exit && phase === 'up',
+      );
+      const outlastsTcp =
+        used?.tcp.fault && paths.tcp.fault && !paths.tunnel.fault && (answers || used.tunnel.outlastsTcp);
+      next.set(
+        service_id,
+        outlastsTcp ? { ...paths, tunnel: { ...paths.tunnel, outlastsTcp: true } } : paths,
+      );
+      firsts.set(service_id, exits[0]);
       const faults = exits.slice(exits.indexOf(paths.tcp.exit) + 1).flatMap((peer_id) => {
         const outage = PLANES.map((plane) => known.get(keyOf(plane, peer_id))).find(
           (one) => one?.wellFor === 0,
@@ -135,21 +151,49 @@ export function createFailover(
       });
       if (faults.length > 0) standbys.set(service_id, faults);
     }
+    detours.set(detoursAmong(next));
+    report(next, firsts);
+  }
+
+  function report(chosen: Detours, firsts: ReadonlyMap<ServiceId, PeerId>): void {
+    cancelReport?.();
+    const lastRecorded = recorded;
+    recorded = new Map();
+    const next = new Map<ServiceId, ServicePaths>();
+    const events: AnyNewEvent[] = [];
+    let isWaiting = false;
+    for (const [id, paths] of chosen) {
+      const last = inForce.get(id);
+      const waits = PLANES.some((plane) => last?.[plane].fault && !paths[plane].fault && isPending(plane));
+      const now = last && waits ? last : paths;
+      const named = lastRecorded.get(id) ?? {};
+      isWaiting ||= waits;
+      recorded.set(id, named);
+      next.set(id, now);
+      events.push(...switches(id, firsts.get(id) as PeerId, last, now, named));
+    }
+    inForce = detoursAmong(next);
 
     const before = bypassed;
-    bypassed = bypassedTunnels((name) => projections.desired(name), next);
+    bypassed = bypassedTunnels((name) => projections.desired(name), inForce);
     for (const entity of bypassed)
       if (!before.has(entity)) events.push({ type: 'tunnel.passed_by', entity, data: {} });
     for (const entity of before)
       if (!bypassed.has(entity)) events.push({ type: 'tunnel.resumed', entity, data: {} });
     if (events.length > 0) record(events);
-    detours.set(next);
+    if (isWaiting) cancelReport = clock.after(RULES_EVERY_MS, () => report(chosen, firsts));
   }
 
+  const reviews = recurring(clock, REVIEW_EVERY_MS, review);
   return {
-    ...recurring(clock, REVIEW_EVERY_MS, review),
+    ...reviews,
+    stop() {
+      reviews.stop();
+      cancelReport?.();
+    },
     detours,
+    inForce: () => inForce,
     standbyFaults: (service) => standbys.get(service) ?? [],
-    stranded: () => stranded,
+    stranded: () => [...inForce.values()].filter(({ tcp }) => tcp.fault !== null).length,
   };
 }

@@ -102,9 +102,8 @@ export function readiness(facts: Facts): readonly Check[] {
 }
 
 /** Anybody may ask for it, so it names no service. */
-export const exitsCheck = (stranded: number): Check => ({
-  name: 'exits',
-  ok: stranded === 0,
-  detail:
-    stranded === 0 ? '-' : `${stranded} ${stranded === 1 ? 'service reaches' : 'services reach'} no exit`,
-});
+export function exitsCheck(stranded: number, hasRules: boolean): Check {
+  const lost = `${stranded} ${stranded === 1 ? 'service reaches' : 'services reach'} no exit`;
+  const fault = stranded > 0 ? lost : hasRules ? undefined : 'the rules are not applied yet';
+  return { name: 'exits', ok: fault === undefined, detail: fault ?? '-' };
+}

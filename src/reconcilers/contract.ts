@@ -84,6 +84,8 @@ export interface Reconcilers {
   sync(): Promise<void>;
   /** Resolves once a reconciler has applied the log up to its present end; never after `stop`. */
   applied(name: ReconcilerName): Promise<void>;
+  /** A change waits for a pass, or a pass runs. */
+  isBusy(name: ReconcilerName): boolean;
   status(): readonly ReconcilerStatus[];
   serviceStatus(service: ServiceId): Readonly<Record<ReconcilerName, ServiceReconcileStatus>>;
   /** Observes without applying. */

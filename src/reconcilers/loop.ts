@@ -152,6 +152,10 @@ export class ReconcileLoop {
     return this.#inTurn(() => this.#passable.cleanup(scope));
   }
 
+  get isBusy(): boolean {
+    return this.#dirty || this.#running;
+  }
+
   status(): ReconcilerStatus {
     return {
       name: this.name,
@@ -180,7 +184,7 @@ export class ReconcileLoop {
     if (problem !== undefined) return { state: 'failed', reason: problem };
     if (this.#state === 'failed' && this.#problems.size === 0)
       return { state: 'failed', reason: this.#lastError };
-    if (this.#dirty || this.#running || this.#state === 'pending')
+    if (this.isBusy || this.#state === 'pending')
       return { state: 'pending', reason: this.#deps.waitingFor() ?? this.#condition() };
     return { state: 'applied', reason: null };
   }

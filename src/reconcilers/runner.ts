@@ -121,6 +121,7 @@ export function createReconcilers(options: ReconcilersOptions, deps: Reconcilers
     async applied(name) {
       await running.find(({ loop }) => loop.name === name)?.loop.applied();
     },
+    isBusy: (name) => running.some(({ loop }) => loop.name === name && loop.isBusy),
     status: () => running.map(({ loop }) => loop.status()),
     serviceStatus(service: ServiceId) {
       return Object.fromEntries(

@@ -94,6 +94,7 @@ function createEntry(t: Test, seed: number) {
         review: () => new Map(SERVICES.map((id) => [id, faults()])),
       },
       answersProbes: () => true,
+      isPending: () => false,
       tunnel: { review() {}, stats: () => ({ port: 4500, peers: EXITS.map(tunnelTo) }) as never },
       record,
     });
@@ -200,7 +201,7 @@ function createEntry(t: Test, seed: number) {
           views,
           clock,
           identity: { peerId: ENTRY },
-          detours: agent.failover.detours.current,
+          detours: agent.failover.inForce,
           isClone: () => false,
         },
         outcomes: { deviations: () => [], totals: () => [] },
@@ -231,6 +232,13 @@ for (let seed = FIRST; seed < FIRST + COUNT; seed += 1)
         ms,
         then.map(essence),
         present.map(({ verdict }) => essence(verdict)),
+      );
+      const isTcpOnly = ({ faults }: Verdict) => faults.some(({ tcp_only }) => tcp_only);
+      expect(
+        'the tunnel',
+        ms,
+        then.map(isTcpOnly),
+        present.map(({ verdict }) => isTcpOnly(verdict)),
       );
       for (const { service, status, paths, verdict } of present) {
         const plane = (path = paths?.tcp) => (path ? { peer_id: path.exit, skipped: path.skipped } : null);

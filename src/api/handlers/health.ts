@@ -3,6 +3,7 @@ import { exitsCheck, readiness } from '../../health/evaluate.ts';
 import { readinessFacts } from '../conditions.ts';
 import type { ApiContext, App } from '../context.ts';
 import { LogLevelBody, ReadinessQuery } from '../schemas/health.ts';
+import { hasRules } from '../verdicts.ts';
 
 export function healthEndpoints(app: App, context: ApiContext): void {
   const { clock } = context;
@@ -14,7 +15,7 @@ export function healthEndpoints(app: App, context: ApiContext): void {
 
   app.get('/readyz', { schema: { querystring: ReadinessQuery } }, (request, reply) => {
     const checks = [...readiness(readinessFacts(context))];
-    if (request.query.exits) checks.push(exitsCheck(context.exits.stranded()));
+    if (request.query.exits) checks.push(exitsCheck(context.exits.stranded(), hasRules(context)));
     const ready = checks.every((check) => check.ok);
     return reply.code(ready ? 200 : 503).send({
       status: ready ? 'ok' : 'unavailable',

@@ -13,6 +13,11 @@ export const Period = Type.Object(
       description: 'Direct traffic is not encrypted.',
     }),
     protocols: Type.Enum(['all', 'non_tcp']),
+    tcp_only: Type.Optional(
+      Type.Literal(true, {
+        description: 'The tunnel carried the other protocols, although `protocols` is `all`.',
+      }),
+    ),
     cause: Type.Enum(Object.keys(CAUSES) as Cause[]),
     detail: Nullable(Type.String()),
     on_failure: Type.Enum(['direct', 'reject']),

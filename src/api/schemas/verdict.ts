@@ -2,11 +2,11 @@ import { Type } from 'typebox';
 import { Nullable, strict, Time } from './fields.ts';
 import { Period } from './periods.ts';
 
-const { traffic, protocols, cause, detail, on_failure, counted, hub } = Period.properties;
+const { traffic, protocols, tcp_only, cause, detail, on_failure, counted, hub } = Period.properties;
 const PeerId = Type.String();
 
 const Fault = Type.Object(
-  { traffic, protocols, cause, detail, on_failure, counted, hub, since: Nullable(Time) },
+  { traffic, protocols, tcp_only, cause, detail, on_failure, counted, hub, since: Nullable(Time) },
   strict,
 );
 

@@ -54,7 +54,8 @@ function createWorld({ answersProbes = true } = {}) {
   });
   const tcpFault = (exit: string) => (down.tcp.has(exit) ? 'TCP port 61000 cannot be reached' : null);
   const events: string[] = [];
-  const { detours, start } = createFailover({
+  const pending = new Set<string>();
+  const { detours, inForce, start } = createFailover({
     clock,
     projections,
     outages: {
@@ -63,6 +64,7 @@ function createWorld({ answersProbes = true } = {}) {
         new Map([web, mail].map((id) => [id, { [paris]: tcpFault(paris), [rome]: tcpFault(rome) }])),
     },
     answersProbes: () => answersProbes,
+    isPending: (plane) => pending.has(plane),
     tunnel: {
       review(exits) {
         for (const { peerId, end } of tunnels)
@@ -82,14 +84,14 @@ function createWorld({ answersProbes = true } = {}) {
   const stateOf = (id: ServiceId) => {
     const service = views.services.get(id);
     const outcomes = { deviations: () => [], totals: () => [] };
-    const host = { identity: { peerId: here }, detours: detours.current, isClone: () => false };
+    const host = { identity: { peerId: here }, detours: inForce, isClone: () => false };
     return service && servicesNow({ clock, views, reconcilers, outcomes, ...host })(service);
   };
   const bypassed = () => ({
     tcp: desired.part('firewall').services.flatMap(({ rests, service_id }) => (rests ? [service_id] : [])),
     udp: desired.part('iptun').peers.flatMap(({ rests, peer_id }) => (rests ? [peer_id] : [])),
   });
-  return { clock, history, append, web, mail, down, line, events, desired, stateOf, bypassed };
+  return { clock, history, append, web, mail, down, line, events, desired, stateOf, bypassed, pending };
 }
 
 t.test('an unreachable exit is bypassed, its tunnel only once that is silent too', async (t) => {
@@ -105,7 +107,10 @@ t.test('an unreachable exit is bypassed, its tunnel only once that is silent too
   const part = desired.part('iptun');
   await clock.advance(5_000);
   t.equal(desired.part('iptun'), part, 'one object while nothing changes');
-  t.strictSame(events.splice(0), ['service.unreachable', 'service.unreachable', 'tunnel.passed_by']);
+  const twice = ['unreachable', 'tunnel_up', 'tunnel_down'].flatMap((type) =>
+    Array(2).fill(`service.${type}`),
+  );
+  t.strictSame(events.splice(0), [...twice, 'tunnel.passed_by']);
   down.tcp.clear();
   down.udp.clear();
   await clock.advance(5_000);
@@ -123,7 +128,40 @@ t.test('a service with reject is back once its exit answers, while the bypass is
   t.strictSame([stateOf(mail)?.paths?.tcp.fault, bypassed().tcp], [null, [web]]);
   down.answering.clear();
   await clock.advance(2_000);
-  t.strictSame(events.slice(2), ['service.reachable', 'service.unreachable']);
+  t.strictSame(events.filter((type) => type.endsWith('reachable')).slice(2), [
+    'service.reachable',
+    'service.unreachable',
+  ]);
+});
+
+t.test('an outage ends only when the rules of the return stand', async (t) => {
+  const { clock, web, down, events, stateOf, bypassed, pending } = createWorld();
+  down.tcp.add(paris);
+  await clock.advance(2_000);
+  pending.add('tcp');
+  down.tcp.clear();
+  await clock.advance(3_000);
+  t.strictSame(bypassed().tcp, [], 'the reconcilers are told at once');
+  t.equal(stateOf(web)?.verdict.traffic, 'direct');
+  t.notMatch(events.join(), 'service.reachable');
+  pending.clear();
+  await clock.advance(100);
+  t.equal(stateOf(web)?.verdict.traffic, 'carried');
+  t.match(events.join(), 'service.reachable');
+});
+
+t.test('calls that return before TCP are not reported as direct', async (t) => {
+  const { clock, web, down, stateOf } = createWorld();
+  for (const plane of [down.tcp, down.udp]) plane.add(paris);
+  await clock.advance(20_000);
+  t.match(stateOf(web)?.verdict.text, /^direct and NOT encrypted/);
+  down.udp.clear();
+  await clock.advance(5_000);
+  t.match(stateOf(web)?.verdict, {
+    protocols: 'all',
+    faults: [{ tcp_only: true }],
+    text: /^TCP direct and NOT/,
+  });
 });
 
 t.test('heavy loss is no outage, but a block in one direction is', async (t) => {
