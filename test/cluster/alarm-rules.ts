@@ -99,7 +99,10 @@ export const ALARM_RULES: Rules = {
   'the probes tell whether a host can carry traffic': ({ plan, model, present, when }) =>
     present.probes.flatMap((probe) => {
       const { site, isReady, hasExits } = probe;
-      const stranded = any(...enteringAt(plan, site).map((service) => model.noExit(service, 'tcp')));
+      const stranded = any(
+        maybe(model.absent(site).may),
+        ...enteringAt(plan, site).map((service) => model.noExit(service, 'tcp')),
+      );
       const unready = maybe(model.down(site).may, model.tampered(site), model.had(`disk full ${site}`).may);
       const isRight = ({ must, may }: Truth, holds: boolean) =>
         holds ? touches(may, probe) : !covers(must, probe);

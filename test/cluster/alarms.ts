@@ -226,6 +226,7 @@ function ofHost(model: Model, host: Site): Alarms {
   const { plan, had, down } = model;
   const waiting = union(...plan.sites.map((peer) => plus(model.apart(host, peer).may, manual.GOSSIP)));
   const rebuilt = plus(through(had(`rebuilt ${host}`).may, waiting), manual.RESTORE_HOLD);
+  const asking = plus(model.absent(host).may, manual.START_HOLD);
   const forked = plus(had(`forked ${host}`).may, manual.GOSSIP);
   const full = plus(through(had(`disk full ${host}`).may, down(host).may), manual.GOSSIP);
   const skewed = plus(offHub(model, host).may, CLOCK_STEP_MS['clock far off'] + manual.GOSSIP);
@@ -234,14 +235,14 @@ function ofHost(model: Model, host: Site): Alarms {
     'agent.crashed': maybe(had(`killed ${host}`, `rebuilt ${host}`).may),
     'drift.found': maybe(model.tampered(host)),
     drift: maybe(model.tampered(host)),
-    'changes-refused': maybe(rebuilt, forked, full, skewed),
+    'changes-refused': maybe(rebuilt, forked, full, skewed, asking),
     'guard-kept': maybe(rebuilt),
     'own-history-forked': maybe(forked),
     'origin.quarantined': maybe(forked),
     'local-events-lost': maybe(plus(had(`lost ${host}`).may, 8 * 86_400_000)),
     'clock-behind-log': maybe(skewed),
     'log.stalled': maybe(full),
-    'disk-full': maybe(full),
+    'host-disk-low': maybe(full),
     'measurements-not-stored': maybe(full),
     'uplink-missing': maybe(misled),
     'uplink-down wan9': maybe(misled),

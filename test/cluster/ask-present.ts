@@ -6,11 +6,11 @@ import type { Asked, Claim, Present, Said } from './record.ts';
 import { call } from './world.ts';
 
 type Verdict = NonNullable<Answer<'GET /v1/which'>['verdict']>;
-type Fault = Pick<Verdict['faults'][number], 'traffic' | 'protocols' | 'cause' | 'counted'>;
+type Fault = Pick<Verdict['faults'][number], 'traffic' | 'protocols' | 'tcp_only' | 'cause' | 'counted'>;
 
-export const claimOf = ({ traffic, protocols, cause, counted }: Fault): Claim => ({
+export const claimOf = ({ traffic, protocols, tcp_only, cause, counted }: Fault): Claim => ({
   traffic,
-  protocols,
+  protocols: tcp_only ? 'tcp' : protocols,
   cause,
   ...(counted && { isCounted: true }),
 });

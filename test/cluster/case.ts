@@ -22,16 +22,17 @@ export interface Case extends Life {
   when(span: Span): string;
 }
 
-export function caseOf(life: Life): Case {
+/** `like`: a case with the same plan and effects, whose model is used again. */
+export function caseOf(life: Life, like?: Case): Case {
   const { plan, began, ended } = life;
-  const model = modelOf(plan, life.effects);
+  const model = like?.model ?? modelOf(plan, life.effects);
   const within = (spans: readonly Span[]) => common(union(spans), [{ from: began, until: ended }]);
   const witness = ({ name }: Workload) => life.witnessed[name] as Witnessed;
   const seconds = (ms: number) => ((Math.min(ms, ended) - began) / 1_000).toFixed(1);
   return {
     ...life,
     model,
-    alarms: Object.fromEntries(plan.sites.map((site) => [site, alarmsOf(model, site)])),
+    alarms: like?.alarms ?? Object.fromEntries(plan.sites.map((site) => [site, alarmsOf(model, site)])),
     within,
     witness,
     seen: (workload, plane, fate) =>

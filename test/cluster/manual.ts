@@ -32,6 +32,8 @@ export const COUNT_END = 10_000;
 export const ALIVE_MARK = 10_000;
 /** limits.md: the log has the conditions that lasted 5 s after the agent's first 30 s. It sees a change within 15 s. */
 export const RECORD = { confirm: 5_000, settle: 30_000, look: 15_000 };
+/** limits.md: a starting agent asks its peers for lost events for up to 15 s. */
+export const START_HOLD = 15_000;
 /** backup.md: a restored full member waits at least 40 s. */
 export const RESTORE_HOLD = 40_000;
 /** events-and-replay.md: the agent repairs drift at once. Its next pass comes within 2 s. */

@@ -1,34 +1,48 @@
 /** Judges the record of a life. Pure. */
 import { ALARM_RULES } from './alarm-rules.ts';
 import { type Case, caseOf, type Rules } from './case.ts';
+import type { Service, Workload } from './contract.ts';
 import { addressesAt, HUB, serviceNamed, workloadOf } from './plan.ts';
 import type { Life, Usage } from './record.ts';
 import { TRAFFIC_RULES } from './traffic-rules.ts';
 import { VERDICT_RULES } from './verdict-rules.ts';
 
-function wrongUsage(
-  { plan, effects }: Case,
-  { site, service, bytes, clients, least, most }: Usage,
-): string[] {
+/** limits.md: the calls between two addresses count for one service, even if each end has its own. */
+function twinsOf({ plan, final }: Case, own: Usage): Usage[] {
+  const [from] = workloadOf(plan, own.service).from;
+  const [to] = workloadOf(plan, own.service).to;
+  const isReverse = (one: Workload) => one.from[0] === to && one.to[0] === from;
+  return final.usage.filter(
+    (one) => one === own || (one.site === own.site && isReverse(workloadOf(plan, one.service))),
+  );
+}
+
+function wrongUsage(life: Case, usage: Usage): string[] {
+  const { plan, effects } = life;
+  const { site, service, clients } = usage;
   const { from } = workloadOf(plan, service);
-  const { entry, exits } = serviceNamed(plan, service);
+  const twins = twinsOf(life, usage);
+  const sum = (of: (one: Usage) => number) => twins.reduce((all, one) => all + of(one), 0);
+  const [least, most] = [sum((one) => one.least), sum((one) => one.most)];
   const had = (...kinds: string[]) =>
     effects.some(({ name }) => kinds.some((kind) => name === `${kind} ${site}`));
+  const seesAll = ({ entry, exits }: Service) => site === entry || exits.length === 1;
   // The tunnel counts an intruder's packet before the kernel refuses it.
   const isIntruded = effects.some(({ name }) => name.startsWith('intruded'));
   const claimed = isIntruded ? [13, 2].flatMap((host) => addressesAt(plan, HUB, host)) : [];
   // limits.md: a killed agent loses its last measurements. Several exits share the traffic.
   const isWhole =
-    !had('killed', 'disk full', 'clock off', 'clock far off') && (site === entry || exits.length === 1);
-  const named = Object.values(clients).reduce((sum, one) => sum + one, 0);
+    !had('killed', 'disk full', 'clock off', 'clock far off') &&
+    twins.every((one) => seesAll(serviceNamed(plan, one.service)));
+  const named = (one: Usage) => Object.values(one.clients).reduce((all, bytes) => all + bytes, 0);
   return [
     ...Object.keys(clients)
       .filter((key) => ![...from, ...claimed].includes(key))
       .map((key) => `bills ${key}`),
     ...(isWhole ? from.filter((key) => !(key in clients)).map((key) => `lacks the client ${key}`) : []),
-    ...[bytes, named]
-      .filter((sum) => (isWhole && sum < least) || (sum > most && !isIntruded))
-      .map((sum) => `has ${sum} bytes, and the clients ${least} to ${most}`),
+    ...[sum((one) => one.bytes), sum(named)]
+      .filter((bytes) => (isWhole && bytes < least) || (bytes > most && !isIntruded))
+      .map((bytes) => `has ${bytes} bytes, and the clients ${least} to ${most}`),
   ].map((text) => `the usage of ${service} on ${site} ${text}`);
 }
 

@@ -90,7 +90,9 @@ function againstWitnesses(life: Case, answers: readonly Said[], isWholeWay = fal
           const own = said.claims.filter((one) => concerns(plane, one));
           const knowsAll =
             (isWholeWay || workload.services.length === 1) && !(said.isBrief && said.claims.length > 0);
-          if (own.some(isLapse) && covers(carried, said))
+          // The metric has no label for the calls that return before TCP.
+          const isKnown = !(said.isBrief && plane === 'udp');
+          if (isKnown && own.some(isLapse) && covers(carried, said))
             return `${saidText(life, said)}; its ${plane} was carried`;
           if (knowsAll && !own.some(admitsPlaintext) && covers(direct, said))
             return `${saidText(life, said)}; its ${plane} was direct`;

@@ -85,34 +85,46 @@ export async function retried<T>(
   }
 }
 
+type Api = Pick<Cluster, 'plan' | 'ids' | 'now' | 'sleep' | 'request'>;
+
 export type Stored = Answer<'GET /v1/services/:id'>;
 export const pathOf = ({ ids }: Pick<Cluster, 'ids'>, name: string) => `/v1/services/${ids[name]}`;
-export const stored = (cluster: Cluster, name: string) =>
+export const stored = (cluster: Api, name: string) =>
   retried(cluster, `hq shows ${name}`, () => call<Stored>(cluster, HUB, 'GET', pathOf(cluster, name)));
-export const update = (cluster: Cluster, by: Site, name: string, settings: object) =>
+export const update = (cluster: Api, by: Site, name: string, settings: object) =>
   retried(cluster, `${by} changes ${name}`, () => call(cluster, by, 'PUT', pathOf(cluster, name), settings));
 
 /** Resolves once these ends of the service say that their rules are those of the head office. */
 export async function inForce(
-  cluster: Cluster,
+  cluster: Api,
   name: string,
   sites: readonly Site[] = endsOf(serviceNamed(cluster.plan, name)),
 ): Promise<void> {
   const rulesOf = (one: Stored) => [one.on_failure, one.routes, one.source_peer_id, one.target_peer_id];
+  const isApplied = ({ status }: Stored) =>
+    [status.firewall, status.tproxy].every(({ state }) => state === 'applied');
   for (const site of sites)
     await retried(cluster, `${site} applies ${name}`, async () => {
       const ask = (host: Site) => call<Stored>(cluster, host, 'GET', pathOf(cluster, name));
       const [wanted, own] = [await ask(HUB), await ask(site)];
-      return isDeepStrictEqual(rulesOf(own), rulesOf(wanted)) && own.status.firewall.state === 'applied';
+      return isDeepStrictEqual(rulesOf(own), rulesOf(wanted)) && isApplied(own);
     });
 }
 
 /** Resolves once the site and its partners have the services of the head office. */
-export async function caughtUp(cluster: Cluster, site: Site): Promise<void> {
+export async function caughtUp(cluster: Api, site: Site): Promise<void> {
   for (const one of servicesOf(cluster.plan))
     if (endsOf(one).includes(site)) await inForce(cluster, one.name);
 }
 
 /** An agent answers before its rules stand, and a starved host needs seconds for them. The model counts from their moment. */
-export const ready = (cluster: Cluster, site: Site) =>
-  retried(cluster, `${site} is ready`, () => call(cluster, site, 'GET', '/readyz'));
+export const ready = (cluster: Api, site: Site) =>
+  retried(cluster, `${site} has its rules`, async () => {
+    const { reconcilers } = await call<Answer<'GET /v1/reconcilers'>>(
+      cluster,
+      site,
+      'GET',
+      '/v1/reconcilers',
+    );
+    return reconcilers.every(({ applied_digest }) => applied_digest !== null);
+  });

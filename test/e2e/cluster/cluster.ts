@@ -1,179 +1,101 @@
-/** Builds the hosts of plan.ts, and sets their agents up as a person does: with the wizard, at a terminal. */
-
-import { existsSync, readFileSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+/** Gives the wizard's hosts the acts and the witnesses of a cluster under test. */
+import { cpSync, rmSync } from 'node:fs';
 import type { Test } from 'tap';
-import { parse } from 'yaml';
-import type { Answer } from '../../../cli/answers.ts';
-import { parseEnvironmentFile } from '../../../cli/config/environment-file.ts';
-import { createLab, type Lab, type LabAgent } from '../../../ops/lab/lab.ts';
-import { createNat } from '../../../ops/lab/nat.ts';
-import { lanHostOf } from '../../../ops/lab/topology.ts';
-import { unitLimits } from '../../../ops/lab/unit-limits.ts';
-import { hostOf } from '../scenes/bare-hosts.ts';
-import { eventually, obtainToken } from '../scenes/cluster.ts';
-import { READ_ONLY_SYSCTLS } from '../scenes/contained.ts';
-import type { Person } from '../scenes/terminal.ts';
-import { operate, SUMMARY } from '../setup/usual-way.ts';
+import { cutLines, findLine } from '../../../ops/lab/uplinks.ts';
+import type { Acts, Cluster, End, Line, Site } from '../../cluster/contract.ts';
+import { linesOf, servicesOf } from '../../cluster/plan.ts';
+import { inForce, run, type World } from '../../cluster/world.ts';
 import { type Copy, copyState } from './copies.ts';
-import { addressesAt, LAN, routesOf, SERVICES, SITES, type Site, WORKLOADS, workloadOf } from './plan.ts';
+import { startWitness } from './witness.ts';
+import { createWizardHosts, type WizardHosts } from './wizard.ts';
 
-/** An emulated line is a TUN device, which the wizard does not offer as an uplink. So only a site with one line has it. */
-const LONG_LINE = { rateMbit: 50, delayMs: 20 };
+export type RealCluster = WizardHosts & Cluster;
+export type RealWorld = World<RealCluster>;
 
-/** The firewall of an ordinary gateway: it masquerades, and drops the packets that conntrack calls invalid. */
-const GATEWAY = `table inet gateway {
-  chain out { type nat hook postrouting priority srcnat; oifname "wan*" meta nfproto ipv4 masquerade; }
-  chain across { type filter hook forward priority filter; ct state invalid drop; }
-}`;
+export const sh = ({ lab }: Pick<WizardHosts, 'lab'>, host: string, script: string) =>
+  lab.exec(host, ['sh', '-ec', script]);
 
-async function buildHosts(t: Test) {
-  const lab = await createLab({
-    agents: SITES,
-    uplinks: { hq: ['wire', 'wire'], shop: ['wire', 'wire'], depot: [LONG_LINE], dr: ['wire'] },
-  });
-  t.teardown(() => lab.destroy());
-  const nat = createNat(lab, SITES);
-  await nat.setLines({ shop: 'cgnat', 'shop/wan1': 'cgnat', depot: 'cgnat' });
-  await nat.setTimeouts(30, 600);
-  const sh = (host: string, ...lines: string[]) => lab.exec(host, ['sh', '-ec', lines.join('\n')]);
-  for (const site of SITES) {
-    const own = WORKLOADS.flatMap(({ from, to, services, servers }) => [
-      ...(services[0].entry === site ? from : []),
-      ...(servers.includes(site) ? to : []),
-    ]);
-    const add = (address: string) =>
-      `ip address add ${address} dev eth0 ${address.includes(':') ? 'nodad' : ''}`;
-    await sh(lanHostOf(SITES, site), ...[...new Set(own)].map(add));
-    await sh(site, 'sysctl -qw net.ipv4.conf.all.rp_filter=2');
+export async function addTable(
+  hosts: Pick<WizardHosts, 'lab'>,
+  host: string,
+  name: string,
+  chain: string,
+): Promise<End> {
+  await sh(hosts, host, `nft 'table inet ${name} { chain ${name} { ${chain}; }; }'`);
+  return () => sh(hosts, host, `nft delete table inet ${name}`);
+}
+
+function actsOf(hosts: WizardHosts): Partial<Acts> {
+  const { lab, plan, agentAt, start, replace } = hosts;
+  const cut = new Set<Line>();
+  let applied = Promise.resolve();
+  function applyCuts(): Promise<void> {
+    applied = applied.then(() => cutLines(lab, ...cut));
+    return applied;
   }
-  const [ipv4, ipv6] = addressesAt('dr', 2);
-  await sh(
-    'dr',
-    `ip route add 10.91.${LAN.hq}.0/24 via ${ipv4}`,
-    `ip route add fd91:${LAN.hq}::/64 via ${ipv6}`,
-  );
-  for (const site of ['hq', 'depot']) await lab.exec(site, ['nft', GATEWAY]);
-  return { lab, nat };
-}
-
-/** Enter answers every question but one: the shop's second line is metered. */
-async function runWizard(t: Test, lab: Lab, program: readonly string[], site: Site, token?: string) {
-  const host = hostOf(t, lab, site, undefined, program);
-  const person = operate(host.setup('--name', site, ...(token ? ['--join', token, '--no-service'] : [])));
-  if (site === 'hq') await person.accept(/\? This host\n/, /^is the first/);
-  if (site === 'shop' || site === 'depot')
-    await person.accept(/\? Address of this host/, /nothing is forwarded/);
-  if (site === 'hq') await person.accept(/\? Is one of the lines metered/, /^no: use them together/);
-  if (site === 'shop') await person.choose(/\? Is one of the lines metered/, /^wan1 is/);
-  await person.accept(SUMMARY, /^Go ahead/);
-  if ((await person.leaves(120_000)) !== 0) throw new Error(`setup failed on ${site}:\n${person.screen()}`);
-  return host;
-}
-
-async function enterUntilEnd(person: Person): Promise<void> {
-  const presses = setInterval(() => person.press('enter'), 1_000);
-  const code = await person.leaves(240_000).finally(() => clearInterval(presses));
-  if (code !== 0) throw new Error(`setup failed:\n${person.screen()}`);
-}
-
-export type Cluster = Awaited<ReturnType<typeof createWizardCluster>>;
-
-export async function createWizardCluster(t: Test, program: readonly string[]) {
-  const { lab, nat } = await buildHosts(t);
-  const hosts = { hq: await runWizard(t, lab, program, 'hq') } as Record<Site, ReturnType<typeof hostOf>>;
-  const arctic = (site: Site, ...argv: string[]) =>
-    lab.exec(site, [...program, ...argv], { env: hosts[site].env, check: false, timeout: 90_000 });
-  const reach = SITES.flatMap((site) => [`10.91.${LAN[site]}.0/24`, `fd91:${LAN[site]}::/64`]).join();
-  await Promise.all(
-    SITES.filter((site) => site !== 'hq').map(async (site) => {
-      const { stdout } = await arctic(
-        'hq',
-        'peers',
-        'invite',
-        '--role',
-        'limited',
-        '--reach',
-        reach,
-        '--json',
+  async function stop(site: Site, how: 'stop' | 'kill'): Promise<void> {
+    agentAt(site).kill(how === 'stop' ? 'SIGTERM' : 'SIGKILL');
+    await agentAt(site).process.ended;
+    await lab.dropDescriptorStore(site);
+  }
+  return {
+    ...{ stop, start, replace },
+    restart: (site) =>
+      agentAt(site)
+        .process.stop(30_000)
+        .then(() => start(site)),
+    async cut(lines) {
+      for (const line of lines) cut.add(line);
+      await applyCuts();
+      return () => {
+        for (const line of lines) cut.delete(line);
+        return applyCuts();
+      };
+    },
+    closePorts(site, { udp, carrier }) {
+      const devices = `{ ${linesOf(plan, site).map((line) => findLine(lab, line).provider.name)} }`;
+      const rules = [
+        ...(udp ? ['meta l4proto udp'] : []),
+        ...(carrier ? ['meta l4proto { tcp, udp } th dport 61000'] : []),
+      ];
+      const drops = ['iifname', 'oifname'].flatMap((end) =>
+        rules.map((rule) => `${end} ${devices} ${rule} drop`),
       );
-      hosts[site] = await runWizard(t, lab, program, site, JSON.parse(stdout).token);
-    }),
-  );
+      return addTable(
+        hosts,
+        'core',
+        `ports_${site}`,
+        `type filter hook forward priority -10; ${drops.join('; ')}`,
+      );
+    },
+    async deleteRoutingRules(site) {
+      await sh(
+        hosts,
+        site,
+        `for f in -4 -6; do ip $f rule | grep -E '0x41|lookup 1[01][0-9]{8}' | cut -d: -f1 | xargs -rn1 ip $f rule del pref; done`,
+      );
+    },
+    copy: (site) => copyState(hosts, site),
+    async destroy(site) {
+      const { dataDir, configDir } = agentAt(site);
+      await stop(site, 'kill');
+      await run(hosts, site, 'agent', '--cleanup');
+      for (const directory of [dataDir, configDir]) rmSync(directory, { recursive: true });
+    },
+    async restore(site, copy) {
+      await run(hosts, site, 'restore', (copy as Copy).backup, '--yes');
+    },
+    async revert(site, copy) {
+      await stop(site, 'kill');
+      rmSync(agentAt(site).dataDir, { recursive: true });
+      cpSync((copy as Copy).snapshot, agentAt(site).dataDir, { recursive: true });
+    },
+  };
+}
 
-  const agents = {} as Record<Site, LabAgent>;
-  const tokens = {} as Record<Site, string>;
-  /** As the unit would: with its user, the wizard's settings and a descriptor store. The operator's API is off the internet. */
-  async function start(site: Site): Promise<void> {
-    const { values } = parseEnvironmentFile(
-      readFileSync(join(hosts[site].configDir, 'arctic.env')),
-      () => 254,
-    );
-    const env = { ADVERTISE_ADDRESS: undefined, API_OPERATOR_NETWORKS: '127.0.0.1', ...values };
-    // A release runs as root. The shop cannot write kernel parameters, as in a container.
-    const container = site === 'shop' ? READ_ONLY_SYSCTLS : [];
-    const limits = process.env['CLUSTER_RELEASE'] ? [] : [...container, ...(await unitLimits())];
-    agents[site] = await lab.startAgent(site, {
-      env,
-      program: [...limits, ...program],
-      tls: true,
-      descriptorStore: true,
-    });
-  }
-  const peers = {} as Record<Site, string>;
-  /** Also of the peers that were replaced. */
-  const siteOfPeer = new Map<string, Site>();
-  const copies = {} as Record<Site, Copy[]>;
-  /** Puts an agent that the test can stop in the place of the wizard's. */
-  async function takeOver(site: Site): Promise<void> {
-    const { env } = hosts[site];
-    const pid = Number(readFileSync(join(env['DATA_DIR'] ?? '', 'agent.pid'), 'utf8'));
-    process.kill(pid, 'SIGTERM');
-    await eventually(
-      `the wizard's agent on ${site} ends`,
-      async () => !existsSync(`/proc/${pid}/fd/0`),
-      30_000,
-    );
-    await start(site);
-    const config = parse(readFileSync(join(env['XDG_CONFIG_HOME'] ?? '', 'arctic/config.yaml'), 'utf8'));
-    const { client_id, client_secret } = config.clusters[config.current_cluster];
-    tokens[site] = await obtainToken(agents[site], client_id, client_secret);
-    peers[site] = (await call<{ peer_id: string }>(site, 'GET', '/v1/cluster/identity')).peer_id;
-    siteOfPeer.set(peers[site], site);
-    copies[site] = [await copyState({ agents, arctic }, site)];
-  }
-  /** On a bare machine, with Enter for every question. */
-  async function replace(site: Site, token: string): Promise<void> {
-    rmSync(hosts[site].env['XDG_CONFIG_HOME'] ?? '', { recursive: true });
-    await enterUntilEnd(hosts[site].setup('--join', token));
-    await takeOver(site);
-  }
-
-  /** A request of the site's own operator. `to`: the member to which its agent passes the request on. */
-  async function call<T>(site: Site, method: string, path: string, body?: unknown, to = site): Promise<T> {
-    const headers = to === site ? {} : { 'x-arctic-peer': peers[to] };
-    const answer = await agents[site].request(method, path, { token: tokens[site], body, headers });
-    if (answer.status >= 300)
-      throw new Error(`${method} ${path} on ${site}: ${answer.status} ${answer.text}`);
-    return JSON.parse(answer.text || '{}');
-  }
-  const scrape = async (path: string) => (await agents.hq.request('GET', path, { token: tokens.hq })).text;
-  for (const site of SITES) await takeOver(site);
-  /** Every snapshot of the head office knows this credential, so that a second history can revoke it. */
-  const laptop = await call<Answer<'POST /v1/credentials'>>('hq', 'POST', '/v1/credentials', {
-    name: 'laptop',
-  });
-  copies.hq = [await copyState({ agents, arctic }, 'hq')];
-  const firstBackup = join(hosts.hq.env['HOME'] ?? '', 'arctic-root/first-backup.tar.gz');
-  copies.hq = copies.hq.flatMap((copy) => [{ ...copy, backup: firstBackup }, copy]);
-
-  const ids: Record<string, string> = {};
-  for (const { name, entry, exits, policy } of SERVICES) {
-    const [target_peer_id, ...fallback_peer_ids] = exits.map((exit) => peers[exit]);
-    const ends = { source_peer_id: peers[entry], target_peer_id, fallback_peer_ids };
-    const settings = { name, ...ends, on_failure: policy, transport_type: 'auto' };
-    ids[name] = (await call<{ id: string }>('hq', 'POST', '/v1/services', settings)).id;
-    await call('hq', 'POST', `/v1/services/${ids[name]}/routes`, { routes: routesOf(workloadOf(name)) });
-  }
-  return { lab, nat, agents, peers, siteOfPeer, ids, copies, laptop, start, replace, call, scrape, arctic };
+export async function createRealCluster(t: Test, program: readonly string[]): Promise<RealCluster> {
+  const hosts = await createWizardHosts(t, program);
+  // Traffic that began before the rules would stay direct.
+  for (const { name } of servicesOf(hosts.plan)) await inForce(hosts, name);
+  return { ...hosts, acts: actsOf(hosts), witnessed: await startWitness(hosts.lab, hosts.plan) };
 }

@@ -2,7 +2,7 @@
 import { cpSync, lstatSync, mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Lab, LabAgent } from '../../../ops/lab/lab.ts';
-import type { Site } from './plan.ts';
+import type { Site } from '../../cluster/contract.ts';
 
 export interface Copy {
   /** No later than either was made. */
@@ -12,14 +12,14 @@ export interface Copy {
 }
 
 interface Hosts {
-  readonly agents: Readonly<Record<Site, LabAgent>>;
+  agentAt(site: Site): LabAgent;
   arctic(site: Site, ...argv: string[]): ReturnType<Lab['exec']>;
 }
 
 /** A snapshot catches all files at one moment, so the agent is frozen meanwhile. */
-export async function copyState({ agents, arctic }: Hosts, site: Site): Promise<Copy> {
+export async function copyState({ agentAt, arctic }: Hosts, site: Site): Promise<Copy> {
   const ms = Date.now();
-  const { host, dataDir, kill } = agents[site];
+  const { host, dataDir, kill } = agentAt(site);
   const directory = mkdtempSync(join(host.directory, 'copy-'));
   const [backup, snapshot] = [join(directory, 'backup.tar.gz'), join(directory, 'data')];
   kill('SIGSTOP');

@@ -1,19 +1,20 @@
 /** A branch writes seeded packets into its tunnels, for hosts to which it has no route. Captures in their networks must see none. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { lanHostOf } from '../../../ops/lab/topology.ts';
+import type { Site } from '../../cluster/contract.ts';
+import { addressesAt, WIZARD_PLAN as plan } from '../../cluster/plan.ts';
 import { drawPackets, numbered, PACKETS } from '../../kernel/iptun/packets.ts';
 import { eventually } from '../scenes/cluster.ts';
-import { addressesAt, SITES, type Site } from './plan.ts';
-import type { World } from './world.ts';
+import type { RealWorld } from './cluster.ts';
 
 /** Only the depot's service leads to the first host, and no service to the second. */
-export const CLOSED = [addressesAt('hq', 13), addressesAt('hq', 2)];
+const CLOSED = [addressesAt(plan, 'hq', 13), addressesAt(plan, 'hq', 2)];
 const ROUNDS = 5;
 const PACKETS_A_ROUND = 100;
 
-export async function intrude({ lab, fraction, complain }: World, site: Site): Promise<void> {
+export async function intrude({ lab, fraction, complain }: RealWorld, site: Site): Promise<void> {
   const captures = (['hq', 'dr'] as const).map((one) =>
-    lab.spawn(lanHostOf(SITES, one), [...PACKETS, 'watch']),
+    lab.spawn(lanHostOf(plan.sites, one), [...PACKETS, 'watch']),
   );
   await eventually(
     'the captures start',
@@ -21,7 +22,7 @@ export async function intrude({ lab, fraction, complain }: World, site: Site): P
     60_000,
   );
   // The services of the head office lead to these, so its tunnel takes their packets for answers.
-  const servers = [10, 11, 12].map((host) => addressesAt(site, host));
+  const servers = [10, 11, 12].map((host) => addressesAt(plan, site, host));
   const packets = numbered(drawPackets(fraction, ROUNDS * PACKETS_A_ROUND, servers, CLOSED), 0);
   for (let at = 0; at < packets.length; at += PACKETS_A_ROUND) {
     const round = JSON.stringify(packets.slice(at, at + PACKETS_A_ROUND));

@@ -1,25 +1,25 @@
 /** The ways in which real lines fail, other than by losing every packet. Each begins a fault, and gives the function that ends it. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { findLine } from '../../../ops/lab/uplinks.ts';
-import { LINES, linesOf, siteOf, WORKLOADS } from './plan.ts';
-import type { Effect, World } from './world.ts';
+import type { End } from '../../cluster/contract.ts';
+import { deviceOf, linesOf, WIZARD_PLAN as plan, siteOf } from '../../cluster/plan.ts';
+import { whileFault } from '../../cluster/world.ts';
+import { sh, type RealWorld as World } from './cluster.ts';
 
-type End = () => Promise<unknown>;
+const { lines: LINES, workloads: WORKLOADS } = plan;
 
 export interface LineFault {
   readonly targets: readonly string[];
   /** Absent: the line is as good as cut. */
-  effects?(line: string): readonly Effect[];
+  readonly effect?: 'lossy' | 'worn' | 'partial';
   begin(world: World, line: string): Promise<End>;
 }
 
 /** The lines of the sites that have another one. */
-export const PAIRED = LINES.filter((line) => linesOf(siteOf(line)).length > 1);
+export const PAIRED = LINES.filter((line) => linesOf(plan, siteOf(line)).length > 1);
 const PORTS = `{ ${WORKLOADS.map(({ port }) => port)} }`;
 /** Direct traffic is spared, because no agent can mend its way. */
 const SPARED = `meta l4proto { tcp, udp } th sport ${PORTS} accept; meta l4proto { tcp, udp } th dport ${PORTS} accept`;
-
-const CARRIER_PORT = 'meta l4proto { tcp, udp } th dport 61000 drop';
 
 /** Port 81 redirects like a provider's portal. Port 82 accepts like a proxy whose own line is dead, and says nothing. */
 const MIDDLEBOX = `
@@ -28,9 +28,6 @@ const page = 'HTTP/1.1 302 Found\\r\\nLocation: http://192.0.2.1/top-up\\r\\nCon
 const [host] = process.argv.slice(1);
 createServer((one) => one.on('error', () => {}).once('data', () => one.end(page))).listen(81, host);
 createServer((one) => one.on('error', () => {}).resume()).listen(82, host);`;
-
-const sh = ({ lab }: World, host: string, script: string) => lab.exec(host, ['sh', '-ec', script]);
-const deviceOf = (line: string): string => line.split('/')[1] as string;
 
 /** `rules` gets the provider's interface, and gives the chains of a table. */
 async function atProvider(world: World, line: string, rules: (device: string) => string): Promise<End> {
@@ -82,16 +79,6 @@ const atSite = (script: (device: string) => string, mend = (_: string) => ''): L
   },
 });
 
-/** Filters that the agents get around, so the traffic stays carried. */
-export const CLOSED_PORTS = {
-  'block UDP': { rules: ['meta l4proto udp drop'], lacks: ['no UDP'] },
-  'close the carrier port': { rules: [CARRIER_PORT], lacks: ['no carrier port'] },
-  "leave only the API's port": {
-    rules: [CARRIER_PORT, 'meta l4proto udp drop'],
-    lacks: ['no UDP', 'no carrier port'],
-  },
-} as const;
-
 export const LINE_FAULTS = {
   'let a portal take the line': intercepting('{ 80, 443, 8080 }', 81),
   'let a proxy answer for a dead line': intercepting('1-65535', 82),
@@ -101,22 +88,25 @@ export const LINE_FAULTS = {
     ...bothWays(device, 'reject'),
   ]),
   'lose one direction of the line': filtering(LINES, (device) => [`oifname ${device} drop`]),
-  'block UDP on the line': filtering(PAIRED, (device) => [
-    SPARED,
-    ...bothWays(device, 'meta l4proto udp drop'),
-  ]),
+  'block UDP on the line': {
+    ...filtering(PAIRED, (device) => [SPARED, ...bothWays(device, 'meta l4proto udp drop')]),
+    effect: 'partial',
+  },
   'lose most packets on the line': {
-    ...filtering(linesOf('hq'), (device) => [SPARED, ...bothWays(device, 'numgen random mod 100 < 70 drop')]),
-    effects: (line) => [`cut ${line}`, 'lossy hq'],
+    ...filtering(linesOf(plan, 'hq'), (device) => [
+      SPARED,
+      ...bothWays(device, 'numgen random mod 100 < 70 drop'),
+    ]),
+    effect: 'lossy',
   },
   // On the depot's long paths the tunnel repairs this loss, and must deliver no packet twice or changed.
   'lose some packets on the line': {
     ...filtering(LINES, (device) => [SPARED, ...bothWays(device, 'numgen random mod 100 < 3 drop')]),
-    effects: () => [],
+    effect: 'worn',
   },
   'narrow the line without ICMP': {
     targets: LINES,
-    effects: () => [],
+    effect: 'worn',
     async begin(world, line) {
       // The rule must see the packets of a wire.
       for (const one of LINES) await sh(world, siteOf(one), `ip link set ${deviceOf(one)} gso_max_segs 1`);
@@ -126,6 +116,7 @@ export const LINE_FAULTS = {
     },
   },
   'let the line flap': {
+    effect: 'lossy',
     targets: PAIRED,
     async begin(world, line) {
       let isOver = false;
@@ -164,16 +155,8 @@ export const LINE_FAULTS = {
   ),
 } satisfies Record<string, LineFault>;
 
-export async function whileFaulty(
-  world: World,
-  fault: LineFault,
-  line: string,
-  job = world.lasts,
-): Promise<void> {
-  const end = await fault.begin(world, line);
-  await job();
-  await end();
-}
+export const whileFaulty = (world: World, fault: LineFault, line: string, job?: () => Promise<void>) =>
+  whileFault(world, [`${fault.effect ?? 'cut'} ${line}`], () => fault.begin(world, line), job);
 
 /** A router that redials keeps each old translation for as long as it is used, and all of them lead nowhere. */
 export async function redial(world: World, line: string): Promise<void> {

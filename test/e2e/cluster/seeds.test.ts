@@ -1,5 +1,5 @@
 import t from 'tap';
-import { testSeeds } from './life.ts';
+import { testSchedules } from './life.ts';
 
-t.setTimeout(600_000);
-testSeeds(t, [7], 6);
+t.setTimeout(900_000);
+testSchedules(t, ['ci']);

@@ -1,6 +1,6 @@
 /** A host on the internet floods the API's port. It gets no console, and the cluster shows no fault. */
 import { findLine } from '../../../ops/lab/uplinks.ts';
-import type { World } from './world.ts';
+import type { RealWorld } from './cluster.ts';
 
 const ADDRESS = '198.18.0.9';
 const FLOOD = `
@@ -16,7 +16,7 @@ while time.time() < end:
         c.close()
 print(*seen, sep='\\n')`;
 
-export async function flood({ lab, complain }: World, line: string): Promise<void> {
+export async function flood({ lab, complain }: RealWorld, line: string): Promise<void> {
   const [host = ''] = findLine(lab, line).own.ipv4.split('/');
   await lab.exec('core', ['ip', 'address', 'replace', `${ADDRESS}/32`, 'dev', 'lo']);
   const { stdout } = await lab.exec('core', ['python3', '-c', FLOOD, host], { timeout: 60_000 });

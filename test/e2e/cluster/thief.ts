@@ -9,25 +9,26 @@ import { splitAddress } from '../../../events/net/address.ts';
 import { HOP_HEADER, writeHop } from '../../../src/api/auth/hop.ts';
 import { PROOF_HEADER, writeProof } from '../../../src/api/auth/site-proof.ts';
 import { readPeerKey } from '../../../src/identity/peer-key.ts';
-import { SERVICES, type Site } from './plan.ts';
-import { pathOf, retried, stored, type World } from './world.ts';
+import type { Site } from '../../cluster/contract.ts';
+import { servicesOf } from '../../cluster/plan.ts';
+import { restart } from '../../cluster/steps.ts';
+import { call, pathOf, retried, stored } from '../../cluster/world.ts';
+import type { RealWorld } from './cluster.ts';
 
 const ATTEMPTS = 20;
 const SLOW_REQUESTS = 12;
 const SLOW_MS = 4_000;
 
-const pick = <T>({ fraction }: World, items: readonly T[]): T =>
-  items[Math.floor(fraction() * items.length)] as T;
 /** Another step may stop an agent or cut a line. That is no fault of the head office. */
 const unlessAway = <T>(asked: Promise<T>): Promise<T | undefined> => asked.catch(() => undefined);
 
 /** The thief has the branch's key, and asks from the branch's host. */
-async function thiefAt(world: World, site: Site) {
-  const key = readPeerKey(join(world.agents[site].dataDir, 'peer.key'));
+async function thiefAt(world: RealWorld, site: Site) {
+  const key = readPeerKey(join(world.agentAt(site).dataDir, 'peer.key'));
   if (key === undefined) throw new Error(`${site} has no key`);
   const identity = { ...key, peerId: world.peers[site] as PeerId };
-  const { address } = await retried('hq shows its address', () =>
-    world.call<{ address: string }>('hq', 'GET', `/v1/peers/${world.peers.hq}`),
+  const { address } = await retried(world, 'hq shows its address', () =>
+    call<{ address: string }>(world, 'hq', 'GET', `/v1/peers/${world.peers['hq']}`),
   );
   const { host, port } = splitAddress(address);
   const client = await world.lab.http(site, host, port, true);
@@ -35,7 +36,7 @@ async function thiefAt(world: World, site: Site) {
   function sign(method: string, url: string, body: string, hasProof = true): Record<string, string> {
     const requestId = `thief-${++count}`;
     const hop = {
-      to: world.peers.hq as PeerId,
+      to: world.peers['hq'] as PeerId,
       at: Date.now(),
       address: '127.0.0.1',
       method,
@@ -45,16 +46,18 @@ async function thiefAt(world: World, site: Site) {
     const headers = { 'x-request-id': requestId, [HOP_HEADER]: writeHop(identity, hop) };
     return hasProof ? { ...headers, [PROOF_HEADER]: writeProof(identity, headers, body) } : headers;
   }
-  const own = SERVICES.find(({ entry }) => entry === site)?.name ?? '';
+  const own = servicesOf(world.plan).find(({ entry }) => entry === site)?.name ?? '';
   return {
     client,
     sign,
     own,
-    others: SERVICES.filter(({ entry }) => entry !== site).map(({ name }) => name),
+    others: servicesOf(world.plan)
+      .filter(({ entry }) => entry !== site)
+      .map(({ name }) => name),
   };
 }
 
-async function forgeRequests(world: World, site: Site): Promise<string[]> {
+async function forgeRequests(world: RealWorld, site: Site): Promise<string[]> {
   const { client, sign, own, others } = await thiefAt(world, site);
   const path = pathOf(world, own);
   /** Within the branch's rights, and changes nothing. */
@@ -71,11 +74,11 @@ async function forgeRequests(world: World, site: Site): Promise<string[]> {
     'another body than was signed': () => send('PUT', path, `${harmless} `, sign('PUT', path, harmless)),
     'a request without a signed body': () => send('PUT', path, harmless, sign('PUT', path, harmless, false)),
     "the name of another site's service": () =>
-      send('PUT', path, JSON.stringify({ name: pick(world, others).toUpperCase() })),
+      send('PUT', path, JSON.stringify({ name: world.pick(others).toUpperCase() })),
     "the id of another site's service as a name": () =>
-      send('PUT', path, JSON.stringify({ name: world.ids[pick(world, others)] })),
+      send('PUT', path, JSON.stringify({ name: world.ids[world.pick(others)] })),
     "a change of another site's service": () =>
-      send('PUT', pathOf(world, pick(world, others)), JSON.stringify({ name: 'stolen' })),
+      send('PUT', pathOf(world, world.pick(others)), JSON.stringify({ name: 'stolen' })),
     'a route beyond the reach': () =>
       send(
         'POST',
@@ -86,7 +89,7 @@ async function forgeRequests(world: World, site: Site): Promise<string[]> {
   };
   const wrong: string[] = [];
   for (let left = ATTEMPTS; left > 0; left -= 1) {
-    const [what, attempt] = pick(world, Object.entries(attempts));
+    const [what, attempt] = world.pick(Object.entries(attempts));
     const answer = await attempt();
     if (answer === undefined) break;
     if (![401, 403, 503].includes(answer.status))
@@ -95,7 +98,7 @@ async function forgeRequests(world: World, site: Site): Promise<string[]> {
   return wrong;
 }
 
-async function sendSlowly(world: World, site: Site): Promise<string[]> {
+async function sendSlowly(world: RealWorld, site: Site): Promise<string[]> {
   const { client, sign, own } = await thiefAt(world, site);
   const path = pathOf(world, own);
   const bodies = Array.from({ length: SLOW_REQUESTS }, () => {
@@ -108,7 +111,7 @@ async function sendSlowly(world: World, site: Site): Promise<string[]> {
   });
   const drip = setInterval(() => bodies.map((body) => body.destroyed || body.write(' ')), 500);
   await sleep(SLOW_MS);
-  const refusal = await world.call('hq', 'PUT', path, { name: own }).then(() => '', String);
+  const refusal = await call(world, 'hq', 'PUT', path, { name: own }).then(() => '', String);
   clearInterval(drip);
   for (const body of bodies) body.destroy();
   return / 503 .*already serving/.test(refusal) ? [`slow requests of ${site} block hq: ${refusal}`] : [];
@@ -126,17 +129,18 @@ Server.prototype.emit = function (name, request, response) {
 };`;
 
 /** Restarts the branch's agent, with a changed program. */
-async function lieInAnswers(world: World, site: Site): Promise<string[]> {
-  const { configDir } = world.agents[site];
+async function lieInAnswers(world: RealWorld, site: Site): Promise<string[]> {
+  const { configDir } = world.agentAt(site);
   const [liar, settings] = [join(configDir, 'liar.cjs'), join(configDir, 'arctic.env')];
   const before = readFileSync(settings);
   writeFileSync(liar, LIAR);
-  await world.agents[site].process.stop(30_000);
   appendFileSync(settings, `\nNODE_OPTIONS=--require=${liar}\n`);
-  await world.start(site).finally(() => writeFileSync(settings, before));
+  await restart(world, site).finally(() => writeFileSync(settings, before));
 
-  const foreign = SERVICES.filter(({ entry, exits }) => entry !== site && !exits.includes(site));
-  const service = { ...(await stored(world, pick(world, foreign).name)), routes: [] };
+  const foreign = servicesOf(world.plan).filter(
+    ({ entry, exits }) => entry !== site && !exits.includes(site),
+  );
+  const service = { ...(await stored(world, world.pick(foreign).name)), routes: [] };
   const alarm = { side: 'entry', outcome: 'unencrypted', count: 90_000, sample: null, suspect: null };
   const listOf = (one: unknown) => JSON.stringify({ services: [one], next_cursor: null });
   const lies = [
@@ -148,15 +152,15 @@ async function lieInAnswers(world: World, site: Site): Promise<string[]> {
     '<html>',
   ];
   const ask = (lie: string) =>
-    world
-      .call('hq', 'GET', `/v1/services?lie=${encodeURIComponent(lie)}`, undefined, site)
-      .then(JSON.stringify);
-  await retried(`${site} answers with its changed program`, async () =>
+    call(world, 'hq', 'GET', `/v1/services?lie=${encodeURIComponent(lie)}`, undefined, site).then(
+      JSON.stringify,
+    );
+  await retried(world, `${site} answers with its changed program`, async () =>
     (await ask(listOf({ ...service, name: 'changed' }))).includes('"changed"'),
   );
   const wrong: string[] = [];
   for (let left = ATTEMPTS; left > 0; left -= 1) {
-    const lie = pick(world, lies);
+    const lie = world.pick(lies);
     const passed = await unlessAway(ask(lie));
     if (passed !== undefined && /\[null\]|"status":null|"soon"|\\u001b|"count":90000/.test(passed))
       wrong.push(`hq passes on this answer of ${site}: ${passed.slice(0, 200)}`);
@@ -164,7 +168,7 @@ async function lieInAnswers(world: World, site: Site): Promise<string[]> {
   return wrong;
 }
 
-export const steal = async (world: World, site: Site): Promise<string[]> => [
+export const steal = async (world: RealWorld, site: Site): Promise<string[]> => [
   ...(await forgeRequests(world, site)),
   ...(await sendSlowly(world, site)),
   ...(await lieInAnswers(world, site)),

@@ -1,14 +1,15 @@
 """The clients and servers of one LAN. `traffic.py PLAN` prints the clients' records as `MS PORT KIND WORD...`.
 
-  probe carried|direct|blocked    a new connection, dated by its beginning, and the milliseconds that it took
-  calls CARRIED DIRECT ALL        the calls that heard their server in the last half second
-  transfer|idle carried|direct    an open connection got its bytes back
-  transfer|idle reset|stalled     it ended so; the word after that tells how it had gone
+  probe WAY             a new connection over IPv4 or IPv6. WAY is `blocked`, `direct`, or the site of the exit
+  calls WAY...          the way on which each call heard its server in the last half second
+  waits|waited NUMBER   a carried connection has waited for its bytes since then, and no longer does
+  reset KIND            a carried connection was reset
+  bytes LEAST MOST      the payload since the last such note: carried and delivered, and sent
   wrong TEXT                      bytes that nobody sent, or a close that claims a whole stream
 
 Every payload begins with the mark that capture.py looks for. A server tells each client the address that it sees.
 """
-import asyncio, hashlib, itertools, json, random, socket, struct, sys, time
+import asyncio, collections, hashlib, itertools, json, random, socket, struct, sys, time
 
 PLAN = json.loads(sys.argv[1])
 CALLS = 4
@@ -16,7 +17,10 @@ CHUNK = 1024
 PROBE_TIMEOUT = 2
 # A server keeps talking for so long to a caller that it does not hear.
 CALL_TIMEOUT = 1
+STALL = 2
+HEADERS = 48
 ids = itertools.count()
+least, most = collections.Counter(), collections.Counter()
 
 
 def note(port, *words, at=None):
@@ -41,7 +45,7 @@ def opened(port, data):
 
 
 def way(seen):
-    return 'carried' if seen in PLAN['exits'] else 'direct'
+    return PLAN['exits'].get(seen, 'direct')
 
 
 def abort(writer):
@@ -64,12 +68,12 @@ def datagrams(address, own_port, port, receive):
         if text in seen:
             note(port, 'wrong', 'duplicate', text)
         seen.add(text)
-        receive(text.split(' ')[0], peer)
+        receive(text.split(' ')[0], peer, len(data))
     asyncio.get_running_loop().add_reader(one, read)
 
     def send(text, to):
         try:
-            one.sendto(sealed(port, '%s %d' % (text, time.monotonic_ns())), to)
+            most[port] += HEADERS + one.sendto(sealed(port, '%s %d' % (text, time.monotonic_ns())), to)
         except OSError:
             pass
     return send
@@ -85,7 +89,9 @@ async def ticks(seconds):
 async def serve(address, port):
     async def echo(reader, writer):
         try:
-            writer.write(sealed(port, writer.get_extra_info('peername')[0]) + b'\n')
+            greeting = sealed(port, writer.get_extra_info('peername')[0]) + b'\n'
+            most[port] += len(greeting)
+            writer.write(greeting)
             while data := await reader.read(65536):
                 writer.write(data)
                 await writer.drain()
@@ -95,7 +101,7 @@ async def serve(address, port):
 
     # As in a real call, the server speaks by its own clock. Either end's packet may then be the first that conntrack sees.
     callers = {}
-    send = datagrams(address, port, port, lambda text, peer: callers.update({text: (peer, time.monotonic())}))
+    send = datagrams(address, port, port, lambda text, peer, _: callers.update({text: (peer, time.monotonic())}))
     async with await asyncio.start_server(echo, address, port):
         async for _ in ticks(0.093):
             for peer, heard in callers.values():
@@ -109,8 +115,9 @@ async def calls(port, sources, servers):
     async def call(number):
         family = int(number == 0)
 
-        def receive(text, peer):
+        def receive(text, peer, size):
             heard[number] = way(text)
+            least[port] += size * (way(text) != 'direct')
             if peer[:2] != (servers[family], port):
                 note(port, 'wrong', 'sender', *peer[:2])
         send = datagrams(sources[family], 0, port, receive)
@@ -119,8 +126,7 @@ async def calls(port, sources, servers):
 
     async def report():
         async for _ in ticks(0.5):
-            ways = list(heard.values())
-            note(port, 'calls', ways.count('carried'), ways.count('direct'), CALLS)
+            note(port, 'calls', *(heard.get(number, 'blocked') for number in range(CALLS)))
             heard.clear()
     await asyncio.gather(report(), *map(call, range(CALLS)))
 
@@ -142,7 +148,7 @@ async def connect(port, source, server):
 async def probes(port, source, server):
     async def probe(began):
         _, writer, fate = await connect(port, source, server)
-        note(port, 'probe', fate, int((time.time() - began) * 1000), at=began)
+        note(port, 'probe', fate, at=began if fate == 'blocked' else None)
         if writer:
             writer.close()
     running = set()
@@ -152,31 +158,57 @@ async def probes(port, source, server):
         task.add_done_callback(running.discard)
 
 
+async def echoed(port, reader, size):
+    """A carried connection waits for as long as it takes, and notes a long wait."""
+    began, name = time.time(), next(ids)
+    reading = asyncio.ensure_future(reader.readexactly(size))
+    if not (await asyncio.wait([reading], timeout=STALL))[0]:
+        note(port, 'waits', name, at=began)
+        await asyncio.wait([reading])
+        note(port, 'waited', name)
+    return reading.result()
+
+
+async def rest(reader, seconds):
+    """Keeps reading, so that a reset is dated by its arrival. The server has nothing to say."""
+    try:
+        raise asyncio.IncompleteReadError(await asyncio.wait_for(reader.read(1), seconds), 0)
+    except asyncio.TimeoutError:
+        pass
+
+
 async def stream(kind, port, source, server, chunks, pause, rounds):
-    """A carried connection waits for as long as it takes. A direct one is short, because only a new one can be carried."""
+    """A direct connection is short, because only a new one can be carried."""
     reader, writer, fate = await connect(port, source, server)
     if writer is None:
         return
-    began, name = time.time(), next(ids)
+    began, name, is_carried = time.time(), next(ids), fate != 'direct'
     try:
         for turn in range(rounds):
             sent = b''.join(mark(port) + hashlib.shake_128(b'%d %d %d' % (name, turn, at)).digest(CHUNK) for at in range(chunks))
+            most[port] += 2 * len(sent) * is_carried
             writer.write(sent)
-            if await asyncio.wait_for(reader.readexactly(len(sent)), None if fate == 'carried' else 3) != sent:
+            echo = echoed(port, reader, len(sent)) if is_carried else asyncio.wait_for(reader.readexactly(len(sent)), 3)
+            if await echo != sent:
                 note(port, 'wrong', 'bytes of', kind)
-            note(port, kind, fate)
-            await asyncio.sleep(pause)
-            if fate == 'direct' and time.time() - began > 8:
+            least[port] += 2 * len(sent) * is_carried
+            await rest(reader, pause)
+            if not is_carried and time.time() - began > 8:
                 break
     except asyncio.IncompleteReadError:
         note(port, 'wrong', 'close of', kind, fate)
-    except asyncio.TimeoutError:
-        note(port, kind, 'stalled', fate, int(began * 1000))
-    except OSError:
-        note(port, kind, 'reset', fate, int(began * 1000))
+    except (OSError, asyncio.TimeoutError):
+        if is_carried:
+            note(port, 'reset', kind)
     else:
         return writer.close()
     abort(writer)
+
+
+async def count_bytes():
+    async for _ in ticks(0.5):
+        for port in list(most):
+            note(port, 'bytes', least.pop(port, 0), most.pop(port))
 
 
 async def streams(*arguments):
@@ -185,12 +217,12 @@ async def streams(*arguments):
 
 
 async def main():
-    jobs = [serve(address, one['port']) for one in PLAN['servers'] for address in one['to']]
+    jobs = [count_bytes()] + [serve(address, one['port']) for one in PLAN['servers'] for address in one['to']]
     for one in PLAN['clients']:
         port, sources, servers = one['port'], one['from'], one['to']
         jobs += [
             calls(port, sources, servers),
-            probes(port, sources[0], servers[0]),
+            *(probes(port, *ends) for ends in zip(sources, servers)),
             streams('transfer', port, sources[0], servers[0], 24, 0.5, 120),
             streams('idle', port, sources[1], servers[1], 1, 12, 10_000),
         ]

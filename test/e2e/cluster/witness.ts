@@ -3,95 +3,91 @@ import { join } from 'node:path';
 import { groupBy } from '../../../events/group-by.ts';
 import { type Lab, ROOT } from '../../../ops/lab/lab.ts';
 import { lanHostOf } from '../../../ops/lab/topology.ts';
+import type { Fate, Plan, Plane, Span, Witnessed, Workload } from '../../cluster/contract.ts';
+import { addressesAt } from '../../cluster/plan.ts';
+import { instant } from '../../cluster/spans.ts';
 import { eventually } from '../scenes/cluster.ts';
-import { addressesAt, SITES, type Site, WORKLOADS, type Workload } from './plan.ts';
 
 /** A line of traffic.py or capture.py. */
-export interface Note {
+interface Note {
   readonly ms: number;
   readonly kind: string;
   readonly words: readonly string[];
 }
 
-export type Fate = 'carried' | 'direct' | 'blocked';
-export type Plane = 'tcp' | 'udp';
-export const PLANES: readonly Plane[] = ['tcp', 'udp'];
-
-export type Witness = Awaited<ReturnType<typeof startWitness>>;
-
-const SLOW_PROBE_MS = 700;
-
 const python = (name: string) => ['python3', '-S', join(ROOT, 'test/e2e/cluster', name)];
 
-export async function startWitness(lab: Lab) {
-  const capture = lab.spawn('core', [...python('capture.py'), ...WORKLOADS.flatMap(({ to }) => to)]);
-  await eventually('the capture starts', async () => capture.output().includes('ready'));
-  const exits = SITES.flatMap((site) => addressesAt(site, 1));
-  const run = (site: Site) => {
-    const clients = WORKLOADS.filter(({ services }) => services[0].entry === site);
-    const servers = WORKLOADS.filter((one) => one.servers.includes(site));
-    const plan = JSON.stringify({ exits, clients, servers });
-    return lab.spawn(lanHostOf(SITES, site), [...python('traffic.py'), plan]);
-  };
-  const programs = [capture, ...SITES.map(run)];
-  return {
-    /** The notes so far about each workload, oldest first. */
-    read(): (workload: Workload) => readonly Note[] {
-      const byPort = new Map(WORKLOADS.map(({ port }) => [String(port), [] as Note[]]));
-      for (const program of programs) {
-        if (!program.running) throw new Error(`a witness has ended:\n${program.output().slice(-2_000)}`);
-        for (const line of program.output().split('\n').slice(0, -1)) {
-          const [ms, port = '', kind = '', ...words] = line.split(' ');
-          byPort.get(port)?.push({ ms: Number(ms), kind, words });
-        }
-      }
-      for (const notes of byPort.values()) notes.sort((a, b) => a.ms - b.ms);
-      return ({ port }) => byPort.get(String(port)) ?? [];
-    },
-  };
-}
-
-export const between = (notes: readonly Note[], from: number, until: number): readonly Note[] =>
-  notes.filter(({ ms }) => ms >= from && ms < until);
-
-function fateOfSecond(notes: readonly Note[], plane: Plane): Fate | undefined {
+/** The clients name the exit in place of `carried`. */
+function fateOfSecond(notes: readonly Note[], plane: Plane): { fate: Fate; exit?: string } | undefined {
   if (notes.some(({ kind, words }) => kind === 'clear' && words[0] === (plane === 'tcp' ? 'syn' : 'udp')))
-    return 'direct';
-  const fates = notes.flatMap(({ kind, words: [first, second, all] }) => {
-    // A probe is dated by its beginning, so one that has waited for its answer says little.
-    if (plane === 'tcp')
-      return kind !== 'probe'
-        ? []
-        : [first === 'carried' && Number(second) > SLOW_PROBE_MS ? 'mixed' : first];
-    if (kind !== 'calls') return [];
-    return [first === all ? 'carried' : first === '0' && second === '0' ? 'blocked' : 'mixed'];
-  });
-  return (['carried', 'blocked'] as const).find(
-    (fate) => fates.length > 0 && fates.every((one) => one === fate),
+    return { fate: 'direct' };
+  const ways = new Set(
+    notes.flatMap(({ kind, words }) => (kind === (plane === 'tcp' ? 'probe' : 'calls') ? words : [])),
   );
+  const [way] = ways;
+  if (way === undefined) return undefined;
+  if (!ways.has('blocked') && !ways.has('direct'))
+    return { fate: 'carried', ...(ways.size === 1 && { exit: way }) };
+  return { fate: ways.size === 1 && way === 'blocked' ? 'blocked' : 'mixed' };
 }
 
-/** The fate of a workload's new connections or calls in each second since `from`; undefined in a second with several. */
-export function timelineOf(notes: readonly Note[], plane: Plane, from: number) {
-  const indexOf = (ms: number) => Math.floor((ms - from) / 1_000);
-  const seconds = groupBy(notes, ({ ms }) => indexOf(ms));
-  const length = indexOf(notes.at(-1)?.ms ?? from);
-  const fates = Array.from({ length }, (_, second) => fateOfSecond(seconds.get(second) ?? [], plane));
+function fatesOf(notes: readonly Note[], plane: Plane): Witnessed['fates'][Plane] {
+  const spans: { from: number; until: number; fate: Fate; exit?: string }[] = [];
+  for (const [from, own] of groupBy(notes, ({ ms }) => ms - (ms % 1_000))) {
+    const [found, last] = [fateOfSecond(own, plane), spans.at(-1)];
+    if (found === undefined) continue;
+    if (last?.until === from && last.fate === found.fate && last.exit === found.exit) last.until += 1_000;
+    else spans.push({ from, until: from + 1_000, ...found });
+  }
+  return spans;
+}
+
+function witnessedIn(notes: readonly Note[]): Witnessed {
+  const byKind = groupBy(notes, ({ kind }) => kind);
+  const of = (kind: string) => byKind.get(kind) ?? [];
+  const sum = (index: number) => of('bytes').reduce((all, { words }) => all + Number(words[index]), 0);
+  const stallOf = ({ ms, words: [name] }: Note): Span => ({
+    from: ms,
+    until: of('waited').find(({ words }) => words[0] === name)?.ms ?? Date.now(),
+  });
   return {
-    /** Undefined unless the fate is the same for `margin` seconds on both sides. */
-    at(ms: number, margin: number): Fate | undefined {
-      const index = indexOf(ms);
-      for (let near = index - margin; near <= index + margin; near++)
-        if (fates[near] !== fates[index]) return undefined;
-      return fates[index];
-    },
-    /** The seconds for which the fate at this moment has lasted. */
-    age(ms: number): number {
-      const index = indexOf(ms);
-      return index - fates.slice(0, index).findLastIndex((fate) => fate !== fates[index]);
-    },
-    /** One character a second: carried `.`, direct `D`, blocked `x`. */
-    text: () =>
-      fates.map((fate) => ({ carried: '.', direct: 'D', blocked: 'x', none: '~' })[fate ?? 'none']).join(''),
+    fates: { tcp: fatesOf(notes, 'tcp'), udp: fatesOf(notes, 'udp') },
+    readable: of('clear').map(({ ms }) => instant(ms)),
+    resets: of('reset').map(({ ms }) => ms),
+    stalls: of('waits').map(stallOf),
+    wrong: of('wrong').map(({ ms, words }) => ({ ms, text: words.join(' ') })),
+    carriedBytes: { least: sum(0), most: sum(1) },
+  };
+}
+
+export async function startWitness(lab: Lab, plan: Plan): Promise<(workload: Workload) => Witnessed> {
+  const { sites, workloads } = plan;
+  const capture = lab.spawn('core', [...python('capture.py'), ...workloads.flatMap(({ to }) => to)]);
+  await eventually('the capture starts', async () => capture.output().includes('ready'));
+  const exits = Object.fromEntries(
+    sites.flatMap((site) => addressesAt(plan, site, 1).map((one) => [one, site])),
+  );
+  const run = (site: string) => {
+    const clients = workloads.filter(({ services }) => services[0].entry === site);
+    const servers = workloads.filter((one) => one.servers.includes(site));
+    return lab.spawn(lanHostOf(sites, site), [
+      ...python('traffic.py'),
+      JSON.stringify({ exits, clients, servers }),
+    ]);
+  };
+  const sources = [capture, ...sites.map(run)].map((program) => ({ program, read: 0 }));
+  const byPort = new Map(workloads.map(({ port }) => [String(port), [] as Note[]]));
+  return ({ port }) => {
+    for (const source of sources) {
+      const output = source.program.output();
+      if (!source.program.running) throw new Error(`a witness has ended:\n${output.slice(-2_000)}`);
+      const end = output.lastIndexOf('\n') + 1;
+      for (const line of output.slice(source.read, end).split('\n')) {
+        const [ms, own = '', kind = '', ...words] = line.split(' ');
+        byPort.get(own)?.push({ ms: Number(ms), kind, words });
+      }
+      source.read = end;
+    }
+    return witnessedIn(byPort.get(String(port))?.sort((a, b) => a.ms - b.ms) ?? []);
   };
 }

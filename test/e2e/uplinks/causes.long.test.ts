@@ -1,8 +1,8 @@
 /** Each way in which a line fails gets its own cause and remedy. The witness is the fault that the test has made. */
 import t from 'tap';
 import { findLine } from '../../../ops/lab/uplinks.ts';
+import type { RealWorld } from '../cluster/cluster.ts';
 import { LINE_FAULTS } from '../cluster/lines.ts';
-import type { World } from '../cluster/world.ts';
 import { eventually } from '../scenes/cluster.ts';
 import { TWO_WIRES } from '../scenes/uplinks.ts';
 import { createSite, PATIENCE } from './site.ts';
@@ -31,7 +31,7 @@ t.test('a condition names the cause that was seen', LIMIT, async (t) => {
       .map(({ code, text, remedy }: Record<string, string>) => `${code}: ${text} ${remedy}`)
       .join('\n');
   const onLine = (name: keyof typeof LINE_FAULTS) => () =>
-    LINE_FAULTS[name].begin({ lab } as World, 'entry/wan1');
+    LINE_FAULTS[name].begin({ lab } as RealWorld, 'entry/wan1');
   const onHost = (hook: string, rule: string) => async () => {
     await lab.exec('entry', [
       'nft',

@@ -1,0 +1,191 @@
+/** Builds the hosts of the wizard's plan, and sets their agents up as a person does: with the wizard, at a terminal. */
+
+import { existsSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Test } from 'tap';
+import { parse } from 'yaml';
+import type { Answer } from '../../../cli/answers.ts';
+import { parseEnvironmentFile } from '../../../cli/config/environment-file.ts';
+import { createLab, type Lab, type LabAgent } from '../../../ops/lab/lab.ts';
+import { createNat } from '../../../ops/lab/nat.ts';
+import { lanHostOf } from '../../../ops/lab/topology.ts';
+import { unitLimits } from '../../../ops/lab/unit-limits.ts';
+import type { Cluster, Site } from '../../cluster/contract.ts';
+import { addressesAt, WIZARD_PLAN as plan, routesOf, servicesOf, workloadOf } from '../../cluster/plan.ts';
+import { call } from '../../cluster/world.ts';
+import { hostOf } from '../scenes/bare-hosts.ts';
+import { eventually, obtainToken } from '../scenes/cluster.ts';
+import { READ_ONLY_SYSCTLS } from '../scenes/contained.ts';
+import type { Person } from '../scenes/terminal.ts';
+import { operate, SUMMARY } from '../setup/usual-way.ts';
+import { type Copy, copyState } from './copies.ts';
+
+const { sites: SITES, lan: LAN } = plan;
+
+/** An emulated line is a TUN device, which the wizard does not offer as an uplink. So only a site with one line has it. */
+const LONG_LINE = { rateMbit: 50, delayMs: 20 };
+
+/** The firewall of an ordinary gateway: it masquerades, and drops the packets that conntrack calls invalid. */
+const GATEWAY = `table inet gateway {
+  chain out { type nat hook postrouting priority srcnat; oifname "wan*" meta nfproto ipv4 masquerade; }
+  chain across { type filter hook forward priority filter; ct state invalid drop; }
+}`;
+
+async function buildHosts(t: Test) {
+  const lab = await createLab({
+    agents: SITES,
+    uplinks: { hq: ['wire', 'wire'], shop: ['wire', 'wire'], depot: [LONG_LINE], dr: ['wire'] },
+  });
+  t.teardown(() => lab.destroy());
+  const nat = createNat(lab, SITES);
+  await nat.setLines({ shop: 'cgnat', 'shop/wan1': 'cgnat', depot: 'cgnat' });
+  await nat.setTimeouts(30, 600);
+  const sh = (host: string, ...lines: string[]) => lab.exec(host, ['sh', '-ec', lines.join('\n')]);
+  for (const site of SITES) {
+    const own = plan.workloads.flatMap(({ from, to, services, servers }) => [
+      ...(services[0].entry === site ? from : []),
+      ...(servers.includes(site) ? to : []),
+    ]);
+    const add = (address: string) =>
+      `ip address add ${address} dev eth0 ${address.includes(':') ? 'nodad' : ''}`;
+    await sh(lanHostOf(SITES, site), ...[...new Set(own)].map(add));
+    await sh(site, 'sysctl -qw net.ipv4.conf.all.rp_filter=2');
+  }
+  const [ipv4, ipv6] = addressesAt(plan, 'dr', 2);
+  await sh(
+    'dr',
+    `ip route add 10.91.${LAN['hq']}.0/24 via ${ipv4}`,
+    `ip route add fd91:${LAN['hq']}::/64 via ${ipv6}`,
+  );
+  for (const site of ['hq', 'depot']) await lab.exec(site, ['nft', GATEWAY]);
+  return { lab, nat };
+}
+
+/** Enter answers every question but one: the shop's second line is metered. */
+async function runWizard(t: Test, lab: Lab, program: readonly string[], site: Site, token?: string) {
+  const host = hostOf(t, lab, site, undefined, program);
+  const person = operate(host.setup('--name', site, ...(token ? ['--join', token, '--no-service'] : [])));
+  if (site === 'hq') await person.accept(/\? This host\n/, /^is the first/);
+  if (site === 'shop' || site === 'depot')
+    await person.accept(/\? Address of this host/, /nothing is forwarded/);
+  if (site === 'hq') await person.accept(/\? Is one of the lines metered/, /^no: use them together/);
+  if (site === 'shop') await person.choose(/\? Is one of the lines metered/, /^wan1 is/);
+  await person.accept(SUMMARY, /^Go ahead/);
+  if ((await person.leaves(120_000)) !== 0) throw new Error(`setup failed on ${site}:\n${person.screen()}`);
+  return host;
+}
+
+async function enterUntilEnd(person: Person): Promise<void> {
+  const presses = setInterval(() => person.press('enter'), 1_000);
+  const code = await person.leaves(240_000).finally(() => clearInterval(presses));
+  if (code !== 0) throw new Error(`setup failed:\n${person.screen()}`);
+}
+
+export type WizardHosts = Awaited<ReturnType<typeof createWizardHosts>>;
+
+export async function createWizardHosts(t: Test, program: readonly string[]) {
+  const { lab, nat } = await buildHosts(t);
+  const hosts = new Map([['hq', await runWizard(t, lab, program, 'hq')]]);
+  const hostAt = (site: Site) => hosts.get(site) as ReturnType<typeof hostOf>;
+  const arctic = (site: Site, ...argv: string[]) =>
+    lab.exec(site, [...program, ...argv], { env: hostAt(site).env, check: false, timeout: 90_000 });
+  const reach = SITES.flatMap((site) => [`10.91.${LAN[site]}.0/24`, `fd91:${LAN[site]}::/64`]).join();
+  await Promise.all(
+    SITES.filter((site) => site !== 'hq').map(async (site) => {
+      const { stdout } = await arctic(
+        'hq',
+        'peers',
+        'invite',
+        '--role',
+        'limited',
+        '--reach',
+        reach,
+        '--json',
+      );
+      hosts.set(site, await runWizard(t, lab, program, site, JSON.parse(stdout).token));
+    }),
+  );
+
+  const agents = {} as Record<Site, LabAgent>;
+  const agentAt = (site: Site) => agents[site] as LabAgent;
+  const tokens = {} as Record<Site, string>;
+  /** As the unit would: with its user, the wizard's settings and a descriptor store. The operator's API is off the internet. */
+  async function start(site: Site): Promise<void> {
+    const { values } = parseEnvironmentFile(
+      readFileSync(join(hostAt(site).configDir, 'arctic.env')),
+      () => 254,
+    );
+    const env = { ADVERTISE_ADDRESS: undefined, API_OPERATOR_NETWORKS: '127.0.0.1', ...values };
+    // The shop cannot write kernel parameters, as in a container.
+    const container = site === 'shop' ? READ_ONLY_SYSCTLS : [];
+    const limits = [...container, ...(await unitLimits())];
+    agents[site] = await lab.startAgent(site, {
+      env,
+      program: [...limits, ...program],
+      tls: true,
+      descriptorStore: true,
+    });
+  }
+  const peers = {} as Record<Site, string>;
+  /** Also of the peers that were replaced. */
+  const siteOfPeer = new Map<string, Site>();
+  const copies = {} as Record<Site, Copy[]>;
+  /** Puts an agent that the test can stop in the place of the wizard's. */
+  async function takeOver(site: Site): Promise<void> {
+    const { env } = hostAt(site);
+    const pid = Number(readFileSync(join(env['DATA_DIR'] ?? '', 'agent.pid'), 'utf8'));
+    process.kill(pid, 'SIGTERM');
+    await eventually(
+      `the wizard's agent on ${site} ends`,
+      async () => !existsSync(`/proc/${pid}/fd/0`),
+      30_000,
+    );
+    await start(site);
+    const config = parse(readFileSync(join(env['XDG_CONFIG_HOME'] ?? '', 'arctic/config.yaml'), 'utf8'));
+    const { client_id, client_secret } = config.clusters[config.current_cluster];
+    tokens[site] = await obtainToken(agentAt(site), client_id, client_secret);
+    peers[site] = (await call<{ peer_id: string }>({ request }, site, 'GET', '/v1/cluster/identity')).peer_id;
+    siteOfPeer.set(peers[site], site);
+  }
+  /** On a bare machine, with Enter for every question. */
+  async function replace(site: Site, token: string): Promise<void> {
+    rmSync(hostAt(site).env['XDG_CONFIG_HOME'] ?? '', { recursive: true });
+    await enterUntilEnd(hostAt(site).setup('--join', token));
+    await takeOver(site);
+  }
+
+  const request: Cluster['request'] = (site, method, path, { body, to } = {}) => {
+    const headers = to === undefined ? {} : { 'x-arctic-peer': peers[to] ?? '' };
+    return agentAt(site).request(method, path, { token: tokens[site] ?? '', body, headers });
+  };
+  for (const site of SITES) await takeOver(site);
+  /** Every snapshot of the head office knows this credential, so that a second history can revoke it. */
+  const laptop = await call<Answer<'POST /v1/credentials'>>({ request }, 'hq', 'POST', '/v1/credentials', {
+    name: 'laptop',
+  });
+  // These copies are older than every service.
+  await Promise.all(
+    SITES.map(async (site) =>
+      Object.assign(copies, { [site]: [await copyState({ agentAt, arctic }, site)] }),
+    ),
+  );
+  const firstBackup = join(hostAt('hq').env['HOME'] ?? '', 'arctic-root/first-backup.tar.gz');
+  copies['hq'] = (copies['hq'] ?? []).flatMap((copy) => [{ ...copy, backup: firstBackup }, copy]);
+
+  const ids: Record<string, string> = {};
+  for (const { name, entry, exits, policy } of servicesOf(plan)) {
+    const [target_peer_id, ...fallback_peer_ids] = exits.map((exit) => peers[exit]);
+    const ends = { source_peer_id: peers[entry], target_peer_id, fallback_peer_ids };
+    const settings = { name, ...ends, on_failure: policy, transport_type: 'auto' };
+    ids[name] = (await call<{ id: string }>({ request }, 'hq', 'POST', '/v1/services', settings)).id;
+    await call({ request }, 'hq', 'POST', `/v1/services/${ids[name]}/routes`, {
+      routes: routesOf(workloadOf(plan, name)),
+    });
+  }
+  return {
+    ...{ plan, lab, nat, agentAt, peers, siteOfPeer, ids, copies, laptop, start, replace, request, arctic },
+    now: Date.now,
+    sleep: (ms: number) => sleep(ms),
+  };
+}
