@@ -16,6 +16,7 @@ import {
   type Spans,
   type Truth,
   through,
+  touches,
   union,
   without,
 } from './spans.ts';
@@ -113,6 +114,9 @@ function ofPeer(model: Model, host: Site, peer: Site): Alarms {
     plus(down(host).may, plan.behindNat.includes(peer) ? manual.GOSSIP : manual.RECONNECT),
   );
   const ports = plus(through(closedPorts(model, host, peer), away), manual.PORT_RETRY);
+  // A stopping agent tells the peers with which it is in touch.
+  const unheard = union(plus(union(lines, down(host).may), manual.GOSSIP), switching(host), switching(peer));
+  const announced = had(`stopped ${peer}`).must.filter((span) => !touches(unheard, span));
   const hurt = union(away, ports, switching(host), switching(peer));
   const faultyLines = [host, peer].flatMap((site) =>
     linesOf(plan, site).map((line) => troubled(model, line)),
@@ -152,7 +156,10 @@ function ofPeer(model: Model, host: Site, peer: Site): Alarms {
       must: skewed(onlyPeer('clock far off'), off).must,
     },
     [`peer-unreachable ${peer}`]: {
-      must: after(without(silent.must, had(`replaced ${peer}`).may), manual.GOSSIP),
+      must: union(
+        after(without(silent.must, had(`replaced ${peer}`).may), manual.suspicion(plan.sites.length)),
+        after(announced, manual.DETECTION),
+      ),
       may: union(away, forked),
     },
     [`peer.unreachable ${peer}`]: maybe(away, forked),

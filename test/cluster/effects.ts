@@ -31,8 +31,9 @@ export const hadIn =
   (effects: readonly Effect[]): Had =>
   (...names) => {
     const own = effects.filter(({ name }) => names.includes(name));
+    // In virtual time an act may share its millisecond with an answer.
     return {
-      must: union(own.map(({ began, ending }) => ({ from: began, until: ending }))),
-      may: union(own.map(({ from, until }) => ({ from, until: Math.max(until, from + 1) }))),
+      must: union(own.map(({ began, ending }) => ({ from: began + 1, until: ending - 1 }))),
+      may: union(own.map(({ from, until }) => ({ from, until: until + 1 }))),
     };
   };
