@@ -1,6 +1,6 @@
 /**
  * Passes the first packet of a flow through the tables and the policy routing of the fake kernel. It shares no code with the product's
- * evaluator of rules, so it can be a witness. test/kernel/compliance/packets.ts holds it to the real kernel.
+ * evaluator of rules, so it can be a witness. test/kernel/simulated-packets.test.ts holds it to the real kernel.
  */
 import { endianness } from 'node:os';
 import ipaddr from 'ipaddr.js';

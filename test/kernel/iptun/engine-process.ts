@@ -32,6 +32,7 @@ export type HostCall =
       readonly side: Direction;
     }
   | { readonly verb: 'retire'; readonly sessionId: string }
+  | { readonly verb: 'review'; readonly exit: string }
   | { readonly verb: 'stats' }
   /** Devices that are opened from now on report no UDP segmentation, as before Linux 6.2. */
   | { readonly verb: 'denyUdpFrames' }
@@ -165,6 +166,8 @@ async function answer(call: HostCall): Promise<unknown> {
     }
     case 'configure':
       return engine?.configure(call.config);
+    case 'review':
+      return engine?.review(new Map([[call.exit, true]]));
     case 'stats':
       return engine?.stats();
     case 'denyUdpFrames': {

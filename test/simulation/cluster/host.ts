@@ -2,7 +2,7 @@
 import { cpSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { pino } from 'pino';
-import type { Clock } from '../../../events/clock.ts';
+import type { Clock, Random } from '../../../events/clock.ts';
 import { startRuns } from '../../../src/agent/runs.ts';
 import type { CarrierKeys } from '../../../src/engines/tproxy/contract.ts';
 import { loadSavedGuard } from '../../../src/host/saved-guard.ts';
@@ -11,6 +11,7 @@ import { readSettings } from '../../../src/settings.ts';
 import type { Plan, Site } from '../../cluster/contract.ts';
 import { createFakeKernel, type FakeKernel } from '../../fake-kernel/kernel.fake.ts';
 import { type Packet, type Passage, pass, routeOf } from '../../fake-kernel/packets.ts';
+import { seededRandom } from '../virtual-clock.ts';
 import { createDescriptors } from './descriptors.ts';
 import type { Wire } from './network.ts';
 import { platformOf } from './platform.ts';
@@ -49,6 +50,7 @@ export class Host {
   readonly directory: string;
   readonly env: Record<string, string>;
   readonly descriptors = createDescriptors();
+  readonly random: Random;
   kernel!: FakeKernel;
   run: Run | undefined;
   peerId = '';
@@ -68,6 +70,7 @@ export class Host {
     [this.world, this.#plan, this.site] = [world, plan, site];
     this.wires = world.network.wires.filter((wire) => wire.site === site);
     this.directory = join(parent, site);
+    this.random = seededRandom(world.random.fraction() * 2 ** 32);
     const [{ address, seen }] = this.wires;
     this.env = {
       HOME: this.directory,
@@ -117,7 +120,7 @@ export class Host {
       await route(cidr, index);
     }
     // A fallback exit has a copy of another site's servers behind a router.
-    for (const { to, servers } of this.#plan.workloads.filter(
+    for (const { to } of this.#plan.workloads.filter(
       ({ servers }) => servers.indexOf(this.site) > 0,
     )) {
       await route(`${to[0]}/24`, index, { gateway: `10.91.${lan}.2` });

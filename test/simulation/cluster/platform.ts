@@ -117,7 +117,7 @@ export function platformOf(host: Host, run: Run): Platform {
   const freeBytes = () => (host.isDiskFull ? 0 : FREE_BYTES);
   return {
     clock: run.clock,
-    random: host.world.random,
+    random: host.random,
     hostname: () => host.site,
     requireNetAdmin() {},
     hostFacts: (dataDir) => ({

@@ -156,13 +156,11 @@ export function createRelay(
       return usage.take();
     },
     takeFailures: () =>
-      failures
-        .splice(0)
-        .map(({ at, ...one }) => ({
-          ...one,
-          firstAgoMs: world.time.now - at,
-          lastAgoMs: world.time.now - at,
-        })),
+      failures.splice(0).map(({ at, ...one }) => ({
+        ...one,
+        firstAgoMs: world.time.now - at,
+        lastAgoMs: world.time.now - at,
+      })),
     flows: async () => [],
     carriage(serviceId, exit) {
       const service = config.entries.find((one) => one.serviceId === serviceId);

@@ -2,6 +2,7 @@
  * Runs asynchronous code in virtual time. One timer fires, and everything that follows from it ends before the next one does, so a run
  * repeats exactly. Libraries read the global timers, so these are virtual too while a run lasts.
  */
+import { KeyObject, subtle, verify } from 'node:crypto';
 import fs from 'node:fs';
 import { open } from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
@@ -71,6 +72,8 @@ export async function inVirtualTime<T>(time: VirtualTime, job: () => Promise<T>)
       },
     ],
     [zlibStream, '_transform', counted],
+    // Nor does it list that of Web Crypto, which checks tokens.
+    [subtle, 'verify', async (_, key, signature, data) => verify(null, data, KeyObject.from(key), signature)],
     // No power is cut here, and a disk needs longer for one sync than an agent for a minute of life.
     [fs, 'fsyncSync', () => {}],
     [Object.getPrototypeOf(file), 'sync', async () => {}],
