@@ -1,4 +1,4 @@
-/** Hurries the control plane while flows wait for a link: they need a session with the peer, and its address. */
+/** Hurries the control plane while flows or services wait for a link: they need a session with the peer, and its address. */
 import type { PeerId } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
 import { recurring } from '../../events/recurring.ts';
@@ -10,12 +10,14 @@ import type { Location } from './location.ts';
 export interface WaitingFlowsDeps {
   readonly clock: Pick<Clock, 'monotonic' | 'after'>;
   readonly engine: Pick<TproxyEngine, 'configured' | 'stats'>;
-  readonly gossip: Pick<GossipService, 'hurry'>;
+  readonly gossip: Pick<GossipService, 'hurry' | 'observed'>;
   readonly location: Pick<Location, 'hurry'>;
 }
 
 /** Between two looks at the engine's counters, ms. The shorter pause holds while flows wait; it adds to their delay. */
 const PAUSE = { idle: 1_000, waiting: 200 };
+/** Between two tries of a lost peer that shares a service with this host. It may be unable to dial this host when it returns. */
+const LOST_PEER_MS = 3_000;
 
 /** The counters are by service, so every exit of such a service is named. */
 function awaitedPeers(engine: WaitingFlowsDeps['engine']): ReadonlySet<string> {
@@ -31,6 +33,10 @@ function awaitedPeers(engine: WaitingFlowsDeps['engine']): ReadonlySet<string> {
 export function watchWaitingFlows({ clock, engine, gossip, location }: WaitingFlowsDeps) {
   const idle = recurring(clock, PAUSE.idle, look);
   const waiting = recurring(clock, PAUSE.waiting, look);
+  const lost = recurring(clock, LOST_PEER_MS, () => {
+    for (const { peerId } of engine.configured().peers)
+      if (gossip.observed(peerId as PeerId).state !== 'active') gossip.hurry(peerId as PeerId);
+  });
 
   function look(): void {
     const peers = [...awaitedPeers(engine)] as PeerId[];
@@ -41,8 +47,12 @@ export function watchWaitingFlows({ clock, engine, gossip, location }: WaitingFl
   }
 
   return {
-    start: look,
+    start(): void {
+      look();
+      lost.start();
+    },
     stop(): void {
+      lost.stop();
       idle.stop();
       waiting.stop();
     },

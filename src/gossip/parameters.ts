@@ -118,13 +118,17 @@ export const requestTimeout = (heartbeat: number): number => Math.max(2_000, hea
 /**
  * Lifeguard's dynamic suspicion (memberlist, suspicion.go): from max down to min as members confirm,
  * `max - (max - min) x log(confirmations + 1) / log(k + 1)`, with min = multiplier x max(1, log10 n) x probe interval and
- * max = 6 x min. A cluster too small to give k confirmations waits for the shortest.
+ * max = 6 x min. A cluster with too few full members to give k confirmations waits for the shortest.
  */
-export function suspicionTimeout(heartbeat: number, members: number, confirmations: number): number {
+export function suspicionTimeout(
+  heartbeat: number,
+  members: number,
+  { possible, given }: { readonly possible: number; readonly given: number },
+): number {
   const shortest = SUSPICION_MULTIPLIER * Math.max(1, Math.log10(Math.max(1, members))) * heartbeat;
-  if (members - 2 < SUSPICION_CONFIRMATIONS) return shortest;
+  if (possible < SUSPICION_CONFIRMATIONS) return shortest;
   const longest = SUSPICION_MAX_MULTIPLIER * shortest;
-  const share = Math.log(confirmations + 1) / Math.log(SUSPICION_CONFIRMATIONS + 1);
+  const share = Math.log(given + 1) / Math.log(SUSPICION_CONFIRMATIONS + 1);
   return Math.max(shortest, longest - share * (longest - shortest));
 }
 

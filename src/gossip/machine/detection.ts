@@ -61,8 +61,9 @@ export function createDetection(
   /** Until then failures are put down to this host itself: its timers were late. */
   let slowUntil = Number.NEGATIVE_INFINITY;
 
+  const mayConfirm = (peer: PeerId): boolean => !isLimited(deps.machine.views, peer);
   const confirm = (link: Link, by: PeerId): void => {
-    if (isLimited(deps.machine.views, by)) return;
+    if (!mayConfirm(by)) return;
     link.confirmedBy ??= new Set();
     link.confirmedBy.add(by);
   };
@@ -97,7 +98,8 @@ export function createDetection(
         link.confirmedBy = undefined;
         link.state = 'suspect';
       }
-      const limit = suspicionTimeout(heartbeat, links.size + 1, link.confirmedBy?.size ?? 0);
+      const possible = [...links.keys()].filter((peer) => peer !== link.peer && mayConfirm(peer)).length;
+      const limit = suspicionTimeout(heartbeat, links.size + 1, { possible, given: link.confirmedBy?.size ?? 0 });
       if (now - link.suspectSince < limit) {
         probeIndirectly(link);
         return;
