@@ -18,8 +18,8 @@ export const PATH_SWITCH = 5_000;
 export const ORPHANED = 30_000;
 /** outages.md: a connection waits for up to 300 s. */
 export const RESUME = 300_000;
-/** resources.md: a silent peer shows as unreachable within four minutes, or six in a cluster of 30. */
-export const suspicion = (members: number): number => 240_000 * Math.max(1, Math.log10(members));
+/** resources.md: a silent peer shows as unreachable within two minutes, or three in a cluster of 30. */
+export const suspicion = (members: number): number => 120_000 * Math.max(1, Math.log10(members));
 /** security-model.md: an agent tries an unreachable peer again every 30 s. resources.md: an idle pair exchanges a heartbeat in 25 s. */
 export const GOSSIP = 30_000;
 /** tunnel.md: a peer without traffic gets a probe every 25 s, and a path is down 5 s later (uplinks.md). */
