@@ -97,11 +97,12 @@ export function createFailover(
   let known = new Map<string, Outage>();
   let standbys = new Map<ServiceId, Path['skipped']>();
   let recorded = new Map<ServiceId, Recorded>();
+  let refusing: ReadonlySet<ServiceId> = new Set();
   let bypassed: ReadonlySet<PeerId> = new Set();
 
   function review(): void {
     const { entries } = projections.desired('tproxy');
-    const refusing = new Set(
+    refusing = new Set(
       projections
         .desired('firewall')
         .services.flatMap((one) => (one.on_failure === 'reject' ? one.service_id : [])),
@@ -164,10 +165,12 @@ export function createFailover(
     let isWaiting = false;
     for (const [id, paths] of chosen) {
       const last = inForce.get(id);
-      const waits = PLANES.some((plane) => last?.[plane].fault && !paths[plane].fault && isPending(plane));
-      const now = last && waits ? last : paths;
+      const waits = (plane: Plane) => last?.[plane].fault && !paths[plane].fault && isPending(plane);
+      let now = last && waits('tunnel') ? { ...paths, tunnel: last.tunnel } : paths;
+      // The TCP of a service with `reject` is never bypassed, so its return needs no rule.
+      if (last && waits('tcp') && !refusing.has(id)) now = last;
       const named = lastRecorded.get(id) ?? {};
-      isWaiting ||= waits;
+      isWaiting ||= now !== paths;
       recorded.set(id, named);
       next.set(id, now);
       events.push(...switches(id, firsts.get(id) as PeerId, last, now, named));

@@ -91,7 +91,10 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
   );
   /** The entry takes the exit for dead. It knows no outage while it is down, and a frozen one keeps its opinion. */
   const out = memo((entry: Site, exit: Site, plane: Plane | 'answer'): Truth => {
-    const silent = without(plus(apart(entry, exit).may, manual.RECONNECT), absent(entry).must);
+    const silent = without(
+      plus(union(apart(entry, exit).may, absent(entry).may), manual.RECONNECT),
+      absent(entry).must,
+    );
     const found = through(
       after(silent, manual.MIN_OUTAGE),
       plus(had(`frozen ${entry}`).may, manual.RECONNECT),

@@ -63,17 +63,18 @@ const admitsPlaintext = ({ traffic, cause }: Claim) =>
 
 /** The times at which the witnesses surely saw this fate, and the verdict on the service has to follow them. */
 function steady(life: Case, workload: Workload, plane: Plane, fate: 'carried' | 'direct'): Spans {
-  const { had, tampered } = life.model;
+  const { had, absent, tampered } = life.model;
   return without(
     narrowed(life.seen(workload, plane, fate)),
     ...workload.services.flatMap(({ name, entry }) => [
-      // An agent records its stop first, and carries traffic until it has ended.
-      fate === 'carried' ? had(`stopped ${entry}`, `restarted ${entry}`).may : tampered(entry),
+      // An agent records its stop first, and its start last. limits.md: the tunnel's first rules may follow the verdict.
+      fate === 'carried' || plane === 'udp' ? without(absent(entry).may, absent(entry).must) : [],
+      fate === 'direct' ? tampered(entry) : [],
       // A verdict is about a service, and not about an address.
       had(`unrouted ${name}`, `rebuilt ${entry}`).may,
     ]),
     // A hub joins two carried connections before its own rules are in place.
-    ...workload.services.slice(1).map(({ entry }) => life.model.absent(entry).may),
+    ...workload.services.slice(1).map(({ entry }) => absent(entry).may),
   );
 }
 

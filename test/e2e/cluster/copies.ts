@@ -1,8 +1,8 @@
 /** A backup and a disk snapshot of one host. */
 import { cpSync, lstatSync, mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Lab, LabAgent } from '../../../ops/lab/lab.ts';
-import type { Site } from '../../cluster/contract.ts';
+import type { LabAgent } from '../../../ops/lab/lab.ts';
+import type { Cluster, Site } from '../../cluster/contract.ts';
 
 export interface Copy {
   /** No later than either was made. */
@@ -13,7 +13,7 @@ export interface Copy {
 
 interface Hosts {
   agentAt(site: Site): LabAgent;
-  arctic(site: Site, ...argv: string[]): ReturnType<Lab['exec']>;
+  readonly arctic: Cluster['arctic'];
 }
 
 /** A snapshot catches all files at one moment, so the agent is frozen meanwhile. */

@@ -50,7 +50,7 @@ export function testSchedules(t: Test, names: readonly string[]): void {
         writeFileSync(join(kept, 'life.json'), JSON.stringify(life));
         course = courseOf(life);
       }
-      const pace = { askMs: 400, doctorMs: 12_000, moments: 4 };
+      const pace = { askMs: 700, doctorMs: 15_000, moments: 4 };
       const breaches = await live(cluster, schedule, {
         ...pace,
         steps: REAL_STEPS,

@@ -88,8 +88,14 @@ export async function createWizardHosts(t: Test, program: readonly string[]) {
   const { lab, nat } = await buildHosts(t);
   const hosts = new Map([['hq', await runWizard(t, lab, program, 'hq')]]);
   const hostAt = (site: Site) => hosts.get(site) as ReturnType<typeof hostOf>;
-  const arctic = (site: Site, ...argv: string[]) =>
-    lab.exec(site, [...program, ...argv], { env: hostAt(site).env, check: false, timeout: 90_000 });
+  const arctic: Cluster['arctic'] = async (site, ...argv) => {
+    const ended = await lab.exec(site, [...program, ...argv], {
+      env: hostAt(site).env,
+      check: false,
+      timeout: 90_000,
+    });
+    return { ...ended, code: ended.code ?? 1 };
+  };
   const reach = SITES.flatMap((site) => [`10.91.${LAN[site]}.0/24`, `fd91:${LAN[site]}::/64`]).join();
   await Promise.all(
     SITES.filter((site) => site !== 'hq').map(async (site) => {
