@@ -99,7 +99,10 @@ export function createDetection(
         link.state = 'suspect';
       }
       const possible = [...links.keys()].filter((peer) => peer !== link.peer && mayConfirm(peer)).length;
-      const limit = suspicionTimeout(heartbeat, links.size + 1, { possible, given: link.confirmedBy?.size ?? 0 });
+      const limit = suspicionTimeout(heartbeat, links.size + 1, {
+        possible,
+        given: link.confirmedBy?.size ?? 0,
+      });
       if (now - link.suspectSince < limit) {
         probeIndirectly(link);
         return;

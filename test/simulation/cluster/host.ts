@@ -120,9 +120,7 @@ export class Host {
       await route(cidr, index);
     }
     // A fallback exit has a copy of another site's servers behind a router.
-    for (const { to } of this.#plan.workloads.filter(
-      ({ servers }) => servers.indexOf(this.site) > 0,
-    )) {
+    for (const { to } of this.#plan.workloads.filter(({ servers }) => servers.indexOf(this.site) > 0)) {
       await route(`${to[0]}/24`, index, { gateway: `10.91.${lan}.2` });
       await route(`${to[1]}/64`, index, { gateway: `fd91:${lan}::2` });
     }

@@ -11,22 +11,23 @@ import { join } from 'node:path';
 import type { Test } from 'tap';
 import type { Plan } from '../../cluster/contract.ts';
 import { live } from '../../cluster/live.ts';
-import { plannedText, type Schedule } from '../../cluster/schedule.ts';
+import { drawSchedule, plannedText, type Schedule } from '../../cluster/schedule.ts';
 import { STEPS } from '../../cluster/steps.ts';
 import { withSimulatedCluster } from './cluster.ts';
 
 const SHOWN = 5;
+const DRAWN_STEPS = 6;
 
 /** A quiet day costs as much as a hundred other seeds. */
 export const { 'leave the cluster alone': _, ...SHORT_STEPS } = STEPS;
 
-export function simulate(plan: Plan, seed: number, schedule: Schedule, askMs?: number) {
+export function simulate(plan: Plan, seed: number, schedule: Schedule) {
   return withSimulatedCluster(plan, seed, async (cluster, { output, directory }) => {
     let life: unknown;
     const onRecord = (given) => {
       life = given;
     };
-    const all = await live(cluster, schedule, { directory, onRecord, ...(askMs && { askMs }) });
+    const all = await live(cluster, schedule, { directory, onRecord });
     const breaches = Object.fromEntries(Object.entries(all).filter(([, list]) => list.length > 0));
     return { rules: Object.keys(all), breaches, life, output };
   });
@@ -45,25 +46,14 @@ export async function shrink(
   return least;
 }
 
-export function seedsOr(first: number, count: number): number[] {
-  const given = process.env['SIMULATED_SEEDS']?.split(',').map(Number) ?? [first, count];
-  return Array.from({ length: given[1] ?? 1 }, (_, at) => given[0] + at);
-}
-
-export async function checkLife(
-  t: Test,
-  plan: Plan,
-  seed: number,
-  whole: Schedule,
-  askMs?: number,
-): Promise<void> {
+export async function checkLife(t: Test, plan: Plan, seed: number, whole: Schedule): Promise<void> {
   const kept = process.env['CLUSTER_STEPS']?.split(',').map(Number);
   let schedule: Schedule = whole.filter((_, at) => kept?.includes(at + 1) ?? true);
-  let result = await simulate(plan, seed, schedule, askMs);
+  let result = await simulate(plan, seed, schedule);
   const [rule] = Object.keys(result.breaches);
   if (rule === undefined) return void t.ok(result.rules.length > 10, `seed ${seed} keeps all rules`);
   schedule = await shrink(schedule, async (shorter) => {
-    const tried = await simulate(plan, seed, shorter, askMs);
+    const tried = await simulate(plan, seed, shorter);
     if (rule in tried.breaches) result = tried;
     return rule in tried.breaches;
   });
@@ -80,4 +70,16 @@ export async function checkLife(
       Object.entries(result.breaches).map(([name, all]) => [name, all.slice(0, SHOWN)]),
     ),
   });
+}
+
+export async function checkSeeds(
+  t: Test,
+  plan: Plan,
+  ...usual: [first: number, count: number]
+): Promise<void> {
+  const [first, count = 1] = process.env['SIMULATED_SEEDS']?.split(',').map(Number) ?? usual;
+  for (let seed = first; seed < first + count; seed += 1)
+    await t.test(`seed ${seed}`, (t) =>
+      checkLife(t, plan, seed, drawSchedule(seed, DRAWN_STEPS, plan, SHORT_STEPS)),
+    );
 }

@@ -1,0 +1,8 @@
+import t from 'tap';
+import { WIZARD_PLAN } from '../../cluster/plan.ts';
+import { storedSchedule } from '../../cluster/stored.ts';
+import { checkLife, checkSeeds } from './seeds.ts';
+
+if (!process.env['SIMULATED_SEEDS'])
+  await t.test('the schedule of the real cluster', (t) => checkLife(t, WIZARD_PLAN, 1, storedSchedule('ci')));
+await checkSeeds(t, WIZARD_PLAN, 1, 2);
