@@ -24,30 +24,32 @@ const COMMITS: Readonly<Record<Release, string>> = {
 };
 
 /**
- * A release builds with its own lock file and scripts, and writes `dist` last. It starts with this clone's binaries. Its
+ * A release builds with its own lock file and scripts. It starts with this clone's binaries. Its
  * scripts compile SQLite again if the ABI differs, and the add-ons if their stamp names other sources.
  */
 const BUILD = `
   commit=$1 release=$(realpath "$2") node=$3 sqlite=node_modules/better-sqlite3 native=src/native/build
-  test -e "$release/dist/cli/main.js" && exit
+  test -e "$release/.built" && exit
   git cat-file -e "$commit" || { echo "this clone lacks commit $commit; run 'git fetch --unshallow'" >&2; exit 1; }
   git archive "$commit" | tar -x -C "$release"
   "$node" "$release/ops/setup/prepare.mjs" check
   lend() { if [ -e "$1" ]; then cp --parents "$@" "$release"; fi; }
-  if cmp -s $sqlite/package.json "$release/$sqlite/package.json"; then lend $sqlite/build/Release/better_sqlite3.node; fi
+  if cmp -s $sqlite/package.json "$release/$sqlite/package.json"; then
+    lend $sqlite/build/.arctic-hardened $sqlite/build/Release/better_sqlite3.node
+  fi
   lend $native/.arctic-sources $native/Release/*.node
-  "$node" "$release/ops/setup/prepare.mjs" build`;
+  "$node" "$release/ops/setup/prepare.mjs" build
+  touch "$release/.built"`;
 
 /** The `arctic` command of a release. The first call builds it under `.lab`, which can take a few minutes. */
 export async function releaseCommand(version: Release): Promise<readonly string[]> {
   const commit = COMMITS[version];
   // Add-ons are tied to the ABI of Node.
   const directory = join(ROOT, '.lab', `release-${commit.slice(0, 7)}-abi${process.versions.modules}`);
-  const main = join(directory, 'dist', 'cli', 'main.js');
-  if (!existsSync(main)) {
+  if (!existsSync(join(directory, '.built'))) {
     mkdirSync(directory, { recursive: true });
     const build = ['sh', '-ec', BUILD, 'sh', commit, directory, process.execPath];
     await promisify(execFile)('flock', [directory, ...build], { cwd: ROOT });
   }
-  return [main];
+  return [join(directory, 'dist', 'cli', 'main.js')];
 }
