@@ -53,6 +53,7 @@ const SLOW = [
   'kernel/simulated-packets',
   'simulation/audit-series',
   'simulation/clients',
+  'simulation/cluster/found',
   'simulation/cluster/repeats',
   'simulation/convergence',
   'simulation/false-positives',

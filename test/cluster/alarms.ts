@@ -250,7 +250,7 @@ function ofHost(model: Model, host: Site): Alarms {
     'clock-behind-log': maybe(skewed),
     'log.stalled': maybe(full),
     'host-disk-low': maybe(full),
-    'measurements-not-stored': maybe(full),
+    'measurements-not-stored': maybe(plus(full, manual.STORING)),
     'uplink-missing': maybe(misled),
     'uplink-down wan9': maybe(misled),
     ...Object.fromEntries(plan.sites.map((site) => [`uplink-down wan9 of peer ${site}`, maybe(misled)])),

@@ -42,3 +42,5 @@ export const RESTORE_HOLD = 40_000;
 export const REPAIR = 2_000;
 /** architecture.md: the counters of `usage` are read every 2 s. */
 export const READING = 2_000;
+/** architecture.md: measurements are stored by the minute. */
+export const STORING = 60_000;
