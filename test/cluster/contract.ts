@@ -114,10 +114,12 @@ export interface Cluster {
   readonly peers: Readonly<Record<Site, string>>;
   /** Also of the peers that were replaced. */
   readonly siteOfPeer: ReadonlyMap<string, Site>;
+  /** A credential that every copy of the head office knows, so that a second history can revoke it. */
+  readonly laptop: { readonly client_id: string; readonly client_secret: string };
   readonly acts: Partial<Acts>;
   now(): number;
   sleep(ms: number): Promise<void>;
-  /** A request of the site's own operator. `to`: the member to which its agent passes it on. Throws if no agent answers. */
+  /** A request of the site's own operator. `to`: the member to which its agent passes it on. Throws if no agent answers. A form goes without a token. */
   request(
     site: Site,
     method: string,

@@ -2,15 +2,15 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { DryRun } from '../../cli/answers.ts';
 import { dryRunPath } from '../../events/dry-run.ts';
-import type { Acts, Cluster, Copy, Line, Plan, Site } from './contract.ts';
+import type { Acts, Cluster, Line, Plan, Site } from './contract.ts';
 import type { EffectName } from './effects.ts';
+import { forkHeadOffice } from './fork.ts';
 import { HUB, linesOf, multihomed, routesOf, serviceNamed, servicesOf, siteOf, workloadOf } from './plan.ts';
+import { drawCopy, rebuild, restart, whileCut, whileDown } from './upsets.ts';
 import {
   call,
-  caughtUp,
   inForce,
   pathOf,
-  ready,
   retried,
   run,
   type Stored,
@@ -51,44 +51,6 @@ const onService = {
   weight: 1,
   holds: (name: string) => `service ${name}`,
 };
-
-const start = (world: World, site: Site) => world.acts.start(site).then(() => ready(world, site));
-
-async function whileDown(world: World, site: Site, name: EffectName, act: () => Promise<void>) {
-  await world.begin([name], act);
-  await world.lasts();
-  await world.end([name], () => start(world, site));
-}
-
-export const restart = (world: World, site: Site) =>
-  world.during([`restarted ${site}`], () => world.acts.restart(site).then(() => ready(world, site)));
-
-export const whileCut = (world: World, lines: readonly Line[], job?: () => Promise<unknown>) =>
-  whileFault(
-    world,
-    lines.map((line) => `cut ${line}` as const),
-    () => world.acts.cut(lines),
-    job,
-  );
-
-/** The host goes back to the moment `since`: `lose` ends its agent, and `bringBack` starts the next one. */
-export async function rebuild(
-  world: World,
-  site: Site,
-  since: number,
-  lose: () => Promise<unknown>,
-  bringBack: () => Promise<unknown>,
-): Promise<void> {
-  await world.during([`rebuilt ${site}`], async () => {
-    await world.begin([`killed ${site}`], () => world.begin([`lost ${site}`], lose, since));
-    await world.lasts();
-    await world.end([`killed ${site}`, `lost ${site}`], bringBack);
-    await ready(world, site);
-    await caughtUp(world, site);
-  });
-}
-
-export const drawCopy = (world: World, site: Site): Copy => world.pick(world.copies[site] ?? []);
 
 /** A change is in force once the entry has it. The other ends may get it later. */
 const change = (world: World, name: string, effect: EffectName, act: () => Promise<unknown>) =>
@@ -292,6 +254,13 @@ export const STEPS: Steps = {
       const lose = () => world.acts.revert(site, copy);
       return rebuild(world, site, copy.ms, lose, () => world.acts.start(site));
     },
+  },
+  'revert to a snapshot, and change it out of reach': {
+    ...onAgent,
+    targets: () => [HUB],
+    isAlone: true,
+    needs: ['copy', 'revert', 'start', 'cut'],
+    run: forkHeadOffice,
   },
   'replace the host': {
     ...onAgent,

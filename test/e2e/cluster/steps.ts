@@ -1,23 +1,15 @@
 /** The shared steps, and those that need a real kernel or a real network. */
 import type { Line, Plan } from '../../cluster/contract.ts';
 import { enteringAt, linesOf, siteOf } from '../../cluster/plan.ts';
-import {
-  lengths,
-  onAgent,
-  onKernel,
-  onLines,
-  restart,
-  STEPS,
-  type Step,
-  type Steps,
-} from '../../cluster/steps.ts';
+import { lengths, onAgent, onKernel, onLines, STEPS, type Step, type Steps } from '../../cluster/steps.ts';
+import { restart } from '../../cluster/upsets.ts';
 import { whileFault } from '../../cluster/world.ts';
 import { addTable, type RealCluster, sh } from './cluster.ts';
 import { intrude } from './intruder.ts';
 import { LINE_FAULTS, type LineFault, PAIRED, redial, whileFaulty } from './lines.ts';
-import { forkHeadOffice, nameWrongUplink } from './recovery.ts';
 import { flood } from './stranger.ts';
 import { steal } from './thief.ts';
+import { nameWrongUplink } from './wrong-uplink.ts';
 
 /** Longer than the model allows for a restart. */
 const AFTER_RESTART_MS = 30_000;
@@ -114,12 +106,6 @@ const OWN_STEPS: Steps<RealCluster> = {
     ...onAgent,
     targets: branches,
     run: async (world, site) => (await steal(world, site)).map(world.complain),
-  },
-  'revert to a snapshot, and change it out of reach': {
-    ...onAgent,
-    targets: () => ['hq'],
-    isAlone: true,
-    run: forkHeadOffice,
   },
   'name a wrong uplink, and take it back': { ...onAgent, lengths, targets: branches, run: nameWrongUplink },
 };

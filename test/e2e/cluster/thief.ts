@@ -11,7 +11,7 @@ import { PROOF_HEADER, writeProof } from '../../../src/api/auth/site-proof.ts';
 import { readPeerKey } from '../../../src/identity/peer-key.ts';
 import type { Site } from '../../cluster/contract.ts';
 import { servicesOf } from '../../cluster/plan.ts';
-import { restart } from '../../cluster/steps.ts';
+import { restart } from '../../cluster/upsets.ts';
 import { call, pathOf, retried, stored } from '../../cluster/world.ts';
 import type { RealWorld } from './cluster.ts';
 

@@ -157,10 +157,10 @@ export async function createWizardHosts(t: Test, program: readonly string[]) {
 
   const request: Cluster['request'] = (site, method, path, { body, to } = {}) => {
     const headers = to === undefined ? {} : { 'x-arctic-peer': peers[to] ?? '' };
-    return agentAt(site).request(method, path, { token: tokens[site] ?? '', body, headers });
+    const token = body instanceof URLSearchParams ? {} : { token: tokens[site] ?? '' };
+    return agentAt(site).request(method, path, { ...token, body, headers });
   };
   for (const site of SITES) await takeOver(site);
-  /** Every snapshot of the head office knows this credential, so that a second history can revoke it. */
   const laptop = await call<Answer<'POST /v1/credentials'>>({ request }, 'hq', 'POST', '/v1/credentials', {
     name: 'laptop',
   });

@@ -40,6 +40,7 @@ async function found(world: World, plan: Plan, directory: string): Promise<Clust
 
   const request: Cluster['request'] = async (site, method, path, { body, to = site } = {}) => {
     const host = world.host(site);
+    if (body instanceof URLSearchParams) return send(host, method, path, {}, body);
     const forwarded = to === site ? {} : { 'x-arctic-peer': peers[to] };
     const ask = () =>
       send(host, method, path, { authorization: `Bearer ${tokens[site]}`, ...forwarded }, body);
@@ -116,6 +117,7 @@ async function found(world: World, plan: Plan, directory: string): Promise<Clust
     ids,
     peers,
     siteOfPeer,
+    laptop: await call('hq', 'POST', '/v1/credentials', { name: 'laptop' }),
     acts: actsOf(world, setUp),
     now: world.now,
     sleep: world.sleep,

@@ -1,37 +1,36 @@
-/** The bad days that only real hosts play. Each ends by the recipes of the manual, and by the commands that Arctic prints. */
-import type { Answer } from '../../../cli/answers.ts';
-import type { Site } from '../../cluster/contract.ts';
-import { linesOf } from '../../cluster/plan.ts';
-import { drawCopy, rebuild, restart, whileCut } from '../../cluster/steps.ts';
-import { call, caughtUp, retried, run } from '../../cluster/world.ts';
-import { type RealWorld, sh } from './cluster.ts';
+/** The head office writes a second history. The day ends by the recipe of the manual, and by the command that Arctic prints. */
+import type { Answer } from '../../cli/answers.ts';
+import type { Site } from './contract.ts';
+import { linesOf } from './plan.ts';
+import { drawCopy, rebuild, whileCut } from './upsets.ts';
+import { call, caughtUp, retried, run, type World } from './world.ts';
 
-const statusOf = (world: RealWorld, site: Site) =>
+const statusOf = (world: World, site: Site) =>
   call<Answer<'GET /v1/cluster/status'>>(world, site, 'GET', '/v1/cluster/status');
 
-const untilSame = (world: RealWorld, site: Site) =>
+export const untilSame = (world: World, site: Site) =>
   retried(world, `${site} has the history of hq`, async () => {
     const [own, wanted] = [await statusOf(world, site), await statusOf(world, 'hq')];
     return own.projection_digest === wanted.projection_digest;
   });
 
-async function acceptsLaptop(world: RealWorld, site: Site): Promise<boolean> {
+async function acceptsLaptop(world: World, site: Site): Promise<boolean> {
   const { client_id, client_secret } = world.laptop;
   const body = new URLSearchParams({ grant_type: 'client_credentials', client_id, client_secret });
   const status = await retried(world, `${site} judges a secret`, async () => {
-    const { status } = await world.agentAt(site).request('POST', '/v1/oauth/token', { body });
+    const { status } = await world.request(site, 'POST', '/v1/oauth/token', { body });
     return [200, 401].includes(status) && status;
   });
   return status === 200;
 }
 
-const change = (world: RealWorld, name: string) =>
+const change = (world: World, name: string) =>
   retried(world, 'hq accepts a change', () => call(world, 'hq', 'POST', '/v1/credentials', { name }));
 
 /** Nobody is in reach to return the lost events, so the changes begin a second history. Gives the reason of the rewind. */
-async function forkAndRewind(world: RealWorld): Promise<string> {
+async function forkAndRewind(world: World): Promise<string> {
   const copy = drawCopy(world, 'hq');
-  const reason = `fork-${Date.now()}`;
+  const reason = `fork-${world.now()}`;
   async function secondHistory(): Promise<void> {
     await world.acts.start('hq');
     await change(world, 'second');
@@ -56,15 +55,15 @@ async function forkAndRewind(world: RealWorld): Promise<string> {
 }
 
 /** The revocation in the second history outlives the rewind. */
-export async function forkHeadOffice(world: RealWorld): Promise<void> {
+export async function forkHeadOffice(world: World): Promise<void> {
   const { sites } = world.plan;
-  await change(world, `first-${Date.now()}`);
+  await change(world, `first-${world.now()}`);
   for (const site of sites) await untilSame(world, site);
   await world.during(['forked hq'], async () => {
     const reason = await forkAndRewind(world);
     if (await acceptsLaptop(world, 'hq'))
       world.complain('hq accepts a revoked secret right after its rewind');
-    await change(world, `third-${Date.now()}`);
+    await change(world, `third-${world.now()}`);
     for (const site of sites) {
       await untilSame(world, site);
       if (await acceptsLaptop(world, site))
@@ -76,25 +75,3 @@ export async function forkHeadOffice(world: RealWorld): Promise<void> {
       world.complain('the report of hq lacks the rewind');
   });
 }
-
-const DEAD_LINE = `ip link add wan9 up arp off type veth peer name nowhere; ip link set nowhere up
-ip address add 192.0.2.2/24 dev wan9; ip route add default via 192.0.2.1 metric 900`;
-
-/** The uplink looks usable, and leads nowhere. The branch is switched off and on meanwhile, so that no older connection brings the correction. */
-export const nameWrongUplink = (world: RealWorld, site: Site) =>
-  world.during([`misled ${site}`, `redeclared ${site}`], async () => {
-    const path = `/v1/peers/${world.peers[site]}`;
-    const { uplinks, standby_uplinks } = await retried(world, `hq shows ${site}`, () =>
-      call<Answer<'GET /v1/peers/:id'>>(world, 'hq', 'GET', path),
-    );
-    const set = (body: object) =>
-      retried(world, `hq sets the uplinks of ${site}`, () => call(world, 'hq', 'PUT', path, body));
-    await sh(world, site, DEAD_LINE);
-    await set({ uplinks: ['wan9'], standby_uplinks: [] });
-    await world.sleep(3_000);
-    await restart(world, site);
-    await world.lasts();
-    await set({ uplinks, standby_uplinks });
-    await untilSame(world, site);
-    await sh(world, site, 'ip link delete wan9');
-  });
