@@ -525,6 +525,14 @@ t.test('each condition is brought out by its facts, and by nothing else', async 
   }
 });
 
+t.test('a sound uplink is not blamed with its sibling', async (t) => {
+  const uplinks = [{ ...UPLINK, name: 'wan0' }, ...(ILL['uplink-down']?.uplinks ?? [])];
+  t.same(
+    evaluate({ ...WELL, uplinks }).findings.map(({ code, subject }) => [code, subject]),
+    [['uplink-down', 'wan1']],
+  );
+});
+
 t.test('what is not known is not judged', async (t) => {
   t.same(evaluate({ now: NOW }), { findings: [], judged: new Set(), implied: new Set() });
 });
