@@ -41,6 +41,16 @@ t.test('a mark restored from conntrack lets no data of a captured connection out
   t.match(await lab.router.exec('nft', 'list chain inet host line'), 'packets 0 ');
 });
 
+t.test('the guard stops UDP, whatever its mark', async (t) => {
+  const { lab } = await guardedLab(
+    t,
+    'chain note { type route hook output priority 0; udp dport 2 meta mark set 0x40000; }',
+  );
+  const send = (to: string) => lab.router.exec('bash', '-c', `echo secret > /dev/udp/${to}`);
+  await t.resolves(send('172.17.9.9/1'));
+  for (const port of [1, 2]) await t.rejects(send(`172.16.9.9/${port}`), /not permitted/);
+});
+
 t.test("the guard leaves another program's mark on traffic that goes directly", async (t) => {
   const { lab, stopCapturing } = await guardedLab(
     t,
