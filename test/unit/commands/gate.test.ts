@@ -1,4 +1,4 @@
-/** The checks before every change: license, membership, cluster lock, and the place of a credential. */
+/** The checks before every change: license, membership, cluster lock, and the place and scopes of a credential. */
 import t from 'tap';
 import type { ClientId } from '../../../events/brand.ts';
 import type { DecisionContext } from '../../../src/commands/decision.ts';
@@ -9,6 +9,7 @@ import {
   requireFull,
   revokedCredential,
 } from '../../../src/commands/gate.ts';
+import { covers, knownScopes, parseScopes, SCOPES } from '../../../src/commands/scopes.ts';
 import { id } from '../projections/history.ts';
 import { ALLOWED, AT_HQ, answerTo, HQ, SECOND, SHOP, viewsOfSites } from './sites.ts';
 
@@ -62,4 +63,19 @@ t.test('a rewind locks a credential out by its id, or by the peer that made it',
   const answerWith = (out: string) =>
     answerTo(() => credentials.map((one) => refuseLockedOut({ locksOut: (id) => id === out }, one)));
   t.match([id('cli', 1), SECOND, HQ].map(answerWith), [/has rewound/, /has rewound/, ALLOWED]);
+});
+
+t.test('a scope covers only itself, apart from admin and history.read', async (t) => {
+  const wider: Record<string, readonly string[]> = {
+    admin: SCOPES,
+    'history.read': ['peers.read', 'services.read', 'history.read'],
+  };
+  for (const held of SCOPES)
+    t.strictSame(
+      SCOPES.filter((wanted) => covers([held], wanted)),
+      wider[held] ?? [held],
+    );
+  t.strictSame(parseScopes(['urn:tillered:arctic:audit.read', 'admin'], '/s'), ['admin', 'audit.read']);
+  t.throws(() => parseScopes(['newer'], '/s'), { details: [{ pointer: '/s' }] });
+  t.strictSame(knownScopes(['newer', 'peers.read']), ['peers.read']);
 });

@@ -107,24 +107,18 @@ const headOf = (hash: string) => ({
   root: rootOf(extend(EMPTY_FRONTIER, [Buffer.from(hash, 'hex')])),
 });
 
-/** An event by its minute, or two local events that are left out. */
-type Shown = readonly [stream: 'local' | 'config', minute: number, origin?: PeerId] | 'hashes';
+/** An event by its minute, or the hashes of two events. */
+type Shown = readonly [stream: 'local' | 'config', minute: number | 'hashes', origin?: PeerId];
+const HIDDEN: Shown = ['local', 'hashes'];
 
 function witnessedIn(lines: readonly Shown[], header: object) {
   const keys = { [A]: base64(keyOf(1)), [B]: base64(keyOf(2)) };
   const filter = { ...periodOf(), types: null, actor: null, ...Reflect.get(header, 'filter') };
   const check = createWitnessCheck({ exporter: A, keys, ...header, filter } as HeaderLine);
-  for (const [index, line] of lines.entries())
-    if (line === 'hashes')
-      check.leftOut({
-        line: 0,
-        kind: 'left_out',
-        origin: A,
-        stream: 'local',
-        first_seq: index + 1,
-        hashes: [HASH, HASH],
-      });
-    else check.event({ origin: line[2] ?? A, stream: line[0], hlc: hlcAt(at(line[1])) } as EventBody, HASH);
+  for (const [line, [stream, minute, origin = A]] of lines.entries())
+    if (minute === 'hashes')
+      check.leftOut({ line, kind: 'left_out', origin, stream, first_seq: line + 1, hashes: [HASH, HASH] });
+    else check.event({ origin, stream, hlc: hlcAt(at(minute)) } as EventBody, HASH);
   return check.finish();
 }
 
@@ -147,7 +141,7 @@ t.test('a checkpoint fixes both chains up to its time, and up to their next even
   const replaced = { fixedUntil: undefined, replaced: at(30) };
   const cases: Record<string, readonly [string, readonly Shown[], object]> = {
     'nothing later': [signed(), [['config', 5, B]], { fixedUntil: at(30), replaced: 0 }],
-    'a later local event': [signed(), ['hashes', ['local', 20]], { fixedUntil: at(20) }],
+    'a later local event': [signed(), [HIDDEN, ['local', 20]], { fixedUntil: at(20) }],
     'a later change': [signed(), [['config', 15]], { fixedUntil: at(15) }],
     'no head of the changes': [signed({ config: undefined }), [], { fixedUntil: at(2) }],
     "ahead of the witness's clock": [signed({}, 2, 10), [], { fixedUntil: at(12) }],
@@ -164,14 +158,16 @@ t.test('a checkpoint fixes both chains up to its time, and up to their next even
 t.test('a hash may hide an event of the period, unless shown local events rule that out', async (t) => {
   const filter = periodOf(10, 20);
   const cases: readonly (readonly [readonly Shown[], number | undefined])[] = [
-    [['hashes', ['local', 9]], undefined],
-    [['hashes', ['local', 10]], 2],
-    [['hashes', ['config', 9]], 2],
-    [[['local', 21], 'hashes'], undefined],
-    [[['local', 20], 'hashes'], 3],
+    [[HIDDEN, ['local', 9]], undefined],
+    [[['config', 'hashes']], undefined],
+    [[['local', 'hashes', B]], undefined],
+    [[HIDDEN, ['local', 10]], 2],
+    [[HIDDEN, ['config', 9]], 2],
+    [[['local', 21], HIDDEN], undefined],
+    [[['local', 20], HIDDEN], 3],
   ];
   for (const [lines, hidden] of cases)
     t.equal(witnessedIn(lines, { filter }).hidden, hidden, lines.join(' '));
   for (const filter of [{ types: ['route.added'] }, { actor: 'system' }, { since: '2' }])
-    t.hasStrict(witnessedIn(['hashes', ['local', 9]], { filter }), { isSelectionChecked: false });
+    t.hasStrict(witnessedIn([HIDDEN, ['local', 9]], { filter }), { isSelectionChecked: false });
 });

@@ -195,6 +195,9 @@ t.test('no member limits, raises, pins or readmits itself, or accepts a limit fo
     ['registration', undefined],
   );
   t.equal(kindOf('peer.limited', SHOP, { version: 99 }), undefined);
+  t.equal(kindOf('peer.admitted', SHOP, { data: {} }), undefined, 'a first admission');
+  const fork = history.add(HQ, 'peer.forked', SHOP, { peer_id: SHOP, seq: 5 } as never);
+  t.match(claimOf(fork), { kind: 'fork', peer: SHOP, after: 4 });
 });
 
 t.test('an event with one invalid address or port is malformed', async (t) => {
