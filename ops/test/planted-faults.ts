@@ -132,4 +132,18 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     replacement: '[peer]',
     test: 'test/unit/commands/peers.test.ts',
   },
+  {
+    name: 'suspicion-waits-for-limited-members',
+    file: 'src/gossip/machine/detection.ts',
+    text: 'peer !== link.peer && mayConfirm(peer)',
+    replacement: 'peer !== link.peer',
+    test: 'test/simulation/cluster/found.test.ts',
+  },
+  {
+    name: 'returned-exit-is-found-late',
+    file: 'src/agent/waiting-flows.ts',
+    text: 'lost.start();',
+    replacement: '',
+    test: 'test/simulation/cluster/found.test.ts',
+  },
 ];

@@ -106,8 +106,15 @@ function againstWitnesses(life: Case, answers: readonly Said[], isWholeWay = fal
 const periodsOf = ({ past }: Case, { name, entry }: Service): Period[] =>
   past.periods.filter(({ site, service }) => site === entry && service === name);
 
+/** limits.md: a crash is dated early, and its period takes the place of any other. */
+function mustRecord({ model, within, blurred }: Case, service: Service, cause: string): Spans {
+  const causes = model.causes(service);
+  const crashed = cause === 'agent_crashed' ? [] : (causes['agent_crashed']?.may ?? []);
+  return without(within(causes[cause]?.must ?? []), crashed, blurred(service.entry));
+}
+
 function periodsAgainstModel(life: Case): string[] {
-  const { plan, past, model, when, within, blurred } = life;
+  const { plan, past, when, within, blurred } = life;
   const unfounded = past.periods.flatMap((period) => {
     const right = timesOf(life, serviceNamed(plan, period.service), period.site, period);
     return without(within([period]), moved(right, -REVIEW, REVIEW), blurred(period.site)).map(
@@ -118,7 +125,7 @@ function periodsAgainstModel(life: Case): string[] {
   const missing = servicesOf(plan).flatMap((service) =>
     Object.keys(FIRST_CAUSES).flatMap((cause) => {
       const recorded = union(periodsOf(life, service).filter((one) => one.cause === cause));
-      return without(within(model.causes(service)[cause]?.must ?? []), recorded, blurred(service.entry)).map(
+      return without(mustRecord(life, service, cause), recorded).map(
         (span) => `${when(span)}: the history of ${service.name} lacks ${cause}`,
       );
     }),
@@ -175,17 +182,15 @@ export const VERDICT_RULES: Rules = {
       return isSame ? [] : `${saidText(life, said)}, but the whole history says ${whole || 'carried'}`;
     }),
 
-  'an incident names its first cause': ({ plan, model, past, when, within, blurred }) =>
-    servicesOf(plan).flatMap((service) =>
+  'an incident names its first cause': (life) =>
+    servicesOf(life.plan).flatMap((service) =>
       Object.entries(FIRST_CAUSES).flatMap(([cause, names]) => {
-        const named = past.incidents.filter(
+        const named = life.past.incidents.filter(
           (one) => one.service === service.name && names.includes(one.cause),
         );
-        return without(
-          within(model.causes(service)[cause]?.must ?? []),
-          blurred(service.entry),
-          union(named),
-        ).map((span) => `${when(span)}: no incident of ${service.name} begins with ${cause}`);
+        return without(mustRecord(life, service, cause), union(named)).map(
+          (span) => `${life.when(span)}: no incident of ${service.name} begins with ${cause}`,
+        );
       }),
     ),
 

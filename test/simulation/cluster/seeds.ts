@@ -72,13 +72,14 @@ export async function checkLife(t: Test, plan: Plan, seed: number, whole: Schedu
   });
 }
 
+/** Ends at the first failure, because shrinking takes long. */
 export async function checkSeeds(
   t: Test,
   plan: Plan,
   ...usual: [first: number, count: number]
 ): Promise<void> {
   const [first, count = 1] = process.env['SIMULATED_SEEDS']?.split(',').map(Number) ?? usual;
-  for (let seed = first; seed < first + count; seed += 1)
+  for (let seed = first; seed < first + count && t.passing(); seed += 1)
     await t.test(`seed ${seed}`, (t) =>
       checkLife(t, plan, seed, drawSchedule(seed, DRAWN_STEPS, plan, SHORT_STEPS)),
     );
