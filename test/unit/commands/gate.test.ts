@@ -76,6 +76,6 @@ t.test('a scope covers only itself, apart from admin and history.read', async (t
       wider[held] ?? [held],
     );
   t.strictSame(parseScopes(['urn:tillered:arctic:audit.read', 'admin'], '/s'), ['admin', 'audit.read']);
-  t.throws(() => parseScopes(['newer'], '/s'), { details: [{ pointer: '/s' }] });
+  t.throws(() => parseScopes(['newer'], '/s'), /there is no scope "newer"/);
   t.strictSame(knownScopes(['newer', 'peers.read']), ['peers.read']);
 });
