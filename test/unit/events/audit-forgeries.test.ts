@@ -1,9 +1,11 @@
 /** One forgery for each check of `audit verify`. The forger links the lines again, so only that check can find it. */
 import t from 'tap';
 import { closeLine, eventCore, FIRST_LINK } from '../../../events/audit/format.ts';
+import { createAuditVerifier, MOST_FAULTS, MOST_FOREIGN_FAULTS } from '../../../events/audit/verify.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { canonicalJson, eventPreimage } from '../../../events/proof/canonical.ts';
 import { hashPreimage } from '../../../events/proof/chain.ts';
+import { atOnce } from '../../../events/slices.ts';
 import { given, peer } from '../projections/history.ts';
 import { base64, exported, relinked, verified } from './audit-lab.ts';
 import { agentStarted, keyOf, openHost, operator, routeAdded, temporaryDirectory } from './given-log.ts';
@@ -117,4 +119,36 @@ t.test('a loss is reported from its event or from the trailer, and only a first 
     const { losses, names } = verified(lines);
     t.strictSame([losses, [...names.values()]], [[{ position: 1, ...loss }], ['first']]);
   }
+});
+
+t.test("a member that misstates its own key does not spoil another host's export", async (t) => {
+  const directory = temporaryDirectory(t);
+  const [log, liar] = [
+    openHost({ path: `${directory}/1.db` }),
+    openHost({ path: `${directory}/2.db`, n: 2 }),
+  ];
+  t.teardown(() => [log, liar].map((one) => one.close()));
+  log.append([agentStarted], operator);
+  const peer_id = liar.origin;
+  const data = { peer_id, public_key: base64(keyOf(3)), name: null, address: '10.0.0.2:8080', endpoints: [] };
+  atOnce(
+    log.receiving(
+      peer_id,
+      keyOf(2),
+      liar.append([{ type: 'peer.admitted', entity: peer_id, data }], operator),
+    ),
+  );
+  const lines = exported(log);
+  const { faults, keys } = verified(lines, [base64(keyOf(1))]);
+  t.strictSame([faults, keys.flatMap(({ contradictedBy }) => contradictedBy)], [[], [peer_id]]);
+  t.equal(verified(lines, [base64(keyOf(4))]).sound, false, "with a stranger's root key");
+});
+
+t.test('a file of another kind is given up, and only its first faults are listed', async (t) => {
+  const verifier = createAuditVerifier();
+  for (let line = 1; line < MOST_FOREIGN_FAULTS; line += 1) verifier.push('other');
+  t.notOk(verifier.isForeign());
+  verifier.push('other');
+  t.ok(verifier.isForeign());
+  t.equal(verifier.finish().faults.length, MOST_FAULTS);
 });
