@@ -2,7 +2,17 @@
 import type { Line, Service, Site } from './contract.ts';
 import * as manual from './manual.ts';
 import { type Model, PLANES } from './model.ts';
-import { deviceOf, endsOf, HUB, linesOf, multihomed, partnersOf, servicesOf, workloadOf } from './plan.ts';
+import {
+  deviceOf,
+  endsOf,
+  HUB,
+  linesOf,
+  multihomed,
+  partnersOf,
+  servicesOf,
+  sitesOf,
+  workloadOf,
+} from './plan.ts';
 import {
   ALWAYS,
   after,
@@ -41,7 +51,14 @@ export function countsOf(model: Model, service: Service, host: Site): Readonly<R
   const onward = workload.services.slice(workload.services.indexOf(service) + 1);
   const waits = model.waits(workload);
   // A client gives up while its connection waits, and the other end learns of it when the link is back.
-  const failed = union(model.resets(workload), waits, ...onward.map((one) => model.noExit(one, 'tcp').may));
+  // The loss of one line among several is too short for that.
+  const rough = sitesOf(workload).flatMap((site) => [
+    ...[model.down(site).may, model.offline(site).may, closedPorts(model, site)],
+    had(`filtered ${site}`, `forgotten ${site}`, `tampered ${site}`, `redeclared ${site}`).may,
+    ...linesOf(plan, site).map((line) => had(`lossy ${line}`, `worn ${line}`).may),
+  ]);
+  const long = waits.filter((span) => touches(union(...rough), span));
+  const failed = union(model.resets(workload), long, ...onward.map((one) => model.noExit(one, 'tcp').may));
   const ends = (spans: Spans) => plus(spans, manual.COUNT_END + 2 * manual.REVIEW);
   return {
     failed: ends(failed),
@@ -107,11 +124,15 @@ function ofPeer(model: Model, host: Site, peer: Site): Alarms {
   const { plan, had, apart, down, offline, switching } = model;
   const silent = every(apart(host, peer), not(down(host)));
   // A host that starts greets the peers that it can dial. Others find it with their next try.
+  const retry = partnersOf(plan, host).includes(peer)
+    ? manual.PARTNER_RETRY + manual.RECONNECT
+    : manual.GOSSIP;
+  const foundWithin = (other: Site) => (plan.behindNat.includes(other) ? retry : manual.RECONNECT);
   const lines = union(offline(host).may, offline(peer).may, had(`frozen ${host}`, `frozen ${peer}`).may);
   const away = union(
     plus(through(lines, union(down(host).may, down(peer).may)), manual.GOSSIP),
-    plus(down(peer).may, plan.behindNat.includes(host) ? manual.GOSSIP : manual.RECONNECT),
-    plus(down(host).may, plan.behindNat.includes(peer) ? manual.GOSSIP : manual.RECONNECT),
+    plus(down(peer).may, foundWithin(host)),
+    plus(down(host).may, foundWithin(peer)),
   );
   const ports = plus(through(closedPorts(model, host, peer), away), manual.PORT_RETRY);
   // A stopping agent tells the peers with which it is in touch.

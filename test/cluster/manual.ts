@@ -22,6 +22,8 @@ export const RESUME = 300_000;
 export const suspicion = (members: number): number => 120_000 * Math.max(1, Math.log10(members));
 /** security-model.md: an agent tries an unreachable peer again every 30 s. resources.md: an idle pair exchanges a heartbeat in 25 s. */
 export const GOSSIP = 30_000;
+/** security-model.md: it tries every 3 s if the two share a service. */
+export const PARTNER_RETRY = 3_000;
 /** tunnel.md: a peer without traffic gets a probe every 25 s, and a path is down 5 s later (uplinks.md). */
 export const IDLE_PATH = 30_000;
 /** uplinks.md: a dead standby is reported within about two minutes, and for four minutes after its repair. Traffic leaves it within one. */
