@@ -67,7 +67,7 @@ function* switches(
   if (fault && carried && !carries)
     yield { type: 'service.tunnel_down', entity, data: { reason: (now.tunnel.fault ?? fault).reason } };
   if (fault) recorded.tcp = undefined;
-  if (has) recorded.tunnel = undefined;
+  if (has || (fault && carried !== carries)) recorded.tunnel = undefined;
   for (const plane of PLANES) {
     const { exit, skipped, fault: none } = now[plane];
     const fallback = skipped.length > 0 ? exit : undefined;

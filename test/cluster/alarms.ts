@@ -20,6 +20,7 @@ import {
   common,
   every,
   maybe,
+  moved,
   not,
   noticed,
   plus,
@@ -59,7 +60,7 @@ export function countsOf(model: Model, service: Service, host: Site): Readonly<R
   ]);
   const long = waits.filter((span) => touches(union(...rough), span));
   const failed = union(model.resets(workload), long, ...onward.map((one) => model.noExit(one, 'tcp').may));
-  const ends = (spans: Spans) => plus(spans, manual.COUNT_END + 2 * manual.REVIEW);
+  const ends = (spans: Spans) => moved(spans, -manual.READING, manual.COUNT_END + manual.READING);
   return {
     failed: ends(failed),
     unencrypted: ends(through(tampered(host), waits)),
@@ -188,7 +189,8 @@ function ofPeer(model: Model, host: Site, peer: Site): Alarms {
     [`peer.fallback_began ${peer}`]: maybe(hurt, ...faultyLines),
     [`peer.standby_began ${peer}`]: maybe(onStandby(model, host).may, onStandby(model, peer).may),
     [`peer-kcp-silent ${peer}`]: maybe(ports, away),
-    [`peer-tunnel-closed ${peer}`]: maybe(ports, away),
+    [`peer-tunnel-closed ${peer}`]: maybe(ports, away, ...faultyLines),
+    [`peer-ports-closed ${peer}`]: maybe(ports, away, ...faultyLines),
     [`peer-api-closed ${peer}`]: maybe(away, ...faultyLines),
     [`peer-carrier-closed ${peer}`]: maybe(ports, away, ...faultyLines),
   };
@@ -201,7 +203,9 @@ function troubled(model: Model, line: Line): Spans {
   const fault = union(model.cut(line).may, had(`partial ${line}`, `misled ${site}`).may);
   const unheard = union(...partnersOf(plan, site).map((peer) => model.apart(site, peer).may), down(site).may);
   const delay = plan.standby.includes(line) ? manual.STANDBY.repaired : manual.IDLE_PATH;
-  return plus(through(fault, unheard), delay);
+  // A standby is tried so seldom that the site's closed port outlasts its end there.
+  const closed = plan.standby.includes(line) ? closedPorts(model, site) : [];
+  return plus(through(union(fault, closed), unheard), delay);
 }
 
 /** uplinks.md: a standby carries traffic only while no active path works. */

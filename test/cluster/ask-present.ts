@@ -105,8 +105,8 @@ const OF_ENTRY: Readonly<Record<string, Question>> = {
   },
 };
 
-/** The other areas describe the machine that runs the test. */
-const DOCTOR_AREAS = ['peers', 'services', 'reconcilers', 'drift'];
+/** The other areas describe the machine that runs the test. `drift` also shows a change that a pass is about to apply. */
+const DOCTOR_AREAS = ['peers', 'services', 'reconcilers'];
 
 const doctor: Question = async (cluster, site) => {
   const { stdout } = await cluster.arctic(site, 'doctor', '--json');

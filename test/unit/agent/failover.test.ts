@@ -143,11 +143,12 @@ t.test('an outage ends only when the rules of the return stand', async (t) => {
   await clock.advance(3_000);
   t.strictSame(bypassed().tcp, [], 'the reconcilers are told at once');
   t.equal(stateOf(web)?.verdict.traffic, 'direct');
-  t.notMatch(events.join(), 'service.reachable');
+  const returns = () => events.filter((type) => type === 'service.reachable').length;
+  t.equal(returns(), 1, 'only the service with reject, which needs no rule');
   pending.clear();
   await clock.advance(100);
   t.equal(stateOf(web)?.verdict.traffic, 'carried');
-  t.match(events.join(), 'service.reachable');
+  t.equal(returns(), 2);
 });
 
 t.test('calls that return before TCP are not reported as direct', async (t) => {
