@@ -2,9 +2,8 @@
 import { cpSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { pino } from 'pino';
-import type { Clock, Random } from '../../../events/clock.ts';
+import type { Random } from '../../../events/clock.ts';
 import { startRuns } from '../../../src/agent/runs.ts';
-import type { CarrierKeys } from '../../../src/engines/tproxy/contract.ts';
 import { loadSavedGuard } from '../../../src/host/saved-guard.ts';
 import type { NftTally } from '../../../src/kernel/contract.ts';
 import { readSettings } from '../../../src/settings.ts';
@@ -12,15 +11,11 @@ import type { Plan, Site } from '../../cluster/contract.ts';
 import { createFakeKernel, type FakeKernel } from '../../fake-kernel/kernel.fake.ts';
 import { type Packet, type Passage, pass, routeOf } from '../../fake-kernel/packets.ts';
 import { seededRandom } from '../virtual-clock.ts';
+import { LAN, type Run, type World } from './contract.ts';
 import { createDescriptors } from './descriptors.ts';
 import type { Wire } from './network.ts';
 import { platformOf } from './platform.ts';
-import type { Relay } from './relay.ts';
-import type { MemorySocket, Owner } from './socket.ts';
-import type { Tunnel } from './tunnel.ts';
-import type { World } from './world.ts';
 
-export const LAN = 'lan0';
 const MAIN_TABLE = 254;
 const BY_DHCP = 16;
 const GATEWAY = {
@@ -29,19 +24,6 @@ const GATEWAY = {
   'net.ipv4.conf.all.rp_filter': '2',
   'net.ipv4.tcp_fwmark_accept': '0',
 };
-
-/** One process of the agent. */
-export interface Run extends Owner {
-  readonly clock: Clock;
-  isKilled: boolean;
-  /** While the API listens. */
-  port?: number;
-  accept?(socket: MemorySocket): void;
-  keys?: CarrierKeys;
-  relay?: Relay;
-  tunnel?: Tunnel;
-  agent?: ReturnType<typeof startRuns>;
-}
 
 export class Host {
   readonly world: World;
@@ -54,7 +36,6 @@ export class Host {
   kernel!: FakeKernel;
   run: Run | undefined;
   peerId = '';
-  /** Grows whenever the host loses its carried connections. */
   generation = 0;
   skewMs = 0;
   isDiskFull = false;
@@ -131,7 +112,6 @@ export class Host {
     this.world.changed();
   }
 
-  /** The line by which the host's own packet leaves. */
   wireTo(destination: string, mark: number): Wire | undefined {
     const key = `${destination} ${mark}`;
     if (!this.#wires.has(key)) {

@@ -1,6 +1,6 @@
 /** How a simulated engine judges its paths to a peer. The times are those of "The state of a path" in ops/docs/architecture.md. */
 import type { EnginePath, PathReport, Phase } from '../../../src/engines/contract.ts';
-import type { Host } from './host.ts';
+import type { Host } from './contract.ts';
 import { ONE_WAY_MS, type Wire } from './network.ts';
 
 type Transport = 'tcp' | 'tunnel';

@@ -4,7 +4,7 @@ import { errors } from 'undici';
 import { openDatabase } from '../../../events/log/schema.ts';
 import type { Platform } from '../../../src/agent/platform.ts';
 import { loadSavedGuard } from '../../../src/host/saved-guard.ts';
-import type { Host, Run } from './host.ts';
+import type { Host, Run } from './contract.ts';
 import { ONE_WAY_MS } from './network.ts';
 import { createRelay } from './relay.ts';
 import { connect, systemError } from './socket.ts';

@@ -11,7 +11,7 @@ import {
 } from '../../../src/engines/tproxy/contract.ts';
 import type { TproxyEngineDependencies, TproxyEngineOptions } from '../../../src/engines/tproxy/engine.ts';
 import { exitsOf } from '../../../src/engines/tproxy/outages.ts';
-import type { Host } from './host.ts';
+import type { Host } from './contract.ts';
 import { ONE_WAY_MS } from './network.ts';
 import { followPeers, Judge, PeerPaths } from './paths.ts';
 import { type Account, createUsage } from './usage.ts';
@@ -31,8 +31,6 @@ const CONNECTION_BYTES = 24_000;
 export const notSimulated = (what: string) => () => {
   throw new Error(`the simulation has no ${what}`);
 };
-
-export type Relay = ReturnType<typeof createRelay>;
 
 export function createRelay(
   host: Host,

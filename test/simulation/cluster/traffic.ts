@@ -1,9 +1,8 @@
 /** The clients of the simulated cluster, and their record. Traffic flows evenly, so only the moments at which its way changes cost time. */
 import type { Plane, Span, Witnessed, Workload } from '../../cluster/contract.ts';
-import type { Host } from './host.ts';
+import type { Host, World } from './contract.ts';
 import type { Account } from './usage.ts';
 import { type Hop, type Way, wayOf } from './ways.ts';
-import type { World } from './world.ts';
 
 /** In each direction and family. */
 const BYTES_PER_MS = { tcp: 24, udp: 3 };
@@ -130,8 +129,6 @@ function createClient(world: World, workload: Workload) {
     },
   };
 }
-
-export type Traffic = ReturnType<typeof createTraffic>;
 
 export function createTraffic(world: World) {
   const clients = new Map<string, ReturnType<typeof createClient>>();

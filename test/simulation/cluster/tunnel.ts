@@ -7,7 +7,7 @@ import type {
 } from '../../../src/engines/iptun/contract.ts';
 import { isIntact, setUpDevice } from '../../../src/engines/iptun/device.ts';
 import type { TunnelDeps, TunnelOptions } from '../../../src/engines/iptun/engine.ts';
-import type { Host } from './host.ts';
+import type { Host } from './contract.ts';
 import { followPeers, Judge, PeerPaths } from './paths.ts';
 import { notSimulated } from './relay.ts';
 import { type Account, createUsage } from './usage.ts';
@@ -16,8 +16,6 @@ const MTU = 1420;
 const PACKET_BYTES = 150;
 /** An exit is down after so long without a path. */
 const EXIT = { up: 500, suspect: 750, down: 7_000 };
-
-export type Tunnel = ReturnType<typeof createTunnel>;
 
 export function createTunnel(
   host: Host,

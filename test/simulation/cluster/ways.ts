@@ -4,7 +4,7 @@ import { findRoute } from '../../../projections/desired/find-route.ts';
 import { hexOfAddress } from '../../../src/kernel/rt/cidr.ts';
 import type { Fate, Site, Workload } from '../../cluster/contract.ts';
 import type { Packet, Passage } from '../../fake-kernel/packets.ts';
-import { type Host, LAN } from './host.ts';
+import { type Host, LAN } from './contract.ts';
 
 /** One service on the way. */
 export interface Hop {

@@ -14,7 +14,10 @@ const [source, program] = [
   join(directory, 'usage'),
 ];
 execFileSync('g++', ['-std=c++17', '-pthread', '-Wall', '-Wextra', '-Werror', source, '-o', program]);
-const [few = [], again, scan = [], raced = []] = execFileSync(program, { encoding: 'utf8', maxBuffer: Infinity })
+const [few = [], again, scan = [], raced = []] = execFileSync(program, {
+  encoding: 'utf8',
+  maxBuffer: Infinity,
+})
   .trimEnd()
   .split('\n')
   .map((line): UsageRow<number>[] => JSON.parse(line));
