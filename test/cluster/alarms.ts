@@ -51,6 +51,7 @@ export function countsOf(model: Model, service: Service, host: Site): Readonly<R
   const reverse = servicesOf(plan).filter(({ entry }) => service.exits.includes(entry));
   const onward = workload.services.slice(workload.services.indexOf(service) + 1);
   const waits = model.waits(workload);
+  const starting = without(model.absent(host).may, model.absent(host).must);
   // A client gives up while its connection waits, and the other end learns of it when the link is back.
   // The loss of one line among several is too short for that.
   const rough = sitesOf(workload).flatMap((site) => [
@@ -63,7 +64,10 @@ export function countsOf(model: Model, service: Service, host: Site): Readonly<R
   const ends = (spans: Spans) => moved(spans, -manual.READING, manual.COUNT_END + manual.READING);
   return {
     failed: ends(failed),
-    unencrypted: ends(through(tampered(host), waits)),
+    // limits.md: a starting entry has the tunnel's rules later than those of TCP, and counts the calls between.
+    unencrypted: ends(
+      union(through(tampered(host), waits), host === service.entry ? common(starting, direct(service)) : []),
+    ),
     dropped: ends(through(union(tampered(host), plus(had(`filtered ${host}`).may, manual.RECONNECT)), waits)),
     lingering: ends(plus(direct(service), DIRECT_CONNECTION_MS)),
     far_side: ends(plus(union(direct(service), ...reverse.map(direct)), DIRECT_CONNECTION_MS)),

@@ -1,0 +1,69 @@
+/** The rules of the whole cluster, on the record of one real life of CI's schedule. */
+import { readFileSync } from 'node:fs';
+import { gunzipSync } from 'node:zlib';
+import t from 'tap';
+import { sharesOfLies } from '../cluster/lies.ts';
+import type { Life } from '../cluster/record.ts';
+import { judge } from '../cluster/rules.ts';
+import { storedNames, storedSchedule } from '../cluster/stored.ts';
+import { REAL_STEPS } from '../e2e/cluster/steps.ts';
+
+const FILE = new URL('../../fixtures/lives/ci.json.gz', import.meta.url);
+const life: Life = JSON.parse(gunzipSync(readFileSync(FILE)).toString());
+const broken = (changed: Partial<Life>) =>
+  Object.entries(judge({ ...life, ...changed })).flatMap(([rule, all]) => (all.length > 0 ? rule : []));
+
+t.test('the stored schedules have every kind of step, and no other', async (t) => {
+  const namesIn = (prefix: string) =>
+    new Set(
+      storedNames(prefix)
+        .flatMap(storedSchedule)
+        .map(({ name }) => name),
+    );
+  const kinds = Object.keys(REAL_STEPS).sort();
+  t.strictSame([...new Set([...namesIn('ci'), ...namesIn('every-step')])].sort(), kinds);
+  t.strictSame([...namesIn('')].sort(), kinds);
+});
+
+t.test('the life keeps all rules', async (t) => t.strictSame(broken({}), []));
+
+t.test('missing evidence and wrong answers break a rule', async (t) => {
+  const { present, past, final, witnessed } = life;
+  const unseen = Object.entries(witnessed).map(([name, one]) => [
+    name,
+    { ...one, fates: { tcp: [], udp: [] } },
+  ]);
+  const changes: Record<string, Partial<Life>> = {
+    'the witnesses saw the whole life': { witnessed: Object.fromEntries(unseen) },
+    'a running agent answers every question': { present: { ...present, verdicts: [] } },
+    'every fault raises its alarm': {
+      present: { ...present, alarms: present.alarms.map((one) => ({ ...one, shown: [] })) },
+    },
+    'answers about the present agree with the witnesses': {
+      present: { ...present, verdicts: present.verdicts.map((one) => ({ ...one, claims: [] })) },
+    },
+    'the probes tell whether a host can carry traffic': {
+      present: { ...present, probes: present.probes.map((one) => ({ ...one, hasExits: true })) },
+    },
+    'the log records every alarm': { past: { ...past, episodes: [] } },
+    'every alarm has a cause, and ends in time': {
+      past: { ...past, episodes: past.episodes.map((one) => ({ ...one, until: life.ended })) },
+    },
+    'the history agrees with the schedule': { past: { ...past, periods: [] } },
+    'an incident names its first cause': { past: { ...past, incidents: [] } },
+    'the audit report has the periods of the history': { past: { ...past, reported: [] } },
+    'usage has the bytes and the clients': {
+      final: { ...final, usage: final.usage.map((one) => ({ ...one, clients: {} })) },
+    },
+  };
+  for (const [rule, changed] of Object.entries(changes)) t.ok(broken(changed).includes(rule), rule);
+});
+
+t.test('a lie seldom passes without a fault', async (t) => {
+  // A true traffic-failed outlasts its fault by 10 s.
+  for (const [lie, { withoutFault }] of Object.entries(sharesOfLies(life)))
+    t.ok(
+      withoutFault < (lie.includes('traffic-failed') ? 0.15 : 0.1),
+      `${lie}: ${Math.round(100 * withoutFault)} %`,
+    );
+});
