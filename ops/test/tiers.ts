@@ -81,6 +81,7 @@ const SLOW = [
   'unit/api/requests',
   'unit/cli/dry-run',
   'unit/cli/outcomes',
+  'unit/cluster-rules',
   'unit/engines/tproxy/boundary',
   'unit/engines/tproxy/decode-corpus',
   'unit/engines/tproxy/link-corpus',

@@ -13,6 +13,8 @@ const life: Life = JSON.parse(gunzipSync(readFileSync(FILE)).toString());
 const broken = (changed: Partial<Life>) =>
   Object.entries(judge({ ...life, ...changed })).flatMap(([rule, all]) => (all.length > 0 ? rule : []));
 
+t.setTimeout(180_000);
+
 t.test('the stored schedules have every kind of step, and no other', async (t) => {
   const namesIn = (prefix: string) =>
     new Set(
@@ -59,7 +61,7 @@ t.test('missing evidence and wrong answers break a rule', async (t) => {
   for (const [rule, changed] of Object.entries(changes)) t.ok(broken(changed).includes(rule), rule);
 });
 
-t.test('a lie seldom passes without a fault', async (t) => {
+t.test('a lie seldom passes without a fault', { timeout: 120_000 }, async (t) => {
   // A true traffic-failed outlasts its fault by 10 s.
   for (const [lie, { withoutFault }] of Object.entries(sharesOfLies(life)))
     t.ok(
