@@ -25,10 +25,6 @@ function drawing(seed: number): Pick<Stage, 'fraction' | 'pick'> {
   return { fraction, pick: (list) => list[Math.floor(fraction() * list.length)] as (typeof list)[number] };
 }
 
-/** The steps for which a cluster has all acts. */
-export const playable = <C extends Cluster>(steps: Steps<C>, acts: Partial<Acts>): Steps<C> =>
-  Object.fromEntries(Object.entries(steps).filter(([, { needs = [] }]) => needs.every((act) => act in acts)));
-
 export function drawSchedule<C extends Cluster>(
   seed: number,
   count: number,
