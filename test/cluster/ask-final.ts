@@ -8,6 +8,8 @@ import type { Audit, Final, Usage } from './record.ts';
 import { call } from './world.ts';
 
 const HOUR_MS = 3_600_000;
+/** audit-format.md. */
+const MAX_WITNESSES = 8;
 
 async function usageOf(cluster: Cluster, since: number): Promise<Usage[]> {
   const { plan, ids } = cluster;
@@ -41,7 +43,7 @@ async function auditsOf(cluster: Cluster, ended: number, directory: string): Pro
     const file = `${directory}/history-${site}.jsonl`;
     const written = await arctic(site, 'audit', 'export', '--with-witnesses', '--file', file, ...flags);
     if (written.code !== 0) return { faults: [written.stderr], losses: 0 };
-    const count = site === HUB ? String(plan.sites.length - 1) : '1';
+    const count = site === HUB ? String(Math.min(plan.sites.length - 1, MAX_WITNESSES)) : '1';
     const { stdout } = await arctic(
       site,
       'audit',

@@ -70,17 +70,20 @@ t.test(
     const since = now();
     agentOf('exit').kill('SIGKILL');
     await agentOf('exit').stop();
-    await lab.startAgent('exit');
-    await eventually(
-      'the client sees the resets',
-      async () => client.output().match(/reset/g)?.length === 5,
-      60_000,
-    );
-    await eventually(
-      'the entry counts them',
-      async () => (await get(0, '/v1/drift')).traffic[0]?.count === 5,
-      30_000,
-    );
+    // The count is shown for 10 s, and a slow host needs longer to start an agent.
+    await Promise.all([
+      lab.startAgent('exit'),
+      eventually(
+        'the client sees the resets',
+        async () => client.output().match(/reset/g)?.length === 5,
+        60_000,
+      ),
+      eventually(
+        'the entry counts them',
+        async () => (await get(0, '/v1/drift')).traffic[0]?.count === 5,
+        60_000,
+      ),
+    ]);
     await eventually('and records them', async () => (await failures(0, since)).length > 0, 30_000);
     const history = await eventually(
       'the exit answers',
