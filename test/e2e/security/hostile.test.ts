@@ -102,12 +102,11 @@ t.test('hostile traffic has no effect', { timeout: 240_000 }, async (t) => {
     const { events } = (await call(of, 'GET', '/v1/events?limit=1000')).json<{
       events: { type: string }[];
     }>();
-    // The relay passes only the API's port, so the services fail and are bypassed in their own time.
+    // The relay passes only the API's port, so the services look for other ways in their own time.
+    const ofWays = /^(service\.(unreachable|tunnel_up)|tunnel\.passed_by|peer\.fallback_.+)$/;
     const types = events
       .map(({ type }) => type)
-      .filter(
-        (type) => !/^(reconcile\.applied|service\.unreachable|tunnel\.passed_by|condition\..+)$/.test(type),
-      );
+      .filter((type) => !ofWays.test(type) && !/^(reconcile\.applied|condition\..+)$/.test(type));
     return { types, projection_digest, peers: peers.map(({ state, reason }) => ({ state, reason })) };
   };
   await eventually(
