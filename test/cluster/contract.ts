@@ -1,5 +1,5 @@
 /**
- * What a cluster under test gives to the steps and the rules. test/e2e/cluster makes one from real hosts, and
+ * The interface of a cluster under test, for the steps and the rules. test/e2e/cluster makes one from real hosts, and
  * test/simulation/cluster from real agents in virtual time. Times are milliseconds of the witnesses' clock.
  */
 

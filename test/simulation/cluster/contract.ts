@@ -1,4 +1,4 @@
-/** What the engines, the platform and the clients see of a simulated host and its world. */
+/** The interfaces of a simulated host and its world, for the engines, the platform and the clients. */
 import type { Clock, Random } from '../../../events/clock.ts';
 import type { CarrierKeys } from '../../../src/engines/tproxy/contract.ts';
 import type { Site } from '../../cluster/contract.ts';

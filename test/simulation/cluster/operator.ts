@@ -13,7 +13,7 @@ export const urlOf = (host: Host) => `http://127.0.0.${host.world.hosts.indexOf(
 
 /** Leads the connections of node:http to the simulated hosts. Gives the function that ends that. */
 export function connectOperators(world: World): () => void {
-  const way = { time: world.time, delayMs: 0, passes: () => true };
+  const path = { time: world.time, delayMs: 0, passes: () => true };
   const operator = {
     owner: { sockets: new Set(), whenAwake: (run) => run() },
     address: '127.0.0.1',
@@ -22,7 +22,7 @@ export function connectOperators(world: World): () => void {
   function createConnection({ host, port }, done) {
     const run = world.hosts.find((one) => urlOf(one) === `http://${host}:${port}`)?.run;
     if (run?.port === undefined) return void done(systemError('ECONNREFUSED'));
-    const [socket, served] = connect(way, operator, { owner: run, address: '127.0.0.1', port });
+    const [socket, served] = connect(path, operator, { owner: run, address: '127.0.0.1', port });
     run.accept(served);
     return socket;
   }

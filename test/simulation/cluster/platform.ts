@@ -1,4 +1,4 @@
-/** What a simulated host gives to one run of its agent, in place of src/agent/platform.ts. */
+/** The platform of one run of a simulated agent, in place of src/agent/platform.ts. */
 import Database from 'better-sqlite3';
 import { errors } from 'undici';
 import { openDatabase } from '../../../events/log/schema.ts';
@@ -28,7 +28,7 @@ function dial(
   return new Promise((resolve, reject) => {
     const [own, theirs] = [host.wireTo(address, mark), network.dialed(address)];
     if (own === undefined) return reject(systemError('ENETUNREACH'));
-    const way = { time, delayMs: ONE_WAY_MS, passes: () => network.passes(own, theirs) };
+    const path = { time, delayMs: ONE_WAY_MS, passes: () => network.passes(own, theirs) };
     const timers = [run.clock.after(timeoutMs, () => fail(new errors.ConnectTimeoutError()))];
     let socket: ReturnType<typeof connect>[0] | undefined;
     function fail(error: Error): void {
@@ -37,13 +37,13 @@ function dial(
       reject(error);
     }
     function arrive(pauseMs: number) {
-      if (!way.passes() || run.isKilled)
+      if (!path.passes() || run.isKilled)
         return void timers.push(run.clock.after(pauseMs, () => arrive(2 * pauseMs)));
       const far = host.world.host(theirs.site).run;
       if (far?.port !== port) return fail(systemError('ECONNREFUSED'));
       timers[0]();
       const [near, served] = connect(
-        way,
+        path,
         { owner: run, ...own, port: 40_000 },
         { owner: far, address, port },
       );

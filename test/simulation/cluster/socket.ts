@@ -1,8 +1,8 @@
-/** A TCP connection in memory. Its bytes wait while the way is cut, and are sent again with TCP's backoff. */
+/** A TCP connection in memory. Its bytes wait while the path is cut, and are sent again with TCP's backoff. */
 import { Duplex } from 'node:stream';
 import type { VirtualTime } from '../virtual-clock.ts';
 
-export interface Way {
+export interface Path {
   readonly time: VirtualTime;
   readonly delayMs: number;
   passes(): boolean;
@@ -30,7 +30,7 @@ export class MemorySocket extends Duplex {
   localPort = 0;
   bytesRead = 0;
   bytesWritten = 0;
-  readonly #way: Way;
+  readonly #path: Path;
   readonly #owner: Owner;
   /** Null is the end of the stream. */
   #unsent: (Buffer | null)[] = [];
@@ -40,21 +40,21 @@ export class MemorySocket extends Duplex {
   #cancelIdle = () => {};
   #cancelProbes: (() => void) | undefined;
 
-  constructor(way: Way, owner: Owner, allowHalfOpen: boolean) {
+  constructor(path: Path, owner: Owner, allowHalfOpen: boolean) {
     super({ allowHalfOpen });
-    [this.#way, this.#owner] = [way, owner];
+    [this.#path, this.#owner] = [path, owner];
     owner.sockets.add(this);
   }
 
   #send(data: Buffer | null): void {
     if (this.#isEnded) return;
     this.#isEnded = data === null;
-    if (this.#unsent.push(data) === 1) this.#try(this.#way.delayMs, FIRST_RETRY_MS);
+    if (this.#unsent.push(data) === 1) this.#try(this.#path.delayMs, FIRST_RETRY_MS);
   }
 
   #try(afterMs: number, retryMs: number): void {
-    this.#way.time.after(afterMs, () => {
-      if (!this.#way.passes()) {
+    this.#path.time.after(afterMs, () => {
+      if (!this.#path.passes()) {
         if (retryMs < MAX_RETRY_MS || !this.destroyed)
           this.#try(retryMs, Math.min(2 * retryMs, MAX_RETRY_MS));
         return;
@@ -77,14 +77,14 @@ export class MemorySocket extends Duplex {
     this.#owner.whenAwake(() => this.destroy(systemError(code)));
   }
 
-  /** Call it when a line has changed. The keepalive ends a connection whose way stays cut, or whose other end is gone. */
+  /** Call it when a line has changed. The keepalive ends a connection whose path stays cut, or whose other end is gone. */
   review(): void {
-    const isLost = () => !this.#way.passes() || this.far.destroyed;
+    const isLost = () => !this.#path.passes() || this.far.destroyed;
     if (!isLost()) {
       this.#cancelProbes?.();
       this.#cancelProbes = undefined;
     } else if (this.#keepAliveMs > 0)
-      this.#cancelProbes ??= this.#way.time.after(this.#keepAliveMs + PROBES_MS, () =>
+      this.#cancelProbes ??= this.#path.time.after(this.#keepAliveMs + PROBES_MS, () =>
         this.#fail('ETIMEDOUT'),
       );
   }
@@ -119,7 +119,7 @@ export class MemorySocket extends Duplex {
     this.#idleMs = ms;
     this.#cancelIdle();
     if (ms > 0 && !this.destroyed)
-      this.#cancelIdle = this.#way.time.after(ms, () => this.#owner.whenAwake(() => this.emit('timeout')));
+      this.#cancelIdle = this.#path.time.after(ms, () => this.#owner.whenAwake(() => this.emit('timeout')));
     return this;
   }
   setKeepAlive(isOn: boolean, ms = 0): this {
@@ -143,8 +143,11 @@ interface End {
 }
 
 /** Gives the client's socket and the server's. */
-export function connect(way: Way, client: End, server: End): [MemorySocket, MemorySocket] {
-  const [near, far] = [new MemorySocket(way, client.owner, false), new MemorySocket(way, server.owner, true)];
+export function connect(path: Path, client: End, server: End): [MemorySocket, MemorySocket] {
+  const [near, far] = [
+    new MemorySocket(path, client.owner, false),
+    new MemorySocket(path, server.owner, true),
+  ];
   const describe = (own: End, other: End) => ({
     localAddress: own.address,
     localPort: own.port,

@@ -1,8 +1,8 @@
 /** The clients of the simulated cluster, and their record. Traffic flows evenly, so only the moments at which its way changes cost time. */
 import type { Plane, Span, Witnessed, Workload } from '../../cluster/contract.ts';
 import type { Host, World } from './contract.ts';
+import { type Hop, type Trace, traceOf } from './trace.ts';
 import type { Account } from './usage.ts';
-import { type Hop, type Way, wayOf } from './ways.ts';
 
 /** In each direction and family. */
 const BYTES_PER_MS = { tcp: 24, udp: 3 };
@@ -16,13 +16,13 @@ type Open<T> = T & { until: number };
 
 /** A carried connection that lasts until it is reset. */
 interface Connection {
-  readonly way: Way;
+  readonly trace: Trace;
   /** The generation of the flows of each host on the way. */
   readonly generations: ReadonlyMap<Host, number>;
   waitsSince?: number;
 }
 
-const accountsOf = ({ hops, packet }: Way) =>
+const accountsOf = ({ hops, packet }: Trace) =>
   hops.flatMap(({ serviceId, entry, exit }): [Host, Account][] => [
     [entry, { serviceId, peerId: exit.peerId, side: 'entry', packet }],
     [exit, { serviceId, peerId: entry.peerId, side: 'exit', packet }],
@@ -33,7 +33,7 @@ function createClient(world: World, workload: Workload) {
   const fates: Record<Plane, Open<Witnessed['fates'][Plane][number]>[]> = { tcp: [], udp: [] };
   const [readable, stalls]: Open<Span>[][] = [[], []];
   const resets: number[] = [];
-  let ways: { way: Way; accounts: [Host, Account][] }[] = [];
+  let traces: { trace: Trace; accounts: [Host, Account][] }[] = [];
   let connection: Connection | undefined;
   let bytes = 0;
 
@@ -50,7 +50,7 @@ function createClient(world: World, workload: Workload) {
   }
 
   function reasonToReset(
-    { way, generations, waitsSince = Infinity }: Connection,
+    { trace, generations, waitsSince = Infinity }: Connection,
     now: number,
   ): string | undefined {
     const isLost = (host: Host) => host.generation !== generations.get(host);
@@ -59,29 +59,29 @@ function createClient(world: World, workload: Workload) {
       entry.run?.relay
         ?.config()
         ?.entries.some((one) => one.serviceId === serviceId && one.peerId !== exit.peerId);
-    if (isLost(entry) || way.hops.some((hop) => isLost(hop.exit) && isReached(hop)))
+    if (isLost(entry) || trace.hops.some((hop) => isLost(hop.exit) && isReached(hop)))
       return 'the peer has lost it';
-    if (now - waitsSince >= (way.hops.some(isReplaced) ? FALLBACK_MS : RESUME_MS))
+    if (now - waitsSince >= (trace.hops.some(isReplaced) ? FALLBACK_MS : RESUME_MS))
       return 'no link came in time';
     return undefined;
   }
 
   function followConnection(now: number): void {
-    const [{ way }] = ways;
+    const [{ trace }] = traces;
     if (connection === undefined) {
-      const generations = new Map(accountsOf(way).map(([host]) => [host, host.generation]));
-      if (way.fate === 'carried') connection = { way, generations };
+      const generations = new Map(accountsOf(trace).map(([host]) => [host, host.generation]));
+      if (trace.fate === 'carried') connection = { trace, generations };
       return;
     }
     const reason = reasonToReset(connection, now);
-    const moves = connection.way.hops.every(
+    const moves = connection.trace.hops.every(
       ({ entry, exit }) => entry.run?.relay?.peers.get(exit.peerId)?.delivers,
     );
     const { waitsSince = now } = connection;
     if ((moves || reason) && now - waitsSince > STALL_MS) stalls.push({ from: waitsSince, until: now });
     connection.waitsSince = moves ? undefined : waitsSince;
     if (reason === undefined) return;
-    for (const [host, account] of accountsOf(connection.way))
+    for (const [host, account] of accountsOf(connection.trace))
       if (host.generation === connection.generations.get(host))
         host.run?.relay?.broken(account, `reset: ${reason}`);
     resets.push(now);
@@ -92,23 +92,25 @@ function createClient(world: World, workload: Workload) {
     connection: () => connection,
     review(now: number): void {
       const { from, to, port } = workload;
-      ways = (['tcp', 'udp'] as const)
+      traces = (['tcp', 'udp'] as const)
         .flatMap((protocol) =>
           from.map((source, at) => ({ protocol, source, destination: to[at], port, arrival: '' })),
         )
-        .map((packet) => wayOf(entry, workload, packet))
-        .map((way) => ({ way, accounts: way.fate === 'carried' ? accountsOf(way) : [] }));
+        .map((packet) => traceOf(entry, workload, packet))
+        .map((trace) => ({ trace, accounts: trace.fate === 'carried' ? accountsOf(trace) : [] }));
       for (const plane of ['tcp', 'udp'] as const) {
-        const [four, six] = ways.map(({ way }) => way).filter(({ packet }) => packet.protocol === plane);
+        const [four, six] = traces
+          .map(({ trace }) => trace)
+          .filter(({ packet }) => packet.protocol === plane);
         extend(fates[plane], now, { fate: four.fate === six.fate ? four.fate : 'mixed', exit: four.exit });
       }
-      extend(readable, now, ways.some(({ way }) => way.fate === 'direct') ? {} : undefined);
+      extend(readable, now, traces.some(({ trace }) => trace.fate === 'direct') ? {} : undefined);
       followConnection(now);
     },
     count(ms: number): void {
-      for (const { way, accounts } of ways) {
-        const { protocol } = way.packet;
-        for (const [host, elements] of way.counted) host.tally(elements, ms * PACKETS_PER_MS[protocol]);
+      for (const { trace, accounts } of traces) {
+        const { protocol } = trace.packet;
+        for (const [host, elements] of trace.counted) host.tally(elements, ms * PACKETS_PER_MS[protocol]);
         for (const [{ run }, account] of accounts)
           run?.[protocol === 'tcp' ? 'relay' : 'tunnel']?.carried(account, ms * BYTES_PER_MS[protocol]);
         if (accounts.length > 0) bytes += 2 * ms * BYTES_PER_MS[protocol];
@@ -159,7 +161,7 @@ export function createTraffic(world: World) {
           : hop.serviceId === serviceId && hop[side] === host;
       return [...clients.values()]
         .map((client) => client.connection())
-        .filter((one) => one?.generations.get(host) === host.generation && one.way.hops.some(isHere))
+        .filter((one) => one?.generations.get(host) === host.generation && one.trace.hops.some(isHere))
         .map(({ waitsSince }) => ({ isWaiting: waitsSince !== undefined }));
     },
     isWaiting: () => [...clients.values()].some((client) => client.connection()?.waitsSince !== undefined),

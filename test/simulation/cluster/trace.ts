@@ -13,7 +13,7 @@ export interface Hop {
   readonly exit: Host;
 }
 
-export interface Way {
+export interface Trace {
   readonly packet: Packet;
   readonly fate: Fate;
   readonly exit?: Site;
@@ -27,17 +27,17 @@ const inHex = new Map<string, string>();
 const hexOf = (address: string) =>
   inHex.get(address) ?? inHex.set(address, hexOfAddress(address)).get(address);
 
-export function wayOf(first: Host, { servers }: Workload, packet: Packet): Way {
+export function traceOf(first: Host, { servers }: Workload, packet: Packet): Trace {
   const hops: Hop[] = [];
-  const counted: Way['counted'][number][] = [];
+  const counted: Trace['counted'][number][] = [];
   const ends = [hexOf(packet.source), hexOf(packet.destination)] as const;
   const traffic = { protocol: packet.protocol === 'tcp' ? 6 : 17, port: packet.port };
   const serviceIn = (classes) => findRoute(classes, ...ends, traffic)?.service_id;
-  const end = (fate: Fate, exit?: Site): Way => ({ packet, fate, exit, hops, counted });
+  const end = (fate: Fate, exit?: Site): Trace => ({ packet, fate, exit, hops, counted });
   /** A host that lacks the server sends the traffic to the internet. */
   const delivered = ({ site }: Host) => (servers.includes(site) ? end('carried', site) : end('direct'));
 
-  function relayed(entry: Host, mark: number): Way {
+  function relayed(entry: Host, mark: number): Trace {
     const { relay } = entry.run;
     const service = relay.config().entries.find((one) => ((one.mark ^ mark) & MARK.numberMask) === 0);
     const paths = relay.peers.get(service?.peerId);
@@ -52,7 +52,7 @@ export function wayOf(first: Host, { servers }: Workload, packet: Packet): Way {
     return onward?.way === 'carried' ? relayed(paths.far, onward.mark) : delivered(paths.far);
   }
 
-  function tunneled(entry: Host, device: string): Way {
+  function tunneled(entry: Host, device: string): Trace {
     const peerOf = ({ run }: Host, is) => run?.tunnel?.engine.configured().peers.find(is);
     const peer = peerOf(entry, (one) => one.device === device);
     const paths = entry.run?.tunnel.peers.get(peer?.peerId);
@@ -63,7 +63,7 @@ export function wayOf(first: Host, { servers }: Workload, packet: Packet): Way {
     return arrives(paths.far, back.device);
   }
 
-  function arrives(host: Host, arrival: string): Way {
+  function arrives(host: Host, arrival: string): Trace {
     const passage = host.pass({ ...packet, arrival });
     counted.push([host, passage.counted]);
     if (passage.end === 'dropped' || hops.length > 3) return end('blocked');
