@@ -149,8 +149,13 @@ export function createWitness(deps: WitnessDeps): Witness {
     return size > 0 && tree.size === size ? { size, root: rootOf(tree) } : undefined;
   };
 
+  const local = createLocalWitness({ log, signer, clock, configOf });
+
   return {
-    local: createLocalWitness({ log, signer, clock, configOf }),
+    local: {
+      ...local,
+      advance: () => local.advance() && (held(origin) === 0 || configOf(origin) !== undefined),
+    },
     advance() {
       const size = held(origin);
       return grow(origin, size, atOnce).size >= size - atOnce;

@@ -146,20 +146,23 @@ export function createLocalWitnessing(deps: LocalWitnessingDeps, heartbeat: numb
       dealings.waiting = undefined;
       for (const callback of waiting) callback();
     };
-    // The peer refuses an offer that continues an outdated checkpoint, or names `config` events that are still on their way.
-    const offer = (tries: readonly boolean[]): void => {
-      const [withConfig, ...rest] = tries;
-      const covered = transactions;
-      const made =
-        withConfig === undefined ? undefined : guarded((local) => local.offer(dealings.held, withConfig));
+    const isWithheld = deps.withholds(link);
+    // The peer refuses an offer that continues another checkpoint than its own, or names `config` events that are on their way.
+    const offer = (withConfig: boolean, isFirst: boolean): void => {
+      const [covered, continued] = [transactions, dealings.held];
+      const made = guarded((local) => local.offer(continued, withConfig));
       if (made === undefined) return void end(undefined);
       ask(link, made, (isCosigned) => {
-        if (isCosigned !== true) return offer(isCosigned === undefined ? [] : rest);
+        if (isCosigned === false && isFirst && continued?.time !== dealings.held?.time)
+          return offer(withConfig, false);
+        if (isCosigned === false && withConfig) return offer(false, false);
+        // A checkpoint without the `config` events fixes the history only up to the first of them, so another must follow.
+        if (isCosigned !== true || !(withConfig || isWithheld)) return end(undefined);
         dealings.covered = covered;
         end(localCheckpointEvery(heartbeat));
       });
     };
-    const next = (): void => (isWitness ? offer([!deps.withholds(link), false]) : end(0));
+    const next = (): void => (isWitness ? offer(!isWithheld, true) : end(0));
     if (dealings.isAsked) next();
     else ask(link, undefined, (outcome) => (outcome === undefined ? end(undefined) : next()));
   }

@@ -161,6 +161,31 @@ t.test('a witness cosigns neither another history, nor another date or configura
   t.not(witness.answer(origin, keyOf(1), localOf(host.log, 1).offer(held, false)), note);
 });
 
+t.test('a witness that went back to an older checkpoint signs the whole history at once', async (t) => {
+  const { host, second, pass, exported } = cluster(t);
+  const key = heldKey(host.log.origin);
+  const older = second.log.meta.get(key) ?? '';
+  host.write(...some(2));
+  pass(2);
+  second.log.meta.set(key, older);
+  t.same(audited(exported(), 2).faults, []);
+});
+
+t.test('a checkpoint without the changes is followed by one with them', async (t) => {
+  const { host, second, third, pass, offline, clock, exported } = cluster(t);
+  pass(1);
+  // A write sets the clock of a log, which would hold changes from its future.
+  for (const one of [second, third]) one.write(...some(1));
+  // These are more than a host hashes at once, and the witnesses get them later.
+  for (let number = 10; number < 610; number += 1) host.write(routeAdded(number));
+  clock.advance(1_000);
+  const written = clock.now();
+  host.witnessing.tick();
+  for (let round = 0; round < 4; round += 1) pass(1);
+  offline.add(1);
+  t.ok((audited(exported(), 2).fixedUntil ?? 0) >= written);
+});
+
 /** Each changes the transaction at an index, which has local events. */
 const FORGERIES: Readonly<Record<string, (script: Script, at: number) => Script>> = {
   shortened: (script, at) => script.slice(0, at),
