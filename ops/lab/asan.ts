@@ -25,6 +25,7 @@ import {
 import { tmpdir } from 'node:os';
 import { basename, dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { compileProgram } from './compiler.ts';
 import { installPackages } from './packages.ts';
 
 const ROOT = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
@@ -57,14 +58,15 @@ function build(native: string): void {
   const release = join(native, 'build', 'Release');
   mkdirSync(release, { recursive: true });
   const headers = join(dirname(dirname(process.execPath)), 'include', 'node');
-  for (const [name, sources] of addOns(native)) {
-    execFileSync('g++', [
+  for (const [name, sources] of addOns(join(ROOT, 'src', 'native'))) {
+    const flags = [
       ...FLAGS,
       '-fsanitize=address,undefined',
-      ...['-D_GNU_SOURCE', '-DNAPI_VERSION=8', `-I${headers}`],
-      ...sources,
-      ...['-o', join(release, name)],
-    ]);
+      '-D_GNU_SOURCE',
+      '-DNAPI_VERSION=8',
+      `-I${headers}`,
+    ];
+    compileProgram('g++', flags, sources, join(release, name));
   }
 }
 

@@ -33,7 +33,7 @@ export interface ManagedHost {
   start(command: string): Pick<LabProcess, 'output'> & { stop(): Promise<void> };
 }
 
-/** `files`: by path, the contents that differ from Debian's. The first call downloads the packages into `.lab`. */
+/** `files`: by path, the contents that differ from Debian's. The first call on a host downloads the packages. */
 export async function bootManagedHost(
   lab: Lab,
   host: string,

@@ -1,8 +1,7 @@
 /** The released agents, built from git history, for tests of mixed clusters. */
-import { execFile } from 'node:child_process';
-import { existsSync, mkdirSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
+import { cached } from './cache.ts';
 import { ROOT } from './lab.ts';
 
 export const RELEASES = ['1.4.0', '1.5.0', '1.6.0', '1.7.0', '1.8.0'] as const;
@@ -28,8 +27,7 @@ const COMMITS: Readonly<Record<Release, string>> = {
  * scripts compile SQLite again if the ABI differs, and the add-ons if their stamp names other sources.
  */
 const BUILD = `
-  commit=$1 release=$(realpath "$2") node=$3 sqlite=node_modules/better-sqlite3 native=src/native/build
-  test -e "$release/.built" && exit
+  commit=$1 release=$2 node=$3 sqlite=node_modules/better-sqlite3 native=src/native/build
   git cat-file -e "$commit" || { echo "this clone lacks commit $commit; run 'git fetch --unshallow'" >&2; exit 1; }
   git archive "$commit" | tar -x -C "$release"
   "$node" "$release/ops/setup/prepare.mjs" check
@@ -38,18 +36,14 @@ const BUILD = `
     lend $sqlite/build/.arctic-hardened $sqlite/build/Release/better_sqlite3.node
   fi
   lend $native/.arctic-sources $native/Release/*.node
-  "$node" "$release/ops/setup/prepare.mjs" build
-  touch "$release/.built"`;
+  "$node" "$release/ops/setup/prepare.mjs" build`;
 
-/** The `arctic` command of a release. The first call builds it under `.lab`, which can take a few minutes. */
+/** The `arctic` command of a release. The first call on a host builds it, which can take a few minutes. */
 export async function releaseCommand(version: Release): Promise<readonly string[]> {
   const commit = COMMITS[version];
   // Add-ons are tied to the ABI of Node.
-  const directory = join(ROOT, '.lab', `release-${commit.slice(0, 7)}-abi${process.versions.modules}`);
-  if (!existsSync(join(directory, '.built'))) {
-    mkdirSync(directory, { recursive: true });
-    const build = ['sh', '-ec', BUILD, 'sh', commit, directory, process.execPath];
-    await promisify(execFile)('flock', [directory, ...build], { cwd: ROOT });
-  }
+  const directory = cached(`release-${version}`, [commit, process.versions.modules, process.arch], (to) => {
+    execFileSync('sh', ['-ec', BUILD, 'sh', commit, to, process.execPath], { cwd: ROOT, stdio: 'pipe' });
+  });
   return [join(directory, 'dist', 'cli', 'main.js')];
 }

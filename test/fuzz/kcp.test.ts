@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import t from 'tap';
+import { compileProgram } from '../../ops/lab/compiler.ts';
 
 const HERE = dirname(fileURLToPath(import.meta.url));
 const NATIVE = join(HERE, '..', '..', 'src', 'native');
@@ -23,7 +24,7 @@ t.test('the core keeps to its memory and its promises', { timeout: 900_000 }, as
   const core = readdirSync(join(NATIVE, 'kcp')).filter(
     (name) => name.endsWith('.cc') && !name.startsWith('endpoint'),
   );
-  execFileSync('g++', [
+  const flags = [
     '-std=c++17',
     '-g',
     '-O1',
@@ -34,6 +35,8 @@ t.test('the core keeps to its memory and its promises', { timeout: 900_000 }, as
     '-fsanitize=address,undefined',
     '-fno-sanitize-recover=all',
     ...(existsSync(HEADERS) ? [`-I${HEADERS}`] : []),
+  ];
+  const inputs = [
     join(HERE, 'kcp', 'core.cc'),
     join(HERE, 'kcp', 'paths.cc'),
     join(HERE, 'kcp', 'association.cc'),
@@ -43,10 +46,9 @@ t.test('the core keeps to its memory and its promises', { timeout: 900_000 }, as
     join(NATIVE, 'line', 'ledger.cc'),
     join(NATIVE, 'line', 'model.cc'),
     ...['aead', 'aegis128l', 'keys', 'traffic_key'].map((name) => join(NATIVE, 'crypto', `${name}.cc`)),
-    '-o',
-    program,
     '-l:libcrypto.so.3',
     '-lpthread',
-  ]);
+  ];
+  compileProgram('g++', flags, inputs, program);
   t.match(execFileSync(program, [seconds, seed]).toString(), /^rounds [1-9]\d*, [1-9]\d* bytes carried/);
 });

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import t from 'tap';
+import { compileProgram } from '../../ops/lab/compiler.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'arctic-path-'));
 t.teardown(() => rmSync(directory, { recursive: true }));
@@ -15,7 +16,7 @@ type Promises<Outcome> = Record<string, (outcome: Outcome) => boolean>;
 function scenesOf<Outcome>(file: string, seeds: number, always: Promises<Outcome>) {
   const program = join(directory, file);
   const source = fileURLToPath(new URL(`./path/${file}.cc`, import.meta.url));
-  execFileSync('g++', ['-std=c++17', '-O1', '-Wall', '-Wextra', '-Werror', source, '-o', program]);
+  compileProgram('g++', ['-std=c++17', '-O1', '-Wall', '-Wextra', '-Werror'], [source], program);
   return (name: string, word: string, promises: Promises<Outcome>): void =>
     void t.test(name, async (t) => {
       const outcomes = Array.from({ length: word === 'slow' ? 10 : seeds }, (_, seed) => ({

@@ -1,12 +1,11 @@
 /** Downloads the kernel of a Debian release. apt checks the signatures, with sources and state apart from the host's. */
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { cached } from '../cache.ts';
 import { debianMirror } from '../debian-mirror.ts';
-import { ROOT } from '../lab.ts';
 import { filesBelow } from './initramfs.ts';
 
-const CACHE = join(ROOT, '.lab', 'kernels');
 const KEYRING = '/usr/share/keyrings/debian-archive-keyring.gpg';
 /** The network stack, its virtual devices, and the checksums that they need. */
 const MODULES =
@@ -49,28 +48,23 @@ function placeOf(path: string): string | undefined {
 
 /** The kernel's image, and a directory with busybox and the modules as the guest has them. Downloads them once. */
 export function debianKernel(release: string): { readonly image: string; readonly root: string } {
-  const cached = join(CACHE, release);
-  if (!existsSync(cached)) {
-    process.stderr.write(`downloading the kernel of Debian ${release} into ${cached}\n`);
-    mkdirSync(CACHE, { recursive: true });
-    const work = mkdtempSync(`${cached}-`);
-    try {
-      download(release, work);
-      for (const path of filesBelow(join(work, 'unpacked'))) {
-        const place = placeOf(path);
-        if (place === undefined) continue;
-        mkdirSync(dirname(join(work, 'kept', place)), { recursive: true });
-        renameSync(path, join(work, 'kept', place));
-      }
-      const root = join(work, 'kept', 'root');
-      const busybox = (...argv: string[]) => execFileSync(join(root, 'bin', 'busybox'), argv);
-      const packed = filesBelow(root).filter((path) => path.endsWith('.xz'));
-      if (packed.length > 0) busybox('unxz', ...packed);
-      busybox('depmod', '-b', root, ...readdirSync(join(root, 'lib', 'modules')));
-      renameSync(join(work, 'kept'), cached);
-    } finally {
-      rmSync(work, { recursive: true, force: true });
+  const directory = cached(`kernel-${release}`, MODULES.source, (kept) => {
+    process.stderr.write(`downloading the kernel of Debian ${release}\n`);
+    const work = join(kept, 'work');
+    mkdirSync(work);
+    download(release, work);
+    for (const path of filesBelow(join(work, 'unpacked'))) {
+      const place = placeOf(path);
+      if (place === undefined) continue;
+      mkdirSync(dirname(join(kept, place)), { recursive: true });
+      renameSync(path, join(kept, place));
     }
-  }
-  return { image: join(cached, 'vmlinuz'), root: join(cached, 'root') };
+    rmSync(work, { recursive: true });
+    const root = join(kept, 'root');
+    const busybox = (...argv: string[]) => execFileSync(join(root, 'bin', 'busybox'), argv);
+    const packed = filesBelow(root).filter((path) => path.endsWith('.xz'));
+    if (packed.length > 0) busybox('unxz', ...packed);
+    busybox('depmod', '-b', root, ...readdirSync(join(root, 'lib', 'modules')));
+  });
+  return { image: join(directory, 'vmlinuz'), root: join(directory, 'root') };
 }

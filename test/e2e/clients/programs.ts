@@ -1,21 +1,18 @@
 /** Third-party clients. They run inside a lab, where they reach nothing but its hosts. */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { cached } from '../../../ops/lab/cache.ts';
 import { ROOT } from '../../../ops/lab/lab.ts';
 import { aptGet, installPackages } from '../../../ops/lab/packages.ts';
 
-/** Unpacks Debian packages into .lab and gives their root. Installing them would start their daemons on this host. */
+/** Unpacks Debian packages into the cache and gives their root. Installing them would start their daemons on this host. */
 export function unpackDaemon(packages: readonly string[], libraries: readonly string[]): string {
-  const root = join(ROOT, '.lab', `debian-${packages.join('+')}`);
-  if (existsSync(root)) return root;
-  installPackages(libraries);
-  mkdirSync(join(ROOT, '.lab'), { recursive: true });
-  const cwd = mkdtempSync(`${root}-`);
-  aptGet(['download', ...packages], cwd);
-  for (const file of readdirSync(cwd)) execFileSync('dpkg-deb', ['--extract', file, '.'], { cwd });
-  renameSync(cwd, root);
-  return root;
+  return cached(`debian-${packages.join('+')}`, libraries, (cwd) => {
+    installPackages(libraries);
+    aptGet(['download', ...packages], cwd);
+    for (const file of readdirSync(cwd)) execFileSync('dpkg-deb', ['--extract', file, '.'], { cwd });
+  });
 }
 
 /** The directory of prometheus and promtool. Debian 12 has both in one package. */

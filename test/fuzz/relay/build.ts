@@ -4,6 +4,7 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { compileObject } from '../../../ops/lab/compiler.ts';
 
 const HERE = dirname(fileURLToPath(import.meta.url));
 const NATIVE = join(HERE, '..', '..', '..', 'src', 'native');
@@ -79,23 +80,15 @@ const addonObjects = (): string[] =>
 
 export function createBuilder(): Builder {
   const directory = mkdtempSync(join(tmpdir(), 'arctic-fuzz-'));
-  const objects = new Map<string, string>();
   const run = (compiler: string, argv: readonly string[]): void => {
     execFileSync(compiler, argv, { stdio: ['ignore', 'ignore', 'inherit'] });
-  };
-  const compile = (compiler: string, flags: readonly string[], source: string): string => {
-    const key = [compiler, ...flags, source].join(' ');
-    const object = objects.get(key) ?? join(directory, `${objects.size}.o`);
-    if (!objects.has(key)) run(compiler, [...flags, '-c', source, '-o', object]);
-    objects.set(key, object);
-    return object;
   };
   return {
     program(name, files, sources, { libfuzzer = false } = {}) {
       const compiler = libfuzzer ? 'clang++' : 'g++';
       const flags = [...FLAGS, `-fsanitize=${SANITIZERS}${libfuzzer ? ',fuzzer-no-link' : ''}`];
       const made = [...sources, ...files.map((file) => join(HERE, file))].map((source) =>
-        compile(compiler, flags, source),
+        compileObject(compiler, flags, source),
       );
       const program = join(directory, `${name}-${compiler}`);
       const link = `-fsanitize=${SANITIZERS}${libfuzzer ? ',fuzzer' : ''}`;
@@ -107,7 +100,7 @@ export function createBuilder(): Builder {
       const sources = [
         // The add-on has no type information either.
         ...files.map((file) =>
-          compile('g++', [...FLAGS, '-fno-rtti', ...(replaced ? ['-w'] : [])], resolve(HERE, file)),
+          compileObject('g++', [...FLAGS, '-fno-rtti', ...(replaced ? ['-w'] : [])], resolve(HERE, file)),
         ),
         ...addonObjects().filter((object) => object !== join(ADDON_OBJECTS, replaced ?? '')),
       ];
@@ -125,7 +118,7 @@ export function createBuilder(): Builder {
         '-DNAPI_VERSION=8',
       ];
       const made = [...RELAY, join(NATIVE, 'relay', 'binding.cc')].map((source) =>
-        compile('g++', flags, source),
+        compileObject('g++', flags, source),
       );
       run('g++', [...made, '-shared', `-fsanitize=${sanitizers}`, '-o', addon]);
       return addon;

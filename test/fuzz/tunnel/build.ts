@@ -1,9 +1,9 @@
 /** Builds programs over the tunnel's core without N-API. */
-import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { compileProgram } from '../../../ops/lab/compiler.ts';
 
 const HERE = dirname(fileURLToPath(import.meta.url));
 const NATIVE = join(HERE, '..', '..', '..', 'src', 'native');
@@ -66,21 +66,17 @@ export interface Builder {
 
 export function createBuilder(): Builder {
   const directory = mkdtempSync(join(tmpdir(), 'arctic-fuzz-'));
-  const compile = (compiler: string, name: string, argv: readonly string[]): string => {
-    const program = join(directory, name);
-    execFileSync(compiler, [...FLAGS, ...argv, '-o', program, ...LIBRARIES]);
-    return program;
-  };
+  const compile = (compiler: string, name: string, options: readonly string[], inputs: readonly string[]) =>
+    compileProgram(compiler, [...FLAGS, ...options], [...inputs, ...LIBRARIES], join(directory, name));
   const own = (files: readonly string[]): string[] => files.map((file) => join(HERE, file));
   return {
     program(name, files, sanitizers, parts) {
       const sources = [...own(files), ...parts.map((part) => join(NATIVE, 'tunnel', `${part}.cc`))];
       const options = ['-g', '-O1', `-fsanitize=${sanitizers}`, '-fno-sanitize-recover=all'];
-      return compile(sanitizers.includes('fuzzer') ? 'clang++' : 'g++', name, [...options, ...sources]);
+      return compile(sanitizers.includes('fuzzer') ? 'clang++' : 'g++', name, options, sources);
     },
     overAddon: (name, files, parts, options = []) =>
-      compile('g++', name, [
-        ...options,
+      compile('g++', name, options, [
         ...own(files),
         ...parts.map((part) => join(ADDON_OBJECTS, `${part}.o`)),
       ]),

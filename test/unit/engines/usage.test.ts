@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import t from 'tap';
+import { compileProgram } from '../../../ops/lab/compiler.ts';
 import type { UsageRow } from '../../../src/engines/contract.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'arctic-usage-'));
@@ -13,7 +14,7 @@ const [source, program] = [
   fileURLToPath(new URL('usage-program.cc', import.meta.url)),
   join(directory, 'usage'),
 ];
-execFileSync('g++', ['-std=c++17', '-pthread', '-Wall', '-Wextra', '-Werror', source, '-o', program]);
+compileProgram('g++', ['-std=c++17', '-pthread', '-Wall', '-Wextra', '-Werror'], [source], program);
 const [few = [], again, scan = [], raced = []] = execFileSync(program, {
   encoding: 'utf8',
   maxBuffer: Infinity,

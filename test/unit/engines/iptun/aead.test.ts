@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import t, { type Test } from 'tap';
+import { compileProgram } from '../../../../ops/lab/compiler.ts';
 import { loadAddon } from '../../../../src/native/addon.ts';
 import { aegisOpen, aegisSeal } from './reference-aegis.ts';
 import { sealBody } from './reference-codec.ts';
@@ -120,16 +121,12 @@ function build(t: Test, flags: readonly string[]): (requests: readonly string[])
   const program = join(directory, 'aead');
   const include = existsSync(HEADERS) ? [`-I${HEADERS}`] : [];
   const sources = [join(HERE, 'aead-program.cc'), join(CORE, 'aead.cc'), join(CORE, 'aegis128l.cc')];
-  execFileSync('g++', [
-    '-std=c++17',
-    '-O1',
-    ...flags,
-    ...include,
-    ...sources,
-    '-o',
+  compileProgram(
+    'g++',
+    ['-std=c++17', '-O1', ...flags, ...include],
+    [...sources, '-l:libcrypto.so.3'],
     program,
-    '-l:libcrypto.so.3',
-  ]);
+  );
   return (requests) =>
     execFileSync(program, { input: requests.map((one) => `${one}\n`).join('') })
       .toString()
