@@ -233,5 +233,6 @@ const otherLanguages: Check = {
   run: async (root) => checkOtherLanguages(root),
 };
 
-export const CHECKS: readonly Check[] = [types, style, otherLanguages, dependencies, exported, assertions];
+/** The slowest first. */
+export const CHECKS: readonly Check[] = [otherLanguages, types, dependencies, style, exported, assertions];
 export { dependencies as checkDependencies, style as checkStyle, types as checkTypes };

@@ -1,6 +1,7 @@
 /** Builds the other agents that the slow or long tests run. A compiler beside those tests would take their CPU. */
-import { releaseCommand } from '../lab/release.ts';
+import { RELEASES, releaseCommand } from '../lab/release.ts';
 import { hostBinaries } from '../package/binaries.ts';
 
-await releaseCommand('1.8.0');
-if (process.argv.includes('--long')) hostBinaries();
+const isLong = process.argv.includes('--long');
+for (const version of isLong ? RELEASES : RELEASES.slice(-1)) await releaseCommand(version);
+if (isLong) hostBinaries();

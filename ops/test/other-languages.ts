@@ -1,7 +1,8 @@
 /** Formatters and linters for the files that Biome and the type check leave out: C, C++, shell and plain JavaScript. */
 import { spawnSync } from 'node:child_process';
-import { readdirSync, readFileSync } from 'node:fs';
+import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { treeFiles } from './inputs.ts';
 
 interface Tool {
   readonly program: string;
@@ -14,7 +15,8 @@ interface Tool {
 const C = /\.(cc|c|h)$/;
 const SHELL = /\.sh$/;
 const SCRIPT = /\.[cm]?js$/;
-const GENERATED = new Set(['.git', '.lab', '.tap', 'build', 'coverage', 'dist', 'node_modules']);
+/** cppcheck keeps its findings there, and analyzes only the files whose text or headers have changed. */
+const CPPCHECK_CACHE = '.lab/cppcheck';
 
 const UNCHECKED = readFileSync(new URL('unchecked-files.txt', import.meta.url), 'utf8')
   .split('\n')
@@ -23,6 +25,7 @@ const UNCHECKED = readFileSync(new URL('unchecked-files.txt', import.meta.url), 
 const CPPCHECK = [
   ...['--quiet', '--error-exitcode=1', '--language=c++', '--std=c++17', '--library=posix', '--inline-suppr'],
   '--enable=warning,performance,portability',
+  `--cppcheck-build-dir=${CPPCHECK_CACHE}`,
   // One configuration, not one for each #ifdef.
   '-D__linux__',
   // cppcheck also reports on the headers that a file includes.
@@ -36,13 +39,10 @@ const TOOLS: readonly Tool[] = [
   { program: 'shellcheck', files: SHELL, check: [] },
 ];
 
-function checkedFiles(root: string, directory = ''): string[] {
-  return readdirSync(join(root, directory), { withFileTypes: true }).flatMap((entry) => {
-    const path = join(directory, entry.name);
-    if (entry.isDirectory()) return GENERATED.has(entry.name) ? [] : checkedFiles(root, path);
-    return [C, SHELL, SCRIPT].some((kind) => kind.test(path)) && !UNCHECKED.includes(path) ? [path] : [];
-  });
-}
+const checkedFiles = (root: string): string[] =>
+  treeFiles(root).filter(
+    (path) => [C, SHELL, SCRIPT].some((kind) => kind.test(path)) && !UNCHECKED.includes(path),
+  );
 
 /** Runs each tool on its files. `missing`: the programs that this host lacks. */
 function runTools(root: string, files: readonly string[], mode: 'check' | 'write') {
@@ -66,6 +66,7 @@ const lacks = (programs: readonly string[]): string =>
 
 export function checkOtherLanguages(root: string): { passed: boolean; skipped?: boolean; report: string } {
   const files = checkedFiles(root);
+  mkdirSync(join(root, CPPCHECK_CACHE), { recursive: true });
   const { faults, missing } = runTools(root, files, 'check');
   for (const file of files.filter((one) => SCRIPT.test(one)))
     if (!/^(#!.*\n)?\/\/ @ts-check\n/.test(readFileSync(join(root, file), 'utf8')))

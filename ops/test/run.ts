@@ -6,7 +6,7 @@
  *   npm run test:long               fault, fuzz and *.long.test.ts, with a few seeds
  *   npm run test:long -- --all      every file with all its seeds, and at the end the end-to-end tests once more with the native parts under
  *                                   sanitizers (ops/lab/asan.ts), and the kernel suites on Debian's kernels in an emulator (ops/lab/kernels)
- *   npm run test:long -- --continue skips the files and stages that passed in the last run
+ *   npm run test:long -- --continue skips the files and stages that have passed with the same inputs (inputs.ts); for any tier
  *   npm test -- --kernel=6.1        the kernel suites, or the files given, on that kernel
  *   npm test -- test/unit/events    the quick and slow files whose path begins so
  *
@@ -18,12 +18,15 @@ import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync }
 import { availableParallelism, tmpdir } from 'node:os';
 import { basename, join, relative } from 'node:path';
 import { createInterface } from 'node:readline';
+import { CACHE, pruneCache } from '../lab/cache.ts';
 import { KERNEL_SUITES, KERNELS } from '../lab/kernels/suites.ts';
 import { startTimeOf, sweepDeadLabs } from '../lab/namespaces.ts';
 import { CHECKS, ROOT } from './checks.ts';
 import { COMPILED_VARIABLE, compile, compiledPath, withSourcePositions } from './compile.ts';
+import { readInputs } from './inputs.ts';
 import { RUN_VARIABLE, removeLeftovers } from './leftovers.ts';
-import { openProgress } from './progress.ts';
+import { childrenCpuMs, idleCores, runPool } from './pool.ts';
+import { openResults } from './results.ts';
 import { createTapReader, type FileReport } from './tap-report.ts';
 import { runsAlone, tierOf } from './tiers.ts';
 
@@ -56,9 +59,13 @@ const running = new Set<ChildProcess>();
 const started = new Set<number>();
 let stopped = false;
 mkdirSync(SCRATCH, { recursive: true });
-const progress = long
-  ? openProgress(join(SCRATCH, all ? 'all-passed.txt' : 'long-passed.txt'), options.includes('--continue'))
-  : undefined;
+const SETTINGS = { ...process.env, ARCTIC_LAB_RUNTIME: 'dist', ...(all ? { ARCTIC_LONG: '1' } : {}) };
+const inputsOf = readInputs(ROOT, SETTINGS);
+const results = openResults(join(CACHE, 'results.jsonl'));
+const hasPassed = (name: string): boolean =>
+  options.includes('--continue') && results.hasPassed(inputsOf(name));
+/** The CPU time of the children that have been accounted for. */
+let accountedMs = childrenCpuMs();
 
 function say(text: string): void {
   process.stdout.write(`${text}\n`);
@@ -98,7 +105,7 @@ function testPrograms(): string[] {
     .map((name) => join('test', name));
 }
 
-function reportFile(report: FileReport): void {
+function reportFile(report: FileReport, cpuMs?: number): void {
   const { file, passed, failed, skipped, assertions, milliseconds } = report;
   total.passed += passed;
   total.failed += failed;
@@ -107,9 +114,8 @@ function reportFile(report: FileReport): void {
   total.files += 1;
   const counts = [`${passed} passed`, ...(failed > 0 ? [`${failed} failed`] : [])];
   if (skipped > 0) counts.push(`${skipped} skipped`);
-  say(
-    `${failed > 0 ? 'FAIL ' : 'ok   '} ${file}: ${counts.join(', ')} (${assertions} assertions, ${seconds(milliseconds)})`,
-  );
+  const cost = `${seconds(milliseconds)}${cpuMs ? `, ${seconds(cpuMs)} of CPU` : ''}`;
+  say(`${failed > 0 ? 'FAIL ' : 'ok   '} ${file}: ${counts.join(', ')} (${assertions} assertions, ${cost})`);
   const firstOfTest = new Map<string, string>();
   for (const { path } of report.failures.toReversed())
     firstOfTest.set(path.slice(0, -1).join(), path.join(' > '));
@@ -123,18 +129,22 @@ function reportFile(report: FileReport): void {
   if (more > 0) say(`   -> and ${more} more in this file`);
 }
 
-async function runChecks(): Promise<void> {
-  for (const check of CHECKS) {
-    const at = Date.now();
-    const { passed, skipped, report } = await check.run(ROOT);
-    if (skipped) total.skipped += 1;
-    else countOne(passed, check.name);
-    say(
-      passed
-        ? `${skipped ? 'skip' : 'ok  '}  ${check.name}: ${report} (${seconds(Date.now() - at)})`
-        : `FAIL  ${check.name}\n${indent(report)}`,
-    );
-  }
+/** Each check has a process, so that they can share the cores. */
+async function runCheck(name: string): Promise<void> {
+  const at = Date.now();
+  const lines: string[] = [];
+  const script = join(ROOT, 'ops', 'test', 'check.ts');
+  const { end } = await runNode(['--import=tsx', script, name], process.env, (line) => lines.push(line));
+  const [first = '', ...report] = lines;
+  if (first.startsWith('skip')) total.skipped += 1;
+  else countOne(end === 0, name);
+  say(end === 0 ? `${first} (${seconds(Date.now() - at)})` : `FAIL  ${name}\n${indent(report.join('\n'))}`);
+}
+
+/** Tests with real agents wait more than they compute, and the long ones most of the time. */
+function sideBySide(jobs: readonly (() => Promise<void>)[]): Promise<void> {
+  const min = availableParallelism();
+  return runPool(jobs, { min, max: long ? 3 * min : min + 2, idleCores });
 }
 
 /** A stopped run still removes what it made: the stage ends, then the end of this file is reached. */
@@ -159,14 +169,14 @@ function endGroup(child: ChildProcess, signal: NodeJS.Signals): void {
   }
 }
 
-/** A program of Node's, line by line; answers how it ended. */
+/** A program of Node's, line by line; answers how it ended, and the CPU time that it took. */
 async function runNode(
   args: readonly string[],
   environment: NodeJS.ProcessEnv,
   take: (line: string) => void,
   limitSeconds?: number,
-): Promise<number | NodeJS.Signals> {
-  if (stopped) return 'SIGTERM';
+): Promise<{ end: number | NodeJS.Signals; cpuMs: number }> {
+  if (stopped) return { end: 'SIGTERM', cpuMs: 0 };
   const child = spawn(process.execPath, args, {
     cwd: ROOT,
     stdio: ['ignore', 'pipe', 'inherit'],
@@ -175,6 +185,11 @@ async function runNode(
   });
   running.add(child);
   if (child.pid !== undefined) started.add(child.pid);
+  let cpuMs = 0;
+  child.once('exit', () => {
+    cpuMs = childrenCpuMs() - accountedMs;
+    accountedMs += cpuMs;
+  });
   const ended = new Promise<number | NodeJS.Signals>((resolve, reject) => {
     child.once('error', reject);
     child.once('close', (code, signal) => resolve(code ?? signal ?? 'SIGKILL'));
@@ -184,24 +199,28 @@ async function runNode(
   const end = await ended;
   clearTimeout(limit);
   running.delete(child);
-  return end;
+  return { end, cpuMs };
 }
 
 /** As tap nests a file that it starts itself. */
 async function runFile(file: string, compiled: string, environment: NodeJS.ProcessEnv): Promise<void> {
-  const reader = createTapReader((report) => {
-    reportFile(report);
-    if (report.failed === 0 && !stopped) progress?.notePassed(file);
-  });
+  if (stopped) return;
+  const reports: FileReport[] = [];
+  const reader = createTapReader((report) => reports.push(report));
   const at = Date.now();
   reader.line(`# Subtest: ${file}`);
   const take = (line: string): void => reader.line(`    ${line}`);
   // tap itself ends a test that takes too long, and says which; this is for one that does not even let it.
   const limit = LIMIT_S + 30;
-  const end = await runNode([compiled], environment, take, limit);
+  const { end, cpuMs } = await runNode([compiled], environment, take, limit);
   reader.line(`${end === 0 ? 'ok' : 'not ok'} 1 - ${file} # time=${Date.now() - at}ms`);
   for (const line of ['---', `ended with: ${end}`, '...']) reader.line(`  ${line}`);
   reader.end();
+  for (const report of reports) {
+    reportFile(report, cpuMs);
+    const passed = end === 0 && report.failed + report.skipped === 0;
+    results.note({ name: file, inputs: inputsOf(file), passed, ms: report.milliseconds, cpuMs });
+  }
 }
 
 async function runFiles(files: readonly string[], environment: NodeJS.ProcessEnv): Promise<void> {
@@ -210,16 +229,9 @@ async function runFiles(files: readonly string[], environment: NodeJS.ProcessEnv
   try {
     await compile(ROOT, [...files, ...testPrograms()], directory);
     const own = { ...environment, [COMPILED_VARIABLE]: directory };
-    const worker = async (waiting: Iterable<string>): Promise<void> => {
-      for (const file of waiting) {
-        if (stopped) return;
-        await runFile(file, compiledPath(directory, file), own);
-      }
-    };
-    const shared = files.filter((file) => !runsAlone(file)).values();
-    // Tests with real agents wait more than they compute, so two more than there are cores keep these busy.
-    await Promise.all(Array.from({ length: availableParallelism() + 2 }, () => worker(shared)));
-    await worker(files.filter(runsAlone));
+    const jobOf = (file: string) => () => runFile(file, compiledPath(directory, file), own);
+    await sideBySide(results.longestFirst(files.filter((file) => !runsAlone(file))).map(jobOf));
+    for (const job of files.filter(runsAlone).map(jobOf)) await job();
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
@@ -228,7 +240,7 @@ async function runFiles(files: readonly string[], environment: NodeJS.ProcessEnv
 async function buildOthers(environment: NodeJS.ProcessEnv): Promise<void> {
   const at = Date.now();
   const script = join(ROOT, 'ops', 'test', 'other-builds.ts');
-  const end = await runNode(['--import=tsx', script, ...options], environment, say);
+  const { end } = await runNode(['--import=tsx', script, ...options], environment, say);
   countOne(end === 0, 'the other builds');
   say(`${end === 0 ? 'ok   ' : 'FAIL '} the other builds (${seconds(Date.now() - at)})`);
 }
@@ -237,7 +249,7 @@ async function buildOthers(environment: NodeJS.ProcessEnv): Promise<void> {
 async function runSanitized(environment: NodeJS.ProcessEnv): Promise<void> {
   const script = join(ROOT, 'ops', 'lab', 'asan.ts');
   const before = total.failed;
-  const code = await runNode(['--import=tsx', script], environment, (line) => {
+  const { end: code } = await runNode(['--import=tsx', script], environment, (line) => {
     const verdict = /^(ok|FAIL) {2}/.exec(line)?.[1];
     if (verdict !== undefined) countOne(verdict !== 'FAIL', `${line.slice(6)} with sanitizers`);
     say(verdict === undefined ? indent(line) : `${line} with sanitizers`);
@@ -255,8 +267,8 @@ async function runEmulated(
   if (files.length === 0) return;
   say(`booting Linux ${version} in an emulator`);
   const script = join(ROOT, 'ops', 'lab', 'kernels', 'guest.ts');
-  const reader = createTapReader(reportFile);
-  const end = await runNode(
+  const reader = createTapReader((report) => reportFile(report));
+  const { end } = await runNode(
     ['--import=tsx', script, version, ...files],
     environment,
     reader.line,
@@ -270,10 +282,11 @@ async function runEmulated(
 
 /** Stages run one at a time, so every failure meanwhile is this stage's. */
 async function runStage(name: string, run: () => Promise<void>): Promise<void> {
-  if (progress?.hasPassed(name)) return say(`ok    ${name} passed in the last run`);
-  const before = total.failed;
+  if (hasPassed(name)) return say(`ok    ${name} passed earlier with the same inputs`);
+  const [failed, at, cpuMs] = [total.failed, Date.now(), accountedMs];
   await run();
-  if (total.failed === before && !stopped) progress?.notePassed(name);
+  const passed = total.failed === failed && !stopped;
+  results.note({ name, inputs: inputsOf(name), passed, ms: Date.now() - at, cpuMs: accountedMs - cpuMs });
 }
 
 /** Removes the directories of runs that were killed. */
@@ -292,27 +305,33 @@ async function main(): Promise<void> {
   stopOnSignals();
   sweepDeadLabs();
   sweepRuns();
+  pruneCache(Date.now());
   const directory = mkdtempSync(join(tmpdir(), `arctic-run-${process.pid}-`));
   // An agent that is tested without privileges has its program below it.
   chmodSync(directory, 0o711);
   const run = basename(directory);
   const environment = {
-    ...process.env,
+    ...SETTINGS,
     TMPDIR: directory,
     [RUN_VARIABLE]: run,
-    ARCTIC_LAB_RUNTIME: 'dist',
     TAP_TIMEOUT: String(LIMIT_S),
-    ...(all ? { ARCTIC_LONG: '1' } : {}),
   };
   let earlier = 0;
   try {
     const everything = wanted.length === 0 && kernel === undefined;
-    if (everything && (all || !(slow || long))) await runChecks();
+    if (everything && (all || !(slow || long)))
+      await sideBySide(
+        CHECKS.map(
+          ({ name }) =>
+            () =>
+              runCheck(name),
+        ),
+      );
     if (everything && (slow || long)) await buildOthers(environment);
     const chosen = testFiles();
-    let files = chosen.filter((file) => !progress?.hasPassed(file));
+    let files = chosen.filter((file) => !hasPassed(file));
     earlier = chosen.length - files.length;
-    if (earlier > 0) say(`ok    ${earlier} files passed in the last run`);
+    if (earlier > 0) say(`ok    ${earlier} files passed earlier with the same inputs`);
     if (process.env['ARCTIC_WITHOUT_NAMESPACES'] === '1') {
       const possible = files.filter((file) => !NEED_NAMESPACES.includes(file.split('/')[1] ?? ''));
       total.skipped += files.length - possible.length;
@@ -337,11 +356,15 @@ async function main(): Promise<void> {
     rmSync(directory, { recursive: true, force: true });
   }
 
+  const stale = results.withdrawStale(readInputs(ROOT, SETTINGS));
+  if (stale > 0) say(`The tree was edited during the run, so --continue will repeat ${stale} of its files.`);
   if (total.assertions === 0 && earlier === 0) {
     countOne(false, 'no test was executed');
     say('FAIL  no test was executed');
   }
-  say(`\n${total.assertions} assertions in ${total.files} files, ${seconds(Date.now() - begun)}`);
+  say(
+    `\n${total.assertions} assertions in ${total.files} files, ${seconds(Date.now() - begun)}, ${seconds(accountedMs)} of CPU`,
+  );
   process.exitCode = total.failed === 0 ? 0 : 1;
   const summary = process.env['ARCTIC_TEST_SUMMARY'];
   const failures = recap.map((what) => `failed: ${what.slice(0, RECAP_WIDTH)}\n`).join('');

@@ -1,0 +1,49 @@
+/** The digest of everything that can change the result of a test. */
+import { hash } from 'node:crypto';
+import { lstatSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { release } from 'node:os';
+import { join } from 'node:path';
+
+const GENERATED = /(^|\/)(\.git|\.lab|\.tap|build|coverage|dist|node_modules)$|\.(log|tsbuildinfo)$/;
+
+/** The variables that choose other seeds, sizes or programs for a test. */
+const SETTINGS =
+  /^(ARCTIC|CLUSTER|ENGINE|FUZZ|RELAY|TAP)_|_(SEEDS?|RELEASE|MS)$|^(CXX|CXXFLAGS|NODE_OPTIONS|TZ)$/;
+/** These differ from run to run, and change no result. */
+const PLACES = /^ARCTIC_(CACHE|TEST_\w+)$|^TAP_TIMEOUT$/;
+
+/** The files of the tree, as sorted paths from the root. */
+export function treeFiles(root: string, directory = ''): string[] {
+  return readdirSync(join(root, directory), { withFileTypes: true })
+    .flatMap((entry) => {
+      const path = join(directory, entry.name);
+      if (GENERATED.test(path)) return [];
+      return entry.isDirectory() ? treeFiles(root, path) : [path];
+    })
+    .sort();
+}
+
+function digestOf(file: string): string {
+  const stats = lstatSync(file);
+  const content = stats.isSymbolicLink() ? readlinkSync(file) : readFileSync(file);
+  return `${stats.mode & 0o100} ${hash('sha256', content)}`;
+}
+
+const isTest = (path: string): boolean => path.endsWith('.test.ts');
+
+/**
+ * Reads the tree, and gives the digest for a test file or a stage. A test may start or read any file, so its inputs are the whole
+ * tree except for the other tests. A stage, and a test of the toolchain, reads those too.
+ */
+export function readInputs(root: string, environment: NodeJS.ProcessEnv): (name: string) => string {
+  const digests = new Map(treeFiles(root).map((path) => [path, digestOf(join(root, path))]));
+  const settings = Object.entries(environment).filter(([name]) => SETTINGS.test(name) && !PLACES.test(name));
+  const host = [process.version, process.arch, release(), process.getuid?.(), settings.sort()];
+  const over = (files: readonly unknown[]): string => hash('sha256', JSON.stringify([host, files]));
+  const [whole, shared] = [over([...digests]), over([...digests].filter(([path]) => !isTest(path)))];
+  return (name) => {
+    const own =
+      isTest(name) && !name.startsWith('test/unit/toolchain/') ? [shared, digests.get(name)] : whole;
+    return hash('sha256', JSON.stringify([name, own]));
+  };
+}

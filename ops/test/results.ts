@@ -1,0 +1,60 @@
+/** The record of test results and their costs. All clones on this host append to one file. */
+import { appendFileSync, existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+
+export interface Result {
+  /** A test file or a stage. */
+  readonly name: string;
+  /** The digest of inputs.ts. */
+  readonly inputs: string;
+  /** False also if a test was skipped. */
+  readonly passed: boolean;
+  readonly ms: number;
+  readonly cpuMs: number;
+}
+
+/** About 20 runs of every tier. */
+const KEPT = 15_000;
+
+function parsed(line: string): readonly Result[] {
+  try {
+    const result = JSON.parse(line);
+    return typeof result.inputs === 'string' ? [result] : [];
+  } catch {
+    // A full disk or a power cut has torn the line.
+    return [];
+  }
+}
+
+export function openResults(file: string) {
+  mkdirSync(dirname(file), { recursive: true });
+  const lines = existsSync(file) ? readFileSync(file, 'utf8').split('\n') : [];
+  if (lines.length > 2 * KEPT) {
+    writeFileSync(`${file}.${process.pid}`, lines.slice(-KEPT).join('\n'));
+    renameSync(`${file}.${process.pid}`, file);
+  }
+  const earlier = lines.flatMap(parsed);
+  const verdicts = new Map(earlier.map(({ inputs, passed }) => [inputs, passed]));
+  const costs = new Map(earlier.filter(({ passed }) => passed).map(({ name, ms }) => [name, ms]));
+  const own: Result[] = [];
+  const append = (result: Result): void => appendFileSync(file, `\n${JSON.stringify(result)}`);
+  return {
+    /** The last result for these inputs decides. */
+    hasPassed: (inputs: string): boolean => verdicts.get(inputs) === true,
+    /** By the last pass. A file without one comes first, because it may be the longest. */
+    longestFirst(names: readonly string[]): string[] {
+      const costOf = (name: string): number => costs.get(name) ?? Number.MAX_SAFE_INTEGER;
+      return names.toSorted((a, b) => costOf(b) - costOf(a));
+    },
+    note(result: Result): void {
+      own.push(result);
+      append(result);
+    },
+    /** Withdraws this run's passes whose inputs were edited meanwhile, and gives their count. */
+    withdrawStale(inputsOf: (name: string) => string): number {
+      const stale = own.filter(({ name, inputs, passed }) => passed && inputsOf(name) !== inputs);
+      for (const result of stale) append({ ...result, passed: false });
+      return stale.length;
+    },
+  };
+}
