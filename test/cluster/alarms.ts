@@ -160,7 +160,7 @@ function ofPeer(model: Model, host: Site, peer: Site): Alarms {
   const held = plus(farOff.may, CLOCK_STEP_MS['clock far off'] + manual.GOSSIP);
   const full = plus(through(had(`disk full ${peer}`, `disk full ${host}`).may, away), manual.GOSSIP);
   const forked = plus(had(`forked ${peer}`, `forked ${host}`).may, manual.GOSSIP);
-  const aboutClocks = {
+  const ofAnyMember = {
     [`peer-clock-off ${peer}`]: maybe(skewed(any(off, farOff), maybe()).may),
     [`peer-clock-skew ${peer}`]: maybe(skewed(farOff, maybe()).may),
     [`clock.skew_detected ${peer}`]: maybe(held),
@@ -168,11 +168,13 @@ function ofPeer(model: Model, host: Site, peer: Site): Alarms {
     [`peer-unwritable ${peer}`]: maybe(full),
     [`replication-stalled ${peer}`]: maybe(full, held, forked),
     [`peer-forked ${peer}`]: maybe(forked),
+    // `doctor` tries the API's port of every member.
+    [`peer-api-closed ${peer}`]: maybe(away, ...faultyLines),
   };
   // addresses.md: a branch does not record the outages of another branch, unless the two share a service.
-  if (host !== HUB && peer !== HUB && !partnersOf(plan, host).includes(peer)) return aboutClocks;
+  if (host !== HUB && peer !== HUB && !partnersOf(plan, host).includes(peer)) return ofAnyMember;
   return {
-    ...aboutClocks,
+    ...ofAnyMember,
     [`peer-clock-off ${peer}`]: {
       ...skewed(any(off, farOff), maybe()),
       must: skewed(onlyPeer('clock off'), farOff).must,
@@ -195,7 +197,6 @@ function ofPeer(model: Model, host: Site, peer: Site): Alarms {
     [`peer-kcp-silent ${peer}`]: maybe(ports, away),
     [`peer-tunnel-closed ${peer}`]: maybe(ports, away, ...faultyLines),
     [`peer-ports-closed ${peer}`]: maybe(ports, away, ...faultyLines),
-    [`peer-api-closed ${peer}`]: maybe(away, ...faultyLines),
     [`peer-carrier-closed ${peer}`]: maybe(ports, away, ...faultyLines),
   };
 }
