@@ -176,7 +176,8 @@ export class Carriage {
       gap: this.#gap,
       stopped: this.#stopped,
       isGuardLifted: this.#guardLifted,
-      isStarting: !this.#applied.has('firewall'),
+      isStarting:
+        !this.#applied.has('firewall') || !(this.#applied.has('iptun') || this.#failed.has('iptun')),
       isSuspended: this.#suspended,
       ...membershipFacts(this.#views, service),
       failures,

@@ -62,7 +62,8 @@ const OF_TUNNEL = ['tunnel.passed_by', 'tunnel.resumed'];
 const OF_HOST = ['license.state_changed', 'guard.lifted'];
 const FAILED = 'reconcile.failed';
 const FIREWALL = 'reconciler:firewall';
-const RECONCILERS = [FIREWALL, 'reconciler:tproxy', 'reconciler:iptun', 'reconciler:network'];
+const TUNNEL = 'reconciler:iptun';
+const RECONCILERS = [FIREWALL, 'reconciler:tproxy', TUNNEL, 'reconciler:network'];
 
 /** An event, or the beginning of a gap. */
 type Step = AnyEvent | (Point & { readonly gap: Gap });
@@ -267,7 +268,7 @@ function* fold(log: PeriodLog, question: PeriodQuestion, reading: Reading): Work
     if ('gap' in step) carriage.enterGap(step.gap);
     else carriage.apply(step, ms);
     const { type, entity } = 'gap' in step ? { type: 'gap', entity: '' } : step;
-    if (type === 'agent.started') awaitPass(FIREWALL, step);
+    if (type === 'agent.started') for (const reconciler of [FIREWALL, TUNNEL]) awaitPass(reconciler, step);
     if (type === FAILED) awaitPass(entity, step);
     // The seeds leave out the gap that these end.
     if (type === 'agent.started' || type === 'log.stalled') for (const id of open.keys()) close(id, ms);

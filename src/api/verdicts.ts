@@ -29,9 +29,14 @@ export interface ServiceNow {
 
 const planeOf = ({ exit, skipped, fault }: Path) => planeFacts(exit, skipped, fault);
 
-/** The firewall has completed a pass in this run of the agent. */
-export const hasRules = ({ reconcilers }: Pick<VerdictContext, 'reconcilers'>): boolean =>
-  reconcilers.status().some((one) => one.name === 'firewall' && one.applied_digest !== null);
+/** The firewall has completed a pass in this run of the agent, and the tunnel's first pass has ended. */
+export function hasRules({ reconcilers }: Pick<VerdictContext, 'reconcilers'>): boolean {
+  const all = reconcilers.status();
+  return (
+    all.some((one) => one.name === 'firewall' && one.applied_digest !== null) &&
+    !all.some((one) => one.name === 'iptun' && one.applied_digest === null && one.consecutive_failures === 0)
+  );
+}
 
 /** Reads the facts of the whole host once, so use the result within one tick. */
 export function servicesNow(context: VerdictContext): (service: ServiceView) => ServiceNow {
@@ -59,9 +64,10 @@ export function servicesNow(context: VerdictContext): (service: ServiceView) => 
       isEntry && stop === undefined
         ? (context.detours().get(id) ?? { tcp: first, tunnel: first })
         : undefined;
-    const isStarting = isEntry && isBare && applied.firewall.state !== 'applied';
+    const isStarting =
+      isEntry && isBare && [applied.firewall, applied.iptun].some(({ state }) => state !== 'applied');
     // A pass that fails still applies the guard.
-    const guarded = isStarting && applied.firewall.state !== 'failed' ? context.guardedAtStart : undefined;
+    const guarded = isStarting && applied.firewall.state === 'pending' ? context.guardedAtStart : undefined;
     const verdict = verdictOn({
       on_failure,
       isGuarded: guarded?.has(id) ?? on_failure === 'reject',

@@ -64,7 +64,7 @@ export function countsOf(model: Model, service: Service, host: Site): Readonly<R
   const ends = (spans: Spans) => moved(spans, -manual.READING, manual.COUNT_END + manual.READING);
   return {
     failed: ends(failed),
-    // limits.md: a starting entry has the tunnel's rules later than those of TCP, and counts the calls between.
+    // A starting entry counts the calls that pass before it has the rules of the tunnel.
     unencrypted: ends(
       union(through(tampered(host), waits), host === service.entry ? common(starting, direct(service)) : []),
     ),

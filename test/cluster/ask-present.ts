@@ -75,10 +75,11 @@ const OF_HOST: Readonly<Record<string, Question>> = {
     const samples = samplesOf(text, 'arctic_service_verdict');
     const verdicts = namesAt(cluster, site).map((service) => {
       const own = samples.filter(({ name }) => name === service);
-      const [{ traffic = '', protocols = '', cause = '', value } = {}] = own;
+      const [{ traffic = '', protocols = '', cause = '', tcp_only, value } = {}] = own;
       if (own.length !== 1 || value !== '1')
         throw new Error(`${own.length} verdicts on ${service}: ${value}`);
-      return { service, claims: traffic === 'carried' ? [] : [{ traffic, protocols, cause }], isBrief: true };
+      const claim = { traffic, protocols: tcp_only === 'true' ? 'tcp' : protocols, cause };
+      return { service, claims: traffic === 'carried' ? [] : [claim], isBrief: true };
     });
     return { verdicts, shown: shownIn(samplesOf(text, 'arctic_condition') as unknown as Findings) };
   },

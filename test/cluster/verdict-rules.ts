@@ -67,8 +67,8 @@ function steady(life: Case, workload: Workload, plane: Plane, fate: 'carried' | 
   return without(
     narrowed(life.seen(workload, plane, fate)),
     ...workload.services.flatMap(({ name, entry }) => [
-      // An agent records its stop first, and its start last. limits.md: the tunnel's first rules may follow the verdict.
-      fate === 'carried' || plane === 'udp' ? without(absent(entry).may, absent(entry).must) : [],
+      // An agent records its stop first, and its start last.
+      fate === 'carried' ? without(absent(entry).may, absent(entry).must) : [],
       fate === 'direct' ? tampered(entry) : [],
       // A verdict is about a service, and not about an address.
       had(`unrouted ${name}`, `rebuilt ${entry}`).may,
@@ -91,9 +91,7 @@ function againstWitnesses(life: Case, answers: readonly Said[], isWholeWay = fal
           const own = said.claims.filter((one) => concerns(plane, one));
           const knowsAll =
             (isWholeWay || workload.services.length === 1) && !(said.isBrief && said.claims.length > 0);
-          // The metric has no label for the calls that return before TCP.
-          const isKnown = !(said.isBrief && plane === 'udp');
-          if (isKnown && own.some(isLapse) && covers(carried, said))
+          if (own.some(isLapse) && covers(carried, said))
             return `${saidText(life, said)}; its ${plane} was carried`;
           if (knowsAll && !own.some(admitsPlaintext) && covers(direct, said))
             return `${saidText(life, said)}; its ${plane} was direct`;

@@ -100,7 +100,7 @@ function createEntry(t: Test, seed: number) {
     });
     failed.clear();
     damper.start();
-    append([agentStarted, pass('firewall')]);
+    append([agentStarted, pass('firewall'), pass('iptun')]);
     failover.start();
     return { damper, failover, record };
   }

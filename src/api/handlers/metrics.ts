@@ -130,14 +130,14 @@ export function metricEndpoints(app: App, context: ApiContext): void {
   new Gauge({
     name: 'arctic_service_verdict',
     help: '1 for the fate of the traffic of a service that enters here: carried, direct, refused, failed or unknown.',
-    labelNames: ['service', 'name', 'traffic', 'protocols', 'partial', 'cause'],
+    labelNames: ['service', 'name', 'traffic', 'protocols', 'partial', 'cause', 'tcp_only'],
     registers,
     collect() {
       this.reset();
       const nowOf = servicesNow(context);
       for (const service of views.services.list()) {
         if (service.source_peer_id !== log.origin) continue;
-        const { traffic, protocols, partial, cause } = nowOf(service).verdict;
+        const { traffic, protocols, partial, cause, faults } = nowOf(service).verdict;
         this.set(
           {
             service: service.id,
@@ -146,6 +146,7 @@ export function metricEndpoints(app: App, context: ApiContext): void {
             protocols,
             partial: String(partial),
             cause: cause ?? 'none',
+            ...(faults[0]?.tcp_only && { tcp_only: 'true' }),
           },
           1,
         );

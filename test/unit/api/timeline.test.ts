@@ -5,6 +5,7 @@ import type { Change } from '../../../src/console/answers.ts';
 import { ringOf } from '../../../src/console/layout.ts';
 import { undoCommand } from '../../../src/console/undo.ts';
 import { createHome } from '../cli/run-cli.ts';
+import { FIRST_PASSES } from '../events/given-log.ts';
 import { createHarness } from './harness.ts';
 
 t.setTimeout(180_000);
@@ -107,11 +108,7 @@ t.test('an outage is part of the past', async (t) => {
   const context = { actor: { kind: 'system', id: null, address: null }, correlationId: 'test' } as const;
   agent.log.append(
     [
-      {
-        type: 'reconcile.applied',
-        entity: 'reconciler:firewall',
-        data: { reconciler: 'firewall', digest: 'a'.repeat(64), position: 1, changes: 1 },
-      },
+      ...FIRST_PASSES,
       { type: 'peer.unreachable', entity: paris, data: { peer_id: paris, reason: 'timeout' } },
       { type: 'agent.stopped', entity: 'agent', data: { reason: 'SIGTERM' } },
     ],

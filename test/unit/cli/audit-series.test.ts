@@ -8,7 +8,7 @@ import { openLog } from '../../../events/log/log.ts';
 import { atOnce } from '../../../events/slices.ts';
 import { AUDITED_SERIES } from '../../../ops/schema/outputs/history.ts';
 import { createHarness } from '../api/harness.ts';
-import { agentStarted } from '../events/given-log.ts';
+import { agentStarted, FIRST_PASSES } from '../events/given-log.ts';
 import { newIdentity, random } from '../local-peer.ts';
 import { createHome } from './run-cli.ts';
 
@@ -60,8 +60,7 @@ t.test('exports and reports across a partition', async (t) => {
   const rome = open('rome.db', identity);
   t.teardown(() => rome.close());
   log.append([{ ...agentStarted, entity: log.origin }], SYSTEM);
-  const applied = { reconciler: 'firewall', digest: 'a'.repeat(64), position: log.head, changes: 1 } as const;
-  log.append([{ type: 'reconcile.applied', entity: 'reconciler:firewall', data: applied }], SYSTEM);
+  log.append(FIRST_PASSES, SYSTEM);
   const web = JSON.parse((await good('services create --name wéb --target-peer rome --json')).stdout).id;
   for (const network of ['10.20.0.0/24', '10.30.0.0/24', '10.40.0.0/24'])
     await good(`routes add --service wéb --priority 1 --dest-cidr ${network}`);

@@ -7,6 +7,7 @@ import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { createConditionWatch } from '../../../src/agent/condition-watch.ts';
 import { createRuns } from '../../../src/outcomes/runs.ts';
 import { createHarness } from '../api/harness.ts';
+import { FIRST_PASSES } from '../events/given-log.ts';
 import { createHome } from './run-cli.ts';
 
 t.setTimeout(180_000);
@@ -27,11 +28,7 @@ async function createScene(t: Test) {
   const start = (version = '1.7.0') =>
     record([
       { type: 'agent.started', entity: log.origin, data: { version, node: 'v22', kernel: '6.1' } },
-      {
-        type: 'reconcile.applied',
-        entity: 'reconciler:firewall',
-        data: { reconciler: 'firewall', digest: 'a'.repeat(64), position: 1, changes: 1 },
-      },
+      ...FIRST_PASSES,
     ]);
   const license = join(home.directory, 'license.json');
   writeFileSync(license, JSON.stringify(agent.license()));

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import t from 'tap';
 import { createHarness } from '../api/harness.ts';
-import { agentStarted } from '../events/given-log.ts';
+import { agentStarted, FIRST_PASSES } from '../events/given-log.ts';
 import { createHome } from './run-cli.ts';
 
 t.setTimeout(180_000);
@@ -39,17 +39,10 @@ t.test('questions about the past', async (t) => {
   await good('peers update zurich --name zürich');
   const team = await json('credentials create --name network-team');
   const night = await json('credentials create');
-  agent.log.append(
-    [
-      agentStarted,
-      {
-        type: 'reconcile.applied',
-        entity: 'reconciler:firewall',
-        data: { reconciler: 'firewall', digest: 'a'.repeat(64), position: 1, changes: 1 },
-      },
-    ],
-    { actor: { kind: 'system', id: null, address: null }, correlationId: 'test' },
-  );
+  agent.log.append([agentStarted, ...FIRST_PASSES], {
+    actor: { kind: 'system', id: null, address: null },
+    correlationId: 'test',
+  });
   await good('services create --name web --target-peer london');
   await good('routes add --service web --priority 100 --dest-cidr 10.2.0.0/16');
   await nextDayAs(team);

@@ -101,6 +101,13 @@ export const operator: AppendContext = {
 
 export const SERVICE = 'svc_01JD0000000000000000000000';
 
+/** They end the start of an agent. */
+export const FIRST_PASSES: readonly AnyNewEvent[] = (['firewall', 'iptun'] as const).map((reconciler) => ({
+  type: 'reconcile.applied',
+  entity: `reconciler:${reconciler}`,
+  data: { reconciler, digest: 'a'.repeat(64), position: 1, changes: 1 },
+}));
+
 export const routeAdded = (number: number): AnyNewEvent => ({
   type: 'route.added',
   entity: `rte_${String(number).padStart(26, '0')}`,

@@ -19,6 +19,7 @@ import { createDamper } from '../../../src/agent/damper.ts';
 import { createRunRecord } from '../../../src/agent/run-record.ts';
 import {
   agentStarted,
+  FIRST_PASSES,
   keyOf,
   openHost,
   operator,
@@ -117,7 +118,7 @@ function createEntry(t: Test) {
     admitted(2, 'london'),
     created(WEB, 'direct'),
     created(PAYROLL, 'reject'),
-    pass(),
+    ...FIRST_PASSES,
   ]);
   const until = (second: number) => clock.advance(began + second * 1_000 - clock.now());
   const secondOf = (time: string | null) => (time === null ? '' : (Date.parse(time) - began) / 1_000);
@@ -195,6 +196,7 @@ t.test('outages, a stop, a suspension and the removal of the exit follow on_fail
   await at(55, event('guard.lifted', ENTRY));
   await start(60);
   await at(61, pass());
+  await at(62, pass('iptun'));
   await at(70, ...DOWN);
   await at(80, license('suspended'));
   await at(90, license('valid'));
@@ -208,7 +210,7 @@ t.test('outages, a stop, a suspension and the removal of the exit follow on_fail
     '25-30 direct exit_down',
     '40-50 direct exit_down',
     '50-60 direct agent_stopped',
-    '60-61 direct agent_starting',
+    '60-62 direct agent_starting',
     '70-80 direct exit_down',
     '80-90 direct license_suspended',
     '100-110 direct exit_removed',
@@ -220,6 +222,7 @@ t.test('outages, a stop, a suspension and the removal of the exit follow on_fail
     '50-55 refused agent_stopped',
     '55-60 direct guard_lifted',
     '60-61 direct agent_starting',
+    '61-62 refused agent_starting',
     '70-80 refused exit_down',
     '80-90 refused license_suspended',
     '100- refused exit_removed',
@@ -240,7 +243,7 @@ t.test('a change of on_failure that arrives in a start counts from the first pas
   await start(30);
   // A pass that fails still applies the guard.
   await at(33, failure('firewall', 'no memory'));
-  await at(35, pass());
+  await at(35, ...FIRST_PASSES);
   await stop(40);
   await start(50);
   const expected = (before: string, after: string) => [
@@ -262,7 +265,7 @@ t.test('a crash is unknown from the last moment alive', async (t) => {
   const { at, kill, start, periods, drift, checkMoments, state, mark, log, time } = createEntry(t);
   await kill(125);
   await start(170);
-  await at(171, pass());
+  await at(171, ...FIRST_PASSES);
   t.match(await drift(119), { until: { time: time(120) } });
   t.match(await drift(150), { state: 'unknown', text: 'agent crashed' });
   t.match(await drift(170.5), { state: 'pending' });
@@ -271,7 +274,7 @@ t.test('a crash is unknown from the last moment alive', async (t) => {
   await kill(300);
   state.isRecorded = true;
   await start(310);
-  await at(311, pass());
+  await at(311, ...FIRST_PASSES);
   await kill(400);
   writeFileSync(mark, `${Date.parse(time(400))} ${log.head + 1}\n`);
   await start(410);
@@ -292,7 +295,7 @@ t.test('the log of an older agent: two starts in a row, and the bypass of a tunn
   const { at, periods, drift, checkMoments } = createEntry(t);
   await at(10, event('tunnel.passed_by', EXIT));
   await at(20, event('tunnel.resumed', EXIT));
-  await at(100, agentStarted, pass());
+  await at(100, agentStarted, ...FIRST_PASSES);
   t.same(periods(WEB), ['10-20 direct tunnel_blocked non-TCP', '20-100 unknown agent_crashed']);
   t.match(await drift(50), { state: 'unknown' });
   checkMoments();
@@ -303,7 +306,7 @@ t.test('a full disk, a restore and the end of a copied log are unknown', async (
   await at(30, event('log.stalled', ENTRY, { since: time(10) }), ...DOWN, ...UP);
   await at(60, event('log.restored', ENTRY, { backup_created_at: time(40), position: 1 }));
   await start(70);
-  await at(70, pass());
+  await at(70, ...FIRST_PASSES);
   await at(80, event('credential.used', 'x', { client_id: operator.actor.id }));
   const known = ['10-30 unknown log_stalled', '40-70 unknown log_restored'];
   t.same(periods(WEB), known);
@@ -317,7 +320,7 @@ t.test('a full disk, a restore and the end of a copied log are unknown', async (
 t.test('a failed pass concerns the services that it names', async (t) => {
   const { at, stop, start, periods, checkMoments } = createEntry(t);
   await at(10, failure('firewall', 'no memory'));
-  await at(20, pass());
+  await at(20, ...FIRST_PASSES);
   await at(30, failure('tproxy', `${PAYROLL}: no address`), failure('network', 'no parent'));
   await at(40, pass('tproxy'), failure('iptun', 'no device'));
   await stop(50);
@@ -344,7 +347,7 @@ t.test('each damped outage is a period, also the one that a crash leaves open', 
   t.teardown(() => copy.close());
   t.same(periods(WEB, copy), [...due, '3965- unknown log_ended'], 'a copy has the open summary too');
   await start(4_000);
-  await at(4_000, pass());
+  await at(4_000, ...FIRST_PASSES);
   t.same(periods(WEB), [...due, '3965-3970 direct exit_down', '3970-4000 unknown agent_crashed']);
   t.match(atOnce(periodsOf(log, { limit: 2 })), {
     period_count: 64,
