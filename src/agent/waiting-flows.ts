@@ -10,13 +10,13 @@ import type { Location } from './location.ts';
 export interface WaitingFlowsDeps {
   readonly clock: Pick<Clock, 'monotonic' | 'after'>;
   readonly engine: Pick<TproxyEngine, 'configured' | 'stats'>;
-  readonly gossip: Pick<GossipService, 'hurry' | 'observed'>;
+  readonly gossip: Pick<GossipService, 'hurry' | 'isSilent'>;
   readonly location: Pick<Location, 'hurry'>;
 }
 
 /** Between two looks at the engine's counters, ms. The shorter pause holds while flows wait; it adds to their delay. */
 const PAUSE = { idle: 1_000, waiting: 200 };
-/** Between two tries of a lost peer that shares a service with this host. It may be unable to dial this host when it returns. */
+/** Between two tries of a silent peer that shares a service with this host. It may be unable to dial this host when it returns. */
 const LOST_PEER_MS = 3_000;
 
 /** The counters are by service, so every exit of such a service is named. */
@@ -35,7 +35,7 @@ export function watchWaitingFlows({ clock, engine, gossip, location }: WaitingFl
   const waiting = recurring(clock, PAUSE.waiting, look);
   const lost = recurring(clock, LOST_PEER_MS, () => {
     for (const { peerId } of engine.configured().peers)
-      if (gossip.observed(peerId as PeerId).state !== 'active') gossip.hurry(peerId as PeerId);
+      if (gossip.isSilent(peerId as PeerId)) gossip.hurry(peerId as PeerId);
   });
 
   function look(): void {

@@ -101,6 +101,7 @@ export interface GossipService extends Gossip {
   renewSessions(): void;
   /** Call often while connections wait for the peer: it is then tried once a second. True while it answers. */
   hurry(peer: PeerId): boolean;
+  isSilent: Machine['isSilent'];
   /** Call at least once a heartbeat while services have traffic with the peer: it then gets every heartbeat. */
   wake(peer: PeerId): void;
   /** Why `config` events must not be appended here now; undefined while they may. */
@@ -263,6 +264,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
       return () => pathListeners.delete(listener);
     },
     hurry: machine.hurry,
+    isSilent: machine.isSilent,
     wake: machine.wake,
     async findOriginal(limitMs) {
       await within(limitMs, machine.clones.findOriginal);

@@ -22,6 +22,9 @@ const KEEP_ALIVE = 30_000;
 /** An endpoint has so long to connect before the next one is dialed too, ms: TCP and TLS on a line of 600 ms. */
 const STAGGER_MS = 1_500;
 
+/** The first endpoint that refuses is dialed again so often while others are silent, ms: its agent may be restarting. */
+const REDIAL_MS = 2_000;
+
 const SENT = 'undici:client:sendHeaders';
 
 const BY_CODE: Readonly<Record<string, TransportFault>> = {
@@ -130,14 +133,20 @@ export function createHttpTransport(
     let isLate = false;
     let { body } = options;
     let stagger: NodeJS.Timeout | undefined;
+    let isSent = false;
+    let refusing: string | undefined;
     function keepOnly(kept: AbortController | undefined): void {
       clearTimeout(stagger);
+      isSent = true;
       for (const [other, endpoint] of running) {
         if (other === kept) continue;
         running.delete(other);
         other.abort();
-        waiting.push(endpoint);
+        if (endpoint !== refusing) waiting.push(endpoint);
       }
+    }
+    function redial(endpoint: string): void {
+      if (!isSent && running.size > 0) start(endpoint);
     }
     function startNext(): void {
       clearTimeout(stagger);
@@ -149,9 +158,12 @@ export function createHttpTransport(
         return;
       }
       if (isLate && running.size === 0) body = options.renew?.() ?? body;
+      if (waiting.length > 0) stagger = setTimeout(startNext, STAGGER_MS);
+      start(endpoint);
+    }
+    function start(endpoint: string): void {
       const attempt = new AbortController();
       running.set(attempt, endpoint);
-      if (waiting.length > 0) stagger = setTimeout(startNext, STAGGER_MS);
       const watch = { signal: attempt.signal, onSent: () => keepOnly(attempt) };
       void postOnce(endpoint, { ...options, body }, watch).then((outcome) => {
         if (!running.delete(attempt)) return;
@@ -161,9 +173,14 @@ export function createHttpTransport(
         }
         if (BELOW_HTTP.has(outcome.fault))
           waiting = waiting.filter((other) => authorityOf(other) !== authorityOf(endpoint));
+        const isRedial = endpoint === refusing;
+        if (outcome.fault === 'refused') {
+          refusing ??= endpoint;
+          if (endpoint === refusing) setTimeout(redial, REDIAL_MS, endpoint).unref();
+        }
         isLate = outcome.fault === 'timeout';
         first ??= outcome;
-        startNext();
+        if (!isRedial || running.size === 0) startNext();
       });
     }
     queueMicrotask(startNext);

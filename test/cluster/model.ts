@@ -131,6 +131,12 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
 
   const tampered = (site: Site) => plus(through(had(`tampered ${site}`).may, down(site).may), manual.REPAIR);
 
+  /** The act that destroys the host is under way. */
+  const wiping = (site: Site) => {
+    const { may, must } = had(`killed ${site}`);
+    return common(had(`rebuilt ${site}`).may, without(may, through(must, may)));
+  };
+
   const fatesOfService = memo((service: Service, plane: Plane): Fates => {
     const { name, entry, exits } = service;
     const unrouted = had(`unrouted ${name}`);
@@ -141,6 +147,8 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
       unrouted.may,
       without(union(lapse.may, tampered(entry)), rejects(service).must),
       had(`rebuilt ${entry}`).may,
+      // A wiped exit has no guard, and forwards the last replies of its servers.
+      plane === 'udp' ? union(...exits.map((exit) => wiping(exit))) : [],
     );
     const filtered = plane === 'tcp' ? had(`filtered ${entry}`) : maybe();
     // A direct packet is seen only if its line takes it.
@@ -208,6 +216,8 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
           const late = isDialed ? common(ended(exit), union(unheard, down(entry).may)) : ended(exit);
           return [
             told(entry),
+            // The wizard starts an agent on the new host, and the test replaces that one.
+            had(`replaced ${entry}`, `replaced ${exit}`).may,
             told(exit),
             through(union(late, workload.services.length > 1 ? ended(entry) : []), broken(entry, exit)),
             after(broken(entry, exit), exits.length > 1 ? manual.ORPHANED : manual.RESUME),

@@ -104,6 +104,8 @@ export interface Machine {
   renewSessions(): void;
   /** See `Membership.hurry`. */
   hurry(peer: PeerId): boolean;
+  /** The peer has missed its last ping, or has never answered. */
+  isSilent(peer: PeerId): boolean;
   /** See `Rest.wake`. */
   wake(peer: PeerId): void;
 }
@@ -580,6 +582,7 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
       const link = links.get(peer);
       return running && !leaving && link !== undefined && membership.hurry(link);
     },
+    isSilent: (peer) => links.get(peer)?.state !== 'active',
     wake(peer) {
       const link = links.get(peer);
       if (link !== undefined) rest.wake(link);

@@ -45,6 +45,8 @@ class PortChoice {
     if (since != 0 && now - since >= Lead(rtt_us)) return true;
     return port_ == Port::kApi && makes_links && api_links > 0 && now >= return_at_;
   }
+  // The dials have moved to the API's port, and the carrier port has not been tried since.
+  bool IsUnconfirmed() const { return port_ == Port::kApi && return_at_ == 0; }
   // A probe begins at `other()`.
   void OnProbe(int64_t now) {
     unanswered_since_ = 0;

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import type { PostOutcome } from '../../../src/gossip/machine/core.ts';
 import { createHttpTransport } from '../../../src/gossip/transport.ts';
@@ -24,6 +25,39 @@ t.test('after a silent endpoint the next one gets a fresh body', async (t) => {
   t.equal(outcome.kind === 'answer' && Buffer.from(outcome.body).toString(), 'fresh');
   if (outcome.kind === 'answer') outcome.judge?.(true);
   t.same(judged, ['none', 'peer']);
+});
+
+t.test('a restarted agent gets the request soon, although its other addresses are silent', async (t) => {
+  const server = createServer((_, answer) => answer.end()).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  const dialed: string[] = [];
+  let refusals = 1;
+  const transport = createHttpTransport({
+    connect({ hostname }, callback) {
+      dialed.push(hostname);
+      if (hostname === 'dead.test') return;
+      if (refusals-- > 0) return callback(Object.assign(new Error(), { code: 'ECONNREFUSED' }), null);
+      const socket = connect(port, '127.0.0.1', () => callback(null, socket));
+    },
+  });
+  t.teardown(() => transport.close().then(() => server.close()));
+  const post = (timeoutMs: number, ...endpoints: string[]) =>
+    new Promise<PostOutcome>((resolve) =>
+      transport.post(
+        { endpoints, path: '/', contentType: 'text/plain', body: Buffer.of(1), timeoutMs },
+        resolve,
+      ),
+    );
+  t.match(await post(10_000, 'http://restarts.test', 'http://dead.test'), {
+    endpoint: 'http://restarts.test',
+  });
+  t.same(dialed.splice(0), ['restarts.test', 'dead.test', 'restarts.test']);
+
+  refusals = Number.POSITIVE_INFINITY;
+  t.same(await post(10_000, 'http://a.test', 'http://b.test'), { kind: 'fault', fault: 'refused' });
+  await sleep(2_500);
+  t.same(dialed, ['a.test', 'b.test'], 'without a silent address the request fails at once');
 });
 
 t.test(

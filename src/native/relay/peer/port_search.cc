@@ -27,7 +27,8 @@ void PortSearch::Probe(Path* path, State& state) {
   if (is_returning && now - state.probe->begun_at >= choice.Lead(rtt_us)) links_.Close(state.probe, nullptr);
   const bool makes_links = (peer->warm && path->counters->called == 0) || caller_.HasCallLink(path);
   if (state.probe != nullptr || peer->current == nullptr || !choice.IsProbeDue(now, rtt_us, makes_links)) return;
-  if (!path->configured || !path->rest->Allows(path::Rest::kOtherPort, now, true)) return;
+  // A standby has spent its budget in the outage, and would report a closed port until it can afford the probe.
+  if (!path->configured || !(choice.IsUnconfirmed() || path->rest->Allows(path::Rest::kOtherPort, now, true))) return;
   path->rest->OnDial(path::Rest::kOtherPort, now);
   choice.OnProbe(now);
   state.probe = links_.Dial(path, Link::Role::kPortProbe, std::nullopt, choice.other());
