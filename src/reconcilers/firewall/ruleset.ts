@@ -34,7 +34,7 @@ import {
 import { compileClearCounts } from './clear-counts.ts';
 import { noteSyn } from './direct-answers.ts';
 import { compileGuard } from './guard.ts';
-import { BEHIND_FILTERS, base, FIRST, PRIORITY } from './hooks.ts';
+import { BEFORE_RAW, BEHIND_FILTERS, base, FIRST, PRIORITY } from './hooks.ts';
 import { forKernel, LABEL } from './labels.ts';
 import { agentChains, outputChain } from './output.ts';
 import {
@@ -154,6 +154,7 @@ export function compileRuleset(
         loopedChain,
         passedChain(labels),
         { name: 'input', base: base('filter', 'input'), rules: [INPUT_RULE] },
+        undeliveredChain,
         outputChain(options.ipv4Only === true, desired.transparent_exit),
         ...agentChains,
         ...admission.chains,
@@ -336,6 +337,18 @@ const outOfBridge = (listenPort: number): NftChain => ({
     },
   ],
 });
+
+/**
+ * While another program has deleted the `ip rule`, the packets of carried connections would go to the server unencrypted, and it or
+ * the guard would reset them. Their senders repeat them after the repair.
+ */
+const undeliveredChain: NftChain = {
+  name: 'undelivered',
+  base: base('filter', 'forward', BEFORE_RAW),
+  rules: [
+    { comment: 'meant for a socket of ours', expressions: [...matchKind(MARK.divert), verdict('drop')] },
+  ],
+};
 
 /** What the chains behind ours pass by while a table takes another's place (swap.ts). */
 export const SECOND_LOOK: SecondLook = new Map([

@@ -259,6 +259,42 @@ t.test('a captured connection carries a lot of data both ways', async (t) => {
   }
 });
 
+for (const [policy, refused] of Object.entries({ direct: [], reject: [1] }))
+  t.test(`a captured connection with ${policy} outlives the deletion of the routing rule`, async (t) => {
+    const lab = await makeLab(t);
+    const { pass } = firewallOf(lab);
+    await pass(desiredOf([{ service: 1, source: null, dest: '172.16.0.0/16' }], {}, refused));
+    const listen = { address: '0.0.0.0', port: LISTEN_PORT, transparent: true, netnsPath: lab.router.path };
+    const server = createServer((socket) =>
+      socket
+        .on('error', () => {})
+        .unref()
+        .pipe(socket),
+    );
+    server.listen({ fd: openListener(loadAddon(), listen) });
+    t.teardown(() => server.close());
+    await lab.server.exec(
+      'nft',
+      'table inet seen { chain in { type filter hook prerouting priority 0; tcp dport 80 counter; }; }',
+    );
+    const client = start(
+      t,
+      lab.client,
+      `const s = require('node:net').connect({ host: '172.16.9.9', port: 80 });
+       s.on('data', (d) => process.stdout.write(d));
+       s.on('error', (e) => process.stdout.write(e.code));
+       process.stdin.on('data', (d) => s.write(d, () => process.stdout.write('.')));`,
+    );
+    client.child.stdin?.write('one');
+    await client.until('one');
+    await lab.router.exec('ip', 'rule', 'delete', 'priority', '92');
+    client.child.stdin?.write('two');
+    await client.until('one.');
+    await pass();
+    t.equal(await client.until('two'), '.one.two');
+    t.match(await lab.server.exec('nft', 'list', 'ruleset'), /counter packets 0 /);
+  });
+
 t.test('an exit that speaks as the client gets the answers, though the address is not its own', async (t) => {
   const lab = await makeLab(t);
   const { pass } = firewallOf(lab);
