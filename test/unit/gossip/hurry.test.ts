@@ -1,4 +1,5 @@
 import t from 'tap';
+import { watchWaitingFlows } from '../../../src/agent/waiting-flows.ts';
 import { SESSION_MAX_AGE } from '../../../src/gossip/parameters.ts';
 import { type Node, World } from '../../simulation/world.ts';
 
@@ -26,6 +27,23 @@ t.test('a restarted exit that cannot dial has a new session within 2 s', async (
   t.ok(world.until(agrees, SOON));
   restart(exit);
   t.ok(world.until(agrees, 2_000));
+});
+
+t.test('an exit that has crashed briefly is found within 5 s, although no connection waits', async (t) => {
+  for (const seconds of [8, 12, 16, 20]) {
+    const { world, entry, exit } = pair();
+    const engine = {
+      configured: () => ({ entries: [], exits: [], peers: [{ peerId: exit.peerId }] }),
+      stats: () => ({ services: {} }),
+    };
+    const deps = { clock: world.time.clock(), engine, gossip: entry.running, location: {} };
+    watchWaitingFlows(deps as never).start();
+    exit.kill();
+    world.time.advance(seconds * 1_000);
+    exit.start();
+    const isFound = () => exit.running.sessions.current(entry.peerId) !== undefined;
+    t.ok(world.until(isFound, 5_000), `after ${seconds} s`);
+  }
 });
 
 const OUTAGES: Readonly<Record<string, (hosts: ReturnType<typeof pair>) => void>> = {
