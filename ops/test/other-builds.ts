@@ -2,6 +2,6 @@
 import { RELEASES, releaseCommand } from '../lab/release.ts';
 import { hostBinaries } from '../package/binaries.ts';
 
-const isLong = process.argv.includes('--long');
-for (const version of isLong ? RELEASES : RELEASES.slice(-1)) await releaseCommand(version);
-if (isLong) hostBinaries();
+const releases = process.argv.includes('--long') ? RELEASES : RELEASES.slice(-1);
+for (const version of releases) await releaseCommand(version);
+hostBinaries();
