@@ -133,11 +133,11 @@ export function createHttpTransport(
     let isLate = false;
     let { body } = options;
     let stagger: NodeJS.Timeout | undefined;
-    let isSent = false;
+    let sender: AbortController | undefined;
     let refusing: string | undefined;
     function keepOnly(kept: AbortController | undefined): void {
       clearTimeout(stagger);
-      isSent = true;
+      sender = kept;
       for (const [other, endpoint] of running) {
         if (other === kept) continue;
         running.delete(other);
@@ -146,7 +146,7 @@ export function createHttpTransport(
       }
     }
     function redial(endpoint: string): void {
-      if (!isSent && running.size > 0) start(endpoint);
+      if ([...running.keys()].some((attempt) => attempt !== sender)) start(endpoint);
     }
     function startNext(): void {
       clearTimeout(stagger);
@@ -174,9 +174,10 @@ export function createHttpTransport(
         if (BELOW_HTTP.has(outcome.fault))
           waiting = waiting.filter((other) => authorityOf(other) !== authorityOf(endpoint));
         const isRedial = endpoint === refusing;
-        if (outcome.fault === 'refused') {
-          refusing ??= endpoint;
-          if (endpoint === refusing) setTimeout(redial, REDIAL_MS, endpoint).unref();
+        if (outcome.fault === 'refused' && (isRedial || refusing === undefined)) {
+          // The first URL of that address has the scheme that worked last.
+          refusing = options.endpoints.find((other) => authorityOf(other) === authorityOf(endpoint));
+          setTimeout(redial, REDIAL_MS, refusing ?? endpoint).unref();
         }
         isLate = outcome.fault === 'timeout';
         first ??= outcome;

@@ -28,7 +28,9 @@ t.test('after a silent endpoint the next one gets a fresh body', async (t) => {
 });
 
 t.test('a restarted agent gets the request soon, although its other addresses are silent', async (t) => {
-  const server = createServer((_, answer) => answer.end()).listen(0, '127.0.0.1');
+  let resets = 0;
+  const server = createServer((request, answer) => (resets-- > 0 ? request.socket.destroy() : answer.end()));
+  server.listen(0, '127.0.0.1');
   await once(server, 'listening');
   const { port } = server.address() as AddressInfo;
   const dialed: string[] = [];
@@ -37,7 +39,8 @@ t.test('a restarted agent gets the request soon, although its other addresses ar
     connect({ hostname }, callback) {
       dialed.push(hostname);
       if (hostname === 'dead.test') return;
-      if (refusals-- > 0) return callback(Object.assign(new Error(), { code: 'ECONNREFUSED' }), null);
+      if (resets <= 0 && refusals-- > 0)
+        return callback(Object.assign(new Error(), { code: 'ECONNREFUSED' }), null);
       const socket = connect(port, '127.0.0.1', () => callback(null, socket));
     },
   });
@@ -54,6 +57,14 @@ t.test('a restarted agent gets the request soon, although its other addresses ar
   });
   t.same(dialed.splice(0), ['restarts.test', 'dead.test', 'restarts.test']);
 
+  [resets, refusals] = [1, 1];
+  t.match(
+    await post(10_000, 'http://restarts.test', 'http://second.test', 'http://dead.test'),
+    { endpoint: 'http://second.test' },
+    'also after the stopping agent has closed a pooled connection',
+  );
+
+  dialed.length = 0;
   refusals = Number.POSITIVE_INFINITY;
   t.same(await post(10_000, 'http://a.test', 'http://b.test'), { kind: 'fault', fault: 'refused' });
   await sleep(2_500);
