@@ -32,6 +32,9 @@ const STRIKES = 2;
 /** The strikes towards a host are forgotten so long after the last one, ms. */
 const FORGET_MS = 600_000;
 
+/** After so many failed dials in a row a host is taken for dead. A standby then joins only one dial in `every`, to keep its budget. */
+const DEAD = { after: 20, every: 4 };
+
 /** The state of the connections to one host. It is forgotten with the last of them, and with the last strike. */
 interface Destination<C> {
   readonly open: Set<C>;
@@ -60,6 +63,8 @@ export function createUplinkRace<C extends Connection>({ clock, contenders, deto
   /** Outlives a connection, which may close before its answer is judged. Those that the race has closed are missing. */
   const bindings = new WeakMap<C, Binding>();
   const timers = new Set<() => void>();
+  /** By address: the failed dials since the last connection. */
+  const failures = new Map<string, number>();
   /** The uplink that has last delivered starts first, so that a dead one delays only one connection. */
   let favourite: number | undefined;
 
@@ -195,12 +200,22 @@ export function createUplinkRace<C extends Connection>({ clock, contenders, deto
 
   const allBindings = (): Binding[] => [...destinations.values()].flatMap(bindingsOf);
 
+  /** An open connection to any host shows that the active uplinks work. */
+  function sparesStandbys(address: string): boolean {
+    const failed = failures.get(address) ?? 0;
+    return failed >= DEAD.after && failed % DEAD.every !== 0 && allBindings().some(({ standby }) => !standby);
+  }
+
   return {
     /** `host` is the name or address in the URL. `isPooled`: the connection may be closed after a failure of any other. */
     async open(host: string, address: string, open: Open<C>, isPooled: boolean): Promise<C | undefined> {
-      const order = inOrder(host, address);
-      if (order.length === 0) return undefined;
+      const all = inOrder(host, address);
+      if (all.length === 0) return undefined;
+      const isSpared = all[0]?.tier === 0 && sparesStandbys(address);
+      const order = all.filter(({ standby, isDetour }) => !isSpared || !standby || isDetour);
+      failures.set(address, (failures.get(address) ?? 0) + 1);
       const [connection, winner] = await race(order, open);
+      failures.delete(address);
       const destination = destinationOf(host);
       bindings.set(connection, { ...winner, host, address, isPooled });
       destination.open.add(connection);

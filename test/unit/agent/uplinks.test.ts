@@ -106,6 +106,23 @@ function raceOn(trips: number[]) {
   return { clock, race, tried, dial, request };
 }
 
+t.test('a standby joins few dials to a dead peer, while an active uplink reaches another', async (t) => {
+  const trips = [50, 50, 50];
+  const { race, clock, dial, tried } = raceOn(trips);
+  const other = Object.assign(new Connection(), { mark: 1 });
+  await race.open('other', '192.0.2.2', async () => other, true);
+  async function standbyDials(count: number): Promise<number> {
+    tried.length = 0;
+    for (let left = count; left > 0; left -= 1) await dial();
+    return tried.filter((mark) => mark === 3).length;
+  }
+  trips.fill(Infinity);
+  t.same([await standbyDials(20), await standbyDials(20)], [20, 5]);
+  other.destroy();
+  await clock.advance(0);
+  t.equal(await standbyDials(4), 4, 'the active uplinks may be at fault');
+});
+
 t.test('a dead uplink delays one connection, and a slow line wakes no standby', async (t) => {
   const { request, tried } = raceOn([Infinity, 700, 50]);
   t.same([await request(), await request()], [[2], [2]]);
