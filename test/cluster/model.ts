@@ -95,8 +95,15 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
       plus(union(apart(entry, exit).may, absent(entry).may), manual.RECONNECT),
       absent(entry).must,
     );
+    // The time without a link may begin with a switch of the path that the outage interrupts.
+    const switches = union(switching(entry), switching(exit));
+    const leads = silent.flatMap(({ from }) =>
+      switches
+        .filter((one) => one.from < from && from <= one.until)
+        .map((one) => ({ from: one.from, until: from })),
+    );
     const found = through(
-      after(silent, manual.MIN_OUTAGE),
+      common(silent, after(union(silent, leads), manual.MIN_OUTAGE)),
       plus(had(`frozen ${entry}`).may, manual.RECONNECT),
     );
     return {

@@ -106,6 +106,9 @@ export class PeerPaths {
       const [own, theirs] = [ip && from.wireTo(ip, mark), network.dialed(ip)];
       return theirs?.site === to?.site && network.passes(own, theirs) ? [own, theirs] : undefined;
     };
+    // The relay forgets a path that is no longer declared.
+    for (const number of this.#judges.keys())
+      if (!this.paths.some((path) => path.number === number)) this.#judges.delete(number);
     this.far = far;
     this.isOnFallback = closedFor !== undefined && !isMoving;
     this.isCalledBack = !this.paths.some(({ ip }) => network.dialed(ip));
