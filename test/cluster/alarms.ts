@@ -168,6 +168,8 @@ function ofPeer(model: Model, host: Site, peer: Site): Alarms {
     [`peer-unwritable ${peer}`]: maybe(full),
     [`replication-stalled ${peer}`]: maybe(full, held, forked),
     [`peer-forked ${peer}`]: maybe(forked),
+    // Its copy may be older than this host's admission.
+    [`peer-one-sided ${peer}`]: maybe(had(`rebuilt ${peer}`).may),
     // A starting agent has yet to greet it.
     [`peer-unreachable ${peer}`]: maybe(model.absent(host).may),
     // `doctor` tries the API's port of every member.

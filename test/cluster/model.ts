@@ -10,6 +10,7 @@ import {
   every,
   FOREVER,
   first,
+  instant,
   maybe,
   moved,
   not,
@@ -18,6 +19,7 @@ import {
   type Spans,
   type Truth,
   through,
+  touches,
   union,
   without,
 } from './spans.ts';
@@ -89,21 +91,23 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
   const broken = memo((entry: Site, exit: Site) =>
     plus(union(apart(entry, exit).may, down(entry).may), manual.RECONNECT),
   );
+  /** The time without a link begins earlier if the outage interrupts a switch of the path. */
+  const sinceSwitch = (entry: Site, exit: Site, outages: Spans): Spans => {
+    const switches = union(switching(entry), switching(exit));
+    const begin = (ms: number) => switches.find((one) => touches([one], instant(ms)))?.from ?? ms;
+    return union(outages.map(({ from, until }) => ({ from: begin(from), until })));
+  };
   /** The entry takes the exit for dead. It knows no outage while it is down, and a frozen one keeps its opinion. */
   const out = memo((entry: Site, exit: Site, plane: Plane | 'answer'): Truth => {
+    const frozenInSwitch = had(`frozen ${entry}`).may.filter(({ from }) =>
+      touches(union(switching(entry), switching(exit)), instant(from)),
+    );
     const silent = without(
-      plus(union(apart(entry, exit).may, absent(entry).may), manual.RECONNECT),
+      plus(union(apart(entry, exit).may, absent(entry).may, frozenInSwitch), manual.RECONNECT),
       absent(entry).must,
     );
-    // The time without a link may begin with a switch of the path that the outage interrupts.
-    const switches = union(switching(entry), switching(exit));
-    const leads = silent.flatMap(({ from }) =>
-      switches
-        .filter((one) => one.from < from && from <= one.until)
-        .map((one) => ({ from: one.from, until: from })),
-    );
     const found = through(
-      common(silent, after(union(silent, leads), manual.MIN_OUTAGE)),
+      common(silent, after(sinceSwitch(entry, exit, silent), manual.MIN_OUTAGE)),
       plus(had(`frozen ${entry}`).may, manual.RECONNECT),
     );
     return {
@@ -227,7 +231,10 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
             had(`replaced ${entry}`, `replaced ${exit}`).may,
             told(exit),
             through(union(late, workload.services.length > 1 ? ended(entry) : []), broken(entry, exit)),
-            after(broken(entry, exit), exits.length > 1 ? manual.ORPHANED : manual.RESUME),
+            after(
+              sinceSwitch(entry, exit, broken(entry, exit)),
+              exits.length > 1 ? manual.ORPHANED : manual.RESUME,
+            ),
           ];
         }),
       ),
