@@ -363,6 +363,9 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
 
   const onAppended = (events: readonly AnyEvent[]): void => {
     namesDue ||= events.some((event) => mayTakeName(deps, event));
+    // A peer that this host removes right after its join loses its sessions like any other.
+    for (const { type, origin, entity } of events)
+      if (type === 'peer.removed' && origin === identity.peerId) joining.delete(entity as PeerId);
     ownHistory.appended(events);
     history.appended(events);
     localWitnessing.appended(events);

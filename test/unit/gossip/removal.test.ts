@@ -204,3 +204,13 @@ t.test('a secret that a removed peer made behind the back of who removed it ends
     'whoever had received it says so; what the author of the removal knew of was its affair',
   );
 });
+
+t.test('a peer that is removed right after its join loses its session', async (t) => {
+  const world = new World(1);
+  const [joiner, asked] = world.cluster(2) as [Node, Node];
+  world.time.advance(2_000);
+  remove(asked, joiner.peerId);
+  world.time.advance(1_000);
+  t.equal(asked.running.sessions.current(joiner.peerId), undefined);
+  t.equal(joiner.views.peers.get(joiner.peerId)?.membership, 'removed', 'and learns of its removal');
+});
