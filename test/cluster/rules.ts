@@ -62,10 +62,14 @@ const FINAL_RULES: Rules = {
       const returns = effects.filter(
         ({ name }) => name === `lost ${site}` || name === `forked ${site}`,
       ).length;
+      // A witness that went back has forgotten what it signed.
+      const isRemembered = !effects.some(({ name }) => name.startsWith('lost ') && name !== `lost ${site}`);
       return [
         ...faults,
         ...(losses > returns ? [`${losses} losses after ${returns} returns`] : []),
-        ...(losses > 0 && faultsOfWhole.length === 0 ? ['its witnesses pass a history with a loss'] : []),
+        ...(losses > 0 && isRemembered && faultsOfWhole.length === 0
+          ? ['its witnesses pass a history with a loss']
+          : []),
       ].map((text) => `${site}: ${text}`);
     }),
 

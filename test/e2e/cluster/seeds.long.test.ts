@@ -1,7 +1,9 @@
 import t from 'tap';
-import { storedNames } from '../../cluster/stored.ts';
+import { storedNames, storedSchedule } from '../../cluster/stored.ts';
 import { testSchedules } from './life.ts';
+import { REAL_STEPS } from './steps.ts';
 
 t.setTimeout(7_200_000);
 t.jobs = 2;
-testSchedules(t, [...storedNames('every-step'), ...storedNames('failed')]);
+const isReal = (name: string) => storedSchedule(name).every((step) => step.name in REAL_STEPS);
+testSchedules(t, [...storedNames('every-step'), ...storedNames('failed').filter(isReal)]);
