@@ -305,7 +305,13 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
     {
       machine: deps,
       links,
-      call,
+      // An export must not miss a witness that has only lost the session, as after a restart.
+      call: (link, request, done) =>
+        call(link, request, (result) =>
+          result.ok || result.fault !== 'no_session'
+            ? done(result)
+            : membership.contact(link, () => call(link, request, done)),
+        ),
       record,
       running: () => running,
       canAsk: (link) =>

@@ -167,7 +167,10 @@ export function createMembership(
       !link.lost && clock.monotonic() < link.undecidedUntil && deps.hearsay.mayBeIndirect(link);
     const lost = !undecided && !isIndirect(link);
     if (!lost) {
-      if (link.lost) setFound(link);
+      if (!link.lost) return;
+      // A member hears it again, so this host may too.
+      link.nextTryAt = link.nextPingAt = 0;
+      setFound(link);
       return;
     }
     // A new service needs a session with the peer.
