@@ -25,6 +25,7 @@ import {
   noticed,
   plus,
   type Spans,
+  since,
   type Truth,
   through,
   touches,
@@ -61,7 +62,9 @@ export function countsOf(model: Model, service: Service, host: Site): Readonly<R
   ]);
   const long = waits.filter((span) => touches(union(...rough), span));
   const failed = union(model.resets(workload), long, ...onward.map((one) => model.noExit(one, 'tcp').may));
-  const ends = (spans: Spans) => moved(spans, -manual.READING, manual.COUNT_END + manual.READING);
+  // A count dates from the reading before it, and a frozen agent takes none.
+  const ends = (spans: Spans) =>
+    moved(since(spans, had(`frozen ${host}`).may), -manual.READING, manual.COUNT_END + manual.READING);
   return {
     failed: ends(failed),
     // A starting entry counts the calls that pass before it has the rules of the tunnel.

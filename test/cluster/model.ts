@@ -17,6 +17,7 @@ import {
   outside,
   plus,
   type Spans,
+  since,
   type Truth,
   through,
   touches,
@@ -92,11 +93,8 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
     plus(union(apart(entry, exit).may, down(entry).may), manual.RECONNECT),
   );
   /** The time without a link begins earlier if the outage interrupts a switch of the path. */
-  const sinceSwitch = (entry: Site, exit: Site, outages: Spans): Spans => {
-    const switches = union(switching(entry), switching(exit));
-    const begin = (ms: number) => switches.find((one) => touches([one], instant(ms)))?.from ?? ms;
-    return union(outages.map(({ from, until }) => ({ from: begin(from), until })));
-  };
+  const sinceSwitch = (entry: Site, exit: Site, outages: Spans) =>
+    since(outages, union(switching(entry), switching(exit)));
   /** The entry takes the exit for dead. It knows no outage while it is down, and a frozen one keeps its opinion. */
   const out = memo((entry: Site, exit: Site, plane: Plane | 'answer'): Truth => {
     const frozenInSwitch = had(`frozen ${entry}`).may.filter(({ from }) =>

@@ -57,6 +57,15 @@ export const through = (spans: Spans, delays: Spans): Spans =>
     })),
   );
 
+/** Begins each span with the lead in which it begins. */
+export const since = (spans: Spans, leads: Spans): Spans =>
+  union(
+    spans.map(({ from, until }) => ({
+      from: leads.find((one) => touches([one], instant(from)))?.from ?? from,
+      until,
+    })),
+  );
+
 /** A statement is true in `must` and false outside `may`. Between the two, either is right. */
 export interface Truth {
   readonly must: Spans;
