@@ -128,7 +128,7 @@ t.test('the cache compiles a source again only after a change, and drops unused 
     [printed('a'), printed('a'), printed('b'), printed('b', '-O1'), printed('a')],
     ['a 1', 'a 1', 'b 2', 'b 3', 'a 3'],
   );
-  t.throws(() => cached('broken', [], () => JSON.parse('')));
+  t.throws(() => cached('broken', [], () => JSON.parse('')), /JSON/);
   t.equal(entries(), 3, 'a failed build leaves no entry');
 
   writeFileSync(join(cache, 'foreign.lock'), '');
