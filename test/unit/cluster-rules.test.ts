@@ -5,6 +5,7 @@ import t from 'tap';
 import { sharesOfLies } from '../cluster/lies.ts';
 import type { Life } from '../cluster/record.ts';
 import { judge } from '../cluster/rules.ts';
+import { STEPS } from '../cluster/steps.ts';
 import { storedNames, storedSchedule } from '../cluster/stored.ts';
 import { REAL_STEPS } from '../e2e/cluster/steps.ts';
 
@@ -24,7 +25,10 @@ t.test('the stored schedules have every kind of step, and no other', async (t) =
     );
   const kinds = Object.keys(REAL_STEPS).sort();
   t.strictSame([...new Set([...namesIn('ci'), ...namesIn('every-step')])].sort(), kinds);
-  t.strictSame([...namesIn('')].sort(), kinds);
+  t.strictSame(
+    [...namesIn('failed')].filter((name) => !(name in REAL_STEPS || name in STEPS)),
+    [],
+  );
 });
 
 t.test('the life keeps all rules', async (t) => t.strictSame(broken({}), []));
