@@ -9,8 +9,13 @@ import { STEPS } from '../cluster/steps.ts';
 import { storedNames, storedSchedule } from '../cluster/stored.ts';
 import { REAL_STEPS } from '../e2e/cluster/steps.ts';
 
-const FILE = new URL('../../fixtures/lives/ci.json.gz', import.meta.url);
-const life: Life = JSON.parse(gunzipSync(readFileSync(FILE)).toString());
+const recorded = (name: string): Life =>
+  JSON.parse(
+    gunzipSync(readFileSync(new URL(`../../fixtures/lives/${name}.json.gz`, import.meta.url))).toString(),
+  );
+const life = recorded('ci');
+/** From a busy machine, and an agent that said `carried` before its tunnel had rules. */
+const starved = recorded('ci-starved');
 const broken = (changed: Partial<Life>) =>
   Object.entries(judge({ ...life, ...changed })).flatMap(([rule, all]) => (all.length > 0 ? rule : []));
 
@@ -65,7 +70,20 @@ t.test('missing evidence and wrong answers break a rule', async (t) => {
   for (const [rule, changed] of Object.entries(changes)) t.ok(broken(changed).includes(rule), rule);
 });
 
-/** Percent of this life. The delays that the manual allows after each fault make them up. */
+t.test('a start that ends too early breaks a rule', async (t) =>
+  t.strictSame(broken(starved), ['the history agrees with the witnesses']),
+);
+
+t.test('a lie seldom passes without a fault in the starved life', { timeout: 120_000 }, async (t) => {
+  // A true traffic-failed outlasts its fault by 10 s.
+  for (const [lie, { withoutFault }] of Object.entries(sharesOfLies(starved)))
+    t.ok(
+      withoutFault < (lie.includes('traffic-failed') ? 0.15 : 0.1),
+      `${lie}: ${Math.round(100 * withoutFault)} %`,
+    );
+});
+
+/** Percent of the quiet life. The delays that the manual allows after each fault make them up. */
 const PASSES_WITHOUT_FAULT: Record<string, number> = {
   'traffic is not carried for 9 s': 19,
   'traffic is direct for 9 s': 6,
