@@ -2,7 +2,7 @@
 
 import { chromium } from 'playwright-core';
 import { publishConsole } from '../../../ops/lab/console-address.ts';
-import type { LabAgent } from '../../../ops/lab/lab.ts';
+import { type LabAgent, until } from '../../../ops/lab/lab.ts';
 import { programPath, requirePrograms } from '../../../ops/lab/packages.ts';
 
 /** A script that gives the titles of the map's parts that are out of view, too small or covered. */
@@ -17,6 +17,8 @@ export const LAYOUT_FAULTS = `(() => {
       parts.some((other) => other !== part && meet(box, other.getBoundingClientRect()));
   }).map((part) => part.title);
 })()`;
+
+const LIMIT_MS = 60_000;
 
 export async function openConsole(agent: LabAgent) {
   return openBrowser(await publishConsole(agent));
@@ -35,12 +37,14 @@ export async function openBrowser(address: { readonly url: string; close(): void
     ],
   });
   const page = await browser.newPage({ viewport: { width: 1280, height: 820 }, reducedMotion: 'reduce' });
-  page.setDefaultTimeout(60_000);
+  page.setDefaultTimeout(LIMIT_MS);
   const button = (name: string) => page.getByRole('button', { name, exact: true });
   return {
     page,
     url: address.url,
     button,
+    /** Waits until a script is true. `page.waitForFunction` repeats it with eval, which the console's CSP forbids. */
+    holds: (script: string) => until(script, LIMIT_MS, () => page.evaluate<boolean>(script)),
     open: (name: string) => page.getByRole('navigation').getByRole('link', { name }).click(),
     async signIn({
       client_id,

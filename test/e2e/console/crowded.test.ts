@@ -24,7 +24,7 @@ for (let number = 0; number < 100; number += 1) {
 for (const id of sites) observations.push({ id, state: 'up', reason: null, bits_per_second: 0 });
 
 const { port } = await agent.listening();
-const { page, url, signIn, close } = await openBrowser({
+const { page, url, signIn, holds, close } = await openBrowser({
   url: `http://127.0.0.1:${port}/console`,
   close() {},
 });
@@ -40,7 +40,7 @@ for (const [width, height] of [
 ] as const)
   t.test(`at ${width} px all sites are in view, and no text is small or covered`, async (t) => {
     await page.setViewportSize({ width, height });
-    await page.waitForFunction(
+    await holds(
       "document.querySelector('.picture svg').clientWidth === document.querySelector('.canvas').clientWidth",
     );
     t.equal(await page.locator('.site').count(), 12);
@@ -52,7 +52,7 @@ t.test('the table begins with the faults; a search or a label narrows it', async
   t.strictSame((await states()).slice(0, 7), [...Array(5).fill('down'), 'degraded', 'degraded']);
   t.equal((await states()).length, 100);
   await page.getByLabel('Find service').fill('payroll down');
-  await page.waitForFunction("document.querySelectorAll('.services tbody tr').length === 1");
+  await holds("document.querySelectorAll('.services tbody tr').length === 1");
   await page.getByLabel('Find service').fill('');
   await page.locator('.label[title*=" services"]').first().click();
   await page.locator('.services h2', { hasText: ' and ' }).waitFor();

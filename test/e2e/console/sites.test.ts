@@ -4,7 +4,7 @@ import { LAYOUT_FAULTS, openBrowser } from './browser.ts';
 import { createThirtySites } from './sites-scene.ts';
 
 const { address, identity, supply } = await createThirtySites(t);
-const { page, url, signIn, button, close } = await openBrowser(address);
+const { page, url, signIn, button, holds, close } = await openBrowser(address);
 t.teardown(close);
 await supply(page);
 await page.goto(url);
@@ -23,7 +23,7 @@ for (const [width, height] of [
 ] as const)
   t.test(`at ${width} px the ill sites are on the first screen, and the map has all 30`, async (t) => {
     await page.setViewportSize({ width, height });
-    await page.waitForFunction(
+    await holds(
       "document.querySelector('.picture svg').clientWidth === document.querySelector('.canvas').clientWidth",
     );
     t.strictSame(await texts('.ill-sites li'), [
@@ -42,9 +42,7 @@ t.test('on a phone the header and the timeline are short, and a tap shows the up
   await button('More').click();
   t.ok(await button('Compare').isVisible());
   await page.locator('.ill-sites').getByRole('link', { name: 'york' }).click();
-  await page.waitForFunction(
-    "document.querySelector('.site-details')?.getBoundingClientRect().bottom <= innerHeight",
-  );
+  await holds("document.querySelector('.site-details')?.getBoundingClientRect().bottom <= innerHeight");
   t.strictSame((await texts('.site-details li')).slice(1), [
     'downdsl dsl has no carrier',
     'in uselte (standby) ',
