@@ -110,8 +110,11 @@ type Look = ReturnType<typeof looksOf>[number];
 
 /** An engine turns to a standby at the first doubt. That counts once the active paths are down, and the peer answers over it. */
 function isNeeded(report: Report, active: readonly Look[]): boolean {
+  // The relay prefers TCP on an active path to KCP on a standby (Lines::IsMetered).
+  const isRival = ({ transport }: Report): boolean =>
+    transport === report.transport || (transport === 'tcp' && report.transport === 'kcp');
   const rivals = active.flatMap(({ path, verdict }) =>
-    verdict === false ? [] : path.reports.filter(({ transport }) => transport === report.transport),
+    verdict === false ? [] : path.reports.filter(isRival),
   );
   const failed = active.flatMap(({ path }) => path.reports.filter(isDown));
   return rivals.every(isDown) && isHeardWithin(failingFor(failed))(report);

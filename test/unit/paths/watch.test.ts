@@ -259,6 +259,14 @@ t.test('a line without UDP carries, and says why its standby does too', async (t
   t.match(watch.uplinksOf('site'), [{ reason: null }, { reason: null }], 'the peer has closed its port');
 });
 
+t.test('a standby that answers first after an outage of UDP is not in use beside working TCP', async (t) => {
+  const { during } = scene();
+  const kcp = (own: number, phase: Phase) => report(own, phase, phase === 'up', { transport: 'kcp' });
+  await during(5_000, ...WELL, kcp(1, 'up'));
+  await during(12_000, ...WELL, kcp(1, 'down'), kcp(2, 'down'));
+  t.strictSame(await during(20_000, ...WELL, kcp(1, 'down'), kcp(2, 'up')), []);
+});
+
 t.test('a standby lacks a protocol only after a try since its return', async (t) => {
   const { during, watch } = scene();
   const over = (transport: Report['transport'], own: number, phase: Phase, sentBytes = 0) =>
