@@ -33,7 +33,7 @@ const STRIKES = 2;
 const FORGET_MS = 600_000;
 
 /** After so many failed dials in a row a host is taken for dead. A standby then joins only one dial in `every`, to keep its budget. */
-const DEAD = { after: 20, every: 4 };
+const DEAD = { after: 20, every: 4, kept: 4_096 };
 
 /** The state of the connections to one host. It is forgotten with the last of them, and with the last strike. */
 interface Destination<C> {
@@ -63,7 +63,7 @@ export function createUplinkRace<C extends Connection>({ clock, contenders, deto
   /** Outlives a connection, which may close before its answer is judged. Those that the race has closed are missing. */
   const bindings = new WeakMap<C, Binding>();
   const timers = new Set<() => void>();
-  /** By address: the failed dials since the last connection. */
+  /** By address: the failed dials since the last connection. The address that was dialed longest ago comes first. */
   const failures = new Map<string, number>();
   /** The uplink that has last delivered starts first, so that a dead one delays only one connection. */
   let favourite: number | undefined;
@@ -213,7 +213,10 @@ export function createUplinkRace<C extends Connection>({ clock, contenders, deto
       if (all.length === 0) return undefined;
       const isSpared = all[0]?.tier === 0 && sparesStandbys(address);
       const order = all.filter(({ standby, isDetour }) => !isSpared || !standby || isDetour);
-      failures.set(address, (failures.get(address) ?? 0) + 1);
+      const failed = failures.get(address) ?? 0;
+      failures.delete(address);
+      failures.set(address, failed + 1);
+      if (failures.size > DEAD.kept) failures.delete(failures.keys().next().value ?? address);
       const [connection, winner] = await race(order, open);
       failures.delete(address);
       const destination = destinationOf(host);
