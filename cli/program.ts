@@ -4,6 +4,7 @@ import { type ErrorDetail, EXIT } from '../events/errors.ts';
 import { readBuild, readVersion } from '../src/version.ts';
 import type { Command, Group } from './command.ts';
 import { Failure, isRefusal, Refusal, toFailure, usageFailure } from './failure.ts';
+import { chooseTemporaryDirectory } from './files/temporary-directory.ts';
 import { commandHelp, groupHelp, mainHelp, overview } from './help/help.ts';
 import { createStyle } from './output/style.ts';
 import { printable, processTerminal, type Terminal } from './output/terminal.ts';
@@ -94,6 +95,8 @@ async function runLine(argv: readonly string[], env: Environment, terminal: Term
   const { command } = parsed;
   const { args, options } = dispatch(command, parsed.line, version);
   for (const note of repetitionNotes(flagsOf(command), options)) terminal.note(note);
+  // At boot, the guard must not wait for the volume of DATA_DIR.
+  if (options['load-guard'] === undefined) await chooseTemporaryDirectory(env);
   const run = async (values: Dispatch['options']): Promise<number> => {
     const input = createInput(command.name, flagsOf(command), args, values);
     const [{ createContext }, body] = await Promise.all([import('./client/session.ts'), command.load()]);
