@@ -26,7 +26,9 @@ export function equivalentCommands(
   } else if (license?.rootFile !== undefined) {
     const [root, to] = [shellWord(license.rootFile), `${configDir}/trust-roots/root.pub`];
     commands.push(
-      `${isRootKey(license.rootFile) ? `echo ${root} | install -D -m 0644 /dev/stdin` : `install -D -m 0644 ${root}`} ${to}`,
+      isRootKey(license.rootFile)
+        ? `(umask 022; mkdir -p ${configDir}/trust-roots; echo ${root} > ${to})`
+        : `install -D -m 0644 ${root} ${to}`,
     );
   }
   const settings = Object.entries(settingsOf(plan, configDir)).map(
