@@ -55,7 +55,9 @@ function stageFiles(tree: Tree, stage: string): void {
     cpSync(join(units, unit), join(stage, 'usr/lib/systemd/system', unit));
   cpSync(join(units, '80-arctic.rules'), join(stage, 'usr/lib/udev/rules.d/80-arctic.rules'));
   cpSync(join(units, 'arctic.sysusers'), join(stage, 'usr/lib/sysusers.d/arctic.conf'));
-  put(join(stage, 'usr/lib/dhcpcd/dhcpcd-hooks/05-arctic'), read('dhcpcd-hook.sh'));
+  // Debian moved the hooks in dhcpcd 10.3.0-4. Each version reads only its own directory.
+  for (const place of ['usr/lib/dhcpcd', 'usr/libexec'])
+    put(join(stage, place, 'dhcpcd-hooks/05-arctic'), read('dhcpcd-hook.sh'));
   share('man/man1/arctic.1.gz', gzipSync(manPage(GROUPS, `v${tree.version}`, tree.date), { level: 9 }));
   share('bash-completion/completions/arctic', completionScript('bash', GROUPS));
   share('zsh/vendor-completions/_arctic', completionScript('zsh', GROUPS));

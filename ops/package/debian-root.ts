@@ -1,7 +1,7 @@
 /** Debian root file systems, in which packages are compiled and tested. Nothing is installed on this host. */
-import { readdirSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { debianMirror } from '../lab/debian-mirror.ts';
+import { fromMirror } from '../lab/debian-mirror.ts';
 import { cached, run } from './steps.ts';
 
 const SUITES = { 11: 'bullseye', 12: 'bookworm', 13: 'trixie' } as const;
@@ -40,25 +40,33 @@ export function debianRoot(release: DebianRelease, packages: readonly string[] =
       run(['cp', '-a', `${debianRoot(release)}/.`, root]);
       run(['cp', '/etc/hosts', '/etc/resolv.conf', join(root, 'etc')]);
       const install = 'apt-get install -y --no-install-recommends -o DPkg::Options::=--force-unsafe-io';
-      runInRoot(root, `apt-get update; ${install} ${packages.join(' ')}; apt-get clean`);
+      fromMirror(SUITES[release], (mirror) => {
+        // The cached base names the mirror of its own day.
+        writeFileSync(join(root, 'etc/apt/sources.list'), `deb ${mirror}/debian ${SUITES[release]} main\n`);
+        runInRoot(root, `apt-get update; ${install} ${packages.join(' ')}; apt-get clean`);
+      });
       return;
     }
     const tools = join(debootstrap(), 'usr');
-    const options = ['--variant=minbase', `--keyring=${tools}/share/keyrings/debian-archive-keyring.gpg`];
-    run(
-      [
-        ...ISOLATED,
-        '--mount-proc',
-        `${tools}/sbin/debootstrap`,
-        ...options,
-        SUITES[release],
-        root,
-        `${debianMirror()}/debian`,
-      ],
-      {
-        env: { ...process.env, DEBOOTSTRAP_DIR: `${tools}/share/debootstrap` },
-      },
+    // The keys of a suite in Debian's archive move to the second keyring.
+    const keys = ['keyring', 'removed-keys'].map(
+      (name) => `${tools}/share/keyrings/debian-archive-${name}.gpg`,
     );
+    const keyring = join(root, 'keyring.gpg');
+    writeFileSync(keyring, Buffer.concat(keys.map((file) => readFileSync(file))));
+    const command = [
+      `${tools}/sbin/debootstrap`,
+      '--variant=minbase',
+      `--keyring=${keyring}`,
+      SUITES[release],
+      root,
+    ];
+    fromMirror(SUITES[release], (mirror) =>
+      run([...ISOLATED, '--mount-proc', ...command, `${mirror}/debian`], {
+        env: { ...process.env, DEBOOTSTRAP_DIR: `${tools}/share/debootstrap` },
+      }),
+    );
+    rmSync(keyring);
   });
 }
 

@@ -12,7 +12,7 @@ import { put, type Tree } from './tree.ts';
 /** The libraries of Node, the programs of bin/arctic, and openssl for setup's certificate. */
 const PACKAGES = ['base-files', 'libstdc++6', 'dash', 'coreutils', 'openssl'];
 
-/** One volume holds the data, the settings and the command line's credentials. */
+/** One volume holds the data, the settings, the command line's credentials and temporary files. */
 const STATE = '/var/lib/arctic';
 
 const CONFIG = [
@@ -23,6 +23,7 @@ const CONFIG = [
   ]),
   ['env', 'PATH=/usr/bin'],
   ['env', `HOME=${STATE}`],
+  ['env', `TMPDIR=${STATE}`],
   ['env', `DATA_DIR=${STATE}/data`],
   ['env', `CONFIG_DIR=${STATE}/config`],
   // The agent then checks that its data is on a volume. The image declares none, because an anonymous one would pass that check.
@@ -36,7 +37,7 @@ const CONFIG = [
  * Scanners read the packages' versions from status.d.
  */
 function baseOf({ architecture, date }: Tree): string {
-  const mirror = debianMirror();
+  const mirror = debianMirror('trixie');
   const record = `mkdir -p "$1/var/lib/dpkg/status.d"; for deb in "$1"/var/cache/apt/archives/*.deb; do
     dpkg-deb --field "$deb" >"$1/var/lib/dpkg/status.d/$(dpkg-deb --field "$deb" Package)"; done`;
   const script = `mmdebstrap --quiet --variant=extract --architectures=${ARCHITECTURES[architecture].debian} \\

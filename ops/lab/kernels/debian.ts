@@ -3,21 +3,21 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { cached } from '../cache.ts';
-import { debianMirror } from '../debian-mirror.ts';
+import { fromMirror } from '../debian-mirror.ts';
 import { filesBelow } from './initramfs.ts';
 
-const KEYRING = '/usr/share/keyrings/debian-archive-keyring.gpg';
+const KEYRINGS = ['keyring', 'removed-keys'].map((name) => `/usr/share/keyrings/debian-archive-${name}.gpg`);
 /** The network stack, its virtual devices, and the checksums that they need. */
 const MODULES =
   /\/kernel\/(net\/(netfilter|ipv[46]|bridge|sched|802|llc)\/|drivers\/net\/[^/]+$|(lib|crypto)\/\w*crc)/;
 
 /** Unpacks the newest kernel package and a static busybox into `work`/unpacked. */
-function download(release: string, work: string): void {
+function download(mirror: string, release: string, work: string): void {
   const sources = [`debian ${release}`, `debian-security ${release}-security`];
   for (const name of ['sources', 'lists']) mkdirSync(join(work, name));
   writeFileSync(
     join(work, 'sources', 'debian.list'),
-    sources.map((source) => `deb [signed-by=${KEYRING}] ${debianMirror()}/${source} main\n`).join(''),
+    sources.map((source) => `deb [signed-by=${KEYRINGS}] ${mirror}/${source} main\n`).join(''),
   );
   const options = Object.entries({
     'Dir::Etc::SourceList': '/dev/null',
@@ -26,6 +26,8 @@ function download(release: string, work: string): void {
     'Dir::State::Status': '/dev/null',
     'Dir::Cache': work,
     'Dir::Cache::pkgcache': 'packages.bin',
+    // Nobody renews the security index of a suite whose support has ended.
+    'Acquire::Check-Valid-Until': 'false',
     'Acquire::Languages': 'none',
     'APT::Sandbox::User': 'root',
   }).map(([name, value]) => `-o${name}=${value}`);
@@ -33,7 +35,7 @@ function download(release: string, work: string): void {
     execFileSync(program, argv, { cwd: work, encoding: 'utf8' });
   run('apt-get', ...options, '-qq', 'update');
   const image = /linux-image-\d\S+/.exec(run('apt-cache', ...options, 'depends', 'linux-image-amd64'))?.[0];
-  if (image === undefined) throw new Error(`${debianMirror()} has no kernel for Debian ${release}`);
+  if (image === undefined) throw new Error(`${mirror} has no kernel for Debian ${release}`);
   run('apt-get', ...options, '-qq', 'download', image, 'busybox-static');
   for (const name of readdirSync(work)) if (name.endsWith('.deb')) run('dpkg-deb', '-x', name, 'unpacked');
 }
@@ -52,7 +54,7 @@ export function debianKernel(release: string): { readonly image: string; readonl
     process.stderr.write(`downloading the kernel of Debian ${release}\n`);
     const work = join(kept, 'work');
     mkdirSync(work);
-    download(release, work);
+    fromMirror(release, (mirror) => download(mirror, release, work));
     for (const path of filesBelow(join(work, 'unpacked'))) {
       const place = placeOf(path);
       if (place === undefined) continue;
