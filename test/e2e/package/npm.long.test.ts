@@ -1,25 +1,58 @@
-/** Installing the committed sources with npm. Needs the registry. */
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+/** The manual's ways to install with npm, on the package's Node with each major version of npm. Needs the registry. */
+import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import t from 'tap';
+import { hostBinaries } from '../../../ops/package/binaries.ts';
 import { ROOT, run } from '../../../ops/package/steps.ts';
+import { treeFiles } from '../../../ops/test/inputs.ts';
 import { clusterThatCarries } from './main-job.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'arctic-npm-'));
 t.teardown(() => rmSync(directory, { recursive: true }));
-const clone = join(directory, 'clone');
-run(['git', 'clone', '--quiet', ROOT, clone]);
 const LONG = { timeout: 1_800_000 };
+const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
+const [node = ''] = hostBinaries().runtime;
+const NO_COMPILER = { CC: 'false', CXX: 'false' };
 
-function npm(cwd: string, argv: readonly string[], more: Readonly<Record<string, string>> = {}): string {
-  const own = Object.entries(process.env).filter(([name]) => !name.startsWith('npm_'));
-  // Without optimisation, SQLite compiles in a tenth of the time.
-  const quick = { CFLAGS: '-O0', npm_config_build_from_source: 'true', npm_config_prefer_offline: 'true' };
-  return run(['npm', ...argv], {
-    cwd,
-    env: { ...Object.fromEntries(own), ...quick, TMPDIR: directory, ...more },
-  });
+// A result belongs to the tree, which may differ from the last commit.
+const clone = join(directory, 'clone');
+for (const file of treeFiles(ROOT)) {
+  mkdirSync(dirname(join(clone, file)), { recursive: true });
+  copyFileSync(join(ROOT, file), join(clone, file));
+}
+const commit =
+  'git init -q; git add -A; git -c user.name=test -c user.email=test@example.com commit -qm tree';
+run(['sh', '-ec', commit], { cwd: clone });
+
+/** The commands in a row of the manual's table. */
+function recipe(way: string): string[] {
+  const page = readFileSync(join(ROOT, 'ops/docs/packaging.md'), 'utf8');
+  const [row = ''] = new RegExp(`^\\| ${way} \\|.*`, 'm').exec(page) ?? [];
+  return [...row.matchAll(/`(npm [^`]+)`/g)].map(([, command = '']) =>
+    command.replace('VERSION', version).replace('/PATH', clone),
+  );
+}
+
+/** A shell with this npm, whose global packages go to `prefix`. */
+function withNpm(wanted: string) {
+  const home = join(directory, `npm-${wanted}`);
+  const own = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('npm_')));
+  run(['npm', 'install', '--global', `--prefix=${home}`, `npm@${wanted}`], { env: own });
+  const prefix = join(home, 'global');
+  const env = {
+    ...own,
+    PATH: `${home}/bin:${dirname(node)}:${own['PATH']}`,
+    TMPDIR: directory,
+    // Without optimisation, SQLite compiles in a tenth of the time.
+    CFLAGS: '-O0',
+    npm_config_prefix: prefix,
+    npm_config_build_from_source: 'true',
+    npm_config_prefer_offline: 'true',
+  };
+  const sh = (cwd: string, script: string, more = {}) =>
+    run(['sh', '-ec', script], { cwd, env: { ...env, ...more } });
+  return { home, prefix, sh };
 }
 
 t.test('a registry that is out of reach ends the build', LONG, async (t) => {
@@ -30,34 +63,28 @@ t.test('a registry that is out of reach ends the build', LONG, async (t) => {
   );
 });
 
-t.test('the tarball of a clean clone', LONG, async (t) => {
-  npm(clone, ['pack']);
-  const packed = join(clone, readdirSync(clone).find((name) => name.endsWith('.tgz')) ?? '');
-  const install = (name: string, env = {}) => {
-    npm(directory, ['install', '--global', `--prefix=${join(directory, name)}`, packed], env);
-    return join(directory, name, 'bin/arctic');
-  };
-  const { lab, member } = await clusterThatCarries(t, [install('whole')]);
-  const { agent, token } = member(0);
-  const alone = install('without-compiler', { CC: 'false', CXX: 'false' });
-  const { stdout } = await lab.exec('entry', [
-    'env',
-    `HOME=${directory}`,
-    alone,
-    'peers',
-    'list',
-    '--url',
-    agent.url,
-    '--token',
-    token,
-  ]);
-  t.match(stdout, 'exit', 'the command line needs no compiler');
-});
+for (const wanted of ['latest', '11', '10']) {
+  t.test(`npm ${wanted}, a tarball`, LONG, async (t) => {
+    const { prefix, sh } = withNpm(wanted);
+    const [pack = '', install = '', compile = ''] = recipe('npm');
+    const arctic = join(prefix, 'bin/arctic');
+    sh(clone, `${pack}; ${install}`, NO_COMPILER);
+    t.match(sh(clone, `${arctic} --version`), version, 'the command line needs no compiler');
+    t.throws(
+      () => sh(clone, `DATA_DIR=${prefix}/data unshare --net ${arctic} agent`),
+      /'npm run postinstall' in/,
+    );
+    sh(clone, compile);
+    await clusterThatCarries(t, [node, arctic]);
+  });
 
-t.test('a git URL', LONG, async (t) => {
-  const project = join(directory, 'project');
-  mkdirSync(project);
-  writeFileSync(join(project, 'package.json'), '{}');
-  npm(project, ['install', `git+file://${clone}`]);
-  await clusterThatCarries(t, [join(project, 'node_modules/.bin/arctic')]);
-});
+  t.test(`npm ${wanted}, a git URL`, LONG, async (t) => {
+    const { home, sh } = withNpm(wanted);
+    const project = join(home, 'project');
+    const [install = '', compile = ''] = recipe('git URL');
+    sh(home, 'mkdir project; echo {} >project/package.json');
+    sh(project, install, NO_COMPILER);
+    sh(project, compile);
+    await clusterThatCarries(t, [node, join(project, 'node_modules/.bin/arctic')]);
+  });
+}
