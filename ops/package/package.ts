@@ -1,46 +1,15 @@
-/** `npm run package [-- x64|arm64]`: writes the packages, the images, their SBOMs and the apt repository into build/. */
-import { copyFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { packDeb, packTarball, releaseName } from './archives.ts';
-import { ARCHITECTURES, type Architecture, releaseBinaries } from './binaries.ts';
-import { packImage } from './image.ts';
-import { writeRepository } from './repository.ts';
-import { openSigner } from './signing.ts';
-import { filesOf, ROOT, say, sha256 } from './steps.ts';
-import { assembleTree } from './tree.ts';
-
-const OUTPUT = join(ROOT, 'build');
+/** `npm run package [-- x64|arm64]`: writes the artifacts of this tree into build/, tested or not. */
+import { writeArtifacts } from './artifacts.ts';
+import { ARCHITECTURES, type Architecture } from './binaries.ts';
+import { say } from './steps.ts';
 
 const isArchitecture = (name: string): name is Architecture => Object.hasOwn(ARCHITECTURES, name);
 
-function main(named: readonly string[]): void {
+try {
+  const named = process.argv.slice(2);
   const wanted = named.length > 0 ? named : Object.keys(ARCHITECTURES);
   if (!wanted.every(isArchitecture)) throw new Error('usage: npm run package [-- x64|arm64]');
-  if (process.getuid?.() !== 0 || process.platform !== 'linux' || process.arch !== 'x64')
-    throw new Error('packages are compiled in a Debian chroot. Run this as root on Debian for x86-64.');
-  process.umask(0o022);
-  const signer = openSigner();
-  const debs: string[] = [];
-  rmSync(OUTPUT, { recursive: true, force: true });
-  for (const architecture of wanted) {
-    const tree = assembleTree(join(OUTPUT, 'tree'), releaseBinaries(architecture));
-    say(`compressing ${releaseName(tree)}`);
-    packTarball(tree, OUTPUT, 'small');
-    debs.push(packDeb(tree, OUTPUT, 'small'));
-    packImage(tree, OUTPUT);
-    copyFileSync(join(tree.directory, 'sbom.cdx.json'), join(OUTPUT, `${releaseName(tree)}.cdx.json`));
-    rmSync(tree.directory, { recursive: true });
-  }
-  const sums = filesOf(OUTPUT).map((file) => `${sha256(readFileSync(join(OUTPUT, file)))}  ${file}\n`);
-  writeFileSync(join(OUTPUT, 'SHA256SUMS'), sums.join(''));
-  signer.sign(join(OUTPUT, 'SHA256SUMS'), 'detach-sign', join(OUTPUT, 'SHA256SUMS.asc'));
-  writeRepository(join(OUTPUT, 'apt'), debs, signer);
-  say(`wrote ${OUTPUT}`);
-  process.stdout.write(sums.join(''));
-}
-
-try {
-  main(process.argv.slice(2));
+  process.stdout.write(writeArtifacts(wanted));
 } catch (error) {
   say(error instanceof Error ? error.message : String(error));
   process.exitCode = 1;

@@ -1,7 +1,6 @@
-/** The digest of everything that can change the result of a test. */
+/** The digest of the files and variables that can change the result of a test. */
 import { hash } from 'node:crypto';
 import { lstatSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
-import { release } from 'node:os';
 import { join } from 'node:path';
 
 const GENERATED = /(^|\/)(\.git|\.lab|\.tap|build|coverage|dist|node_modules)$|\.(log|tsbuildinfo)$/;
@@ -11,6 +10,12 @@ const SETTINGS =
   /^(ARCTIC|CLUSTER|ENGINE|FUZZ|RELAY|TAP)_|_(SEEDS?|RELEASE|MS)$|^(CXX|CXXFLAGS|NODE_OPTIONS|TZ)$/;
 /** These differ from run to run, and change no result. */
 const PLACES = /^ARCTIC_(CACHE|TEST_\w+)$|^TAP_TIMEOUT$/;
+
+const isSetting = (name: string): boolean => SETTINGS.test(name) && !PLACES.test(name);
+
+/** An environment in which every test has its usual seeds and sizes. */
+export const withoutSettings = (environment: NodeJS.ProcessEnv): NodeJS.ProcessEnv =>
+  Object.fromEntries(Object.entries(environment).filter(([name]) => !isSetting(name)));
 
 /** The files of the tree, as sorted paths from the root. */
 export function treeFiles(root: string, directory = ''): string[] {
@@ -37,9 +42,10 @@ const isTest = (path: string): boolean => path.endsWith('.test.ts');
  */
 export function readInputs(root: string, environment: NodeJS.ProcessEnv): (name: string) => string {
   const digests = new Map(treeFiles(root).map((path) => [path, digestOf(join(root, path))]));
-  const settings = Object.entries(environment).filter(([name]) => SETTINGS.test(name) && !PLACES.test(name));
-  const host = [process.version, process.arch, release(), process.getuid?.(), settings.sort()];
-  const over = (files: readonly unknown[]): string => hash('sha256', JSON.stringify([host, files]));
+  const settings = Object.entries(environment)
+    .filter(([name]) => isSetting(name))
+    .sort();
+  const over = (files: readonly unknown[]): string => hash('sha256', JSON.stringify([settings, files]));
   const [whole, shared] = [over([...digests]), over([...digests].filter(([path]) => !isTest(path)))];
   return (name) => {
     const own =

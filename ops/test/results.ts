@@ -1,5 +1,6 @@
 /** The record of test results and their costs. All clones on this host append to one file. */
 import { appendFileSync, existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { release } from 'node:os';
 import { dirname } from 'node:path';
 
 export interface Result {
@@ -7,11 +8,15 @@ export interface Result {
   readonly name: string;
   /** The digest of inputs.ts. */
   readonly inputs: string;
+  /** The system that ran it. */
+  readonly host: string;
   /** False also if a test was skipped. */
   readonly passed: boolean;
   readonly ms: number;
   readonly cpuMs: number;
 }
+
+const THIS_HOST = `Linux ${release()} ${process.arch}, Node ${process.version}, uid ${process.getuid?.()}`;
 
 /** About 20 runs of every tier. */
 const KEPT = 15_000;
@@ -26,27 +31,32 @@ function parsed(line: string): readonly Result[] {
   }
 }
 
-export function openResults(file: string) {
+const linesOf = (file: string): string[] => (existsSync(file) ? readFileSync(file, 'utf8').split('\n') : []);
+
+export const readResults = (file: string): Result[] => linesOf(file).flatMap(parsed);
+
+export function openResults(file: string, host = THIS_HOST) {
   mkdirSync(dirname(file), { recursive: true });
-  const lines = existsSync(file) ? readFileSync(file, 'utf8').split('\n') : [];
+  const lines = linesOf(file);
   if (lines.length > 2 * KEPT) {
     writeFileSync(`${file}.${process.pid}`, lines.slice(-KEPT).join('\n'));
     renameSync(`${file}.${process.pid}`, file);
   }
   const earlier = lines.flatMap(parsed);
-  const verdicts = new Map(earlier.map(({ inputs, passed }) => [inputs, passed]));
+  const verdicts = new Map(earlier.map((one) => [one.inputs, one.passed && one.host === host]));
   const costs = new Map(earlier.filter(({ passed }) => passed).map(({ name, ms }) => [name, ms]));
   const own: Result[] = [];
   const append = (result: Result): void => appendFileSync(file, `\n${JSON.stringify(result)}`);
   return {
-    /** The last result for these inputs decides. */
+    /** The last result for these inputs decides, and must be from a system like this one. */
     hasPassed: (inputs: string): boolean => verdicts.get(inputs) === true,
     /** By the last pass. A file without one comes first, because it may be the longest. */
     longestFirst(names: readonly string[]): string[] {
       const costOf = (name: string): number => costs.get(name) ?? Number.MAX_SAFE_INTEGER;
       return names.toSorted((a, b) => costOf(b) - costOf(a));
     },
-    note(result: Result): void {
+    note(given: Omit<Result, 'host'>): void {
+      const result = { ...given, host };
       own.push(result);
       append(result);
     },

@@ -7,6 +7,7 @@
  *   npm run test:long -- --all      every file with all its seeds, and at the end the end-to-end tests once more with the native parts under
  *                                   sanitizers (ops/lab/asan.ts), and the kernel suites on Debian's kernels in an emulator (ops/lab/kernels)
  *   npm run test:long -- --continue skips the files and stages that have passed with the same inputs (inputs.ts); for any tier
+ *   npm run test:long -- --all --part=2/6   one of six parts, so that several hosts can share the work
  *   npm test -- --kernel=6.1        the kernel suites, or the files given, on that kernel
  *   npm test -- test/unit/events    the quick and slow files whose path begins so
  *
@@ -18,7 +19,7 @@ import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync }
 import { availableParallelism, tmpdir } from 'node:os';
 import { basename, join, relative } from 'node:path';
 import { createInterface } from 'node:readline';
-import { CACHE, pruneCache } from '../lab/cache.ts';
+import { pruneCache } from '../lab/cache.ts';
 import { KERNEL_SUITES, KERNELS } from '../lab/kernels/suites.ts';
 import { startTimeOf, sweepDeadLabs } from '../lab/namespaces.ts';
 import { CHECKS, ROOT } from './checks.ts';
@@ -27,6 +28,15 @@ import { readInputs } from './inputs.ts';
 import { RUN_VARIABLE, removeLeftovers } from './leftovers.ts';
 import { childrenCpuMs, idleCores, runPool } from './pool.ts';
 import { openResults } from './results.ts';
+import {
+  filesOfTests,
+  kernelStage,
+  partOf,
+  RESULTS_FILE,
+  runnerSettings,
+  SANITIZERS,
+  wholeSuite,
+} from './suite.ts';
 import { createTapReader, type FileReport } from './tap-report.ts';
 import { runsAlone, tierOf } from './tiers.ts';
 
@@ -42,7 +52,10 @@ const options = process.argv.slice(2);
 const long = options.includes('--long');
 const all = long && options.includes('--all');
 const slow = options.includes('--slow');
-const kernel = options.findLast((option) => option.startsWith('--kernel='))?.split('=')[1];
+const optionOf = (name: string) =>
+  options.findLast((option) => option.startsWith(`--${name}=`))?.split('=')[1];
+const kernel = optionOf('kernel');
+const part = new Set(partOf(wholeSuite(ROOT), optionOf('part') ?? '1/1'));
 const wanted = options
   .filter((option) => !option.startsWith('-'))
   .map((path) => relative(ROOT, join(ROOT, path)));
@@ -59,9 +72,9 @@ const running = new Set<ChildProcess>();
 const started = new Set<number>();
 let stopped = false;
 mkdirSync(SCRATCH, { recursive: true });
-const SETTINGS = { ...process.env, ARCTIC_LAB_RUNTIME: 'dist', ...(all ? { ARCTIC_LONG: '1' } : {}) };
+const SETTINGS = { ...process.env, ...runnerSettings(all) };
 const inputsOf = readInputs(ROOT, SETTINGS);
-const results = openResults(join(CACHE, 'results.jsonl'));
+const results = openResults(RESULTS_FILE);
 const hasPassed = (name: string): boolean =>
   options.includes('--continue') && results.hasPassed(inputsOf(name));
 /** The CPU time of the children that have been accounted for. */
@@ -88,21 +101,6 @@ function isChosen(file: string): boolean {
   const tier = tierOf(file);
   if (wanted.length === 0) return all || tier === (long ? 'long' : slow ? 'slow' : 'quick');
   return (long || tier === 'quick' || tier === 'slow') && wanted.some((path) => file.startsWith(path));
-}
-
-function testFiles(): string[] {
-  return readdirSync(join(ROOT, 'test'), { recursive: true, encoding: 'utf8' })
-    .filter((name) => name.endsWith('.test.ts'))
-    .map((name) => join('test', name))
-    .filter(isChosen)
-    .sort();
-}
-
-/** What tests start beside themselves (ops/lab/program.ts). */
-function testPrograms(): string[] {
-  return readdirSync(join(ROOT, 'test'), { recursive: true, encoding: 'utf8' })
-    .filter((name) => name.endsWith('-process.ts'))
-    .map((name) => join('test', name));
 }
 
 function reportFile(report: FileReport, cpuMs?: number): void {
@@ -134,8 +132,12 @@ async function runCheck(name: string): Promise<void> {
   const at = Date.now();
   const lines: string[] = [];
   const script = join(ROOT, 'ops', 'test', 'check.ts');
-  const { end } = await runNode(['--import=tsx', script, name], process.env, (line) => lines.push(line));
+  const { end, cpuMs } = await runNode(['--import=tsx', script, name], process.env, (line) =>
+    lines.push(line),
+  );
   const [first = '', ...report] = lines;
+  const passed = end === 0 && !first.startsWith('skip');
+  results.note({ name, inputs: inputsOf(name), passed, ms: Date.now() - at, cpuMs });
   if (first.startsWith('skip')) total.skipped += 1;
   else countOne(end === 0, name);
   say(end === 0 ? `${first} (${seconds(Date.now() - at)})` : `FAIL  ${name}\n${indent(report.join('\n'))}`);
@@ -227,7 +229,8 @@ async function runFiles(files: readonly string[], environment: NodeJS.ProcessEnv
   // Below the root, where packages are found.
   const directory = mkdtempSync(join(SCRATCH, `arctic-run-${process.pid}-`));
   try {
-    await compile(ROOT, [...files, ...testPrograms()], directory);
+    // Tests start these programs beside themselves (ops/lab/program.ts).
+    await compile(ROOT, [...files, ...filesOfTests(ROOT, '-process.ts')], directory);
     const own = { ...environment, [COMPILED_VARIABLE]: directory };
     const jobOf = (file: string) => () => runFile(file, compiledPath(directory, file), own);
     await sideBySide(results.longestFirst(files.filter((file) => !runsAlone(file))).map(jobOf));
@@ -282,10 +285,11 @@ async function runEmulated(
 
 /** Stages run one at a time, so every failure meanwhile is this stage's. */
 async function runStage(name: string, run: () => Promise<void>): Promise<void> {
+  if (!part.has(name)) return;
   if (hasPassed(name)) return say(`ok    ${name} passed earlier with the same inputs`);
-  const [failed, at, cpuMs] = [total.failed, Date.now(), accountedMs];
+  const [unproven, at, cpuMs] = [total.failed + total.skipped, Date.now(), accountedMs];
   await run();
-  const passed = total.failed === failed && !stopped;
+  const passed = total.failed + total.skipped === unproven && !stopped;
   results.note({ name, inputs: inputsOf(name), passed, ms: Date.now() - at, cpuMs: accountedMs - cpuMs });
 }
 
@@ -321,14 +325,14 @@ async function main(): Promise<void> {
     const everything = wanted.length === 0 && kernel === undefined;
     if (everything && (all || !(slow || long)))
       await sideBySide(
-        CHECKS.map(
+        CHECKS.filter(({ name }) => part.has(name)).map(
           ({ name }) =>
             () =>
               runCheck(name),
         ),
       );
     if (everything && (slow || long)) await buildOthers(environment);
-    const chosen = testFiles();
+    const chosen = filesOfTests(ROOT, '.test.ts').filter((file) => part.has(file) && isChosen(file));
     let files = chosen.filter((file) => !hasPassed(file));
     earlier = chosen.length - files.length;
     if (earlier > 0) say(`ok    ${earlier} files passed earlier with the same inputs`);
@@ -343,9 +347,9 @@ async function main(): Promise<void> {
     else if (files.length > 0) await runFiles(files, environment);
     const namespaces = process.env['ARCTIC_WITHOUT_NAMESPACES'] !== '1';
     if (all && everything && namespaces) {
-      await runStage('the sanitizers', () => runSanitized(environment));
+      await runStage(SANITIZERS, () => runSanitized(environment));
       for (const version of Object.keys(KERNELS))
-        await runStage(`Linux ${version}`, () => runEmulated(version, KERNEL_SUITES, environment));
+        await runStage(kernelStage(version), () => runEmulated(version, KERNEL_SUITES, environment));
     }
     const left = await removeLeftovers(run, directory, started);
     countOne(left.length === 0, `left behind: ${left[0]}`);

@@ -86,6 +86,7 @@ t.test('the last result decides, and the longest file starts first', async (t) =
     names.filter((name) => second.hasPassed(`of ${name}`)),
     ['short', 'long'],
   );
+  t.notOk(openResults(file, 'another kernel').hasPassed('of long'));
   t.same(second.longestFirst(names), names.toReversed());
 });
 
