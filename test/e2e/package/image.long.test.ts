@@ -13,6 +13,9 @@ import { createMachine, type Machine } from './machine.ts';
 
 const [, COMPOSE = ''] =
   /```yaml\n(.*?)```/s.exec(readFileSync(join(ROOT, 'ops/docs/containers.md'), 'utf8')) ?? [];
+/** Docker has started before forwarding was on, so it drops forwarded packets. */
+const FORWARD_RULES =
+  readFileSync(join(ROOT, 'ops/docs/firewalls.md'), 'utf8').match(/^iptables -A FORWARD .*arctun.*/gm) ?? [];
 const FIRST = 'setup --foreground --unattended --first --name exit --parent-interface wan0';
 
 /** The machine's root is an overlay, which cannot hold another. Its cgroup has no controller for a limit of processes. */
@@ -29,7 +32,8 @@ const ENGINES = {
     packages: ['docker.io', 'docker-cli', 'docker-compose'],
     container: 'root-arctic-1',
     compose: 'docker compose',
-    prepare: `echo '{"data-root": "/mnt/docker"}' >/etc/docker/daemon.json; systemctl reset-failed; systemctl restart docker`,
+    prepare: `echo '{"data-root": "/mnt/docker"}' >/etc/docker/daemon.json; systemctl reset-failed; systemctl restart docker
+      ${FORWARD_RULES.join(';')}`,
   },
 };
 
