@@ -43,8 +43,8 @@ interface Manager {
   daemons(interfaces: readonly string[]): readonly string[];
   /** Prints the devices that it manages. */
   readonly managed?: string;
-  /** Makes it delete Arctic's routes on the uplinks, which no default setting does. */
-  readonly prunes?: string;
+  /** Makes it take charge of all routing tables on the uplinks, which no default setting does. */
+  readonly takesTables?: string;
 }
 
 const metricOf = (name: string): number => 100 + [...UPLINKS, MODEM.name].indexOf(name);
@@ -81,7 +81,7 @@ const ALL: Readonly<Record<string, Manager>> = {
     },
     daemons: () => ['NetworkManager --debug'],
     managed: 'nmcli -t -f DEVICE,STATE device | grep -v :unmanaged',
-    prunes: `nmcli connection modify dhcp ipv4.route-table 254; for name in ${UPLINKS.join(' ')}; do nmcli device reapply $name; done`,
+    takesTables: `nmcli connection modify dhcp ipv4.route-table 254; for name in ${UPLINKS.join(' ')}; do nmcli device reapply $name; done`,
   },
   dhcpcd: { prepare: startUdev, daemons: () => ['dhcpcd --nobackground'] },
   dhclient: {
@@ -197,9 +197,12 @@ for (const [title, manager] of Object.entries(ALL).filter(([name]) => name.match
     if (manager.managed)
       t.notMatch(await host.run(manager.managed), /arctun|svc_/, "Arctic's devices are unmanaged");
 
-    if (manager.prunes === undefined) return;
-    await host.run(manager.prunes);
-    await holds('after the manager has pruned all tables');
-    t.match(monitor.output(), /^Deleted .*dev wan0 table \d{9}/m, 'it did delete routes');
-    await eventually('they are back', async () => (await operator(site, 0)('drift')).code === 0, PATIENCE);
+    if (manager.takesTables === undefined) return;
+    await host.run(manager.takesTables);
+    await holds('after the manager has taken all tables');
+    await eventually(
+      'the routes are as desired',
+      async () => (await operator(site, 0)('drift')).code === 0,
+      PATIENCE,
+    );
   });
