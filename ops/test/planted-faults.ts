@@ -146,4 +146,18 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     replacement: '',
     test: 'test/simulation/cluster/found.test.ts',
   },
+  {
+    name: 'guard-forgets-a-lost-network',
+    file: 'src/desired-state/inner-networks.ts',
+    text: 'known.filter((old) => !isGivenUp(old))',
+    replacement: 'known.filter(() => false)',
+    test: 'test/unit/agent/inner-networks.test.ts',
+  },
+  {
+    name: 'guard-lets-an-expected-flow-pass',
+    file: 'src/reconcilers/firewall/guard.ts',
+    text: 'shape.isExit ? [noteHelped] : []',
+    replacement: '[]',
+    test: 'test/e2e/leaks/ways-out.test.ts',
+  },
 ];

@@ -141,6 +141,15 @@ export interface HostRoutes {
   readonly exits: ReadonlyMap<ServiceId | PeerId, RouteTable>;
 }
 
+/** A private network of a host that is not on the interface of a default route. */
+export interface InnerNetwork {
+  readonly cidr: Cidr;
+  /** The interfaces that lead to the internet. */
+  readonly outer: readonly string[];
+  /** Its parts that a route of their own leads through those. */
+  readonly routed: readonly Cidr[];
+}
+
 export interface DesiredFirewall {
   /** Services whose source is this peer and that carry TCP; each has its mark. */
   readonly services: readonly {
@@ -171,6 +180,8 @@ export interface DesiredFirewall {
     /** The marks of such services that lead from this host to it. */
     readonly exit_of: readonly number[];
   }[];
+  /** Only beside a guard, and absent if there are none. Set by src/desired-state. */
+  readonly inner_networks?: readonly InnerNetwork[];
   /** Nothing is captured; only the guard stands. Set by src/desired-state while the license is suspended. */
   readonly guard_only?: true;
 }

@@ -4,6 +4,8 @@ import type { PeerId, ServiceId } from '../../events/brand.ts';
 import { supports } from '../../events/features.ts';
 import { isChecked } from '../../events/gate/gate.ts';
 import { outlineOf } from '../../events/log/outline.ts';
+import { uplinksOf } from '../../events/net/uplinks.ts';
+import { calling } from '../../events/slices.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { usesRoles } from '../../projections/roles.ts';
 import { createDesired } from '../desired-state/desired.ts';
@@ -11,8 +13,10 @@ import { createFailover } from '../desired-state/failover.ts';
 import { observed } from '../desired-state/observed.ts';
 import { oncePerTick } from '../engines/once-per-tick.ts';
 import { createOutages } from '../engines/tproxy/outages.ts';
+import type { GuardFacts } from '../health/facts.ts';
 import { createSuspects } from '../host/firewall/suspects.ts';
 import { createGuardKeeper } from '../host/guard-keeper.ts';
+import { createInnerNetworkWatch } from '../host/inner-networks.ts';
 import { createNetworkWatch } from '../host/networks.ts';
 import { createCountedOutcomes } from '../outcomes/counted.ts';
 import { createFailedOutcomes } from '../outcomes/failed.ts';
@@ -27,6 +31,8 @@ import type { Peering } from './peering.ts';
 import { createReconciliation } from './reconciliation.ts';
 
 export type Enforcement = ReturnType<typeof wireEnforcement>;
+
+const INNER_NETWORKS = 'inner_networks';
 
 export function wireEnforcement(
   core: Core,
@@ -74,7 +80,18 @@ export function wireEnforcement(
     found: networks.set,
     logger,
   });
-  const desired = createDesired({ networks, isClone, clock, log, projections, detours });
+  const innerWatch = createInnerNetworkWatch({
+    kernel,
+    clock,
+    memory: {
+      get: () => log.meta.get(INNER_NETWORKS),
+      set: (text) => log.writes.run(calling(() => log.meta.set(INNER_NETWORKS, text))),
+    },
+    uplinks: () => uplinksOf(views.peers.get(identity.peerId) ?? {}).map(({ device }) => device),
+    logger,
+  });
+  const inner = innerWatch.networks;
+  const desired = createDesired({ networks, inner, isClone, clock, log, projections, detours });
   const guard = createGuardKeeper(settings.configDir, {
     clock,
     kernel,
@@ -163,20 +180,24 @@ export function wireEnforcement(
     failover,
     record,
     isRecorded: (): boolean => backlog.isEmpty() && core.damper.isSaved(),
-    guardFacts: guard.facts,
+    guardFacts: (): GuardFacts => ({
+      ...guard.facts(),
+      lost: projections.desired('firewall').guarded_peers && inner.current().filter(({ isLost }) => isLost),
+    }),
     networks: networks.current,
     coveringRoutes: desired.coveringRoutes,
     hub: desired.hub,
     classes: () => desired.catchUp().then(() => desired.part('firewall').classes),
     async start(): Promise<void> {
       await undo.start('network watch', networkWatch);
+      await undo.start('inner networks', innerWatch);
       addresses.onChanged(networkWatch.refresh);
       undo.add(
         'paths',
         gossip.onPathsChanged(() => usesRoles(views) && networkWatch.refresh()),
       );
       projections.bus.on('changed', (name) => {
-        if (name === 'peers') networkWatch.refresh();
+        if (name === 'peers') for (const watch of [networkWatch, innerWatch]) watch.refresh();
         if (name === 'interfaces') void reconcilers.applied('network').then(networkWatch.refresh);
       });
       if (!settings.observeOnly) await undo.start('guard', guard);

@@ -5,6 +5,7 @@ import type {
   DesiredName,
   DesiredServices,
   DesiredTproxyService,
+  InnerNetwork,
 } from '../../projections/desired/contract.ts';
 import type { Detours } from './contract.ts';
 
@@ -12,6 +13,7 @@ export interface Circumstances {
   /** A suspended license stops every service and keeps its configuration. */
   readonly suspended: boolean;
   readonly detours: Detours;
+  readonly inner: readonly InnerNetwork[];
 }
 
 type Configured = <N extends DesiredName>(name: N) => DesiredServices[N];
@@ -37,13 +39,18 @@ function exitInUse(entry: DesiredTproxyService, plane: 'tcp' | 'tunnel', detours
   return exitsOfEntry(entry).find((exit) => exit === chosen) ?? entry.peer_id;
 }
 
+const withInner = (firewall: DesiredServices['firewall'], inner: readonly InnerNetwork[]) =>
+  firewall.guarded_peers === undefined || inner.length === 0
+    ? firewall
+    : { ...firewall, inner_networks: inner.map(({ cidr, outer, routed }) => ({ cidr, outer, routed })) };
+
 export const ADJUST: {
   readonly [N in DesiredName]: (configured: Configured, now: Circumstances) => DesiredServices[N];
 } = {
   interfaces: (configured, { suspended }) => (suspended ? [] : configured('interfaces')),
 
-  firewall(configured, { suspended, detours }) {
-    const firewall = configured('firewall');
+  firewall(configured, { suspended, detours, inner }) {
+    const firewall = withInner(configured('firewall'), inner);
     if (suspended) return { ...firewall, guard_only: true };
     return {
       ...firewall,

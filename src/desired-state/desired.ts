@@ -8,6 +8,7 @@ import type {
   DesiredServices,
   DesiredState,
   DesiredTproxy,
+  InnerNetwork,
 } from '../../projections/desired/contract.ts';
 import { DESIRED_NAMES } from '../../projections/desired/derive.ts';
 import { firewallDigester, summaryOf } from '../../projections/desired/firewall-digest.ts';
@@ -28,6 +29,7 @@ export interface DesiredDeps {
   readonly projections: Pick<Projections, 'desired' | 'desiredRoutes' | 'views' | 'bus'>;
   readonly detours: Observed<Detours>;
   readonly networks: Observed<readonly LocalNetwork[]>;
+  readonly inner?: Observed<readonly InnerNetwork[]>;
   /** A clone stops its services, as a suspended license does. */
   readonly isClone?: Observed<boolean>;
 }
@@ -38,6 +40,8 @@ export function isSuspended(views: Pick<Views, 'license'>, now: number): boolean
 }
 
 type Routes = Pick<DesiredFirewall, 'classes'> & Pick<DesiredTproxy, 'routes'>;
+
+const NONE: readonly InnerNetwork[] = [];
 
 const jsonDigest = (part: unknown): string => sha256(JSON.stringify(part));
 
@@ -79,15 +83,18 @@ export function createDesired(deps: DesiredDeps): Desired {
     name: N,
     digestOf: (part: DesiredServices[N]) => Digest,
   ) {
-    const adjust = memoLast((_configured: DesiredServices[N], suspended: boolean, now: Detours) => {
-      const part = ADJUST[name]((other) => projections.desired(other), { suspended, detours: now });
-      return { part, digest: digestOf(part) };
-    });
+    const adjust = memoLast(
+      (_configured: DesiredServices[N], suspended: boolean, now: Detours, inner: readonly InnerNetwork[]) => {
+        const part = ADJUST[name]((other) => projections.desired(other), { suspended, detours: now, inner });
+        return { part, digest: digestOf(part) };
+      },
+    );
     return () =>
       adjust(
         projections.desired(name),
         isClone?.current() || isSuspended(projections.views, clock.now()),
         detours.current(),
+        (name === 'firewall' && deps.inner?.current()) || NONE,
       );
   }
 
@@ -146,6 +153,7 @@ export function createDesired(deps: DesiredDeps): Desired {
         () => projections.bus.off('changed', listener),
         detours.onChanged(allChanged),
         networks.onChanged(() => listener('firewall')),
+        deps.inner?.onChanged(() => listener('firewall')),
         isClone?.onChanged(allChanged),
         log.subscribe((events) => {
           if (outlineOf(events).some(({ type }) => type === 'license.state_changed')) allChanged();

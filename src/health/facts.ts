@@ -481,6 +481,8 @@ export interface GuardFacts {
   readonly unsaved: string | undefined;
   /** A set of known clients is nearly full. */
   readonly full: boolean;
+  /** The inner networks that have no route now. */
+  readonly lost?: readonly { readonly cidr: string; readonly interface: string }[] | undefined;
 }
 
 /** The place of this host among the members. */

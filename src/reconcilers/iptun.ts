@@ -18,6 +18,7 @@ import {
   carriesIpv6,
   type DesiredTunnels,
   deviceName,
+  guardedEntries,
   marksOfServices,
   restingMarks,
 } from './iptun/desired.ts';
@@ -135,6 +136,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
       features?.ctZones,
       features?.ctLabels,
       desired.tproxy.exits.length > 0,
+      guardedEntries(desired),
       permits.exact,
       shapeOf(permits.classes),
       isCapturing(desired.firewall),

@@ -140,6 +140,7 @@ export function pass(state: KernelState, packet: Packet, listenPort?: number): P
       case 'socket 0':
       case 'socket 2':
         return hasSocket ? Buffer.of(1) : undefined;
+      case 'ct 6':
       case 'socket 1':
       case 'meta 10':
       case 'exthdr ':

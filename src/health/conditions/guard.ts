@@ -42,4 +42,20 @@ export const GUARD_CONDITIONS: readonly Condition[] = [
       "the guard tracks nearly 65,535 clients of this exit's own programs and transparent services. At that limit it drops new clients.",
     "Look for forged addresses in 'nft list table inet arctic_guard', and give the routes a source network.",
   ),
+  {
+    code: 'guard-network-lost',
+    // The network may be one that no service uses. Traffic that fails raises its own warning.
+    severity: 'info',
+    area: 'services',
+    summary: 'The guard drops decrypted traffic to a local network whose port is down.',
+    symptoms: ['Traffic is not being routed'],
+    dependsOn: [],
+    detect: ({ guard }) =>
+      guard &&
+      (guard.lost ?? []).map(({ cidr, interface: name }) => ({
+        subject: cidr,
+        text: `this host has lost its network ${cidr} on ${name}. The guard drops decrypted traffic to it, which would take the default route.`,
+        remedy: `Bring ${name} up again. If the network has moved or is gone, run 'ip route add ${cidr} via GATEWAY' once, and the agent forgets it.`,
+      })),
+  },
 ];

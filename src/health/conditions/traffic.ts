@@ -25,6 +25,9 @@ const lookAtRules = ({ suspect }: DeviationFacts, wanted: string): string =>
     ? `Look in 'nft list ruleset' and 'ip rule' on this host for a rule of another program that ${wanted}.`
     : "Change the suspected rule so that it does not match this traffic. 'arctic drift' shows when the fault began.";
 
+const OF_THE_GUARD =
+  ' The guard of reject also drops redirected, untracked and signed traffic, and traffic to a network whose port is down.';
+
 /** Traffic that this host has counted on another way than intended. */
 export const TRAFFIC_CONDITIONS: readonly Condition[] = [
   {
@@ -44,7 +47,7 @@ export const TRAFFIC_CONDITIONS: readonly Condition[] = [
       'This host drops traffic of a service before it reaches an engine, or after it leaves the tunnel.',
     symptoms: ['Traffic is not being routed'],
     ...ofOutcome('dropped', (one) => ({
-      remedy: `${lookAtRules(one, 'drops this traffic')} If the block is intended, no action is needed.`,
+      remedy: `${lookAtRules(one, 'drops this traffic')}${one.onFailure === 'reject' && one.suspect === null ? OF_THE_GUARD : ''} If the block is intended, no action is needed.`,
     })),
   },
   {

@@ -115,6 +115,7 @@ const CT_KEYS = {
   direction: 1,
   status: 2,
   mark: 3,
+  helper: 6,
   protocol: 10,
   labels: 13,
   zone: 17,
@@ -390,9 +391,15 @@ export function matchCtState(...states: readonly (keyof typeof CT_STATE_BITS)[])
   return [loadCt('state'), maskRegister(hostWord(bits)), compare('!=', hostWord(0))];
 }
 
-const CT_STATUS_BITS = { answered: 1 << 1, confirmed: 1 << 3, snat: 1 << 4, dnat: 1 << 5 } as const;
+const CT_STATUS_BITS = {
+  expected: 1 << 0,
+  answered: 1 << 1,
+  confirmed: 1 << 3,
+  snat: 1 << 4,
+  dnat: 1 << 5,
+} as const;
 
-/** `ct status`: `confirmed` from the second packet of a connection on; `dnat`: it goes elsewhere than it was sent to. */
+/** `ct status`: `confirmed` from the second packet of a connection on; `dnat`: it goes elsewhere than it was sent to; `expected`: by a helper. */
 export function matchCtStatus(
   wanted: Partial<Record<keyof typeof CT_STATUS_BITS, boolean>>,
 ): NftExpression[] {

@@ -39,6 +39,8 @@ import {
   fromAgent,
   fromAgentSocket,
   ifSigned,
+  isOriginal,
+  isRedirected,
   isReply,
   matchCtKind,
   matchIntoTunnel,
@@ -147,7 +149,7 @@ const sortChains: readonly NftChain[] = [
       { comment: 'an answer', expressions: [...isReply, goTo('leaving_answer')] },
       {
         comment: 'sent elsewhere by this host',
-        expressions: [...matchCtStatus({ dnat: true }), count('exempt')],
+        expressions: [...isRedirected, count('exempt')],
       },
       {
         comment: 'an answer by its ports',
@@ -228,12 +230,17 @@ const sortChains: readonly NftChain[] = [
   },
 ];
 
+const refusedRedirection: NftRule = {
+  comment: 'sent elsewhere by this host',
+  expressions: [...isRedirected, ...isOriginal, ...matchInputInterface(DEVICES, '!='), count('refused')],
+};
+
 /** The guard refuses exempt traffic of a service with `reject` before it gets to postrouting. */
 const refusedChains: readonly NftChain[] = [
   {
     name: 'before_guard',
     base: base('filter', 'prerouting', BEFORE_GUARD),
-    rules: [onlyTcp, onlySyn, ...ifSigned(count('refused'))],
+    rules: [refusedRedirection, onlyTcp, onlySyn, ...ifSigned(count('refused'))],
   },
   {
     name: 'own_before_guard',
@@ -244,6 +251,7 @@ const refusedChains: readonly NftChain[] = [
       { comment: 'an open connection', expressions: [...tcp, ...matchSyn('!='), accept] },
       ...onLinkOnly,
       ...ifSigned(count('refused')),
+      refusedRedirection,
       { comment: 'not tracked', expressions: [...matchCtState('untracked'), count('refused')] },
     ],
   },

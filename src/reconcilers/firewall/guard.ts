@@ -8,6 +8,8 @@
  *   check            accepts a packet that may leave unencrypted, and returns for all others. It uses the same maps as the
  *                    capture, so a narrower route of a `direct` service keeps its precedence.
  *
+ * The guard goes by the addresses that a packet has after destination NAT. Decrypted packets are judged too (inner-networks.ts).
+ *
  * A packet that matches a route passes only with evidence that its connection is direct. Conntrack may forget a flow or guess its
  * direction, and other programs rewrite marks, so the evidence is in carried-ends.ts, direct-answers.ts and known-clients.ts.
  */
@@ -24,7 +26,6 @@ import {
   loadSocket,
   lookupSet,
   matchCtState,
-  matchCtStatus,
   matchInputInterface,
   matchL4Protocol,
   matchLocalSource,
@@ -54,11 +55,13 @@ import {
   noteSyn,
 } from './direct-answers.ts';
 import { BEFORE_GUARD, base } from './hooks.ts';
+import { checkInner, compileInner } from './inner-networks.ts';
 import {
   checkClients,
   knownClientChains,
   knownClientSets,
   noteDial,
+  noteHelped,
   noteUntracked,
 } from './known-clients.ts';
 import {
@@ -189,7 +192,6 @@ const checkRules = ({ hasInterfaces, hasLabels, isExit }: Shape): readonly NftRu
       accept,
     ],
   },
-  { comment: 'sent elsewhere by this host', expressions: [...matchCtStatus({ dnat: true }), accept] },
   ...(hasInterfaces ? [arrivals(goTo('decide'))] : []),
   classify,
   { comment: 'by service', expressions: [goTo('decide')] },
@@ -261,6 +263,7 @@ const verdictChains = (shape: Shape): readonly NftChain[] => [
     name: 'prerouting',
     base: base('filter', 'prerouting', BEHIND_CAPTURE),
     rules: [
+      ...(shape.isExit ? [noteHelped] : []),
       { comment: 'out of a tunnel', expressions: [...fromTunnel, accept] },
       { comment: 'came directly', expressions: [...matchLoopback('!='), jumpTo('from_outside')] },
       onlyTcp,
@@ -287,6 +290,7 @@ const verdictChains = (shape: Shape): readonly NftChain[] => [
         : []),
       { ...noteCarriedCall, expressions: [...matchOutputInterface(DEVICES), ...noteCarriedCall.expressions] },
       intoTunnel,
+      checkInner,
       check,
       { comment: 'would leave unencrypted', expressions: [drop] },
     ],
@@ -307,6 +311,7 @@ export function compileGuard(
   if (refused.length === 0 && !isExit) return undefined;
   const interfaces = services.filter((service) => service.interface_name !== null);
   const shape = { hasInterfaces: interfaces.length > 0, hasLabels, isExit };
+  const inner = compileInner(desired.inner_networks ?? []);
   return {
     ...GUARD_TABLE,
     sets: [
@@ -319,6 +324,7 @@ export function compileGuard(
         peers.flatMap(({ mark, exit_of }) => exit_of.map((service) => [service, mark] as const)),
       ),
       ...directAnswerSets,
+      ...inner.sets,
       { name: UNTRACKED, keyTypes: ['inet_service'], timeoutMs: IDLE_CONNECTION_MS, elements: [] },
       ...(shape.hasInterfaces ? [interfacesMap(interfaces, ({ mark }) => mark)] : []),
       ...(isExit ? knownClientSets(peers.filter((peer) => peer.is_entry).map(({ mark }) => mark)) : []),
@@ -326,6 +332,7 @@ export function compileGuard(
     chains: [
       ...evidenceChains(shape),
       ...verdictChains(shape),
+      ...inner.chains,
       ...directAnswerChains(hasLabels),
       ...classifyChains(classes, notToSelf, routeExceptions),
     ],

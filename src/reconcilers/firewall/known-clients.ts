@@ -20,6 +20,7 @@ import {
   loadSocket,
   lookupSet,
   matchCtState,
+  matchCtStatus,
   matchFamily,
   matchL4Protocol,
   matchLocalSource,
@@ -77,12 +78,17 @@ const forEachSet = (
     })),
   );
 
+const NO_ROOM: NftRule = {
+  comment: 'no room: the answer could not be held back',
+  expressions: [verdict('drop')],
+};
+
 const noteChain = (name: string, sender: Sender): NftChain => ({
   name,
   rules: [
     ...forEachSet(['clients', 'client_ports'], sender, (set, key) => [...key, renewInSet(set)]),
     ...forEachSet(['server_ports', 'protocols'], sender, (set, key) => [...key, renewInSet(set), back]),
-    { comment: 'no room: the answer could not be held back', expressions: [verdict('drop')] },
+    NO_ROOM,
   ],
 });
 /** While the sets are copied into a new table, a further key would be lost. */
@@ -99,6 +105,18 @@ const note = jumpTo('note_client');
 export const noteUntracked: NftRule = {
   comment: 'a client without conntrack',
   expressions: [...matchCtState('invalid', 'untracked'), ...fromEntry, note],
+};
+
+/** Prerouting. A conntrack helper reads this flow, and may let the server begin another one to the client's own address. */
+export const noteHelped: NftRule = {
+  comment: 'a client of a helper',
+  expressions: [
+    loadCt('helper'),
+    compare('!=', '00'.repeat(16)),
+    ...fromEntry,
+    ...isOriginal,
+    jumpTo('note_helped'),
+  ],
 };
 
 /** For TCP that the agent sends from another's address. Only a dial has no service in its mark. */
@@ -123,6 +141,12 @@ export const checkClients: NftRule = { comment: 'to a known client', expressions
 const toClient: NftChain = {
   name: 'to_client',
   rules: [
+    ...forEachSet(['clients'], 'server', (set, key) => [
+      ...matchCtStatus({ expected: true }),
+      ...key,
+      lookupSet(set),
+      verdict('drop'),
+    ]),
     { comment: 'a direct connection', expressions: [...tcp, ...matchCtState('established'), back] },
     { comment: 'a new connection', expressions: [...tcp, ...matchSyn('=='), back] },
     ...FAMILIES.flatMap((family) => [
@@ -187,6 +211,10 @@ export const knownClientChains: readonly NftChain[] = [
         ],
       },
     ],
+  },
+  {
+    name: 'note_helped',
+    rules: [...forEachSet(['clients'], 'client', (set, key) => [...key, renewInSet(set), back]), NO_ROOM],
   },
   noteChain('note_client', 'client'),
   noteChain('note_answer', 'server'),

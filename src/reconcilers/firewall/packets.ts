@@ -274,9 +274,11 @@ export const notOurs = [
   compare('!=', hostWord(MARK.service)),
 ];
 export const carried = matchCtLabel(LABEL.carried);
+/** The destination NAT of a flow that a helper expects only undoes a masquerade. */
+export const isRedirected = matchCtStatus({ dnat: true, expected: false });
 export const redirected: NftRule = {
   comment: 'sent elsewhere by this host',
-  expressions: [...matchCtStatus({ dnat: true }), accept],
+  expressions: [...isRedirected, accept],
 };
 
 /** Marked, it would meet no route to the local stack, and the kernel drops what has a socket and is to be forwarded. */

@@ -47,6 +47,10 @@ export function marksOfServices({
   return new Map(firewall.services.map(({ service_id }) => [service_id, tunnels.get(service_id) ?? 0]));
 }
 
+/** Of the tunnels to the entries of services with `reject`. */
+export const guardedEntries = ({ firewall }: Pick<DesiredTunnels, 'firewall'>): readonly number[] =>
+  (firewall.guarded_peers ?? []).filter(({ is_entry }) => is_entry).map(({ mark }) => mark);
+
 /** Of the tunnels whose peers are out of reach, and passed by. */
 export const restingMarks = ({ iptun }: Pick<DesiredTunnels, 'iptun'>): readonly number[] =>
   iptun.peers.filter((peer) => peer.rests === true).map((peer) => peer.mark);

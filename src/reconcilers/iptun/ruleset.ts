@@ -38,6 +38,7 @@ import {
   interfacesMap,
   isReply,
   markSent,
+  marksSet,
   matchCtKind,
   matchIntoTunnel,
   matchKind,
@@ -63,7 +64,14 @@ import {
 import type { SecondLook } from '../firewall/swap.ts';
 import type { TableFrame } from '../firewall/table-frame.ts';
 import { borderChains, borderSet } from './border.ts';
-import { DEVICES, type DesiredTunnels, deviceName, marksOfServices, restingMarks } from './desired.ts';
+import {
+  DEVICES,
+  type DesiredTunnels,
+  deviceName,
+  guardedEntries,
+  marksOfServices,
+  restingMarks,
+} from './desired.ts';
 import { probe, probeChains, probeSets } from './drop-probes.ts';
 import { clampChains, type MssClamps } from './mss-clamps.ts';
 import { checkOpener, openerChains, openerSets } from './openers.ts';
@@ -75,7 +83,9 @@ import { passUnseenAnswers, unseenAnswerChain } from './unseen-answers.ts';
 import {
   answerUntracked,
   bypass,
+  followParent,
   followReplies,
+  GUARDED,
   leaveTunnel,
   recallTunnel,
   rememberTunnel,
@@ -144,6 +154,9 @@ export function compileTunnelRuleset(
     tunnels.length > 1 && isExit ? compileTwins(interfaces.length > 0 ? [] : classes, ctZones) : undefined;
   const isHub = twins !== undefined && desired.firewall.services.length > 0;
   if (isHub) sets.push(transitSet(tunnels));
+  const guarded = guardedEntries(desired);
+  const isGuarded = guarded.length > 0;
+  if (isGuarded) sets.push(marksSet(GUARDED, guarded));
   const pairs = pairsSet(
     PAIRS,
     tunnels.map((mark) => [mark, mark]),
@@ -155,7 +168,7 @@ export function compileTunnelRuleset(
   const chains = [
     ...earlyChains(isExit, capturesTcp),
     ...borderChains(permits),
-    preroutingChain(capturesTcp, isExit),
+    preroutingChain(capturesTcp, isExit, isGuarded),
     ...openerChains(classes, isExit),
     capturedChain,
     chooseChain(interfaces.length > 0),
@@ -165,7 +178,7 @@ export function compileTunnelRuleset(
     unseenAnswerChain,
     ...(twins?.chains ?? []),
     ...(isHub ? [transitChain] : []),
-    outputChain(isHub),
+    outputChain(isHub, isGuarded),
     ...wayBackChains(classes, isExit, ctZones),
     ...probeChains,
     ...lateChains(isExit, capturesTcp),
@@ -221,7 +234,7 @@ const answers = (sent: readonly NftExpression[] = []): readonly NftRule[] => [
   { comment: 'untracked answers to a tunnel', expressions: [...matchKind(MARK.tunnel), ...sent, probe] },
 ];
 
-const preroutingChain = (capturesTcp: boolean, isExit: boolean): NftChain => ({
+const preroutingChain = (capturesTcp: boolean, isExit: boolean, isGuarded: boolean): NftChain => ({
   name: 'prerouting',
   base: base('filter', 'prerouting', BEHIND_CAPTURE),
   rules: [
@@ -243,6 +256,7 @@ const preroutingChain = (capturesTcp: boolean, isExit: boolean): NftChain => ({
     dropRestoredMark,
     ...recallTunnel,
     { comment: 'out of a tunnel', expressions: [...fromTunnel, goTo('arrived')] },
+    ...(isGuarded ? followParent() : []),
     ...answers(),
     ...leaveTunnel,
     { comment: 'a question', expressions: [goTo('choose')] },
@@ -330,7 +344,7 @@ const arrivedChain = (hasTwins: boolean, isHub: boolean): NftChain => ({
   ],
 });
 
-const outputChain = (isHub: boolean): NftChain => ({
+const outputChain = (isHub: boolean, isGuarded: boolean): NftChain => ({
   name: 'output',
   base: base('route', 'output', BEHIND_FILTERS),
   rules: [
@@ -340,6 +354,7 @@ const outputChain = (isHub: boolean): NftChain => ({
     ...checkOpener,
     dropRestoredMark,
     ...recallTunnel,
+    ...(isGuarded ? followParent(markSent) : []),
     ...answers(markSent),
     // An answer to what came directly cannot be told from a question then; and it is servers that are left untracked.
     { comment: 'not tracked', expressions: [...matchCtState('untracked'), accept] },

@@ -22,6 +22,7 @@ import {
   loadMeta,
   loadReplyZone,
   lookupMap,
+  lookupSet,
   matchCtLabel,
   matchCtState,
   matchCtStatus,
@@ -51,7 +52,7 @@ import { LABEL } from '../firewall/labels.ts';
 import { accept, cameDirectly, isOriginal, isReply, matchCtKind, notAnError } from '../firewall/packets.ts';
 import { type ClassHead, FAMILIES, ifIcmpError, ifRouted } from '../firewall/select.ts';
 import { DEVICES } from './desired.ts';
-import { withhold } from './drop-probes.ts';
+import { probe, withhold } from './drop-probes.ts';
 import { PAIRS, TUNNELS } from './twins.ts';
 
 const COPIES = 'tunnel_of_connection';
@@ -100,6 +101,44 @@ export const rememberTunnel: readonly NftRule[] = [
   {
     comment: 'a helper expected it',
     expressions: [...matchCtStatus({ confirmed: false }), goTo('remember')],
+  },
+];
+
+/** The marks of the tunnels to the entries of services with `reject`. */
+export const GUARDED = 'guarded_entries';
+
+/**
+ * For a packet of this site. If a helper has expected its flow, conntrack has given it the mark of the parent. Under `reject` it
+ * follows the parent into that tunnel. The copy then names the answerer's tunnel, so the mark, which names the opener's, is cleared.
+ */
+export const followParent = (sent: readonly NftExpression[] = []): readonly NftRule[] => [
+  {
+    comment: 'its parent came out of a tunnel',
+    expressions: [
+      ...matchCtStatus({ expected: true, confirmed: false }),
+      loadCt('mark'),
+      lookupSet(GUARDED),
+      ...keepCopy,
+      ...setCtLabel(LABEL.carried),
+      loadImmediate(hostWord(0)),
+      storeCtMark(),
+    ],
+  },
+  {
+    comment: 'it follows its parent',
+    expressions: [
+      ...matchCtStatus({ expected: true }),
+      ...isOriginal,
+      ...matchCtLabel(LABEL.opener, false),
+      loadCt('id'),
+      lookupMap(COPIES),
+      storeMeta('mark'),
+      loadCt('id'),
+      loadMeta('mark', 1),
+      renewInMap(COPIES, 1),
+      ...sent,
+      probe,
+    ],
   },
 ];
 

@@ -87,7 +87,45 @@ const powerCut =
   };
 
 const routes = (route: (address: string) => string) =>
-  shell((verb, host) => NEIGHBOURS[host].map((one) => `ip route ${verb} ${route(one)}`).join(';'));
+  shell((verb, host) =>
+    NEIGHBOURS[host]
+      .map((one) => `ip route ${verb} ${route(one)}${verb === 'del' ? ' || true' : ''}`)
+      .join(';'),
+  );
+
+/** Takes the gateway's LAN away, so that its traffic finds only the default route. Routes on that port go with it. */
+export async function loseLan({ sh }: Site, host: Gateway, how: 'port' | 'addresses'): Promise<Undo> {
+  const own = NEIGHBOURS[host].map((one) => `${one.slice(0, -1)}1/${one.includes(':') ? 64 : 24}`);
+  await sh(
+    host,
+    how === 'port'
+      ? 'echo 1 >/proc/sys/net/ipv6/conf/lan0/keep_addr_on_down; ip link set lan0 down'
+      : 'ip address flush dev lan0 scope global',
+  );
+  const restore = own.map((one) => `ip address replace ${one} dev lan0${one.includes(':') ? ' nodad' : ''}`);
+  return () => sh(host, ['ip link set lan0 up', ...restore].join(';'));
+}
+
+/** It ends before the next disturbance, which may need the port. */
+const briefly =
+  (how: 'port' | 'addresses'): Disturbance =>
+  async (site, host) => {
+    // The wide route back would claim the exit's former address, and rightly have the entry deliver to it across the line.
+    const undo = await loseLan(site, host, host === 'exit' && site.shape.back === 'reject' ? 'port' : how);
+    await sleep(600);
+    await undo();
+    return undefined;
+  };
+
+/** Only new flows get a helper or a translation, and they keep it. */
+const onNewFlows =
+  (chain: string, objects = ''): Disturbance =>
+  async (site, host) => {
+    const table = `table inet foreign${++tables}`;
+    await site.lab.exec(host, ['nft', `${table} { ${objects} chain c { type ${chain}; }; }`]);
+    await site.sh(host, 'conntrack -D -p udp --dport 7003 || true');
+    return () => site.sh(host, `nft delete ${table}; conntrack -D --dst-nat || true`);
+  };
 
 export const DISTURBANCES = {
   flush,
@@ -113,6 +151,17 @@ export const DISTURBANCES = {
   'errors that quote': firewall(
     'filter hook forward priority 0; oifname lan0 reject',
     'filter hook input priority 0; iifname "arctun*" reject',
+  ),
+
+  'port down': briefly('port'),
+  'addresses lost': briefly('addresses'),
+
+  helper: onNewFlows(
+    'filter hook prerouting priority 0; udp dport 7003 ct helper set "tftp"',
+    'ct helper tftp { type "tftp" protocol udp; };',
+  ),
+  'destination NAT': onNewFlows(
+    'nat hook prerouting priority -100; ip daddr 10.91.3.1 dnat ip to 10.91.3.2; ip6 daddr fd91:3::1 dnat ip6 to fd91:3::2',
   ),
 
   'marks saved': firewall(

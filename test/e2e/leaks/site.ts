@@ -84,6 +84,9 @@ export async function createSite(
       check: false,
     });
   const backupOf = (host: Gateway) => join(lab.directory, `${host}.tgz`);
+  // The pair's exit has no default route, which users' gateways have.
+  if (members.length === 2 && topology === undefined)
+    await sh('exit', 'ip route add default via 10.91.2.1; ip route add default via fd91:2::1');
   for (const host of ['entry', 'exit'] as const) {
     await lab.exec(host, ['nft', GATEWAY]);
     const { code, stderr } = await arctic(host, 'backup', backupOf(host));

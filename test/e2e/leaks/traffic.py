@@ -9,6 +9,7 @@ import os, signal, socket, struct, sys, time
 MARKER = b'<plaintext>'
 TICK = 0.05
 STREAM, ANY_ADDRESS, OTHER_PORT = 7001, 7002, 7003
+TFTP_READ = b'\0\1'  # with it, conntrack's helper expects an answer from another port
 EXPERIMENT = 253  # RFC 3692: a protocol without ports
 
 
@@ -76,7 +77,7 @@ def flow(source, destination, name):
             if sockets: patience = min(patience + 10, 120)
             sockets, silent = sockets[-1:] + [make(source, kind, protocol)], 0
             sockets[-1].connect_ex((destination, port))
-        for s in sockets: attempt(s.send, echo_request(six) if name == 'ping' else MARKER * (4, 120, 270)[tick % 3])
+        for s in sockets: attempt(s.send, echo_request(six) if name == 'ping' else TFTP_READ + MARKER * (4, 120, 270)[tick % 3])
         answered = any(MARKER in data for data, _ in drain(sockets[-1].recvfrom, 1 << 16))
         silent, patience = (0, 20) if answered else (silent + 1, patience)
         yield answered

@@ -412,6 +412,14 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
   'guard-unsaved': {
     guard: { kept: false, unsaved: 'cannot write guard.json: the disk is full.', full: false },
   },
+  'guard-network-lost': {
+    guard: {
+      kept: false,
+      unsaved: undefined,
+      full: false,
+      lost: [{ cidr: '10.2.0.0/24', interface: 'lan0' }],
+    },
+  },
   'guard-full': { guard: { kept: false, unsaved: undefined, full: true } },
   'host-is-clone': { clones: { original: '10.0.0.1:8080', clone: undefined } },
   'host-has-clone': { clones: { original: undefined, clone: '10.0.0.9' } },

@@ -1,0 +1,76 @@
+/** The ways out that no route of a service shows: helpers, destination NAT and lost networks. `LEAK_RELEASE=1.8.0` tries a release. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import t from 'tap';
+import { type Release, releaseCommand } from '../../../ops/lab/release.ts';
+import { eventually } from '../scenes/cluster.ts';
+import { DISTURBANCES, loseLan } from './disturbances.ts';
+import { createSite, type Gateway } from './site.ts';
+
+const release = process.env['LEAK_RELEASE'] as Release | undefined;
+const SHAPE = {
+  routes: 'destination',
+  transparent: false,
+  owner: false,
+  back: undefined,
+  hub: false,
+} as const;
+const site = await createSite(t, SHAPE, release && (await releaseCommand(release)));
+await site.flows();
+
+const shows = (host: Gateway, text: string) =>
+  eventually(
+    `the ${host} says: ${text}`,
+    async () => (await site.call(Number(host === 'exit'), 'GET', '/v1/cluster/status')).includes(text),
+    60_000,
+  );
+
+t.test('a flow that a helper expects follows its parent', async (t) => {
+  const undos = [await DISTURBANCES.helper(site, 'exit')];
+  await sleep(1_500);
+  t.same(site.leaks(), [], 'while only the exit knows of it');
+  undos.push(await DISTURBANCES.helper(site, 'entry'));
+  // The client's socket is connected to the first port, so conntrack is the witness of the answers.
+  const answered = () => site.sh('entry', 'conntrack -L -p udp -s 10.91.3.2 -d 10.91.1.2 | grep .');
+  await t.resolves(eventually('an answer', answered), "it reaches the client's site");
+  await DISTURBANCES.kill(site, 'exit');
+  await sleep(600);
+  t.same(site.leaks(), [], 'also without the agent');
+  for (const undo of undos) await undo?.();
+  await site.startAgent('exit');
+  await site.flows();
+});
+
+t.test('destination NAT leads nothing past the guard, and the refusal is reported', async (t) => {
+  const undo = await DISTURBANCES['destination NAT'](site, 'entry');
+  await sleep(1_000);
+  t.same(site.leaks(), []);
+  await t.resolves(shows('entry', 'also drops redirected'));
+  await undo?.();
+  await site.flows();
+});
+
+for (const [host, how] of [
+  ['entry', 'port'],
+  ['exit', 'port'],
+  ['exit', 'addresses'],
+] as const)
+  t.test(`the ${host} loses the ${how} of its LAN`, async (t) => {
+    site.leaks();
+    const undo = await loseLan(site, host, how);
+    await sleep(1_000);
+    t.same(site.leaks(), []);
+    if (how === 'addresses') {
+      await site.agents[host].stop();
+      await site.startAgent(host);
+      await t.resolves(shows(host, 'lost its network 10.91.3.0/24 on lan0'));
+      await sleep(2_000);
+      t.same(site.leaks(), [], 'the next agent remembers the network');
+
+      await site.sh(host, 'ip route add 10.91.3.0/24 via 10.91.2.1');
+      await t.resolves(eventually('the route is obeyed', async () => site.leaks().length > 0));
+      await site.sh(host, 'ip route del 10.91.3.0/24');
+    }
+    await undo();
+    await site.flows();
+    await site.sh(host, 'nft list ruleset >/dev/null; nft -j list ruleset >/dev/null');
+  });

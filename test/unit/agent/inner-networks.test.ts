@@ -1,0 +1,48 @@
+import t from 'tap';
+import { innerNetworks } from '../../../src/desired-state/inner-networks.ts';
+
+const hop = (text) => {
+  const [cidr, name, kind = 'connected'] = text.split(' ');
+  return { cidr, interface: name, kind };
+};
+const WAN = ['0.0.0.0/0 wan0 static', '192.168.0.0/24 wan0'];
+const LAN = '10.2.0.0/16 lan0';
+
+/** The networks after each routing table in turn. */
+function after(tables, uplinks = []) {
+  const known = tables.reduce((last, table) => innerNetworks(last, table.map(hop), uplinks), []);
+  return known.map(({ cidr, outer, routed, isLost }) =>
+    [
+      cidr,
+      'not',
+      ...outer,
+      ...(routed.length > 0 ? ['but', ...routed] : []),
+      ...(isLost ? ['lost'] : []),
+    ].join(' '),
+  );
+}
+
+t.test('only a private network beside the default route is an inner one', async (t) => {
+  t.same(after([[...WAN, LAN, '172.17.0.0/16 docker0', '198.51.100.0/24 dmz0']]), ['10.2.0.0/16 not wan0']);
+  t.same(after([WAN]), [], 'a host with one interface');
+  t.same(after([[...WAN, LAN, '0.0.0.0/0 lan0 other']]), [], 'a second default route');
+  t.same(after([[...WAN, LAN, '10.9.0.0/24 lte0']], ['lte0']), ['10.2.0.0/16 not lte0 wan0']);
+  t.same(after([[...WAN, 'fd02::/64 lan0', '::/0 sit0 static']]), ['fd02::/64 not sit0']);
+  t.same(after([[...WAN, LAN, '10.2.5.0/24 wan0 static']]), ['10.2.0.0/16 not wan0 but 10.2.5.0/24']);
+});
+
+t.test('a lost network is remembered until it has another place', async (t) => {
+  const first = [...WAN, LAN];
+  t.same(after([first, WAN]), ['10.2.0.0/16 not wan0 lost']);
+  t.same(
+    after([first, [...WAN, '10.0.0.0/8 wan0 static']]),
+    ['10.2.0.0/16 not wan0 lost'],
+    'a summary route',
+  );
+  t.same(after([first, []]), ['10.2.0.0/16 not wan0 lost'], 'without any route');
+  const backup = [...WAN, '10.2.0.0/16 wan0 other'];
+  t.same(after([first, backup]), ['10.2.0.0/16 not wan0 but 10.2.0.0/16']);
+  t.same(after([first, backup, WAN]), ['10.2.0.0/16 not wan0 lost'], "a daemon's route may go again");
+  t.same(after([first, [...WAN, '10.2.0.0/16 wan0 static'], WAN]), []);
+  t.same(after([first, [...WAN, '10.3.0.0/16 lan0']]), ['10.3.0.0/16 not wan0'], 'renumbered');
+});
