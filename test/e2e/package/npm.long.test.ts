@@ -10,7 +10,7 @@ import { clusterThatCarries } from './main-job.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'arctic-npm-'));
 t.teardown(() => rmSync(directory, { recursive: true }));
-const LONG = { timeout: 1_800_000 };
+const timeout = 1_800_000;
 const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
 const [node = ''] = hostBinaries().runtime;
 const NO_COMPILER = { CC: 'false', CXX: 'false' };
@@ -55,7 +55,7 @@ function withNpm(wanted: string) {
   return { home, prefix, sh };
 }
 
-t.test('a registry that is out of reach ends the build', LONG, async (t) => {
+t.test('a registry that is out of reach ends the build', { timeout }, async (t) => {
   const env = { npm_config_registry: 'http://127.0.0.1:9', npm_config_cache: join(directory, 'cache') };
   t.throws(
     () => run(['unshare', '--net', 'npm', 'run', 'build'], { cwd: clone, env: { ...process.env, ...env } }),
@@ -64,7 +64,7 @@ t.test('a registry that is out of reach ends the build', LONG, async (t) => {
 });
 
 for (const wanted of ['latest', '11', '10']) {
-  t.test(`npm ${wanted}, a tarball`, LONG, async (t) => {
+  t.test(`npm ${wanted}, a tarball`, { timeout }, async (t) => {
     const { prefix, sh } = withNpm(wanted);
     const [pack = '', install = '', compile = ''] = recipe('npm');
     const arctic = join(prefix, 'bin/arctic');
@@ -78,7 +78,7 @@ for (const wanted of ['latest', '11', '10']) {
     await clusterThatCarries(t, [node, arctic]);
   });
 
-  t.test(`npm ${wanted}, a git URL`, LONG, async (t) => {
+  t.test(`npm ${wanted}, a git URL`, { timeout }, async (t) => {
     const { home, sh } = withNpm(wanted);
     const project = join(home, 'project');
     const [install = '', compile = ''] = recipe('git URL');
