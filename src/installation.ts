@@ -24,7 +24,7 @@ export const repairAdvice = (): string =>
     debian: "Install the package again: 'apt reinstall ./arctic_VERSION_ARCH.deb'.",
     tarball: `Unpack the release archive into ${installationRoot()} again.`,
     clone: `Run 'npm run build' in ${installationRoot()}.`,
-    npm: `Install g++, make and python3, then run 'npm run postinstall' in ${installationRoot()}.`,
+    npm: `Install g++, make and python3, install Arctic with npm again, and then run 'npm run postinstall' in ${installationRoot()}.`,
   })[installationKind()];
 
 /** Names a file that is missing or truncated, by the list that the build wrote. Sources have no list. */

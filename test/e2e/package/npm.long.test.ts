@@ -38,7 +38,6 @@ function recipe(way: string): string[] {
 function withNpm(wanted: string) {
   const home = join(directory, `npm-${wanted}`);
   const own = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('npm_')));
-  run(['npm', 'install', '--global', `--prefix=${home}`, `npm@${wanted}`], { env: own });
   const prefix = join(home, 'global');
   const env = {
     ...own,
@@ -50,6 +49,8 @@ function withNpm(wanted: string) {
     npm_config_build_from_source: 'true',
     npm_config_prefer_offline: 'true',
   };
+  // npm checks its own version against the Node that installs it.
+  run(['npm', 'install', '--global', `--prefix=${home}`, `npm@${wanted}`], { env });
   const sh = (cwd: string, script: string, more = {}) =>
     run(['sh', '-ec', script], { cwd, env: { ...env, ...more } });
   return { home, prefix, sh };
@@ -83,7 +84,8 @@ for (const wanted of ['latest', '11', '10']) {
     const project = join(home, 'project');
     const [install = '', compile = ''] = recipe('git URL');
     sh(home, 'mkdir project; echo {} >project/package.json');
-    sh(project, install, NO_COMPILER);
+    // Older versions run the scripts, and leave SQLite out if it does not compile.
+    sh(project, install, wanted === 'latest' ? NO_COMPILER : {});
     sh(project, compile);
     await clusterThatCarries(t, [node, join(project, 'node_modules/.bin/arctic')]);
   });
