@@ -16,7 +16,6 @@ import { createOutages } from '../engines/tproxy/outages.ts';
 import type { GuardFacts } from '../health/facts.ts';
 import { createSuspects } from '../host/firewall/suspects.ts';
 import { createGuardKeeper } from '../host/guard-keeper.ts';
-import { createInnerNetworkWatch } from '../host/inner-networks.ts';
 import { createNetworkWatch } from '../host/networks.ts';
 import { createCountedOutcomes } from '../outcomes/counted.ts';
 import { createFailedOutcomes } from '../outcomes/failed.ts';
@@ -27,6 +26,7 @@ import { createBacklog } from './backlog.ts';
 import type { Core } from './core.ts';
 import type { Engines } from './engines.ts';
 import type { Handover } from './handover.ts';
+import { createInnerNetworkWatch } from './inner-networks.ts';
 import type { Peering } from './peering.ts';
 import { createReconciliation } from './reconciliation.ts';
 
