@@ -19,9 +19,11 @@ const MAIN_TABLE = 254;
 const KINDS: Readonly<Record<number, Hop['kind']>> = { 2: 'connected', 3: 'static', 4: 'static' };
 /** Zebra, BIRD and BGP may have a million routes. */
 const OF_THE_INTERNET = [11, 12, 186];
-/** The guard already has its rules when a port fails, so nothing is urgent. A read also waits for this many times as long as the last took. */
+/** The guard already has its rules when a port fails, so nothing is urgent. */
 const SETTLE_MS = 250;
+/** After a read the next one waits this many times as long, because a routing daemon changes routes all the time. */
 const REST_FACTOR = 50;
+const MAX_REST_MS = 30_000;
 const RETRY_MS = 10_000;
 
 async function readHops({ rt }: InnerNetworkDeps['kernel']): Promise<Hop[]> {
@@ -45,13 +47,13 @@ export function createInnerNetworkWatch({ kernel, clock, memory, uplinks, logger
   let unwatch: (() => void) | undefined;
   let cancel: (() => void) | undefined;
   let turn = Promise.resolve();
-  let tookMs = 0;
+  let restsUntil = 0;
 
   async function read(): Promise<void> {
     const begun = clock.monotonic();
     try {
       const hops = await readHops(kernel);
-      tookMs = clock.monotonic() - begun;
+      restsUntil = begun + Math.min(MAX_REST_MS, REST_FACTOR * (clock.monotonic() - begun));
       networks.set(innerNetworks(networks.current(), hops, uplinks()));
       const text = JSON.stringify(networks.current());
       if (text !== (memory.get() ?? '[]')) await memory.set(text);
@@ -68,7 +70,7 @@ export function createInnerNetworkWatch({ kernel, clock, memory, uplinks, logger
       turn = turn.then(read);
     });
   }
-  const refresh = (): void => readAfter(Math.max(SETTLE_MS, REST_FACTOR * tookMs));
+  const refresh = (): void => readAfter(Math.max(SETTLE_MS, restsUntil - clock.monotonic()));
 
   return {
     networks,

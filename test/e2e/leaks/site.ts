@@ -58,12 +58,8 @@ const withUplinks =
 
 export type Site = Awaited<ReturnType<typeof createSite>>;
 
-export async function createSite(
-  t: Test,
-  shape: Shape,
-  program: readonly string[] = arcticCommand(),
-  topology?: Topology,
-) {
+export async function createSite(t: Test, shape: Shape, release?: readonly string[], topology?: Topology) {
+  const program = release ?? arcticCommand();
   const env = { FIREWALL_OWNER: shape.owner ? '1' : '0', ...(topology && { ADVERTISE_ADDRESS: '' }) };
   const { lab, nat, member, members } = await (topology?.uplinks ? withUplinks(topology) : createCluster)({
     agents: ['entry', 'exit', ...(shape.hub ? ['hub'] : [])],
@@ -85,8 +81,8 @@ export async function createSite(
     });
   const backupOf = (host: Gateway) => join(lab.directory, `${host}.tgz`);
   // The pair's exit has no default route, which users' gateways have.
-  if (members.length === 2 && topology === undefined)
-    await sh('exit', 'ip route add default via 10.91.2.1; ip route add default via fd91:2::1');
+  const isPair = members.length === 2 && topology === undefined;
+  if (isPair) await sh('exit', 'ip route add default via 10.91.2.1; ip route add default via fd91:2::1');
   for (const host of ['entry', 'exit'] as const) {
     await lab.exec(host, ['nft', GATEWAY]);
     const { code, stderr } = await arctic(host, 'backup', backupOf(host));
@@ -125,6 +121,13 @@ export async function createSite(
     await addService(1, 0, routes, { on_failure: shape.back });
   }
   if (shape.hub) await addService(2, 1, ROUTES[shape.routes]);
+
+  if (isPair && release === undefined)
+    await eventually(
+      'the exit has seen its default routes',
+      () => sh('exit', 'nft list set inet arctic_guard inner_ipv6_64'),
+      60_000,
+    );
 
   const spawn = (host: string, ...argv: string[]) =>
     lab.spawn(host, ['python3', '-S', join(ROOT, 'test/e2e/leaks/traffic.py'), ...argv]);
