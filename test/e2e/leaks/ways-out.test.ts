@@ -40,6 +40,17 @@ t.test('a flow that a helper expects follows its parent', async (t) => {
   await site.flows();
 });
 
+t.test("such a flow is dropped if another program has replaced its parent's mark", async (t) => {
+  const undos = [
+    await DISTURBANCES['connection marks replaced'](site, 'exit'),
+    await DISTURBANCES.helper(site, 'exit'),
+  ];
+  await sleep(3_000);
+  t.same(site.leaks(), []);
+  for (const undo of undos) await undo?.();
+  await site.flows();
+});
+
 t.test('destination NAT leads nothing past the guard, and the refusal is reported', async (t) => {
   const undo = await DISTURBANCES['destination NAT'](site, 'entry');
   await sleep(1_000);
