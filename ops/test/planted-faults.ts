@@ -155,9 +155,9 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
   },
   {
     name: 'guard-lets-an-expected-flow-pass',
-    file: 'src/reconcilers/firewall/guard.ts',
-    text: 'shape.isExit ? [noteHelped] : []',
-    replacement: '[]',
+    file: 'src/reconcilers/firewall/known-clients.ts',
+    text: '...matchCtStatus({ expected: true }),',
+    replacement: '...matchCtStatus({ expected: true }), ...matchCtStatus({ expected: false }),',
     test: 'test/e2e/leaks/ways-out.test.ts',
   },
 ];
