@@ -70,13 +70,25 @@ for (const wanted of ['latest', '11', '10']) {
     const [pack = '', install = '', compile = ''] = recipe('npm');
     const arctic = join(prefix, 'bin/arctic');
     sh(clone, `${pack}; ${install}`, NO_COMPILER);
-    t.match(sh(clone, `${arctic} --version`), version, 'the command line needs no compiler');
     t.throws(
       () => sh(clone, `DATA_DIR=${prefix}/data unshare --net ${arctic} agent`),
       /'npm run postinstall' in/,
     );
     sh(clone, compile);
-    await clusterThatCarries(t, [node, arctic]);
+    const { lab, member } = await clusterThatCarries(t, [node, arctic]);
+    const { agent, token } = member(0);
+    sh(clone, install, { ...NO_COMPILER, npm_config_prefix: `${prefix}-alone` });
+    const alone = ['env', `HOME=${directory}`, node, join(`${prefix}-alone`, 'bin/arctic')];
+    const { stdout } = await lab.exec('entry', [
+      ...alone,
+      'peers',
+      'list',
+      '--url',
+      agent.url,
+      '--token',
+      token,
+    ]);
+    t.match(stdout, 'exit', 'the command line needs no compiler');
   });
 
   t.test(`npm ${wanted}, a git URL`, { timeout }, async (t) => {
