@@ -60,6 +60,11 @@ t.test('a line test', { timeout: 600_000 }, async (t) => {
         '; ',
       ),
     ]);
+  const reachedBy = (way: string) =>
+    within(
+      `the entry reaches the exit: ${way}`,
+      async () => JSON.parse(await call('GET', `/v1/peers/${exit.identity.peer_id}`)).reached_by === way,
+    );
   const change = async (settings: object) => {
     await call('PUT', service, settings);
     await within('the exit has the change', async () => {
@@ -164,6 +169,12 @@ t.test('a line test', { timeout: 600_000 }, async (t) => {
 
   await t.test('a closed API port leaves the transfers through Arctic', async (t) => {
     await disturb('in iifname wan0 tcp dport 8080 reject with tcp reset');
+    // Otherwise the exit dials the entry, and holds that connection open for it.
+    await lab.exec('entry', [
+      'nft',
+      `${chains('mute')}; add rule inet mute in ip saddr ${exit.agent.host.address.ipv4} tcp dport 8080 reject with tcp reset`,
+    ]);
+    await reachedBy('member');
     const { code, stdout } = await arctic('services', 'test', 'site', '--megabytes', '4');
     t.equal(code, 6);
     t.match(stdout, /download +ordinary TCP +failed.*\ndownload +Arctic \(tcp\) +[\d.]+/);
@@ -171,7 +182,16 @@ t.test('a line test', { timeout: 600_000 }, async (t) => {
       stdout,
       /Both transfers with ordinary TCP failed: the API port of exit \(http:.*:8080\): connection refused\.\n$/,
     );
+  });
+
+  await t.test('ordinary TCP takes the connection that an exit with a closed API port holds', async (t) => {
+    await lab.exec('entry', ['nft', 'delete table inet mute']);
+    await reachedBy('held');
+    const { code, stdout, stderr } = await arctic('services', 'test', 'site', '--megabytes', '4');
+    t.equal(code, 0, stdout + stderr);
+    t.match(stdout, /download +ordinary TCP \(cubic\) +[\d.]+/);
     await disturb();
+    await reachedBy('direct');
   });
 
   await t.test('Ctrl-C on a third member stops it at both ends', async (t) => {
