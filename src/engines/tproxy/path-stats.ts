@@ -72,7 +72,9 @@ export function statsByPeer({ activity = {}, ...relay }: RelayStats, config: Tpr
   }
   for (const [peerId, known] of keysOf) {
     const reports = paths.filter((one) => one.peerId === peerId);
-    const current = reports.length === 0 ? [peerId] : reports.map((one) => pathKey(peerId, one.number));
+    const declared = reports.length === 0 ? [peerId] : reports.map((one) => pathKey(peerId, one.number));
+    // The relay also uses a path that is not declared here, while the exit calls back on it.
+    const current = [...new Set([...declared, ...known.filter((key) => relay.carriers[key]?.calledBack)])];
     const works = (key: string): boolean =>
       reports.some((one) => one.carries && one.phase === 'up' && pathKey(peerId, one.number) === key);
     const bits = (key: string): number =>

@@ -287,7 +287,12 @@ void Loop::Obey(const Order& order) {
 }
 
 void Loop::Apply(const Configuration& config) {
-  const Directory::Changes changes = directory_.Apply(config, thread_.now());
+  config_ = config;
+  Configure();
+}
+
+void Loop::Configure() {
+  const Directory::Changes changes = directory_.Apply(config_, thread_.now());
   for (Path* path : changes.untried) {
     if (thread_.first()) {
       // Its last links may be from an earlier declaration.
@@ -390,6 +395,7 @@ void Loop::Apply(const DialTunnel& order) {
 }
 
 void Loop::Beat() {
+  if (directory_.HasOtherStrays()) Configure();
   thread_.After(&beating_, path::kBeatUs, [this] { Beat(); });
   liveness_.Check();
   sizer_.Review();

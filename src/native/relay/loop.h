@@ -45,6 +45,7 @@ class Loop final : private Thread::Handler, private Links::Handler {
   void Apply(const Retire& retire);
   void Apply(const SetPath& given);
   void Apply(const DialTunnel& order);
+  void Configure();
   void Renew(Path* path);
   void Adopt(Link* link);
   void Adopt(Flow* flow, Peer* peer);
@@ -82,6 +83,7 @@ class Loop final : private Thread::Handler, private Links::Handler {
   PortSearch port_search_{thread_, directory_, links_, flows_, pool_, caller_};
   Resumption resumption_{thread_, directory_, links_, flows_, pool_, lines_, entry_, exit_, shared_.mail};
   Listeners listeners_;
+  Configuration config_;
   Pollable mailbox_{Pollable::Kind::kMail};
   Timer sampling_, beating_;
   bool quit_ = false;

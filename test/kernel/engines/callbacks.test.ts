@@ -7,7 +7,7 @@ import { consume, failure, until } from '../../unit/engines/tproxy/stream-ends.t
 import { ENTRY_LINK, type Lab, ONLY_OUT, SERVER, startLab } from './lab.ts';
 import { whenWarm } from './quiet.ts';
 
-t.setTimeout(400_000);
+t.setTimeout(600_000);
 
 async function echoes(socket: Socket, length = 100_000): Promise<boolean> {
   const sent = randomBytes(length);
@@ -79,6 +79,42 @@ for (const [transport, threads] of [
     await lab.exit.kill();
     t.match(await ended, /ECONNRESET/, 'a crash of the exit resets it');
   });
+
+for (const [transport, threads] of [
+  ['tcp', '4'],
+  ['kcp', '1'],
+] as const)
+  await t.test(
+    `over ${transport}, while the ends disagree about uplinks`,
+    { timeout: 200_000 },
+    async (t) => {
+      process.env['RELAY_THREADS'] = threads;
+      const lab = await startLab(transport, true, true, true);
+      t.teardown(() => lab.stop());
+      await lab.serve(4, 5_000, (socket) => socket.pipe(socket));
+      const isUp = async () => (await lab.entry.stats()).carriers['exit']?.phase === 'up';
+      await until(isUp, 'the exit calls back', 60);
+      const { lives } = await talk(lab);
+      for (const [side, uplinks] of [
+        ['entry', []],
+        ['exit', []],
+        ['entry', [2]],
+        ['exit', [1]],
+        ['exit', [2]],
+      ] as const) {
+        await lab.declare(side, uplinks);
+        const when = `after the ${side} has learned of uplinks [${uplinks}]`;
+        t.ok(await echoes(lab.dial(SERVER.v4, 5_000)), `a new connection works ${when}`);
+        t.ok(await lives(), 'and so does an open one');
+        await t.resolves(until(isUp, 'the exit counts as reached', 60));
+      }
+      const onFirstLine = () =>
+        lab.spaces.entry.exec('ss', '-Htn', 'state', 'established', 'src', ENTRY_LINK);
+      await t.resolves(
+        until(async () => (await onFirstLine()) === '', 'the undeclared line has no link', 60),
+      );
+    },
+  );
 
 await t.test(
   'an exit dials no entry whose links arrive, and no older one',

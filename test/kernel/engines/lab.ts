@@ -83,6 +83,8 @@ export interface Lab {
   /** Tells the entry where the exit is now. */
   moveExit(host: string): Promise<void>;
   moveEntry(host: string): Promise<void>;
+  /** One side learns that the entry has these uplinks. Needs the two lines. */
+  declare(side: 'entry' | 'exit', uplinks: readonly number[]): Promise<void>;
   retire(side: 'entry' | 'exit', sessionId: string, reason: 'renewed' | 'removed'): Promise<void>;
   readonly sessionId: () => string;
   stop(): Promise<void>;
@@ -405,6 +407,14 @@ export async function startLab(
       async moveExit(host) {
         entryConfig = { ...entryConfig, peers: peersAt('exit', host, twoLines) };
         await left.call({ verb: 'configure', config: entryConfig });
+      },
+      async declare(side, uplinks) {
+        const config = side === 'entry' ? entryConfig : exitConfig;
+        const peers = config.peers.map(({ paths: both = [], ...peer }) => {
+          const paths = both.filter((_, at) => uplinks.includes(at + 1));
+          return { ...peer, ...(paths.length > 0 && { paths }) };
+        });
+        await (side === 'entry' ? left : right).call({ verb: 'configure', config: { ...config, peers } });
       },
       async retire(side, id, reason) {
         await (side === 'entry' ? left : right).call({ verb: 'retire', sessionId: id, reason });

@@ -59,6 +59,8 @@ const TIMERS: Record<Transport, Timers> = {
 /** Until the links have moved to the API's port, and the tunnel to a link. */
 const FALLBACK_MS: Record<Transport, number> = { tcp: 3_000, tunnel: 4_500 };
 const BEST_FIRST: readonly Phase[] = ['up', 'suspect', 'probing', 'down'];
+/** Stands for the paths that only the peer has. Both engines use them as a last resort. */
+const STRAY: EnginePath = { number: -1, mark: 0, standby: true };
 const mirrored = (number: number) => ((number & 15) << 4) | (number >> 4);
 
 /** The paths of one engine to one peer. */
@@ -79,6 +81,10 @@ export class PeerPaths {
 
   constructor(host: Host, transport: Transport, peerId: string) {
     [this.#host, this.#transport, this.peerId] = [host, transport, peerId];
+  }
+
+  get #usable(): readonly EnginePath[] {
+    return [...this.paths, STRAY];
   }
 
   #judgeOf({ number }: EnginePath): Judge {
@@ -108,15 +114,16 @@ export class PeerPaths {
     };
     // The relay forgets a path that is no longer declared.
     for (const number of this.#judges.keys())
-      if (!this.paths.some((path) => path.number === number)) this.#judges.delete(number);
+      if (!this.#usable.some((path) => path.number === number)) this.#judges.delete(number);
     this.far = far;
     this.isOnFallback = closedFor !== undefined && !isMoving;
     this.isCalledBack = !this.paths.some(({ ip }) => network.dialed(ip));
     this.reaches = false;
-    for (const path of this.paths) {
-      // Either end may open a path. Path 0 leads to wherever the peer is heard.
-      const isSame = ({ number }: EnginePath) =>
-        number === mirrored(path.number) || number * path.number === 0;
+    const ownOf = ({ number }: EnginePath) =>
+      this.paths.find((one) => one.number === mirrored(number)) ?? STRAY;
+    for (const path of this.#usable) {
+      // Either end may open a path.
+      const isSame = (theirs: EnginePath) => ownOf(theirs) === path;
       const wire =
         dial(this.#host, far, path)?.[1] ??
         back?.paths
@@ -131,7 +138,7 @@ export class PeerPaths {
   }
 
   #carrying(now: number): readonly EnginePath[] {
-    const up = this.paths.filter((path) => this.#judgeOf(path).phase(now) === 'up');
+    const up = this.#usable.filter((path) => this.#judgeOf(path).phase(now) === 'up');
     return up.some(({ standby }) => !standby) ? up.filter(({ standby }) => !standby) : up;
   }
 
@@ -145,6 +152,7 @@ export class PeerPaths {
 
   get phase(): Phase {
     const phases = this.paths.map((path) => this.#judgeOf(path).phase(this.#host.world.time.now));
+    if (this.#judgeOf(STRAY).phase(this.#host.world.time.now) === 'up') return 'up';
     return BEST_FIRST.find((phase) => phases.includes(phase)) ?? 'probing';
   }
 

@@ -112,12 +112,30 @@ bool Peer::HasOtherUp(const Path* path) const {
                      [path](const Path* one) { return one != path && one->tcp->phase() == path::Phase::kUp; });
 }
 
+bool Directory::HasOtherStrays() const {
+  for (const auto& [id, peer] : peers_) {
+    for (const auto& [number, path] : peer->paths) {
+      if (path.configured == path.stray && path.stray != peer->Offers(path)) return true;
+    }
+  }
+  return false;
+}
+
 void Directory::Configure(Peer* peer, const PeerAddress& given, int64_t now_us, Changes* changes) {
   std::vector<Path*>* moved = &changes->moved;
   const std::vector<Path*> before = std::exchange(peer->configured_paths, {});
   const auto where = [](const Path* path) { return std::pair(path->address ? KeyOf(*path->address, path->port) : "", path->mark); };
   const PathSetting only{0, 0, given.address, false};
-  for (const PathSetting& setting : given.paths.empty() ? std::vector{only} : given.paths) {
+  std::vector<PathSetting> settings = given.paths.empty() ? std::vector{only} : given.paths;
+  for (const PathSetting& setting : settings) PathOf(peer, setting.number)->configured = true;
+  for (auto& [number, path] : peer->paths) {
+    path.stray = !path.configured && peer->Offers(path);
+    if (!path.stray) continue;
+    // Only the first uplink of a host is sure not to be metered.
+    const bool standby = path.port != 0 ? path.standby : number >> 4 > 1 || (number & 15) > 1;
+    settings.push_back(number == 0 ? only : PathSetting{number, 0, std::nullopt, standby, path.sharers});
+  }
+  for (const PathSetting& setting : settings) {
     Path* path = PathOf(peer, setting.number);
     const auto was = where(path);
     const bool known = path->port != 0;
@@ -139,7 +157,7 @@ void Directory::Configure(Peer* peer, const PeerAddress& given, int64_t now_us, 
   for (Path* path : before) {
     if (!path->configured) moved->push_back(path);
   }
-  if (given.paths.empty()) return;
+  if (given.paths.empty() && settings.size() == 1) return;
   has_uplinks_ = true;
   // An exit calls an older entry back on path 0.
   Path* first = peer->PathOf(0);
@@ -155,7 +173,7 @@ Directory::Changes Directory::Apply(const Configuration& config, int64_t now_us)
   changes.affect_flows |= Update(&entries_, config.entries);
   for (auto& [id, peer] : peers_) {
     peer->configured = peer->wanted = peer->warm = peer->served = false;
-    for (auto& [number, path] : peer->paths) path.configured = false;
+    for (auto& [number, path] : peer->paths) path.configured = path.stray = false;
   }
   uint32_t standbys = 0;
   for (const PeerAddress& given : config.peers) {

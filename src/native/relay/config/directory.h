@@ -50,7 +50,7 @@ struct Peer {
   Roster* roster = nullptr;
   // Made on first use, and kept. Path 0 is always there.
   std::map<path::Number, Path> paths;
-  // In the order of their numbers.
+  // In the order of their numbers, the declared ones before the strays.
   std::vector<Path*> configured_paths;
   // First thread: the phases that TypeScript knows, and the direction of its busy flows.
   path::Phase told_tcp = path::Phase::kProbing, told_kcp = path::Phase::kProbing;
@@ -65,6 +65,9 @@ struct Peer {
   // Its agent has said farewell, which ends all its sessions.
   bool Stops() const { return current == nullptr; }
   bool TellsPaths() const { return current != nullptr && current->paths; }
+  // The two ends learn of uplinks at different times, and a full disk keeps one behind for long. An exit behind NAT can only be
+  // reached on the paths that it has, so its call link makes a path usable that is not declared here.
+  bool Offers(const Path& path) const { return configured && TellsPaths() && path.pool->calls.holder().number != 0; }
   size_t WarmLinks(const Path& path, const Limits& limits) const {
     if (!warm || !path.configured) return path.witnessed ? 1 : 0;
     return path.standby ? std::min<size_t>(limits.warm, 1) : limits.warm;
@@ -95,6 +98,8 @@ class Directory {
   Directory(Counters& counters, ByPeer<Roster>& rosters, ByPeer<PoolLedger>& pools) : counters_(counters), rosters_(rosters), pools_(pools) {}
 
   Changes Apply(const Configuration& config, int64_t now_us);
+  // A call link has come or gone on a path that is not declared, so the configuration has to be applied again.
+  bool HasOtherStrays() const;
   // Some peer has had another path than 0.
   bool has_uplinks() const { return has_uplinks_; }
   // Lookups answer null for an unknown name.

@@ -15,6 +15,8 @@ struct Path {
   path::Id id;
   // Otherwise it only takes the links that the peer dials.
   bool configured = false;
+  // It counts as configured only because the peer holds a call link on it (Peer::Offers).
+  bool stray = false;
   bool standby = false;
   // Of a standby: the paths on its metered line, and this host's standby paths before it.
   uint32_t sharers = 1, place = 0;
