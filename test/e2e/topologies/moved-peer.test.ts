@@ -35,10 +35,15 @@ t.test(
       // That asks over plain HTTP.
       wait: false,
     });
-    const after = await eventually('entry has it', async () => {
-      const now = await row();
-      return now.address === 'exit.example:8080' && now;
-    });
+    // This includes the agent's start.
+    const after = await eventually(
+      'entry has it',
+      async () => {
+        const now = await row();
+        return now.address === 'exit.example:8080' && now;
+      },
+      60_000,
+    );
     t.equal(after.version, before.version + 1, 'a start with nothing new tells nothing');
     t.same(after.endpoints, ['https://exit.example:8080', `https://${exit.agent.address}`]);
     const through = await entry.agent.request('GET', '/v1/cluster/identity', {
