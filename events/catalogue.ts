@@ -71,7 +71,13 @@ import {
   PeerUplinksSet,
 } from './catalogue/peer.ts';
 import { DroppedChange, HistoryRewound, LogRewound } from './catalogue/rewind.ts';
-import { InvitationLimited, PeerLimitAccepted, PeerLimited, PeerRaised } from './catalogue/role.ts';
+import {
+  ClientNetworksSet,
+  InvitationLimited,
+  PeerLimitAccepted,
+  PeerLimited,
+  PeerRaised,
+} from './catalogue/role.ts';
 import {
   RouteAdded,
   RouteChoiceSet,
@@ -87,6 +93,7 @@ import {
   ServiceExitChanged,
   ServiceFallbacksSet,
   ServiceFlowsReset,
+  ServiceKeepSourceSet,
   ServiceLockSet,
   ServiceReachable,
   ServiceUnreachable,
@@ -159,6 +166,12 @@ export const CATALOGUE = {
     InvitationReplaces,
     'An invitation admits the successor of a peer.',
   ),
+  'invitation.client_networks_set': row(
+    'config',
+    1,
+    ClientNetworksSet,
+    'An invitation grants client networks to the new host.',
+  ),
   'invitation.used': row('config', 1, InvitationUsed, 'A host joined with an invitation.'),
   'invitation.revoked': row('config', 1, InvitationRevoked, 'An unused invitation was revoked.'),
   'peer.registered': row('config', 1, PeerRegistered, 'A peer described itself, at its bootstrap.', 'fact'),
@@ -194,6 +207,12 @@ export const CATALOGUE = {
     'An agent announced the addresses of its uplinks.',
     'fact',
   ),
+  'peer.client_networks_set': row(
+    'config',
+    1,
+    ClientNetworksSet,
+    'A full member set the client networks of a peer.',
+  ),
   'peer.limited': row('config', 1, PeerLimited, 'A full member limited a peer, or set its reach.'),
   'peer.limit_accepted': row('config', 1, PeerLimitAccepted, 'A peer learned that it is limited.', 'fact'),
   'peer.raised': row('config', 1, PeerRaised, 'A full member made a limited peer full.'),
@@ -215,6 +234,12 @@ export const CATALOGUE = {
   'service.updated': row('config', 1, ServiceUpdated, 'Settings of a service changed.'),
   'service.fallbacks_set': row('config', 1, ServiceFallbacksSet, 'The fallback exits of a service were set.'),
   'service.lock_set': row('config', 1, ServiceLockSet, 'A full member locked or unlocked a service.'),
+  'service.keep_source_set': row(
+    'config',
+    1,
+    ServiceKeepSourceSet,
+    "A service began or ceased to keep the clients' addresses.",
+  ),
   'service.flows_reset': row(
     'config',
     1,

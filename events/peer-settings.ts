@@ -39,6 +39,14 @@ const TABLE = {
     ...LINES,
     help: "Metered lines that it uses only while no other uplink works; '' for none.",
   },
+  client_networks: {
+    kind: 'list',
+    default: [],
+    placeholder: 'CIDR,...',
+    title: 'Client Networks',
+    help: "The networks of its site, whose addresses a service with keep_source shows to servers; '' for none.",
+    added: { event: 'peer.client_networks_set', feature: 'keptSources' },
+  },
   api_access: {
     kind: 'choice',
     choices: ['open', 'internal'],

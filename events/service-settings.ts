@@ -78,6 +78,20 @@ const TABLE = {
     letter: 'T',
     help: "Let the destination see the client's address, for TCP only (needs transport tcp and an interface).",
   },
+  keep_source: {
+    kind: 'boolean',
+    default: false,
+    flag: 'keep-source',
+    key: 'keep_source',
+    title: 'Keep Source',
+    letter: 'K',
+    help: "Let servers see each client's own address, for all protocols. Only the source peer's client networks are carried.",
+    added: {
+      event: 'service.keep_source_set',
+      feature: 'keptSources',
+      actedOnBy: ['source_peer_id', 'target_peer_id', 'fallback_peer_ids'],
+    },
+  },
   requires_interface: {
     kind: 'boolean',
     default: false,

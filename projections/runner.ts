@@ -356,8 +356,10 @@ class Runner implements Projections {
     return stale;
   }
 
+  /** A service with `keep_source` between two other hosts may bring this host further clients, through a hub. */
   #isOurs(id: ServiceId): boolean {
     const service = this.#fold.services.get(id);
+    if (service?.keep_source) return true;
     return service !== undefined && [service.source_peer_id, ...namedExits(service)].includes(this.#local);
   }
 
@@ -373,7 +375,7 @@ class Runner implements Projections {
   #fingerprint(): string {
     return this.#fold.peers
       .list()
-      .map((peer) => `${peer.id} ${peer.membership}`)
+      .map(({ id, membership, role, client_networks }) => `${id} ${membership} ${role} ${client_networks}`)
       .join('\n');
   }
 

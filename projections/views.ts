@@ -155,6 +155,7 @@ export interface InvitationView {
   readonly reach?: readonly string[];
   /** Present if it admits the successor of this peer. */
   readonly replaces?: PeerId;
+  readonly client_networks?: readonly string[];
   readonly used_by: PeerId | undefined;
   readonly revoked: boolean;
 }

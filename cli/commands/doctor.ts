@@ -23,6 +23,7 @@ import { type PeerPorts, tryPeers } from '../doctor/peer-facts.ts';
 import { placementFacts } from '../doctor/placement-facts.ts';
 import { type Report, renderReport, report } from '../doctor/report.ts';
 import { servedCertificate } from '../doctor/served-certificate.ts';
+import { wayBackFacts } from '../doctor/way-back.ts';
 import { toFailure } from '../failure.ts';
 import { hasBackup } from '../files/backup-mark.ts';
 import { unitIsActive } from '../setup/install.ts';
@@ -177,6 +178,7 @@ export async function examine(
   const api = ports?.find(({ setting }) => setting === 'API_PORT')?.port ?? 8080;
   facts = { ...facts, ...(await firewallFacts(client, facts, { ...peerPorts, api }, gaps)) };
   facts = { ...facts, ...(await placementFacts(client, facts, gaps)) };
+  facts = { ...facts, ...(await wayBackFacts(client, facts, gaps)) };
   return report(facts, reported, gaps);
 }
 

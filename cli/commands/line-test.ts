@@ -1,11 +1,15 @@
 import { callLossText } from '../../events/call-loss.ts';
 import { EXIT } from '../../events/errors.ts';
 import { BOUNDS, DIRECTIONS, figureText, type Transfer, WAYS } from '../../events/line-test.ts';
+import { missingWayBack } from '../../src/health/conditions/kept-sources.ts';
+import type { Client } from '../client/client.ts';
 import { serviceId } from '../client/resolve.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
+import { askWaysBack, keepingExitsOf } from '../doctor/way-back.ts';
 import { usageFailure } from '../failure.ts';
 import { fold } from '../output/output.ts';
+import { printable } from '../output/terminal.ts';
 import type { Input } from '../parse/input.ts';
 import {
   caveatsOf,
@@ -68,10 +72,30 @@ function describe(result: LineTest, { output }: Context): string {
   ].join('\n');
 }
 
+/** False if a server has no way back to the service's target. */
+async function tellWayBack({ terminal, output }: Context, client: Client, id: string): Promise<boolean> {
+  // A credential that may test need not be one that may read.
+  const service = await client.get(`/v1/services/${id}`, { query: { routes: false } }).catch(() => undefined);
+  if (!service?.keep_source) return true;
+  const gaps: string[] = [];
+  const answers = await askWaysBack(client, service, keepingExitsOf(service), gaps);
+  const texts = answers.flatMap((answer) => {
+    const missing = missingWayBack(answer);
+    const servers = [...new Set(answer.checks.map(({ server }) => server))].join(', ');
+    if (missing !== undefined) return [`Warning: ${missing.text}`, `Fix: ${missing.remedy}`];
+    return servers === '' ? [] : `The way back works at ${answer.exit}, for ${servers}.`;
+  });
+  for (const text of [...texts, ...gaps.map((gap) => `Not checked: ${gap}.`)])
+    terminal.note(fold(printable(text), output.width));
+  return answers.every(({ isFallback, checks }) => isFallback || checks.every(({ returns }) => returns));
+}
+
 export const test: Run = async (context, input) => {
   const bounds = { seconds: bound(input, 'seconds'), megabytes: bound(input, 'megabytes') };
   const client = await context.client();
-  const result = await runLineTest(context, client, await serviceId(input.arg(0), client), bounds);
+  const id = await serviceId(input.arg(0), client);
+  const result = await runLineTest(context, client, id, bounds);
   await context.output.either(result, () => describe(result, context));
-  return failuresOf(result).length === 0 ? EXIT.success : EXIT.partial;
+  const hasWayBack = await tellWayBack(context, client, id);
+  return failuresOf(result).length === 0 && hasWayBack ? EXIT.success : EXIT.partial;
 };

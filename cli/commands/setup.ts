@@ -238,7 +238,9 @@ export const setup: Run = async (outer, input) => {
   const wanted =
     awaitsReplacement && chooser
       ? null
-      : await withWayBack(chooser, (asker) => askService({ ...world, asker }, around, plan));
+      : await withWayBack(chooser, (asker) =>
+          askService({ ...world, asker }, around, plan, world.asker !== undefined),
+        );
   const outcome = await interruptibly(context, () => findOutcome(work, client, around, { wanted, kept }));
 
   const commands = [...equivalentCommands(plan, wanted, work), ...replacements];

@@ -61,6 +61,8 @@ export const configOf = (row: Partial<Service>): string => {
     interface_ipv6_cidr: _v6,
     // A limited member of v1.7 carries a locked service, and does not know the lock.
     locked: _locked,
+    // A member before v1.9 may be in the cluster, though at neither end.
+    keep_source: _keepSource,
     ...config
   } = row;
   return JSON.stringify(config);

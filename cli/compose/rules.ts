@@ -70,6 +70,9 @@ function checkPeers(peers: readonly ParsedPeer[], refuse: Refuse): readonly Peer
       ...Object.fromEntries(stated),
       ...checkUplinks(parsed, refuse),
       ...checkReach(parsed, refuse),
+      ...(parsed.client_networks && {
+        client_networks: checkNetworks(parsed.client_networks, 'client_networks', refuse),
+      }),
     };
     if (shared_address) return { ...peer, shared_address };
     refuseTwice(
@@ -99,14 +102,23 @@ function checkUplinks(peer: Pick<ParsedPeer, keyof Declared>, refuse: Refuse) {
 function checkReach({ role, reach }: ParsedPeer, refuse: Refuse) {
   if (reach === undefined) return undefined;
   if (role?.value !== 'limited') refuse(reach.at, "only a limited member has a reach; add 'role: limited'");
-  if (reach.value.length > MOST_IN_REACH) refuse(reach.at, `a reach has at most ${MOST_IN_REACH} networks`);
-  const networks = reach.value.flatMap((text) => {
+  return { reach: checkNetworks(reach, 'a reach', refuse) };
+}
+
+/** In canonical form, sorted. */
+function checkNetworks(
+  { value, at }: Placed<readonly string[]>,
+  what: string,
+  refuse: Refuse,
+): readonly string[] {
+  if (value.length > MOST_IN_REACH) refuse(at, `${what} has at most ${MOST_IN_REACH} networks`);
+  const networks = value.flatMap((text) => {
     const checked = checkNetwork(text);
     if ('cidr' in checked) return checked.cidr;
-    refuse(reach.at, checked.fault);
+    refuse(at, checked.fault);
     return [];
   });
-  return { reach: [...new Set(networks)].sort() };
+  return [...new Set(networks)].sort();
 }
 
 function checkServices(

@@ -20,7 +20,7 @@ services:
     source_peer: london
     target_peer: paris
     transport_type: tcp # or kcp, or auto, which chooses by the line
-    # fully_transparent: true   # servers see the client's address; needs tcp and an interface
+    # keep_source: true         # servers see the client's address; needs client_networks on the source peer
     # interface:
     #   enabled: true
     #   ipv4: 10.1.0.5/24

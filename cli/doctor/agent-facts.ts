@@ -18,6 +18,7 @@ import { show, textOf } from '../fields.ts';
 import { askHubs, NOW } from '../members/hubs.ts';
 import { readStatus } from '../text/service-status.ts';
 import { type PeerPorts, type Tried, tryPeers } from './peer-facts.ts';
+import { keepingExitsOf } from './way-back.ts';
 
 export interface Asked {
   readonly facts: Partial<Facts>;
@@ -188,6 +189,7 @@ export async function askAgent(
             fromHere: row.source_peer_id === self,
             isLocked: row.locked === true,
             toHere: namedExits(row).some((exit) => exit === self),
+            keepingExits: keepingExitsOf(row).filter(({ id }) => row.source_peer_id === self || id === self),
             bypassable: row.source_peer_id === self && row.on_failure !== 'reject',
             routes: row.route_count,
             requiresInterface: row.requires_interface,

@@ -25,7 +25,9 @@ function wayText({ onward, now, service }: Which, before: string): string {
     case 'bypassed':
       return `delivered there; ${own} is ${way}`;
     case 'refused':
-      return `refused: ${own} has on_failure reject, and is stopped or covers the hub's own networks`;
+      return service?.keep_source
+        ? `refused: ${own} has keep_source, and takes only the client networks of services that have it too`
+        : `refused: ${own} has on_failure reject, and is stopped or covers the hub's own networks`;
     default:
       return 'delivered there';
   }

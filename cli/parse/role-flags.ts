@@ -1,7 +1,15 @@
 import type { Input } from './input.ts';
 
-/** `--role` and `--reach` as fields of a request. An older agent refuses both, so an absent flag gives no field. */
-export function roleFields(input: Input): { readonly role?: string; readonly reach?: readonly string[] } {
-  const [role, reach] = [input.text('role'), input.list('reach')];
-  return { ...(role !== undefined && { role }), ...(reach !== undefined && { reach }) };
+/** The terms of an admission as fields of a request. An older agent refuses them, so an absent flag gives no field. */
+export function roleFields(input: Input) {
+  const [role, reach, client_networks] = [
+    input.text('role'),
+    input.list('reach'),
+    input.list('client-networks'),
+  ];
+  return {
+    ...(role !== undefined && { role }),
+    ...(reach !== undefined && { reach }),
+    ...(client_networks !== undefined && { client_networks }),
+  };
 }

@@ -27,7 +27,10 @@ export interface Answers {
   readonly closed?: boolean;
   /** Of the limited member that the first invitation admits. Null: it admits a full one. */
   readonly reach?: readonly string[] | null;
+  /** The client networks that this invitation grants. */
+  readonly nextClients?: readonly string[] | undefined;
   readonly onFailure?: OnFailure | undefined;
+  readonly keepSource?: boolean | undefined;
   /** Of a new service. Undefined: the API's default. */
   readonly transport?: Transport | undefined;
 }
@@ -41,8 +44,8 @@ export interface Joining {
 
 /** The answers, with a default for each one that is missing. */
 export interface Plan
-  extends Required<Omit<Answers, 'join' | 'invited' | 'reach' | 'uplinks'>>,
-    Pick<Answers, 'reach' | 'uplinks'> {
+  extends Required<Omit<Answers, 'join' | 'invited' | 'reach' | 'nextClients' | 'keepSource' | 'uplinks'>>,
+    Pick<Answers, 'reach' | 'nextClients' | 'keepSource' | 'uplinks'> {
   readonly joining: Joining | null;
 }
 
@@ -81,6 +84,7 @@ export interface ServiceAnswer {
   readonly destination: string;
   readonly onFailure?: OnFailure;
   readonly transport?: Transport;
+  readonly keepSource?: true;
   /** ADDRESS:PORT of a server behind the exit. */
   readonly prove?: string | undefined;
   /** At most the route is new. */

@@ -51,7 +51,7 @@ export function equivalentCommands(
     const transport = service.transport ? ` --transport ${service.transport}` : '';
     if (!service.existed)
       commands.push(
-        `arctic services create --name ${shellWord(serviceName)} --target-peer ${shellWord(targetName)}${transport}${reject}`,
+        `arctic services create --name ${shellWord(serviceName)} --target-peer ${shellWord(targetName)}${transport}${reject}${service.keepSource ? ' --keep-source' : ''}`,
       );
     commands.push(
       `arctic routes add --service ${shellWord(serviceName)} --priority 100 --dest-cidr ${destination}`,

@@ -251,6 +251,7 @@ export async function makeService(work: Work, client: Client, service: ServiceAn
         target_peer_id: target,
         on_failure: service.onFailure,
         transport_type: service.transport,
+        keep_source: service.keepSource,
       },
     });
     did(`made service ${name} to ${targetName}`);

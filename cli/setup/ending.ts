@@ -72,11 +72,16 @@ async function measure(context: Context, client: Client, { id }: Made): Promise<
   }
 }
 
-/** `reject` means that nothing may be readable on the line. A host that serves only itself has no clients to lead back to. */
+/** `reject` means that nothing may be readable on the line, and servers that see a client may call it. A host that serves only itself has no clients to lead back to. */
 async function askReverse({ input, asker }: World, service: Made, placement: Placement): Promise<boolean> {
   const given = input.toggle('reverse');
   if (given !== undefined || asker === undefined) return given === true;
-  if (service.onFailure !== 'reject' || service.hasReverse || service.isLimited || placement === 'self')
+  if (
+    (service.onFailure !== 'reject' && !service.keepsSource) ||
+    service.hasReverse ||
+    service.isLimited ||
+    placement === 'self'
+  )
     return false;
   return asker.confirm({
     flag: 'reverse',
@@ -126,10 +131,13 @@ async function nextHost(
   context: Context,
   client: Client,
   { asker, input }: World,
-  { reach }: Plan,
+  { reach, nextClients }: Plan,
 ): Promise<string> {
-  const body = reach ? { role: 'limited', reach } : {};
-  return (asker ?? input.text('next-role') ?? input.list('next-reach')) === undefined
+  const body = {
+    ...(reach && { role: 'limited', reach }),
+    ...(nextClients?.length && { client_networks: nextClients }),
+  };
+  return (asker ?? input.text('next-role') ?? input.list('next-reach') ?? nextClients) === undefined
     ? paragraphs(context, ["Next: 'arctic peers invite' prints the command to run on another host."])
     : joinInstructions(await client.post('/v1/invitations', { body }), context.output);
 }

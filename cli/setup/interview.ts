@@ -15,6 +15,7 @@ import {
   type Line,
   ownNetworks,
   planOf,
+  SOURCES,
   summaryOf,
   TRANSPORTS,
 } from './summary.ts';
@@ -55,14 +56,18 @@ function flaggedTls({ input, running, settings, canSelfSign }: World): TlsAnswer
 /** Null: a full member. Undefined: the default. */
 function flaggedReach(world: World, parent: string): Answers['reach'] {
   const { input, join, chooser, standing } = world;
-  const [role, reach] = [input.text('next-role'), input.list('next-reach')];
-  if ((role ?? reach) === undefined) return undefined;
-  const flag = reach === undefined ? 'next-role' : 'next-reach';
+  const [role, reach, clients] = [
+    input.text('next-role'),
+    input.list('next-reach'),
+    input.list('next-client-networks'),
+  ];
+  if ((role ?? reach ?? clients) === undefined) return undefined;
+  const flag = reach ? 'next-reach' : clients ? 'next-client-networks' : 'next-role';
   if (join !== undefined || standing?.others)
     refuseFlag(flag, "it applies to a new cluster; run 'arctic peers invite' on a full member.");
   if (role === 'full') return reach === undefined ? null : refuseFlag(flag, 'a full member has no reach.');
   if (!(input.toggle('closed') ?? chooser)) refuseFlag(flag, 'a limited member needs --closed.');
-  const fault = reach?.map(cidrFault).find(Boolean);
+  const fault = [...(reach ?? []), ...(clients ?? [])].map(cidrFault).find(Boolean);
   return fault === undefined ? (reach ?? ownNetworks(world, parent)) : refuseFlag(flag, fault);
 }
 
@@ -87,7 +92,9 @@ function flagged(world: World, saved: Answers): Answers {
     tls: flaggedTls(world),
     closed: input.toggle('closed'),
     reach: flaggedReach(world, parent ?? names[0] ?? ''),
+    nextClients: input.list('next-client-networks'),
     onFailure: input.text('on-failure'),
+    keepSource: input.toggle('keep-source'),
     transport: input.text('transport'),
   };
   return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
@@ -156,14 +163,20 @@ async function askReach(asker: Asker, proposed: readonly string[]): Promise<read
     ],
   });
   if (role === 'full') return null;
+  return askNetworks(asker, {
+    flag: 'next-reach',
+    message: 'Networks to which it may route',
+    fallback: proposed.join(','),
+  });
+}
+
+async function askNetworks(
+  asker: Asker,
+  question: Omit<Parameters<Asker['text']>[0], 'check'>,
+): Promise<readonly string[]> {
   const networksIn = (text: string) => text.split(',').flatMap((part) => part.trim() || []);
   return networksIn(
-    await asker.text({
-      flag: 'next-reach',
-      message: 'Networks to which it may route',
-      fallback: proposed.join(','),
-      check: (text) => networksIn(text).map(cidrFault).find(Boolean),
-    }),
+    await asker.text({ ...question, check: (text) => networksIn(text).map(cidrFault).find(Boolean) }),
   );
 }
 
@@ -213,6 +226,24 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
     }
     case 'reach':
       return { reach: await askReach(asker, plan.reach ?? ownNetworks(world, plan.parent)) };
+    case 'nextClients':
+      return {
+        nextClients: await askNetworks(asker, {
+          flag: 'next-client-networks',
+          message: "Networks of the next host's site, such as 10.1.0.0/24",
+          help: 'A limited host can show servers the addresses of these networks, and no others.',
+          fallback: plan.nextClients?.join(',') ?? '',
+        }),
+      };
+    case 'keepSource': {
+      const chosen = await asker.choose({
+        flag: 'keep-source',
+        message: 'Addresses of the clients',
+        help: "Phones, RADIUS and access lists need the clients' own addresses. The servers must then route this site's networks to the exit.",
+        choices: Object.entries(SOURCES).map(([value, name]) => ({ name, value })),
+      });
+      return { keepSource: chosen === 'kept' };
+    }
     case 'onFailure': {
       const choices = [
         { name: 'send the traffic directly, NOT encrypted', value: 'direct' },

@@ -120,10 +120,13 @@ export async function findOutcome(
       exit: wanted.targetName,
       destinations,
       onFailure: service.on_failure === 'reject' ? 'reject' : 'direct',
+      ...(service.keep_source && { keepsSource: true }),
       leftOut,
       mayNotRoute:
         !!reach && (service.locked || !leftOut.every((cidr) => reach.some((one) => isWithin(cidr, one)))),
-      isLimited: around.peers.some(({ is_local, role }) => is_local && role === 'limited'),
+      isLimited:
+        (!service.keep_source || service.locked === true) &&
+        around.peers.some(({ is_local, role }) => is_local && role === 'limited'),
       hasReverse: services.some(
         (one) => one.source_peer_id === wanted.target && one.target_peer_id === sites.self,
       ),

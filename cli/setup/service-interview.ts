@@ -12,6 +12,7 @@ import type { Plan, ServiceAnswer } from './answers.ts';
 import type { Asker } from './ask.ts';
 import { cidrFault, type Fault, insideFault } from './checks.ts';
 import { offersOf, ownNetwork, type Sites } from './far-networks.ts';
+import { proposeReject } from './propose-reject.ts';
 import { checkedFlag, missing, refuseFlag, type World } from './world.ts';
 
 export interface Surroundings {
@@ -166,11 +167,12 @@ function serviceToProve(around: Surroundings, prove: string): ServiceAnswer | nu
   return null;
 }
 
-/** A service from this peer, or a route of an existing service; null for neither. */
+/** A service from this peer, or a route of an existing service; null for neither. `isAttended`: a person answers the questions. */
 export async function askService(
   world: World,
   around: Surroundings,
-  { onFailure, transport }: Pick<Plan, 'onFailure' | 'transport'>,
+  { onFailure, transport, keepSource }: Pick<Plan, 'onFailure' | 'transport' | 'keepSource'>,
+  isAttended = false,
 ): Promise<ServiceAnswer | null> {
   const { input, asker } = world;
   const given = input.list('dest-cidr')?.join();
@@ -207,8 +209,19 @@ export async function askService(
       );
   }
   const existing = around.services.find((service) => service.name === name);
-  if (existing === undefined)
-    return { name, ...where, onFailure: onFailure ?? 'direct', ...(transport && { transport }) };
+  if (existing === undefined) {
+    const action =
+      onFailure ?? (asker && isAttended ? await proposeReject(asker, networks, target) : 'direct');
+    return {
+      name,
+      ...where,
+      onFailure: action,
+      ...(transport && { transport }),
+      ...(keepSource && { keepSource }),
+    };
+  }
+  if (keepSource && !existing.keep_source)
+    refuseFlag('keep-source', `service ${name} exists without it; 'arctic services update' changes it.`);
   if ((onFailure ?? existing.on_failure) !== existing.on_failure)
     refuseFlag(
       'on-failure',

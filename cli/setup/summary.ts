@@ -63,7 +63,9 @@ export function planOf(world: World, answers: Answers, joining: Joining | null):
     tls: answers.tls !== undefined ? answers.tls : selfSigned ? 'self-signed' : null,
     closed,
     reach: (isWizard || answers.reach) && closed ? reach : null,
+    ...(answers.nextClients && { nextClients: answers.nextClients }),
     onFailure: answers.onFailure,
+    ...(answers.keepSource && { keepSource: true }),
     transport: answers.transport ?? (isWizard ? 'auto' : undefined),
   };
 }
@@ -96,8 +98,10 @@ export interface Line {
     | 'tls'
     | 'closed'
     | 'reach'
+    | 'nextClients'
     | 'onFailure'
     | 'transport'
+    | 'keepSource'
     | 'license'
     | 'expires'
     | 'root';
@@ -129,6 +133,11 @@ export const TRANSPORTS: Readonly<Record<Transport, string>> = {
   tcp: 'tcp: always TCP, with the least CPU time',
   kcp: 'kcp: UDP wherever it passes',
 };
+
+export const SOURCES = {
+  hidden: "servers see the exit's address",
+  kept: "servers see each client's address",
+} as const;
 
 /** More networks would not fit the line. */
 const MOST_SHOWN = 2;
@@ -176,8 +185,20 @@ export function summaryOf(world: World, plan: Plan): readonly Line[] {
     mayChooseTls(world) && line('tls', 'API', api ?? 'plain HTTP'),
     isFirst && line('closed', 'New hosts', plan.closed ? 'need an invitation' : 'need only the license'),
     isFirst && plan.closed && world.asker && line('reach', 'Next host', roleLine(plan.reach)),
+    isFirst &&
+      plan.closed &&
+      plan.reach &&
+      world.asker &&
+      line(
+        'nextClients',
+        'Its LANs',
+        plan.nextClients?.join(', ') || "not granted: its clients get the exit's address",
+      ),
     offersService && line('transport', 'Transport', forService(TRANSPORTS[plan.transport ?? 'tcp'])),
     offersService && line('onFailure', 'Exit down', forService(exitDown)),
+    offersService &&
+      (world.asker || plan.keepSource) &&
+      line('keepSource', 'Clients', forService(plan.keepSource ? SOURCES.kept : SOURCES.hidden)),
     ...licenseLines(world, plan),
   ].filter((one): one is Line => Boolean(one));
 }

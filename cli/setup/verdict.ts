@@ -11,6 +11,7 @@ export interface Made {
   readonly exit: string;
   readonly destinations: readonly string[];
   readonly onFailure: OnFailure;
+  readonly keepsSource?: boolean;
   /** Networks of the same servers in the other address family, which no route takes. */
   readonly leftOut?: readonly string[];
   /** A service leads from the exit to this host. */
@@ -123,6 +124,7 @@ function gapsOf({
   onFailure,
   leftOut = [],
   hasReverse,
+  keepsSource,
   isLimited,
   mayNotRoute,
 }: Made): readonly string[] {
@@ -130,7 +132,7 @@ function gapsOf({
   return [
     leftOut.length > 0 &&
       `Traffic to ${leftOut.join(', ')} behind ${exit} goes directly, NOT encrypted. To carry it${mayNotRoute ? ', on a full member' : ''}: arctic routes add --service ${service} --priority 100 --dest-cidr ${leftOut.join()}`,
-    onFailure === 'reject' &&
+    (onFailure === 'reject' || keepsSource === true) &&
       hasReverse === false &&
       `Traffic that ${exit}'s site begins is NOT encrypted. To carry it${isLimited ? ', on a full member' : ''}: arctic services reverse ${service}`,
   ].filter((text) => text !== false);
@@ -156,6 +158,7 @@ export function verdictOf(outcome: Outcome): Verdict {
       : `Ready: service ${service.name} carries ${networksOf(service)} to ${service.exit}, encrypted.`,
     details: [
       ...(line ? [line.text] : []),
+      ...(service.keepsSource ? ["Servers see each client's own address."] : []),
       `While ${service.exit} is unreachable, this traffic ${whileDown(service.onFailure)}.`,
       ...gapsOf(service),
       ...warned,

@@ -6,12 +6,15 @@ import { DRY_RUN, orDryRun } from './dry-run.ts';
 
 const PEER: Argument = { name: 'PEER', required: true, summary: 'Id or name of a peer.', completes: 'peer' };
 
-const ROLE_FLAGS = PEER_SETTINGS.filter(({ field }) => field === 'role' || field === 'reach').map(flagOf);
+const ROLE_FLAGS = PEER_SETTINGS.filter(({ field }) =>
+  ['role', 'reach', 'client_networks'].includes(field),
+).map(flagOf);
 const REPLACE: Flag = {
   name: 'replace',
   type: 'text',
   value: 'PEER',
-  summary: "The new host takes this peer's services, role, reach and uplinks, and the peer is removed.",
+  summary:
+    "The new host takes this peer's services, role, reach, client networks and uplinks, and the peer is removed.",
   completes: 'peer',
 };
 
@@ -115,7 +118,7 @@ export const PEERS: Group = {
     {
       name: 'peers update',
       changes: true,
-      summary: 'Change the name, the address, the ports, the uplinks, the role or the API access of a peer.',
+      summary: 'Change the settings of a peer, such as its address, uplinks, client networks or role.',
       args: [PEER],
       flags: [...PEER_SETTINGS.map(flagOf), DRY_RUN],
       examples: [

@@ -123,7 +123,7 @@ export const SERVICES: Group = {
       summary: 'Make the service for the other direction.',
       description:
         'A service carries the traffic that its clients begin. The reverse service carries the traffic that the ' +
-        'far site begins, such as a call or active FTP. It copies the transport, limit, transparency and ' +
+        'far site begins, such as a call. It copies the transport, limit, keep_source, transparency and ' +
         'on_failure. It also copies each route without its ports, and swaps source and destination. Run the ' +
         'command again after adding routes: it adds only the missing ones.',
       args: [SERVICE],

@@ -118,6 +118,12 @@ export const SETUP_FLAGS = [
     summary: "The same for a limited host that may route to these networks (default: this host's).",
   },
   {
+    name: 'next-client-networks',
+    type: 'networks',
+    value: 'CIDR',
+    summary: "The networks of that limited host's site, which it needs for --keep-source.",
+  },
+  {
     name: 'join',
     type: 'text',
     value: 'TOKEN',
@@ -169,6 +175,11 @@ export const SETUP_FLAGS = [
     value: 'ACTION',
     choices: ['direct', 'reject'],
     summary: 'While the exit is unreachable: send traffic unencrypted (default), or refuse it.',
+  },
+  {
+    name: 'keep-source',
+    type: 'boolean',
+    summary: "Let servers see each client's own address. With --reverse the two sites behave as if routed.",
   },
   {
     name: 'reverse',

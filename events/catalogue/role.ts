@@ -37,3 +37,6 @@ export const PeerLimitAccepted = Type.Object({ limit: EventIdField }, strict);
 
 /** Written beside `invitation.created`. */
 export const InvitationLimited = Type.Object({ reach: ReachField }, strict);
+
+/** Of a peer, or beside `invitation.created` of the host that it admits. A limited member cannot write its own. */
+export const ClientNetworksSet = Type.Object({ client_networks: ReachField }, strict);

@@ -80,6 +80,9 @@ export const ServiceFallbacksSet = Type.Object(settingSchemas(['fallback_peer_id
   additionalProperties: false,
 });
 export const ServiceLockSet = Type.Object(settingSchemas(['locked']), { additionalProperties: false });
+export const ServiceKeepSourceSet = Type.Object(settingSchemas(['keep_source']), {
+  additionalProperties: false,
+});
 /** `reason`: the fault of the preferred exits; null on the return to the first. */
 export const ServiceExitChanged = Type.Object(
   {

@@ -29,6 +29,9 @@ function hasRealAddresses({ type, data }: AnyEvent): boolean {
       return isNetwork(data.source_cidr) && isNetwork(data.dest_cidr) && isChoice(data);
     case 'route.choice_set':
       return isChoice(data);
+    case 'peer.client_networks_set':
+    case 'invitation.client_networks_set':
+      return data.client_networks.every(isCidr);
     case 'peer.uplinks_set':
       return faultOfUplinks(data) === undefined;
     case 'peer.uplinks_announced':

@@ -135,6 +135,8 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
     `invitation ${entity} admits a limited member that ${reachText(d.reach)}`,
   'invitation.replaces': (d, entity, name) =>
     `invitation ${entity} admits the successor of ${name(d.peer_id)}`,
+  'invitation.client_networks_set': (d, entity) =>
+    `invitation ${entity} grants the client networks ${d.client_networks.join(', ')}`,
   'invitation.used': (d, entity, name) => `invitation ${entity} used by ${name(d.peer_id)}`,
   'invitation.revoked': (_, entity) => `invitation ${entity} revoked`,
   'peer.registered': (d) => `peer ${d.name} registered at ${d.address}`,
@@ -152,6 +154,8 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
         .map(([uplink, ips]) => `${uplink} has ${ips.join(' and ') || 'none'}`)
         .join(', ') || 'none'
     }`,
+  'peer.client_networks_set': (d, entity, name) =>
+    `client networks of peer ${name(entity)} set to ${d.client_networks.join(', ') || 'none'}`,
   'peer.limited': (d, entity, name) =>
     `peer ${name(entity)} is limited${d.consent ? '' : ` after its event ${d.last_seq}`}, and ${reachText(d.reach)}`,
   'peer.limit_accepted': (_, entity, name) => `peer ${name(entity)} accepted its limit`,
@@ -171,6 +175,8 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'service.fallbacks_set': (d, entity, name) =>
     `fallback exits of service ${name(entity)} set to ${d.fallback_peer_ids.map((id) => name(id)).join(', ') || 'none'}`,
   'service.lock_set': (d, entity, name) => `service ${name(entity)} ${d.locked ? 'locked' : 'unlocked'}`,
+  'service.keep_source_set': (d, entity, name) =>
+    `service ${name(entity)} shows ${d.keep_source ? "the clients' own addresses" : "the exit's address"}`,
   'service.flows_reset': (_, entity, name) => `connections of service ${name(entity)} reset`,
   'service.chosen_flows_reset': (d, entity, name) =>
     `connections of service ${name(entity)} reset: ${cidrs(d.source_cidr, d.dest_cidr)}${choiceSuffix(d)}`,

@@ -160,4 +160,18 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     replacement: '...matchCtStatus({ expected: true }), ...matchCtStatus({ expected: false }),',
     test: 'test/e2e/leaks/ways-out.test.ts',
   },
+  {
+    name: 'limited-member-shows-the-networks-of-others',
+    file: 'projections/desired/kept-sources.ts',
+    text: 'views.peers.get(site)?.role === undefined',
+    replacement: 'views.peers.get(site) !== undefined',
+    test: 'test/unit/commands/keep-source.test.ts',
+  },
+  {
+    name: 'hub-passes-on-any-source',
+    file: 'src/reconcilers/iptun/kept-sources.ts',
+    text: '...shown.ifSource(withhold)',
+    replacement: '...shown.ifSource(accept)',
+    test: 'test/e2e/services/keep-source.test.ts',
+  },
 ];

@@ -195,6 +195,8 @@ export interface DesiredTproxyService {
   readonly standby_peer_ids?: readonly PeerId[];
   readonly transport_type: 'tcp' | 'kcp' | 'auto';
   readonly fully_transparent: boolean;
+  /** Present with `keep_source`: the networks that the service may show to servers. An entry lists its own first. */
+  readonly kept_sources?: readonly Cidr[];
   readonly bandwidth_limit_mbps: number;
 }
 

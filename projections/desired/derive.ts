@@ -22,7 +22,7 @@ export function deriveServices(views: Views, local: PeerId): DesiredServices {
   return {
     interfaces: deriveInterfaces(relevant, marks),
     firewall: firewallServices(relevant, marks, iptun),
-    tproxy: tproxyServices(views, relevant, marks),
+    tproxy: tproxyServices(views, relevant, marks, local),
     iptun,
   };
 }

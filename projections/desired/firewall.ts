@@ -60,7 +60,9 @@ export function firewallServices(
         ...(refusing.has(service) ? { rests: true } : {}),
       };
     }),
-    transparent_exit: relevant.exits.some((service) => service.fully_transparent),
+    transparent_exit: relevant.exits.some(
+      (service) => service.fully_transparent || service.keep_source === true,
+    ),
     ...(relevant.exits.some((service) => service.on_failure === 'reject') ? { guarded_exit: true } : {}),
     ...(guarded_peers.length > 0 ? { guarded_peers } : {}),
   };

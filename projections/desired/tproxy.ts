@@ -4,6 +4,7 @@ import { choiceOf, choiceSuffix } from '../../events/net/route-choice.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
 import type { ServiceView, Views } from '../views.ts';
 import type { DesiredServices, DesiredTproxyService, ListedState, Prefixes } from './contract.ts';
+import { claimsBehind, keptSourcesAt } from './kept-sources.ts';
 import type { ServiceMarks } from './marks.ts';
 import { matchesTraffic } from './precedence.ts';
 import { exitsOf, type Relevant } from './relevant.ts';
@@ -13,7 +14,11 @@ export function tproxyServices(
   views: Views,
   relevant: Relevant,
   marks: ServiceMarks,
+  local: PeerId,
 ): DesiredServices['tproxy'] {
+  const keeps = ({ keep_source }: ServiceView) => keep_source;
+  const shown = relevant.entries.some(keeps) ? claimsBehind(views, local).map(({ cidr }) => cidr) : [];
+  const granted = relevant.exits.some(keeps) ? keptSourcesAt(views, local).sources : undefined;
   const common = (service: ServiceView, peer: PeerId): DesiredTproxyService => ({
     service_id: service.id,
     name: service.name,
@@ -21,6 +26,9 @@ export function tproxyServices(
     peer_id: peer,
     transport_type: service.transport_type,
     fully_transparent: service.fully_transparent,
+    ...(service.keep_source && {
+      kept_sources: service.source_peer_id === local ? shown : (granted?.get(service.source_peer_id) ?? []),
+    }),
     bandwidth_limit_mbps: service.bandwidth_limit_mbps,
   });
   return {

@@ -11,6 +11,7 @@ type Dump = [
   string[],
   [string, string[]][],
   [string, PeerId][],
+  [string, string[]][],
 ];
 
 /** Whether the cluster requires invitations, and the invitations. All sets only grow, so the order of events does not matter. */
@@ -22,6 +23,7 @@ export class Admission {
   #revoked = new Set<string>();
   #reach = new Map<string, string[]>();
   #replaces = new Map<string, PeerId>();
+  #clientNetworks = new Map<string, string[]>();
 
   view(): AdmissionView {
     return {
@@ -32,6 +34,9 @@ export class Admission {
           ...one,
           ...(this.#reach.has(one.id) && { reach: this.#reach.get(one.id) ?? [] }),
           ...(this.#replaces.has(one.id) && { replaces: this.#replaces.get(one.id) as PeerId }),
+          ...(this.#clientNetworks.has(one.id) && {
+            client_networks: this.#clientNetworks.get(one.id) ?? [],
+          }),
           used_by: this.#usedBy.get(one.id),
           revoked: this.#revoked.has(one.id),
         })),
@@ -53,6 +58,8 @@ export class Admission {
       });
     else if (event.type === 'invitation.limited') this.#reach.set(id, event.data.reach);
     else if (event.type === 'invitation.replaces') this.#replaces.set(id, event.data.peer_id as PeerId);
+    else if (event.type === 'invitation.client_networks_set')
+      this.#clientNetworks.set(id, event.data.client_networks);
     else if (event.type === 'invitation.used') this.#usedBy.set(id, event.data.peer_id as PeerId);
     else if (event.type === 'invitation.revoked') this.#revoked.add(id);
   }
@@ -66,11 +73,12 @@ export class Admission {
       [...this.#revoked],
       [...this.#reach],
       [...this.#replaces],
+      [...this.#clientNetworks],
     ];
   }
 
   load(from: unknown): void {
-    const [closures, undone, created, usedBy, revoked, reach, replaces] = from as Dump;
+    const [closures, undone, created, usedBy, revoked, reach, replaces, clientNetworks] = from as Dump;
     this.#closures = new Set(closures);
     this.#undone = new Set(undone);
     this.#created = created;
@@ -78,5 +86,6 @@ export class Admission {
     this.#revoked = new Set(revoked);
     this.#reach = new Map(reach);
     this.#replaces = new Map(replaces);
+    this.#clientNetworks = new Map(clientNetworks);
   }
 }

@@ -64,7 +64,14 @@ const ADDED_SINCE_1_7 = ['service.lock_set'];
 const FOLDS_BEFORE_1_8 = [...FOLDS_BEFORE_1_7, FOLD_OF_1_7];
 /** The fold of version 1.8.0. It and the earlier ones counted these types, and did not read them. */
 const FOLD_OF_1_8 = 113_780_440;
-const ADDED_SINCE_1_8 = ['peer.history_pinned', 'history.rewound', 'history.change_dropped'];
+const ADDED_SINCE_1_8 = [
+  'peer.history_pinned',
+  'history.rewound',
+  'history.change_dropped',
+  'service.keep_source_set',
+  'peer.client_networks_set',
+  'invitation.client_networks_set',
+];
 
 function asIn14({ before, after }: Change, { type, entity }: WrittenEvent): Change {
   const kind = /^(license|cluster)\./.test(type) ? type.slice(0, 3) : entity.slice(0, entity.indexOf('_'));

@@ -10,6 +10,7 @@ import { createApi } from '../api/server.ts';
 import { isMember } from '../commands/peers.ts';
 import { isHeldEndpoint } from '../gossip/held/endpoint.ts';
 import { guardPath } from '../host/saved-guard.ts';
+import { wayBackHost } from '../host/way-back.ts';
 import { installedPath } from '../installation.ts';
 import { createMarkedConnector } from '../kernel/marked-connector.ts';
 import { createLineTester } from '../line-test/tester.ts';
@@ -134,6 +135,7 @@ export function wireApi(
       measurements,
       paths,
       lineTester,
+      wayBack: wayBackHost(sockets.addon, sockets.mark),
       setLogLevel: (level, ms) => logLevel.setFor(level, ms),
       dispatcher,
       limitedDispatcher,

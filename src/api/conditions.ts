@@ -27,6 +27,7 @@ import type {
 } from '../health/facts.ts';
 import type { ApiContext } from './context.ts';
 import { formerMemberFacts } from './former-members.ts';
+import { keptSourceFaults } from './kept-sources.ts';
 import { licenseResource, peerStatus } from './resources.ts';
 import { deviationFacts } from './traffic/deviations.ts';
 import { servicesNow } from './verdicts.ts';
@@ -109,6 +110,7 @@ export function factsOf(context: ApiContext): Facts {
     deviations.flatMap((one) => (one.outcome === 'bypassed' ? [[one.service_id, one.count]] : [])),
   );
   const nowOf = servicesNow(context);
+  const keptSourceOf = keptSourceFaults(context);
   const lock = liveLock(views, clock.now());
   const own = views.peers.get(identity.peerId);
   const hold = context.peerSide.holdReason();
@@ -238,6 +240,8 @@ export function factsOf(context: ApiContext): Facts {
         full: traffic.services[service.id]?.full ?? null,
         timeouts: traffic.services[service.id]?.timeouts,
         loop: traffic.services[service.id]?.loop,
+        keptSource: keptSourceOf(service),
+        foreignSource: traffic.services[service.id]?.foreignSource,
         lostDials: traffic.services[service.id]?.lostDials,
         standbys: paths === undefined ? [] : standbyFacts(context, service),
         neighbours: neighbours.get(service.id) ?? [],
@@ -267,7 +271,7 @@ function uplinkFacts({ views, paths, identity }: ApiContext): readonly UplinkFac
 function routesWithAnySource(views: Views): RoleFacts['anySource'] {
   const services = views.services.list();
   return services
-    .filter(({ fully_transparent }) => fully_transparent)
+    .filter(({ fully_transparent, keep_source }) => fully_transparent && !keep_source)
     .flatMap(({ id, name, source_peer_id: entry }) => {
       const feeders = services
         .filter((one) => namedExits(one).includes(entry))

@@ -45,6 +45,7 @@ import { questionEndpoints } from './handlers/questions.ts';
 import { replayEndpoints } from './handlers/replay.ts';
 import { routeEndpoints } from './handlers/routes.ts';
 import { serviceEndpoints } from './handlers/services.ts';
+import { wayBackEndpoints } from './handlers/way-back.ts';
 import { answerError, errorBody } from './http/error-answers.ts';
 import { serialise } from './http/json.ts';
 import { helloOf } from './http/links.ts';
@@ -203,6 +204,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps & { readonly listen
     invitationEndpoints(routes, context);
     serviceEndpoints(routes, context);
     lineTestEndpoints(routes, context);
+    wayBackEndpoints(routes, context);
     routeEndpoints(routes, context);
     changeEndpoints(routes, context);
     credentialEndpoints(routes, context);

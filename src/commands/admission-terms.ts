@@ -9,6 +9,7 @@ import { freeName, looksReserved, shapeOf } from '../../events/text/free-name.ts
 import { hasLocks } from '../../projections/locks.ts';
 import { isLimited } from '../../projections/roles.ts';
 import type { PeerView, Views } from '../../projections/views.ts';
+import { clientNetworkEvents, requireClientNetworks } from './client-networks.ts';
 import type { AdmissionTerms } from './contract.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { requireFeature } from './features.ts';
@@ -18,6 +19,7 @@ import { type RoleCommand, requireReach, requireRolesPossible } from './roles.ts
 import { withPeer } from './staged-views.ts';
 
 export interface TermsCommand extends RoleCommand {
+  readonly client_networks?: readonly string[] | undefined;
   readonly replaces?: string | undefined;
 }
 
@@ -35,9 +37,12 @@ export function requireTerms(
     );
   const role = command.role ?? old?.role ?? 'full';
   const reach = requireReach({ ...command, role });
-  if (role === 'full') return { replaces: old?.id };
+  const granted = command.client_networks?.length
+    ? { client_networks: requireClientNetworks(command.client_networks) }
+    : {};
+  if (role === 'full') return { ...granted, replaces: old?.id };
   requireRolesPossible(views, context);
-  return { reach: reach ?? old?.reach ?? [], replaces: old?.id };
+  return { ...granted, reach: reach ?? old?.reach ?? [], replaces: old?.id };
 }
 
 /** The views without the peer that is replaced, whose name, address and node the successor may take. */
@@ -115,8 +120,13 @@ export function decideAdmitOnTerms(
     };
     events.push({ type: 'peer.limited', entity: id, data });
   }
+  const { client_networks } = terms;
+  events.push(...clientNetworkEvents({ id }, client_networks));
   if (terms.replaces !== undefined) {
-    const [old, successor] = [requirePeer(views, terms.replaces), rowOf(named)];
+    const [old, successor] = [
+      requirePeer(views, terms.replaces),
+      { ...rowOf(named), ...(client_networks && { client_networks }) },
+    ];
     const lastSeq = views.roles().lastSeqOf(old.id);
     events.push(
       ...atOnce(decideHandOver(withPeer(views, successor), old, successor, lastSeq, context)).events,

@@ -11,6 +11,7 @@ export interface Sighting {
 export interface AdmissionTerms {
   /** Present for a limited member. */
   readonly reach?: readonly string[] | undefined;
+  readonly client_networks?: readonly string[] | undefined;
   /** The peer whose place the new member takes. */
   readonly replaces?: PeerId | undefined;
 }

@@ -1,6 +1,7 @@
 import type { PeerId } from '../../events/brand.ts';
 import type { Actor, AnyNewEvent } from '../../events/envelope.ts';
 import type { Ids } from '../../events/ids.ts';
+import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 
 /** What a decision may know besides the views. Everything in it is data or repeatable, so a decision is pure. */
 export interface DecisionContext {
@@ -13,6 +14,8 @@ export interface DecisionContext {
   readonly fraction: () => number;
   /** The fencing number of the cluster lock that the caller says it holds. */
   readonly fence: number | undefined;
+  /** Of this host, for the commands that take their defaults from them. */
+  readonly networks?: readonly LocalNetwork[];
 }
 
 /** The events that make a command true (none when it is true already), and what the caller is told. */

@@ -57,8 +57,14 @@ export function decideCreateInvitation(
     expires_at_ms: Math.trunc(context.now + command.lifetimeMs),
   };
   const events: AnyNewEvent[] = [{ type: 'invitation.created', entity, data }];
-  const { reach, replaces } = requireTerms(views, command, context);
+  const { reach, client_networks, replaces } = requireTerms(views, command, context);
   if (reach !== undefined) events.push({ type: 'invitation.limited', entity, data: { reach: [...reach] } });
+  if (client_networks !== undefined)
+    events.push({
+      type: 'invitation.client_networks_set',
+      entity,
+      data: { client_networks: [...client_networks] },
+    });
   if (replaces !== undefined)
     events.push({ type: 'invitation.replaces', entity, data: { peer_id: replaces } });
   return { events, result: entity };

@@ -25,6 +25,7 @@ function rightOf(event: AnyEvent): { readonly right: string; readonly isTaken: b
       return { right: 'lock', isTaken: event.data.locked };
     case 'peer.updated':
       return event.data.api_access && { right: 'api', isTaken: event.data.api_access === 'internal' };
+    case 'peer.client_networks_set':
     case 'peer.history_pinned':
     case 'credential.revoked':
     case 'credential.rotated':
@@ -90,6 +91,13 @@ function repeat(
       if (reach.join() === peer.reach?.join()) return [];
       const first = peer.reach === undefined ? same.find((one) => one.type === event.type) : event;
       return [{ type: event.type, entity, data: { last_seq: (first ?? event).data.last_seq, reach } }];
+    }
+    case 'peer.client_networks_set': {
+      const known = peer?.client_networks ?? [];
+      const client_networks = commonReach(event.data.client_networks.filter(isCidr), known);
+      return client_networks.join() === known.join()
+        ? []
+        : [{ type: event.type, entity, data: { client_networks } }];
     }
     case 'peer.updated':
       return peer?.api_access === 'open'

@@ -1,4 +1,4 @@
-/** A new peer takes the place of an old one. Every event is of a released type, so agents of any version follow. */
+/** A new peer takes the place of an old one. Its services move by events of released types, so agents of any version follow. */
 import type { PeerId } from '../../events/brand.ts';
 import { MOST_IN_REACH } from '../../events/catalogue/role.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
@@ -8,6 +8,7 @@ import type { Work } from '../../events/slices.ts';
 import { likenessOf } from '../../events/succession.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import type { PeerView, ServiceView, Views } from '../../projections/views.ts';
+import { clientNetworkEvents } from './client-networks.ts';
 import type { Withdrawal } from './credentials.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { requireChangeable } from './gate.ts';
@@ -64,7 +65,7 @@ function inheritedLimit(
   return [{ type: 'peer.limited', entity: successor.id, data: { last_seq, reach } }];
 }
 
-/** Moves the services and uplinks of a peer to its successor, and removes the peer unless it was removed before. */
+/** Moves the services, client networks and uplinks of a peer to its successor, and removes the peer unless it was removed before. */
 export function* decideHandOver(
   views: Views,
   old: PeerView,
@@ -72,8 +73,9 @@ export function* decideHandOver(
   lastSeq: number,
   context: DecisionContext,
 ): Work<Decision<Withdrawal>> {
-  const staged = stageViews(views);
-  const events: AnyNewEvent[] = [];
+  const staged = stageViews(withPeer(views, { ...old, client_networks: [] }));
+  const events = [...clientNetworkEvents(successor, successor.client_networks ?? old.client_networks)];
+  yield* staged.staging(events);
   for (const service of views.services.list()) {
     if (![service.source_peer_id, ...namedExits(service)].includes(old.id)) continue;
     const moved = decideUpdateService(

@@ -1,15 +1,16 @@
 /** The service for the other direction: it carries the traffic that the far site begins. */
 
 import type { ServiceId } from '../../events/brand.ts';
+import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { prefixLength, widerNetworks, withoutNetworks } from '../../events/net/cidr.ts';
 import { choiceText, destinationOf, isNarrowed, isWithin } from '../../events/net/route-choice.ts';
 import { isPause, type Work } from '../../events/slices.ts';
-import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { matchesTraffic } from '../../projections/desired/precedence.ts';
 import { clientNetworks } from '../../projections/desired/site-networks.ts';
-import type { RouteView, ServiceView, Views } from '../../projections/views.ts';
+import type { PeerView, RouteView, ServiceView, Views } from '../../projections/views.ts';
 import { networkCidr } from './cidr.ts';
+import { clientNetworkEvents } from './client-networks.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { requireChangeable } from './gate.ts';
 import { decideAddRoutes, type RouteSettings } from './routes.ts';
@@ -27,23 +28,25 @@ type Mirrored = RouteSettings & { readonly source_cidr: string | null; readonly 
 const MOST_ROUTES = 10_000;
 const NAME_LENGTH = 63;
 
-/**
- * Makes the reverse of a service, or adds the routes that it lacks. The result is its id.
- * @param networks those of this host
- */
+/** Makes the reverse of a service, or adds the routes that it lacks. The result is its id. */
 export function* decideReverseService(
   views: Views,
   id: ServiceId,
   command: ReverseCommand,
-  networks: readonly LocalNetwork[],
   context: DecisionContext,
 ): Work<Decision<ServiceId>> {
   requireChangeable(views, context);
   const service = requireService(views, id);
   const given = command.client_cidrs?.map((text, i) => networkCidr(text, `/client_cidrs/${i}`));
   const exit = views.peers.get(service.target_peer_id);
-  const local = exit && service.source_peer_id === context.localPeer ? clientNetworks(networks, exit) : [];
-  const wanted = yield* mirroredRoutes(views, service, given, local);
+  const own =
+    exit && service.source_peer_id === context.localPeer ? clientNetworks(context.networks ?? [], exit) : [];
+  const wanted = yield* mirroredRoutes(
+    views,
+    service,
+    given,
+    views.peers.get(service.source_peer_id)?.client_networks ?? own,
+  );
 
   const name = command.name ?? reverseName(views, service);
   let reverse: ServiceView | undefined;
@@ -56,27 +59,41 @@ export function* decideReverseService(
   }
   if (reverse !== undefined) {
     const added = lacking.length > 0 && (yield* decideAddRoutes(views, reverse.id, lacking, context));
-    return { events: added ? added.events : [], result: reverse.id };
+    const granted = reverse.keep_source ? serversAsClients(exit, lacking) : [];
+    return { events: [...(added ? added.events : []), ...granted], result: reverse.id };
   }
 
-  const { transport_type, bandwidth_limit_mbps, on_failure, fully_transparent, locked } = service;
+  const { transport_type, bandwidth_limit_mbps, on_failure, fully_transparent, keep_source, locked } =
+    service;
   const settings = {
     transport_type,
     bandwidth_limit_mbps,
     on_failure,
     fully_transparent,
+    ...(keep_source && { keep_source }),
     ...(locked && { locked }),
   };
   const ends = { source_peer_id: service.target_peer_id, target_peer_id: service.source_peer_id };
+  const staged = stageViews(views);
+  const granted = keep_source ? serversAsClients(exit, wanted) : [];
+  yield* staged.staging(granted);
   const created = decideCreateService(
-    views,
+    staged.views,
     { name, ...ends, ...settings, requires_interface: fully_transparent },
     context,
   );
-  const staged = stageViews(views);
   yield* staged.staging(created.events);
   const added = yield* decideAddRoutes(staged.views, created.result, wanted, context);
-  return { events: [...created.events, ...added.events], result: created.result };
+  return { events: [...created.events, ...added.events, ...granted], result: created.result };
+}
+
+/** The servers of a service are the clients of its reverse, so their networks join the exit's client networks. */
+function serversAsClients(exit: PeerView | undefined, routes: readonly Mirrored[]): readonly AnyNewEvent[] {
+  const known = exit?.client_networks ?? [];
+  const lacking = routes.flatMap(({ source_cidr: cidr }) =>
+    cidr === null || known.some((one) => isWithin(cidr, one)) ? [] : cidr,
+  );
+  return exit === undefined ? [] : clientNetworkEvents(exit, [...known, ...lacking]);
 }
 
 const isOpposite = (one: ServiceView, other: ServiceView): boolean =>

@@ -16,6 +16,7 @@ import { isDefault } from '../../events/setting.ts';
 import { fullMembers } from '../../projections/roles.ts';
 import type { ServiceView, Views } from '../../projections/views.ts';
 import { interfaceCidr } from './cidr.ts';
+import { withKeptSource } from './client-networks.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { requireFeature } from './features.ts';
 import { type FlowEffect, flowEvents } from './flows.ts';
@@ -60,7 +61,11 @@ export function decideCreateService(
   // Agents from before on_failure can read the event as long as its default is left out.
   const fields = RELEASED_FIELDS.filter((field) => field !== 'on_failure' || settings[field] !== 'direct');
   const added = Object.keys(addedValues(settings));
-  return { events: eventsOf('service.created', id, settings, new Set([...fields, ...added])), result: id };
+  const events = eventsOf('service.created', id, settings, new Set([...fields, ...added]));
+  return {
+    events: settings.keep_source ? withKeptSource(views, settings, events, context) : events,
+    result: id,
+  };
 }
 
 /** Only what differs becomes part of the event; the rules hold for the result as a whole. */
@@ -82,8 +87,12 @@ export function decideUpdateService(
   if (changed.size > 0) checkRules(views, id, settings, changed);
   if (settings.locked && changed.has('locked')) requireLocksPossible(views, context);
   requireNarrowingAtNewEnds(views, service, settings);
+  const events = [...eventsOf('service.updated', id, settings, changed), ...flowEvents(id, effect)];
+  const showsOthers = SETTINGS.some(
+    ({ field, kind }) => changed.has(field) && (field === 'keep_source' || kind.startsWith('peer')),
+  );
   return {
-    events: [...eventsOf('service.updated', id, settings, changed), ...flowEvents(id, effect)],
+    events: settings.keep_source && showsOthers ? withKeptSource(views, settings, events, context) : events,
     result: id,
   };
 }

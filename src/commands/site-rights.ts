@@ -10,6 +10,7 @@ import type { Views } from '../../projections/views.ts';
 import { limitedRefusal, requireLicense } from './gate.ts';
 import { requiringUnlocked } from './locks.ts';
 import { requirePeer } from './peers.ts';
+import { wayBackEvents } from './site-way-back.ts';
 
 /** Linux connects these addresses to its own loopback. An exit dials them only for a route that names them. */
 const UNSPECIFIED = ['0.0.0.0/8', '::/128'];
@@ -48,6 +49,8 @@ function commandFor(event: AnyNewEvent): string | undefined {
       return `arctic peers update ${entity} --role full`;
     case 'peer.limited':
       return `arctic peers update ${entity} --role limited --reach ${event.data.reach.join(',') || "''"}`;
+    case 'peer.client_networks_set':
+      return `arctic peers update ${entity} --client-networks ${event.data.client_networks.join(',') || "''"}`;
     case 'invitation.created':
       return 'arctic peers invite';
     case 'invitation.revoked':
@@ -127,8 +130,14 @@ export function* requiringSiteRights(views: Views, site: PeerId, events: readonl
       );
   }
 
+  const wayBack = yield* wayBackEvents(views, site, events);
   for (const event of events) {
     yield;
+    if (wayBack.has(event)) {
+      if (event.type === 'service.created') requireOwnName(views, site, event.entity, event.data.name);
+      if (event.type === 'service.created') requireShare(views, site);
+      continue;
+    }
     if (addsRoute(event)) {
       requireOwn(event.data.service_id);
       requireReached(event.data);
@@ -166,6 +175,7 @@ export function* requiringSiteRights(views: Views, site: PeerId, events: readonl
       case 'route.deleted':
         requireOwn(event.data.service_id);
         break;
+      case 'service.keep_source_set':
       case 'service.deleted':
       case 'service.flows_reset':
       case 'service.chosen_flows_reset':

@@ -3,10 +3,12 @@
  * This file decides for TCP and for `which`; src/reconcilers/iptun/transit.ts has the same rules for the tunnel. Pure.
  */
 import type { PeerId, ServiceId } from '../../events/brand.ts';
+import { addressHex, networkHex, prefixLength } from '../../events/net/cidr.ts';
 import type { DesiredFirewall, DesiredTproxy, RouteClass } from '../../projections/desired/contract.ts';
 import { findRoute, whyNotOnward } from '../../projections/desired/find-route.ts';
 import { classKey } from '../../projections/desired/firewall.ts';
 import { keptByClass } from '../../projections/desired/hub-networks.ts';
+import { sha256 } from '../../projections/digest.ts';
 import type { Onward, TproxyHub } from '../engines/tproxy/contract.ts';
 import type { CoveringRoute } from './contract.ts';
 
@@ -32,6 +34,17 @@ export function hubOf(
   const leadsElsewhere = (peer: PeerId) => [...services.keys()].some((id) => exitOf.get(id) !== peer);
   if (!exits.some(({ peer_id }) => leadsElsewhere(peer_id))) return undefined;
 
+  const keeping = new Set(
+    entries.flatMap(({ service_id, kept_sources }) => (kept_sources ? service_id : [])),
+  );
+  /** The next exit trusts this host with the client's address. */
+  const mayShow = (peer: string, client: string): boolean =>
+    exits.some(
+      ({ peer_id, kept_sources = [] }) =>
+        peer_id === peer &&
+        kept_sources.some((cidr) => networkHex(client, prefixLength(cidr)) === addressHex(cidr)),
+    );
+
   const onward: TproxyHub['onward'] = (peer, client, destination, traffic): Onward => {
     const route = findRoute(firewall.classes, client, destination, traffic);
     const service = route && services.get(route.service_id);
@@ -41,8 +54,15 @@ export function hubOf(
     if (exitOf.get(serviceId) === peer) return { way: 'leads_back', serviceId };
     const kept = whyNotOnward(firewall.classes, route, destination);
     if (kept === 'home') return { way: 'delivered' };
-    if (!kept && !rests) return { way: 'carried', serviceId, mark };
+    if (!kept && !rests)
+      return keeping.has(serviceId) && !mayShow(peer, client)
+        ? { way: 'refused', serviceId }
+        : { way: 'carried', serviceId, mark };
     return { way: on_failure === 'reject' ? 'refused' : kept ? 'kept' : 'bypassed', serviceId };
   };
-  return { digest, routes: firewall.classes, onward };
+  const sources =
+    keeping.size === 0
+      ? ''
+      : ` ${sha256(JSON.stringify([[...keeping], exits.map((one) => one.kept_sources)]))}`;
+  return { digest: digest + sources, routes: firewall.classes, onward };
 }

@@ -4,7 +4,13 @@ import type { Scheme } from '../../events/net/endpoint.ts';
 import type { PeerReasonCode } from '../../events/reasons/peer.ts';
 import type { Fallback } from '../../events/text/fallback-text.ts';
 import type { Fault, Verdict } from '../../events/verdict.ts';
-import type { DialTimeouts, Loop, LostDials, TproxyStats } from '../engines/tproxy/contract.ts';
+import type {
+  DialTimeouts,
+  ForeignSource,
+  Loop,
+  LostDials,
+  TproxyStats,
+} from '../engines/tproxy/contract.ts';
 import type { CloneReport, ClosedPort, OwnFork, Stall } from '../gossip/contract.ts';
 import type { LockedSysctl } from '../kernel/contract.ts';
 import type { StorageFault } from '../measurements/contract.ts';
@@ -25,6 +31,7 @@ export interface Facts {
   readonly missedTranslations?: readonly BypassedRule[];
   readonly ownPorts?: OwnPortFacts;
   readonly placement?: PlacementFacts;
+  readonly waysBack?: readonly WayBackFacts[];
   readonly ports?: readonly PortFacts[];
   readonly settings?: SettingsFacts;
   readonly agent?: AgentFacts;
@@ -109,6 +116,8 @@ export interface KernelFacts {
   readonly ipv6: boolean;
   /** NFT_TABLE_F_OWNER. */
   readonly ownerFlag: boolean;
+  /** Without CONFIG_NF_CONNTRACK_LABELS. */
+  readonly lacksLabels?: true;
   /** Tables of the old xtables (iptables-legacy) in use: `ip mangle`. */
   readonly xtables: readonly string[];
   /** Interface that service interfaces are made on; undefined when there is none. */
@@ -414,14 +423,38 @@ export interface ServiceFacts {
   readonly timeouts?: DialTimeouts | undefined;
   readonly loop?: Loop | undefined;
   readonly lostDials?: LostDials | undefined;
+  /** Only the agent can tell. */
+  readonly keptSource?: KeptSourceFault | null;
+  readonly foreignSource?: ForeignSource | undefined;
+  /** With `keep_source`: the exits whose way back concerns this host. Only doctor tells. */
+  readonly keepingExits?: readonly { readonly id: string; readonly isFallback: boolean }[];
   /** Its fallback exits that are not in use and could not take over. Only the agent can tell. */
   readonly standbys?: readonly { readonly exit: string; readonly reason: string }[];
   /** The port of a tunnel that does not answer. Only the agent can tell. */
   readonly tunnelPort?: number | null;
 }
 
+export type KeptSourceFault =
+  | { readonly kind: 'no_networks' | 'old_exit'; readonly peer: string }
+  | { readonly kind: 'conflict'; readonly text: string }
+  | { readonly kind: 'no_labels' };
+
+/** The answer of one exit, with the names of both. */
+export interface WayBackFacts {
+  readonly service: string;
+  readonly exit: string;
+  readonly isFallback: boolean;
+  readonly checks: readonly {
+    readonly server: string;
+    readonly network: string;
+    readonly returns: boolean;
+    readonly via: string | null;
+  }[];
+}
+
 export interface DeviationFacts extends Deviation {
   readonly name: string;
+  readonly keepsSource?: boolean | undefined;
   readonly onFailure: 'direct' | 'reject';
 }
 

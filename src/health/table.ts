@@ -7,6 +7,7 @@ import { FAILOVER_CONDITIONS } from './conditions/failover.ts';
 import { FORMER_MEMBER_CONDITIONS } from './conditions/former-members.ts';
 import { GUARD_CONDITIONS } from './conditions/guard.ts';
 import { HOST_CONDITIONS } from './conditions/host.ts';
+import { KEPT_SOURCE_CONDITIONS } from './conditions/kept-sources.ts';
 import { LICENSE_CONDITIONS } from './conditions/license.ts';
 import { MEASUREMENT_CONDITIONS } from './conditions/measurements.ts';
 import { PEER_PORT_CONDITIONS } from './conditions/peer-ports.ts';
@@ -29,6 +30,7 @@ export const CONDITIONS: readonly Condition[] = [
   ...MEASUREMENT_CONDITIONS,
   ...CLONE_CONDITIONS,
   ...PLACEMENT_CONDITIONS,
+  ...KEPT_SOURCE_CONDITIONS,
   ...PEER_CONDITIONS,
   ...PEER_PORT_CONDITIONS,
   ...UPLINK_CONDITIONS,

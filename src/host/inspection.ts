@@ -32,6 +32,7 @@ export const kernelFactsOf = (
   bbr: features?.congestionControls.includes('bbr') ?? false,
   ipv6: features?.ipv6 ?? false,
   ownerFlag: features?.nftOwner ?? false,
+  ...(features?.ctLabels === false && { lacksLabels: true as const }),
   xtables: features?.xtables ?? [],
   ...rest,
 });

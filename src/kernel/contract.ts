@@ -415,6 +415,8 @@ export interface KernelFeatures {
   /** CONFIG_NF_CONNTRACK_LABELS and CONFIG_NF_CONNTRACK_ZONES. */
   readonly ctLabels: boolean;
   readonly ctZones: boolean;
+  /** CONFIG_NF_CONNTRACK_TIMEOUT. */
+  readonly ctTimeouts: boolean;
   readonly macvlan: boolean;
   readonly tun: boolean;
   /** In the kernel, and not switched off on loopback (net.ipv6.conf.lo.disable_ipv6). */

@@ -188,6 +188,7 @@ export function createKernel(options: KernelOptions = {}): Kernel {
         nftPersist: probed.persist,
         ctLabels: probed.labels,
         ctZones: probed.zones,
+        ctTimeouts: probed.timeouts,
         tproxy: probed.tproxy,
         nftQueue: probed.queue,
         nftArp: probed.arp,

@@ -2,8 +2,9 @@ import { inSlices } from '../../events/slices.ts';
 import { memoLast } from '../../projections/desired/memo.ts';
 import type { TunnelConfig, TunnelEngine } from '../engines/iptun/contract.ts';
 import { oncePerTick } from '../engines/once-per-tick.ts';
-import type { IpFamily, Kernel, KernelFeatures } from '../kernel/contract.ts';
+import type { Address, IpFamily, Kernel, KernelFeatures } from '../kernel/contract.ts';
 import { hostWord } from '../kernel/nft/expressions.ts';
+import type { UdpTimeouts } from '../kernel/nft/udp-timeouts.ts';
 import type { Difference, ObserveScope, Plan, Reconciler } from './contract.ts';
 import { elementNames } from './firewall/element-names.ts';
 import { NO_VALUES, type RouteMaps, routeMaps } from './firewall/route-maps.ts';
@@ -23,6 +24,7 @@ import {
   restingMarks,
 } from './iptun/desired.ts';
 import { compareDevices, type ObservedDevices } from './iptun/devices.ts';
+import { createKeptPlan, keptFlows, NOTHING_KEPT } from './iptun/kept-plan.ts';
 import { type ObservedClamps, observeClamps } from './iptun/mss-clamps.ts';
 import { TESTING } from './iptun/openers.ts';
 import {
@@ -42,6 +44,7 @@ import {
   observeTunnelRouting,
   planTunnelRouting,
 } from './iptun/policy-routing.ts';
+import { readUdpTimeouts } from './iptun/quiet-flows.ts';
 import { compileTunnelRuleset, SECOND_LOOK, TUNNEL_TABLE } from './iptun/ruleset.ts';
 import { isOurs } from './network/own-links.ts';
 import { createSweeps } from './sweeps.ts';
@@ -92,6 +95,11 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
   const sweeps = createSweeps();
   const configOf = createTunnelConfig(deps.endpointOf, deps.pathsOf);
   const permitsOf = createPermits();
+  const keptOf = createKeptPlan();
+  let kept = NOTHING_KEPT;
+  /** As last observed. */
+  let addresses: readonly Address[] = [];
+  let timeouts: UdpTimeouts | undefined;
   let owned: boolean | undefined;
   let features: KernelFeatures | undefined;
   let mss: ObservedClamps | undefined;
@@ -129,6 +137,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
   /** The frame stays the same object while only routes change within their classes. */
   async function compile(desired: DesiredTunnels): Promise<Ruleset> {
     const permits = await inSlices(permitsOf(desired));
+    kept = await inSlices(keptOf(desired, addresses));
     const { services, classes } = desired.firewall;
     const { values, names } = marksOf(desired.iptun, services);
     const key = JSON.stringify([
@@ -142,12 +151,26 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
       isCapturing(desired.firewall),
       mss?.clamps,
       shapeOf(classes),
+      kept.entries.map((one) => ({ ...one, classes: shapeOf(one.classes) })),
+      kept.own,
+      timeouts,
     ]);
     if (compiled?.key !== key || compiled.values !== values) {
-      const frame = compileTunnelRuleset(desired, owned ?? false, mss?.clamps, features, permits);
+      const frame = compileTunnelRuleset(desired, owned ?? false, mss?.clamps, features, permits, {
+        kept,
+        timeouts,
+      });
       compiled = { key, values, frames: frame ? [canonicalFrame(frame)] : [] };
     }
-    maps = new Map([...routeMaps(classes, values, maps), ...routeMaps(permits.classes, NO_VALUES, maps)]);
+    maps = new Map([
+      ...routeMaps(classes, values, maps),
+      ...routeMaps(permits.classes, NO_VALUES, maps),
+      ...routeMaps(
+        kept.entries.flatMap((one) => one.classes),
+        kept.values,
+        maps,
+      ),
+    ]);
     return { frames: compiled.frames, maps, names };
   }
 
@@ -193,15 +216,18 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
     if (desired.iptun.peers.length === 0) mss = undefined;
     else if (scope === 'full' || mss === undefined || applied?.iptun !== desired.iptun)
       mss = await observeClamps(kernel.nft, mss);
+    if (features.ctTimeouts && desired.iptun.peers.length > 0)
+      timeouts = await readUdpTimeouts(kernel.sysctl);
     // In one tick with the request, because the engine changes an MTU at any time.
     const devices = engine.devices();
     const links = await kernel.rt.links();
     const { wanted, newLinks } = await parametersFor(desired, families);
+    addresses = devices.size === 0 && desired.iptun.peers.length === 0 ? [] : await kernel.rt.addresses();
     return {
       families,
       devices,
       links,
-      addresses: devices.size === 0 ? [] : await kernel.rt.addresses(),
+      addresses,
       parameters: await differingParameters(kernel, wanted, newLinks),
       routing: await observeTunnelRouting(
         kernel,
@@ -228,7 +254,14 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
     applied = differences.length === 0 ? desired : undefined;
     if (observed === undefined) return { ...peers, differences, desired, tables: planned };
     const { checksMarks, advance } = observed.routing;
-    const inputs = JSON.stringify([mss?.clamps, observed.families, checksMarks, [...advance]]);
+    const inputs = JSON.stringify([
+      mss?.clamps,
+      observed.families,
+      checksMarks,
+      [...advance],
+      kept.own.addresses,
+      timeouts,
+    ]);
     return { ...peers, differences, inputs, desired, tables: planned, observed };
   }
 
@@ -241,6 +274,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
       tunnels: values,
       resting: restingMarks(desired),
       isExit: desired.tproxy.exits.length > 0,
+      isKept: features?.ctLabels === false ? undefined : keptFlows(kept),
     };
     sweeps.start(async () => {
       await forgetMisled(kernel, now);

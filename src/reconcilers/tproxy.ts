@@ -144,7 +144,8 @@ const toService = (service: DesiredTproxyService): TproxyService => ({
   peerId: service.peer_id,
   ...(service.standby_peer_ids && { standbyPeerIds: service.standby_peer_ids }),
   transport: service.transport_type,
-  fullyTransparent: service.fully_transparent,
+  fullyTransparent: service.fully_transparent || service.kept_sources !== undefined,
+  ...(service.kept_sources && { keptSources: service.kept_sources }),
   limitBitsPerSecond: Math.round(service.bandwidth_limit_mbps * 1e6),
 });
 
@@ -160,6 +161,7 @@ const describeService = (one: TproxyService): string =>
     `mark 0x${one.mark.toString(16)}`,
     one.standbyPeerIds ? `standby ${one.standbyPeerIds.join(' ')}` : '',
     one.fullyTransparent ? 'transparent' : '',
+    one.keptSources ? `sources ${one.keptSources.join(' ') || 'none'}` : '',
     one.limitBitsPerSecond > 0 ? `limit ${one.limitBitsPerSecond} bit/s` : '',
   ]
     .filter((part) => part !== '')

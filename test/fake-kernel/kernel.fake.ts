@@ -91,6 +91,7 @@ const FEATURES: KernelFeatures = {
   nftPersist: true,
   ctLabels: true,
   ctZones: true,
+  ctTimeouts: true,
   tproxy: true,
   nftQueue: 'nftables',
   nftArp: true,

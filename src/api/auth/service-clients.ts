@@ -16,6 +16,8 @@ import type { ServiceClient } from '../../engines/tproxy/contract.ts';
 function isVerified(views: Views, service: ServiceView, { address, hubs }: ServiceClient): boolean {
   // A hub passes on the address that its own entry stated, and does not name that entry.
   if (!isLimited(views, service.source_peer_id)) return hubs === 0 || limitedMembers(views).length === 0;
+  // The relay has checked the address against the site's client networks.
+  if (service.keep_source) return true;
   // In other services the site chooses the sources of the routes itself.
   if (!service.locked && !service.fully_transparent) return false;
   const host = `${address}/${address.includes(':') ? 128 : 32}`;

@@ -39,6 +39,7 @@ export function invitationEndpoints(
     client_name: (invitation.credential && namesIn(views)(invitation.credential)) ?? null,
     role: invitation.reach === undefined ? 'full' : 'limited',
     reach: invitation.reach ?? null,
+    ...(invitation.client_networks && { client_networks: invitation.client_networks }),
     replaces: invitation.replaces ?? null,
     used_by: invitation.used_by ?? null,
     created_at: timeText(invitation.created_hlc),

@@ -79,9 +79,9 @@ export function peerEndpoints(app: App, context: ApiContext): void {
     body: Static<typeof PreviewPeerBody>,
     handshake: (terms: AdmissionTerms) => Promise<T>,
   ): Promise<T> {
-    const { address, name, role, reach, replaces } = body;
+    const { address, name, role, reach, client_networks, replaces } = body;
     if (replaces !== undefined) requireReplaceScope(caller);
-    if (body.invitation_secret !== undefined && (role ?? reach ?? replaces) !== undefined)
+    if (body.invitation_secret !== undefined && (role ?? reach ?? client_networks ?? replaces) !== undefined)
       throw new ArcticError(
         'INVALID_REQUEST',
         "with an invitation this host is the new one, and the invitation states its role. Give the role to 'arctic peers invite'.",

@@ -7,6 +7,7 @@ import { ArcticError } from '../../../events/errors.ts';
 import { addsRoute } from '../../../events/log/outline.ts';
 import { routeWithoutAdded, withoutAdded } from '../../../events/service-settings.ts';
 import type { ServiceView } from '../../../projections/views.ts';
+import type { DecisionContext } from '../../commands/decision.ts';
 import type { FlowEffect } from '../../commands/flows.ts';
 import { decideReverseService } from '../../commands/reverse.ts';
 import {
@@ -56,7 +57,7 @@ function presenter(
   const minor = Number(/^arctic-cli\/v1\.(\d+)\./.exec(headers['user-agent'] ?? '')?.[1]);
   return (service) => {
     const routes = query.routes === false ? [] : context.views.routes.ofService(service.id);
-    const { deviations, verdict, locked, ...released } = serviceResource(
+    const { deviations, verdict, locked, keep_source, ...released } = serviceResource(
       context,
       service,
       tunnels,
@@ -69,6 +70,7 @@ function presenter(
       ...(deviations && !(minor < 7) && { deviations }),
       ...(!(minor < 8) && { verdict }),
       ...(locked && !(minor < 8) && { locked }),
+      ...(keep_source && !(minor < 9) && { keep_source }),
     };
     if (minor !== 4) return resource;
     // `compose apply` of v1.4 waits until all peers give the same answer, older peers included.
@@ -81,6 +83,7 @@ function presenter(
 
 export function serviceEndpoints(app: App, context: ApiContext): void {
   const { views, executor } = context;
+  const withNetworks = (at: DecisionContext): DecisionContext => ({ ...at, networks: context.networks() });
   const routesTag = (id: ServiceId) => partsTag(views.routes.ofService(id));
 
   /** A service may be written back with its routes. Edited routes are refused, because ignoring them would look like success. */
@@ -113,7 +116,11 @@ export function serviceEndpoints(app: App, context: ApiContext): void {
   app.post('/v1/services', { schema: { body: CreateServiceBody } }, (request, reply) => {
     const { site } = request.caller;
     const { events, result } = executor.execute(commandOf(request), (now, at) =>
-      decideCreateService(now, { ...(site && { source_peer_id: site.id }), ...request.body }, at),
+      decideCreateService(
+        now,
+        { ...(site && { source_peer_id: site.id }), ...request.body },
+        withNetworks(at),
+      ),
     );
     const service = requireService(views, result ?? (events[0]?.entity as ServiceId));
     return reply
@@ -145,7 +152,7 @@ export function serviceEndpoints(app: App, context: ApiContext): void {
     (request, reply) => {
       const id = request.params.id as ServiceId;
       executor.execute(commandOf(request, id, routesTag(id)), (now, at) =>
-        decideUpdateService(now, id, request.body, at, effectOf(request.query)),
+        decideUpdateService(now, id, request.body, withNetworks(at), effectOf(request.query)),
       );
       const service = requireService(views, id);
       return reply
@@ -159,7 +166,7 @@ export function serviceEndpoints(app: App, context: ApiContext): void {
     { schema: { params: ServiceParams, body: ReverseServiceBody }, preValidation: emptyBody },
     async (request) => {
       const { events, result } = await executor.executeInSlices(commandOf(request), (now, at) =>
-        decideReverseService(now, request.params.id as ServiceId, request.body, context.networks(), at),
+        decideReverseService(now, request.params.id as ServiceId, request.body, withNetworks(at)),
       );
       // From the events, so that a request that is sent again gets the same answer.
       const routes = events.filter(addsRoute);

@@ -28,6 +28,7 @@ export const Invitation = Type.Object(
     client_name: Nullable(Type.String()),
     role: RoleField,
     reach: Reach,
+    client_networks: AdmissionTerms.client_networks,
     replaces: Type.Optional(
       Nullable(PeerIdField, { description: 'The peer whose place the invited host takes. Since 1.8.' }),
     ),

@@ -29,7 +29,7 @@ import { Activity, Found, History, Problems, Which } from './questions.ts';
 import { Reconcilers } from './reconcilers.ts';
 import { Replayed, ReplayVerified, StateCompared } from './replay.ts';
 import { LocalNetworks, Route, RoutesAdded } from './routes.ts';
-import { ReversedService, Service } from './services.ts';
+import { ReversedService, Service, WayBack } from './services.ts';
 import {
   TimelineDifference,
   TimelineEvents,
@@ -314,7 +314,16 @@ export const OPERATIONS = {
     lane: 'change',
     summary: 'Make the service for the other direction, or add the routes that it lacks',
     scope: 'services.write',
+    forSites: 'change',
     answers: { 200: ReversedService },
+  },
+  'GET /v1/services/:id/way-back': {
+    id: 'checkWayBack',
+    summary:
+      "Check, at an exit of a service with keep_source, that servers route the clients' networks back to it",
+    scope: 'services.read',
+    forSites: 'question',
+    answers: { 200: WayBack },
   },
   'POST /v1/services/:id/test': {
     id: 'testLine',

@@ -90,6 +90,7 @@ const Described = Type.Object(
     api_access: ApiAccess,
     role: RoleField,
     reach: Reach,
+    client_networks: Settings.client_networks,
     refused_events: Type.Integer({
       minimum: 0,
       description: 'Events that it signed while its role did not allow them.',
@@ -189,6 +190,7 @@ export const ReplacedPeer = Type.Object(
 export const AdmissionTerms = {
   role: Type.Optional(RoleField),
   reach: Type.Optional(Reach),
+  client_networks: Settings.client_networks,
   replaces: Type.Optional(
     Type.With(PeerIdField, {
       description: 'The admission also replaces this peer. Its role and reach are the defaults.',

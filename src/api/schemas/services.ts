@@ -136,3 +136,22 @@ export const ReversedService = Type.Object(
   },
   strict,
 );
+export const WayBack = Type.Object(
+  {
+    checks: Type.Array(
+      Type.Object(
+        {
+          server: Type.String(),
+          network: Type.With(CidrText, { description: 'A client network.' }),
+          returns: Type.Boolean({
+            description: "The server's answer to that network has reached this exit.",
+          }),
+          via: Nullable(Type.String(), { description: "The exit's address in the server's network." }),
+        },
+        strict,
+      ),
+      { description: "Only of the servers that answer the exit's own address. Empty if it has found none." },
+    ),
+  },
+  strict,
+);

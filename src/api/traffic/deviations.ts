@@ -15,7 +15,16 @@ export const deviationFacts = ({ outcomes, views }: Source): readonly DeviationF
     .deviations()
     .flatMap((one) => {
       const service = views.services.get(one.service_id as ServiceId);
-      return service ? [{ ...one, name: service.name, onFailure: service.on_failure }] : [];
+      return service
+        ? [
+            {
+              ...one,
+              name: service.name,
+              onFailure: service.on_failure,
+              ...(service.keep_source && { keepsSource: true }),
+            },
+          ]
+        : [];
     })
     .sort((a, b) => OUTCOMES.indexOf(a.outcome) - OUTCOMES.indexOf(b.outcome));
 

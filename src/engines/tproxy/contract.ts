@@ -21,7 +21,10 @@ export interface TproxyService {
   /** Entry only: the service's other exits. Links to them stay warm, and flows through them outlive a change of `peerId`. */
   readonly standbyPeerIds?: readonly string[];
   readonly transport: TransportSetting;
+  /** The exit dials from the client's address. */
   readonly fullyTransparent: boolean;
+  /** It does so only for clients in these networks, and refuses the others. */
+  readonly keptSources?: readonly string[];
   /** Bits a second in each direction; 0 is unlimited. */
   readonly limitBitsPerSecond: number;
 }
@@ -100,6 +103,13 @@ export interface DialTimeouts {
   readonly destination: string;
   readonly agoMs: number;
   readonly transparent: boolean;
+  readonly keepsSource?: true;
+}
+
+/** The last client that an exit refused, because its address is not in `keptSources`. */
+export interface ForeignSource {
+  readonly address: string;
+  readonly agoMs: number;
 }
 
 /** The last connection of a service that was refused because it went in a circle. */
@@ -285,6 +295,7 @@ export interface TproxyStats {
         readonly timeouts?: DialTimeouts;
         readonly loop?: Loop;
         readonly lostDials?: LostDials;
+        readonly foreignSource?: ForeignSource;
         /** The address of the first other host that connected through it. */
         readonly firstClient?: string;
       }

@@ -151,7 +151,9 @@ export function createTproxyEngine(
     },
   });
   const failures = createFailures({ clock, services: () => counters().services });
-  const notices = createServiceNotices(clock, failures.lostDials);
+  const notices = createServiceNotices(clock, failures.lostDials, (peer, service) =>
+    config.exits.some(({ peerId, serviceId }) => peerId === peer && serviceId === service),
+  );
   /** Peers the relay has had a session of; it asks for the first of each. True if the peer resumes flows. */
   const known = new Map<string, boolean>();
 

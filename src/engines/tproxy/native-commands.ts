@@ -1,5 +1,6 @@
 /** Commands to the native relay. `src/native/relay/read_command.h` reads their fields by name, and throws if one is malformed. */
 
+import { addressHex, prefixLength } from '../../../events/net/cidr.ts';
 import { addressBytes } from '../../native/sockaddr.ts';
 import type { EngineRoute, EngineRoutes } from '../contract.ts';
 import type { TproxyExit, TproxyPeer, TproxyService } from './contract.ts';
@@ -46,7 +47,11 @@ export function relayService(service: TproxyService, chosen?: 'tcp' | 'kcp', avo
   const probed = transport === 'auto';
   const kcp = (probed ? chosen : transport) === 'kcp';
   const limitBitsPerSecond = Math.round(service.limitBitsPerSecond);
-  const ends = { serviceId, peerId, standbyPeerIds, mark, fullyTransparent };
+  const sources = (service.keptSources ?? ['0.0.0.0/0', '::/0']).map((cidr) => ({
+    address: Buffer.from(addressHex(cidr), 'hex'),
+    length: prefixLength(cidr),
+  }));
+  const ends = { serviceId, peerId, standbyPeerIds, mark, fullyTransparent, sources };
   return { ...ends, limitBitsPerSecond, kcp, probed, avoidsUdp: probed && !kcp && avoidsUdp };
 }
 

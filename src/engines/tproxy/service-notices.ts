@@ -1,6 +1,7 @@
 /** Remembers the relay's latest notice of each kind about a service, and adds the notices to that service's counters. */
 import type { Clock } from '../../../events/clock.ts';
-import type { TproxyStats } from './contract.ts';
+import { isWithin } from '../../../events/net/route-choice.ts';
+import type { TproxyService, TproxyStats } from './contract.ts';
 import type { createFailures } from './failures.ts';
 import type { RelayEvent } from './native-events.ts';
 
@@ -16,6 +17,8 @@ interface Notices {
   /** The last dial that timed out. */
   timeout?: Dated<{ destination: string }>;
   loop?: Dated<{ kind: string; destination: string }>;
+  /** The client of the last connection that this exit did not allow. */
+  refused?: Dated<{ address: string }>;
   /** The first other host that connected through the service. */
   firstClient?: string;
 }
@@ -23,12 +26,16 @@ interface Notices {
 export interface ServiceNotices {
   /** Takes an event of the relay, and ignores the kinds that are not about a service. */
   take(event: RelayEvent): void;
-  addTo(stats: ServiceStats, service: { serviceId: string; fullyTransparent: boolean }): ServiceStats;
+  addTo(
+    stats: ServiceStats,
+    service: Pick<TproxyService, 'serviceId' | 'fullyTransparent' | 'keptSources'>,
+  ): ServiceStats;
 }
 
 export function createServiceNotices(
   clock: Clock,
   lostDialsOf: ReturnType<typeof createFailures>['lostDials'],
+  isExitFor: (peerId: string, serviceId: string) => boolean = () => false,
 ): ServiceNotices {
   const services = new Map<string, Notices>();
   const note = (serviceId: string, notice: Notices): void =>
@@ -43,11 +50,14 @@ export function createServiceNotices(
       else if (event.kind === 'exit-full') note(event.service, { full: { limit: null, at } });
       else if (event.kind === 'timeout')
         note(event.service, { timeout: { destination: event.destination, at } });
+      // A peer may name any service.
+      else if (event.kind === 'refused' && isExitFor(event.peer, event.service))
+        note(event.service, { refused: { address: event.source, at } });
       else if (event.kind === 'looped')
         note(event.service, { loop: { kind: event.loop, destination: event.destination, at } });
     },
-    addTo(stats, { serviceId, fullyTransparent }) {
-      const { full, timeout, loop, firstClient } = services.get(serviceId) ?? {};
+    addTo(stats, { serviceId, fullyTransparent, keptSources }) {
+      const { full, timeout, loop, refused, firstClient } = services.get(serviceId) ?? {};
       const { unanswered = 0, openMs = 0 } = stats.entry.detail ?? stats.exit.detail ?? {};
       const lost = lostDialsOf(serviceId);
       const isFirstTry = openMs === 0 && unanswered > 0 && (fullyTransparent || unanswered <= FIRST_TRIES);
@@ -56,10 +66,14 @@ export function createServiceNotices(
           count: unanswered,
           ...aged(timeout),
           transparent: fullyTransparent,
+          ...(keptSources && { keepsSource: true as const }),
         };
+      const client = refused && `${refused.address}/${refused.address.includes(':') ? 128 : 32}`;
+      const isForeign = client && keptSources?.every((cidr) => !isWithin(client, cidr));
       return {
         ...stats,
         ...(timeouts && { timeouts }),
+        ...(refused && isForeign && { foreignSource: aged(refused) }),
         ...(loop && { loop: aged(loop) }),
         ...(lost?.timedOut === false && { lostDials: lost }),
         ...(firstClient && { firstClient }),

@@ -54,7 +54,9 @@ export const CONNECTION_CONDITIONS: readonly Condition[] = [
         : {
             text: `every recent dial of service ${name} timed out at its exit (${timeouts.count} in a row); the last was to ${timeouts.destination}, ${ago(timeouts.agoMs)}.`,
             remedy: timeouts.transparent
-              ? `The service is fully_transparent, so servers reply to the client's address. Route the clients' networks back through the exit, or run 'arctic services update ${id} --no-fully-transparent'.`
+              ? timeouts.keepsSource
+                ? `Servers reply to the client's own address. 'arctic services test ${id}' checks that they route it back through the exit.`
+                : `The service is fully_transparent, so servers reply to the client's address. Route the clients' networks back through the exit, or run 'arctic services update ${id} --no-fully-transparent'.`
               : 'Connect to that destination from the exit itself, and check the routes and firewalls between the two.',
           },
     ),

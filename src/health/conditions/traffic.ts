@@ -28,6 +28,8 @@ const lookAtRules = ({ suspect }: DeviationFacts, wanted: string): string =>
 const OF_THE_GUARD =
   ' The guard of reject also drops redirected, untracked and signed traffic, and traffic to a network whose port is down.';
 
+const OF_KEEP_SOURCE = " With keep_source the exit also drops a source outside the entry's client networks.";
+
 /** Traffic that this host has counted on another way than intended. */
 export const TRAFFIC_CONDITIONS: readonly Condition[] = [
   {
@@ -47,7 +49,7 @@ export const TRAFFIC_CONDITIONS: readonly Condition[] = [
       'This host drops traffic of a service before it reaches an engine, or after it leaves the tunnel.',
     symptoms: ['Traffic is not being routed'],
     ...ofOutcome('dropped', (one) => ({
-      remedy: `${lookAtRules(one, 'drops this traffic')}${one.onFailure === 'reject' && one.suspect === null ? OF_THE_GUARD : ''} If the block is intended, no action is needed.`,
+      remedy: `${lookAtRules(one, 'drops this traffic')}${one.onFailure === 'reject' && one.suspect === null ? OF_THE_GUARD : ''}${one.keepsSource && one.suspect === null ? OF_KEEP_SOURCE : ''} If the block is intended, no action is needed.`,
     })),
   },
   {

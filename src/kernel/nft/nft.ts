@@ -34,6 +34,7 @@ import {
 import { addChanges } from './steps.ts';
 import { readTallies, readTimedKeys } from './timed-keys.ts';
 import { messageType, type TableFamily, Transaction } from './transaction.ts';
+import { setUdpTimeouts } from './udp-timeouts.ts';
 
 /** Commits without a generation of the caller's are repeated when another program was faster. */
 const ATTEMPTS = 20;
@@ -67,6 +68,7 @@ export interface NftService extends Nft {
     arp: boolean;
     labels: boolean;
     zones: boolean;
+    timeouts: boolean;
   }>;
   close(): Promise<void>;
 }
@@ -206,6 +208,7 @@ export function openNft({ addon, netnsPath, silence }: NftOptions): NftService {
       queue: await probeQueue(socket),
       labels: await takesRule(socket, setCtLabel(0)),
       zones: await takesRule(socket, [loadImmediate('0000'), storeOriginalZone()]),
+      timeouts: await takesRule(socket, [setUdpTimeouts({ unanswered: 1, stream: 1 })]),
       arp: await rehearse(
         socket,
         (transaction) => {

@@ -39,6 +39,7 @@ import {
   setSchema,
   tableSchema,
 } from './schema.ts';
+import { timeoutObjectSchema, timeoutObjects } from './udp-timeouts.ts';
 import { encodeByteOrder, encodeComment } from './userdata.ts';
 
 export type TableFamily = NftTable['family'];
@@ -250,6 +251,14 @@ export class Transaction {
   addContents(table: NftTable): void {
     for (const set of table.sets) this.addSet(set);
     for (const set of table.sets) this.addElements(set, set.elements);
+    for (const object of timeoutObjects(this.#table, table.chains))
+      this.#push(
+        NFT_MSG.newObject,
+        NLM_F_CREATE,
+        `add ct timeout ${object.name}`,
+        timeoutObjectSchema,
+        object,
+      );
     for (const chain of table.chains) this.addChain(chain);
     for (const chain of table.chains) this.addRules(chain.name, chain.rules);
   }

@@ -78,12 +78,6 @@ inline void Read(Fields& in, Limits& to) {
 }
 // clang-format on
 
-inline void Read(Fields& in, Service& to) {
-  in("serviceId", to.id)("peerId", to.peer)("standbyPeerIds", to.standby)("mark", to.mark)("fullyTransparent", to.transparent);
-  in("kcp", to.kcp)("probed", to.probed)("avoidsUdp", to.avoids_udp)("limitBitsPerSecond", to.bits_per_second);
-  in.Require("serviceId", IsServiceId(to.id));
-}
-
 // Empty for no address.
 inline std::optional<Address> ReadAddress(Fields& in) {
   Bytes bytes;
@@ -93,6 +87,18 @@ inline std::optional<Address> ReadAddress(Fields& in) {
   address.width = static_cast<uint8_t>(bytes.length);
   std::copy_n(bytes.data, bytes.length, address.bytes);
   return address;
+}
+
+inline void Read(Fields& in, Network& to) {
+  const std::optional<Address> address = ReadAddress(in("length", to.length));
+  in.Require("network", address && to.length <= address->width * 8);
+  to.address = address.value_or(Address{});
+}
+
+inline void Read(Fields& in, Service& to) {
+  in("serviceId", to.id)("peerId", to.peer)("standbyPeerIds", to.standby)("mark", to.mark)("fullyTransparent", to.transparent);
+  in("kcp", to.kcp)("probed", to.probed)("avoidsUdp", to.avoids_udp)("limitBitsPerSecond", to.bits_per_second);
+  in("sources", to.sources).Require("serviceId", IsServiceId(to.id));
 }
 
 inline void Read(Fields& in, PathSetting& to) {

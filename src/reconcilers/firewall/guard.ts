@@ -64,6 +64,7 @@ import {
   noteHelped,
   noteUntracked,
 } from './known-clients.ts';
+import { forKernel } from './labels.ts';
 import {
   accept,
   arrivals,
@@ -255,7 +256,7 @@ const evidenceChains = ({ hasLabels, isExit }: Shape): readonly NftChain[] => [
   { name: 'from_tunnel', rules: [...(hasLabels ? labelSender : []), ...(isExit ? [noteUntracked] : [])] },
   { name: 'from_engine', rules: [...(hasLabels ? labelSender : []), ...(isExit ? noteDial : [])] },
   { name: 'from_outside', rules: [cameDirectly, ...(hasLabels ? [...releaseSender, noteSyn] : [])] },
-  ...(isExit ? knownClientChains : []),
+  ...(isExit ? forKernel(knownClientChains, hasLabels) : []),
 ];
 
 const verdictChains = (shape: Shape): readonly NftChain[] => [

@@ -19,6 +19,7 @@ import {
   loadPayload,
   loadSocket,
   lookupSet,
+  matchCtLabel,
   matchCtState,
   matchCtStatus,
   matchFamily,
@@ -30,6 +31,7 @@ import {
   verdict,
 } from '../../kernel/nft/expressions.ts';
 import { BEHIND_FILTERS, base } from './hooks.ts';
+import { LABEL } from './labels.ts';
 import { accept, devicesSet, isOriginal, isReply, matchSyn, sentByThisHost } from './packets.ts';
 import { ADDRESSES, FAMILIES, ICMP, ifIcmpError, loadAddress } from './select.ts';
 
@@ -62,7 +64,7 @@ function loadKey(record: RecordName, family: IpFamily, sender: Sender): readonly
   const words = ADDRESSES[family].length / 4;
   const address = [...matchFamily(family), loadAddress(family, sender === 'client' ? 'source' : 'dest')];
   if (record === 'clients') return address;
-  if (record === 'protocols') return [...notUdp, ...address, loadMeta('l4proto', words)];
+  if (record === 'protocols') return [...address, loadMeta('l4proto', words)];
   return [...udp, ...address, loadPayload('transport', record === `${sender}_ports` ? 0 : 2, 2, words)];
 }
 
@@ -86,8 +88,17 @@ const NO_ROOM: NftRule = {
 const noteChain = (name: string, sender: Sender): NftChain => ({
   name,
   rules: [
-    ...forEachSet(['clients', 'client_ports'], sender, (set, key) => [...key, renewInSet(set)]),
-    ...forEachSet(['server_ports', 'protocols'], sender, (set, key) => [...key, renewInSet(set), back]),
+    ...forEachSet(['clients'], sender, (set, key) => [...key, renewInSet(set)]),
+    // All the traffic of such a site passes here, and its ports would soon fill the sets.
+    ...forEachSet(['protocols'], sender, (set, key) => [
+      ...matchCtLabel(LABEL.kept),
+      ...key,
+      renewInSet(set),
+      back,
+    ]),
+    ...forEachSet(['client_ports'], sender, (set, key) => [...key, renewInSet(set)]),
+    ...forEachSet(['server_ports'], sender, (set, key) => [...key, renewInSet(set), back]),
+    ...forEachSet(['protocols'], sender, (set, key) => [...notUdp, ...key, renewInSet(set), back]),
     NO_ROOM,
   ],
 });

@@ -6,6 +6,8 @@ import type { NftChain } from '../../kernel/contract.ts';
 import { usesCtLabels } from '../../kernel/nft/expressions.ts';
 
 export const LABEL = {
+  /** It came out of a tunnel, for a service with `keep_source`. */
+  kept: 121,
   /** Its first packet was taken for the answer to a question that did not pass this host. */
   unseenAnswer: 122,
   /** Rules have seen the real first packet of the connection, so conntrack has not guessed its opener. */

@@ -31,8 +31,9 @@ export type ClassHead = Head & {
   readonly spared?: readonly Head[];
   readonly pieces?: readonly Head[];
   readonly cells?: readonly Head[];
-  /** The class holds the routes of the peer behind this device. It has sets instead of maps. */
+  /** The class holds the routes of the peer behind this device. It has sets instead of maps, unless `isMap`. */
   readonly device?: string;
+  readonly isMap?: true;
 } & Pick<RouteClass, 'kept' | 'home'>;
 
 /** One map. `head` describes its key. */
@@ -57,10 +58,17 @@ export const shapeOf = (classes: readonly ClassHead[]): string =>
     .join();
 
 /** `m4_s16_d24`: IPv4, source /16 and destination /24; a side that is not looked at is left out. Narrowed routes have `n`. */
-export function className({ family, source_length, dest_length, narrowed, device }: ClassHead): string {
+export function className({
+  family,
+  source_length,
+  dest_length,
+  narrowed,
+  device,
+  isMap,
+}: ClassHead): string {
   const source = source_length === null ? '' : `_s${source_length}`;
   const dest = dest_length === null ? '' : `_d${dest_length}`;
-  return `${device ? `${device}_` : ''}${narrowed ? 'n' : 'm'}${family === 'ipv4' ? 4 : 6}${source}${dest}`;
+  return `${device ? `${device}_${isMap ? 'keep_' : ''}` : ''}${narrowed ? 'n' : 'm'}${family === 'ipv4' ? 4 : 6}${source}${dest}`;
 }
 
 /** Of pieces `n4_d16_in24_port12`: the class, the length of an excepted cell, and the rest of the key. */
@@ -197,7 +205,7 @@ export function matchClass(one: Lookup, view: View): readonly NftExpression[] {
     ...outsideOfCells(one, view),
     ...loadKey(head, view),
     ...loadTraffic(head, view),
-    (of.device ? lookupSet : lookupMap)(mapName(one)),
+    (of.device && !of.isMap ? lookupSet : lookupMap)(mapName(one)),
   ];
 }
 

@@ -17,6 +17,7 @@ import {
   lookupSet,
   matchCtLabel,
   matchCtState,
+  matchCtStatus,
   matchFamily,
   matchInputInterface,
   matchL4Protocol,
@@ -96,7 +97,13 @@ const checkedByEngine: NftRule = {
   expressions: [loadMeta('iifname'), lookupSet(EXACT), accept],
 };
 
-export const borderChains = ({ classes }: Permits): readonly NftChain[] => [
+export const otherAnswers: NftRule = {
+  comment: 'it may be an answer',
+  expressions: [jumpTo('other_answers')],
+};
+
+/** `checkSource`: the rules of kept-sources.ts. */
+export const borderChains = ({ classes }: Permits, checkSource: readonly NftRule[]): readonly NftChain[] => [
   {
     name: 'border',
     // Before destination NAT, which changes the addresses that the routes name.
@@ -108,6 +115,10 @@ export const borderChains = ({ classes }: Permits): readonly NftChain[] => [
         expressions: [...isReply, ...matchCtLabel(LABEL.opener), goTo('relayed')],
       },
       { comment: 'it answers this site', expressions: [...isReply, accept] },
+      ...checkSource.map(({ expressions }) => ({
+        comment: 'the source of a flow that a helper expects',
+        expressions: [...matchCtStatus({ expected: true, confirmed: false }), ...expressions],
+      })),
       {
         comment: 'an error about an answer, or a flow that a helper expects',
         expressions: [...isOriginal, ...matchCtState('related'), accept],
@@ -129,6 +140,7 @@ export const borderChains = ({ classes }: Permits): readonly NftChain[] => [
   {
     name: 'question',
     rules: [
+      ...checkSource,
       checkedByEngine,
       ...lookupsOf(classes).map((one) => ({
         comment: `a route permits it, ${one.of.device}, ${describeClass(one)}`,
@@ -139,6 +151,13 @@ export const borderChains = ({ classes }: Permits): readonly NftChain[] => [
           accept,
         ],
       })),
+      otherAnswers,
+      refuse,
+    ],
+  },
+  {
+    name: 'other_answers',
+    rules: [
       ...forEachKey('an untracked answer', (key, family) => [
         ...matchCtState('untracked'),
         ...loadAsker(family, key('packet')),
@@ -146,7 +165,6 @@ export const borderChains = ({ classes }: Permits): readonly NftChain[] => [
         accept,
       ]),
       { comment: 'conntrack may have lost its flow', expressions: [...matchCtState('new'), jumpTo('lost')] },
-      refuse,
     ],
   },
   { name: 'lost', rules: [...ifOpenerIsKnown('return'), ...ifExpected(verdict('return'))] },

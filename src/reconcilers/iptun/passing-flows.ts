@@ -16,6 +16,8 @@ interface Steering {
   readonly tunnels: MapValues;
   readonly resting: readonly number[];
   readonly isExit?: boolean;
+  /** Of a flow out of a tunnel: its service has `keep_source`. */
+  readonly isKept?: ((flow: TrackedFlow) => boolean) | undefined;
 }
 
 const cameByTunnel = ({ mark }: TrackedFlow): boolean => (mark & MARK.kindMask) >>> 0 === MARK.tunnel;
@@ -50,15 +52,15 @@ export async function forgetMisled(kernel: Pick<Kernel, 'flows' | 'rt'>, now: St
     );
 }
 
-/** A flow out of a tunnel keeps its client's address only if it ends on this host, or has entered another tunnel. */
+/** A flow out of a tunnel keeps its client's address only with `keep_source`, if it ends on this host, or has entered another tunnel. */
 async function forgetStranded(kernel: Pick<Kernel, 'flows' | 'rt'>, now: Steering): Promise<void> {
   const own = await ownAddresses(kernel);
   await kernel.flows.forget(
-    (flow) =>
-      cameByTunnel(flow) &&
-      flow.answeredTo === flow.source &&
-      !own.has(flow.answeredBy) &&
-      tunnelOf(now, flow) === undefined,
+    (flow) => {
+      if (!cameByTunnel(flow) || own.has(flow.answeredBy) || tunnelOf(now, flow) !== undefined) return false;
+      const [wasKept, isKept] = [flow.labels.includes(LABEL.kept), now.isKept?.(flow) === true];
+      return wasKept !== isKept || (!isKept && flow.answeredTo === flow.source);
+    },
     { mark: MARK.tunnel, mask: MARK.kindMask },
   );
 }

@@ -26,6 +26,7 @@ import {
   storeCtMark,
   storeMeta,
 } from '../../kernel/nft/expressions.ts';
+import type { UdpTimeouts } from '../../kernel/nft/udp-timeouts.ts';
 import { BEFORE_SOURCE_NAT, BEHIND_FILTERS, base } from '../firewall/hooks.ts';
 import { forKernel, LABEL } from '../firewall/labels.ts';
 import {
@@ -63,7 +64,7 @@ import {
 } from '../firewall/select.ts';
 import type { SecondLook } from '../firewall/swap.ts';
 import type { TableFrame } from '../firewall/table-frame.ts';
-import { borderChains, borderSet } from './border.ts';
+import { borderChains, borderSet, otherAnswers } from './border.ts';
 import {
   DEVICES,
   type DesiredTunnels,
@@ -73,6 +74,8 @@ import {
   restingMarks,
 } from './desired.ts';
 import { probe, probeChains, probeSets } from './drop-probes.ts';
+import { NOTHING_KEPT } from './kept-plan.ts';
+import { compileKeptSources, type KeptSources } from './kept-sources.ts';
 import { clampChains, type MssClamps } from './mss-clamps.ts';
 import { checkOpener, openerChains, openerSets } from './openers.ts';
 import { earlyChains, lateChains, notTcp } from './outer-chains.ts';
@@ -104,7 +107,8 @@ import {
  *   first_packet keeps an answer from opening an entry in conntrack (openers.ts).
  *   transit      only on a hub (transit.ts).
  *   output       the same for what this host sends itself.
- *   postrouting  what came out of a tunnel leaves as this host's own; what goes into one keeps its source.
+ *   postrouting  what came out of a tunnel leaves as this host's own, unless its service has `keep_source` (kept-sources.ts).
+ *                What goes into one keeps its source.
  *   probe        finds the packets of both engines that this host drops (drop-probes.ts).
  *   clamp_...    only on a host with MSS clamps (mss-clamps.ts).
  *   ..._again    empty but while a table takes another's place (firewall/swap.ts).
@@ -124,6 +128,7 @@ export function compileTunnelRuleset(
   clamps: MssClamps = {},
   { ctZones = true, ctLabels = true }: Partial<KernelFeatures> = {},
   permits: Permits = { exact: [], classes: [] },
+  { kept = NOTHING_KEPT, timeouts }: { kept?: KeptSources; timeouts?: UdpTimeouts | undefined } = {},
 ): TableFrame | undefined {
   if (desired.iptun.peers.length === 0) return undefined;
   const marks = marksOfServices(desired);
@@ -165,9 +170,11 @@ export function compileTunnelRuleset(
     ...keptRules(one, view),
     ...(resting.length > 0 ? [ifResting(describeClass(one), peekClass(one, view), bypass)] : []),
   ];
+  const sources = compileKeptSources(kept, classes, otherAnswers);
   const chains = [
     ...earlyChains(isExit, capturesTcp),
-    ...borderChains(permits),
+    ...borderChains(permits, sources.border),
+    ...sources.chains,
     preroutingChain(capturesTcp, isExit, isGuarded),
     ...openerChains(classes, isExit),
     capturedChain,
@@ -179,10 +186,10 @@ export function compileTunnelRuleset(
     ...(twins?.chains ?? []),
     ...(isHub ? [transitChain] : []),
     outputChain(isHub, isGuarded),
-    ...wayBackChains(classes, isExit, ctZones),
+    ...wayBackChains(classes, isExit, ctZones, timeouts),
     ...probeChains,
     ...lateChains(isExit, capturesTcp),
-    postroutingChain,
+    postroutingChain(sources),
     ...clampChains(clamps),
     ...secondLook,
     ...classifyChains(classes, toAnotherHost, ahead),
@@ -195,6 +202,7 @@ export function compileTunnelRuleset(
       pairs,
       ...wayBackSets,
       borderSet(permits),
+      ...sources.sets,
       ...openerSets,
       ...probeSets,
       ...(twins?.sets ?? []),
@@ -402,10 +410,14 @@ const secondLook: readonly NftChain[] = [
 ];
 
 /** The first to translate a connection is the only one. */
-const postroutingChain: NftChain = {
+const postroutingChain = ({
+  beforeNat,
+  beforeMasquerade,
+}: ReturnType<typeof compileKeptSources>): NftChain => ({
   name: 'postrouting',
   base: base('nat', 'postrouting', BEFORE_SOURCE_NAT),
   rules: [
+    ...beforeNat,
     // The peer lets in whom the routes name, and not this host, as which others (Docker, a gateway) send what leaves.
     ...(['ipv4', 'ipv6'] as const).map((family) => ({
       comment: `into a tunnel as who it is, ${family}`,
@@ -425,9 +437,10 @@ const postroutingChain: NftChain = {
         sourceNat(family),
       ],
     })),
+    ...beforeMasquerade,
     {
       comment: 'out of a tunnel and on as this host',
       expressions: [...matchInputInterface(DEVICES), masquerade()],
     },
   ],
-};
+});

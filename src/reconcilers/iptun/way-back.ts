@@ -38,11 +38,11 @@ import {
   storeZone,
   verdict,
 } from '../../kernel/nft/expressions.ts';
+import type { UdpTimeouts } from '../../kernel/nft/udp-timeouts.ts';
 import {
   FORMS,
   flowSet,
   forEachKey,
-  IDLE_MS,
   ifOpenerIsKnown,
   inMap,
   type Key,
@@ -53,6 +53,7 @@ import { accept, cameDirectly, isOriginal, isReply, matchCtKind, notAnError } fr
 import { type ClassHead, FAMILIES, ifIcmpError, ifRouted } from '../firewall/select.ts';
 import { DEVICES } from './desired.ts';
 import { probe, withhold } from './drop-probes.ts';
+import { keepQuietFlow, QUIET_MS } from './quiet-flows.ts';
 import { PAIRS, TUNNELS } from './twins.ts';
 
 const COPIES = 'tunnel_of_connection';
@@ -64,9 +65,9 @@ const fromTunnel = matchInputInterface(DEVICES);
 const back = verdict('return');
 
 export const wayBackSets: readonly NftSet[] = [
-  { name: COPIES, keyTypes: ['mark'], dataType: 'mark', timeoutMs: IDLE_MS, size: MAX_FLOWS, elements: [] },
+  { name: COPIES, keyTypes: ['mark'], dataType: 'mark', timeoutMs: QUIET_MS, size: MAX_FLOWS, elements: [] },
   ...FAMILIES.flatMap((family) => [
-    flowSet('zone', family, 'inet_service'),
+    { ...flowSet('zone', family, 'inet_service'), timeoutMs: QUIET_MS },
     flowSet('expected', family, 'mark'),
     flowSet('untracked', family, 'mark'),
   ]),
@@ -301,6 +302,7 @@ export const wayBackChains = (
   classes: readonly ClassHead[],
   isExit: boolean,
   hasZones: boolean,
+  timeouts: UdpTimeouts | undefined,
 ): readonly NftChain[] => [
   ...(isExit ? repliedChains(classes) : []),
   {
@@ -366,6 +368,7 @@ export const wayBackChains = (
       { comment: 'answers', expressions: [...isReply, accept] },
       ...FAMILIES.flatMap((family) => ifIcmpError(family, [accept])),
       { comment: 'not tracked', expressions: [...untracked, goTo('expect_untracked')] },
+      ...(timeouts ? [keepQuietFlow(timeouts)] : []),
       ...expectHere('answer', matchInputInterface(DEVICES, '!=')),
       ...(isExit
         ? forEachKey('asked from a tunnel', (key, family) => [

@@ -13,6 +13,7 @@ import { DISTURBANCES, throughHub } from './disturbances.ts';
 import { createSite, type Gateway, ROUTES, type Shape } from './site.ts';
 
 const GATEWAYS = ['entry', 'exit'] as const;
+const FIRST_WITH_KEPT_SOURCE = 100;
 type Step = readonly [keyof typeof DISTURBANCES, Gateway];
 
 /** Every disturbance occurs once, in rounds of up to three at a time. */
@@ -26,6 +27,7 @@ function invent(seed: number) {
     owner: pick([true, true, false]),
     back: pick([undefined, undefined, 'direct', 'reject'] as const),
     hub: seed % 3 === 1,
+    ...(seed >= FIRST_WITH_KEPT_SOURCE && { keepsSource: true, transparent: false }),
   };
   const left = Object.keys(DISTURBANCES) as Step[0][];
   const rounds: Step[][] = [];

@@ -33,6 +33,7 @@ const DESTINATIONS = SERVERS.flatMap((host) => ADDRESSES[host]);
 export interface Shape {
   readonly routes: keyof typeof ROUTES;
   readonly transparent: boolean;
+  readonly keepsSource?: boolean;
   readonly owner: boolean;
   /** `on_failure` of a service in the other direction. */
   readonly back: 'direct' | 'reject' | undefined;
@@ -110,6 +111,7 @@ export async function createSite(t: Test, shape: Shape, release?: readonly strin
   const service = await addService(0, isChained ? 2 : 1, ROUTES[shape.routes], {
     fully_transparent: shape.transparent,
     requires_interface: shape.transparent,
+    ...(shape.keepsSource && { keep_source: true }),
   });
   if (shape.back) {
     // A service with `direct` may expose its own traffic, so it gets only the pairs of addresses that the first one protects.

@@ -110,6 +110,7 @@ const servicesOf = (
         target_peer: peers[to] ?? '',
         fallback_peers: target % 2 === 0 ? [] : peers.filter((_, at) => at !== from && at !== to),
         locked: false,
+        keep_source: false,
         fully_transparent: transparent && interface_enabled && body.transport_type === 'tcp',
         interface_enabled,
         interface_ipv4: interface_enabled ? free(source_peer, ipv4) : null,

@@ -59,6 +59,7 @@ const WELL = {
   lockedSysctls: [],
   missedTranslations: [],
   placement: { device: 'eth0', peers: [], services: [] },
+  waysBack: [],
   ownPorts: { undecided: [], tunnelled: [], unguarded: [] },
   host: {
     platform: 'linux',
@@ -166,6 +167,7 @@ const WELL = {
       failed: [],
       gone: [],
       full: null,
+      keptSource: null,
       neighbours: [],
       // One-way traffic: nothing but signs of life comes back.
       verdict: verdict({}),
@@ -461,6 +463,17 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
     },
   }),
   'service-loop': service({ loop: { kind: 'hubs', destination: '10.0.0.9', agoMs: 5_000 } }),
+  'service-source-not-kept': service({ keptSource: { kind: 'old_exit', peer: 'Oslo' } }),
+  'service-no-way-back': {
+    waysBack: [
+      {
+        service: 'web',
+        exit: 'Oslo',
+        isFallback: false,
+        checks: [{ server: '10.2.0.9', network: '10.1.0.0/24', returns: false, via: '10.2.0.2' }],
+      },
+    ],
+  },
   'service-dials-fail': service({ lostDials: { count: 3, destination: '10.0.0.9 port 80', agoMs: 5_000 } }),
   'service-standby-down': service({ standbys: [{ exit: 'Oslo', reason: 'it left the cluster' }] }),
   'host-translation-missed': { missedTranslations: [{ ...RULE, position: 1, routes: ['to 10.0.0.0/8'] }] },

@@ -90,6 +90,7 @@ t.test('each answer in the summary has flags that give the same plan', async (t)
     ['closed', [false], { closed: false }],
     ['reach', ['full'], { 'next-role': 'full' }],
     ['reach', ['limited', '10.7.0.0/16'], { 'next-reach': '10.7.0.0/16' }],
+    ['nextClients', ['10.1.0.0/24'], { 'next-client-networks': '10.1.0.0/24' }],
     ['license', ['issue', 'acme'], { customer: 'acme' }],
     ['expires', ['90d'], { 'license-expires': '90d' }],
     ['root', ['/root/keys'], { 'license-root': '/root/keys' }],

@@ -14,6 +14,17 @@
 
 namespace arctic::relay {
 
+struct Network {
+  Address address;
+  uint8_t length = 0;
+
+  bool Has(const Address& one) const {
+    uint8_t network[16];
+    RuleClass::WriteNetwork(one, length, network);
+    return one.width == address.width && memcmp(network, address.bytes, one.width) == 0;
+  }
+};
+
 struct Service {
   std::string id, peer;
   uint32_t mark = 0;
@@ -28,14 +39,18 @@ struct Service {
   uint64_t bits_per_second = 0;
   // Entry only: further exits of the service, to which links are kept warm.
   std::vector<std::string> standby;
+  // Exit only: a transparent dial takes only an address of these.
+  std::vector<Network> sources;
 
   bool HasExit(const std::string& one) const { return one == peer || std::count(standby.begin(), standby.end(), one) > 0; }
   // An exit dials only if this and its RuleBook allow it. Nothing that a peer sends widens either.
   bool Allows(const std::string& from_peer, const Open& open) const {
     if (from_peer != peer || open.service != id || open.destination_port == 0) return false;
     if (open.source.width != open.destination.width) return false;
+    if (!transparent) return true;
     // Nobody's client has such an address; a server of the exit itself would take it for the exit.
-    return !transparent || SpecialPrefix(open.source) < 0;
+    return SpecialPrefix(open.source) < 0 &&
+           std::any_of(sources.begin(), sources.end(), [&open](const Network& one) { return one.Has(open.source); });
   }
 };
 

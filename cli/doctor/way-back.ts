@@ -1,0 +1,56 @@
+/** Has the exits of services with `keep_source` check that the servers route the clients' networks back to them. */
+import { namedExits } from '../../projections/desired/relevant.ts';
+import type { Facts, WayBackFacts } from '../../src/health/facts.ts';
+import type { Client } from '../client/client.ts';
+import { peerNames } from '../client/resolve.ts';
+import { toFailure } from '../failure.ts';
+
+/** A check may take seven seconds, and they run side by side. */
+const MOST_SERVICES = 20;
+
+/** `exits`: those to ask, each with its place in the service's order. The reasons for unanswered checks go into `gaps`. */
+export async function askWaysBack(
+  client: Client,
+  service: { readonly id: string; readonly name: string },
+  exits: readonly { readonly id: string; readonly isFallback: boolean }[],
+  gaps: string[],
+): Promise<readonly WayBackFacts[]> {
+  const names = await peerNames(client);
+  const answers = exits.map(async ({ id, isFallback }) => {
+    const exit = names.get(id) ?? id;
+    const gap = (why: string) => gaps.push(`the way back of service ${service.name} at ${exit}: ${why}`);
+    try {
+      const { checks } = await client.get(`/v1/services/${service.id}/way-back`, {
+        headers: { 'x-arctic-peer': id },
+      });
+      if (checks.length === 0) gap('that host knows no server yet');
+      return [{ service: service.name, exit, isFallback, checks }];
+    } catch (error) {
+      gap(toFailure(error).message);
+      return [];
+    }
+  });
+  return (await Promise.all(answers)).flat();
+}
+
+export async function wayBackFacts(
+  client: Client,
+  { services }: Facts,
+  gaps: string[],
+): Promise<Partial<Facts>> {
+  if (services === undefined) return {};
+  const keeping = services.filter(({ keepingExits }) => keepingExits?.length);
+  if (keeping.length > MOST_SERVICES)
+    gaps.push(`ways back: only the first ${MOST_SERVICES} services were checked`);
+  const answers = keeping
+    .slice(0, MOST_SERVICES)
+    .map((one) => askWaysBack(client, one, one.keepingExits ?? [], gaps));
+  return { waysBack: (await Promise.all(answers)).flat() };
+}
+
+/** The exits of a service that keeps addresses. */
+export const keepingExitsOf = (service: {
+  readonly keep_source?: boolean;
+  readonly target_peer_id: string;
+  readonly fallback_peer_ids?: readonly string[];
+}) => (service.keep_source ? namedExits(service).map((id, at) => ({ id, isFallback: at > 0 })) : []);

@@ -1,0 +1,57 @@
+import type { ServiceId } from '../../../events/brand.ts';
+import { ArcticError } from '../../../events/errors.ts';
+import { keptSourcesAt } from '../../../projections/desired/kept-sources.ts';
+import { namedExits } from '../../../projections/desired/relevant.ts';
+import type { ServiceView } from '../../../projections/views.ts';
+import { limitedRefusal } from '../../commands/gate.ts';
+import { requireService } from '../../commands/services.ts';
+import { checkWayBack, type Server } from '../../host/way-back.ts';
+import type { ApiContext, App } from '../context.ts';
+import { ServiceParams } from '../schemas/services.ts';
+
+/** A service may have 50,000 routes, and a few servers are enough. */
+const MOST_ROUTES = 1_000;
+
+export function wayBackEndpoints(
+  app: App,
+  { views, identity, traffic, networks, wayBack }: ApiContext,
+): void {
+  /** Requests that overlap share the dials. */
+  const running = new Map<ServiceId, ReturnType<typeof checkWayBack>>();
+
+  function suspectOf(id: ServiceId): Server | undefined {
+    const [address, port] = traffic.stats().services[id]?.timeouts?.destination.split(' port ') ?? [];
+    return address === undefined ? undefined : { address, port: Number(port) };
+  }
+
+  async function check({ id, source_peer_id }: ServiceView): ReturnType<typeof checkWayBack> {
+    const destinations: string[] = [];
+    for (const { dest_cidr } of views.routes.eachOf(id))
+      if (dest_cidr !== null && destinations.push(dest_cidr) >= MOST_ROUTES) break;
+    const clients = keptSourcesAt(views, identity.peerId).sources.get(source_peer_id) ?? [];
+    return wayBack
+      ? checkWayBack(wayBack, { clients, destinations, suspect: suspectOf(id), local: networks() })
+      : [];
+  }
+
+  app.get('/v1/services/:id/way-back', { schema: { params: ServiceParams } }, async (request) => {
+    const service = requireService(views, request.params.id as ServiceId);
+    const { id, name } = service;
+    const { site } = request.caller;
+    if (site !== undefined && site.id !== service.source_peer_id)
+      throw limitedRefusal(views, site.id, 'may check only its own services');
+    if (!service.keep_source)
+      throw new ArcticError(
+        'INVALID_REQUEST',
+        `service ${name} needs no way back: it has no keep_source, so servers answer the exit itself.`,
+      );
+    if (!namedExits(service).includes(identity.peerId))
+      throw new ArcticError(
+        'INVALID_REQUEST',
+        `this host is no exit of service ${name}. Send the request to an exit, or use X-Arctic-Peer.`,
+      );
+    const checks = running.get(id) ?? check(service).finally(() => running.delete(id));
+    running.set(id, checks);
+    return { checks: await checks };
+  });
+}

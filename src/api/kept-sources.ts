@@ -1,0 +1,34 @@
+/** The reasons why a service with `keep_source` does not show its clients' addresses. */
+import { supports } from '../../events/features.ts';
+import { conflictText, keptSourcesAt } from '../../projections/desired/kept-sources.ts';
+import { exitsOf } from '../../projections/desired/relevant.ts';
+import type { ServiceView } from '../../projections/views.ts';
+import type { KeptSourceFault } from '../health/facts.ts';
+import type { ApiContext } from './context.ts';
+
+/** Only the ends of a service have its faults, and only an exit knows its conflicts. */
+export function keptSourceFaults({
+  views,
+  identity,
+  kernelFacts,
+}: ApiContext): (service: ServiceView) => KeptSourceFault | null {
+  const local = identity.peerId;
+  let conflicts: ReturnType<typeof keptSourcesAt>['conflicts'] | undefined;
+  return (service) => {
+    const entry = service.keep_source ? views.peers.get(service.source_peer_id) : undefined;
+    if (entry === undefined) return null;
+    const exits = exitsOf(views, service).flatMap((id) => views.peers.get(id) ?? []);
+    const isExit = exits.some(({ id }) => id === local);
+    if (!isExit && entry.id !== local) return null;
+    if (!entry.client_networks?.length) return { kind: 'no_networks', peer: entry.name };
+    const old = exits.find(
+      ({ id, agent_version }) => id !== local && !supports(agent_version, 'keptSources'),
+    );
+    if (old !== undefined) return { kind: 'old_exit', peer: old.name };
+    if (!isExit) return null;
+    conflicts ??= keptSourcesAt(views, local).conflicts;
+    const conflict = conflicts.find((one) => one.entry === entry.id);
+    if (conflict !== undefined) return { kind: 'conflict', text: conflictText(views, conflict) };
+    return kernelFacts?.lacksLabels ? { kind: 'no_labels' } : null;
+  };
+}

@@ -1,0 +1,64 @@
+/**
+ * A limited member may create the reverse of its service with `keep_source`, although that begins at the exit. A full member has
+ * granted the networks that it leads to. The site cannot change it afterwards.
+ */
+import type { PeerId } from '../../events/brand.ts';
+import type { AnyNewEvent } from '../../events/envelope.ts';
+import { addsRoute } from '../../events/log/outline.ts';
+import { destinationOf, isWithin } from '../../events/net/route-choice.ts';
+import { forEachOf, type Work } from '../../events/slices.ts';
+import { isLimited } from '../../projections/roles.ts';
+import type { Views } from '../../projections/views.ts';
+import { limitedRefusal } from './gate.ts';
+import { requirePeer } from './peers.ts';
+
+/** The events of a site's request that make such a service. Throws if they go beyond the site's networks or its reach. */
+export function* wayBackEvents(
+  views: Views,
+  site: PeerId,
+  events: readonly AnyNewEvent[],
+): Work<ReadonlySet<AnyNewEvent>> {
+  const [created, ...others] = events.filter((event) => event.type === 'service.created');
+  if (created?.type !== 'service.created' || others.length > 0 || created.data.target_peer_id !== site)
+    return new Set();
+  const exit = created.data.source_peer_id as PeerId;
+  const services = views.services.list();
+  const isAnswered = services.some(
+    (one) => one.keep_source && !one.locked && one.source_peer_id === site && one.target_peer_id === exit,
+  );
+  if (!isAnswered || isLimited(views, exit) || created.data.requires_interface) return new Set();
+
+  const { client_networks: own = [], reach = [] } = requirePeer(views, site);
+  const refuse = (why: string) => limitedRefusal(views, site, why, 'arctic services reverse SERVICE');
+  const overlaps = (cidr: string | null) =>
+    own.some((one) => cidr !== null && (isWithin(one, cidr) || isWithin(cidr, one)));
+  for (const other of services.filter(({ source_peer_id }) => source_peer_id === exit)) {
+    let isRival = other.target_peer_id === site;
+    yield* forEachOf(views.routes.eachOf(other.id), ({ dest_cidr }) => {
+      isRival ||= overlaps(dest_cidr);
+    });
+    if (isRival) throw refuse(`may not add a way to its networks beside service ${other.name}`);
+  }
+  const covers = (networks: readonly string[], cidr: string | null): boolean =>
+    cidr !== null && networks.some((network) => isWithin(cidr, network));
+  return new Set(
+    events.filter((event) => {
+      if (event.type === 'peer.client_networks_set') {
+        const known = views.peers.get(exit)?.client_networks ?? [];
+        return (
+          event.entity === exit &&
+          event.data.client_networks.every((cidr) => covers([...known, ...reach], cidr))
+        );
+      }
+      if (event.type === 'route.include_local_set')
+        return event.data.service_id === created.entity && !event.data.include_local;
+      if (!addsRoute(event))
+        return (
+          event === created || (event.type === 'service.keep_source_set' && event.entity === created.entity)
+        );
+      if (event.data.service_id !== created.entity) return false;
+      if (covers(own, destinationOf(event.data)) && covers(reach, event.data.source_cidr)) return true;
+      throw refuse('may lead a service only from its reach to its own client networks');
+    }),
+  );
+}

@@ -1,0 +1,108 @@
+/**
+ * Checks whether servers route the clients' networks back to this exit. It dials a server twice: from its own address, and from a
+ * client's. A reset is an answer too, so no port has to be open.
+ */
+import { readFile } from 'node:fs/promises';
+import { isIPv6, Socket } from 'node:net';
+import { addressHex, bitsOf, cidrOfBits } from '../../events/net/cidr.ts';
+import { isWithin } from '../../events/net/route-choice.ts';
+import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
+import { isPrivate } from '../../projections/desired/site-networks.ts';
+import type { NativeAddon } from '../native/addon.ts';
+import { openDialer } from '../native/transparent.ts';
+
+export interface Server {
+  readonly address: string;
+  readonly port: number;
+}
+
+export interface WayBackHost {
+  /** Whether the server accepts or refuses a connection. Without a source the dial has this host's address. */
+  answers(server: Server, source?: string): Promise<boolean>;
+  /** The IPv4 addresses that have answered ARP. */
+  neighbours(): Promise<readonly string[]>;
+}
+
+export interface WayBackOrder {
+  readonly clients: readonly string[];
+  /** Of the service's routes. */
+  readonly destinations: readonly string[];
+  /** The destination of the last dial that timed out. */
+  readonly suspect: Server | undefined;
+  readonly local: readonly LocalNetwork[];
+}
+
+const MOST_SERVERS = 4;
+const MOST_NETWORKS = 4;
+const DISCARD_PORT = 9;
+/** Linux sends three SYNs in this time. */
+const PATIENCE_MS = 3_500;
+
+const hostCidr = (address: string): string => `${address}/${isIPv6(address) ? 128 : 32}`;
+const addressOf = (cidr: string): string => cidr.slice(0, cidr.indexOf('/'));
+
+function firstHostOf(cidr: string): string {
+  const [bits, length] = [bitsOf(cidr), 1 + 4 * addressHex(cidr).length];
+  return addressOf(bits.length === length ? cidr : cidrOfBits(`${bits.padEnd(length - 1, '0')}1`));
+}
+
+/** A route to the whole internet also covers the provider's router, which is no server. */
+function serversOf(
+  { destinations, suspect, local }: WayBackOrder,
+  neighbours: readonly string[],
+): readonly Server[] {
+  const isRouted = (address: string): boolean =>
+    destinations.some(
+      (cidr) => isWithin(hostCidr(address), cidr) && (!cidr.endsWith('/0') || isPrivate(hostCidr(address))),
+    );
+  const named = destinations.map(addressOf).filter((address) => destinations.includes(hostCidr(address)));
+  const others = [...new Set([...named, ...neighbours.filter(isRouted)])].filter(
+    (address) => address !== suspect?.address,
+  );
+  return [...(suspect ? [suspect] : []), ...others.map((address) => ({ address, port: DISCARD_PORT }))]
+    .filter(({ address }) => !local.some((own) => own.address === address))
+    .slice(0, MOST_SERVERS);
+}
+
+export async function checkWayBack(host: WayBackHost, order: WayBackOrder) {
+  const checks = serversOf(order, await host.neighbours()).map(async (server) => {
+    const { address } = server;
+    const networks = order.clients.filter(
+      (cidr) => cidr.includes(':') === isIPv6(address) && !isWithin(hostCidr(address), cidr),
+    );
+    if (networks.length === 0 || !(await host.answers(server))) return [];
+    const via = order.local.find(({ cidr }) => isWithin(hostCidr(address), cidr))?.address ?? null;
+    return Promise.all(
+      networks.slice(0, MOST_NETWORKS).map(async (network) => ({
+        server: address,
+        network,
+        via,
+        returns: await host.answers(server, firstHostOf(network)),
+      })),
+    );
+  });
+  return (await Promise.all(checks)).flat();
+}
+
+/** `mark`: that of the agent's own sockets. */
+export const wayBackHost = (addon: NativeAddon, mark: number): WayBackHost => ({
+  answers: ({ address, port }, source) =>
+    new Promise((resolve) => {
+      const sourceAddress = source ?? (isIPv6(address) ? '::' : '0.0.0.0');
+      const fd = openDialer(addon, { sourceAddress, transparent: source !== undefined, mark });
+      const socket = new Socket({ fd, manualStart: true } as ConstructorParameters<typeof Socket>[0]);
+      const end = (isAnswered: boolean): void => {
+        socket.destroy();
+        resolve(isAnswered);
+      };
+      socket.on('error', ({ code }: NodeJS.ErrnoException) =>
+        end(code === 'ECONNREFUSED' || code === 'ECONNRESET'),
+      );
+      socket.connect({ host: address, port }, () => end(true)).setTimeout(PATIENCE_MS, () => end(false));
+    }),
+  async neighbours() {
+    // Each line has the address, its type, and the flags, where 0x2 is ATF_COM.
+    const table = await readFile('/proc/self/net/arp', 'utf8').catch(() => '');
+    return Array.from(table.matchAll(/^([\d.]+) +\S+ +0x[26] /gm), ([, address = '']) => address);
+  },
+});

@@ -1,0 +1,207 @@
+/** `keep_source`. The witnesses are the addresses that servers see, and a provider that routes no LAN and counts what it gets. */
+import t from 'tap';
+import { createSites, within } from '../topologies/site.ts';
+
+const SERVER = `
+import socket, threading
+def seen(peer): return peer[0].removeprefix('::ffff:').encode()
+def udp(s):
+    while True:
+        _, info, _, peer = s.recvmsg(99, 99)
+        print(seen(peer).decode(), flush=True)
+        s.sendmsg([seen(peer)], info, 0, peer)
+u = socket.socket(socket.AF_INET6, socket.SOCK_DGRAM); u.bind(('::', 5060))
+u.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_RECVPKTINFO, 1)
+threading.Thread(target=udp, args=[u]).start()
+s = socket.create_server(('::', 5060), family=socket.AF_INET6, dualstack_ipv6=True)
+print('ready', flush=True)
+while True: c, peer = s.accept(); print(seen(peer).decode(), flush=True); c.send(seen(peer)); c.close()`;
+
+/** Prints the address that the server sees over TCP and over UDP, or a dash. */
+const ASK = `
+import socket, sys
+host, source = sys.argv[1:]
+for kind in socket.SOCK_STREAM, socket.SOCK_DGRAM:
+    s = socket.socket(socket.AF_INET6 if ':' in host else socket.AF_INET, kind)
+    s.settimeout(2); s.bind((source, 0))
+    try: s.connect((host, 5060)); kind == socket.SOCK_DGRAM and s.send(b'x'); print(s.recv(99).decode() or '-')
+    except OSError: print('-')`;
+
+/** One flow that asks five times a second. */
+const CALL = `
+import socket, sys, time
+s = socket.socket(type=socket.SOCK_DGRAM); s.settimeout(1); s.bind(('', 40000))
+while True:
+    try: s.sendto(b'x', (sys.argv[1], 5060)); print(s.recv(99).decode(), flush=True)
+    except OSError: pass
+    time.sleep(0.2)`;
+
+t.test('services that keep the addresses of their clients', { timeout: 550_000 }, async (t) => {
+  const s = await createSites(t, { shop: 'public', hq: 'public', depot: 'public' });
+  const { lab } = s;
+  const [shop, hq, depot] = s.names.map(s.lanOf);
+  const sh = async (host: string, script: string) => (await lab.exec(host, ['sh', '-ec', script])).stdout;
+  const ask = async (from: string, to: string, source = '') =>
+    (await lab.exec(from, ['python3', '-Sc', ASK, to, source])).stdout.trim().split('\n');
+  const sees = (address: string, from: string, to: string, source?: string) =>
+    within(`${to} sees ${from} as ${address}`, async () => {
+      const seen = await ask(from, to, source);
+      if (seen.some((one) => one !== address)) throw new Error(`TCP and UDP: ${seen}`);
+      return true;
+    });
+  const run = async (site: string, line: string) => {
+    const { code, stdout, stderr } = await s.arctic(site, ...line.split(' '));
+    return { code, text: (stdout + stderr).replaceAll(/\s+/g, ' ') };
+  };
+  const must = async (site: string, line: string) => {
+    const { code, text } = await run(site, line);
+    if (code !== 0) throw new Error(`arctic ${line}: ${text}`);
+    return text;
+  };
+  const knows = (site: string, path: string, text: string) =>
+    within(`${site} knows ${text}`, async () =>
+      JSON.stringify(await s.call(site, 'GET', path)).includes(text),
+    );
+  const servers = Object.fromEntries(
+    s.names.map((site) => [site, lab.spawn(s.lanOf(site).host, ['python3', '-Sc', SERVER])]),
+  );
+  await within('the servers start', async () =>
+    Object.values(servers).every((one) => one.output().includes('ready')),
+  );
+  const lans = `{ ${[shop, hq, depot].map(({ network }) => network)} }`;
+  await lab.exec('core', [
+    'nft',
+    `table inet provider { chain lans { type filter hook forward priority -10; ip daddr ${lans} counter drop; ip6 daddr { fd91:1::/64, fd91:3::/64 } counter drop; }; }`,
+  ]);
+  await s.call('hq', 'PUT', '/v1/cluster/admission', { invitation_required: true });
+  await s.call('hq', 'PUT', `/v1/peers/${s.idOf('shop')}`, {
+    role: 'limited',
+    reach: [hq.network, 'fd91:3::/64'],
+  });
+  await knows('shop', `/v1/peers/${s.idOf('shop')}`, '"role":"limited"');
+  const create =
+    'services create --name voice --target-peer hq --transport kcp --on-failure reject --keep-source';
+
+  await t.test('a limited member needs a grant, and cannot give itself one', async (t) => {
+    t.match((await run('shop', create)).text, /needs the client networks of shop.*--client-networks/);
+    t.match(
+      (await run('shop', `peers update shop --client-networks ${shop.network}`)).text,
+      /limited member/,
+    );
+    await must('hq', `peers update shop --client-networks ${shop.network},fd91:1::/64`);
+    await must('shop', create);
+    await must('shop', `routes add --service voice --priority 100 --dest-cidr ${hq.network},fd91:3::/64`);
+  });
+  const { services } = await s.call('hq', 'GET', '/v1/services');
+  const voice = `/v1/services/${services[0].id}`;
+
+  await t.test('servers see each client, and the entry by its address in the LAN', async (t) => {
+    await t.resolves(sees(shop.address, shop.host, hq.address));
+    await t.resolves(sees('fd91:1::2', shop.host, 'fd91:3::2'));
+    await t.resolves(sees(shop.gateway, 'shop', hq.address));
+    await t.resolves(sees('fd91:1::1', 'shop', 'fd91:3::2'));
+  });
+
+  await t.test(
+    'another service to the same exit still hides its clients, for five quiet minutes',
+    async (t) => {
+      await sh(hq.host, 'ip address add 10.91.3.9/24 dev eth0');
+      await must('hq', 'services create --name web --source-peer shop --target-peer hq --on-failure reject');
+      await must('hq', 'routes add --service web --priority 100 --dest-cidr 10.91.3.9/32');
+      await sees(hq.gateway, shop.host, '10.91.3.9');
+      await sees(shop.address, shop.host, hq.address);
+      for (const host of ['shop', 'hq']) {
+        const flows = await sh(host, 'conntrack -L -p udp -d 10.91.3.9');
+        const left = Array.from(flows.matchAll(/^udp +17 (\d+)/gm), ([, seconds]) => Number(seconds));
+        t.ok(Math.max(...left) > 200, `${host} remembers the flow for ${left} s`);
+      }
+    },
+  );
+
+  await t.test('the exit drops another source, and says so', async (t) => {
+    await sh(shop.host, `ip address add ${depot.address}/32 dev eth0`);
+    await sh('shop', `ip route add ${depot.address} via ${shop.address}`);
+    t.same(await ask(shop.host, hq.address, depot.address), ['-', '-']);
+    t.notMatch(servers['hq'].output(), depot.address);
+    await t.resolves(knows('hq', '/v1/cluster/status', `refused a connection from ${depot.address}`));
+    await sh('shop', `ip route del ${depot.address}`);
+    await sh(shop.host, `ip address del ${depot.address}/32 dev eth0`);
+  });
+
+  await t.test('with its reverse the far site speaks first', async (t) => {
+    t.match(await must('shop', 'services reverse voice'), 'Created service voice-reverse, from hq to shop');
+    await t.resolves(sees(hq.address, hq.host, shop.address));
+    await t.resolves(sees('fd91:3::2', hq.host, 'fd91:1::2'));
+    t.match(
+      (await run('shop', 'services delete voice-reverse --yes')).text,
+      'only the services that begin at shop',
+    );
+  });
+
+  await t.test('an exit refuses two sites with one network', async (t) => {
+    await s.call('hq', 'PUT', `/v1/peers/${s.idOf('depot')}`, { client_networks: ['10.91.1.128/25'] });
+    const { code, text } = await run(
+      'hq',
+      'services create --source-peer depot --target-peer hq --keep-source',
+    );
+    t.not(code, 0);
+    t.match(text, 'the client network 10.91.1.128/25 of depot overlaps 10.91.1.0/24 of shop');
+    await must('hq', 'peers update depot --client-networks=');
+    await knows('depot', '/v1/events?type=peer.client_networks_set', '"client_networks":[]');
+  });
+
+  await t.test('a hub passes on only the addresses that it has checked', async (t) => {
+    await must('hq', `routes add --service voice-reverse --priority 100 --dest-cidr ${shop.network}`);
+    const stock = await s.addService('depot', 'hq', { on_failure: 'reject' }, ['shop', 'hq']);
+    await sees(hq.gateway, depot.host, hq.address);
+    await sh(depot.host, 'ip address add 10.91.3.77/32 dev eth0');
+    await sh('depot', `ip route add 10.91.3.77 via ${depot.address}`);
+    for (const source of [depot.address, '10.91.3.77']) {
+      t.same(await ask(depot.host, shop.address, source), ['-', '-']);
+      t.notMatch(servers['shop'].output(), source);
+    }
+    await sh(depot.host, 'ip address del 10.91.3.77/32 dev eth0');
+    await s.call('depot', 'PUT', stock, { keep_source: true });
+    t.match(await s.call('depot', 'GET', `/v1/peers/${s.idOf('depot')}`), {
+      client_networks: [depot.network],
+    });
+    await t.resolves(sees(depot.address, depot.host, shop.address));
+    await must('hq', 'peers update depot --client-networks 10.91.5.128/25');
+    await t.resolves(sees('-', depot.host, hq.address), 'a network that is taken away');
+  });
+
+  await t.test('doctor and the line test print a missing route', async (t) => {
+    const test = 'services test voice --seconds 1 --megabytes 4';
+    await sees(shop.address, shop.host, hq.address);
+    t.match((await run('shop', test)).text, /The way back works at hq, for [^ ]*.*10\.91\.3\.2/);
+    await sh(hq.host, `ip route add ${shop.network} via 10.91.3.254`);
+    const route = `'ip route add ${shop.network} via ${hq.gateway}'`;
+    t.match((await run('shop', 'doctor')).text, route);
+    const { code, text } = await run('shop', test);
+    t.match([code, text], [6, route]);
+    await sh(hq.host, `ip route del ${shop.network}`);
+  });
+
+  await t.test('a running flow follows the setting', async (t) => {
+    const call = lab.spawn(shop.host, ['python3', '-Sc', CALL, hq.address]);
+    for (const [keep_source, address] of [
+      [true, shop.address],
+      [false, hq.gateway],
+      [true, shop.address],
+    ] as const) {
+      await s.call('hq', 'PUT', voice, { keep_source });
+      await t.resolves(
+        within(`it is seen as ${address}`, async () => call.output().endsWith(`${address}\n`)),
+      );
+    }
+  });
+
+  for (const site of s.names) {
+    t.match(
+      await sh(site, 'nft -j list ruleset >/dev/null; nft list ruleset'),
+      'ct timeout set',
+      `nft lists the rules of ${site}`,
+    );
+    t.same((await s.call(site, 'GET', '/v1/events?type=drift.found')).events, []);
+  }
+});
