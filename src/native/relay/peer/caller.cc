@@ -15,7 +15,8 @@ constexpr int64_t kServedBackoffUs = 4 * kLongestBackoffUs;
 // Twice the dials that an entry has under way.
 constexpr size_t kMostTurning = 128;
 
-// An entry that cannot tell paths apart takes one call link, on path 0. Call links on a stray in both directions would keep it for ever.
+// An entry that cannot tell paths apart takes one call link, on path 0.
+// Call links on a stray in both directions would keep it for ever.
 bool Serves(const Path& path) {
   return path.peer->served && (path.peer->TellsPaths() ? path.configured && !path.stray : path.id.number == 0);
 }
