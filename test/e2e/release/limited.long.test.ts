@@ -40,7 +40,11 @@ for (const role of ['entry', 'exit'] as const)
       .filter((path) => !path.includes(':') && path !== '/console')
       // An agent forwards only the operations that it knows.
       .filter(
-        (path) => role === 'entry' || !['/v1/hubs', '/v1/usage/routes', '/v1/metrics/targets'].includes(path),
+        (path) =>
+          role === 'entry' ||
+          !['/v1/hubs', '/v1/usage/routes', '/v1/metrics/targets', `/v1/services/${id}/way-back`].includes(
+            path,
+          ),
       )
       .filter((path) => !path.endsWith(`${peer_id}/metrics`));
     async function expectSameStatuses(when: string): Promise<void> {

@@ -46,7 +46,7 @@ t.test('two sites that are connected both ways', { timeout: 900_000 }, async (t)
   const [shop, hq, depot] = s.names.map(s.lanOf);
   const files = join(lab.directory, 'files');
   mkdirSync(files);
-  chmodSync(files, 0o755);
+  for (const directory of [lab.directory, files]) chmodSync(directory, 0o755);
   const file = (name: string, text: string): string => {
     writeFileSync(join(files, name), text, { mode: 0o644 });
     return join(files, name);
