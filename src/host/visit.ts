@@ -7,6 +7,7 @@ import { walk } from '../kernel/rule-walk/walk.ts';
 import type { Visit } from '../paths/contract.ts';
 import { createFirewallReader, type FirewallDeps } from './firewall/reader.ts';
 import { endOf, ownAddresses } from './firewall/traffic.ts';
+import { isFilteredForItsAddress } from './shared-address.ts';
 
 /** A lost SYN is repeated twice within this time, and a condition is recorded after it, ms. */
 const PATIENCE_MS = 3_500;
@@ -58,6 +59,8 @@ export function createVisitor(
 
   /** A strict reverse path filter, such as firewalld's for IPv6, drops the answers on every uplink but the default route's. */
   async function dropsAnswers({ ip, device }: Destination): Promise<boolean> {
+    if (device !== undefined && !ip.includes(':') && (await isFilteredForItsAddress(deps.kernel.rt, device)))
+      return true;
     const back = await deps.kernel.rt.routeTo(ip);
     const source = endOf(addressBits(ip));
     return firewall((host) =>

@@ -101,12 +101,18 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
       const { name, tried } = peer;
       if (tried?.carrier === undefined || !tried.resolves || dialsIn(peer)) return undefined;
       // Idle links outlast the closing of their port, so the agent may not have moved them yet.
-      const movesLinks = supports(peer.version, 'apiLinks') && mayHaveLinks(peer);
-      const effect = movesLinks ? "new links use the API's port" : 'accelerated connections fail';
+      const hasFallback = supports(peer.version, 'apiLinks');
+      const movesLinks = hasFallback && mayHaveLinks(peer);
+      const fails = `accelerated connections fail${hasFallback ? ", and no link has come up on the API's port either" : ''}`;
+      const effect = movesLinks ? "new links use the API's port" : fails;
+      const proxy =
+        hasFallback && !movesLinks
+          ? " A proxy that ends TLS, or a firewall that passes only TLS, stops links on the API's port."
+          : '';
       return {
         ...(movesLinks && { severity: 'info' as const }),
         text: `TCP ${tried.carrierPort} of ${name} (TPROXY_PORT) cannot be reached: ${tried.carrier}; ${effect}.`,
-        remedy: `Open TCP ${tried.carrierPort} between the hosts. ${portsAdvice(peer)}`,
+        remedy: `Open TCP ${tried.carrierPort} between the hosts.${proxy} ${portsAdvice(peer)}`,
       };
     }),
   },

@@ -39,8 +39,8 @@ const REMEDIES: Readonly<Partial<Record<string, (device: string) => string>>> = 
     `Check that it has a route in the peer's address family: 'ip route show table all dev ${device}'.`,
   own_filter: (device) =>
     `Let the agent's packets leave by ${device}: read the output rules in 'nft list ruleset'.`,
-  reverse_filter: () =>
-    "Read the prerouting rules in 'nft list ruleset'. Make a reverse path filter loose; firewalld has IPv6_rpfilter for that.",
+  reverse_filter: (device) =>
+    `Read the prerouting rules in 'nft list ruleset'. Make a reverse path filter loose; firewalld has IPv6_rpfilter for that. If another uplink has the same address, set rp_filter=2 for ${device}.`,
   stalled: (device) =>
     `Check the modem's signal, or restart it. 'tc -s qdisc show dev ${device}' shows the waiting packets.`,
   portal: () => "Open any http:// page over that line and follow the provider's page. A SIM may be used up.",

@@ -5,6 +5,7 @@ import { uplinksOf } from '../../../events/net/uplinks.ts';
 import { ipBatch } from '../../../ops/lab/namespaces.ts';
 import { MARK } from '../../../projections/desired/contract.ts';
 import { assignNumbers, uplinkMark } from '../../../projections/desired/marks.ts';
+import { isFilteredForItsAddress } from '../../../src/host/shared-address.ts';
 import { createKernel } from '../../../src/kernel/kernel.ts';
 import { NO_UPLINKS } from '../../../src/reconcilers/uplinks/contract.ts';
 import { createUplinksReconciler } from '../../../src/reconcilers/uplinks.ts';
@@ -107,6 +108,32 @@ t.test('a strict reverse path filter accepts packets on both uplinks', async (t)
   await pass();
   t.equal(await arrives(), 'dev lo');
 });
+
+t.test(
+  'the filter is named where it drops the answers of a second modem with the same address',
+  async (t) => {
+    const modems = [1, 2].flatMap((n) => [
+      ...wire(`wan${n}`, '192.168.8.100/24'),
+      `route add default via 192.168.8.1 dev wan${n} metric ${n}`,
+    ]);
+    const { get, pass, netns, kernel } = await createHost(t, modems);
+    for (const [filter, expected] of [
+      [1, [false, true]],
+      [2, [false, false]],
+    ] as const) {
+      await netns.exec('sysctl', '-qw', `net.ipv4.conf.all.rp_filter=${filter}`);
+      await pass();
+      for (const [at, device] of ['wan1', 'wan2'].entries()) {
+        const isDropped = (await get(`192.168.8.100 from ${FAR} iif ${device}`)) === 'nowhere';
+        t.same(
+          [isDropped, await isFilteredForItsAddress(kernel.rt, device)],
+          [expected[at], expected[at]],
+          `${device}, ${filter}`,
+        );
+      }
+    }
+  },
+);
 
 t.test("a strict filter leaves the host's own choice of a gateway alone", async (t) => {
   const { get, pass, netns } = await createHost(
