@@ -148,6 +148,8 @@ export interface InnerNetwork {
   readonly outer: readonly string[];
   /** Its parts that a route of their own leads through those. */
   readonly routed: readonly Cidr[];
+  /** Absent if the host is directly connected to it. `router`: a static route leads there. `assumed`: no route does, but its uplink is public. */
+  readonly behind?: 'router' | 'assumed';
 }
 
 export interface DesiredFirewall {

@@ -39,10 +39,14 @@ function exitInUse(entry: DesiredTproxyService, plane: 'tcp' | 'tunnel', detours
   return exitsOfEntry(entry).find((exit) => exit === chosen) ?? entry.peer_id;
 }
 
-const withInner = (firewall: DesiredServices['firewall'], inner: readonly InnerNetwork[]) =>
-  firewall.guarded_peers === undefined || inner.length === 0
+function withInner(firewall: DesiredServices['firewall'], inner: readonly InnerNetwork[]) {
+  const inner_networks = inner
+    .filter(({ behind }) => behind !== 'assumed' || firewall.guarded_exit)
+    .map(({ cidr, outer, routed, behind }) => ({ cidr, outer, routed, ...(behind && { behind }) }));
+  return firewall.guarded_peers === undefined || inner_networks.length === 0
     ? firewall
-    : { ...firewall, inner_networks: inner.map(({ cidr, outer, routed }) => ({ cidr, outer, routed })) };
+    : { ...firewall, inner_networks };
+}
 
 export const ADJUST: {
   readonly [N in DesiredName]: (configured: Configured, now: Circumstances) => DesiredServices[N];

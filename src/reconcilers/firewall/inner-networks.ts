@@ -1,5 +1,4 @@
 /** The guard's rules that keep a service's packets for an inner network off the default route. They stand before any port fails. Pure. */
-import type { Cidr } from '../../../events/brand.ts';
 import { addressHex, familyOf, prefixLength } from '../../../events/net/cidr.ts';
 import type { InnerNetwork } from '../../../projections/desired/contract.ts';
 import type { NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
@@ -13,6 +12,7 @@ import {
   matchFamily,
   matchInputInterface,
   matchL4Protocol,
+  matchLocalSource,
   matchOutputInterface,
   verdict,
 } from '../../kernel/nft/expressions.ts';
@@ -26,62 +26,90 @@ const drop = verdict('drop');
 export const checkInner: NftRule = { comment: 'to an inner network', expressions: [jumpTo('inner')] };
 
 /** One set for each family and prefix length, because a gateway may have hundreds of VLANs. */
-const setOf = (cidr: Cidr): string => `inner_${familyOf(cidr)}_${prefixLength(cidr)}`;
+const setOf = ({ cidr, behind }: InnerNetwork): string =>
+  `${behind ?? 'inner'}_${familyOf(cidr)}_${prefixLength(cidr)}`;
 
 /** A key has its network twice, so that one set also tells whether a packet stays within a network. */
-const inSetOf = (cidr: Cidr, first: 'source' | 'dest'): readonly NftExpression[] => {
+const inSetOf = (
+  network: InnerNetwork,
+  first: 'source' | 'dest',
+  second: 'source' | 'dest' = 'dest',
+): readonly NftExpression[] => {
+  const { cidr } = network;
   const family = familyOf(cidr);
   const { length } = ADDRESSES[family];
   const load = (side: 'source' | 'dest', slot: number) => [
     loadAddress(family, side, 'packet', slot),
     maskRegister(maskBytes(prefixLength(cidr), length), slot),
   ];
-  return [...matchFamily(family), ...load(first, 0), ...load('dest', length / 4), lookupSet(setOf(cidr))];
+  return [...matchFamily(family), ...load(first, 0), ...load(second, length / 4), lookupSet(setOf(network))];
 };
 
 export function compileInner(networks: readonly InnerNetwork[]): { sets: NftSet[]; chains: NftChain[] } {
-  // All networks of a family have the same outer interfaces.
-  const samples = [...new Map(networks.map((one) => [setOf(one.cidr), one])).values()];
-  const routed = [...new Set(networks.flatMap((one) => one.routed))];
+  // All networks of a set have the same outer interfaces.
+  const samples = [...new Map(networks.map((one) => [setOf(one), one])).values()];
+  const routedOut = [...new Set(networks.flatMap((one) => one.routed))].map((cidr) => ({
+    comment: `a route leads out to ${cidr}`,
+    expressions: [...matchFamily(familyOf(cidr)), ...matchDestination(cidr, 'packet'), verdict('return')],
+  }));
+  const connected = samples.filter(({ behind }) => behind === undefined);
+  const ofRelay = [...fromAgent, ...matchL4Protocol(IPPROTO_TCP)];
+  const decrypted = [
+    { comment: 'out of a tunnel', expressions: [...matchInputInterface(DEVICES), drop] },
+    {
+      comment: 'an error of this host quotes a packet',
+      expressions: [...sentByThisHost, ...matchCtState('related'), drop],
+    },
+    {
+      // Whichever mark another program has given the packet.
+      comment: 'the relay speaks for another host',
+      expressions: [...sentByThisHost, ...matchL4Protocol(IPPROTO_TCP), ...matchLocalSource('!='), drop],
+    },
+  ];
   return {
-    sets: samples.map(({ cidr }) => ({
-      name: setOf(cidr),
-      keyTypes: [`${familyOf(cidr)}_addr`, `${familyOf(cidr)}_addr`],
+    sets: samples.map((sample) => ({
+      name: setOf(sample),
+      keyTypes: [`${familyOf(sample.cidr)}_addr`, `${familyOf(sample.cidr)}_addr`],
       elements: networks.flatMap((one) =>
-        setOf(one.cidr) === setOf(cidr) ? { key: addressHex(one.cidr).repeat(2) } : [],
+        setOf(one) === setOf(sample) ? { key: addressHex(one.cidr).repeat(2) } : [],
       ),
     })),
     chains: [
       {
         name: 'inner',
-        rules: samples.flatMap(({ cidr, outer }) =>
-          outer.map((name) => ({
-            comment: `${setOf(cidr)} is not behind ${name}`,
-            expressions: [...matchOutputInterface(name), ...inSetOf(cidr, 'dest'), jumpTo('misrouted')],
+        rules: samples.flatMap((one) =>
+          one.outer.map((name) => ({
+            comment: `${setOf(one)} is not behind ${name}`,
+            expressions: [
+              ...matchOutputInterface(name),
+              ...inSetOf(one, 'dest'),
+              jumpTo(one.behind ? 'misrouted_beyond' : 'misrouted'),
+            ],
           })),
         ),
       },
       {
         name: 'misrouted',
         rules: [
-          ...routed.map((cidr) => ({
-            comment: `a route leads out to ${cidr}`,
-            expressions: [
-              ...matchFamily(familyOf(cidr)),
-              ...matchDestination(cidr, 'packet'),
-              verdict('return'),
-            ],
-          })),
-          { comment: 'out of a tunnel', expressions: [...matchInputInterface(DEVICES), drop] },
-          {
-            comment: 'an error of this host quotes a packet',
-            expressions: [...sentByThisHost, ...matchCtState('related'), drop],
-          },
+          ...routedOut,
+          ...decrypted,
           // The relay's dials have the same mark as its links.
-          { comment: 'TCP of the agent', expressions: [...fromAgent, ...matchL4Protocol(IPPROTO_TCP), drop] },
-          ...samples.map(({ cidr }) => ({
-            comment: `it may answer an address that this host has lost, ${setOf(cidr)}`,
-            expressions: [...inSetOf(cidr, 'source'), drop],
+          { comment: 'TCP of the agent', expressions: [...ofRelay, drop] },
+          ...connected.map((one) => ({
+            comment: `it may answer an address that this host has lost, ${setOf(one)}`,
+            expressions: [...inSetOf(one, 'source'), drop],
+          })),
+        ],
+      },
+      {
+        // A peer or an operator may be in such a network too, so the host's own new connections pass. A dial's SYN has no data.
+        name: 'misrouted_beyond',
+        rules: [
+          ...routedOut,
+          ...decrypted,
+          ...connected.map((one) => ({
+            comment: `the relay speaks from ${setOf(one)}`,
+            expressions: [...ofRelay, ...inSetOf(one, 'source', 'source'), drop],
           })),
         ],
       },

@@ -1,12 +1,14 @@
 /** The ways out that no route of a service shows: helpers, destination NAT and lost networks. `LEAK_RELEASE=1.8.0` tries a release. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
+import { ROOT } from '../../../ops/lab/lab.ts';
 import { type Release, releaseCommand } from '../../../ops/lab/release.ts';
 import { eventually } from '../scenes/cluster.ts';
 import { DISTURBANCES, loseLan } from './disturbances.ts';
 import { createSite, type Gateway } from './site.ts';
 
 const release = process.env['LEAK_RELEASE'] as Release | undefined;
+const TRAFFIC = `${ROOT}/test/e2e/leaks/traffic.py`;
 const SHAPE = {
   routes: 'destination',
   transparent: false,
@@ -85,3 +87,39 @@ for (const [host, how] of [
     await site.flows();
     await site.sh(host, 'nft list ruleset >/dev/null; nft -j list ruleset >/dev/null');
   });
+
+t.test('the exit loses the way to an inner router', async (t) => {
+  const guards = (set: string) =>
+    eventually(
+      `the guard has ${set}`,
+      () => site.sh('exit', `nft list set inet arctic_guard ${set}`),
+      60_000,
+    );
+  await site.call(0, 'POST', `${site.service}/routes`, {
+    routes: [{ priority: 1, dest_cidr: '10.20.0.0/16' }],
+  });
+  await site.sh('server', 'ip address add 10.20.0.2/32 dev lo');
+  await site.sh('exit', 'ip route add 10.20.0.0/16 via 10.91.3.2');
+  await guards('router_ipv4_16');
+  const server = site.lab.spawn('server', ['python3', '-S', TRAFFIC, 'serve', '10.20.0.2']);
+  const client = site.lab.spawn('client', ['python3', '-S', TRAFFIC, 'ask', '10.91.1.2,10.20.0.2']);
+  const answers = (from = client.output().length) =>
+    eventually(
+      'the far server answers',
+      async () => ['tcp>', 'udp>'].every((one) => client.output().includes(one, from)),
+      60_000,
+    );
+  await answers();
+  site.leaks();
+  const undo = await loseLan(site, 'exit', 'port');
+  await sleep(1_500);
+  t.same(site.leaks(), [], 'its port is down');
+  await undo();
+  await site.sh('exit', 'ip route add 10.20.0.0/16 via 10.91.3.2; ip address add 203.0.113.2/24 dev wan0');
+  await guards('assumed_ipv4_8');
+  await answers();
+  await site.sh('exit', 'ip route del 10.20.0.0/16');
+  await sleep(1_500);
+  t.same(site.leaks(), [], 'its route is deleted, and the uplink has a public address');
+  await Promise.all([client.stop(), server.stop()]);
+});

@@ -46,3 +46,20 @@ t.test('a lost network is remembered until it has another place', async (t) => {
   t.same(after([first, [...WAN, '10.2.0.0/16 wan0 static'], WAN]), []);
   t.same(after([first, [...WAN, '10.3.0.0/16 lan0']]), ['10.3.0.0/16 not wan0'], 'renumbered');
 });
+
+t.test('a network behind an inner router goes with its port', async (t) => {
+  const first = [...WAN, LAN, '10.20.0.0/16 lan0 static'];
+  t.same(after([first, WAN]), ['10.2.0.0/16 not wan0 lost', '10.20.0.0/16 not wan0 lost']);
+  t.same(after([first, [...WAN, LAN]]), ['10.2.0.0/16 not wan0'], 'its route was deleted');
+});
+
+t.test('a public uplink beside a LAN leads to no private network without a route', async (t) => {
+  const wan = ['0.0.0.0/0 wan0 static', '203.0.113.0/24 wan0'];
+  t.same(after([[...wan, LAN, '172.16.5.0/24 wan0 other']]), [
+    '10.2.0.0/16 not wan0',
+    '10.0.0.0/8 not wan0',
+    '172.16.0.0/12 not wan0 but 172.16.5.0/24',
+    '192.168.0.0/16 not wan0',
+  ]);
+  t.same(after([wan]), [], 'a host with one interface');
+});
