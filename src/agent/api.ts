@@ -10,7 +10,6 @@ import { createApi } from '../api/server.ts';
 import { isMember } from '../commands/peers.ts';
 import { isHeldEndpoint } from '../gossip/held/endpoint.ts';
 import { guardPath } from '../host/saved-guard.ts';
-import { wayBackHost } from '../host/way-back.ts';
 import { installedPath } from '../installation.ts';
 import { createMarkedConnector } from '../kernel/marked-connector.ts';
 import { createLineTester } from '../line-test/tester.ts';
@@ -24,6 +23,7 @@ import type { Enforcement } from './enforcement.ts';
 import type { Engines } from './engines.ts';
 import { createLogLevel } from './logging.ts';
 import type { Peering } from './peering.ts';
+import { wayBackHost } from './way-back-host.ts';
 
 /** Keeps a connection for the requests of one command, and for the polls of `compose apply`. */
 const HELD_IDLE_MS = 2_000;

@@ -5,9 +5,9 @@ import { namedExits } from '../../../projections/desired/relevant.ts';
 import type { ServiceView } from '../../../projections/views.ts';
 import { limitedRefusal } from '../../commands/gate.ts';
 import { requireService } from '../../commands/services.ts';
-import { checkWayBack, type Server } from '../../host/way-back.ts';
 import type { ApiContext, App } from '../context.ts';
 import { ServiceParams } from '../schemas/services.ts';
+import { checkWayBack, type Server } from '../way-back.ts';
 
 /** A service may have 50,000 routes, and a few servers are enough. */
 const MOST_ROUTES = 1_000;

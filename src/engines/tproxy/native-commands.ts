@@ -1,6 +1,5 @@
 /** Commands to the native relay. `src/native/relay/read_command.h` reads their fields by name, and throws if one is malformed. */
 
-import { addressHex, prefixLength } from '../../../events/net/cidr.ts';
 import { addressBytes } from '../../native/sockaddr.ts';
 import type { EngineRoute, EngineRoutes } from '../contract.ts';
 import type { TproxyExit, TproxyPeer, TproxyService } from './contract.ts';
@@ -47,10 +46,10 @@ export function relayService(service: TproxyService, chosen?: 'tcp' | 'kcp', avo
   const probed = transport === 'auto';
   const kcp = (probed ? chosen : transport) === 'kcp';
   const limitBitsPerSecond = Math.round(service.limitBitsPerSecond);
-  const sources = (service.keptSources ?? ['0.0.0.0/0', '::/0']).map((cidr) => ({
-    address: Buffer.from(addressHex(cidr), 'hex'),
-    length: prefixLength(cidr),
-  }));
+  const sources = (service.keptSources ?? ['0.0.0.0/0', '::/0']).map((cidr) => {
+    const [address = '', length] = cidr.split('/');
+    return { address: addressBytes(address), length: Number(length) };
+  });
   const ends = { serviceId, peerId, standbyPeerIds, mark, fullyTransparent, sources };
   return { ...ends, limitBitsPerSecond, kcp, probed, avoidsUdp: probed && !kcp && avoidsUdp };
 }

@@ -1,6 +1,6 @@
 /** Remembers the relay's latest notice of each kind about a service, and adds the notices to that service's counters. */
+import { BlockList } from 'node:net';
 import type { Clock } from '../../../events/clock.ts';
-import { isWithin } from '../../../events/net/route-choice.ts';
 import type { TproxyService, TproxyStats } from './contract.ts';
 import type { createFailures } from './failures.ts';
 import type { RelayEvent } from './native-events.ts';
@@ -30,6 +30,14 @@ export interface ServiceNotices {
     stats: ServiceStats,
     service: Pick<TproxyService, 'serviceId' | 'fullyTransparent' | 'keptSources'>,
   ): ServiceStats;
+}
+
+function covers(networks: readonly string[], address: string): boolean {
+  const familyOf = (ip: string) => (ip.includes(':') ? 'ipv6' : 'ipv4');
+  const list = new BlockList();
+  for (const [ip = '', length] of networks.map((cidr) => cidr.split('/')))
+    list.addSubnet(ip, Number(length), familyOf(ip));
+  return list.check(address, familyOf(address));
 }
 
 export function createServiceNotices(
@@ -68,8 +76,7 @@ export function createServiceNotices(
           transparent: fullyTransparent,
           ...(keptSources && { keepsSource: true as const }),
         };
-      const client = refused && `${refused.address}/${refused.address.includes(':') ? 128 : 32}`;
-      const isForeign = client && keptSources?.every((cidr) => !isWithin(client, cidr));
+      const isForeign = refused && keptSources && !covers(keptSources, refused.address);
       return {
         ...stats,
         ...(timeouts && { timeouts }),

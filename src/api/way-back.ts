@@ -2,14 +2,11 @@
  * Checks whether servers route the clients' networks back to this exit. It dials a server twice: from its own address, and from a
  * client's. A reset is an answer too, so no port has to be open.
  */
-import { readFile } from 'node:fs/promises';
-import { isIPv6, Socket } from 'node:net';
+import { isIPv6 } from 'node:net';
 import { addressHex, bitsOf, cidrOfBits } from '../../events/net/cidr.ts';
 import { isWithin } from '../../events/net/route-choice.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { isPrivate } from '../../projections/desired/site-networks.ts';
-import type { NativeAddon } from '../native/addon.ts';
-import { openDialer } from '../native/transparent.ts';
 
 export interface Server {
   readonly address: string;
@@ -35,8 +32,6 @@ export interface WayBackOrder {
 const MOST_SERVERS = 4;
 const MOST_NETWORKS = 4;
 const DISCARD_PORT = 9;
-/** Linux sends three SYNs in this time. */
-const PATIENCE_MS = 3_500;
 
 const hostCidr = (address: string): string => `${address}/${isIPv6(address) ? 128 : 32}`;
 const addressOf = (cidr: string): string => cidr.slice(0, cidr.indexOf('/'));
@@ -83,26 +78,3 @@ export async function checkWayBack(host: WayBackHost, order: WayBackOrder) {
   });
   return (await Promise.all(checks)).flat();
 }
-
-/** `mark`: that of the agent's own sockets. */
-export const wayBackHost = (addon: NativeAddon, mark: number): WayBackHost => ({
-  answers: ({ address, port }, source) =>
-    new Promise((resolve) => {
-      const sourceAddress = source ?? (isIPv6(address) ? '::' : '0.0.0.0');
-      const fd = openDialer(addon, { sourceAddress, transparent: source !== undefined, mark });
-      const socket = new Socket({ fd, manualStart: true } as ConstructorParameters<typeof Socket>[0]);
-      const end = (isAnswered: boolean): void => {
-        socket.destroy();
-        resolve(isAnswered);
-      };
-      socket.on('error', ({ code }: NodeJS.ErrnoException) =>
-        end(code === 'ECONNREFUSED' || code === 'ECONNRESET'),
-      );
-      socket.connect({ host: address, port }, () => end(true)).setTimeout(PATIENCE_MS, () => end(false));
-    }),
-  async neighbours() {
-    // Each line has the address, its type, and the flags, where 0x2 is ATF_COM.
-    const table = await readFile('/proc/self/net/arp', 'utf8').catch(() => '');
-    return Array.from(table.matchAll(/^([\d.]+) +\S+ +0x[26] /gm), ([, address = '']) => address);
-  },
-});
