@@ -46,7 +46,7 @@ t.test('two sites that are connected both ways', { timeout: 900_000 }, async (t)
   const [shop, hq, depot] = s.names.map(s.lanOf);
   const files = join(lab.directory, 'files');
   mkdirSync(files);
-  for (const directory of [lab.directory, files]) chmodSync(directory, 0o755);
+  chmodSync(files, 0o755);
   const file = (name: string, text: string): string => {
     writeFileSync(join(files, name), text, { mode: 0o644 });
     return join(files, name);
@@ -103,8 +103,10 @@ t.test('two sites that are connected both ways', { timeout: 900_000 }, async (t)
   });
 
   await t.test('active FTP', async (t) => {
-    const config = `listen=YES\nanonymous_enable=YES\nanon_root=${files}\nftp_username=nobody\nconnect_from_port_20=YES\nseccomp_sandbox=NO\nsecure_chroot_dir=${files}\nisolate_network=NO\n`;
-    lab.spawn(hq.host, [`${debian}/usr/sbin/vsftpd`, file('vsftpd.conf', config)]);
+    const config = `listen=YES\nanonymous_enable=YES\nanon_root=/mnt\nftp_username=daemon\nconnect_from_port_20=YES\nseccomp_sandbox=NO\nsecure_chroot_dir=${files}\nisolate_network=NO\n`;
+    // Its unprivileged user cannot enter the lab's directory.
+    const start = `mount --bind ${files} /mnt && exec ${debian}/usr/sbin/vsftpd ${file('vsftpd.conf', config)}`;
+    lab.spawn(hq.host, ['unshare', '--mount', 'sh', '-c', start]);
     await listens(hq.host, 21);
     const { stdout } = await lab.exec(shop.host, [
       'curl',
