@@ -89,13 +89,16 @@ scene('both ends find a dead one, and its return', async (t) => {
 
 scene('it does not carry when a wrong declaration is taken back', async (t) => {
   const lab = await resting(t, 'tcp', false);
-  const config = (await lab.entry.call({ verb: 'configured' })) as TproxyConfig;
+  const [ofExit, config] = (await Promise.all(
+    [lab.exit, lab.entry].map((host) => host.call({ verb: 'configured' })),
+  )) as TproxyConfig[];
   const mend = await lineOf(lab).kill(0);
-  const peers = config.peers.map((peer) => ({ ...peer, paths: peer.paths?.slice(0, 1) ?? [] }));
-  await lab.entry.call({ verb: 'configure', config: { ...config, peers } });
+  // At both ends, or the exit would call back on the standby, which then rightly carries.
+  await declare(lab, (paths) => paths.slice(0, 1));
   await reportOn(lab.entry, 0, 'tcp', ({ phase }) => phase !== 'up');
   await reportOn(lab.entry, 0, 'tcp', ({ phase }) => phase === 'down');
   await sleep(3_300);
+  await lab.exit.call({ verb: 'configure', config: ofExit });
   await mend();
   await lab.entry.call({ verb: 'configure', config });
   const seen = new Set<boolean | undefined>();
