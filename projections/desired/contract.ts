@@ -150,6 +150,8 @@ export interface InnerNetwork {
   readonly routed: readonly Cidr[];
   /** Absent if the host is directly connected to it. `router`: a static route leads there. `assumed`: no route does, but its uplink is public. */
   readonly behind?: 'router' | 'assumed';
+  /** With `behind`: a peer may have an address in it, so the agent's own connections there must pass. */
+  readonly has_peer?: true;
 }
 
 export interface DesiredFirewall {

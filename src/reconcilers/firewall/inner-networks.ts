@@ -1,6 +1,6 @@
 /** The guard's rules that keep a service's packets for an inner network off the default route. They stand before any port fails. Pure. */
 import { addressHex, familyOf, prefixLength } from '../../../events/net/cidr.ts';
-import type { InnerNetwork } from '../../../projections/desired/contract.ts';
+import { type InnerNetwork, MARK } from '../../../projections/desired/contract.ts';
 import type { NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
 import {
   IPPROTO_TCP,
@@ -13,11 +13,12 @@ import {
   matchInputInterface,
   matchL4Protocol,
   matchLocalSource,
+  matchMark,
   matchOutputInterface,
   verdict,
 } from '../../kernel/nft/expressions.ts';
 import { DEVICES } from '../iptun/desired.ts';
-import { fromAgent, sentByThisHost } from './packets.ts';
+import { fromAgent, isOriginal, sentByThisHost } from './packets.ts';
 import { ADDRESSES, loadAddress, matchDestination } from './select.ts';
 
 const drop = verdict('drop');
@@ -26,8 +27,8 @@ const drop = verdict('drop');
 export const checkInner: NftRule = { comment: 'to an inner network', expressions: [jumpTo('inner')] };
 
 /** One set for each family and prefix length, because a gateway may have hundreds of VLANs. */
-const setOf = ({ cidr, behind }: InnerNetwork): string =>
-  `${behind ?? 'inner'}_${familyOf(cidr)}_${prefixLength(cidr)}`;
+const setOf = ({ cidr, behind, has_peer }: InnerNetwork): string =>
+  `${behind ?? 'inner'}_${familyOf(cidr)}_${prefixLength(cidr)}${has_peer ? '_peer' : ''}`;
 
 /** A key has its network twice, so that one set also tells whether a packet stays within a network. */
 const inSetOf = (
@@ -54,6 +55,8 @@ export function compileInner(networks: readonly InnerNetwork[]): { sets: NftSet[
   }));
   const connected = samples.filter(({ behind }) => behind === undefined);
   const ofRelay = [...fromAgent, ...matchL4Protocol(IPPROTO_TCP)];
+  // A link on a declared uplink has a number in its mark.
+  const dialed = [...ofRelay, ...matchMark(MARK.own, (MARK.kindMask | MARK.numberMask) >>> 0), ...isOriginal];
   const decrypted = [
     { comment: 'out of a tunnel', expressions: [...matchInputInterface(DEVICES), drop] },
     {
@@ -102,7 +105,7 @@ export function compileInner(networks: readonly InnerNetwork[]): { sets: NftSet[
         ],
       },
       {
-        // A peer or an operator may be in such a network too, so the host's own new connections pass. A dial's SYN has no data.
+        // A peer or an operator may be in such a network too, so the host's own connections pass.
         name: 'misrouted_beyond',
         rules: [
           ...routedOut,
@@ -111,6 +114,12 @@ export function compileInner(networks: readonly InnerNetwork[]): { sets: NftSet[
             comment: `the relay speaks from ${setOf(one)}`,
             expressions: [...ofRelay, ...inSetOf(one, 'source', 'source'), drop],
           })),
+          ...samples
+            .filter(({ behind, has_peer }) => behind && !has_peer)
+            .map((one) => ({
+              comment: `a dial to ${setOf(one)}, where no peer is`,
+              expressions: [...dialed, ...inSetOf(one, 'dest'), drop],
+            })),
         ],
       },
     ],

@@ -111,6 +111,11 @@ t.test('the exit loses the way to an inner router', async (t) => {
     );
   await answers();
   site.leaks();
+  // A dial has no data, but it may be answered and then carry some.
+  await site.sh(
+    'entry',
+    "nft 'table ip provider { chain in { type filter hook prerouting priority -400; iifname wan0 ip daddr 10.20.0.0/16 tcp flags syn counter; }; }'",
+  );
   const undo = await loseLan(site, 'exit', 'port');
   await sleep(1_500);
   t.same(site.leaks(), [], 'its port is down');
@@ -119,7 +124,12 @@ t.test('the exit loses the way to an inner router', async (t) => {
   await guards('assumed_ipv4_8');
   await answers();
   await site.sh('exit', 'ip route del 10.20.0.0/16');
-  await sleep(1_500);
+  await sleep(4_000);
   t.same(site.leaks(), [], 'its route is deleted, and the uplink has a public address');
+  t.match(
+    (await site.sh('entry', 'nft list table ip provider')).stdout,
+    'packets 0 ',
+    'nor does a dial leave',
+  );
   await Promise.all([client.stop(), server.stop()]);
 });
