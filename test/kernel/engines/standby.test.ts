@@ -91,7 +91,7 @@ scene('it does not carry when a wrong declaration is taken back', async (t) => {
   const lab = await resting(t, 'tcp', false);
   const [ofExit, config] = (await Promise.all(
     [lab.exit, lab.entry].map((host) => host.call({ verb: 'configured' })),
-  )) as TproxyConfig[];
+  )) as [TproxyConfig, TproxyConfig];
   const mend = await lineOf(lab).kill(0);
   // At both ends, or the exit would call back on the standby, which then rightly carries.
   await declare(lab, (paths) => paths.slice(0, 1));
