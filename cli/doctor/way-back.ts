@@ -6,7 +6,7 @@ import { peerNames } from '../client/resolve.ts';
 import { toFailure } from '../failure.ts';
 
 /** A check may take seven seconds, and they run side by side. */
-const MOST_SERVICES = 20;
+const MAX_SERVICES = 20;
 
 /** `exits`: those to ask, each with its place in the service's order. The reasons for unanswered checks go into `gaps`. */
 export async function askWaysBack(
@@ -40,10 +40,10 @@ export async function wayBackFacts(
 ): Promise<Partial<Facts>> {
   if (services === undefined) return {};
   const keeping = services.filter(({ keepingExits }) => keepingExits?.length);
-  if (keeping.length > MOST_SERVICES)
-    gaps.push(`ways back: only the first ${MOST_SERVICES} services were checked`);
+  if (keeping.length > MAX_SERVICES)
+    gaps.push(`ways back: only the first ${MAX_SERVICES} services were checked`);
   const answers = keeping
-    .slice(0, MOST_SERVICES)
+    .slice(0, MAX_SERVICES)
     .map((one) => askWaysBack(client, one, one.keepingExits ?? [], gaps));
   return { waysBack: (await Promise.all(answers)).flat() };
 }

@@ -29,8 +29,8 @@ export interface WayBackOrder {
   readonly local: readonly LocalNetwork[];
 }
 
-const MOST_SERVERS = 4;
-const MOST_NETWORKS = 4;
+const MAX_SERVERS = 4;
+const MAX_NETWORKS = 4;
 const DISCARD_PORT = 9;
 
 const hostCidr = (address: string): string => `${address}/${isIPv6(address) ? 128 : 32}`;
@@ -56,7 +56,7 @@ function serversOf(
   );
   return [...(suspect ? [suspect] : []), ...others.map((address) => ({ address, port: DISCARD_PORT }))]
     .filter(({ address }) => !local.some((own) => own.address === address))
-    .slice(0, MOST_SERVERS);
+    .slice(0, MAX_SERVERS);
 }
 
 export async function checkWayBack(host: WayBackHost, order: WayBackOrder) {
@@ -68,7 +68,7 @@ export async function checkWayBack(host: WayBackHost, order: WayBackOrder) {
     if (networks.length === 0 || !(await host.answers(server))) return [];
     const via = order.local.find(({ cidr }) => isWithin(hostCidr(address), cidr))?.address ?? null;
     return Promise.all(
-      networks.slice(0, MOST_NETWORKS).map(async (network) => ({
+      networks.slice(0, MAX_NETWORKS).map(async (network) => ({
         server: address,
         network,
         via,

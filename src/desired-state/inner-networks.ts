@@ -24,7 +24,7 @@ export interface KnownNetwork extends InnerNetwork {
 }
 
 /** Each is compared with all routes. */
-const MOST_STATIC_ROUTES = 200;
+const MAX_STATIC_ROUTES = 200;
 
 const sorted = <T extends string>(all: readonly T[]): T[] => [...new Set(all)].sort();
 
@@ -58,7 +58,7 @@ export function innerNetworks(
 
   const beyond = hops
     .filter(({ kind }) => kind === 'static')
-    .slice(0, MOST_STATIC_ROUTES)
+    .slice(0, MAX_STATIC_ROUTES)
     .map((one) => ({ ...one, behind: 'router' as const }));
   const places = new Map<Cidr, Pick<KnownNetwork, 'interface' | 'behind'>>(
     [...known.filter((old) => !isGivenUp(old)), ...beyond, ...connected].map((one) => [one.cidr, one]),

@@ -10,7 +10,7 @@ import { ServiceParams } from '../schemas/services.ts';
 import { checkWayBack, type Server } from '../way-back.ts';
 
 /** A service may have 50,000 routes, and a few servers are enough. */
-const MOST_ROUTES = 1_000;
+const MAX_ROUTES = 1_000;
 
 export function wayBackEndpoints(
   app: App,
@@ -27,7 +27,7 @@ export function wayBackEndpoints(
   async function check({ id, source_peer_id }: ServiceView): ReturnType<typeof checkWayBack> {
     const destinations: string[] = [];
     for (const { dest_cidr } of views.routes.eachOf(id))
-      if (dest_cidr !== null && destinations.push(dest_cidr) >= MOST_ROUTES) break;
+      if (dest_cidr !== null && destinations.push(dest_cidr) >= MAX_ROUTES) break;
     const clients = keptSourcesAt(views, identity.peerId).sources.get(source_peer_id) ?? [];
     return wayBack
       ? checkWayBack(wayBack, { clients, destinations, suspect: suspectOf(id), local: networks() })

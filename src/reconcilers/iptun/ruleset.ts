@@ -108,7 +108,7 @@ import {
  *   transit      only on a hub (transit.ts).
  *   output       the same for what this host sends itself.
  *   postrouting  what came out of a tunnel leaves as this host's own, unless its service has `keep_source` (kept-sources.ts).
- *                What goes into one keeps its source.
+ *                A packet that enters a tunnel keeps its source.
  *   probe        finds the packets of both engines that this host drops (drop-probes.ts).
  *   clamp_...    only on a host with MSS clamps (mss-clamps.ts).
  *   ..._again    empty but while a table takes another's place (firewall/swap.ts).
