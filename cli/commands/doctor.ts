@@ -186,13 +186,14 @@ export async function examine(
 export const reportResource = (result: Report) => ({
   status: result.status,
   areas: result.areas.map(({ area, state }) => ({ area, state })),
-  findings: result.findings.map(({ code, severity, area, subject, text, remedy, symptoms }) => ({
+  findings: result.findings.map(({ code, severity, area, subject, text, remedy, steps, symptoms }) => ({
     code,
     severity,
     area,
     subject: subject ?? null,
     text,
     remedy,
+    steps,
     symptoms,
   })),
   not_checked: result.gaps,

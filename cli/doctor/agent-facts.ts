@@ -1,6 +1,7 @@
 import { splitAddress } from '../../events/net/address.ts';
 import { schemeOf } from '../../events/net/endpoint.ts';
 import { readPeerReason } from '../../events/reasons/older.ts';
+import { stepsOf } from '../../events/remedy.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { isBehindNat } from '../../projections/desired/site-networks.ts';
 import { verdictIn } from '../../projections/verdict/older.ts';
@@ -233,5 +234,6 @@ const asFinding = (row: ItemOf<ClusterStatus['conditions']>): Finding => ({
   symptoms: [],
   text: show(row, 'text'),
   remedy: show(row, 'remedy'),
+  steps: stepsOf(row),
   ...(textOf(row, 'subject') === undefined ? {} : { subject: show(row, 'subject') }),
 });

@@ -277,11 +277,12 @@ export const lockResource = (lock: LockView | undefined) =>
       };
 
 /** A health condition that holds. */
-export const conditionResource = ({ code, severity, area, subject, text, remedy }: Finding) => ({
+export const conditionResource = ({ code, severity, area, subject, text, remedy, steps }: Finding) => ({
   code,
   severity,
   area,
   subject: subject ?? null,
   text,
   remedy,
+  steps: [...steps],
 });

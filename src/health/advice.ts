@@ -1,4 +1,6 @@
 /** Fits every remedy to the host that prints it, so that no condition has to remember its role or its container. Pure. */
+import type { Step } from '../../events/remedy.ts';
+import type { Advice } from './contract.ts';
 import type { Facts, OwnRole } from './facts.ts';
 
 interface Member {
@@ -48,6 +50,21 @@ function fitToRole(remedy: string, facts: Facts): string {
   const list = new Intl.ListFormat('en').format(new Set(commands));
   const where = ownRole.otherFull.slice(0, MAX_NAMED).join(' or ') || 'a full member';
   return `This host is a limited member, so run ${list} on ${where}. ${remedy}`;
+}
+
+/** `subject` is never named as the full member to use: it may be the peer that is down. */
+export function fitSteps(
+  advice: readonly Advice[],
+  { ownRole, host }: Facts,
+  subject?: string,
+): readonly Step[] {
+  return advice.flatMap(({ inContainer, isLastResort, ...one }): Step | readonly Step[] => {
+    if (inContainer !== undefined && one.host === null && host?.isInContainer)
+      return { ...one, command: inContainer, host: "the container's host" };
+    if (one.right !== 'full_member' || one.host !== null || !ownRole?.isLimited) return one;
+    const full = ownRole.otherFull.filter((name) => name !== subject).slice(0, MAX_NAMED);
+    return isLastResort ? [] : { ...one, host: full.join(' or ') || 'a full member' };
+  });
 }
 
 const IN_A_CONTAINER =

@@ -1,3 +1,4 @@
+import type { Step } from '../../events/remedy.ts';
 import type { DeviationFacts, Facts } from './facts.ts';
 
 /** `critical`: something does not work. `warning`: it will not, or not safely. `info`: worth knowing when looking for a cause. */
@@ -23,14 +24,23 @@ export type Area =
   | 'services'
   | 'drift';
 
+/** A step as a condition states it, before it is fitted to the host. */
+export interface Advice extends Step {
+  /** Replaces a command for systemd where the agent runs in a container. */
+  readonly inContainer?: string;
+  /** Left out on a host that lacks the right: the hosts that have it report the same condition. */
+  readonly isLastResort?: true;
+}
+
 /** One occurrence: of a peer, a service, a port, or of the host itself. */
 export interface Instance {
   /** What it is about when there can be several; a name an operator knows. */
   readonly subject?: string;
   /** What is the matter, on what, why: one sentence. */
   readonly text: string;
-  /** What to do, with the command where there is one. */
-  readonly remedy: string;
+  /** What to do, in order. */
+  readonly steps?: readonly Advice[];
+  readonly remedy?: string | undefined;
   /** In place of the condition's. */
   readonly severity?: Severity;
   /** The counts that it rests on. */
@@ -42,7 +52,7 @@ export interface Condition {
   readonly code: string;
   readonly severity: Severity;
   readonly area: Area;
-  /** For dashboards and documentation. */
+  /** The cause, for the page of conditions. */
   readonly summary: string;
   /** Headings of the troubleshooting page that this answers. */
   readonly symptoms: readonly string[];
@@ -55,6 +65,9 @@ export interface Condition {
 }
 
 export interface Finding extends Instance {
+  readonly steps: readonly Step[];
+  /** The steps in one line. */
+  readonly remedy: string;
   readonly code: string;
   readonly severity: Severity;
   readonly area: Area;

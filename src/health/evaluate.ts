@@ -1,4 +1,5 @@
-import { fitRemedy } from './advice.ts';
+import { remedyText, step } from '../../events/remedy.ts';
+import { fitRemedy, fitSteps } from './advice.ts';
 import type { Area, Condition, Finding } from './contract.ts';
 import type { Facts } from './facts.ts';
 import { CONDITIONS } from './table.ts';
@@ -25,14 +26,14 @@ export function evaluate(facts: Facts, conditions: readonly Condition[] = CONDIT
     const { code, severity, area, symptoms } = condition;
     held.set(
       code,
-      instances.map((instance) => ({
-        code,
-        severity,
-        area,
-        symptoms,
-        ...instance,
-        remedy: fitRemedy(instance.remedy, facts),
-      })),
+      instances.map((instance) => {
+        const steps = fitSteps(
+          instance.steps ?? [step(fitRemedy(instance.remedy ?? '', facts))],
+          facts,
+          instance.subject,
+        );
+        return { code, severity, area, symptoms, ...instance, steps, remedy: remedyText(steps) };
+      }),
     );
   }
   const subjects = new Map(

@@ -1,5 +1,6 @@
 import { Type } from 'typebox';
 import { ClusterIdField, PeerIdField } from '../../../events/catalogue/fields.ts';
+import { RemedyStep } from '../../../src/api/schemas/cluster.ts';
 import { Count, Nullable, oneOf, strict, Texts, Time } from './strict.ts';
 
 export const VERSION = Type.Object(
@@ -95,9 +96,10 @@ export const DOCTOR = Type.Object(
           area: Type.String(),
           subject: Nullable(Type.String()),
           text: Type.String({ description: 'The problem.' }),
-          remedy: Type.String({ description: 'What to do about it.' }),
+          remedy: Type.String({ description: 'The fix: its steps in one line.' }),
+          steps: Type.Array(RemedyStep),
           symptoms: Type.Array(Type.String(), {
-            description: 'Headings of the troubleshooting page that it answers.',
+            description: 'Symptoms that this problem can cause.',
           }),
         },
         strict,

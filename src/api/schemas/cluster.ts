@@ -8,6 +8,7 @@ import {
 } from '../../../events/catalogue/fields.ts';
 import { LicenseState } from '../../../events/catalogue/license.ts';
 import { DroppedChange } from '../../../events/catalogue/rewind.ts';
+import { RIGHTS } from '../../../events/remedy.ts';
 import { Nullable, strict, Time } from './fields.ts';
 import { OverUplinks, Peer } from './peers.ts';
 import { Resumption } from './traffic.ts';
@@ -75,6 +76,19 @@ export const AcquireLockBody = Type.Object(
   },
   strict,
 );
+export const RemedyStep = Type.Object(
+  {
+    text: Type.String(),
+    command: Nullable(
+      Type.String({ description: 'A line for a shell. Words in capitals are placeholders.' }),
+    ),
+    host: Nullable(
+      Type.String({ description: 'Where to take the step. Null: on the host that reports the problem.' }),
+    ),
+    right: Type.Enum(RIGHTS),
+  },
+  strict,
+);
 const HealthCondition = Type.Object(
   {
     code: Type.String(),
@@ -82,7 +96,8 @@ const HealthCondition = Type.Object(
     area: Type.String(),
     subject: Nullable(Type.String()),
     text: Type.String({ description: 'The problem.' }),
-    remedy: Type.String({ description: 'The fix.' }),
+    remedy: Type.String({ description: 'The fix: its steps in one line.' }),
+    steps: Type.Optional(Type.Array(RemedyStep, { description: 'Since 1.9.' })),
   },
   strict,
 );

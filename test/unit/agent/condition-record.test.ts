@@ -11,6 +11,7 @@ const warning = (subject: string, severity: Finding['severity'] = 'warning'): Fi
   subject,
   text: `${subject} is ill.`,
   remedy: 'Wait.',
+  steps: [],
 });
 const leak = (since: number, last: number, count: number) =>
   evaluate({

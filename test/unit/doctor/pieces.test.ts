@@ -194,7 +194,8 @@ t.test('the report: what only the agent can tell of a peer is taken from it', as
     version: null,
   };
   const reported = ['peer-kcp-silent', 'peer-rewrote-past', 'peer-lagging'].map(
-    (code) => ({ code, severity: 'warning', area: 'peers', symptoms: [], text: '', remedy: '' }) as const,
+    (code) =>
+      ({ code, severity: 'warning', area: 'peers', symptoms: [], text: '', remedy: '', steps: [] }) as const,
   );
   const { findings } = report({ now: 0, peers: [peer] }, reported, []);
   t.same(

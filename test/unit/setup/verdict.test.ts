@@ -1,5 +1,6 @@
 import t from 'tap';
 import { concerning, isUndecided, type Outcome, verdictOf } from '../../../cli/setup/verdict.ts';
+import { step } from '../../../events/remedy.ts';
 import type { Finding } from '../../../src/health/contract.ts';
 
 const finding = (area: Finding['area'], severity: Finding['severity'], subject?: string): Finding => ({
@@ -9,6 +10,7 @@ const finding = (area: Finding['area'], severity: Finding['severity'], subject?:
   symptoms: [],
   text: `${area} fault.`,
   remedy: `Mend ${area}.`,
+  steps: [step(`Mend ${area}.`)],
   ...(subject === undefined ? {} : { subject }),
 });
 
