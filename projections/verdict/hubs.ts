@@ -11,6 +11,12 @@ export interface ExitUse {
   readonly until: string | null;
 }
 
+/** A period of a hub, as one of the service that brings the traffic there through this exit. */
+export interface HubPeriod {
+  readonly exit_id: string;
+  readonly period: Period & { readonly service: string };
+}
+
 /** The hub's agent ran, and handled the traffic by the `on_failure` of its own service. */
 const RUNNING: ReadonlySet<Cause> = new Set(['exit_down', 'tunnel_blocked', 'exit_removed']);
 

@@ -3,9 +3,9 @@ import { HEADLINES } from '../../events/text/deviation-text.ts';
 import { causeText, fateText, isPartial, type Lapse, lapseText } from '../../events/time/period.ts';
 
 const SEVERITIES = ['critical', 'warning', 'info'] as const;
-type Severity = (typeof SEVERITIES)[number];
+export type Severity = (typeof SEVERITIES)[number];
 
-interface Span {
+export interface Span {
   /** Null if the host does not know the time. */
   readonly from: string | null;
   /** Null while it lasts. */
@@ -39,7 +39,7 @@ export interface Evidence {
   readonly ends: ReadonlyMap<string, readonly string[]>;
 }
 
-interface Item extends Consequence {
+export interface Item extends Consequence {
   readonly severity: Severity;
   /** The name of a service or a peer. */
   readonly subject: string | null;
@@ -48,7 +48,7 @@ interface Item extends Consequence {
 
 const STOPPED = ['service-direct', 'service-cut-off'];
 /** Traffic that an outage leaves behind. */
-const AFTERMATH = [
+export const AFTERMATH = [
   'failed',
   'lingering',
   'far_side',
@@ -56,7 +56,7 @@ const AFTERMATH = [
   'traffic-lingering',
   'traffic-far-side',
 ];
-const NO_TUNNEL = ['tunnel_blocked', 'tunnel-one-way'];
+export const NO_TUNNEL = ['tunnel_blocked', 'tunnel-one-way'];
 const NO_EXIT = [
   'exit_down',
   'service-on-fallback',
@@ -105,18 +105,22 @@ const REPEATS: Readonly<Record<string, readonly string[]>> = {
 /** TCP, the tunnel and gossip each notice one outage, up to this far apart. */
 export const DETECTION_SPREAD_MS = 15_000;
 
-const startOf = ({ from }: Span): number => (from === null ? Number.NEGATIVE_INFINITY : Date.parse(from));
-const endOf = ({ until }: Span): number => (until === null ? Number.POSITIVE_INFINITY : Date.parse(until));
+export const startOf = ({ from }: Span): number =>
+  from === null ? Number.NEGATIVE_INFINITY : Date.parse(from);
+export const endOf = ({ until }: Span): number =>
+  until === null ? Number.POSITIVE_INFINITY : Date.parse(until);
 /** Zero if they overlap. */
-const distance = (a: Span, b: Span): number => Math.max(0, startOf(a) - endOf(b), startOf(b) - endOf(a));
+export const distance = (a: Span, b: Span): number =>
+  Math.max(0, startOf(a) - endOf(b), startOf(b) - endOf(a));
 /** An outage is noticed late, so its effects may precede it. The end of the agent is dated early, and explains nothing before it. */
 const mayCause = (cause: Item, effect: Item): boolean =>
   distance(cause, effect) <= DETECTION_SPREAD_MS &&
   (!['agent_stopped', 'agent_crashed'].includes(cause.cause) || startOf(cause) <= startOf(effect));
-const byStart = (a: Span, b: Span): number => (a.from ?? '').localeCompare(b.from ?? '');
-const worst = (all: readonly Severity[]): Severity => SEVERITIES.find((one) => all.includes(one)) ?? 'info';
+export const byStart = (a: Span, b: Span): number => (a.from ?? '').localeCompare(b.from ?? '');
+export const worst = (all: readonly Severity[]): Severity =>
+  SEVERITIES.find((one) => all.includes(one)) ?? 'info';
 
-function severityOf(lapse: Lapse): Severity {
+export function severityOf(lapse: Lapse): Severity {
   const { hub: _, ...own } = lapse;
   if (isPartial(own)) return 'info';
   return lapse.protocols === 'all' && (lapse.traffic === 'direct' || lapse.traffic === 'refused')
@@ -167,8 +171,16 @@ function haveOneCause(a: Item, b: Item): boolean {
   return a.subject === b.subject ? a.until === b.from : distance(a, b) === 0;
 }
 
+/** The items of one host that have one first cause. `parts` includes the root. */
+export interface Group {
+  readonly root: Item;
+  readonly parts: readonly Item[];
+}
+
 /** Oldest first. */
-export function incidentsOf(evidence: Evidence): readonly Incident[] {
+export const incidentsOf = (evidence: Evidence): readonly Incident[] => groupsOf(evidence).map(incidentOf);
+
+export function groupsOf(evidence: Evidence): readonly Group[] {
   const items = itemsOf(evidence);
   const candidates = EXPLAINS.map(([causes]) => items.filter(({ cause }) => causes.includes(cause)));
 
@@ -198,10 +210,10 @@ export function incidentsOf(evidence: Evidence): readonly Incident[] {
     for (let cause = causes.get(root); cause !== undefined; cause = causes.get(root)) root = cause;
     groups.set(root, [...(groups.get(root) ?? []), item]);
   }
-  return [...groups].map(([root, parts]) => incidentOf(root, parts));
+  return [...groups].map(([root, parts]) => ({ root, parts }));
 }
 
-function incidentOf(root: Item, parts: readonly Item[]): Incident {
+export function incidentOf({ root, parts }: Group): Incident {
   const head = root.period && parts.length > 1 ? causeText(root.period) : undefined;
   const told = new Set([head]);
   const consequences = parts
@@ -221,5 +233,7 @@ function incidentOf(root: Item, parts: readonly Item[]): Incident {
   };
 }
 
-export const worstFirst = (incidents: readonly Incident[]): readonly Incident[] =>
+export const worstFirst = <One extends Pick<Incident, 'severity'>>(
+  incidents: readonly One[],
+): readonly One[] =>
   incidents.toSorted((a, b) => SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity));

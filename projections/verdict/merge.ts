@@ -1,0 +1,256 @@
+/**
+ * Merges the accounts of the members into the incidents of the cluster. Each host's items are grouped by their first cause
+ * (incidents.ts), and those groups by the site at fault. The command line, the console and the audit report print the result. Pure.
+ */
+import { groupBy } from '../../events/group-by.ts';
+import { isPartial, lapseText } from '../../events/time/period.ts';
+import { whileUsed } from './hubs.ts';
+import {
+  AFTERMATH,
+  byStart,
+  distance,
+  groupsOf,
+  type Item,
+  incidentOf,
+  NO_TUNNEL,
+  severityOf,
+  worst,
+} from './incidents.ts';
+import { mayFollow, outagesOf, type Report, spanOver } from './outages.ts';
+import type { AffectedService, ClusterEvidence, ClusterIncident, ServicePlan, Story } from './story.ts';
+import { listText } from './story-text.ts';
+
+type Head = Pick<ClusterIncident, 'cause' | 'sites' | 'summary' | 'detail' | 'from' | 'until'>;
+
+/** An incident that still takes reports. */
+interface Draft extends Head {
+  readonly reports: Report[];
+  readonly inferred: readonly AffectedService[];
+}
+
+const FAILED_DIALS = ['service-dials-fail', 'service-dials-time-out'];
+/** A peer that is down also raises these conditions about itself. */
+const OF_LOST_PEER = [
+  'peer-ports-closed',
+  'peer-kcp-silent',
+  'peer-one-sided',
+  'peer-lagging',
+  'replication-stalled',
+];
+const GRAVEST_FIRST = ['direct', 'refused', 'failed', 'unknown', 'fallback'];
+
+/** The subject of an uplink's condition is `DEVICE` on its own host, and `DEVICE of peer NAME` on others. */
+function uplinkOf({ host, root: { cause, subject } }: Report) {
+  const [, device, owner = host] = /^(\S+)(?: of peer (.+))?$/s.exec(subject ?? '') ?? [];
+  return cause.startsWith('uplink-') && device ? { device, owner } : undefined;
+}
+
+function affectedBy({ cause, subject: name, period }: Item): AffectedService | undefined {
+  if (name === null) return undefined;
+  if (period) {
+    const partial = isPartial(period) || period.protocols !== 'all' || period.tcp_only === true;
+    return { name, traffic: period.traffic, partial, inferred: false };
+  }
+  if (cause === 'service-on-fallback') return { name, traffic: 'fallback', partial: false, inferred: false };
+  const fails = cause === 'traffic-failed' || FAILED_DIALS.includes(cause);
+  return fails ? { name, traffic: 'failed', partial: false, inferred: false } : undefined;
+}
+
+function servicesOf({ reports, inferred }: Draft): readonly AffectedService[] {
+  const items = reports.flatMap(({ parts }) => parts);
+  // An outage also resets connections and leaves direct ones behind, which say less than the outage itself.
+  const rank = ({ traffic, partial }: AffectedService, isAftermath: boolean): number =>
+    GRAVEST_FIRST.indexOf(traffic) + 10 * Number(partial) + 20 * Number(isAftermath);
+  const all = [
+    ...inferred.map((one) => ({ one, rank: rank(one, false) })),
+    ...items.flatMap((item) => {
+      const one = affectedBy(item);
+      return one ? { one, rank: rank(one, AFTERMATH.includes(item.cause)) } : [];
+    }),
+  ].sort((a, b) => a.rank - b.rank || a.one.name.localeCompare(b.one.name, 'en', { numeric: true }));
+  return [...groupBy(all, ({ one }) => one.name).values()].flatMap(([gravest]) => gravest?.one ?? []);
+}
+
+/** Joins the reports with one key that overlap in time. */
+function mergeBy(
+  reports: readonly Report[],
+  keyOf: (report: Report) => string,
+  headOf: (reports: readonly [Report, ...Report[]]) => Pick<Head, 'sites' | 'summary' | 'detail'>,
+): Draft[] {
+  return [...groupBy(reports, keyOf).values()].flatMap((alike) => {
+    const runs: [Report, ...Report[]][] = [];
+    for (const report of alike) {
+      const run = runs.at(-1);
+      if (run?.some((one) => mayFollow(one, report))) run.push(report);
+      else runs.push([report]);
+    }
+    return runs.map((run) => ({
+      cause: run[0].root.cause,
+      ...headOf(run),
+      ...spanOver(run),
+      reports: run,
+      inferred: [],
+    }));
+  });
+}
+
+/** A fault of a hub's service also affects the services that bring their traffic there, while their entries use that hub. */
+function passThroughHubs({ accounts }: ClusterEvidence, plans: Plans, drafts: readonly Draft[]): void {
+  for (const { host, hubs } of accounts)
+    for (const { exit_id, period } of hubs?.periods ?? []) {
+      const entry = plans.get(period.service)?.entry;
+      const uses = accounts.flatMap((one) => ((entry ?? one.host) === one.host && one.hubs?.uses) || []);
+      const isCause = ({ cause, subject, ...span }: Item): boolean =>
+        cause === period.cause && subject === period.hub?.service && distance(span, period) === 0;
+      const draft = drafts.find(({ reports }) =>
+        reports.some((one) => one.host === host && one.parts.some(isCause)),
+      );
+      for (const part of draft ? whileUsed(period, exit_id, uses) : []) {
+        const { cause, service: subject, from, until } = part;
+        const text = `service ${subject}: ${lapseText(part)}`;
+        const root = { cause, subject, severity: severityOf(part), text, from, until, period: part };
+        draft?.reports.push({ host, root, parts: [root], from, until });
+      }
+    }
+}
+
+type Plans = ReadonlyMap<string, ServicePlan>;
+
+function finish(draft: Draft): ClusterIncident {
+  const { reports, inferred, ...head } = draft;
+  const parts = reports.flatMap(({ host, parts }) => parts.map((one) => ({ ...one, host })));
+  return {
+    ...head,
+    text: head.detail === null ? head.summary : `${head.summary}: ${head.detail}`,
+    severity: worst([
+      ...parts.map(({ severity }) => severity),
+      ...inferred.map(({ traffic }) => (traffic === 'fallback' ? 'warning' : 'critical')),
+    ]),
+    services: servicesOf(draft),
+    consequences: parts
+      .sort(byStart)
+      .map(({ host, cause, text, from, until }) => ({ host, cause, text, from, until })),
+  };
+}
+
+export function storyOf(evidence: ClusterEvidence): Story {
+  const { members, services, accounts, missing } = evidence;
+  const plans: Plans = new Map(services.map((one) => [one.name, one]));
+  const ends = new Map(services.map(({ name, entry, exits }) => [name, [entry, ...exits]]));
+  const open = new Set<Report>(
+    accounts
+      .flatMap(({ host, conditions, periods }) =>
+        groupsOf({ conditions, periods, ends }).map((group) => ({
+          ...group,
+          host,
+          ...spanOver(group.parts),
+        })),
+      )
+      .sort(byStart),
+  );
+  const take = (wanted: (report: Report) => unknown): readonly Report[] =>
+    [...open].filter((report) => wanted(report) && open.delete(report));
+  /** Gives each open report to the newest incident that explains it. */
+  const absorb = (drafts: readonly Draft[], explains: (draft: Draft, report: Report) => boolean): void => {
+    const newestFirst = drafts
+      .map((draft) => ({ draft, span: spanOver([draft, ...draft.reports]) }))
+      .sort((a, b) => byStart(b.draft, a.draft));
+    for (const report of open) {
+      const { draft } =
+        newestFirst.find((one) => mayFollow(one.span, report) && explains(one.draft, report)) ?? {};
+      if (draft && open.delete(report)) draft.reports.push(report);
+    }
+  };
+  const onHosts = (reports: readonly [Report, ...Report[]], sites?: readonly string[]) => {
+    const hosts = [...new Set(reports.map(({ host }) => host))];
+    return {
+      sites: sites ?? hosts,
+      summary: `on ${listText(sites ?? hosts)}`,
+      detail: incidentOf(reports[0]).text,
+    };
+  };
+
+  const outages = outagesOf(evidence, [...open]);
+  for (const report of outages.flatMap(({ reports }) => reports)) open.delete(report);
+  absorb(outages, ({ sites, reports }, report) => {
+    const { cause, subject } = report.root;
+    const isAbout = (site: string | null | undefined) => sites.includes(site ?? '');
+    // A host that has lost a peer cannot tell its own dead uplinks from that peer's.
+    const uplink = uplinkOf(report);
+    if (uplink) return isAbout(uplink.owner) || (isAbout(report.host) && uplink.owner !== report.host);
+    if (NO_TUNNEL.includes(cause))
+      return (
+        ends
+          .get(subject ?? '')
+          ?.slice(0, 2)
+          .some(isAbout) === true
+      );
+    if (cause === 'agent_starting') return isAbout(report.host);
+    const hasLost = (peer: string | null) =>
+      reports.some(({ host, root }) => host === peer || root.subject === peer);
+    return OF_LOST_PEER.includes(cause) && (isAbout(subject) || (isAbout(report.host) && hasLost(subject)));
+  });
+
+  const exitOf = ({ host, root }: Report): string => {
+    const exits = plans.get(root.subject ?? '')?.exits ?? [];
+    return exits.includes(host) ? host : (exits[0] ?? host);
+  };
+  const failedDials = take(({ root }) => FAILED_DIALS.includes(root.cause));
+  const uplinks = mergeBy(
+    take((report) => uplinkOf(report) && report.root.cause !== 'uplink-standby-in-use'),
+    (report) => JSON.stringify(uplinkOf(report)),
+    (reports) => {
+      const { owner = '' } = uplinkOf(reports[0]) ?? {};
+      return onHosts([reports.find(({ host }) => host === owner) ?? reports[0]], [owner]);
+    },
+  );
+  absorb(uplinks, ({ sites }, report) => sites.includes(uplinkOf(report)?.owner ?? ''));
+
+  const keyOf = (report: Report): string => {
+    const { cause, subject, text } = report.root;
+    if (uplinkOf(report)) return JSON.stringify(uplinkOf(report));
+    const isShared = subject !== null && (plans.has(subject) || members.includes(subject));
+    return `${cause.replace(/^traffic-/, '').replace('-', '_')} ${isShared ? subject : text}`;
+  };
+  const ownCauses = (reports: readonly Report[]) =>
+    mergeBy(reports, keyOf, (all) => {
+      const { cause, subject } = all[0].root;
+      const isOfPeer = cause.startsWith('peer-') && subject !== null && members.includes(subject);
+      return { ...onHosts(all), ...(isOfPeer && { sites: [subject] }) };
+    });
+  const drafts: Draft[] = [
+    ...outages,
+    ...uplinks,
+    ...ownCauses(take(({ root }) => !AFTERMATH.includes(root.cause))),
+  ];
+  passThroughHubs(evidence, plans, drafts);
+
+  const affects = (draft: Draft, { root }: Report): boolean =>
+    servicesOf(draft).some(({ name }) => name === root.subject);
+  // A hub's dial also fails when the next exit is down.
+  for (const report of failedDials) open.add(report);
+  absorb(outages, affects);
+  const lans = mergeBy(
+    take(({ root }) => FAILED_DIALS.includes(root.cause)),
+    exitOf,
+    (reports) => {
+      const [site, { until }] = [exitOf(reports[0]), spanOver(reports)];
+      const summary = `${site} ${until === null ? 'cannot' : 'could not'} reach the servers in its network`;
+      return { sites: [site], summary, detail: null };
+    },
+  );
+  absorb(
+    lans,
+    (draft, report) =>
+      affects(draft, report) ||
+      (report.root.cause.endsWith('failed') && draft.sites.includes(exitOf(report))),
+  );
+  absorb(drafts, affects);
+  const lasting = outages.filter(({ until }) => until === null).flatMap(({ reports }) => reports);
+  const isLost = (host: string) =>
+    lasting.some(({ root }) => root.cause === 'peer-unreachable' && root.subject === host);
+  return {
+    incidents: [...drafts, ...lans, ...ownCauses([...open])].map(finish).sort(byStart),
+    missing: missing.map((one) => ({ ...one, explained: isLost(one.host) })),
+  };
+}

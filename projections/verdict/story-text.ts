@@ -1,0 +1,44 @@
+/** The sentences of an incident of the cluster. */
+import { groupBy } from '../../events/group-by.ts';
+import type { AffectedService, ClusterIncident } from './story.ts';
+
+/** `a, b and c`, or `a, b and 5 more`. */
+export function listText(names: readonly string[], max = 3): string {
+  const shown = names.length > max ? [...names.slice(0, max - 1), `${names.length - max + 1} more`] : names;
+  return shown.length < 2 ? shown.join() : `${shown.slice(0, -1).join(', ')} and ${shown.at(-1)}`;
+}
+
+/** `hq is down since 15:15: agent crashed; 4 services are affected`. `timeText` formats an ISO time. */
+export function headlineOf(incident: ClusterIncident, timeText: (time: string) => string): string {
+  const { summary, detail, from, until, services } = incident;
+  const span =
+    from === null
+      ? ''
+      : until === null
+        ? ` since ${timeText(from)}`
+        : ` from ${timeText(from)} to ${timeText(until)}`;
+  const [is, are] = until === null ? ['is', 'are'] : ['was', 'were'];
+  const count = services.length === 1 ? `1 service ${is}` : `${services.length} services ${are}`;
+  return `${summary}${span}${detail === null ? '' : `: ${detail}`}${services.length === 0 ? '' : `; ${count} affected`}`;
+}
+
+const FATES = {
+  direct: 'bypassed (NOT encrypted)',
+  refused: 'rejected',
+  failed: 'failing',
+  unknown: 'unknown',
+  fallback: 'on a fallback exit',
+} as const;
+
+export const fateOf = ({ traffic, partial, inferred }: AffectedService): string =>
+  `${inferred && traffic !== 'unknown' ? 'probably ' : ''}${partial ? 'partly ' : ''}${FATES[traffic] ?? traffic}`;
+
+/** One line for each fate, the gravest first: `probably rejected: pay and stock`. */
+export const fateLines = ({ services }: ClusterIncident, maxNames: number): readonly string[] =>
+  [...groupBy(services, fateOf)].map(
+    ([fate, all]) =>
+      `${fate}: ${listText(
+        all.map(({ name }) => name),
+        maxNames,
+      )}`,
+  );

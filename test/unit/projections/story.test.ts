@@ -1,0 +1,153 @@
+/** One fault is one incident that names its site, whichever members tell of it. */
+import t from 'tap';
+import type { Cause, Lapse } from '../../../events/time/period.ts';
+import { storyOf } from '../../../projections/verdict/merge.ts';
+import type { Account, ServicePlan } from '../../../projections/verdict/story.ts';
+import { fateLines, headlineOf } from '../../../projections/verdict/story-text.ts';
+
+const members = ['hq', 'shop', 'depot', 'dr'];
+const services: readonly ServicePlan[] = [
+  { name: 'web', entry: 'shop', exits: ['hq', 'dr'], on_failure: 'direct' },
+  { name: 'tills', entry: 'hq', exits: ['shop'], on_failure: 'reject' },
+  { name: 'mail', entry: 'depot', exits: ['hq'], on_failure: 'direct' },
+  { name: 'stock', entry: 'depot', exits: ['hq'], on_failure: 'reject' },
+];
+
+const time = (second: number) => new Date(second * 1_000).toISOString();
+const end = (second?: number) => (second === undefined ? null : time(second));
+function period(service: string, cause: Cause, from: number, until?: number, more: Partial<Lapse> = {}) {
+  const on_failure = services.find(({ name }) => name === service)?.on_failure ?? 'direct';
+  const traffic = on_failure === 'reject' ? 'refused' : 'direct';
+  const lapse: Lapse = { cause, traffic, on_failure, protocols: 'all', detail: null, ...more };
+  return { ...lapse, service, service_id: service, from: time(from), until: end(until) };
+}
+const failed = (service: string, from: number, until?: number) =>
+  period(service, 'failed', from, until, {
+    traffic: 'failed',
+    counted: { side: 'entry', outcome: 'failed', count: 1, sample: null, suspect: null },
+  });
+const condition = (code: string, subject: string | null, from: number, until?: number) =>
+  ({ code, subject, severity: 'warning', text: `${code}.`, since: time(from), until: end(until) }) as const;
+const lost = (peer: string, from: number, until?: number) => condition('peer-unreachable', peer, from, until);
+
+function story(given: Record<string, Partial<Account>>) {
+  const accounts = Object.entries(given).map(([host, one]) => ({
+    host,
+    conditions: [],
+    periods: [],
+    ...one,
+  }));
+  const missing = members.filter((host) => !(host in given)).map((host) => ({ host, error: 'timeout' }));
+  return storyOf({ members, services, accounts, missing });
+}
+const told = (given: Record<string, Partial<Account>>) =>
+  story(given).incidents.map((one) => [
+    headlineOf(one, (at) => String(Date.parse(at) / 1_000)),
+    ...fateLines(one, 3),
+  ]);
+
+t.test('the head office says what follows from a dead branch, also through its hub', async (t) => {
+  const hub = { name: 'hq', service: 'tills', is_whole: true };
+  const given = {
+    hq: {
+      conditions: [lost('shop', 100), condition('uplink-down', 'wan0 of peer shop', 105)],
+      periods: [period('tills', 'exit_down', 108)],
+      hubs: {
+        uses: [],
+        periods: [{ exit_id: 'hq', period: period('stock', 'exit_down', 108, undefined, { hub }) }],
+      },
+    },
+    depot: {
+      periods: [failed('stock', 110)],
+      hubs: {
+        uses: [{ service_id: 'stock', tcp: 'hq', tunnel: 'hq', from: time(0), until: null }],
+        periods: [],
+      },
+    },
+    dr: { conditions: [lost('shop', 98)] },
+  };
+  t.strictSame(told(given), [
+    [
+      'shop is down since 98; 3 services are affected',
+      'probably bypassed (NOT encrypted): web',
+      'rejected: stock and tills',
+    ],
+  ]);
+  t.strictSame(story(given).missing, [{ host: 'shop', error: 'timeout', explained: true }]);
+});
+
+t.test('a crash is one incident, although no other member has named the host', async (t) => {
+  t.strictSame(
+    told({
+      hq: { periods: [period('tills', 'agent_crashed', 95, 120, { traffic: 'unknown' })] },
+      shop: {
+        conditions: [condition('service-on-fallback', 'web', 110, 140)],
+        periods: [failed('web', 101, 112)],
+      },
+      depot: { periods: [period('mail', 'exit_down', 105, 128), period('stock', 'exit_down', 105, 128)] },
+      dr: {},
+    }),
+    [
+      [
+        'hq was down from 95 to 120: agent crashed; 4 services were affected',
+        'bypassed (NOT encrypted): mail',
+        'rejected: stock',
+        'unknown: tills',
+        'on a fallback exit: web',
+      ],
+    ],
+  );
+});
+
+t.test('both ends of a dead uplink blame each other, and the isolated one is at fault', async (t) => {
+  const twice = (peer: string) => [lost(peer, 130, 200), lost(peer, 1_030, 1_100)];
+  t.strictSame(
+    told({ hq: { conditions: twice('depot') }, depot: { conditions: twice('hq') }, shop: {}, dr: {} }),
+    [['depot was cut off from hq from 130 to 200'], ['depot was cut off from hq from 1030 to 1100']],
+  );
+  t.strictSame(
+    told({ hq: { conditions: [lost('shop', 1)] }, shop: { conditions: [lost('hq', 2)] }, depot: {}, dr: {} }),
+    [['shop is unreachable from hq since 1']],
+  );
+});
+
+t.test('a host that reaches nobody does not call the others dead', async (t) => {
+  const headlines = (given: Record<string, Partial<Account>>) => told(given).map(([headline]) => headline);
+  t.strictSame(headlines({ hq: { conditions: [lost('shop', 1), lost('depot', 5), lost('dr', 9)] } }), [
+    'hq is cut off from shop, depot and dr since 1; 3 services are affected',
+  ]);
+  t.match(headlines({ depot: { conditions: [lost('hq', 1)] } }), [/^hq is unreachable from depot since 1/]);
+  t.match(headlines({ shop: { conditions: [lost('hq', 1)] } }), [/^hq is down since 1/]);
+  t.strictSame(headlines({ hq: { conditions: [lost('depot', 1), lost('dr', 500)] }, shop: {} }), [
+    'depot is down since 1; 2 services are affected',
+    'dr is down since 500',
+  ]);
+  const unreachable = [{ name: 'depot', reason: 'license mismatch', isAlive: true }];
+  t.match(headlines({ hq: { conditions: [lost('depot', 1)], unreachable }, shop: {} }), [
+    /^depot is unreachable from hq since 1: license mismatch/,
+  ]);
+});
+
+t.test('a dead LAN and a dead uplink are one incident each, and other faults stay apart', async (t) => {
+  const ofPeer = condition('uplink-down', 'wan1 of peer hq', 50);
+  const license = condition('license-warning', null, 1);
+  t.strictSame(
+    told({
+      hq: {
+        conditions: [
+          ...['web', 'mail'].map((name) => condition('service-dials-fail', name, 12)),
+          ...[condition('uplink-down', 'wan1', 52), license],
+        ],
+        periods: [failed('web', 10), failed('mail', 10)],
+      },
+      shop: { conditions: [ofPeer, license], periods: [failed('web', 10)] },
+      depot: { conditions: [ofPeer], periods: [failed('mail', 10), period('stock', 'pass_failed', 70)] },
+    }).map(([headline]) => headline),
+    [
+      'on hq and shop since 1: license-warning',
+      'hq cannot reach the servers in its network since 12; 2 services are affected',
+      'on hq since 50: uplink-down',
+      'on depot since 70: service stock: refused: a reconciler failed; 1 service is affected',
+    ],
+  );
+});
