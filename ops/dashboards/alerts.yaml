@@ -1,4 +1,4 @@
-# Prometheus alert rules for Arctic. Load with `rule_files:`; the manual's page on integrations has the scrape job.
+# Prometheus alert rules for Arctic. Load with `rule_files:`; monitoring.md in the manual has the scrape job.
 # A site chooses its own series. So each rule aggregates them, and `topk` bounds the alerts of one site.
 groups:
   - name: arctic

@@ -136,7 +136,7 @@ function api(): string {
       ['Route', 'Purpose', 'Scope', 'Before bootstrap', 'While suspended', 'On an internal peer'],
       Object.entries<Operation>(OPERATIONS).map(([route, access]) => [
         code(route),
-        `${access.summary}${access.dryRun ? '; has a [dry run](effect.md#the-api)' : ''}`,
+        `${access.summary}${access.dryRun ? '; has a [dry run](#dry-runs)' : ''}`,
         scopeText(access),
         access.bare === true ? 'answers' : '412',
         access.suspended === true ? 'answers' : '422',
@@ -185,7 +185,7 @@ function metrics(): string {
   return page(
     '# Metrics',
     'The agent serves these at `/metrics` of its API, beside the usual `process_*` and `nodejs_*` families. A scrape needs a token, except from\n' +
-      'loopback. [Integrations](integrations.md#prometheus-and-grafana) has the scrape configuration, the dashboard and the alerts.',
+      'loopback. [Monitor](monitoring.md#prometheus-and-grafana) has the scrape configuration, the dashboard and the alerts.',
     table(
       ['Metric', 'Type', 'Labels', 'Meaning'],
       registeredMetrics().map(({ name, type, labelNames, help }) => [

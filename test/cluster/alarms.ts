@@ -44,7 +44,7 @@ const offHub = ({ had }: Model, site: Site) => had(`clock far off ${site}`);
 const closedPorts = ({ had }: Model, ...sites: Site[]) =>
   had(...sites.flatMap((site) => [`no UDP ${site}`, `no carrier port ${site}`] as const)).may;
 
-/** verdicts.md, "Counted traffic": by outcome, the times at which an end of the service may count such traffic. */
+/** behavior.md, "Counted traffic": by outcome, the times at which an end of the service may count such traffic. */
 export function countsOf(model: Model, service: Service, host: Site): Readonly<Record<string, Spans>> {
   const { plan, had, tampered } = model;
   const workload = workloadOf(plan, service.name);
@@ -178,7 +178,7 @@ function ofPeer(model: Model, host: Site, peer: Site): Alarms {
     // `doctor` tries the API's port of every member.
     [`peer-api-closed ${peer}`]: maybe(away, ...faultyLines),
   };
-  // addresses.md: a branch does not record the outages of another branch, unless the two share a service.
+  // behavior.md: a branch does not record the outages of another branch, unless the two share a service.
   if (host !== HUB && peer !== HUB && !partnersOf(plan, host).includes(peer)) return ofAnyMember;
   return {
     ...ofAnyMember,
@@ -220,7 +220,7 @@ function troubled(model: Model, line: Line): Spans {
   return plus(through(union(fault, closed), unheard), delay);
 }
 
-/** uplinks.md: a standby carries traffic only while no active path works. */
+/** failover.md: a standby carries traffic only while no active path works. */
 function onStandby(model: Model, site: Site): Truth {
   const { plan, cut, offline } = model;
   const lines = linesOf(plan, site);

@@ -213,7 +213,7 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
     ),
   );
 
-  /** outages.md: the end of an agent resets its connections. Its peer learns of that at once, or else from the next agent. */
+  /** behavior.md: the end of an agent resets its connections. Its peer learns of that at once, or else from the next agent. */
   const resets = memo((workload: Workload) =>
     union(
       ...workload.services.flatMap(({ entry, exits }) =>
@@ -247,7 +247,7 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
     ),
   );
 
-  /** By the cause of a verdict or a period at the entry (verdicts.md). */
+  /** By the cause of a verdict or a period at the entry (behavior.md). */
   const causes = memo((service: Service): Readonly<Record<string, Truth>> => {
     const { name, entry, exits } = service;
     const killed = had(`killed ${entry}`);

@@ -7,7 +7,7 @@ import type { Life, Usage } from './record.ts';
 import { TRAFFIC_RULES } from './traffic-rules.ts';
 import { VERDICT_RULES } from './verdict-rules.ts';
 
-/** limits.md: the calls between two addresses count for one service, even if each end has its own. */
+/** behavior.md: the calls between two addresses count for one service, even if each end has its own. */
 function twinsOf({ plan, final }: Case, own: Usage): Usage[] {
   const [from] = workloadOf(plan, own.service).from;
   const [to] = workloadOf(plan, own.service).to;
@@ -30,7 +30,7 @@ function wrongUsage(life: Case, usage: Usage): string[] {
   // The tunnel counts an intruder's packet before the kernel refuses it.
   const isIntruded = effects.some(({ name }) => name.startsWith('intruded'));
   const claimed = isIntruded ? [13, 2].flatMap((host) => addressesAt(plan, HUB, host)) : [];
-  // limits.md: a killed agent loses its last measurements. Several exits share the traffic.
+  // behavior.md: a killed agent loses its last measurements. Several exits share the traffic.
   const isWhole =
     !had('killed', 'disk full', 'clock off', 'clock far off') &&
     twins.every((one) => seesAll(serviceNamed(plan, one.service)));

@@ -104,7 +104,7 @@ function againstWitnesses(life: Case, answers: readonly Said[], isWholeWay = fal
 const periodsOf = ({ past }: Case, { name, entry }: Service): Period[] =>
   past.periods.filter(({ site, service }) => site === entry && service === name);
 
-/** limits.md: a crash is dated early, and its period takes the place of any other. */
+/** behavior.md: a crash is dated early, and its period takes the place of any other. */
 function mustRecord({ model, within, blurred }: Case, service: Service, cause: string): Spans {
   const causes = model.causes(service);
   const crashed = cause === 'agent_crashed' ? [] : (causes['agent_crashed']?.may ?? []);

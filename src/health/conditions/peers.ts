@@ -162,7 +162,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
         return {
           text: `peer ${name} (${address}) shares a service with this host, but neither reaches the other: ${why}.`,
           remedy:
-            `Both reach ${hub}. Replace the service by two that chain through ${hub} (topologies.md), ` +
+            `Both reach ${hub}. Replace the service by two that chain through ${hub} (nat.md), ` +
             'or open the ports of one of the two hosts.',
         };
       }
@@ -272,7 +272,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
         {
           text: `this host reaches ${firstNames(far)} only through ${hubs}.`,
           remedy:
-            'Configuration changes and --peer still work. For traffic between the sites, chain two services through a hub (topologies.md).',
+            'Configuration changes and --peer still work. For traffic between the sites, chain two services through a hub (nat.md).',
         },
       ];
     },

@@ -31,10 +31,12 @@ export function installClients(cwd: string): void {
   );
 }
 
-/** The code block of integrations.md whose first line names this file, with the lab's places put in. */
+/** The code block of the manual whose first line names this file, with the lab's places put in. */
 export function recipe(file: string, places: Readonly<Record<string, string>>): string {
-  const page = readFileSync(join(ROOT, 'ops/docs/integrations.md'), 'utf8');
+  const page = ['access.md', 'monitoring.md']
+    .map((name) => readFileSync(join(ROOT, 'ops/docs', name), 'utf8'))
+    .join('');
   const text = page.split(`# ${file}\n`)[1]?.split('```')[0];
-  if (text === undefined) throw new Error(`integrations.md has no recipe for ${file}`);
+  if (text === undefined) throw new Error(`the manual has no recipe for ${file}`);
   return Object.entries(places).reduce((done, [from, to]) => done.replaceAll(from, to), text);
 }

@@ -1,6 +1,6 @@
 /**
  * Lab hosts on which the manual can be followed word for word. Each has its name and a private /etc, /opt, /root and parts of /var.
- * Small programs stand in for systemd and ssh, which do not run in a network namespace.
+ * Small programs stand in for systemd, ssh and sudo, which do not run in a network namespace.
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -26,6 +26,11 @@ const BOOT = `
   if [ -d /run/systemd ]; then mount -t tmpfs own /run/systemd; fi
   echo ready; exec sleep infinity`;
 
+/** The user keeps the capabilities to change ids, which the stand-in for sudo needs. */
+const AS_USER = `install -d -o 65534 /var/lib/bob
+  setpriv --reuid 65534 --regid 65534 --clear-groups --inh-caps +setuid,+setgid --ambient-caps +setuid,+setgid \\
+  env -u ARCTIC_CONFIG -u XDG_CONFIG_HOME USER=bob HOME=/var/lib/bob`;
+
 export async function bootMachines(lab: Lab, programs: Readonly<Record<string, string>>) {
   const bin = join(lab.directory, 'bin');
   mkdirSync(bin);
@@ -38,6 +43,7 @@ export async function bootMachines(lab: Lab, programs: Readonly<Record<string, s
   );
   program('journalctl', journalctl(AGENT_LOG));
   script('ssh', `host=\${1#*@}; shift; exec ${bin}/on-$host "$*"`);
+  script('sudo', `exec setpriv --reuid 0 --regid 0 --clear-groups ${bin}/on-$(hostname) "\${*@Q}"`);
   for (const [name, path] of Object.entries(programs)) script(name, `exec ${path} "$@"`);
 
   const names = ['127.0.0.1 localhost', ...lab.hosts.map(({ name, address }) => `${address.ipv4} ${name}`)];
@@ -74,6 +80,9 @@ export async function bootMachines(lab: Lab, programs: Readonly<Record<string, s
     /** Runs lines in one shell until one fails. */
     run: (host: string, text: string, options: { input?: string; check?: boolean; timeout?: number } = {}) =>
       lab.exec(host, on(host, text), { timeout: 120_000, ...options }),
+    /** Likewise as the user `bob`, who may use `sudo` and has no other access to root's files. */
+    runAsUser: (host: string, text: string) =>
+      lab.exec(host, on(host, `${AS_USER} bash -ec ${shellWord(`cd; ${text}`)}`), { timeout: 120_000 }),
     start: (host: string, text: string) => lab.spawn(host, on(host, text)),
     /** At a terminal. */
     type: (host: string, text: string) =>
@@ -88,9 +97,11 @@ export async function bootMachines(lab: Lab, programs: Readonly<Record<string, s
   };
 }
 
-/** The code blocks of a page. Each must be taken once, so that a new one cannot stay untried. */
-export function blocksOf(page: string) {
-  const text = readFileSync(join(ROOT, 'ops/docs', page), 'utf8');
+/** The code blocks of a page, or of one of its sections. Each must be taken once, so that a new one cannot stay untried. */
+export function blocksOf(page: string, heading?: string) {
+  const whole = readFileSync(join(ROOT, 'ops/docs', page), 'utf8');
+  const text = heading === undefined ? whole : whole.split(/^## /m).find((one) => one.startsWith(heading));
+  if (text === undefined) throw new Error(`${page} has no section: ${heading}`);
   const left = [...text.matchAll(/^```(\w*)\n(.*?)^```$/gms)].map(([, language = '', code = '']) => ({
     language,
     code,

@@ -1,4 +1,5 @@
-/** The tutorial, and then the recipes of four pages on the cluster that it makes. A capture of the router looks for secrets. */
+/** The quick start, and then the recipes of other pages on the cluster that it makes. A capture of the router looks for secrets. */
+import { X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
@@ -27,7 +28,7 @@ const programs = {
 };
 const lab = await createLab({ sites: true, agents: ['sydney', 'london'] });
 t.teardown(() => lab.destroy());
-const { run, start, type } = await bootMachines(lab, programs);
+const { run, runAsUser, start, type } = await bootMachines(lab, programs);
 const capture = lab.spawn('core', ['python3', '-c', CAPTURE]);
 const server = lab.spawn('server', [process.execPath, '-e', SERVER]);
 await eventually('both start', async () => [capture, server].every((one) => one.output().includes('ready')));
@@ -48,8 +49,8 @@ const credentialIn = ({ stdout, stderr }: { stdout: string; stderr: string }) =>
   },
 });
 
-t.test('tutorial.md', LIMIT, async (t) => {
-  const page = blocksOf('tutorial.md');
+t.test('quick-start.md', LIMIT, async (t) => {
+  const page = blocksOf('quick-start.md');
   page.take('apt install');
   const commands = (block: string) =>
     [...block.matchAll(/^\w+[#$] ((?:.*\\\n)*.*)/gm)].map(([, line = '']) => line);
@@ -104,14 +105,14 @@ t.test('tutorial.md', LIMIT, async (t) => {
 t.test('audit.md', LIMIT, async (t) => {
   const page = blocksOf('audit.md');
   const { input, places } = credentialIn(await run('sydney', page.take('credentials create')));
-  const { stdout } = await run('server', page.take('arctic login', places), { input });
+  await run('server', page.take('arctic login', places), { input });
+  const { stdout } = await run('server', page.commands().join(''));
   t.match(stdout, /verif.*april\.csv/s);
   t.match((await run('server', 'cat all.jsonl')).stdout, 'service.created');
-  t.strictSame(page.commands(), []);
 });
 
-t.test('integrations.md', LIMIT, async (t) => {
-  const page = blocksOf('integrations.md');
+t.test('access.md', LIMIT, async (t) => {
+  const page = blocksOf('access.md');
   const write = (path: string, text: string) =>
     run('sydney', `mkdir -p $(dirname ${path}); cat >${path}`, { input: text });
 
@@ -134,6 +135,47 @@ t.test('integrations.md', LIMIT, async (t) => {
   const behindProxy = () => run('london', 'arctic peers list --url https://sydney/arctic');
   await until('the proxy answers', async () => (await behindProxy()).stdout.includes('london'));
 
+  await t.test('an administrator who is not root', LIMIT, async (t) => {
+    await t.rejects(runAsUser('london', 'arctic status'), 'the account has no access before');
+    t.match((await runAsUser('london', page.take('sudo arctic'))).stdout, 'sydney-london');
+  });
+
+  await t.test('the renewal of the certificate', LIMIT, async (t) => {
+    const served = async () => {
+      const script = 'openssl s_client -connect london:8080 </dev/null | openssl x509';
+      return new X509Certificate((await run('client', script)).stdout);
+    };
+    const old = await served();
+    await run('london', page.take('-signkey'));
+    await until('the agent serves it', async () => (await served()).fingerprint256 !== old.fingerprint256);
+    const renewed = await served();
+    t.equal(renewed.subjectAltName, old.subjectAltName);
+    t.ok(Date.parse(renewed.validTo) > Date.parse(old.validTo));
+    t.match((await run('london', 'arctic peers get london')).stdout, renewed.fingerprint256.slice(0, 47));
+    await t.rejects(run('client', 'arctic status'), 'the pin of the old certificate stops a login');
+    const places = { ...alice.places, '3A:F1:...': renewed.fingerprint256 };
+    const login = blocksOf('access.md').take('arctic login https://london', places);
+    t.match((await run('client', login, alice)).stdout, 'sydney-london');
+    await until('a member accepts it', async () =>
+      (await run('sydney', 'arctic cluster identity --peer london')).stdout.includes('clu_'),
+    );
+  });
+
+  await run('london', page.take('--recovery-token-file'));
+  await t.resolves(run('london', 'arctic status'), 'the new credential works');
+});
+
+t.test('api.md', LIMIT, async (t) => {
+  const { input, places } = credentialIn(await run('london', 'arctic credentials create --name curl'));
+  await run('client', 'ssh root@london cat /etc/arctic/api.crt >api.crt');
+  const example = blocksOf('api.md').take('curl', { HOST: 'london' });
+  const { stdout } = await run('client', `CLIENT_ID=${places['cli_...']} SECRET=${input}\n${example}`);
+  t.match(JSON.parse(stdout).services, [{ name: 'sydney-london' }]);
+});
+
+t.test('monitoring.md', LIMIT, async (t) => {
+  const page = blocksOf('monitoring.md');
+  t.match((await run('london', page.take('arctic console'))).stdout, '/console');
   await run(
     'server',
     'mkdir -p /etc/prometheus; id prometheus || echo prometheus:x:987:987::/:/bin/false >>/etc/passwd',
@@ -167,6 +209,8 @@ t.test('backup.md', LIMIT, async (t) => {
   await run('london', 'systemctl stop arctic; rm /opt/tillered/arctic.db*');
   // ../package/worst-day.long.test.ts follows both recipes on new machines. Here the host has only lost its log.
   page.take('arctic compose export');
+  // test/cluster/fork.ts follows the recipe for a fork.
+  page.take('cluster rewind');
   const places = {
     'apt install': ': ',
     'first-backup.tar.gz': '/var/backups/arctic.tar.gz',

@@ -1,4 +1,4 @@
-/** rollout.md and the Prometheus of integrations.md, word for word: ten limited branches behind NAT. */
+/** "Set up many sites" of install.md and the Prometheus of monitoring.md, word for word: ten limited branches behind NAT. */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
@@ -28,8 +28,8 @@ const until = (what: string, probe: () => Promise<boolean>) =>
   eventually(what, () => probe().finally(() => sleep(2_000)), 300_000);
 const listed = async (what: string) => JSON.parse((await run('london', `arctic ${what} --json`)).stdout);
 
-t.test('rollout.md', LIMIT, async (t) => {
-  const page = blocksOf('rollout.md');
+t.test('install.md', LIMIT, async (t) => {
+  const page = blocksOf('install.md', 'Set up many sites');
   const network = { '10.2.0.0/16': SERVER_NETWORK.ipv4 };
   const first = await run('server', page.take('ssh root@london arctic setup'));
   t.notMatch(first.stdout + first.stderr, 'sec_', 'its output has no secret');
@@ -66,7 +66,7 @@ t.test('rollout.md', LIMIT, async (t) => {
 });
 
 t.test('one Prometheus job sees every site, and reports a silent one', LIMIT, async (t) => {
-  const page = blocksOf('integrations.md');
+  const page = blocksOf('monitoring.md');
   await run(
     'server',
     'mkdir -p /etc/prometheus; id prometheus || echo prometheus:x:987:987::/:/bin/false >>/etc/passwd',

@@ -1,4 +1,4 @@
-/** The topologies of ops/docs/topologies.md. */
+/** The topologies of ops/docs/nat.md. */
 import type { Test } from 'tap';
 import type { Line } from '../../../ops/lab/nat.ts';
 import type { ClusterOptions } from '../scenes/cluster.ts';

@@ -174,6 +174,7 @@ t.test('the table answers every symptom of the troubleshooting page', async (t) 
   const wanted = [...ours.filter((heading) => !noSymptom.includes(heading)), ...theirs];
   t.ok(ours.includes('Agent not responding'), 'the page was read');
   for (const symptom of wanted) t.ok(answered.has(symptom), symptom);
+  for (const symptom of answered) t.ok(ours.includes(symptom), `${symptom} is a heading`);
   for (const symptom of answered) t.ok(wanted.includes(symptom), `${symptom} is on the page`);
 });
 

@@ -1,10 +1,11 @@
-/** The reference pages are those the tables give now, every link resolves, and every `arctic` command parses. */
+/** The reference pages are those the tables give now, every link resolves, every `arctic` command parses, and the manual is short and plain. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import t from 'tap';
 import { parseArguments } from '../../../cli/parse/arguments.ts';
 import { GROUPS } from '../../../cli/table.ts';
 import { outdated } from '../../../ops/docs/generate.ts';
+import { retiredWordsIn, withoutCode } from '../../../ops/docs/retired-words.ts';
 import { ROOT } from '../../../ops/lab/lab.ts';
 
 const PAGES = [
@@ -20,6 +21,12 @@ const BLOCK = /^```.*\n([\s\S]*?)^```$/gm;
 const read = (page: string): string => readFileSync(join(ROOT, page), 'utf8');
 const matches = (text: string, pattern: RegExp): string[] =>
   [...text.matchAll(pattern)].map(([, one = '']) => one);
+
+/** The pages for operators: the README, and those in its table "Manual". */
+const MANUAL = [
+  'README.md',
+  ...matches(/^\| Manual .*?\n\n/ms.exec(read('README.md'))?.[0] ?? '', /\]\((\S+\.md)\)/g),
+];
 
 /** The anchors that GitHub gives the headings. */
 const anchorsOf = (page: string): string[] =>
@@ -80,10 +87,20 @@ t.test('the README leads to every page', async (t) => {
   );
 });
 
-t.test('the pages under Start and Operate have fewer than 23,000 words', async (t) => {
-  const [index = ''] = /^\| Start .*^\| Reference /ms.exec(read('README.md')) ?? [];
-  const words = matches(index, /\]\((\S+\.md)\)/g).flatMap((page) => matches(read(page), /(\S+)/g)).length;
-  t.ok(words > 0 && words < 23_000, `${words} words; details belong on the pages under Reference`);
+t.test('the manual has at most 30,000 words', async (t) => {
+  t.ok(MANUAL.includes('ops/docs/settings.md'), 'the table of the README was read to its end');
+  const words = MANUAL.flatMap((page) => matches(read(page), /(\S+)/g)).length;
+  t.ok(
+    words <= 30_000,
+    `${words} words; leave a case out or move it to behavior.md, but squeeze no sentence`,
+  );
+});
+
+t.test('the manual uses no retired word', async (t) => {
+  const found = (markdown: string) => retiredWordsIn(withoutCode(markdown)).map(({ found }) => found);
+  t.strictSame(found('Mend the\nline. It is fixed\nby paris.'), ['line', 'Mend', 'fixed by']);
+  t.strictSame(found('The command line prints `the line`: [a](lines.md)\n```\nMend it\n```\n'), []);
+  for (const page of MANUAL) t.strictSame(retiredWordsIn(withoutCode(read(page))), [], page);
 });
 
 t.test('every arctic command parses', async (t) => {
