@@ -31,10 +31,12 @@ import { ServiceLineTested } from './catalogue/line-test.ts';
 import {
   AgentConfigured,
   AgentCrashed,
+  AgentPaused,
   AgentStarted,
   AgentStopped,
   CheckpointInconsistent,
   ClockSkewDetected,
+  ClockStepped,
   DriftFound,
   DriftRepaired,
   FallbackSwitched,
@@ -345,6 +347,18 @@ export const CATALOGUE = {
     'The previous run of the agent ended without a recorded stop.',
   ),
   'guard.lifted': row('local', 1, GuardLifted, 'The guard was removed while no agent ran.'),
+  'agent.paused': row(
+    'local',
+    1,
+    AgentPaused,
+    'The agent runs again after it was frozen, or its machine paused.',
+  ),
+  'clock.stepped': row(
+    'local',
+    1,
+    ClockStepped,
+    "The host's clock was set, or the machine resumed from sleep.",
+  ),
   'log.stalled': row('local', 1, LogStalled, 'The log is writable again after a time in which it was not.'),
   'log.restored': row('local', 1, LogRestored, 'The event log was replaced with a backup.'),
   'log.rewound': row(

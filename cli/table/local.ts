@@ -19,7 +19,7 @@ export const HEALTH: Group = {
         {
           name: 'exits',
           type: 'boolean',
-          summary: 'Like --readyz, but also fail if a service of this entry reaches no exit.',
+          summary: 'Like --readyz, but also fail if a service of this entry has no exit or bypasses it.',
         },
       ],
       examples: [

@@ -28,6 +28,8 @@ export const UNKNOWN_TO_1_7: ReadonlySet<string> = new Set([
   'change.explained',
   'change.explained_locally',
   'agent.configured',
+  'agent.paused',
+  'clock.stepped',
   'log.lost',
   'log.rewound',
   'history.rewound',

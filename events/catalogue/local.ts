@@ -33,6 +33,13 @@ export const AgentConfigured = Type.Object(
 export const AgentStopped = Type.Object({ reason: Reason }, strict);
 /** Follows `agent.started` in its transaction. */
 export const AgentCrashed = Type.Object({ last_alive_at: TimestampField }, strict);
+/** The agent did not run for this long before the event. */
+export const AgentPaused = Type.Object({ pause_ms: Type.Integer({ minimum: 1 }) }, strict);
+/** `step_ms` is negative if the clock went back. `after`: the last position that the clock dated before the step. */
+export const ClockStepped = Type.Object(
+  { step_ms: Type.Integer(), after: Type.Integer({ minimum: 0 }) },
+  strict,
+);
 export const GuardLifted = Type.Object({}, strict);
 /** `since`: the first write that failed. The events that waited follow, dated too late. */
 export const LogStalled = Type.Object({ since: TimestampField }, strict);

@@ -173,8 +173,10 @@ export interface LogReader {
   originsOf(entity: string, until: Position, limit: number): readonly string[];
   /** Number of config events about an entity: its version for If-Match. */
   entityVersion(entity: string): number;
-  /** This host's wall clock (ms since the epoch) when the event was appended here; undefined for a position not held. */
+  /** The time (ms since the epoch) when the event was appended here, with `clockCorrection`; undefined for a position not held. */
   recordedAt(position: Position): number | undefined;
+  /** The milliseconds to add to a reading of this host's clock at a position. Zero unless later events prove that clock wrong. */
+  clockCorrection(position: Position): number;
   /**
    * The newest position recorded here at or before a time (ms since the epoch), also where this host's clock was wrong for a
    * while; 0 when there is none.

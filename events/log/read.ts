@@ -52,6 +52,7 @@ export function createReads(
     }
   };
 
+  const { recordedAtSql, ...times } = createTimes(queries, () => own.head);
   const gate = createGate(own.origin);
   let learned = 0 as Position;
   /** Positions that did not pass. SQL skips them, so that no question decodes a limited member's 40 MiB a second time. */
@@ -79,7 +80,7 @@ export function createReads(
     skipsEvidence = false,
   ): IterableIterator<readonly EventRow[]> {
     const size = filter.limit ?? PAGE_SIZE;
-    const { choices, also, alsoValues } = conditions(filter, skipsEvidence);
+    const { choices, also, alsoValues } = conditions(filter, skipsEvidence, recordedAtSql);
     const unkeyed = choices.length === 1 && choices[0]?.terms.length === 0;
     const dense = unkeyed && also === '';
     const order = reverse ? 'position DESC' : 'position ASC';
@@ -197,7 +198,7 @@ export function createReads(
         version -= countOf(queries, [...terms, ['origin', '= ?', origin], ['seq', '>= ?', seq]]);
       return version;
     },
-    ...createTimes(queries),
+    ...times,
     latestSnapshot,
   };
 }
@@ -247,7 +248,7 @@ function lookUpAny(
 const STREAMS: readonly Stream[] = ['config', 'local'];
 
 /** Conditions beyond the range of positions: those there are keys for, as the choices there are, and the others. */
-function conditions(filter: ReadFilter, skipsEvidence: boolean) {
+function conditions(filter: ReadFilter, skipsEvidence: boolean, recordedAt: () => string) {
   const { entity, origin, stream } = filter;
   const shared: KeyTerm[] = [];
   if (origin !== undefined) shared.push(['origin', '= ?', origin]);
@@ -274,11 +275,11 @@ function conditions(filter: ReadFilter, skipsEvidence: boolean) {
   const alsoValues: (string | number)[] = [];
   if (filter.untilHlc !== undefined) {
     // A local clock reading may be ahead of the time, never behind it, so only past the limit it takes a second look.
-    also.push("(body ->> 'hlc' <= ? OR recorded_at_ms <= ? AND body ->> 'stream' = 'local')");
+    also.push(`(body ->> 'hlc' <= ? OR ${recordedAt()} <= ? AND body ->> 'stream' = 'local')`);
     alsoValues.push(filter.untilHlc, timeOf(filter.untilHlc));
   }
   if (filter.sinceHlc !== undefined) {
-    also.push("body ->> 'hlc' >= ? AND (recorded_at_ms >= ? OR body ->> 'stream' = 'config')");
+    also.push(`body ->> 'hlc' >= ? AND (${recordedAt()} >= ? OR body ->> 'stream' = 'config')`);
     alsoValues.push(filter.sinceHlc, timeOf(filter.sinceHlc));
   }
   if (filter.service !== undefined) {

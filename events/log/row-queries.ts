@@ -6,7 +6,7 @@ export interface RowQueries {
   all<Row>(sql: string, ...parameters: readonly unknown[]): Row[];
   get<Row>(sql: string, ...parameters: readonly unknown[]): Row | undefined;
   /** Gives SQL a function `name(position)`. */
-  define(name: string, test: (position: number) => boolean): void;
+  define(name: string, of: (position: number) => boolean | number): void;
 }
 
 /** Statements are compiled once by their text. Write `LIMIT +?`: with a bare parameter SQLite compiles again at every run. */
@@ -28,7 +28,7 @@ export function createRowQueries(db: Database.Database, path: string): RowQuerie
     }
   };
   return {
-    define: (name, test) => void db.function(name, (position) => Number(test(position as number))),
+    define: (name, of) => void db.function(name, (position) => Number(of(position as number))),
     all: <Row>(sql: string, ...parameters: readonly unknown[]) =>
       guarded(() => statement(sql).all(...parameters) as Row[]),
     get: <Row>(sql: string, ...parameters: readonly unknown[]) =>

@@ -1,8 +1,11 @@
 import type { Position } from '../brand.ts';
+import { type ClockStep, type Correction, correctionsOf, flattened } from '../time/clock-steps.ts';
+import { MIN_STEP_MS } from '../time/wall-time.ts';
 import { BLOCK, blocksEnd, EARLIER_THAN_BEFORE, STARTED_EARLIER } from './blocks.ts';
 import type { LogReader } from './contract.ts';
-import { type KeyTerm, lookUp } from './keys.ts';
+import { type KeyTerm, type Lookup, lookUp } from './keys.ts';
 import type { RowQueries } from './row-queries.ts';
+import type { EventRow } from './rows.ts';
 
 const ALL = Number.MAX_SAFE_INTEGER;
 const BETWEEN = 'SELECT position FROM events WHERE position > ? AND position <= ?';
@@ -12,10 +15,61 @@ const BLOCKS = 'SELECT last FROM event_blocks WHERE last > ? AND last <= ?';
 const LAST_BLOCK_UNTIL = `${BLOCKS} AND earliest_ms <= ? ORDER BY last DESC LIMIT 1`;
 const FIRST_BLOCK_FROM = `${BLOCKS} AND latest_ms >= ? ORDER BY last LIMIT 1`;
 
+const ofType = (type: string): readonly KeyTerm[] => [['type', '= ?', type]];
+const IS_LOCAL = "body ->> 'stream' = 'local'";
+
+/** The corrections for the log up to its head, in its order. Each call reads only the steps that are new. */
+function createCorrections(
+  queries: RowQueries,
+  head: () => number,
+  readingAt: (position: number) => number | undefined,
+) {
+  let known = { head: 0, steps: [] as readonly ClockStep[], corrections: [] as readonly Correction[] };
+  function startNear(range: Pick<Lookup, 'low' | 'high' | 'reverse'>) {
+    const [start] = lookUp(queries, { terms: ofType('agent.started'), also: IS_LOCAL, ...range, limit: 1 });
+    if (start === undefined) return undefined;
+    // A starting agent first appends the summary that a crash has left open.
+    const summary = { terms: ofType('flapping.summarised'), low: start[0] - 2, high: start[0] - 1, limit: 1 };
+    const [first = start] = lookUp(queries, summary).filter(
+      ([, ms]) => Math.abs(start[1] - ms) < MIN_STEP_MS,
+    );
+    const before = readingAt(first[0] - 1);
+    return { position: first[0], ms: first[1], ...(before !== undefined && { downMs: first[1] - before }) };
+  }
+  function stepOf([position, ms, , body]: EventRow): ClockStep[] {
+    const { step_ms, after } = JSON.parse(body).data;
+    if (!Number.isSafeInteger(step_ms) || !Number.isSafeInteger(after)) return [];
+    const start = startNear({ high: position, reverse: true }) ?? { position: 1, ms };
+    return [{ after, ms: step_ms, start, runMs: ms - step_ms - start.ms }];
+  }
+  return (): readonly Correction[] => {
+    const [low, high] = [known.head, head()];
+    if (high === low) return known.corrections;
+    const added = lookUp(queries, { terms: ofType('clock.stepped'), also: IS_LOCAL, low, high, limit: ALL });
+    const hasRestarted = known.steps.length > 0 && startNear({ low, high }) !== undefined;
+    known = { ...known, head: high };
+    if (added.length === 0 && !hasRestarted) return known.corrections;
+    const steps = [...known.steps, ...added.flatMap(stepOf)].map((step) => {
+      if (step.restart !== undefined || (step.after < low && !hasRestarted)) return step;
+      const restart = startNear({ low: step.after, high });
+      return { ...step, restart: restart && { downMs: 0, ...restart } };
+    });
+    known = { head: high, steps, corrections: flattened(correctionsOf(steps)) };
+    return known.corrections;
+  };
+}
+
 /** Positions by this host's wall clock, which is sometimes wrong. */
-export function createTimes(queries: RowQueries): Pick<LogReader, 'recordedAt' | 'positionAt'> {
-  const recordedAt = (position: Position): number | undefined =>
+export function createTimes(
+  queries: RowQueries,
+  head: () => number,
+): Pick<LogReader, 'recordedAt' | 'positionAt' | 'clockCorrection'> & { recordedAtSql(): string } {
+  const readingAt = (position: number): number | undefined =>
     queries.get<[number]>('SELECT recorded_at_ms FROM events WHERE position = ?', position)?.[0];
+  const corrections = createCorrections(queries, head, readingAt);
+  const correctionAt = (position: number, all = corrections()): Correction | undefined =>
+    all.find(({ after, until }) => after < position && position <= until);
+  const clockCorrection = (position: Position): number => correctionAt(Math.floor(position))?.ms ?? 0;
   const find = (sql: string, after: number, until: number, timeMs: number): number | undefined =>
     queries.get<[number]>(sql, after, until, timeMs)?.[0];
 
@@ -43,11 +97,12 @@ export function createTimes(queries: RowQueries): Pick<LogReader, 'recordedAt' |
    */
   const behind = (): (readonly [first: number, next: number])[] => {
     const end = (find(LAST_UNTIL, 0, ALL, ALL) ?? 0) + 1;
-    const terms: readonly KeyTerm[] = [['type', '= ?', 'agent.started']];
+    const terms = ofType('agent.started');
     return lookUp(queries, { terms, tag: STARTED_EARLIER, also: EARLIER_THAN_BEFORE, limit: ALL }).flatMap(
       ([first, startedAt]) => {
-        const before = (first - 1) as Position;
-        const next = firstFrom(first, recordedAt(before) ?? 0) ?? end;
+        const before = first - 1;
+        if (correctionAt(first) ?? correctionAt(before)) return [];
+        const next = firstFrom(first, readingAt(before) ?? 0) ?? end;
         const asMany = before - (next - first);
         const contradicted = asMany >= 0 && lastBy(before, startedAt) <= asMany;
         return contradicted ? [[first, next] as const] : [];
@@ -55,12 +110,38 @@ export function createTimes(queries: RowQueries): Pick<LogReader, 'recordedAt' |
     );
   };
 
+  /** Like `lastBy`, by the corrected times. */
+  const lastCorrectedBy = (end: number, timeMs: number): number => {
+    let until = end;
+    for (const part of corrections().toReversed()) {
+      if (part.after >= until) continue;
+      const later = lastBy(until, timeMs);
+      if (later > part.until) return later;
+      const within = lastBy(Math.min(until, part.until), timeMs - part.ms);
+      if (within > part.after) return within;
+      until = part.after;
+    }
+    return lastBy(until, timeMs);
+  };
+
+  /** SQL must not call back into the database, so it reads the corrections as of `recordedAtSql`. */
+  let current: readonly Correction[] = [];
+  queries.define('clock_correction', (position) => correctionAt(position, current)?.ms ?? 0);
+
   return {
-    recordedAt,
+    recordedAtSql() {
+      current = corrections();
+      return current.length === 0 ? 'recorded_at_ms' : 'recorded_at_ms + clock_correction(events.position)';
+    },
+    clockCorrection,
+    recordedAt(position) {
+      const reading = readingAt(position);
+      return reading === undefined ? undefined : reading + clockCorrection(position);
+    },
     positionAt(timeMs) {
-      let found = lastBy(ALL, timeMs);
+      let found = lastCorrectedBy(ALL, timeMs);
       for (const [first, next] of behind().reverse())
-        if (first <= found && found < next) found = lastBy(first - 1, timeMs);
+        if (first <= found && found < next) found = lastCorrectedBy(first - 1, timeMs);
       return found as Position;
     },
   };

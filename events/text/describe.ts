@@ -218,6 +218,9 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'agent.crashed': (d) =>
     `the previous run of the agent ended uncleanly; last known alive at ${d.last_alive_at}`,
   'guard.lifted': () => 'guard lifted: services with on_failure reject go directly until the agent starts',
+  'agent.paused': (d) => `the agent did not run for ${Math.round(d.pause_ms / 1_000)} s`,
+  'clock.stepped': ({ step_ms }) =>
+    `the clock jumped ${step_ms > 0 ? 'ahead' : 'back'} by ${Math.round(Math.abs(step_ms) / 1_000)} s`,
   'log.stalled': (d) => `the log could not be written since ${d.since}; the events that waited follow`,
   'log.restored': (d) =>
     `log restored to position ${d.position}, from the backup of ${time(Date.parse(d.backup_created_at))}`,

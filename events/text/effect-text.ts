@@ -25,7 +25,7 @@ function protocolsText({ protocols }: Flows): string {
 }
 
 /** `any -> 10.2.0.0/16 (TCP 22)`. */
-const flowsText = (flows: Flows): string =>
+export const flowsText = (flows: Flows): string =>
   `${isAny(flows.source_cidr) ? 'any' : flows.source_cidr} -> ${flows.dest_cidr}${protocolsText(flows)}`;
 
 /** An exception names only the sides in which it is narrower. */

@@ -15,7 +15,7 @@ export interface Summary {
   readonly data: EventData['flapping.summarised'];
 }
 
-export type DampedLog = Pick<LogReader, 'origin' | 'pages' | 'recordedAt' | 'meta'>;
+export type DampedLog = Pick<LogReader, 'origin' | 'pages' | 'recordedAt' | 'clockCorrection' | 'meta'>;
 
 export interface DampedFilter {
   readonly entity?: string;
@@ -43,6 +43,12 @@ export function* summariesAfter(log: DampedLog, after: Position): Generator<Summ
   if (open !== undefined) yield open;
 }
 
+/** The time of a damped event, ms since the epoch. */
+export const occurredAt = (
+  log: DampedLog,
+  { at_ms, after }: Summary['data']['occurrences'][number],
+): number => at_ms + log.clockCorrection(after as Position);
+
 /** Damped events get fractional positions between their neighbours in the log. Answers round them down. */
 const placeOf = ({ data }: Summary, after: number, index: number) =>
   (after + (index + 1) / (data.occurrences.length + 1)) as Position;
@@ -66,7 +72,7 @@ export function unpackSummary(log: DampedLog, summary: Summary, filter: DampedFi
           position,
           origin: log.origin,
           stream: 'local',
-          hlc: formatHlc(at_ms, 0),
+          hlc: formatHlc(at_ms + log.clockCorrection(position), 0),
           version: 1,
           actor: { kind: 'system', id: null, address: null },
         }) as AnyEvent,
@@ -132,14 +138,16 @@ export function surroundings(
     let count = 0;
     for (const summary of summaries) {
       nearby.push(summary);
-      const distance = Math.abs((summary.data.occurrences[0]?.at_ms ?? 0) - reached);
+      const [first] = summary.data.occurrences;
+      const distance = Math.abs((first ? occurredAt(log, first) : 0) - reached);
       if (++count === MOST_NEARBY || distance > 2 * CALM_MS) break;
     }
   }
   let moment = position;
   for (const summary of nearby)
-    for (const [index, { after, at_ms }] of summary.data.occurrences.entries())
-      if (after === position && ms !== undefined && at_ms <= ms) moment = placeOf(summary, after, index);
+    for (const [index, one] of summary.data.occurrences.entries())
+      if (one.after === position && ms !== undefined && occurredAt(log, one) <= ms)
+        moment = placeOf(summary, one.after, index);
 
   /** Continues with the original of a repeated event. The repeat stands in for one that is too many summaries away. */
   function* beforeRepeat(repeat: AnyEvent, filter: DampedFilter): Generator<AnyEvent, undefined> {

@@ -4,27 +4,30 @@ import type { Position } from '../brand.ts';
 import type { AnyEvent } from '../envelope.ts';
 import type { Log, LogReader } from '../log/contract.ts';
 import { lossesIn } from '../log/lost-events.ts';
-import { type DampedLog, openSummary } from './flapping.ts';
+import { type DampedLog, occurredAt, openSummary, type Summary } from './flapping.ts';
+import { MIN_STEP_MS } from './wall-time.ts';
 
 /** Only the log of a running agent has `writes`. The end of any other log is the end of its record. */
 export type RunLog = DampedLog & Pick<LogReader, 'head'> & Partial<Pick<Log, 'writes'>>;
 
 export interface Gap {
-  readonly cause: 'agent_crashed' | 'log_restored' | 'log_stalled' | 'log_ended';
+  readonly cause:
+    | 'agent_crashed'
+    | 'agent_paused'
+    | 'clock_stepped'
+    | 'log_restored'
+    | 'log_stalled'
+    | 'log_ended';
   /** The last moment on record, ms since the epoch. */
   readonly from: number;
   /** The event that ends the gap; undefined at the end of a log without an agent. */
   readonly end: AnyEvent | undefined;
 }
 
+/** A running agent records these when it can vouch for its log again. */
+const RESUMPTIONS: readonly string[] = ['log.stalled', 'agent.paused', 'clock.stepped'];
 /** The events that begin or end a run of the agent, or a gap. */
-export const BOUNDARIES = [
-  'agent.started',
-  'agent.stopped',
-  'log.restored',
-  'log.rewound',
-  'log.stalled',
-] as const;
+export const BOUNDARIES = ['agent.started', 'agent.stopped', 'log.restored', 'log.rewound', ...RESUMPTIONS];
 
 export const lastBoundary = (log: RunLog, until: Position): AnyEvent | undefined =>
   log.pages({ types: BOUNDARIES, until, limit: 1 }, { reverse: true }).next().value?.[0];
@@ -33,15 +36,19 @@ export const nextBoundary = (log: RunLog, after: Position): AnyEvent | undefined
   log.pages({ types: BOUNDARIES, after, limit: 1 }).next().value?.[0];
 
 export const isRunning = (boundary: AnyEvent | undefined): boolean =>
-  boundary?.type === 'agent.started' || boundary?.type === 'log.stalled';
+  boundary?.type === 'agent.started' || RESUMPTIONS.includes(boundary?.type ?? '');
 
 /** The last time at which the events up to a position prove a running agent. */
 export function lastSignOfLife(log: RunLog, until: Position): number {
-  let damped = (until === log.head && openSummary(log)?.data.occurrences.at(-1)?.at_ms) || 0;
+  const lastOf = (summary: Summary | undefined): number => {
+    const last = summary?.data.occurrences.at(-1);
+    return last ? occurredAt(log, last) : 0;
+  };
+  let damped = until === log.head ? lastOf(openSummary(log)) : 0;
   for (const page of log.pages({ until, limit: 2 }, { reverse: true }))
     for (const event of page) {
       // The next start appends the summary that a crash left open, and the guard is lifted without an agent.
-      if (event.type === 'flapping.summarised') damped ||= event.data.occurrences.at(-1)?.at_ms ?? 0;
+      if (event.type === 'flapping.summarised') damped ||= lastOf(event);
       else if (event.type !== 'guard.lifted') return Math.max(damped, log.recordedAt(event.position) ?? 0);
     }
   return damped;
@@ -60,6 +67,36 @@ function replacedSince(event: AnyEvent | undefined): string | undefined {
   return event?.type === 'log.rewound' ? event.data.since : undefined;
 }
 
+/** The part of a step of the clock that the corrections leave. It is zero if the clock has returned. */
+function lastingStep(log: RunLog, event: AnyEvent | undefined): number {
+  if (event?.type !== 'clock.stepped') return 0;
+  const { step_ms, after } = event.data;
+  const ms = step_ms + log.clockCorrection(event.position) - log.clockCorrection(after as Position);
+  return Math.abs(ms) < MIN_STEP_MS ? 0 : ms;
+}
+
+/** The gap that an event ends within a run of the agent. A step back ends its gap before that begins. */
+export function gapEndedBy(log: RunLog, end: AnyEvent): Gap | undefined {
+  const before = (ms: number): number => (log.recordedAt(end.position) ?? 0) - ms;
+  /** The agent records a pause and a step of the clock during it together, and they are one gap. */
+  const beside = (offset: number): AnyEvent | undefined => {
+    const event = log.pages({ after: (end.position + offset - 1) as Position, limit: 1 }).next().value?.[0];
+    return event?.correlation_id === end.correlation_id ? event : undefined;
+  };
+  if (end.type === 'log.stalled')
+    return {
+      cause: 'log_stalled',
+      from: Date.parse(end.data.since) + log.clockCorrection(end.position),
+      end,
+    };
+  if (end.type === 'agent.paused')
+    return { cause: 'agent_paused', from: before(end.data.pause_ms + lastingStep(log, beside(1))), end };
+  const ms = lastingStep(log, end);
+  return ms === 0 || beside(-1)?.type === 'agent.paused'
+    ? undefined
+    : { cause: 'clock_stepped', from: before(ms), end };
+}
+
 /** The gap between two consecutive boundaries, if there is one. */
 export function gapBetween(
   log: RunLog,
@@ -73,12 +110,12 @@ export function gapBetween(
   if (end?.type === 'agent.stopped') return undefined;
   if (end === undefined)
     return log.writes ? undefined : { cause: 'log_ended', from: lastSignOfLife(log, log.head), end };
-  if (end.type === 'log.stalled') return { cause: 'log_stalled', from: Date.parse(end.data.since), end };
+  if (RESUMPTIONS.includes(end.type)) return gapEndedBy(log, end);
   // Agents before 1.6 record no crash: their logs only have two starts in a row.
   const note = log.pages({ after: end.position, limit: 1 }).next().value?.[0];
   const from =
     note?.type === 'agent.crashed'
-      ? Date.parse(note.data.last_alive_at)
+      ? Date.parse(note.data.last_alive_at) + log.clockCorrection((end.position - 1) as Position)
       : lastSignOfLife(log, (end.position - 1) as Position);
   return { cause: lost === undefined ? 'agent_crashed' : 'log_restored', from, end };
 }

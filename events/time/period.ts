@@ -15,6 +15,8 @@ export const CAUSES = {
   agent_stopped: 'agent stopped',
   agent_starting: 'agent started, rules not applied yet',
   agent_crashed: 'agent crashed',
+  agent_paused: 'agent frozen, or machine paused',
+  clock_stepped: 'the clock jumped, or the machine slept',
   guard_lifted: 'guard lifted',
   pass_failed: 'a reconciler failed',
   log_restored: 'log rewound, or restored from a backup or snapshot',

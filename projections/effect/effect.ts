@@ -52,6 +52,13 @@ interface Trace {
   readonly hasMet: boolean;
 }
 
+/** Takes every set of flows whose fate differs, with the rules that took it before. No limit applies. */
+export type Observer = (change: {
+  readonly kind: EffectKind;
+  readonly region: Region;
+  readonly rules: readonly Rule[];
+}) => unknown;
+
 const exitOf = ({ service }: Rule): string | undefined => service.exits[0]?.id;
 
 /** @param hubs the number of hubs up to this rule, its own included */
@@ -97,14 +104,22 @@ class Search {
   readonly #services: Pair<ReadonlyMap<string, readonly RoutedService[]>>;
   readonly #networks: Networks;
   readonly #limits: typeof LIMITS;
+  readonly #observe: Observer | undefined;
 
-  constructor(before: Routing, after: Routing, networks: Networks, limits: typeof LIMITS) {
+  constructor(
+    before: Routing,
+    after: Routing,
+    networks: Networks,
+    limits: typeof LIMITS,
+    observe?: Observer,
+  ) {
     const byEntry = (state: Routing) => groupBy(state, ({ entry }) => entry.id);
     this.#states = [before, after];
     this.#services = [byEntry(before), byEntry(after)];
     this.entries = new Map([...before, ...after].map(({ entry }) => [entry.id, entry]));
     this.#networks = networks;
     this.#limits = limits;
+    this.#observe = observe;
   }
 
   *run(): Work {
@@ -154,7 +169,7 @@ class Search {
   *#compare(entry: string, start: Rule, region: Region): Work {
     for (const was of yield* this.#follow(0, entry, start, { region, rules: [], hasMet: false }))
       for (const is of yield* this.#follow(1, entry, start, { ...was, rules: [] }))
-        if (is.hasMet) this.#note(entry, is.region, fateOf(was.rules), fateOf(is.rules));
+        if (is.hasMet) this.#note(entry, is.region, was.rules, is.rules);
   }
 
   /** Divides the flows of a trace by their way from this host on. All of them are flows that `start` takes. */
@@ -188,9 +203,13 @@ class Search {
     return delivered.concat(exit === undefined ? onward : yield* this.#follow(side, exit, start, onward));
   }
 
-  #note(entry: string, { box, holes }: Region, before: Fate, after: Fate): void {
+  #note(entry: string, region: Region, rules: readonly Rule[], rulesAfter: readonly Rule[]): void {
+    const [before, after] = [fateOf(rules), fateOf(rulesAfter)];
     const kind = kindOf(before, after);
-    if (kind === undefined || this.counts[kind]++ >= this.#limits.changes) return;
+    if (kind === undefined) return;
+    this.#observe?.({ kind, region, rules });
+    if (this.counts[kind]++ >= this.#limits.changes) return;
+    const { box, holes } = region;
     const first = holes.items.slice(0, this.#limits.exceptions).map((hole) => intersection(hole, box));
     const except = first.filter(
       (one, at) => !first.some((other, i) => contains(other, one) && (i < at || !contains(one, other))),
@@ -213,8 +232,9 @@ export function* effectOf(
   after: Routing,
   networks: Networks,
   limits = LIMITS,
+  observe?: Observer,
 ): Work<Effect> {
-  const search = new Search(...(yield* focused(before, after)), networks, limits);
+  const search = new Search(...(yield* focused(before, after)), networks, limits, observe);
   const work = search.run();
   let steps = 0;
   for (; steps < limits.steps && !work.next().done; steps += 1) yield;

@@ -43,7 +43,7 @@ export function createAnnotator(log: RemarkedLog & PeriodLog, contested: Contest
       const [since, until] = [range.since, range.until].map((text) =>
         text === null ? undefined : momentOf(text, 0),
       );
-      return (yield* periodsOf(log, { since, until })).periods;
+      return (yield* periodsOf(log, { since, until, exposed: 'all' })).periods;
     },
     *otherEnds() {
       const { entries, exits } = yield* endsEver(log);

@@ -74,6 +74,8 @@ export class Carriage {
         this.#stopped = data.reason;
         break;
       case 'log.stalled':
+      case 'agent.paused':
+      case 'clock.stepped':
         this.#gap = undefined;
         break;
       case 'guard.lifted':

@@ -58,6 +58,14 @@ const timeOfEnd = (log: EpisodeLog, end: AnyEvent): number =>
   log.recordedAt(end.position) ??
   0;
 
+/** An event states its times by the clock of its own moment. */
+function corrected(episode: Episode, ms: number): Episode {
+  const moved = (time: string): string => isoTime(Date.parse(time) + ms);
+  return ms === 0
+    ? episode
+    : { ...episode, since: moved(episode.since), until: episode.until && moved(episode.until) };
+}
+
 function asPartial(episode: Episode): Episode {
   if (episode.traffic === undefined) return episode;
   const amount = amountText(episode.traffic);
@@ -104,7 +112,8 @@ export function* eachEpisode(
         end = runEndAfter(log, position);
         isInRun = true;
       }
-      const episode = { entity, until: null, times: 1, ...(data as EventData['condition.began']) } as Episode;
+      const stated = { entity, until: null, times: 1, ...(data as EventData['condition.began']) } as Episode;
+      const episode = corrected(stated, log.clockCorrection(position));
       const key = `${entity} ${episode.code} ${episode.traffic?.side ?? episode.subject}`;
       if (episode.until === null) open.set(key, episode);
       else {

@@ -1,4 +1,5 @@
 /** The periods that belong to the history of a service or a network, and the peers that know them. */
+import type { Cidr } from '../../events/brand.ts';
 import type { NameOf } from '../../events/text/describe.ts';
 import type { Period } from '../../events/time/period.ts';
 import type { Life } from './life.ts';
@@ -16,22 +17,24 @@ export function* historyPeriods(
   log: PeriodLog,
   nameOf: NameOf,
   question: PeriodQuestion & { readonly services: readonly string[] },
-  network?: Pick<Life, 'access' | 'unrouted'>,
+  network?: Pick<Life, 'access'> & { readonly cidr: Cidr },
 ) {
   const { entries, exits } = yield* endsEver(log, question.services);
   const named = (id: string) => ({ peer_id: id, name: nameOf(id) ?? id, is_local: id === log.origin });
-  const ledThere = ({ service_id, from, until }: Period): boolean =>
-    network?.access.some(
+  const ledThere = ({ service_id, cause, from, until }: Period): boolean =>
+    cause === 'no_route' ||
+    (network?.access.some(
       ({ opened, closed, ...route }) =>
         route.service_id === service_id &&
         (until === null || (log.recordedAt(opened.position) ?? 0) < Date.parse(until)) &&
         (closed === null || (log.recordedAt(closed.position) ?? 0) > Date.parse(from)),
-    ) ?? true;
-  const { periods, period_count } = yield* periodsOf(
-    log,
-    { ...question, counts: ledThere },
-    network?.unrouted,
-  );
+    ) ??
+      true);
+  const { periods, period_count } = yield* periodsOf(log, {
+    ...question,
+    exposed: network?.cidr ?? 'all',
+    counts: ledThere,
+  });
   return {
     periods: periods.map((period) => namedPeriod(log, nameOf, period)),
     period_count,

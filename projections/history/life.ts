@@ -20,7 +20,6 @@ import { type DampedLog, dampedOf, withoutRepeats } from '../../events/time/flap
 import { isoTime } from '../../events/time/hlc.ts';
 import { tellLate } from '../../events/time/late-changes.ts';
 import type { Moment } from '../../events/time/moment.ts';
-import type { Period as Lapsed } from '../../events/time/period.ts';
 import {
   endOf,
   inForceFrom,
@@ -81,8 +80,6 @@ export interface Life {
   readonly access_count: number;
   /** Ids of the services that led to the network at any time. */
   readonly leading: readonly string[];
-  /** For a network: the periods in which this host had no route to it, after it had had one. */
-  readonly unrouted: readonly Lapsed[];
   readonly late: LateChanges | null;
 }
 
@@ -165,7 +162,6 @@ interface Entry {
 /** A period of access. Its ends are dated by when they took effect. */
 interface Period {
   readonly path: RoutePath;
-  readonly service: ServiceView;
   readonly opened: Entry;
   closed?: Entry;
 }
@@ -212,8 +208,8 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
     if (before?.path === JSON.stringify(now)) return;
     if (before !== undefined) before.period.closed = cause;
     open.delete(key);
-    if (now === undefined || service === undefined) return;
-    const period = { path: now, service, opened: cause };
+    if (now === undefined) return;
+    const period = { path: now, opened: cause };
     open.set(key, { path: JSON.stringify(now), period });
     periods.push(period);
   };
@@ -264,7 +260,6 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
   yield* forEachOf(periods, (period) => {
     if (isAsked(period)) asked.push(period);
   });
-  const entering = periods.filter(({ service }) => service.source_peer_id === log.origin);
   const ends = new Set<string>(
     [...routesOf.keys()].flatMap((id) => endsOf(fold.services.get(id as ServiceId))),
   );
@@ -281,42 +276,8 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
       closed: closed ? tell(closed) : null,
     })),
     access_count: asked.length,
-    unrouted: gapsBetween(entering)
-      .filter(isAsked)
-      .map(({ service, opened, closed }) => ({
-        service_id: service.id,
-        traffic: 'direct',
-        protocols: 'all',
-        cause: 'no_route',
-        detail: tell(opened).text,
-        on_failure: service.on_failure,
-        from: isoTime(opened.ms),
-        until: closed ? isoTime(closed.ms) : null,
-      })),
     late: (yield* tellLate(log, late, nameOf, concerns)) ?? null,
   };
-}
-
-/**
- * The times between periods of access, each with the service of the period before it. A service that has lost a peer still has its
- * routes, and has a period of its own for that.
- */
-function gapsBetween(periods: readonly Period[]): readonly Period[] {
-  const gaps: Period[] = [];
-  let latest: Period | undefined;
-  const gapUntil = (closed: Entry | undefined): void => {
-    const opened = latest?.closed;
-    if (!latest || !opened || MEMBERSHIP.includes(opened.event.type) || (closed && closed.ms <= opened.ms))
-      return;
-    gaps.push({ path: latest.path, service: latest.service, opened, ...(closed && { closed }) });
-  };
-  const endOfAccess = ({ closed }: Period): number => closed?.ms ?? Number.POSITIVE_INFINITY;
-  for (const period of periods) {
-    gapUntil(period.opened);
-    if (latest === undefined || endOfAccess(period) >= endOfAccess(latest)) latest = period;
-  }
-  gapUntil(undefined);
-  return gaps;
 }
 
 /** The entry and the exits of a service. */

@@ -1,7 +1,7 @@
 /** The periods in which a host did not carry the services that enter there, or counted traffic on another way. Reads only the few events that bear on them. */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { Position } from '../../events/brand.ts';
+import type { Cidr, Position } from '../../events/brand.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import { groupBy } from '../../events/group-by.ts';
 import type { LogReader } from '../../events/log/contract.ts';
@@ -13,7 +13,14 @@ import {
   unpackSummary,
   withoutRepeats,
 } from '../../events/time/flapping.ts';
-import { BOUNDARIES, type Gap, gapBetween, lastBoundary, type RunLog } from '../../events/time/gaps.ts';
+import {
+  BOUNDARIES,
+  type Gap,
+  gapBetween,
+  gapEndedBy,
+  lastBoundary,
+  type RunLog,
+} from '../../events/time/gaps.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import type { Moment } from '../../events/time/moment.ts';
 import { countedLapse, type Lapse, type Period } from '../../events/time/period.ts';
@@ -24,6 +31,7 @@ import { faultOfPeriod, findingsOf, verdictFrom } from '../verdict/verdict.ts';
 import { Carriage } from './carriage.ts';
 import { PASSES } from './drift-history.ts';
 import { eachEpisode, type Point, pointOf } from './episodes.ts';
+import { exposuresOf } from './exposures.ts';
 
 export type PeriodLog = DampedLog & RunLog & Pick<LogReader, 'claims' | 'positionAt'>;
 
@@ -32,6 +40,11 @@ export interface PeriodQuestion {
   readonly services?: readonly string[] | undefined;
   readonly since?: Moment | undefined;
   readonly until?: Moment | undefined;
+  /**
+   * Adds the periods in which a change had taken traffic out of a service: of all traffic, or of that to one network. They concern no
+   * traffic that the service still has, so the verdict on the service lacks them.
+   */
+  readonly exposed?: 'all' | Cidr | undefined;
   /** Leaves out the periods that fail this test. */
   readonly counts?: (period: Period) => boolean;
   /** The newest so many; by default all. */
@@ -271,7 +284,8 @@ function* fold(log: PeriodLog, question: PeriodQuestion, reading: Reading): Work
     if (type === 'agent.started') for (const reconciler of [FIREWALL, TUNNEL]) awaitPass(reconciler, step);
     if (type === FAILED) awaitPass(entity, step);
     // The seeds leave out the gap that these end.
-    if (type === 'agent.started' || type === 'log.stalled') for (const id of open.keys()) close(id, ms);
+    if (type === 'agent.started' || (!('gap' in step) && gapEndedBy(log, step)))
+      for (const id of open.keys()) close(id, ms);
     for (const id of entity.startsWith('svc_') ? [entity].filter((one) => entering.has(one)) : entering) {
       const facts = carriage.factsOf(id);
       const { faults: [fault] = [], exits: inUse = null } = facts ? findingsOf(facts) : {};
@@ -330,17 +344,29 @@ function* countedPeriods(log: PeriodLog, question: PeriodQuestion): Work<Periods
   return { periods, period_count: count };
 }
 
-/** `more`: periods that the caller has found in the range. */
-export function* periodsOf(
-  log: PeriodLog,
-  question: PeriodQuestion,
-  more: readonly Period[] = [],
-): Work<Periods> {
+function* exposedPeriods(log: PeriodLog, question: PeriodQuestion): Work<readonly Period[]> {
+  const { services, exposed, counts = () => true } = question;
+  if (exposed === undefined || services?.length === 0) return [];
+  const { entering } = yield* partiesOf(log, undefined, {});
+  const wanted = new Set(services?.filter((id) => entering.has(id)) ?? entering);
+  if (wanted.size === 0) return [];
+  const first = question.since ? pointOf(log, question.since, 'first').ms : Number.NEGATIVE_INFINITY;
+  const last = question.until ? pointOf(log, question.until, 'last').ms : Number.POSITIVE_INFINITY;
+  const network = exposed === 'all' ? undefined : exposed;
+  const periods = yield* exposuresOf(log, { entering, wanted, network }, [...MEMBERSHIP, ...SETTINGS]);
+  return periods.filter(
+    (one) =>
+      Date.parse(one.from) <= last && (one.until === null || Date.parse(one.until) > first) && counts(one),
+  );
+}
+
+export function* periodsOf(log: PeriodLog, question: PeriodQuestion): Work<Periods> {
   const [folded, counted] = [yield* foldWhole(log, question, true), yield* countedPeriods(log, question)];
-  const all = yield* sorting([...folded.periods, ...counted.periods, ...more], oldestFirst);
+  const exposed = yield* exposedPeriods(log, question);
+  const all = yield* sorting([...folded.periods, ...counted.periods, ...exposed], oldestFirst);
   return {
     periods: all.slice(-(question.limit ?? all.length)),
-    period_count: folded.period_count + counted.period_count + more.length,
+    period_count: folded.period_count + counted.period_count + exposed.length,
   };
 }
 

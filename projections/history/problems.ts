@@ -6,7 +6,7 @@ import { isDrift } from '../../events/text/deviation-text.ts';
 import { gapAt, lastBoundary } from '../../events/time/gaps.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import type { Moment } from '../../events/time/moment.ts';
-import { CAUSES } from '../../events/time/period.ts';
+import { CAUSES, type Period } from '../../events/time/period.ts';
 import {
   type Episode,
   type EpisodeLog,
@@ -43,7 +43,10 @@ export function* problemsIn(
   const [first, last] = [pointOf(log, range.since, 'first'), pointOf(log, range.until, 'last')];
   const episodes: Episode[] = [];
   yield* eachEpisode(log, range, (episode) => episodes.push(episode));
-  const { periods } = yield* periodsOf(log, range);
+  // Traffic that never got a route again was meant to lose it, so that period is a problem only where it begins.
+  const counts = ({ cause, from, until }: Period): boolean =>
+    cause !== 'no_route' || until !== null || Date.parse(from) >= first.ms;
+  const { periods } = yield* periodsOf(log, { ...range, exposed: 'all', counts });
   const name = (id: string): string => nameOf(id) ?? id;
   const services = [];
   for (const id of new Set([

@@ -83,7 +83,7 @@ const EXPLAINS: readonly (readonly [
   [['peer-ports-closed'], 'peer', NO_EXIT],
   [['service-without-peer'], 'service', NO_MEMBER],
   [['agent_stopped', 'agent_crashed'], 'service', ['guard_lifted', 'agent_starting', ...AFTERMATH]],
-  [['entry_removed', 'exit_removed', 'license_suspended', 'no_route'], 'service', AFTERMATH],
+  [['entry_removed', 'exit_removed', 'license_suspended', 'no_route', 'agent_paused'], 'service', AFTERMATH],
   [['exit_down', ...STOPPED], 'service', ['service-on-fallback', ...NO_TUNNEL, ...AFTERMATH]],
   [['service-on-fallback', 'agent_starting', ...NO_TUNNEL], 'service', AFTERMATH],
 ];

@@ -127,17 +127,13 @@ export const joinVerdicts = (entry: Verdict, others: readonly Verdict[]): Verdic
     ],
   });
 
+const verdictFor = (traffic: Fault['traffic'], cause: Cause): Verdict =>
+  verdictFrom({
+    exits: null,
+    faults: [{ traffic, protocols: 'all', cause, detail: null, on_failure: 'direct', since: null }],
+  });
+
 /** The verdict on traffic that no route takes. */
-export const UNROUTED: Verdict = verdictFrom({
-  exits: null,
-  faults: [
-    {
-      traffic: 'direct',
-      protocols: 'all',
-      cause: 'no_route',
-      detail: null,
-      on_failure: 'direct',
-      since: null,
-    },
-  ],
-});
+export const UNROUTED: Verdict = verdictFor('direct', 'no_route');
+/** The verdict on a time in the future. */
+export const NOT_YET: Verdict = verdictFor('unknown', 'log_ended');

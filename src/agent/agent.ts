@@ -23,6 +23,7 @@ import { wirePaths } from './paths.ts';
 import { wirePeering } from './peering.ts';
 import type { Platform } from './platform.ts';
 import { createRunRecord } from './run-record.ts';
+import { createTimeWatch } from './time-watch.ts';
 import { Unwinding } from './unwinding.ts';
 
 export interface StartOptions {
@@ -101,13 +102,16 @@ async function assemble(
     record: enforcement.record,
     recordAtOnce: core.record,
   });
+  const time = createTimeWatch({ ...core, record: enforcement.record });
   const recordStop = (reason: string): void => {
+    time.stop(core.record);
     conditions.stop();
     damper.stop();
     run.stop(reason);
   };
   await undo.start('damper', damper);
   run.start({ version, node: process.version, kernel: release() }, settings.given);
+  time.start();
   try {
     const { port } = await undo.start('API', api);
     decisions.watchLicense();

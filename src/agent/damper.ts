@@ -8,7 +8,7 @@ import type { Clock } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import type { Log } from '../../events/log/contract.ts';
 import { MAX_DATA_BYTES } from '../../events/schema-check.ts';
-import { CALM_MS, FLAPPING, openSummary, type Summary } from '../../events/time/flapping.ts';
+import { CALM_MS, type DampedLog, FLAPPING, openSummary, type Summary } from '../../events/time/flapping.ts';
 
 const REVIEW_MS = 60_000;
 /** 288 summaries a day, of about 8 KB for a peer with 50 services that flaps every minute. */
@@ -76,7 +76,7 @@ interface Series {
 
 export interface DamperDeps {
   readonly clock: Clock;
-  readonly log: Pick<Log, 'origin' | 'head' | 'pages' | 'recordedAt' | 'meta' | 'subscribe'>;
+  readonly log: DampedLog & Pick<Log, 'head' | 'meta' | 'subscribe'>;
   readonly newId: () => EventId;
   readonly append: (events: readonly AnyNewEvent[]) => void;
   readonly onError: (error: unknown) => void;

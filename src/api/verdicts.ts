@@ -30,7 +30,7 @@ export interface ServiceNow {
 const planeOf = ({ exit, skipped, fault }: Path) => planeFacts(exit, skipped, fault);
 
 /** The firewall has completed a pass in this run of the agent, and the tunnel's first pass has ended. */
-export function hasRules({ reconcilers }: Pick<VerdictContext, 'reconcilers'>): boolean {
+function hasRules({ reconcilers }: Pick<VerdictContext, 'reconcilers'>): boolean {
   const all = reconcilers.status();
   return (
     all.some((one) => one.name === 'firewall' && one.applied_digest !== null) &&

@@ -61,6 +61,4 @@ export type Detours = ReadonlyMap<ServiceId, ServicePaths>;
 export interface ExitWatch {
   /** The exits after the one in use that could not take over. */
   standbyFaults(service: ServiceId): Path['skipped'];
-  /** The number of services that enter here and reach no exit. */
-  stranded(): number;
 }

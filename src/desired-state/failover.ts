@@ -197,6 +197,5 @@ export function createFailover(
     detours,
     inForce: () => inForce,
     standbyFaults: (service) => standbys.get(service) ?? [],
-    stranded: () => [...inForce.values()].filter(({ tcp }) => tcp.fault !== null).length,
   };
 }

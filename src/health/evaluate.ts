@@ -101,10 +101,3 @@ export function readiness(facts: Facts): readonly Check[] {
     return { name, ok: cause === undefined, detail: cause?.text ?? detail };
   });
 }
-
-/** Anybody may ask for it, so it names no service. */
-export function exitsCheck(stranded: number, hasRules: boolean): Check {
-  const lost = `${stranded} ${stranded === 1 ? 'service reaches' : 'services reach'} no exit`;
-  const fault = stranded > 0 ? lost : hasRules ? undefined : 'the rules are not applied yet';
-  return { name: 'exits', ok: fault === undefined, detail: fault ?? '-' };
-}

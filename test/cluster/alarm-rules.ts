@@ -1,4 +1,5 @@
 /** Compares the conditions, the events and the probes with the model. */
+import { countsOf } from './alarms.ts';
 import type { Case, Rules } from './case.ts';
 import type { Site, Span } from './contract.ts';
 import * as manual from './manual.ts';
@@ -101,7 +102,13 @@ export const ALARM_RULES: Rules = {
       const { site, isReady, hasExits } = probe;
       const stranded = any(
         maybe(model.absent(site).may),
-        ...enteringAt(plan, site).map((service) => model.noExit(service, 'tcp')),
+        ...enteringAt(plan, site).flatMap((service) => [
+          model.noExit(service, 'tcp'),
+          maybe(
+            countsOf(model, service, site)['unencrypted'] ?? [],
+            model.causes(service)['exit_removed']?.may ?? [],
+          ),
+        ]),
       );
       const unready = maybe(model.down(site).may, model.tampered(site), model.had(`disk full ${site}`).may);
       const isRight = ({ must, may }: Truth, holds: boolean) =>

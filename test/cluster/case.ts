@@ -4,7 +4,6 @@ import type { Fate, Plane, Site, Span, Witnessed, Workload } from './contract.ts
 import { type Model, modelOf } from './model.ts';
 import type { Life } from './record.ts';
 import { common, moved, type Spans, union } from './spans.ts';
-import { CLOCK_STEP_MS } from './steps.ts';
 
 /** The witnesses sum their notes by the second, and the servers talk to a silent caller for one more. */
 export const RESOLUTION_MS = 2_000;
@@ -16,7 +15,7 @@ export interface Case extends Life {
   within(spans: readonly Span[]): Spans;
   witness(workload: Workload): Witnessed;
   seen(workload: Workload, plane: Plane, fate: Fate): Spans;
-  /** The host's log lacks these times, or dates them by a wrong clock. */
+  /** The host's log lacks these times. A clock that jumps and returns blurs nothing. */
   blurred(site: Site): Spans;
   /** In seconds since the schedule began. */
   when(span: Span): string;
@@ -37,13 +36,7 @@ export function caseOf(life: Life, like?: Case): Case {
     witness,
     seen: (workload, plane, fate) =>
       within(witness(workload).fates[plane].filter((one) => one.fate === fate)),
-    blurred: (site) =>
-      union(
-        model.unrecorded(site),
-        ...(['clock off', 'clock far off'] as const).map((size) =>
-          moved(model.had(`${size} ${site}`).may, -CLOCK_STEP_MS[size], CLOCK_STEP_MS[size]),
-        ),
-      ),
+    blurred: model.unrecorded,
     when: ({ from, until }) =>
       until - from < 100 ? `${seconds(from)} s` : `${seconds(from)} to ${seconds(until)} s`,
   };

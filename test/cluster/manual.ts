@@ -32,6 +32,8 @@ export const STANDBY = { down: 120_000, repaired: 240_000, left: 60_000 };
 export const PORT_RETRY = 30_000;
 /** behavior.md: a period of counted traffic ends after 10 s without such a packet. */
 export const COUNT_END = 10_000;
+/** behavior.md: the log has each pause of the agent of 5 s or more, dated up to one review early. */
+export const MIN_PAUSE = 5_000;
 /** behavior.md: a crash is dated up to 10 s early. */
 export const ALIVE_MARK = 10_000;
 /** behavior.md: the log has the conditions that lasted 5 s after the agent's first 30 s. It sees a change within 15 s. */

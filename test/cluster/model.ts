@@ -239,7 +239,7 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
     ),
   );
 
-  /** The host's log says nothing reliable about these times, or dates them by a wrong clock. */
+  /** The host's log says nothing reliable about these times. */
   const unrecorded = memo((site: Site) =>
     union(
       moved(had(`lost ${site}`, `disk full ${site}`).may, -manual.ALIVE_MARK, manual.ALIVE_MARK),
@@ -253,7 +253,13 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
     const killed = had(`killed ${entry}`);
     const stopped = had(`stopped ${entry}`, `restarted ${entry}`);
     const replaced = maybe(...endsOf(service).map((site) => had(`replaced ${site}`).may));
+    const frozen = had(`frozen ${entry}`);
+    const lasting = (spans: Spans) => spans.filter(({ from, until }) => until - from >= manual.MIN_PAUSE);
     return {
+      agent_paused: {
+        must: lasting(frozen.must),
+        may: lasting(moved(frozen.may, -manual.REVIEW, manual.REVIEW)),
+      },
       exit_down: noExit(service, 'tcp'),
       tunnel_blocked: maybe(noExit(service, 'udp').may),
       agent_stopped: stopped,

@@ -8,12 +8,14 @@ import { serviceNamed, servicesOf, workloadOf } from './plan.ts';
 import type { Claim, Period, Said } from './record.ts';
 import { common, covers, moved, outside, type Spans, touches, union, without } from './spans.ts';
 
-const UNKNOWN = ['agent_crashed', 'log_restored', 'log_stalled'];
+const UNKNOWN = ['agent_crashed', 'agent_paused', 'log_restored', 'log_stalled'];
 /** The causes that begin an incident, each with the conditions that may stand for it. */
 const FIRST_CAUSES: Readonly<Record<string, readonly string[]>> = {
   exit_down: ['exit_down', 'peer-unreachable', 'peer-pending'],
   agent_stopped: ['agent_stopped'],
   agent_crashed: ['agent_crashed'],
+  agent_paused: ['agent_paused'],
+  no_route: ['no_route'],
 };
 
 const claimText = ({ traffic, protocols, cause }: Claim) => `${traffic} (${protocols}, ${cause})`;
@@ -104,11 +106,20 @@ function againstWitnesses(life: Case, answers: readonly Said[], isWholeWay = fal
 const periodsOf = ({ past }: Case, { name, entry }: Service): Period[] =>
   past.periods.filter(({ site, service }) => site === entry && service === name);
 
-/** behavior.md: a crash is dated early, and its period takes the place of any other. */
+/** behavior.md: a crash and a pause are dated early, and their periods take the place of any other but that of a missing route. */
 function mustRecord({ model, within, blurred }: Case, service: Service, cause: string): Spans {
   const causes = model.causes(service);
-  const crashed = cause === 'agent_crashed' ? [] : (causes['agent_crashed']?.may ?? []);
-  return without(within(causes[cause]?.must ?? []), crashed, blurred(service.entry));
+  const { name, entry } = service;
+  if (cause === 'no_route')
+    return without(
+      within(model.had(`unrouted ${name}`).must),
+      model.had(`rebuilt ${entry}`).may,
+      blurred(entry),
+    );
+  const hidden = ['agent_crashed', 'agent_paused'].map((one) =>
+    one === cause ? [] : (causes[one]?.may ?? []),
+  );
+  return without(within(causes[cause]?.must ?? []), ...hidden, blurred(entry));
 }
 
 function periodsAgainstModel(life: Case): string[] {
@@ -175,8 +186,12 @@ export const VERDICT_RULES: Rules = {
     recordedMoments(life, life.past.moments).flatMap((said) => {
       const listOf = (claims: readonly Claim[]) => claims.map(claimText).sort().join();
       const periods = periodsOf(life, serviceNamed(life.plan, said.service));
-      const whole = listOf(periods.filter(({ from, until }) => from <= said.from && said.from < until));
-      const isSame = listOf(said.claims) === whole || said.claims.some(({ cause }) => cause === 'no_route');
+      const then = periods.filter(({ from, until }) => from <= said.from && said.from < until);
+      // A verdict concerns the traffic that the service still has, and `which` only one address.
+      const isVerdict = /^(which|the map)/.test(said.question);
+      const whole = listOf(then.filter(({ cause }) => !isVerdict || cause !== 'no_route'));
+      const isUnrouted = isVerdict && said.claims.some(({ cause }) => cause === 'no_route');
+      const isSame = listOf(said.claims) === whole || isUnrouted;
       return isSame ? [] : `${saidText(life, said)}, but the whole history says ${whole || 'carried'}`;
     }),
 
@@ -197,7 +212,7 @@ export const VERDICT_RULES: Rules = {
       servicesOf(plan).flatMap(({ name }) => {
         const isOwn = (one: { site: Site; service: string }) => one.site === site && one.service === name;
         const rows = past.reported.filter(isOwn);
-        const periods = past.periods.filter(isOwn).filter(({ cause }) => cause !== 'no_route');
+        const periods = past.periods.filter(isOwn);
         const has = ({ from, traffic }: Period) => {
           const time = new Date(from).toISOString().slice(0, 19).replace('T', ' ');
           return rows.some((row) => row.traffic === traffic && row.text.includes(time));

@@ -1,9 +1,25 @@
+import { groupBy } from '../../../events/group-by.ts';
 import { isoTime } from '../../../events/time/hlc.ts';
-import { exitsCheck, readiness } from '../../health/evaluate.ts';
+import { lapseText } from '../../../events/time/period.ts';
+import { type Check, readiness } from '../../health/evaluate.ts';
 import { readinessFacts } from '../conditions.ts';
 import type { ApiContext, App } from '../context.ts';
 import { LogLevelBody, ReadinessQuery } from '../schemas/health.ts';
-import { hasRules } from '../verdicts.ts';
+import { servicesNow } from '../verdicts.ts';
+
+/** Fails if the verdict on a service that enters here has no exit, or is direct for all traffic. Anybody may ask, so it names nothing. */
+function exitsCheck(context: ApiContext): Check {
+  const nowOf = servicesNow(context);
+  const faults = context.views.services.list().flatMap((service) => {
+    if (service.source_peer_id !== context.identity.peerId) return [];
+    const { exits, traffic, state, faults } = nowOf(service).verdict;
+    return exits === null || (traffic === 'direct' && state === 'down') ? faults.slice(0, 1) : [];
+  });
+  const texts = [...groupBy(faults, (fault) => lapseText({ ...fault, detail: null }))].map(
+    ([text, { length }]) => `${length} ${length === 1 ? 'service' : 'services'} ${text}`,
+  );
+  return { name: 'exits', ok: texts.length === 0, detail: texts.join('; ') || '-' };
+}
 
 export function healthEndpoints(app: App, context: ApiContext): void {
   const { clock } = context;
@@ -15,7 +31,7 @@ export function healthEndpoints(app: App, context: ApiContext): void {
 
   app.get('/readyz', { schema: { querystring: ReadinessQuery } }, (request, reply) => {
     const checks = [...readiness(readinessFacts(context))];
-    if (request.query.exits) checks.push(exitsCheck(context.exits.stranded(), hasRules(context)));
+    if (request.query.exits) checks.push(exitsCheck(context));
     const ready = checks.every((check) => check.ok);
     return reply.code(ready ? 200 : 503).send({
       status: ready ? 'ok' : 'unavailable',

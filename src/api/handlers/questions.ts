@@ -6,6 +6,7 @@ import { ProtocolField } from '../../../events/catalogue/route.ts';
 import { ArcticError } from '../../../events/errors.ts';
 import { checkNetwork, familyOf } from '../../../events/net/cidr.ts';
 import { inSlices, type Work } from '../../../events/slices.ts';
+import { MAX_SKEW_MS } from '../../../events/time/hlc.ts';
 import { momentText } from '../../../events/time/moment.ts';
 import { countedLapse, gravest } from '../../../events/time/period.ts';
 import { upTo } from '../../../events/time/two-times.ts';
@@ -21,7 +22,7 @@ import { recentRepairs } from '../../../projections/history/repairs.ts';
 import { routingAt, routingOf } from '../../../projections/history/routing.ts';
 import type { Question } from '../../../projections/lookup.ts';
 import { type Lookup, lookUpRoute, serviceFor } from '../../../projections/lookup.ts';
-import { UNROUTED } from '../../../projections/verdict/verdict.ts';
+import { NOT_YET, UNROUTED } from '../../../projections/verdict/verdict.ts';
 import type { Views } from '../../../projections/views.ts';
 import { isMember } from '../../commands/peers.ts';
 import { covers } from '../../commands/scopes.ts';
@@ -161,9 +162,9 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
     const network = isIP(query.of.split('/')[0] ?? '') === 0 ? null : networkIn(query.of, 'of');
     const found = network === null ? await directory.find(query.of) : { matches: [], suggestion: null };
     const question = { of: network ?? found.matches, ...range, limit: query.limit ?? DEFAULT_EVENTS };
-    const { leading, unrouted, ...life } = await inSlices(lifeOf(log, nameOf, question), clientGone(reply));
+    const { leading, ...life } = await inSlices(lifeOf(log, nameOf, question), clientGone(reply));
     const services = [...leading, ...found.matches.flatMap(({ kind, id }) => (kind === 'service' ? id : []))];
-    const routes = network ? { access: life.access, unrouted } : undefined;
+    const routes = network ? { access: life.access, cidr: network } : undefined;
     const periods = await inSlices(
       historyPeriods(log, nameOf, { ...question, services }, routes),
       clientGone(reply),
@@ -197,7 +198,9 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
         (await serviceIn((await pastAt(source.history, upTo(log, at, 'effect'))).fold))?.id);
     const services = idThen ? [idThen] : [];
     const period = at && gravest((await work(periodsOf(log, { services, ...instant(at) }))).periods);
-    const verdictThen = at && ((await work(verdictsAt(log, services, at))).get(idThen ?? '') ?? UNROUTED);
+    const recorded = at && (await work(verdictsAt(log, services, at))).get(idThen ?? '');
+    const isFuture = at !== undefined && 'first' in at && at.first > clock.now() + MAX_SKEW_MS;
+    const verdictThen = at && (recorded ? (isFuture ? NOT_YET : recorded) : UNROUTED);
     const { head } = log;
     const found = await lookUpIn(views);
     const taking = at ? undefined : await serviceIn(views, found);

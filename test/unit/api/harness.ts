@@ -302,7 +302,7 @@ export function createHarness(
         desired.part('firewall');
         return desired.coveringRoutes();
       },
-      exits: { standbyFaults: () => [], stranded: () => Number(Boolean(listen.paths?.tcp.fault)) },
+      exits: { standbyFaults: () => [] },
       detours() {
         const { paths } = listen;
         return new Map(paths && projections.views.services.list().map(({ id }) => [id, paths]));

@@ -210,7 +210,7 @@ t.test('a wrong route is a period of the network', async (t) => {
   await run('routes update 1 --service web --dest-cidr 10.2.0.0/16');
   const gap = {
     length: 1,
-    0: { cause: 'no_route', traffic: 'direct', detail: /to 10.3.0.0\/16/ },
+    0: { cause: 'no_route', traffic: 'direct', detail: /^any -> 10.2.0.\d+\/\d+, after a route was changed/ },
   };
   wait(5);
   const { periods } = await json('history 10.2.0.0/16');

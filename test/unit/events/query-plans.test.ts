@@ -157,6 +157,7 @@ useAll<Omit<Log, 'origin' | 'head' | 'writes' | 'subscribe' | 'indexed'>>({
   originsOf: () => log.originsOf(SERVICE, last, 16),
   entityVersion: () => log.entityVersion(SERVICE),
   recordedAt: () => log.recordedAt(first),
+  clockCorrection: () => log.clockCorrection(first),
   positionAt: () => log.positionAt(0),
   latestSnapshot: () => log.latestSnapshot('views'),
   subscribeFrom: () => log.subscribeFrom(log.head, () => undefined),

@@ -9,14 +9,16 @@ import { openLogReader } from '../../../events/log/log.ts';
 import { openDatabase } from '../../../events/log/schema.ts';
 import { peerIdOf } from '../../../events/proof/peer-id.ts';
 import { atOnce } from '../../../events/slices.ts';
-import { isoTime } from '../../../events/time/hlc.ts';
+import { formatHlc, isoTime } from '../../../events/time/hlc.ts';
 import { lengthText } from '../../../events/time/period.ts';
 import { driftAt } from '../../../projections/history/drift-history.ts';
+import { eachEpisode } from '../../../projections/history/episodes.ts';
 import type { EventSource } from '../../../projections/history/past.ts';
 import { type PeriodLog, periodsOf, verdictsAt } from '../../../projections/history/periods.ts';
 import { faultOfPeriod } from '../../../projections/verdict/verdict.ts';
 import { createDamper } from '../../../src/agent/damper.ts';
 import { createRunRecord } from '../../../src/agent/run-record.ts';
+import { createTimeWatch } from '../../../src/agent/time-watch.ts';
 import {
   agentStarted,
   FIRST_PASSES,
@@ -67,14 +69,22 @@ const license = (to: string) =>
 const DOWN = both('service.unreachable', { reason: 'no link' });
 const UP = both('service.reachable');
 
-function createEntry(t: Test) {
+/** `watchesTime` costs a timer for each second of the test. */
+function createEntry(t: Test, watchesTime = false) {
   const clock = new VirtualClock();
   const began = clock.now();
+  /** `sleptMs` is missing from the monotonic clock. A frozen agent's timers wait in `held`. */
+  const host = { skewMs: 0, sleptMs: 0, held: undefined as (() => void)[] | undefined };
+  const hostClock = {
+    now: () => clock.now() + host.skewMs,
+    monotonic: () => clock.monotonic() - host.sleptMs,
+    after: (ms: number, run: () => void) => clock.after(ms, () => (host.held ? host.held.push(run) : run())),
+  };
   const directory = temporaryDirectory(t);
   const [path, mark] = [join(directory, 'a.db'), join(directory, 'alive.mark')];
   const log = openHost({
     path,
-    clock,
+    clock: hostClock,
     connect(...given) {
       const db = openDatabase(...given);
       db.pragma('synchronous = OFF');
@@ -89,9 +99,8 @@ function createEntry(t: Test) {
   function launch() {
     const own = ++state.runs;
     const timers = {
-      now: () => clock.now(),
-      monotonic: () => clock.monotonic(),
-      after: (ms: number, run: () => void) => clock.after(ms, () => state.runs === own && run()),
+      ...hostClock,
+      after: (ms: number, run: () => void) => hostClock.after(ms, () => state.runs === own && run()),
     };
     const damper = createDamper({
       clock: timers,
@@ -110,7 +119,9 @@ function createEntry(t: Test) {
     });
     damper.start();
     run.start({ version: '1.6.0', node: 'v20', kernel: '6.1' });
-    return { damper, run };
+    const time = createTimeWatch({ clock: timers, log, record: append, logger });
+    if (watchesTime) time.start();
+    return { damper, run, time };
   }
   let agent = launch();
   append([
@@ -163,8 +174,24 @@ function createEntry(t: Test) {
     },
     async stop(second: number) {
       await until(second);
+      if (watchesTime) agent.time.stop(append);
       agent.damper.stop();
       agent.run.stop('SIGTERM');
+    },
+    async step(second: number, ms: number) {
+      await until(second);
+      host.skewMs += ms;
+    },
+    async freeze(second: number) {
+      await until(second);
+      host.held = [];
+    },
+    /** `sleptMs`: the monotonic clock has stood still too. */
+    async thaw(second: number, sleptMs = 0) {
+      await until(second);
+      const { held = [] } = host;
+      Object.assign(host, { held: undefined, sleptMs: host.sleptMs + sleptMs });
+      for (const run of held) run();
     },
     async kill(second: number) {
       await until(second);
@@ -365,3 +392,116 @@ t.test('lengths', async (t) => {
     '2 d 4 h',
   ]);
 });
+
+const DAY_MS = 86_400_000;
+
+t.test('a frozen agent and a sleeping machine are unknown, and quiet minutes record nothing', async (t) => {
+  const { at, freeze, thaw, stop, periods, drift, checkMoments, log } = createEntry(t, true);
+  await freeze(10.5);
+  await thaw(74);
+  await freeze(100.5);
+  await thaw(103);
+  await freeze(200.5);
+  await thaw(260, 59_000);
+  await at(290, ...DOWN);
+  await freeze(300.5);
+  await thaw(400, 80_000);
+  await at(410, ...UP);
+  const { head } = log;
+  await freeze(700.5);
+  t.equal(log.head, head);
+  await stop(730);
+  t.same(periods(WEB), [
+    '10-74 unknown agent_paused',
+    '201-260 unknown clock_stepped',
+    '290-300 direct exit_down',
+    '300-400 unknown agent_paused',
+    '400-410 direct exit_down',
+    '700-730 unknown agent_paused',
+    '730- direct agent_stopped',
+  ]);
+  t.match(await drift(40), { state: 'unknown' });
+  checkMoments();
+});
+
+for (const ms of [DAY_MS, 20_000, -20_000, -DAY_MS])
+  t.test(`outages keep their times when the clock jumps by ${ms} ms and returns`, async (t) => {
+    const { at, step, periods, checkMoments, log, time } = createEntry(t, true);
+    const stated = (second: number) => isoTime(Date.parse(time(second)) + ms);
+    const condition = { code: 'peer-unreachable', severity: 'warning', subject: 'london', text: 'down' };
+    await at(50, ...DOWN, event('condition.began', ENTRY, { ...condition, since: time(50) }));
+    await step(60.2, ms);
+    // The agent has not noticed the step yet.
+    await at(60.5, ...UP);
+    await at(
+      70,
+      event('condition.ended', ENTRY, { ...condition, since: stated(50), until: stated(65), times: 1 }),
+    );
+    // The damper holds the last of these.
+    const starts = [80, 90, 100, 110, 120];
+    for (const second of starts) {
+      await at(second, ...DOWN);
+      if (second === 120) await step(126.5, -ms);
+      await at(second + 8, ...UP);
+    }
+    t.same(
+      periods(WEB),
+      ['50-60.5', ...starts.map((one) => `${one}-${one + 8}`)].map((span) => `${span} direct exit_down`),
+    );
+    checkMoments();
+    const episodes: object[] = [];
+    atOnce(eachEpisode(log, {}, (one) => episodes.push(one)));
+    t.match(episodes, { length: 1, 0: { since: time(50), until: time(65) } });
+    const untilHlc = formatHlc(Date.parse(time(75)), 0);
+    const sinceHlc = formatHlc(Date.parse(time(45)), 0);
+    t.equal(
+      log.read({ types: ['condition.ended'], sinceHlc, untilHlc }).length,
+      1,
+      'a search by time finds the event',
+    );
+  });
+
+t.test('a clock may return in several steps, roughly, or with a reboot', async (t) => {
+  const { at, step, kill, start, periods } = createEntry(t, true);
+  async function outage(second: number) {
+    await at(second, event('service.unreachable', WEB, { reason: 'no link' }));
+    await at(second + 5, event('service.reachable', WEB));
+  }
+  await step(10.5, 3_600_000);
+  await outage(20);
+  await step(30.5, 3_600_000);
+  await outage(40);
+  await step(50.5, -7_200_000);
+  await at(52);
+  t.same(periods(WEB), ['20-25 direct exit_down', '40-45 direct exit_down']);
+  await step(100.5, DAY_MS);
+  await outage(110);
+  await step(120.5, 3_000 - DAY_MS);
+  await at(122);
+  t.same(periods(WEB).slice(2), ['101-104 unknown clock_stepped', '113-118 direct exit_down']);
+  await step(200.5, DAY_MS);
+  await outage(210);
+  await kill(216);
+  await step(250, -DAY_MS);
+  await start(260);
+  await at(260, ...FIRST_PASSES);
+  t.same(periods(WEB).slice(4), ['213-218 direct exit_down', '218-263 unknown agent_crashed']);
+});
+
+for (const ms of [DAY_MS, -DAY_MS])
+  t.test(`a host boots with a clock that is off by ${ms} ms, and sets it later`, async (t) => {
+    const { at, step, stop, start, periods, checkMoments } = createEntry(t, true);
+    await stop(10);
+    await step(15, ms);
+    await start(20);
+    await at(21, ...FIRST_PASSES);
+    await at(30, ...DOWN);
+    await step(40.5, -ms);
+    await at(50, ...UP);
+    t.same(periods(WEB), [
+      '10-20 direct agent_stopped',
+      '20-21 direct agent_starting',
+      '30-50 direct exit_down',
+    ]);
+    checkMoments();
+  });

@@ -1,0 +1,244 @@
+/**
+ * The periods in which traffic went unencrypted because a change of routes or services took it out of a service that enters at this
+ * host. The effect of the change (../effect) begins a period. It ends when routes take all of that traffic again.
+ */
+import type { Cidr, RouteKey, ServiceId } from '../../events/brand.ts';
+import type { AnyEvent } from '../../events/envelope.ts';
+import { groupBy } from '../../events/group-by.ts';
+import type { LogReader } from '../../events/log/contract.ts';
+import { ADDS_ROUTE } from '../../events/log/outline.ts';
+import { bitsOf, isCidr } from '../../events/net/cidr.ts';
+import { forEachOf, type Work } from '../../events/slices.ts';
+import { flowsText } from '../../events/text/effect-text.ts';
+import { isoTime } from '../../events/time/hlc.ts';
+import type { Period } from '../../events/time/period.ts';
+import { coverageOf } from '../desired/local-networks.ts';
+import { ALL_TRAFFIC, type Box, flowsOf } from '../effect/box.ts';
+import { BoxIndex } from '../effect/box-index.ts';
+import { effectOf, LIMITS, type Observer } from '../effect/effect.ts';
+import { inside, type Region } from '../effect/region.ts';
+import { type Routing, routingOf } from '../effect/routing.ts';
+import { tableOf, unclaimed } from '../effect/rules.ts';
+import { Fold } from '../fold.ts';
+
+export type ExposureLog = Pick<LogReader, 'origin' | 'pages' | 'claims' | 'recordedAt'>;
+
+export interface ExposureQuestion {
+  /** The ids of all services that have ever entered at this host. Each may take over the traffic of another. */
+  readonly entering: ReadonlySet<string>;
+  /** The ids of those whose periods are wanted. */
+  readonly wanted: ReadonlySet<string>;
+  /** Only the traffic to this network counts. */
+  readonly network?: Cidr | undefined;
+}
+
+/** The changes that can take traffic out of a service. A service that loses a member keeps its routes, and has its own cause. */
+const REASONS: Readonly<Record<string, string>> = {
+  'route.updated': 'a route was changed',
+  'route.choice_set': 'a route was changed',
+  'route.deleted': 'a route was deleted',
+  'service.deleted': 'the service was deleted',
+  'service.updated': 'the service got another entry',
+};
+const OF_ROUTES = [...ADDS_ROUTE, 'route.updated', 'route.choice_set', 'route.deleted'];
+/** The number of flows that a period names. */
+const MAX_NAMED = 3;
+
+/** A destination that a route has had. */
+type Destination = Box & { readonly key: RouteKey };
+
+interface Exposure {
+  readonly period: Period;
+  /** The number of its parts that are still direct. */
+  open: number;
+  until: string | null;
+}
+
+/** The flows of an exposure that one route has lost. */
+interface Part {
+  readonly exposure: Exposure;
+  regions: readonly Region[];
+}
+
+const boxTo = (cidr: string): Box => {
+  const dest = bitsOf(cidr);
+  return { source: dest.charAt(0), dest, traffic: ALL_TRAFFIC };
+};
+
+const serviceOf = ({ entity, data }: AnyEvent): string => ('service_id' in data ? data.service_id : entity);
+
+const mayExpose = ({ type, data }: AnyEvent): boolean =>
+  type in REASONS && (type !== 'service.updated' || 'source_peer_id' in data);
+
+/** The routes of the services, each with every destination that it has had. */
+function* destinationsOf(log: ExposureLog, { entering, network }: ExposureQuestion) {
+  const found: Destination[] = [];
+  const ofService = new Map<string, Set<RouteKey>>();
+  for (const page of log.pages({ types: [...ADDS_ROUTE, 'route.updated'] })) {
+    for (const event of page) {
+      const [service, key] = [serviceOf(event), event.entity as RouteKey];
+      const cidr = 'dest_cidr' in event.data ? event.data.dest_cidr : undefined;
+      if (cidr === undefined || !entering.has(service)) continue;
+      for (const one of cidr === null ? ['0.0.0.0/0', '::/0'] : [cidr].filter(isCidr))
+        found.push({ ...boxTo(one), key });
+      ofService.set(service, (ofService.get(service) ?? new Set<RouteKey>()).add(key));
+    }
+    yield;
+  }
+  const all = network === undefined ? found : yield* new BoxIndex(found).overlapping(boxTo(network));
+  const [index, byKey] = [new BoxIndex(all), groupBy(all, ({ key }) => key)];
+  return {
+    /** The routes whose traffic an event may change. */
+    touchedBy: ({ entity }: AnyEvent): readonly RouteKey[] =>
+      [...(ofService.get(entity) ?? [entity as RouteKey])].filter((key) => byKey.has(key)),
+    /** These routes, and all that may compete with them. */
+    *around(keys: Iterable<RouteKey>): Work<ReadonlySet<RouteKey>> {
+      const near = new Set<RouteKey>();
+      const boxes = new Map([...keys].flatMap((key) => byKey.get(key) ?? []).map((box) => [box.dest, box]));
+      for (const box of boxes.values())
+        yield* forEachOf(yield* index.overlapping(box), ({ key }) => near.add(key));
+      return near;
+    },
+  };
+}
+
+/** The events of each transaction. Traffic never meets a state between two of them. */
+function* changesOf(pages: Iterable<readonly AnyEvent[]>): Generator<readonly AnyEvent[]> {
+  let change: AnyEvent[] = [];
+  for (const page of pages)
+    for (const event of page) {
+      if (change[0] !== undefined && change[0].correlation_id !== event.correlation_id) {
+        yield change;
+        change = [];
+      }
+      change.push(event);
+    }
+  yield change;
+}
+
+function periodOf(
+  service_id: string,
+  on_failure: Period['on_failure'],
+  regions: readonly Region[],
+  cause: AnyEvent,
+) {
+  const flows = regions.slice(0, MAX_NAMED).map(({ box }) => flowsText(flowsOf(box)));
+  const more = regions.length > MAX_NAMED ? ` and ${regions.length - MAX_NAMED} more` : '';
+  const hasTcp = regions.some(
+    ({ box }) => flowsOf(box).protocols?.some(({ protocol }) => protocol === 'tcp') ?? true,
+  );
+  return {
+    service_id,
+    traffic: 'direct',
+    protocols: hasTcp ? 'all' : 'non_tcp',
+    cause: 'no_route',
+    detail: `${flows.join(', ')}${more}, after ${REASONS[cause.type]}`,
+    on_failure,
+  } as const;
+}
+
+/**
+ * Oldest first. Only the routes near a changed one are folded and compared.
+ * @param stateTypes the types of events that decide the members and the services
+ */
+export function* exposuresOf(
+  log: ExposureLog,
+  question: ExposureQuestion,
+  stateTypes: readonly string[],
+): Work<readonly Period[]> {
+  const { entering, wanted, network } = question;
+  const isCause = (event: AnyEvent): boolean => mayExpose(event) && wanted.has(serviceOf(event));
+  const causes = new Map<string, AnyEvent>();
+  for (const page of log.pages({ types: Object.keys(REASONS) })) {
+    for (const event of page) if (isCause(event)) causes.set(event.entity, event);
+    yield;
+  }
+  if (causes.size === 0) return [];
+  const { touchedBy, around } = yield* destinationsOf(log, question);
+  const relevant = yield* around([...causes.values()].flatMap(touchedBy));
+
+  const fold = new Fold(log.claims());
+  function routingWith(keys: ReadonlySet<RouteKey>): Routing {
+    const routes = groupBy(
+      [...keys].flatMap((key) => fold.routes.get(key) ?? []),
+      ({ service_id }) => service_id,
+    );
+    const services = [...routes.keys()].flatMap((id: ServiceId) => fold.services.get(id) ?? []);
+    return routingOf({
+      peers: fold.peers,
+      services: { list: () => services.filter(({ source_peer_id }) => source_peer_id === log.origin) },
+      routes: { ofService: (id) => routes.get(id) ?? [] },
+    });
+  }
+
+  const exposures: Exposure[] = [];
+  /** By the route that has lost them. */
+  const parts = new Map<RouteKey, readonly Part[]>();
+
+  function* endParts(keys: ReadonlySet<RouteKey>, time: string): Work {
+    const table = yield* tableOf(routingWith(keys), coverageOf([]));
+    for (const key of keys) {
+      const left: Part[] = [];
+      for (const part of parts.get(key) ?? []) {
+        const regions: Region[] = [];
+        for (const region of part.regions) regions.push(...(yield* unclaimed(table, region)));
+        part.regions = regions;
+        if (regions.length > 0) left.push(part);
+        else if (--part.exposure.open === 0) part.exposure.until = time;
+      }
+      if (left.length > 0) parts.set(key, left);
+      else parts.delete(key);
+    }
+  }
+
+  function* begin(before: Routing, after: Routing, change: readonly AnyEvent[], from: string): Work {
+    const found: Parameters<Observer>[0][] = [];
+    yield* effectOf(before, after, new Map(), LIMITS, (one) => one.kind === 'unencrypted' && found.push(one));
+    const lost: typeof found = [];
+    for (const one of found) {
+      const region = network === undefined ? one.region : yield* inside(one.region, boxTo(network));
+      if (region !== undefined) lost.push({ ...one, region });
+    }
+    for (const [id, own] of groupBy(lost, ({ rules }) => rules[0]?.service.service.id ?? '')) {
+      const cause = change.findLast((event) => isCause(event) && serviceOf(event) === id);
+      const on_failure = own[0]?.rules[0]?.service.on_failure;
+      if (cause === undefined || on_failure === undefined) continue;
+      const regions = own.map(({ region }) => region);
+      const period = { ...periodOf(id, on_failure, regions, cause), from, until: null };
+      const exposure = { period, open: own.length, until: null };
+      exposures.push(exposure);
+      for (const { region, rules } of own) {
+        const key = rules[0]?.route.key as RouteKey;
+        parts.set(key, [...(parts.get(key) ?? []), { exposure, regions: [region] }]);
+      }
+    }
+  }
+
+  function* relevantPages(): Generator<readonly AnyEvent[]> {
+    for (const page of log.pages({ types: [...stateTypes, ...OF_ROUTES] }))
+      yield page.filter(({ type, entity }) => !OF_ROUTES.includes(type) || relevant.has(entity as RouteKey));
+  }
+  for (const change of changesOf(relevantPages())) {
+    const exposes = change.some(isCause);
+    const isOfMembers = change.some(({ type }) => type.startsWith('peer.'));
+    const touched =
+      exposes || parts.size > 0
+        ? [
+            ...change.filter((one) => entering.has(serviceOf(one))).flatMap(touchedBy),
+            ...(isOfMembers ? parts.keys() : []),
+          ]
+        : [];
+    const near = yield* around(touched);
+    const before = exposes ? routingWith(near) : [];
+    yield* forEachOf(change, (event) => fold.apply(event));
+    const [first] = change;
+    if (first === undefined || near.size === 0) continue;
+    const time = isoTime(log.recordedAt(first.position) ?? 0);
+    if ([...near].some((key) => parts.has(key))) yield* endParts(near, time);
+    if (exposes) yield* begin(before, routingWith(near), change, time);
+    yield;
+  }
+  return exposures.flatMap(({ period, until }) =>
+    until === null || until > period.from ? { ...period, until } : [],
+  );
+}
