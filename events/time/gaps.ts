@@ -113,10 +113,16 @@ export function gapBetween(
   if (RESUMPTIONS.includes(end.type)) return gapEndedBy(log, end);
   // Agents before 1.6 record no crash: their logs only have two starts in a row.
   const note = log.pages({ after: end.position, limit: 1 }).next().value?.[0];
-  const from =
+  const before = (end.position - 1) as Position;
+  const marked =
     note?.type === 'agent.crashed'
-      ? Date.parse(note.data.last_alive_at) + log.clockCorrection((end.position - 1) as Position)
-      : lastSignOfLife(log, (end.position - 1) as Position);
+      ? Date.parse(note.data.last_alive_at) + log.clockCorrection(before)
+      : undefined;
+  // A mark after the start was written by a clock that was ahead.
+  const from =
+    marked !== undefined && marked <= (log.recordedAt(end.position) ?? 0)
+      ? marked
+      : lastSignOfLife(log, before);
   return { cause: lost === undefined ? 'agent_crashed' : 'log_restored', from, end };
 }
 
