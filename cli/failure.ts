@@ -23,6 +23,8 @@ export const connectionFailure = (message: string, cause?: unknown): Failure =>
 export class Refusal extends Failure {
   readonly code: string;
   readonly status: number;
+  /** The agent asks for a credential, and this user has none for it. */
+  lacksCredential = false;
 
   constructor(status: number, code: string, message: string, details: readonly ErrorDetail[] = []) {
     super(exitOf(code, status), message, details);

@@ -1,11 +1,12 @@
 import sade from 'sade';
 import { systemClock } from '../events/clock.ts';
-import { type ErrorDetail, EXIT } from '../events/errors.ts';
+import { type ErrorDetail, EXIT, schemaFaultText } from '../events/errors.ts';
 import { readBuild, readVersion } from '../src/version.ts';
 import type { Command, Group } from './command.ts';
 import { Failure, isRefusal, Refusal, toFailure, usageFailure } from './failure.ts';
 import { chooseTemporaryDirectory } from './files/temporary-directory.ts';
 import { commandHelp, groupHelp, mainHelp, overview } from './help/help.ts';
+import { shellWord } from './output/shell-word.ts';
 import { createStyle } from './output/style.ts';
 import { printable, processTerminal, type Terminal } from './output/terminal.ts';
 import { flagsOf, namesOf, parseArguments } from './parse/arguments.ts';
@@ -124,7 +125,9 @@ async function runLine(argv: readonly string[], env: Environment, terminal: Term
       if (!(error instanceof Failure)) throw error;
       const { fitFailure } = await import('./text/advice.ts');
       const failure = error instanceof Refusal ? asTyped(error, command.flags ?? []) : error;
-      throw await fitFailure(failure, context, input).catch(() => failure);
+      throw await fitFailure(withTokenNote(failure, input.text('recovery-token-file')), context).catch(
+        () => failure,
+      );
     } finally {
       await context.close();
     }
@@ -136,16 +139,34 @@ async function runLine(argv: readonly string[], env: Environment, terminal: Term
 
 /** A refusal of the API with the flags that were typed in the place of the fields they became. */
 function asTyped(refusal: Refusal, flags: readonly Flag[]): Refusal {
-  let { message } = refusal;
   const details = refusal.details.map((detail) => {
     const field = detail.pointer.split('/').at(-1)?.replaceAll('_', '-') ?? '';
     // `bandwidth_limit_mbps` is set by --bandwidth-limit.
     const flag = flags.find(({ name }) => `${field}-`.startsWith(`${name}-`));
-    if (flag === undefined) return detail;
-    message = message.replace(`the request is not valid: ${detail.pointer} `, `--${flag.name} `);
-    return { ...detail, pointer: `--${flag.name}` };
+    return flag === undefined ? detail : { ...detail, pointer: `--${flag.name}` };
   });
-  return new Refusal(refusal.status, refusal.code, message, details);
+  const [first] = details;
+  if (first === undefined) return refusal;
+  const isReworded = first !== refusal.details[0] && refusal.message === schemaFaultText(refusal.details[0]);
+  return new Refusal(
+    refusal.status,
+    refusal.code,
+    isReworded ? `${first.pointer} ${first.message}.` : refusal.message,
+    details,
+  );
+}
+
+/** A host that is read-only for now names the commands that end that state. They need the same credential as this one. */
+function withTokenNote(failure: Failure, tokenFile: string | undefined): Failure {
+  if (tokenFile === undefined || !(failure instanceof Refusal) || failure.code !== 'UNAVAILABLE')
+    return failure;
+  const note = `Add --recovery-token-file ${shellWord(tokenFile)} to your next command on this host, too.`;
+  return new Refusal(
+    failure.status,
+    failure.code,
+    `${failure.message.replace(/\.$/, '')}. ${note}`,
+    failure.details,
+  );
 }
 
 /** Details that say more than the line above them: several faults, or one that goes on beyond it. */

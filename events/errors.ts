@@ -134,6 +134,13 @@ export class ArcticError extends Error {
   }
 }
 
+/** The message for a request that does not fit its schema. It has only the first fault. */
+export const schemaFaultText = (first: ErrorDetail | undefined): string =>
+  `the request is not valid: ${first?.pointer || 'the body'} ${first?.message ?? 'does not fit'}.`;
+
+/** In the refusal of a request that could not be forwarded, the detail with this pointer says where and why. */
+export const FORWARDING_POINTER = 'headers/x-arctic-peer';
+
 /** @param until RFC 3339 */
 export const clusterLocked = (
   lock: { readonly holder: string; readonly purpose: string },

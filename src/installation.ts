@@ -2,6 +2,7 @@
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import type { Step } from '../events/remedy.ts';
 
 /** The directory that the Debian package owns. */
 export const DEBIAN_ROOT = '/usr/lib/arctic';
@@ -19,13 +20,20 @@ export function installationKind(): 'debian' | 'tarball' | 'clone' | 'npm' {
   return existsSync(installedPath('tsconfig.json')) ? 'clone' : 'npm';
 }
 
-export const repairAdvice = (): string =>
-  ({
-    debian: "Install the package again: 'apt reinstall ./arctic_VERSION_ARCH.deb'.",
-    tarball: `Unpack the release archive into ${installationRoot()} again.`,
-    clone: `Run 'npm run build' in ${installationRoot()}.`,
-    npm: `Install g++, make and python3, install Arctic with npm again, and then run 'npm run postinstall' in ${installationRoot()}.`,
-  })[installationKind()];
+/** Built without events/remedy.ts, whose chunk may be the file that is missing. */
+export function repairStep(): Step {
+  const root = installationRoot();
+  const [text, command = null] = {
+    debian: ['Install the package again.', 'apt reinstall ./arctic_VERSION_ARCH.deb'],
+    tarball: [`Unpack the release archive into ${root} again.`],
+    clone: [`Build Arctic again in ${root}.`, 'npm run build'],
+    npm: [
+      `Install g++, make and python3, and install Arctic with npm again. Then build it in ${root}.`,
+      'npm run postinstall',
+    ],
+  }[installationKind()] as [string, string?];
+  return { text, command, host: null, right: 'root' };
+}
 
 /** Names a file that is missing or truncated, by the list that the build wrote. Sources have no list. */
 export function damagedFile(): string | undefined {
@@ -57,5 +65,7 @@ export function loadFault(error: unknown): string | undefined {
   return `${binary} was built for another Node.js than this one (${process.version})`;
 }
 
-export const brokenInstallation = (fault: string): string =>
-  `this installation of Arctic is broken: ${fault}. ${repairAdvice()}`;
+export function brokenInstallation(fault: string): string {
+  const { text, command } = repairStep();
+  return `this installation of Arctic is broken: ${fault}. ${text}${command === null ? '' : ` Run '${command}'.`}`;
+}

@@ -112,10 +112,12 @@ export const SETTING_NAMES = [
 type SettingName = (typeof SETTING_NAMES)[number];
 type Environment = Readonly<Partial<Record<SettingName | 'ARCTIC_TLS_COPIES', string | undefined>>>;
 
-const refuse = (name: SettingName, value: string, wants: string): never => {
+const refuse = (name: SettingName, value: string, wants: string, cause?: unknown): never => {
   throw new ArcticError(
     'INVALID_REQUEST',
     `${name}=${JSON.stringify(value)} is not usable: it must be ${wants}.`,
+    [],
+    { cause },
   );
 };
 
@@ -178,7 +180,7 @@ export function readTlsFiles(cert: string, key: string, copies?: string): TlsFil
     try {
       return readFileSync(copies && existsSync(join(copies, name)) ? join(copies, name) : path);
     } catch (error) {
-      return refuse(name, path, `a readable PEM file (${reasonOf(error)})`);
+      return refuse(name, path, `a readable PEM file (${reasonOf(error)})`, error);
     }
   };
   const tls = { cert: read('API_TLS_CERT', cert), key: read('API_TLS_KEY', key) };

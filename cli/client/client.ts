@@ -375,7 +375,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
     const isLacking = authority.kind === 'cluster' && cluster === undefined;
     if (!(failure instanceof Refusal) || failure.status !== 401 || !isLacking) return failure;
     const why = `the agent at ${answered.base} asks for credentials, and the configuration of this user has none for it.`;
-    return withoutCredentials(failure, why);
+    return Object.assign(withoutCredentials(failure, why), { lacksCredential: true });
   };
 
   /** The agents that are known to store a reason. One that forwards a request checks its target itself. */

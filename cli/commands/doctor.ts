@@ -1,9 +1,10 @@
 import { EXIT } from '../../events/errors.ts';
 import { schemeOf } from '../../events/net/endpoint.ts';
+import { remedyText } from '../../events/remedy.ts';
 import { certificateFacts } from '../../src/health/certificate.ts';
 import type { Facts, KernelFacts } from '../../src/health/facts.ts';
 import { hasNetAdmin, hostFacts } from '../../src/health/host.ts';
-import { installationKind, repairAdvice } from '../../src/installation.ts';
+import { installationKind, repairStep } from '../../src/installation.ts';
 import type { Client } from '../client/client.ts';
 import { currentCluster } from '../client/target.ts';
 import { isThisHost } from '../client/this-host.ts';
@@ -28,7 +29,7 @@ import { toFailure } from '../failure.ts';
 import { hasBackup } from '../files/backup-mark.ts';
 import { unitIsActive } from '../setup/install.ts';
 import { systemdRuns } from '../setup/systemd.ts';
-import { withCredential } from '../text/advice.ts';
+import { fitToAsker } from '../text/advice.ts';
 import { inspect, installationFault } from './agent.ts';
 
 const isRoot = (): boolean => process.getuid?.() === 0;
@@ -39,7 +40,7 @@ const DEFAULT_PORTS: PeerPorts = { carrier: 61_000, tunnel: 51_840 };
 /** A file that the settings name, such as the key of the certificate, may be closed to this user too. */
 function visibleSettings({ env }: Context): AgentSettings {
   const read = readAgentSettings(env);
-  return { ...read, hidden: read.hidden || (!isRoot() && /EACCES|permission denied/.test(read.fault ?? '')) };
+  return { ...read, hidden: read.hidden || (!isRoot() && read.isDenied === true) };
 }
 
 /** The kernel and what of the agent's files can be seen; says what could not be looked at. */
@@ -80,7 +81,7 @@ async function hostSide(
     facts: {
       host,
       ...(read.hidden ? {} : { settings: { fault: read.fault, file: read.file } }),
-      program: { fault, repair: repairAdvice() },
+      program: { fault, repair: repairStep() },
       node: { version: process.version, isBundled: ['debian', 'tarball'].includes(installationKind()) },
       install: installFacts(read),
       ...(trust && { trust }),
@@ -147,7 +148,9 @@ export async function examine(
   const read = side && visibleSettings(context);
   // Without its settings, the agent's address is a guess. systemd may still know that the agent is down.
   if (!answers && read?.hidden && context.url === undefined && (!systemdRuns() || (await unitIsActive()))) {
-    gaps.push(`agent: it does not answer this user at ${url}, and its settings may name another address`);
+    gaps.push(
+      `agent: it does not respond at ${url}. Its settings, which this user cannot read, may name another address`,
+    );
     return report({ now: context.clock.now(), ...side?.facts }, [], gaps);
   }
   // Only root sees whose a socket is.
@@ -165,7 +168,7 @@ export async function examine(
   if (agent.silence !== undefined) {
     const peers = await rememberedPeers(context, peerPorts);
     facts = { ...facts, ...(peers === undefined || peers.length === 0 ? {} : { peers }) };
-    gaps.push('license, reconcilers, services and drift: the agent does not answer');
+    gaps.push('license, reconcilers, services and drift: the agent does not respond');
   } else if (agent.bootstrapped === true) {
     const asked = await askAgent(context, client, agent, peerPorts);
     facts = { ...facts, ...asked.facts };
@@ -179,7 +182,8 @@ export async function examine(
   facts = { ...facts, ...(await firewallFacts(client, facts, { ...peerPorts, api }, gaps)) };
   facts = { ...facts, ...(await placementFacts(client, facts, gaps)) };
   facts = { ...facts, ...(await wayBackFacts(client, facts, gaps)) };
-  return report(facts, reported, gaps);
+  const farHost = facts.ownRole?.name ?? (options.forwarded ? 'that peer' : new URL(url).hostname);
+  return { ...report(facts, reported, gaps), ...(elsewhere && { farHost }) };
 }
 
 /** The report as machines read it. */
@@ -207,12 +211,12 @@ export const doctor: Run = async (context, input) => {
     full: input.flag('full'),
     forwarded: input.text('peer') !== undefined,
   });
+  const asker = { tokenFile: input.text('recovery-token-file'), farHost: found.farHost };
   const fitted = (findings: Report['findings']) =>
-    findings.map((one) => ({
-      ...one,
-      text: withCredential(one.text, input),
-      remedy: withCredential(one.remedy, input),
-    }));
+    findings.map((one) => {
+      const steps = fitToAsker(one.steps, asker);
+      return { ...one, steps, remedy: remedyText(steps) };
+    });
   const areas = found.areas.map((area) => ({ ...area, findings: fitted(area.findings) }));
   const result = { ...found, areas, findings: fitted(found.findings) };
   await context.output.either(reportResource(result), () =>

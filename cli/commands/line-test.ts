@@ -1,6 +1,7 @@
 import { callLossText } from '../../events/call-loss.ts';
 import { EXIT } from '../../events/errors.ts';
 import { BOUNDS, DIRECTIONS, figureText, type Transfer, WAYS } from '../../events/line-test.ts';
+import { remedyText } from '../../events/remedy.ts';
 import { missingWayBack } from '../../src/health/conditions/kept-sources.ts';
 import type { Client } from '../client/client.ts';
 import { serviceId } from '../client/resolve.ts';
@@ -82,7 +83,7 @@ async function tellWayBack({ terminal, output }: Context, client: Client, id: st
   const texts = answers.flatMap((answer) => {
     const missing = missingWayBack(answer);
     const servers = [...new Set(answer.checks.map(({ server }) => server))].join(', ');
-    if (missing !== undefined) return [`Warning: ${missing.text}`, `Fix: ${missing.remedy}`];
+    if (missing !== undefined) return [`Warning: ${missing.text}`, `Fix: ${remedyText(missing.steps)}`];
     return servers === '' ? [] : `The way back works at ${answer.exit}, for ${servers}.`;
   });
   for (const text of [...texts, ...gaps.map((gap) => `Not checked: ${gap}.`)])

@@ -33,6 +33,8 @@ export interface AgentSettings {
   readonly file: string;
   /** The file is there, and this user may not read it. */
   readonly hidden: boolean;
+  /** This user may not read a file that a setting names. */
+  readonly isDenied?: boolean;
   /** Undefined when a setting is not usable; `fault` says which. */
   readonly settings: Settings | undefined;
   readonly fault: string | undefined;
@@ -58,16 +60,19 @@ export function readAgentSettings(env: Environment): AgentSettings {
   const own = Object.fromEntries(SETTING_NAMES.flatMap((name) => (env[name] ? [[name, env[name]]] : [])));
   const merged: Environment = { ...fromFile.values, ...own };
   let settings: Settings | undefined;
+  let isDenied = false;
   try {
     settings = readSettings(merged);
   } catch (error) {
     if (!(error instanceof ArcticError)) throw error;
     fault ??= error.message;
+    isDenied = errorCode(error.cause) === 'EACCES';
   }
   return {
     env: merged,
     file,
     hidden,
+    isDenied,
     settings,
     fault,
     warnings: ignoredLines(file, fromFile),

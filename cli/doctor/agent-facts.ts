@@ -83,7 +83,8 @@ export async function askAgent(
   // A try takes the host's own routing to one address. That may be a dead line, of which the agent warns.
   const hasDeadPath = ({ state, paths = [] }: (typeof remote)[number]) =>
     state === 'active' && paths.some((path) => path.state === 'down' && !path.standby);
-  const dialed = remote.filter((row) => isDialed(row) && !hasDeadPath(row));
+  // No traffic passes between unrelated peers, so their ports may be closed to each other.
+  const dialed = remote.filter((row) => isDialed(row) && !hasDeadPath(row) && !row.unrelated);
   const outcomes = await tryPeers(
     context,
     dialed.map((row) => {

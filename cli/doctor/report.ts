@@ -6,6 +6,7 @@ import { CONDITIONS } from '../../src/health/table.ts';
 import { fold } from '../output/output.ts';
 import type { Style } from '../output/style.ts';
 import { printable } from '../output/terminal.ts';
+import { stepLines } from '../text/steps.ts';
 
 /** The order in which a cause comes before what it causes. */
 const AREAS: readonly Area[] = [
@@ -39,6 +40,8 @@ export interface Report {
   readonly areas: readonly AreaReport[];
   readonly findings: readonly Finding[];
   readonly gaps: readonly string[];
+  /** The host that was examined, unless it is this one. */
+  readonly farHost?: string;
 }
 
 /** Judges the facts; what the agent reports about itself fills in what could not be judged from here. */
@@ -67,17 +70,23 @@ export function report(facts: Facts, reported: readonly Finding[], gaps: readonl
   };
 }
 
+const LABELS = { critical: 'Critical', warning: 'Warning', info: 'Note' } as const;
+const INDENT = '    ';
+
 /** Keeps the first `most` findings of each condition: one lost exit is a finding for each of its services. */
-function findingLines(findings: readonly Finding[], most: number): readonly string[] {
+function findingLines(findings: readonly Finding[], most: number, width: number): readonly string[] {
+  const folded = (text: string) => fold(printable(text), width, INDENT);
   return [...groupBy(findings, ({ code }) => code).values()].flatMap((alike) => {
     const lines = alike
       .slice(0, most)
-      .flatMap(({ text, remedy, severity }) => [
-        `${severity === 'info' ? 'Note: ' : ''}${text}`,
-        `Fix: ${remedy}`,
+      .flatMap(({ code, text, steps, severity }) => [
+        folded(`${LABELS[severity]} [${code}]: ${text}`),
+        stepLines(steps, width, INDENT),
       ]);
     const more = alike.length - most;
-    return more > 0 ? [...lines, `And ${more} more of this kind; 'arctic doctor | less' shows all.`] : lines;
+    return more > 0
+      ? [...lines, folded(`And ${more} more of this kind; 'arctic doctor | less' shows all.`)]
+      : lines;
   });
 }
 
@@ -96,14 +105,14 @@ export function renderReport(
   };
   const lines = areas.flatMap(({ area, state, findings: here }) => [
     `${area.padEnd(14)}${paint(state)}`,
-    ...findingLines(here, mostAlike).map((line) => fold(printable(line), width, '    ')),
+    ...findingLines(here, mostAlike, width),
   ]);
   const count = (severity: Finding['severity']) => findings.filter((one) => one.severity === severity).length;
   const plural = (n: number, word: string) => `${n} ${word}${n === 1 ? '' : 's'}`;
   const summary =
     count('critical') + count('warning') === 0
-      ? 'Nothing is the matter.'
-      : `${count('critical')} critical, ${plural(count('warning'), 'warning')}.`;
+      ? 'No problems found.'
+      : `${count('critical')} critical, ${plural(count('warning'), 'warning')}. The manual explains each code in conditions.md.`;
   return [
     ...lines,
     ...(gaps.length === 0

@@ -1,4 +1,6 @@
 /** Asks other members a question through the agent at hand, which forwards it. */
+import { EXIT, FORWARDING_POINTER } from '../../events/errors.ts';
+import { readForwardingFault } from '../../events/reasons/older.ts';
 import type { Client } from '../client/client.ts';
 import { Unreachable } from '../client/exchange.ts';
 import type { Context } from '../context.ts';
@@ -23,9 +25,12 @@ const indirect = new WeakSet<Member>();
 /** Bounds the connections of the forwarding agent. */
 const AT_ONCE = 64;
 
-function reasonOf({ cause, message }: Failure): string {
+function reasonOf({ cause, message, details, exit }: Failure): string {
   if (cause instanceof Unreachable) return cause.reason;
-  return message.replace(/^peer \S+ \(.*\) could not be reached/, 'not reachable').replace(/\.$/, '');
+  const forwarding =
+    exit === EXIT.connection ? details.find(({ pointer }) => pointer === FORWARDING_POINTER) : undefined;
+  const where = forwarding?.message ?? readForwardingFault(message);
+  return where === undefined ? message.replace(/\.$/, '') : `not reachable ${where}`;
 }
 
 /**

@@ -10,21 +10,21 @@ import { toFailure } from '../failure.ts';
 import { fold } from '../output/output.ts';
 import { printable } from '../output/terminal.ts';
 import { lineTestSummary, runLineTest } from '../text/line-test.ts';
+import { stepLines } from '../text/steps.ts';
 import { expiryDate, type Plan, type Work } from './answers.ts';
 import { interruptibly, withWayBack } from './ask.ts';
 import { awaitFirstClient } from './first-client.ts';
 import { clientStep, guessPlacement, PLACEMENTS, type Placement, readSite } from './placement.ts';
-import { type Made, type Outcome, verdictOf } from './verdict.ts';
+import { fix, type Made, type Outcome, type Paragraph, verdictOf } from './verdict.ts';
 import type { World } from './world.ts';
 
-/** A command at the end of a text gets a line of its own, so that it can be pasted. */
-function foldAround(text: string, width: number): string {
-  const [, before, command] = /^(.*?:) (arctic .*)$/.exec(text) ?? [];
-  return before === undefined ? fold(text, width) : `${fold(before, width)}\n  ${command}`;
-}
-
-const paragraphs = ({ output }: Context, texts: readonly string[]): string =>
-  texts.map((text) => `${foldAround(printable(text), output.width)}\n`).join('');
+const paragraphs = ({ output: { width } }: Context, all: readonly Paragraph[]): string =>
+  all
+    .map(
+      (one) =>
+        `${typeof one === 'string' ? fold(printable(one), width) : stepLines(one.steps, width, '', one.label)}\n`,
+    )
+    .join('');
 
 /** With --json, stdout has the result alone. */
 export function say({ output, terminal }: Context, text: string): void {
@@ -174,7 +174,7 @@ export async function finish(
     works
       ? paragraphs(
           context,
-          findings.map(({ text, remedy }) => `Warning: ${text} Fix: ${remedy}`),
+          findings.flatMap(({ text, steps }) => [`Warning: ${text}`, fix(steps)]),
         )
       : '',
     works && tried ? tried.step.map((line) => `${line}\n`).join('') : '',

@@ -1,11 +1,13 @@
 /** The backup that `arctic setup` writes on the first host of a cluster. However old, it is enough to restore that host. */
 import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { asRoot } from '../../events/remedy.ts';
 import { readAgentSettings } from '../config/agent-settings.ts';
 import { toFailure } from '../failure.ts';
 import { makeBackup } from '../files/backup-archive.ts';
 import { hasBackup } from '../files/backup-mark.ts';
 import type { Issued, Work } from './answers.ts';
+import type { Paragraph } from './verdict.ts';
 
 /** Gives the sentence for the last screen; undefined if this peer has a backup already. */
 export async function writeFirstBackup(
@@ -13,7 +15,7 @@ export async function writeFirstBackup(
   peer: string,
   issued: Issued | undefined,
   rootDirectory: string,
-): Promise<string | undefined> {
+): Promise<Paragraph | undefined> {
   if (hasBackup(dataDir, peer)) return undefined;
   const directory = issued?.directory ?? rootDirectory;
   // A file of that name may be the only backup of an earlier cluster.
@@ -28,7 +30,15 @@ export async function writeFirstBackup(
       () => {},
     );
   } catch (error) {
-    return `Warning: the first backup failed: ${toFailure(error).message} Make one, and keep it offline: arctic backup FILE`;
+    return {
+      label: '',
+      steps: [
+        asRoot(
+          `Warning: the first backup failed: ${toFailure(error).message} Make one, and keep it offline.`,
+          'arctic backup FILE',
+        ),
+      ],
+    };
   }
   did(`wrote the backup ${file}`);
   return issued

@@ -7,6 +7,7 @@ import { clockSynchronised, installFacts, portFacts } from '../doctor/host-facts
 import { report } from '../doctor/report.ts';
 import { configurationFailure, Failure } from '../failure.ts';
 import { fold } from '../output/output.ts';
+import { stepLines } from '../text/steps.ts';
 
 /** Refuses a host on which the agent could not run, and says everything else that is worth knowing. */
 export async function checkHost(context: Context, running: boolean) {
@@ -40,9 +41,11 @@ export async function checkHost(context: Context, running: boolean) {
     .filter(({ state }) => state !== 'not checked')
     .map(({ area, state }) => `${area} ${state === 'info' ? 'ok' : state}`);
   context.terminal.note(fold(`Host: ${looked.join(', ')}.`, context.output.width));
-  for (const { text, remedy, severity } of findings)
+  for (const { code, text, steps, severity } of findings)
     if (severity !== 'info')
-      context.terminal.note(fold(`- ${text} Fix: ${remedy}`, context.output.width, '  '));
+      context.terminal.note(
+        `${fold(`- [${code}] ${text}`, context.output.width, '  ')}\n${stepLines(steps, context.output.width, '  ')}`,
+      );
   if (findings.some(({ severity }) => severity === 'critical'))
     throw configurationFailure(
       "this host is not ready for an agent; fix the above and run 'arctic setup' again.",

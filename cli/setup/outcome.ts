@@ -1,6 +1,8 @@
 /** Makes the service, and finds out whether it works. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isWithin } from '../../events/net/route-choice.ts';
+import { asOperator, step } from '../../events/remedy.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import type { Finding } from '../../src/health/contract.ts';
 import type { Service } from '../answers.ts';
@@ -16,7 +18,7 @@ import { makeService, untilApplied } from './carry-out.ts';
 import { otherFamily, ownNetwork, type Sites } from './far-networks.ts';
 import { prove } from './prove.ts';
 import { type Surroundings, sitesOf } from './service-interview.ts';
-import { causesIn, concerning, isUndecided, type Obstacle, type Outcome } from './verdict.ts';
+import { causesIn, change, concerning, isUndecided, type Obstacle, type Outcome } from './verdict.ts';
 
 /** A new service is bypassed for a moment, until its first carrier is up. */
 const SECOND_LOOK_MS = 2_000;
@@ -51,7 +53,13 @@ function strandedBy(kept: readonly Succession[]): Obstacle | undefined {
   return (
     one && {
       text: `the old peer ${one.old.name} is still part of ${serviceNames(one.services)}, and carries nothing.`,
-      remedy: `${one.successor.is_local && one.successor.role === 'limited' ? 'On a full member, run: ' : ''}${replaceCommand(one)}`,
+      steps: [
+        change(
+          one.successor.is_local && one.successor.role === 'limited',
+          'Move its services to the new peer.',
+          replaceCommand(one),
+        ),
+      ],
     }
   );
 }
@@ -61,7 +69,7 @@ function misfitOf(service: Service, wanted: ServiceAnswer, sites: Sites): Obstac
   if (service.source_peer_id !== sites.self || !namedExits(service).includes(wanted.target))
     return {
       text: `service ${service.name} does not lead from this host to ${wanted.targetName}.`,
-      remedy: 'Give another name with --service-name.',
+      steps: [step('Give another name with --service-name.')],
     };
   for (const { id, dest_cidr, include_local } of service.routes) {
     const isWanted = dest_cidr !== null && wanted.destination.split(',').includes(dest_cidr);
@@ -69,7 +77,12 @@ function misfitOf(service: Service, wanted: ServiceAnswer, sites: Sites): Obstac
     if (own !== undefined)
       return {
         text: `${own.cidr} is this host's own network, on ${own.interface}, so its traffic stays here.`,
-        remedy: `arctic routes update ${id} --service ${shellWord(service.name)} --include-local`,
+        steps: [
+          asOperator(
+            'Let the route include that network.',
+            `arctic routes update ${id} --service ${shellWord(service.name)} --include-local`,
+          ),
+        ],
       };
   }
   return undefined;

@@ -6,7 +6,6 @@ import { SETTING_NAMES } from '../../src/settings.ts';
 import type { Context } from '../context.ts';
 import { Refusal, toFailure } from '../failure.ts';
 import { shellWord } from '../output/shell-word.ts';
-import { withCredential } from '../text/advice.ts';
 import type { Work } from './answers.ts';
 import { recoverCredentials } from './carry-out.ts';
 import { installAgent, systemctl } from './install.ts';
@@ -54,8 +53,7 @@ export async function signInAfterRestore(
       terminal.status(
         isWaiting ? 'waiting for the members to dial in (Ctrl-C leaves the agent running) ...' : '',
       );
-      if (!isWaiting)
-        return `${withCredential(toFailure(error).message, { text: () => tokenFile })} ${byHand}`;
+      if (!isWaiting) return `${toFailure(error).message} ${byHand}`;
     }
   }
 }

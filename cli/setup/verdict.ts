@@ -1,4 +1,5 @@
 /** The last lines of `arctic setup`. The causes are the findings of `arctic doctor`. Pure. */
+import { asFullMember, asOperator, on, type Step } from '../../events/remedy.ts';
 import type { Finding } from '../../src/health/contract.ts';
 import { shellWord } from '../output/shell-word.ts';
 import type { OnFailure } from './answers.ts';
@@ -23,7 +24,16 @@ export interface Made {
 }
 
 /** A fault of the configuration that setup has found itself. */
-export type Obstacle = Pick<Finding, 'text' | 'remedy'>;
+export type Obstacle = Pick<Finding, 'text' | 'steps'>;
+
+/** A text, or steps under a label. */
+export type Paragraph = string | { readonly label: string; readonly steps: readonly Step[] };
+
+export const fix = (steps: readonly Step[]): Paragraph => ({ label: 'Fix: ', steps });
+
+/** `isBarred`: this host lacks the right. */
+export const change = (isBarred: boolean | undefined, text: string, command: string): Step =>
+  isBarred ? on('a full member', asFullMember(text, command)) : asOperator(text, command);
 
 export interface Outcome {
   /** This host. */
@@ -35,7 +45,7 @@ export interface Outcome {
   readonly obstacle?: Obstacle | undefined;
   readonly proof?: Proof | undefined;
   /** The sentence about the first backup. */
-  readonly backup?: string | undefined;
+  readonly backup?: Paragraph | undefined;
   /** Why the service was not applied. */
   readonly fault?: string | undefined;
   /** `carried` is false if a transfer through Arctic failed, and undefined if the test did not run. */
@@ -46,7 +56,7 @@ export interface Verdict {
   readonly works: boolean;
   /** Begins with a word and a colon. */
   readonly headline: string;
-  readonly details: readonly string[];
+  readonly details: readonly Paragraph[];
 }
 
 /** The findings that bear on the traffic of these peers and services, the worst first. */
@@ -92,7 +102,7 @@ function failureOf({ name, service, findings, obstacle, proof, fault, line }: Ou
     ? `Failed: service ${service.name} does not carry ${networksOf(service)} to ${service.exit}.`
     : `Failed: ${name} is a member of the cluster, but cannot carry traffic.`;
   if (obstacle !== undefined)
-    return { works: false, headline, details: [`Cause: ${obstacle.text}`, `Fix: ${obstacle.remedy}`] };
+    return { works: false, headline, details: [`Cause: ${obstacle.text}`, fix(obstacle.steps)] };
   const causes = causesIn(findings);
   if (causes.length === 0) {
     const cause = fault ?? (line?.carried === false ? line.text : undefined);
@@ -110,7 +120,7 @@ function failureOf({ name, service, findings, obstacle, proof, fault, line }: Ou
     details: [
       ...(first.length > 0 ? first : causes)
         .slice(0, MOST_CAUSES)
-        .flatMap(({ text, remedy }) => [`Cause: ${text}`, `Fix: ${remedy}`]),
+        .flatMap(({ text, steps }) => [`Cause: ${text}`, fix(steps)]),
       ...(isCutOff ? [`Until then, this traffic ${whileDown(service.onFailure)}.`] : []),
       "Then run 'arctic setup' again; it keeps what it has made.",
     ],
@@ -127,15 +137,23 @@ function gapsOf({
   keepsSource,
   isLimited,
   mayNotRoute,
-}: Made): readonly string[] {
+}: Made): readonly Paragraph[] {
   const service = shellWord(name);
   return [
     leftOut.length > 0 &&
-      `Traffic to ${leftOut.join(', ')} behind ${exit} goes directly, NOT encrypted. To carry it${mayNotRoute ? ', on a full member' : ''}: arctic routes add --service ${service} --priority 100 --dest-cidr ${leftOut.join()}`,
+      change(
+        mayNotRoute,
+        `Traffic to ${leftOut.join(', ')} behind ${exit} goes directly, NOT encrypted. To carry it`,
+        `arctic routes add --service ${service} --priority 100 --dest-cidr ${leftOut.join()}`,
+      ),
     (onFailure === 'reject' || keepsSource === true) &&
       hasReverse === false &&
-      `Traffic that ${exit}'s site begins is NOT encrypted. To carry it${isLimited ? ', on a full member' : ''}: arctic services reverse ${service}`,
-  ].filter((text) => text !== false);
+      change(
+        isLimited,
+        `Traffic that ${exit}'s site begins is NOT encrypted. To carry it`,
+        `arctic services reverse ${service}`,
+      ),
+  ].flatMap((one) => (one ? { label: '', steps: [one] } : []));
 }
 
 export function verdictOf(outcome: Outcome): Verdict {

@@ -1,42 +1,50 @@
-/** Fits advice to the command that prints it: to its credential, and to a host that was never set up. */
+/** Fits advice to the command that prints it: to its user, its credential and the host that it asked. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Step } from '../../events/remedy.ts';
 import { Unreachable } from '../client/exchange.ts';
 import { readAgentSettings } from '../config/agent-settings.ts';
 import type { Context } from '../context.ts';
-import { connectionFailure, type Failure, Refusal } from '../failure.ts';
+import { connectionFailure, Failure, Refusal } from '../failure.ts';
 import { shellWord } from '../output/shell-word.ts';
-import type { Input } from '../parse/input.ts';
 
-const FLAG = 'recovery-token-file';
-/** A command that asks an agent: in quotes, or after a colon up to the end of its clause. */
-const COMMAND =
-  /(?<=['`]|: )arctic (?:peers|services|routes|cluster|credentials|license|status|drift|events|history)\b[^'`;()]*?(?=['`;)]| \(|\.?$|\. )/g;
-
-/** An operator who needed the recovery token for this command needs it for the next one, too. */
-export function withCredential(advice: string, input: Pick<Input, 'text'>): string {
-  const file = input.text(FLAG);
-  if (file === undefined) return advice;
-  return advice.replace(COMMAND, (command) =>
-    command.includes(`--${FLAG}`) ? command : `${command} --${FLAG} ${shellWord(file)}`,
-  );
+export interface Asker {
+  /** An operator who needed the recovery token for this command needs it for the next one, too. */
+  readonly tokenFile?: string | undefined;
+  /** The host that reported the problem, unless the command runs there. */
+  readonly farHost?: string | undefined;
 }
 
-async function isBareHost({ url, env, config }: Context): Promise<boolean> {
-  const { file, dataDir, hidden } = readAgentSettings(env);
-  const hasAgent = hidden || existsSync(file) || existsSync(join(dataDir, 'arctic.db'));
-  return url === undefined && !hasAgent && Object.keys((await config()).clusters).length === 0;
-}
+export const fitToAsker = (steps: readonly Step[], { tokenFile, farHost }: Asker): readonly Step[] =>
+  steps.map((one) => {
+    if (one.host !== null || (one.command === null && one.right === 'none')) return one;
+    if (farHost !== undefined) return { ...one, host: farHost };
+    const asksAgent = one.right === 'credential' || one.right === 'full_member';
+    return asksAgent && one.command !== null && tokenFile !== undefined
+      ? { ...one, command: `${one.command} --recovery-token-file ${shellWord(tokenFile)}` }
+      : one;
+  });
 
-export async function fitFailure(failure: Failure, context: Context, input: Input): Promise<Failure> {
-  if (failure instanceof Refusal) {
-    const details = failure.details.map((one) => ({ ...one, message: withCredential(one.message, input) }));
-    return new Refusal(failure.status, failure.code, withCredential(failure.message, input), details);
-  }
+/** Explains why a command without a configured cluster got nowhere: this host has no agent, or only root has its credential. */
+export async function fitFailure(failure: Failure, { url, env, config }: Context): Promise<Failure> {
   const { cause } = failure;
-  if (!(cause instanceof Unreachable) || !(await isBareHost(context))) return failure;
+  const unreachable = cause instanceof Unreachable ? cause : undefined;
+  const isUnknownUser = failure instanceof Refusal && failure.lacksCredential;
+  if (!unreachable && !isUnknownUser) return failure;
+  if (url !== undefined || Object.keys((await config()).clusters).length > 0) return failure;
+  const { file, dataDir, hidden } = readAgentSettings(env);
+  const problem = unreachable && `cannot reach the agent at ${unreachable.base}: ${unreachable.reason}.`;
+  if (hidden || existsSync(file) || existsSync(join(dataDir, 'arctic.db'))) {
+    if (process.getuid?.() === 0) return failure;
+    return new Failure(
+      failure.exit,
+      `${problem ? `${problem} This` : 'this'} user has no credential for the agent on this host. Run the command with sudo. ` +
+        "To work without sudo, create a credential with 'sudo arctic credentials create --name NAME', then run 'arctic login URL --client-id ID'.",
+    );
+  }
+  if (problem === undefined) return failure;
   return connectionFailure(
-    `cannot reach the agent at ${cause.base}: ${cause.reason}. This host is not set up. ` +
+    `${problem} This host is not set up. ` +
       "Run 'arctic setup' as root, or 'arctic restore FILE' for a lost host. To use an agent elsewhere, run 'arctic login URL'.",
     cause,
   );

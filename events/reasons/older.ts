@@ -73,3 +73,7 @@ export function readFailedServices(text: string): ReadonlyMap<string, string> | 
 
 /** The message of a 404 from an agent that is too old to have the operation. A missing resource has the same status and code. */
 export const isUnknownOperation = (message: string): boolean => /^there is no [A-Z]+ \//.test(message);
+
+/** Where and why an agent before 1.9 could not forward a request. Undefined for any other refusal. */
+export const readForwardingFault = (message: string): string | undefined =>
+  /^peer \S+ \(.*\) could not be reached (.*)\.$/.exec(message)?.[1];

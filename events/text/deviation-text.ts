@@ -25,6 +25,10 @@ export const amountText = ({ outcome, count, side }: Measure): string =>
 export const flowText = ({ protocol, source, destination, port }: SampleFlow): string =>
   `${protocol} ${source} -> ${destination}${port === null ? '' : ` port ${port}`}`;
 
+/** The text of a deviation's condition. `isPartial`: more may have happened after the last count. */
+export const deviationText = (service: string, one: Measure, isPartial = false): string =>
+  `service ${service}: ${HEADLINES[one.outcome]}: ${isPartial ? 'at least ' : ''}${measureText(one)}.`;
+
 /** Amount, sample and suspect in one line. */
 export const measureText = (one: Measure): string =>
   amountText(one) +

@@ -11,6 +11,7 @@ groups:
         annotations:
           summary: The agent on {{ $labels.instance }} does not answer.
           remedy: "On a full member: arctic peers list. On that host: systemctl status arctic; arctic doctor"
+          runbook: /usr/share/doc/arctic/conditions.md#agent-silent
       # A Prometheus that starts while the agent of its service discovery is down has no target that could be down.
       - alert: ArcticNoTargets
         expr: absent(up{job="arctic"}) and on () absent(arctic_info)
@@ -31,6 +32,7 @@ groups:
         annotations:
           summary: Traffic of service {{ $labels.name }} leaves {{ $labels.instance }} NOT encrypted.
           remedy: "On that host: arctic status; arctic doctor"
+          runbook: /usr/share/doc/arctic/conditions.md#service-direct
       - alert: ArcticUplinkDown
         expr: topk by (instance) (20, min by (instance, uplink) (arctic_uplink_up) == 0)
         for: 2m
@@ -38,6 +40,7 @@ groups:
         annotations:
           summary: The uplink {{ $labels.uplink }} of {{ $labels.instance }} is down.
           remedy: "On that host: arctic status; arctic doctor"
+          runbook: /usr/share/doc/arctic/conditions.md#uplink-down
       # One alert for the whole table of health conditions; `arctic doctor` says what to do about each code.
       - alert: ArcticCondition
         expr: topk by (instance) (20, max by (instance, code) (arctic_condition{severity="critical"}) > 0)
@@ -46,6 +49,7 @@ groups:
         annotations:
           summary: "{{ $labels.code }} is active on {{ $labels.instance }}."
           remedy: "On that host: arctic doctor"
+          runbook: /usr/share/doc/arctic/conditions.md#{{ $labels.code }}
       - alert: ArcticConditionWarning
         expr: topk by (instance) (20, max by (instance, code) (arctic_condition{severity="warning"}) > 0)
         for: 15m
@@ -53,6 +57,7 @@ groups:
         annotations:
           summary: "{{ $labels.code }} is active on {{ $labels.instance }}."
           remedy: "On that host: arctic doctor"
+          runbook: /usr/share/doc/arctic/conditions.md#{{ $labels.code }}
       - alert: ArcticLicenseEnds
         expr: min by (job, instance) (arctic_license_expiry_seconds > 0) - time() < 14 * 86400
         labels: { severity: warning }
@@ -67,6 +72,7 @@ groups:
         annotations:
           summary: The {{ $labels.reconciler }} reconciler on {{ $labels.instance }} has failed {{ $value }} times in a row.
           remedy: "journalctl -u arctic | grep reconciler={{ $labels.reconciler }}"
+          runbook: /usr/share/doc/arctic/conditions.md#reconciler-failed
       - alert: ArcticConnectionsFail
         expr: >-
           sum by (instance, name) (rate(arctic_tproxy_failed_total{side="entry"}[5m]))
@@ -76,6 +82,7 @@ groups:
         annotations:
           summary: More than 5 % of the connections of service {{ $labels.name }} fail on the way.
           remedy: "arctic services get {{ $labels.name }}; arctic doctor"
+          runbook: /usr/share/doc/arctic/conditions.md#traffic-failed
       # The scrape of a silent or slow member is no fault of the agent that forwards it.
       - alert: ArcticApiErrors
         expr: sum by (instance) (rate(arctic_http_requests_total{status=~"5..",route!="/v1/peers/:id/metrics"}[5m])) > 0.1

@@ -1,6 +1,6 @@
 /**
  * Writes the reference pages that are tables of the program: commands and their JSON, routes of the API, events, errors,
- * metrics. It also draws the plot of performance.md.
+ * metrics, conditions. It also draws the plot of performance.md.
  *
  *   node --import=tsx ops/docs/generate.ts           writes them
  *   node --import=tsx ops/docs/generate.ts --check   says which are out of date, exit code 1
@@ -22,6 +22,7 @@ import type { Access, Operation } from '../../src/api/schemas/operation.ts';
 import { OPERATIONS } from '../../src/api/schemas/operations.ts';
 import { outputSchemas, type Schema, sharedTypes } from '../schema/cli-schema.ts';
 import { shapeOf } from '../schema/shape.ts';
+import { conditionSections } from './conditions.ts';
 import { registeredMetrics } from './metrics.ts';
 import { throughputPlot } from './plot.ts';
 
@@ -198,12 +199,31 @@ function metrics(): string {
   );
 }
 
+function conditions(): string {
+  return page(
+    '# Conditions',
+    'A condition is a problem that Arctic detects. `arctic doctor`, the console and the alerts show its code, and the metric `arctic_condition` has it as a label.\n' +
+      'Each section below gives the cause, an example message and the steps that fix it. Words in capitals in a command are placeholders;\n' +
+      '`arctic doctor` fills in the real names and IDs where it knows them. Take a step on the host that reports the condition, unless the step names another host.',
+    table(
+      ['Severity', 'Meaning'],
+      [
+        ['critical', 'Something does not work. `arctic doctor` exits with code 1.'],
+        ['warning', 'Something works only partially, is unsafe, or will stop working.'],
+        ['info', 'A note that may help you find a cause. It raises no alert.'],
+      ],
+    ),
+    ...conditionSections(),
+  );
+}
+
 /** Every generated page by file name. */
 const PAGES: Readonly<Record<string, () => string>> = {
   'cli.md': commandLine,
   'api.md': api,
   'events.md': eventCatalogue,
   'metrics.md': metrics,
+  'conditions.md': conditions,
   'images/throughput.svg': throughputPlot,
 };
 

@@ -4,7 +4,7 @@ import type { EventData } from '../../events/catalogue.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import type { LogReader } from '../../events/log/contract.ts';
 import type { Work } from '../../events/slices.ts';
-import { amountText } from '../../events/text/deviation-text.ts';
+import { deviationText } from '../../events/text/deviation-text.ts';
 import { gapBetween, lastBoundary, type RunLog } from '../../events/time/gaps.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import type { Moment } from '../../events/time/moment.ts';
@@ -68,8 +68,7 @@ function corrected(episode: Episode, ms: number): Episode {
 
 function asPartial(episode: Episode): Episode {
   if (episode.traffic === undefined) return episode;
-  const amount = amountText(episode.traffic);
-  return { ...episode, isPartial: true, text: episode.text.replace(amount, `at least ${amount}`) };
+  return { ...episode, isPartial: true, text: deviationText(episode.subject ?? '', episode.traffic, true) };
 }
 
 /**

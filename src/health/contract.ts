@@ -39,8 +39,7 @@ export interface Instance {
   /** What is the matter, on what, why: one sentence. */
   readonly text: string;
   /** What to do, in order. */
-  readonly steps?: readonly Advice[];
-  readonly remedy?: string | undefined;
+  readonly steps: readonly Advice[];
   /** In place of the condition's. */
   readonly severity?: Severity;
   /** The counts that it rests on. */
@@ -54,10 +53,10 @@ export interface Condition {
   readonly area: Area;
   /** The cause, for the page of conditions. */
   readonly summary: string;
-  /** Headings of the troubleshooting page that this answers. */
-  readonly symptoms: readonly string[];
+  /** What an operator sees while it holds. */
+  readonly symptoms?: readonly string[];
   /** Not shown while one of these holds: it would only be a consequence. */
-  readonly dependsOn: readonly string[];
+  readonly dependsOn?: readonly string[];
   /** The agent is not ready while it holds. */
   readonly holdsBackReady?: true;
   /** Undefined: the facts to judge by are not there. */

@@ -1,5 +1,5 @@
-import { remedyText, step } from '../../events/remedy.ts';
-import { fitRemedy, fitSteps } from './advice.ts';
+import { remedyText } from '../../events/remedy.ts';
+import { fitSteps } from './advice.ts';
 import type { Area, Condition, Finding } from './contract.ts';
 import type { Facts } from './facts.ts';
 import { CONDITIONS } from './table.ts';
@@ -23,15 +23,11 @@ export function evaluate(facts: Facts, conditions: readonly Condition[] = CONDIT
     const instances = condition.detect(facts);
     if (instances === undefined) continue;
     judged.add(condition.code);
-    const { code, severity, area, symptoms } = condition;
+    const { code, severity, area, symptoms = [] } = condition;
     held.set(
       code,
       instances.map((instance) => {
-        const steps = fitSteps(
-          instance.steps ?? [step(fitRemedy(instance.remedy ?? '', facts))],
-          facts,
-          instance.subject,
-        );
+        const steps = fitSteps(instance.steps, facts, instance.subject);
         return { code, severity, area, symptoms, ...instance, steps, remedy: remedyText(steps) };
       }),
     );
@@ -39,8 +35,8 @@ export function evaluate(facts: Facts, conditions: readonly Condition[] = CONDIT
   const subjects = new Map(
     [...held].map(([code, all]) => [code, new Set(all.map(({ subject }) => subject))]),
   );
-  const isConsequence = (condition: Condition, { subject }: Finding): boolean =>
-    condition.dependsOn.some((code) => {
+  const isConsequence = (condition: Condition, { subject }: Finding) =>
+    condition.dependsOn?.some((code) => {
       const causes = subjects.get(code);
       return causes?.size && (subject === undefined || causes.has(undefined) || causes.has(subject));
     });

@@ -2,6 +2,7 @@ import type { EventData } from '../../events/catalogue.ts';
 import type { Deviation } from '../../events/deviation.ts';
 import type { Scheme } from '../../events/net/endpoint.ts';
 import type { PeerReasonCode } from '../../events/reasons/peer.ts';
+import type { Step } from '../../events/remedy.ts';
 import type { Fallback } from '../../events/text/fallback-text.ts';
 import type { Fault, Verdict } from '../../events/verdict.ts';
 import type {
@@ -72,7 +73,7 @@ export interface Facts {
   readonly lock?: LockFacts | null;
   readonly install?: InstallFacts;
   /** `fault` says why the installed program cannot run an agent. */
-  readonly program?: { readonly fault: string | undefined; readonly repair: string };
+  readonly program?: { readonly fault: string | undefined; readonly repair: Step };
   /** The Node.js that runs the installed program. `isBundled`: it came with a package of Arctic. */
   readonly node?: { readonly version: string; readonly isBundled: boolean };
 }
@@ -166,8 +167,8 @@ export interface FirewallObstacle {
   readonly table: string;
   readonly chain: string;
   readonly refuses: 'captured connections' | 'traffic of tunnels' | 'replies to carried traffic';
-  /** The command that lets it pass, and how it lasts. */
-  readonly remedy: string;
+  /** They let that traffic pass. */
+  readonly steps: readonly Step[];
 }
 
 /** This host's own route to a network or an address. */
@@ -521,6 +522,7 @@ export interface GuardFacts {
 /** The place of this host among the members. */
 export interface OwnRole {
   readonly peerId: string;
+  readonly name?: string | undefined;
   readonly isLimited: boolean;
   /** Names of the other members. */
   readonly otherFull: readonly string[];

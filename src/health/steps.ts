@@ -3,10 +3,18 @@ import { asFullMember, asOperator, asRoot, on, type Step } from '../../events/re
 import type { Advice } from './contract.ts';
 import type { ServiceFacts } from './facts.ts';
 
-export const RESTART: Advice = {
-  ...asRoot('Restart the agent.', 'systemctl restart arctic'),
-  inContainer: 'docker compose restart',
-};
+export const CONTAINER_HOST = "the container's host";
+
+const control = (text: string, verb: string): Advice => ({
+  ...asRoot(text, `systemctl ${verb} arctic`),
+  inContainer: `docker compose ${verb}`,
+});
+
+export const START = control('Start the agent.', 'start');
+export const STOP = control('Stop the agent.', 'stop');
+export const RESTART = control('Restart the agent.', 'restart');
+
+export const SYNC_CLOCK = asRoot('Turn on NTP.', 'timedatectl set-ntp true');
 
 export const readLog = (text: string, pattern?: string): Advice => ({
   ...asRoot(text, `journalctl -u arctic ${pattern === undefined ? '-n 50' : `| grep ${pattern}`}`),
@@ -27,7 +35,12 @@ export const changeService = (
   command: string,
 ): Step => (fromHere && !isLocked ? asOperator : asFullMember)(text, command);
 
+export const LARGER_LICENSE = asFullMember(
+  'Or install a license with a higher limit.',
+  'arctic license install FILE',
+);
+
 export const FREE_A_NODE: readonly Step[] = [
   asFullMember('Remove a peer that you no longer use.', 'arctic peers delete PEER'),
-  asFullMember('Or install a license with a higher limit.', 'arctic license install FILE'),
+  LARGER_LICENSE,
 ];

@@ -10,6 +10,7 @@ import { HOST_CONDITIONS } from './conditions/host.ts';
 import { KEPT_SOURCE_CONDITIONS } from './conditions/kept-sources.ts';
 import { LICENSE_CONDITIONS } from './conditions/license.ts';
 import { MEASUREMENT_CONDITIONS } from './conditions/measurements.ts';
+import { OLD_AGENT_CONDITIONS } from './conditions/old-agents.ts';
 import { PEER_PORT_CONDITIONS } from './conditions/peer-ports.ts';
 import { PEER_CONDITIONS } from './conditions/peers.ts';
 import { PLACEMENT_CONDITIONS } from './conditions/placement.ts';
@@ -39,6 +40,7 @@ export const CONDITIONS: readonly Condition[] = [
   ...LICENSE_CONDITIONS,
   ...ADMISSION_CONDITIONS,
   ...ROLE_CONDITIONS,
+  ...OLD_AGENT_CONDITIONS,
   ...TRAFFIC_CONDITIONS,
   ...SERVICE_CONDITIONS,
   ...GUARD_CONDITIONS,

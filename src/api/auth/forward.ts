@@ -1,6 +1,6 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { type Dispatcher, errors, request as send } from 'undici';
-import { ArcticError } from '../../../events/errors.ts';
+import { ArcticError, FORWARDING_POINTER } from '../../../events/errors.ts';
 import { authorityOf, schemeOf } from '../../../events/net/endpoint.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import type { PeerView } from '../../../projections/views.ts';
@@ -122,13 +122,15 @@ async function answerOf(
   const signal = clientGone(reply);
   const way = await context.peerSide.findWay(peer.id);
   const endpoints = endpointsOf(peer, way);
-  const unreachable = (reason: string, cause?: unknown) =>
-    new ArcticError(
+  const unreachable = (reason: string, cause?: unknown) => {
+    const message = `${WAY_TEXT[way.by] ?? `at ${endpoints.join(', ')}`}: ${reason}`;
+    return new ArcticError(
       'UNAVAILABLE',
-      `peer ${peer.id} (${peer.name}) could not be reached ${WAY_TEXT[way.by] ?? `at ${endpoints.join(', ')}`}: ${reason}.`,
-      [],
+      `peer ${peer.id} (${peer.name}) could not be reached ${message}.`,
+      [{ pointer: FORWARDING_POINTER, message }],
       { cause },
     );
+  };
   // Another host may have the peer's private address, and must not get the caller's token.
   if (way.by === 'none')
     throw unreachable(way.code === 'invalid_signature' ? 'its address leads to another agent' : way.fault);

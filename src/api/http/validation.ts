@@ -4,7 +4,7 @@ import { Compile, type Validator } from 'typebox/compile';
 import type { TLocalizedValidationError } from 'typebox/error';
 import { Settings } from 'typebox/system';
 import { Errors } from 'typebox/value';
-import { ArcticError, type ErrorDetail } from '../../../events/errors.ts';
+import { ArcticError, type ErrorDetail, schemaFaultText } from '../../../events/errors.ts';
 
 const MAX_DETAILS = 20;
 /** TypeBox stops at 8 errors by default, and one fault in a union costs several for each branch. */
@@ -22,14 +22,8 @@ export const validatorCompiler: FastifySchemaCompiler<TSchema> = ({ schema, http
     const value = httpPart === 'body' ? given : readText(schema, given);
     if (check.Check(value)) return { value };
     const details = faultsOf(schema, value, httpPart === 'body' ? '' : (httpPart ?? ''));
-    const [first] = details;
-    const where = first === undefined || first.pointer === '' ? 'the body' : first.pointer;
     return {
-      error: new ArcticError(
-        'INVALID_REQUEST',
-        `the request is not valid: ${where} ${first?.message ?? 'does not fit'}.`,
-        details.slice(0, MAX_DETAILS),
-      ),
+      error: new ArcticError('INVALID_REQUEST', schemaFaultText(details[0]), details.slice(0, MAX_DETAILS)),
     };
   };
 };

@@ -6,26 +6,10 @@ import type { Network } from '../answers.ts';
 import type { Asking } from '../api.ts';
 import { counted, rounded } from '../format.ts';
 import { askEach } from '../members.ts';
-import { Badge, Copyable, NeedsScope, Pending, Problem, Table } from '../parts.tsx';
+import { Badge, NeedsScope, Pending, Problem, Table } from '../parts.tsx';
 import { PathTable } from '../path-table.tsx';
+import { Remedy } from '../remedy.tsx';
 import { useAnswer, useLoad, useSession } from '../session.ts';
-
-/** A remedy quotes its commands, or ends with one after a colon. It may hold a name, so no shell syntax is accepted. */
-const COMMAND =
-  /(?<!\w)'((?:arctic|systemctl|journalctl|sysctl|modprobe|timedatectl) [\w =:,./@-]+)'(?![\w'])|: (arctic [\w =:,./@-]*\w)\.?$/g;
-
-function Remedy({ text }: { readonly text: string }) {
-  const commands = [...new Set([...text.matchAll(COMMAND)].map(([, quoted, last = '']) => quoted ?? last))];
-  if (commands.length === 0) return <Copyable label="Remedy" text={text} />;
-  return (
-    <>
-      <p class="muted">{text}</p>
-      {commands.map((command) => (
-        <Copyable key={command} label="Run" text={command} />
-      ))}
-    </>
-  );
-}
 
 const MOST_ALIKE = 3;
 const SEVERITIES = ['critical', 'warning', 'info'];
@@ -47,7 +31,7 @@ function Findings({ alike }: { readonly alike: readonly Condition[] }) {
   return (
     <>
       {(areMany && !unfolded ? alike.slice(0, 1) : alike).map(
-        ({ code, subject, severity, text, remedy, hosts }, at) => (
+        ({ code, subject, severity, text, remedy, steps, hosts }, at) => (
           <li key={`${hosts} ${text}`} class="card finding">
             <div class="heading">
               <Badge tone={severity} />
@@ -60,7 +44,7 @@ function Findings({ alike }: { readonly alike: readonly Condition[] }) {
               )}
             </div>
             <p>{text}</p>
-            <Remedy text={remedy} />
+            <Remedy condition={{ remedy, steps }} hosts={hosts} />
           </li>
         ),
       )}

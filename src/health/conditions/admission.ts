@@ -1,37 +1,21 @@
+import { asFullMember } from '../../../events/remedy.ts';
 import type { Condition } from '../contract.ts';
+import { of } from './of-facts.ts';
 
 export const ADMISSION_CONDITIONS: readonly Condition[] = [
   {
     code: 'cluster-open',
     severity: 'info',
     area: 'license',
-    summary: 'Any host that has the license can join the cluster.',
-    symptoms: [],
+    summary: 'The cluster does not require invitations, so any host that has the license can join.',
     dependsOn: ['left-cluster'],
-    detect: ({ admission }) =>
-      admission &&
-      (admission.closed
-        ? []
-        : [
-            {
-              text: 'any host that has the license and reaches a member can join; audit exports and backups contain the license.',
-              remedy: "Run 'arctic cluster close' to require invitations.",
-            },
-          ]),
-  },
-  {
-    code: 'peer-ignores-invitations',
-    severity: 'warning',
-    area: 'peers',
-    summary: 'A member of a closed cluster is too old to require invitations.',
-    symptoms: [],
-    dependsOn: ['left-cluster'],
-    detect: ({ admission }) =>
-      admission &&
-      (admission.closed ? admission.tooOld : []).map((name) => ({
-        subject: name,
-        text: `the cluster requires invitations, but the older agent of ${name} admits any host that has the license.`,
-        remedy: `Run 'arctic agent upgrade' on ${name}.`,
-      })),
+    detect: of(
+      'admission',
+      ({ closed }) =>
+        !closed && {
+          text: 'any host that has the license file and can reach a member can join this cluster. Audit exports and backups contain the license.',
+          steps: [asFullMember('Require invitations.', 'arctic cluster close')],
+        },
+    ),
   },
 ];

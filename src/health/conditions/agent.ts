@@ -1,390 +1,385 @@
+import { asFullMember, asRoot, on, step } from '../../../events/remedy.ts';
+import { shellWord } from '../../../events/text/shell-word.ts';
 import { MAX_SKEW_MS } from '../../../events/time/hlc.ts';
-import type { Condition, Instance } from '../contract.ts';
-import type { CertificateFacts, Facts } from '../facts.ts';
+import type { Advice, Condition } from '../contract.ts';
+import type { Facts } from '../facts.ts';
+import { readLog, START, STOP, SYNC_CLOCK } from '../steps.ts';
+import { of } from './of-facts.ts';
 
 const LOOPBACK = /^(127\.|::1$|::ffff:127\.)/;
 
 /** Renewals are often by hand and need somebody's signature. */
 const CERTIFICATE_NOTICE_MS = 30 * 86_400_000;
 
-const dayOf = (ms: number): string => new Date(ms).toISOString().slice(0, 10);
-
-const certificate =
-  (select: (facts: CertificateFacts, now: number) => Instance | undefined) =>
-  ({ api, now }: Facts) => {
-    if (api === undefined) return undefined;
-    const instance = api.certificate === undefined ? undefined : select(api.certificate, now);
-    return instance === undefined ? [] : [instance];
-  };
+const certificateEnds = (withinMs: number, textOf: (day: string) => string) =>
+  of(
+    'api',
+    ({ certificate }, { now }) =>
+      certificate &&
+      certificate.expiresAt <= now + withinMs && {
+        text: textOf(new Date(certificate.expiresAt).toISOString().slice(0, 10)),
+        steps: [
+          asRoot(
+            'Replace the files that API_TLS_CERT and API_TLS_KEY name. The agent loads them within 30 s.',
+          ),
+        ],
+      },
+  );
 
 /** `agent upgrade` from an older command line would be a downgrade. */
-const upgradeRemedy = (agent: Facts['agent'], otherwise: string): string =>
+const upgrade = (agent: Facts['agent'], text: string): readonly Advice[] => [
   agent?.cliVersion !== undefined &&
   (agent.version?.localeCompare(agent.cliVersion, 'en', { numeric: true }) ?? 0) > 0
-    ? "This command line is older than the agent. Upgrade it, or point /usr/local/bin/arctic at the agent's installation."
-    : otherwise;
+    ? asRoot(
+        "This command line is older than the agent. Upgrade it, or point /usr/local/bin/arctic at the agent's installation.",
+      )
+    : asRoot(text, 'arctic agent upgrade'),
+];
 
 export const AGENT_CONDITIONS: readonly Condition[] = [
   {
     code: 'port-taken',
     severity: 'critical',
     area: 'ports',
-    summary: 'Another program holds a port of the agent.',
+    summary: 'Another program listens on a port that the agent needs.',
     symptoms: ['Agent not responding'],
-    dependsOn: [],
     detect: ({ ports }) =>
       ports
         ?.filter(({ holder }) => holder === 'other')
         .map(({ port, protocol, setting, use, program }) => ({
           subject: `${protocol}/${port}`,
-          text: `${program ?? 'another program'} holds ${protocol.toUpperCase()} ${port} (${use}).`,
-          remedy: `Free it ('ss -${protocol === 'tcp' ? 't' : 'u'}lnp | grep ${port}'), or set ${setting} to another port before starting the agent.`,
+          text: `${program ?? 'another program'} is using ${protocol.toUpperCase()} ${port} (${use}).`,
+          steps: [
+            asRoot(
+              'Find that program and stop it.',
+              `ss -${protocol === 'tcp' ? 't' : 'u'}lnp | grep ${port}`,
+            ),
+            asRoot(`Or set ${setting} to a free port before you start the agent.`),
+          ],
         })),
   },
   {
     code: 'agent-silent',
     severity: 'critical',
     area: 'agent',
-    summary: 'The agent does not answer.',
+    summary: 'The agent is not running, or does not respond on its API port.',
     symptoms: ['Agent not responding', 'Connection refused'],
     dependsOn: ['settings-invalid', 'port-taken', 'kernel-no-tproxy', 'database-damaged', 'peer-key-missing'],
-    detect: ({ agent, ports }) =>
-      agent &&
-      (agent.silence === undefined
-        ? []
-        : [
-            {
-              text: `no agent answers at ${agent.url}: ${agent.silence}.`,
-              remedy: ports?.some(({ setting, holder }) => setting === 'API_PORT' && holder === 'arctic')
-                ? "The agent runs and holds its port. Correct the findings about the host first; then read 'journalctl -u arctic -n 50'."
-                : "Start it with 'systemctl start arctic'; 'journalctl -u arctic -n 50' says why it stopped. On a new host, run 'arctic setup'.",
-            },
-          ]),
+    detect: of(
+      'agent',
+      ({ url, silence }, { ports }) =>
+        silence !== undefined && {
+          text: `no agent responds at ${url}: ${silence}.`,
+          steps: ports?.some(({ setting, holder }) => setting === 'API_PORT' && holder === 'arctic')
+            ? [
+                step(
+                  'The agent is running and listens on its port. Fix the other problems of this host first.',
+                ),
+                readLog("Then read the agent's log."),
+              ]
+            : [
+                START,
+                readLog('If it stops again, read its log.'),
+                asRoot('On a new host, run the setup instead.', 'arctic setup'),
+              ],
+        },
+    ),
   },
   {
     code: 'agent-version-differs',
     severity: 'info',
     area: 'agent',
-    summary: 'The agent and this command line have different versions.',
-    symptoms: [],
+    summary: 'The running agent and the command line have different versions.',
     dependsOn: ['agent-silent'],
-    detect: ({ agent }) =>
-      agent?.version === undefined || agent.cliVersion === undefined
-        ? undefined
-        : agent.version === agent.cliVersion
-          ? []
-          : [
-              {
-                text: `the agent runs ${agent.version}, this command line is ${agent.cliVersion}.`,
-                remedy: upgradeRemedy(agent, "Restart the agent with this version: 'arctic agent upgrade'."),
-              },
-            ],
+    detect: ({ agent }) => {
+      if (agent?.version === undefined || agent.cliVersion === undefined) return undefined;
+      const text = `the agent runs ${agent.version}, but this command line is ${agent.cliVersion}.`;
+      return agent.version === agent.cliVersion
+        ? []
+        : [{ text, steps: upgrade(agent, 'Restart the agent with this version.') }];
+    },
   },
   {
     code: 'projections-behind',
     severity: 'critical',
     area: 'projections',
-    summary: 'The event log is still being read.',
+    summary: 'The agent has just started and is still reading its event log.',
     symptoms: ['Applied state does not match the database'],
     dependsOn: ['agent-silent'],
     holdsBackReady: true,
-    detect: ({ agent }) =>
-      agent?.caughtUp === undefined
-        ? undefined
-        : agent.caughtUp
-          ? []
-          : [
-              {
-                text: 'the event log is being read.',
-                remedy: "Wait; 'arctic health --readyz' says when it is done.",
-              },
-            ],
+    detect: ({ agent }) => {
+      if (agent?.caughtUp === undefined) return undefined;
+      const steps = [step('Wait until the agent reports that it is ready.', 'arctic health --readyz')];
+      return agent.caughtUp ? [] : [{ text: 'the event log is being read.', steps }];
+    },
   },
   {
     code: 'not-bootstrapped',
     severity: 'critical',
     area: 'bootstrap',
-    summary: 'The agent belongs to no cluster.',
-    symptoms: [],
+    summary: 'The agent does not belong to a cluster yet.',
     dependsOn: ['agent-silent', 'projections-behind'],
     holdsBackReady: true,
-    detect: ({ agent }) =>
-      agent?.bootstrapped === undefined
-        ? undefined
-        : agent.bootstrapped
-          ? []
-          : [
-              {
-                text: 'not bootstrapped; run: arctic bootstrap --license-file FILE',
-                remedy: "Run 'arctic setup', or 'arctic bootstrap --license-file FILE'.",
-              },
-            ],
+    detect: ({ agent }) => {
+      if (agent?.bootstrapped === undefined) return undefined;
+      const steps = [asRoot('Create or join a cluster.', 'arctic setup')];
+      // readyz has this text as its detail.
+      return agent.bootstrapped
+        ? []
+        : [{ text: 'not bootstrapped; run: arctic bootstrap --license-file FILE', steps }];
+    },
   },
   {
     code: 'cluster-locked',
     severity: 'info',
     area: 'agent',
-    summary: 'An operator holds the cluster lock.',
-    symptoms: [],
-    dependsOn: [],
-    detect: ({ lock }) =>
-      lock === undefined
-        ? undefined
-        : lock === null
-          ? []
-          : [
-              {
-                text: `${lock.holder} holds the cluster lock (${lock.purpose}) until ${lock.expiresAt}.`,
-                remedy:
-                  "The lock expires by itself. If its holder has stopped, run 'arctic cluster unlock --yes'.",
-              },
-            ],
+    summary: 'An operator holds the cluster lock, so nobody else can change the configuration.',
+    detect: of(
+      'lock',
+      (lock) =>
+        lock && {
+          text: `${lock.holder} holds the cluster lock (${lock.purpose}) until ${lock.expiresAt}.`,
+          steps: [
+            step('Wait for the lock to expire.'),
+            asFullMember('If its holder has stopped working, release it.', 'arctic cluster unlock --yes'),
+          ],
+        },
+    ),
   },
   {
     code: 'api-plain-http',
     severity: 'warning',
     area: 'API',
-    summary: 'The API is plain HTTP beyond loopback.',
-    symptoms: [],
-    dependsOn: [],
-    detect: ({ api }) =>
-      api &&
-      (api.tls || LOOPBACK.test(api.bind)
-        ? []
-        : [
-            {
-              text: `the API listens on ${api.bind} without TLS: client secrets and tokens travel unencrypted (messages between peers are always encrypted).`,
-              remedy:
-                'Set API_TLS_CERT and API_TLS_KEY, or keep the API on a separate network. API_BIND=127.0.0.1 would also block the peers.',
-            },
-          ]),
+    summary: 'The API accepts plain HTTP from the network.',
+    detect: of(
+      'api',
+      ({ tls, bind }) =>
+        !tls &&
+        !LOOPBACK.test(bind) && {
+          text: `the API listens on ${bind} without TLS, so client secrets and tokens cross the network unencrypted. Messages between peers are always encrypted.`,
+          steps: [
+            asRoot('Set API_TLS_CERT and API_TLS_KEY.'),
+            step(
+              'Or keep the API on a separate network. Do not set API_BIND=127.0.0.1, because that also blocks the peers.',
+            ),
+          ],
+        },
+    ),
   },
   {
     code: 'api-certificate-expired',
     severity: 'critical',
     area: 'API',
-    summary: 'The certificate of the API has expired.',
+    summary: "The API's TLS certificate has expired.",
     symptoms: ['Agent not responding'],
-    dependsOn: [],
-    detect: certificate(({ expiresAt }, now) =>
-      expiresAt > now
-        ? undefined
-        : {
-            text: `the certificate of the API expired on ${dayOf(expiresAt)}; clients refuse it.`,
-            remedy: 'Renew the files API_TLS_CERT and API_TLS_KEY; the agent serves them within 30 s.',
-          },
-    ),
+    detect: certificateEnds(0, (day) => `the API's certificate expired on ${day}, so clients refuse it.`),
   },
   {
     code: 'api-certificate-expiring',
     severity: 'warning',
     area: 'API',
-    summary: 'The certificate of the API expires within 30 days.',
-    symptoms: [],
+    summary: "The API's TLS certificate expires within 30 days.",
     dependsOn: ['api-certificate-expired'],
-    detect: certificate(({ expiresAt }, now) =>
-      expiresAt > now + CERTIFICATE_NOTICE_MS
-        ? undefined
-        : {
-            text: `the certificate of the API expires on ${dayOf(expiresAt)}.`,
-            remedy: 'Renew the files API_TLS_CERT and API_TLS_KEY; the agent serves them within 30 s.',
-          },
-    ),
+    detect: certificateEnds(CERTIFICATE_NOTICE_MS, (day) => `the API's certificate expires on ${day}.`),
   },
   {
     code: 'api-certificate-self-signed',
     severity: 'info',
     area: 'API',
-    summary: 'The certificate of the API is self-signed.',
+    summary: "The API's TLS certificate is self-signed.",
     symptoms: ['The API has a certificate'],
-    dependsOn: [],
-    detect: certificate(({ selfSigned }) =>
-      selfSigned
-        ? {
-            text: 'the certificate of the API is self-signed: HTTPS clients must be configured to trust it.',
-            remedy:
-              "On other machines, 'arctic login HOST' pins it. Give other clients the certificate, or use a certificate from an authority that they trust. Members trust it automatically.",
-          }
-        : undefined,
+    detect: of(
+      'api',
+      ({ certificate }) =>
+        certificate?.selfSigned && {
+          text: "the API's certificate is self-signed. Members trust it automatically, but other HTTPS clients do not.",
+          steps: [
+            on(
+              'a workstation',
+              step('To use the command line remotely, pin the certificate.', 'arctic login HOST'),
+            ),
+            step('Give other clients a copy of the certificate, or install one from a CA that they trust.'),
+          ],
+        },
     ),
   },
   {
     code: 'peer-key-missing',
     severity: 'critical',
     area: 'database',
-    summary: 'The key that signed the event log is missing.',
+    summary: "This host's private key, which signed its event log, is missing.",
     symptoms: ['Invalid signature'],
-    dependsOn: [],
-    detect: ({ database }) =>
-      database &&
-      (database.exists && database.key === 'missing'
-        ? [
-            {
-              text: `${database.keyPath} is missing, but ${database.path} was written with it; the agent does not start.`,
-              remedy: `Restore both ('arctic restore FILE'), or move ${database.path} away and bootstrap again.`,
-            },
-          ]
-        : []),
+    detect: of(
+      'database',
+      ({ exists, key, keyPath, path }) =>
+        exists &&
+        key === 'missing' && {
+          text: `the key ${keyPath} is missing. The agent cannot start, because ${path} was signed with that key.`,
+          steps: [
+            asRoot('Restore the key and the database from a backup.', 'arctic restore FILE'),
+            asRoot(`Without a backup, move ${path} away and set up the host again.`, 'arctic setup'),
+          ],
+        },
+    ),
   },
   {
     code: 'private-file-exposed',
     severity: 'critical',
     area: 'database',
-    summary: 'Others on this host can read a private file.',
-    symptoms: [],
-    dependsOn: [],
+    summary: 'Other users of this host can read a file that contains a secret.',
     detect: ({ install }) =>
       install?.exposed?.map(({ path, mode }) => ({
         subject: path,
-        text: `${path} has mode ${mode}, so others on this host can read it.`,
-        remedy: `Run 'chmod 600 ${path}'. If somebody has read the file, replace its secret.`,
+        text: `${path} has mode ${mode}, so other users of this host can read it.`,
+        steps: [
+          asRoot('Make the file private.', `chmod 600 ${shellWord(path)}`),
+          step('If someone may have read the file, replace its secret.'),
+        ],
       })),
   },
   {
     code: 'database-damaged',
     severity: 'critical',
     area: 'database',
-    summary: 'The event log fails its integrity or chain check.',
+    summary: 'The event log is corrupt or was modified: it fails its integrity check or its hash chain.',
     symptoms: ['Applied state does not match the database'],
-    dependsOn: [],
-    detect: ({ database }) =>
-      database &&
-      (database.fault === undefined
-        ? []
-        : [
-            {
-              text: database.fault,
-              remedy:
-                `Restore a backup: 'arctic restore FILE'. Without a backup, run 'systemctl stop arctic' and ` +
-                `'mv ${database.path} ${database.path}.damaged'. Then start the agent, and bootstrap or join it again.`,
-            },
-          ]),
+    detect: of(
+      'database',
+      ({ fault, path }) =>
+        fault !== undefined && {
+          text: fault,
+          steps: [
+            asRoot('Restore a backup.', 'arctic restore FILE'),
+            { ...STOP, text: 'Without a backup, stop the agent.' },
+            asRoot('Then move the database away.', `mv ${shellWord(path)} ${shellWord(`${path}.damaged`)}`),
+            { ...START, text: 'Then start the agent, and bootstrap it or join the cluster again.' },
+          ],
+        },
+    ),
   },
   {
     code: 'clock-behind-log',
     severity: 'critical',
     area: 'clock',
-    summary: 'The clock of this host is behind its own event log.',
-    symptoms: [],
+    summary:
+      "This host's clock is earlier than its own newest change. The clock is wrong now, or was ahead when that change was made.",
     dependsOn: ['database-damaged'],
-    detect: ({ database, now }) =>
-      database &&
-      (database.newestEvent === undefined || database.newestEvent - now <= MAX_SKEW_MS
-        ? []
-        : [
-            {
-              text: `the newest change made on this host is dated ${new Date(database.newestEvent).toISOString()}, ${Math.round((database.newestEvent - now) / 1000)} s after its clock.`,
-              remedy:
-                "If the clock is wrong, set it ('timedatectl', 'chronyc tracking') and synchronise it with NTP. If the clock is right now, " +
-                'make changes on another member: peers delay changes from this host until that date.',
-            },
-          ]),
+    detect: of(
+      'database',
+      ({ newestEvent: newest }, { now }) =>
+        newest !== undefined &&
+        newest - now > MAX_SKEW_MS && {
+          text: `the newest change made on this host is dated ${new Date(newest).toISOString()}, which is ${Math.round((newest - now) / 1000)} s in the future.`,
+          steps: [
+            { ...SYNC_CLOCK, text: 'If the clock is wrong, turn on NTP.' },
+            step(
+              'If the clock is correct, make changes on another member. Peers delay changes from this host until that date.',
+            ),
+          ],
+        },
+    ),
   },
   {
     code: 'installation-broken',
     severity: 'critical',
     area: 'installation',
-    summary: 'A file of the program is missing or does not load.',
+    summary: 'A program file is missing or cannot be loaded.',
     symptoms: ['Agent not responding'],
-    dependsOn: [],
-    detect: ({ program }) =>
-      program &&
-      (program.fault === undefined
-        ? []
-        : [{ text: `this installation cannot start an agent: ${program.fault}.`, remedy: program.repair }]),
+    detect: of(
+      'program',
+      ({ fault, repair }) =>
+        fault !== undefined && {
+          text: `this installation cannot start an agent: ${fault}.`,
+          steps: [repair],
+        },
+    ),
   },
   {
     code: 'unit-missing',
     severity: 'warning',
     area: 'installation',
-    summary: 'The agent does not start with the host.',
+    summary: "The agent's systemd unit is missing or disabled, so the agent does not start at boot.",
     symptoms: ['Agent not responding'],
-    dependsOn: [],
-    detect: ({ install }) => {
-      if (install === undefined) return undefined;
-      if (!install.systemd) return [];
-      if (install.unit === undefined)
-        return [
-          {
-            text: 'there is no unit arctic.service, so the agent does not start with the host.',
-            remedy: "'arctic agent install'.",
-          },
-        ];
-      if (install.unit.enabled) return [];
-      return [
-        {
-          text: `${install.unit.path} is not enabled, so the agent does not start with the host.`,
-          remedy: "'systemctl enable arctic'.",
+    detect: of(
+      'install',
+      ({ systemd, unit }) =>
+        systemd &&
+        !unit?.enabled && {
+          text: `${unit ? `${unit.path} is not enabled` : 'there is no unit arctic.service'}, so the agent does not start at boot.`,
+          steps: [
+            unit
+              ? asRoot('Enable the unit.', 'systemctl enable arctic')
+              : asRoot('Install the unit.', 'arctic agent install'),
+          ],
         },
-      ];
-    },
+    ),
   },
   {
     code: 'unit-of-other-program',
     severity: 'warning',
     area: 'installation',
-    summary: 'The unit starts another installation.',
-    symptoms: [],
+    summary: 'Arctic is installed twice, and the systemd unit starts the other copy.',
     dependsOn: ['unit-missing'],
-    detect: ({ install, agent }) =>
-      install &&
-      (install.unit === undefined || install.unit.program === install.program
-        ? []
-        : [
-            {
-              text: `${install.unit.path} starts ${install.unit.program}, but this is ${install.program}.`,
-              remedy: upgradeRemedy(
-                agent,
-                "Point the unit here with 'arctic agent upgrade', or remove the unused installation.",
-              ),
-            },
-          ]),
+    detect: of(
+      'install',
+      ({ unit, program }, { agent }) =>
+        unit &&
+        unit.program !== program && {
+          text: `${unit.path} starts ${unit.program}, but this command is ${program}.`,
+          steps: upgrade(agent, 'Remove the copy that you do not use, or point the unit at this one.'),
+        },
+    ),
   },
   {
     code: 'guard-unit-failed',
     severity: 'warning',
     area: 'installation',
-    summary: 'The unit of the boot guard has failed.',
-    symptoms: [],
-    dependsOn: [],
-    detect: ({ install }) =>
-      install &&
-      (install.guardFailure === undefined
-        ? []
-        : [
-            {
-              text: `arctic-guard.service failed (${install.guardFailure}). Between a boot and the start of the agent, services with on_failure reject send directly and unencrypted.`,
-              remedy:
-                "Read 'journalctl -b -u arctic-guard', remove the cause, and run 'systemctl restart arctic-guard'.",
-            },
-          ]),
+    summary:
+      'The systemd unit that loads the guard at boot has failed. The guard is the set of firewall rules that enforces on_failure reject.',
+    detect: of(
+      'install',
+      ({ guardFailure }) =>
+        guardFailure !== undefined && {
+          text: `arctic-guard.service failed (${guardFailure}). After a boot, services with on_failure reject send traffic unencrypted until the agent starts.`,
+          steps: [
+            asRoot("Find the cause in the unit's log.", 'journalctl -b -u arctic-guard'),
+            asRoot('Fix it, then restart the unit.', 'systemctl restart arctic-guard'),
+          ],
+        },
+    ),
   },
   {
     code: 'old-install',
     severity: 'warning',
     area: 'installation',
-    summary: 'An earlier installation left something behind.',
-    symptoms: [],
-    dependsOn: [],
+    summary: 'An earlier installation left a file behind.',
     detect: ({ install }) =>
       install?.remnants.map(({ path, what }) => ({
         subject: path,
         text: `${path} is left over from an earlier installation (${what}).`,
-        remedy: `Check the file, then remove it: 'rm ${path}'. If it is a unit, first run 'systemctl disable --now' on it.`,
+        steps: [
+          asRoot(
+            'Check that you no longer need the file. If it is a systemd unit, stop and disable the unit.',
+          ),
+          asRoot('Then remove the file.', `rm ${shellWord(path)}`),
+        ],
       })),
   },
   {
     code: 'tables-saved',
     severity: 'critical',
     area: 'installation',
-    summary: "The host's firewall was saved with the agent's tables, and cannot be loaded.",
-    symptoms: [],
-    dependsOn: [],
+    summary: "The host's saved nftables ruleset includes the agent's tables, so it cannot be loaded at boot.",
     detect: ({ install }) =>
       install?.savedTables.map((path) => ({
         subject: path,
-        text: `${path} holds the agent's tables. nft cannot load them and refuses the whole file, so this host would start without a firewall.`,
-        remedy: `Delete the tables whose names begin with 'arctic' from the file, then check it: 'nft -c -f ${path}'.`,
+        text: `${path} contains the agent's tables. nft cannot load them and rejects the whole file, so this host would boot without a firewall.`,
+        steps: [
+          asRoot(
+            'Delete every table named arctic* from the file, then check the file.',
+            `nft -c -f ${shellWord(path)}`,
+          ),
+        ],
       })),
   },
 ];

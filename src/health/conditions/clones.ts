@@ -1,43 +1,43 @@
+import { asRoot, on, step } from '../../../events/remedy.ts';
 import type { Condition } from '../contract.ts';
+import { of } from './of-facts.ts';
 
-const NEW_IDENTITY =
-  "stop its agent, delete arctic.db and peer.key in its DATA_DIR, and run 'arctic setup' there";
+const NEW_IDENTITY = asRoot(
+  'To give the clone its own identity, stop its agent, delete arctic.db and peer.key in its DATA_DIR, and set it up again.',
+  'arctic setup',
+);
 
 export const CLONE_CONDITIONS: readonly Condition[] = [
   {
     code: 'host-is-clone',
     severity: 'critical',
     area: 'peers',
-    summary: 'This host is a clone of a running peer.',
+    summary: 'This host is a copy of a running peer, such as a cloned virtual machine, and has the same key.',
     symptoms: ['Nothing can be changed on this host', 'Peers cannot communicate'],
-    dependsOn: [],
-    detect: ({ clones }) =>
-      clones &&
-      (clones.original === undefined
-        ? []
-        : [
-            {
-              text: `this host is a clone: the original answered at ${clones.original} with the same key. The clone carries no traffic and accepts no changes.`,
-              remedy: `To make the clone a new peer, ${NEW_IDENTITY}. To replace the original, stop the original and restart this agent.`,
-            },
-          ]),
+    detect: of(
+      'clones',
+      ({ original }) =>
+        original !== undefined && {
+          text: `this host is a clone: the original runs at ${original} with the same key. The clone carries no traffic and accepts no changes.`,
+          steps: [
+            NEW_IDENTITY,
+            step('To replace the original instead, stop the original and restart this agent.'),
+          ],
+        },
+    ),
   },
   {
     code: 'host-has-clone',
     severity: 'warning',
     area: 'peers',
-    summary: 'Another host runs with the key of this peer.',
-    symptoms: [],
-    dependsOn: [],
-    detect: ({ clones }) =>
-      clones &&
-      (clones.clone === undefined
-        ? []
-        : [
-            {
-              text: `a clone of this host runs at ${clones.clone}. It is inactive, but takes over if it restarts while this agent is down.`,
-              remedy: `Give the clone its own identity: ${NEW_IDENTITY}.`,
-            },
-          ]),
+    summary: "Another host runs with this host's key.",
+    detect: of(
+      'clones',
+      ({ clone }) =>
+        clone !== undefined && {
+          text: `a clone of this host runs at ${clone}. It is inactive, but takes over if it restarts while this agent is down.`,
+          steps: [on('the clone', NEW_IDENTITY)],
+        },
+    ),
   },
 ];

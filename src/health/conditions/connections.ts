@@ -1,22 +1,12 @@
 import { MOST_HUBS } from '../../../events/net/hubs.ts';
-import type { Condition, Instance } from '../contract.ts';
-import type { Facts, ServiceFacts } from '../facts.ts';
+import { asOperator, asRoot, on, step } from '../../../events/remedy.ts';
+import type { Condition } from '../contract.ts';
+import { changeService, doctorOn, RESTART } from '../steps.ts';
+import { ago, isRecent, of, ofServicesWith } from './of-facts.ts';
 
-/** A failure is reported for this long: it will happen again under the same traffic. */
-const NOTICE_MS = 10 * 60_000;
-
-const ago = (ms: number): string => `${Math.round(ms / 1_000)} s ago`;
-
-/** Only the agent has these facts. */
-const ofConnections =
-  (select: (service: ServiceFacts) => Instance | undefined) =>
-  ({ services }: Facts) =>
-    services?.every(({ full }) => full !== undefined)
-      ? services.flatMap((service) => {
-          const instance = select(service);
-          return instance === undefined ? [] : [{ subject: service.name, ...instance }];
-        })
-      : undefined;
+const RAISE_LIMIT = asRoot(
+  "To allow more, raise TPROXY_CONNECTIONS, TPROXY_SERVICE_CONNECTIONS or the unit's LimitNOFILE, and restart the agent.",
+);
 
 /** Connections that the TCP engine cannot carry. */
 export const CONNECTION_CONDITIONS: readonly Condition[] = [
@@ -24,63 +14,99 @@ export const CONNECTION_CONDITIONS: readonly Condition[] = [
     code: 'service-full',
     severity: 'warning',
     area: 'services',
-    summary: 'A service refuses connections: this host or its exit is at a limit.',
+    summary:
+      'A service refuses new connections, because this host or the exit has reached a connection limit.',
     symptoms: ['Traffic is not being routed'],
-    dependsOn: [],
-    detect: ofConnections(({ id, name, full }) => {
-      if (full == null || full.agoMs > NOTICE_MS) return undefined;
-      const [why, where] =
-        full.limit === null
-          ? ['its exit is full', "on the exit, where 'arctic doctor' names the limit"]
-          : [`the limit of ${full.limit} is reached on this host`, 'on this host'];
-      return {
-        text: `service ${name} refused a connection ${ago(full.agoMs)}: ${why}.`,
-        remedy:
-          `'arctic services flows ${id}' lists the open connections. To allow more, raise TPROXY_CONNECTIONS, ` +
-          `TPROXY_SERVICE_CONNECTIONS or the unit's LimitNOFILE ${where}. Then restart that agent.`,
-      };
-    }),
+    detect: ofServicesWith(
+      'full',
+      ({ id, name, full }) =>
+        isRecent(full) && {
+          text: `service ${name} refused a connection ${ago(full)}: ${full.limit === null ? 'its exit has reached a connection limit' : `this host has reached the limit of ${full.limit}`}.`,
+          steps: [
+            asOperator('List the open connections.', `arctic services flows ${id}`),
+            ...(full.limit === null
+              ? [
+                  { ...doctorOn('the exit'), text: 'Find out which limit was reached.' },
+                  on('the exit', RAISE_LIMIT),
+                ]
+              : [RAISE_LIMIT]),
+          ],
+        },
+    ),
   },
   {
     code: 'service-dials-time-out',
     severity: 'warning',
     area: 'services',
-    summary: 'The exit of a service gets no answer from any destination.',
+    summary: "Every connection from a service's exit to its servers times out.",
     symptoms: ['Traffic is not being routed'],
-    dependsOn: [],
-    detect: ofConnections(({ id, name, timeouts }) =>
-      timeouts === undefined || timeouts.agoMs > NOTICE_MS
-        ? undefined
-        : {
-            text: `every recent dial of service ${name} timed out at its exit (${timeouts.count} in a row); the last was to ${timeouts.destination}, ${ago(timeouts.agoMs)}.`,
-            remedy: timeouts.transparent
-              ? timeouts.keepsSource
-                ? `Servers reply to the client's own address. 'arctic services test ${id}' checks that they route it back through the exit.`
-                : `The service is fully_transparent, so servers reply to the client's address. Route the clients' networks back through the exit, or run 'arctic services update ${id} --no-fully-transparent'.`
-              : 'Connect to that destination from the exit itself, and check the routes and firewalls between the two.',
-          },
-    ),
+    detect: ofServicesWith('full', (service) => {
+      const { id, name, timeouts } = service;
+      if (!isRecent(timeouts)) return undefined;
+      const text = `the last ${timeouts.count} connections of service ${name} timed out between its exit and the server. The latest went to ${timeouts.destination}, ${ago(timeouts)}.`;
+      if (!timeouts.transparent)
+        return {
+          text,
+          steps: [
+            on(
+              'the exit',
+              step('Try to connect to that server, and check the routes and firewalls on the way to it.'),
+            ),
+          ],
+        };
+      if (timeouts.keepsSource)
+        return {
+          text,
+          steps: [
+            asOperator(
+              "Servers reply to the client's own address. Check that they route it back through the exit.",
+              `arctic services test ${id}`,
+            ),
+          ],
+        };
+      return {
+        text,
+        steps: [
+          step(
+            "The service is fully_transparent, so servers reply to the client's own address. Route the clients' networks back through the exit.",
+          ),
+          changeService(
+            service,
+            "Or let the servers see the exit's address.",
+            `arctic services update ${id} --no-fully-transparent`,
+          ),
+        ],
+      };
+    }),
   },
   {
     code: 'service-loop',
     severity: 'warning',
     area: 'services',
-    summary: 'Connections of a service go in a loop, and are refused.',
+    summary: 'A service refuses connections, because they loop between its entry and exit, or between hubs.',
     symptoms: ['Traffic is not being routed'],
-    dependsOn: [],
-    detect: ofConnections(({ name, loop }) => {
-      if (loop === undefined || loop.agoMs > NOTICE_MS) return undefined;
-      const ring = `'arctic which ${loop.destination}' lists the hubs. Remove or narrow one of their routes.`;
-      const back = `The exit must reach ${loop.destination} without passing the entry. Correct its route, or swap source and target of the service.`;
-      const [why, remedy] =
+    detect: ofServicesWith('full', ({ name, loop }) => {
+      if (!isRecent(loop)) return undefined;
+      const ring = asOperator(
+        'List the hubs on the path, then remove or narrow one of their routes.',
+        `arctic which ${loop.destination}`,
+      );
+      const back = step(
+        `The exit must reach ${loop.destination} without passing through the entry. Fix the exit's route, or swap the service's source and target.`,
+      );
+      const [why, ...steps] =
         loop.kind === 'hubs'
-          ? [`it had passed ${MOST_HUBS} hubs`, ring]
+          ? ([`it had already passed through ${MOST_HUBS} hubs`, ring] as const)
           : loop.kind === 'reported'
-            ? ['the exit found it in a loop', `${ring} Without hubs, run 'arctic doctor' on the exit.`]
-            : ["the exit's own connection came back through the entry", back];
+            ? ([
+                'the exit detected a loop',
+                ring,
+                { ...doctorOn('the exit'), text: 'If the path has no hubs, check the exit.' },
+              ] as const)
+            : (["the exit's own connection came back through the entry", back] as const);
       return {
-        text: `service ${name} refused a connection to ${loop.destination} ${ago(loop.agoMs)}: ${why}.`,
-        remedy,
+        text: `service ${name} refused a connection to ${loop.destination} ${ago(loop)}: ${why}.`,
+        steps,
       };
     }),
   },
@@ -88,18 +114,14 @@ export const CONNECTION_CONDITIONS: readonly Condition[] = [
     code: 'resume-memory-exceeded',
     severity: 'info',
     area: 'services',
-    summary: 'The data kept for resuming connections exceeded its memory limit.',
-    symptoms: [],
-    dependsOn: [],
-    detect: ({ retained }) =>
-      retained &&
-      (retained.overflows === 0
-        ? []
-        : [
-            {
-              text: `retained data has exceeded its budget of ${Math.round(retained.budget / 1e6)} MB since the agent started; an outage at such a moment resets some connections.`,
-              remedy: 'Raise TPROXY_RESUME_MEGABYTES on this host, then restart the agent.',
-            },
-          ]),
+    summary: 'The buffer that lets connections resume after an outage has been full.',
+    detect: of(
+      'retained',
+      ({ overflows, budget }) =>
+        overflows > 0 && {
+          text: `the ${Math.round(budget / 1e6)} MB buffer for resuming connections has been full since the agent started. An outage while it is full resets some connections.`,
+          steps: [asRoot('Raise TPROXY_RESUME_MEGABYTES.'), RESTART],
+        },
+    ),
   },
 ];

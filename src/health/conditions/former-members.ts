@@ -1,5 +1,8 @@
 /** The conditions about the history of a member that was removed or has left. */
+import { asFullMember, asOperator, on, step } from '../../../events/remedy.ts';
 import type { Condition } from '../contract.ts';
+import { upgradeOn } from '../steps.ts';
+import { of } from './of-facts.ts';
 
 /** Dropped changes stay dropped, so their condition ends by itself. */
 const NOTICE_MS = 7 * 86_400_000;
@@ -9,22 +12,26 @@ export const FORMER_MEMBER_CONDITIONS: readonly Condition[] = [
     code: 'removal-disputed',
     severity: 'critical',
     area: 'peers',
-    summary: 'A member counts other events of a former member than this host.',
+    summary: 'A peer and this host disagree about which changes of a removed member are valid.',
     symptoms: ['Applied state does not match the database'],
     dependsOn: ['left-cluster'],
     detect: ({ formerMembers }) =>
       formerMembers?.all.flatMap(({ id, name, olderAgents, disputedBy }) => [
         ...olderAgents.map((peer) => ({
           subject: `${peer} about ${name}`,
-          text: `peer ${peer} runs an agent before 1.9, which counts other events of the former member ${name} than this host. Its configuration may differ, and revoked rights may work there.`,
-          remedy: `Upgrade the agent on ${peer}.`,
+          text: `peer ${peer} runs an agent older than 1.9, and disagrees with this host about which changes of the former member ${name} are valid. Its configuration may differ, and revoked credentials may still work there.`,
+          steps: [upgradeOn(peer)],
         })),
         ...disputedBy.map((peer) => ({
           subject: `${peer} about ${name}`,
-          text: `peer ${peer} has not accepted the removal of ${name}, and counts later events of it. ${name} may have removed the author of its own removal there.`,
-          remedy:
-            `Run 'arctic peers delete ${id}' on a full member that ${peer} still lists as a member. ` +
-            `If ${name} is hostile, it has had every right on ${peer}: replace that host too.`,
+          text: `peer ${peer} has not accepted the removal of ${name}, and still applies changes from ${name}. This happens when two members remove each other.`,
+          steps: [
+            on(
+              `a full member that ${peer} still lists`,
+              asFullMember(`Remove ${name} again.`, `arctic peers delete ${id}`),
+            ),
+            step(`If ${name} is compromised, replace ${peer} too, because ${name} had full control of it.`),
+          ],
         })),
       ]),
   },
@@ -32,34 +39,38 @@ export const FORMER_MEMBER_CONDITIONS: readonly Condition[] = [
     code: 'former-member-changes-ignored',
     severity: 'warning',
     area: 'peers',
-    summary: 'This host had accepted changes from a member that was already removed.',
-    symptoms: [],
+    summary:
+      'This host accepted changes from a member that had already been removed, and has now undone them.',
     dependsOn: ['left-cluster'],
     detect: ({ formerMembers, now }) =>
       formerMembers?.all
         .filter(({ ignored, ignoredAt }) => ignored > 0 && now - ignoredAt < NOTICE_MS)
         .map(({ id, name, ignored }) => ({
           subject: name,
-          text: `this host had accepted ${ignored === 1 ? '1 event' : `${ignored} events`} from ${name} before it learned of the removal of ${name}. They no longer count, and neither do removals or revocations among them.`,
-          remedy: `See 'arctic events list --origin ${id}', and repeat the changes that you want. This finding ends after 7 days.`,
+          text: `this host accepted ${ignored === 1 ? '1 event' : `${ignored} events`} from ${name} before it learned that ${name} was removed. These changes are now undone, including any removals and revocations.`,
+          steps: [
+            asOperator(
+              'Review the changes, and repeat those that you want to keep.',
+              `arctic events list --origin ${id}`,
+            ),
+            step('This warning clears after 7 days.'),
+          ],
         })),
   },
   {
     code: 'removal-not-final',
     severity: 'info',
     area: 'peers',
-    summary: 'A full member runs an agent that still trusts the signature of a former member.',
-    symptoms: [],
+    summary: "A full member runs an agent older than 1.9, which still trusts a former member's key.",
     dependsOn: ['left-cluster'],
-    detect: ({ formerMembers }) =>
-      formerMembers &&
-      (formerMembers.olderFullMembers.length === 0 || !formerMembers.all.some(({ wasFull }) => wasFull)
-        ? []
-        : [
-            {
-              text: `the key of a former full member can still undo its past changes on ${formerMembers.olderFullMembers.join(', ')}.`,
-              remedy: 'Upgrade those agents to 1.9 or later.',
-            },
-          ]),
+    detect: of(
+      'formerMembers',
+      ({ all, olderFullMembers: older }) =>
+        older.length > 0 &&
+        all.some(({ wasFull }) => wasFull) && {
+          text: `the agents on ${older.join(', ')} are older than 1.9. Anyone with the key of a former full member can still undo that member's past changes there.`,
+          steps: [upgradeOn(older.join(', '))],
+        },
+    ),
   },
 ];

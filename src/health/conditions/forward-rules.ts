@@ -1,3 +1,4 @@
+import { asRoot } from '../../../events/remedy.ts';
 import type { Condition, Instance } from '../contract.ts';
 import type { BypassedRule } from '../facts.ts';
 
@@ -29,14 +30,19 @@ export const FORWARD_RULES_BYPASSED: Condition = {
   code: 'host-forward-rules-bypassed',
   severity: 'warning',
   area: 'kernel',
-  summary: "A route carries TCP past a rule of the host's forward chain.",
-  symptoms: [],
+  summary:
+    "Carried TCP does not pass through the host's forward chain, so a rule in that chain no longer blocks it.",
   dependsOn: ['host-no-privilege'],
   detect: ({ bypassedRules }) =>
     bypassedRules &&
     byChain(bypassedRules, ({ table, chain, listing }, names, routes) => ({
-      text: `TCP on ${routes} bypasses ${names} in the forward chain ${chain} of table ${table}. Ports that the chain refuses are open through Arctic.`,
-      remedy: `Read the rules with '${listing}'. If they must apply to this traffic, move them to a prerouting chain on the entry, or narrow the route.`,
+      text: `TCP on ${routes} bypasses ${names} in the forward chain ${chain} of table ${table}. Ports that the chain blocks are reachable through Arctic.`,
+      steps: [
+        asRoot('Review the rules.', listing),
+        asRoot(
+          'If they must apply to this traffic, move them to a prerouting chain on the entry, or narrow the route.',
+        ),
+      ],
     })),
 };
 
@@ -44,13 +50,19 @@ export const TRANSLATION_MISSED: Condition = {
   code: 'host-translation-missed',
   severity: 'warning',
   area: 'kernel',
-  summary: 'Carried TCP misses a destination NAT rule of the exit.',
+  summary:
+    'The exit opens its own connections to the servers, so a destination NAT rule in prerouting does not apply to carried TCP.',
   symptoms: ['Traffic is not being routed'],
   dependsOn: ['host-no-privilege'],
   detect: ({ missedTranslations }) =>
     missedTranslations &&
     byChain(missedTranslations, ({ table, chain, listing }, names, routes) => ({
-      text: `TCP on ${routes} misses the destination NAT of ${names} in the chain ${chain} of table ${table}: this exit dials the untranslated address.`,
-      remedy: `Read the rules with '${listing}'. Add the same translation, without a match on the incoming interface, to a nat chain on the output hook (iptables: -t nat -A OUTPUT).`,
+      text: `TCP on ${routes} misses the destination NAT of ${names} in the chain ${chain} of table ${table}: this exit connects to the untranslated address.`,
+      steps: [
+        asRoot('Review the rules.', listing),
+        asRoot(
+          'Add the same translation to a nat chain on the output hook (iptables: -t nat -A OUTPUT). Leave out any match on the incoming interface.',
+        ),
+      ],
     })),
 };

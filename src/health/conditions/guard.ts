@@ -1,61 +1,83 @@
+import { asOperator, asRoot, step } from '../../../events/remedy.ts';
+import { shellWord } from '../../../events/text/shell-word.ts';
 import type { Condition } from '../contract.ts';
-import type { GuardFacts } from '../facts.ts';
+import { of } from './of-facts.ts';
 
-const condition = (
-  code: string,
-  summary: string,
-  textOf: (guard: GuardFacts) => string | false,
-  remedy: string,
-): Condition => ({
-  code,
-  severity: 'warning',
-  area: 'services',
-  summary,
-  symptoms: [],
-  dependsOn: [],
-  detect({ guard }) {
-    const text = guard && textOf(guard);
-    return guard && (text ? [{ text, remedy }] : []);
-  },
-});
+const GUARD = 'the guard (the firewall rules that enforce on_failure reject)';
 
 export const GUARD_CONDITIONS: readonly Condition[] = [
-  condition(
-    'guard-kept',
-    'The guard of `reject` is newer than the event log.',
-    ({ kept }) =>
-      kept &&
-      "the event log is older than this host's guard, so changes of services do not update the guard.",
-    "Let the host catch up with a member. If the events are lost, run 'arctic cluster resume' and change a service or route on this host.",
-  ),
-  condition(
-    'guard-unsaved',
-    'The guard for the next boot is out of date.',
-    ({ unsaved }) => unsaved !== undefined && `the guard for the next boot is out of date: ${unsaved}`,
-    'Remove the cause. The agent tries again every 10 s.',
-  ),
-  condition(
-    'guard-full',
-    'The guard has little room for further clients.',
-    ({ full }) =>
-      full &&
-      "the guard tracks nearly 65,535 clients of this exit's own programs and transparent services. At that limit it drops new clients.",
-    "Look for forged addresses in 'nft list table inet arctic_guard', and give the routes a source network.",
-  ),
+  {
+    code: 'guard-kept',
+    severity: 'warning',
+    area: 'services',
+    summary:
+      'The event log is older than the guard, usually after a restore. The agent keeps the newer guard.',
+    detect: of(
+      'guard',
+      ({ kept }) =>
+        kept && {
+          text: `the event log is older than ${GUARD}, so changes to services do not update the guard.`,
+          steps: [
+            step('Wait until this host has fetched its missing events from another member.'),
+            asOperator(
+              'If the events are lost, continue without them. Then change a service or route on this host.',
+              'arctic cluster resume',
+            ),
+          ],
+        },
+    ),
+  },
+  {
+    code: 'guard-unsaved',
+    severity: 'warning',
+    area: 'services',
+    summary: 'The agent cannot save the guard, so the next boot would load outdated rules.',
+    detect: of(
+      'guard',
+      ({ unsaved }) =>
+        unsaved !== undefined && {
+          text: `the next boot would load an outdated copy of ${GUARD}: ${unsaved}`,
+          steps: [step('Fix that cause. The agent retries every 10 s.')],
+        },
+    ),
+  },
+  {
+    code: 'guard-full',
+    severity: 'warning',
+    area: 'services',
+    summary: "The guard's table of client addresses is nearly full.",
+    detect: of(
+      'guard',
+      ({ full }) =>
+        full && {
+          text: `${GUARD} tracks nearly 65,535 client addresses on this exit. At that limit it drops new clients of transparent services and of this host's own programs.`,
+          steps: [
+            asRoot('Look for spoofed addresses.', 'nft list table inet arctic_guard'),
+            step('Give the routes a source network.'),
+          ],
+        },
+    ),
+  },
   {
     code: 'guard-network-lost',
     // The network may be one that no service uses. Traffic that fails raises its own warning.
     severity: 'info',
     area: 'services',
-    summary: 'The guard drops decrypted traffic to a local network whose port is down.',
+    summary:
+      'A local network is down. The guard drops decrypted traffic to it, which would otherwise leave by the default route.',
     symptoms: ['Traffic is not being routed'],
-    dependsOn: [],
     detect: ({ guard }) =>
       guard &&
       (guard.lost ?? []).map(({ cidr, interface: name }) => ({
         subject: cidr,
-        text: `this host has lost its network ${cidr} on ${name}. The guard drops decrypted traffic to it, which would take the default route.`,
-        remedy: `Bring ${name} up again. If the network has moved or is gone, run 'ip route add ${cidr} via GATEWAY' once, and the agent forgets it.`,
+        text: `this host has lost its network ${cidr} on ${name}. It drops decrypted traffic to that network, which would otherwise leave by the default route.`,
+        steps: [
+          asRoot(`Bring ${name} up again.`, `ip link set ${shellWord(name)} up`),
+          asRoot(
+            'If the network has moved or is gone, add a route to it once. The agent then stops dropping that traffic.',
+            `ip route add ${cidr} via GATEWAY`,
+          ),
+        ],
       })),
   },
 ];

@@ -1,6 +1,10 @@
 /** The remedies for a failed handshake with a peer. */
 import type { PeerReasonCode } from '../../../events/reasons/peer.ts';
+import { asFullMember, asOperator, asRoot, on, step } from '../../../events/remedy.ts';
+import { shellWord } from '../../../events/text/shell-word.ts';
+import type { Advice } from '../contract.ts';
 import type { Facts, PeerFacts } from '../facts.ts';
+import { doctorOn, FREE_A_NODE, lastResort, START } from '../steps.ts';
 
 /** The member that answers at the address of a peer in its stead: its host was bootstrapped again, and added. */
 export function successorOf({ id, address }: PeerFacts, { agent, peers }: Facts): string | undefined {
@@ -10,64 +14,116 @@ export function successorOf({ id, address }: PeerFacts, { agent, peers }: Facts)
 }
 
 /** The advice while another agent answers at the address of a peer that may be alive: two sites can use one private address. */
-export function mayBeAlive({ id, heardBy }: PeerFacts, { peers = [] }: Facts): string | undefined {
+export function mayBeAlive({ id, heardBy }: PeerFacts, { peers = [] }: Facts): readonly Advice[] | undefined {
   if (heardBy == null ? peers.length === 1 : heardBy.length === 0) return undefined;
   const names = heardBy
     ?.slice(0, 3)
     .map((member) => peers.find((one) => one.id === member)?.name ?? 'this host');
-  const evidence =
+  return [
     names === undefined
-      ? "Other members may still hear the peer: check 'arctic peers list' on each."
-      : `Keep the peer: it was recently heard by ${names.join(', ')}.`;
-  return (
-    `${evidence} This host reaches another agent at that address. ` +
-    `If the two need a direct path, run 'arctic peers update ${id} --address HOST:PORT'.`
-  );
+      ? on('the other members', asOperator('Check whether the peer is still reachable.', 'arctic peers list'))
+      : step(`Keep the peer: it was recently in contact with ${names.join(', ')}.`),
+    asFullMember(
+      'From this host, that address leads to a different agent. If the two hosts need a direct path, give the peer another address.',
+      `arctic peers update ${id} --address HOST:PORT`,
+    ),
+  ];
 }
 
-/** To try by hand whether it answers; for that its certificate does not matter. */
-export const curlOf = ({ scheme, address }: Pick<PeerFacts, 'address' | 'scheme'>): string =>
-  `curl ${scheme === 'https' ? '-k ' : ''}${scheme}://${address}/livez`;
+/** A test by hand of whether the peer responds; for that its certificate does not matter. */
+export const tryPeer = (text: string, { scheme, address }: PeerFacts): Advice =>
+  step(text, `curl ${scheme === 'https' ? '-k ' : ''}${shellWord(`${scheme}://${address}/livez`)}`);
 
-/** The fix for each of the troubleshooting page's handshake failures. */
-export function handshakeRemedy(
+export function handshakeSteps(
   code: PeerReasonCode | null | undefined,
   peer: PeerFacts,
   facts: Facts,
-): string {
-  const { id, address, scheme } = peer;
+): readonly Advice[] {
+  const { id, name, address, scheme } = peer;
+  const invite = (text: string) => asFullMember(text, `arctic peers invite --replace ${id}`);
   const alive = (code === 'invalid_signature' || code === 'not_bootstrapped') && mayBeAlive(peer, facts);
   if (alive) return alive;
-  if (code === 'other_history')
-    return `A limited member of v1.8 or later drops that history by itself, so upgrade ${peer.name} if it is older. Otherwise run 'arctic doctor' there.`;
-  if (code === 'receives_nothing')
-    return `Run 'arctic doctor' on ${peer.name}, and check that large packets pass in both directions.`;
-  if (code === 'unknown_peer' || code === 'catching_up')
-    return `${peer.name} may have been restored from a backup. This host keeps dialing it, and returns its events. 'arctic status' on ${peer.name} shows the progress.`;
-  if (code === 'same_private_address')
-    return `Check the peer's line and its agent: two sites can use one private address. Only if this host has replaced it, run 'arctic peers delete ${id}'.`;
-  if (code === 'license_mismatch')
-    return `Compare 'arctic license status' here and with --url ${scheme}://${address}; re-bootstrap one of the two with the right license.`;
-  // Its agent may be well, and the peer a name of the past: nothing is to be bootstrapped before that is known.
-  if (code === 'invalid_signature')
-    return (
-      `The agent there has another key. If it was bootstrapped again, run 'arctic peers add ${address} --replace ${id}'; behind NAT, 'arctic peers invite --replace ${id}'. ` +
-      `If not, its key was replaced or is damaged: re-bootstrap it.`
-    );
-  if (code === 'not_bootstrapped')
-    return (
-      `The host there was reinstalled, or its database was lost. Restore a backup there ('arctic restore FILE'), or join it again: ` +
-      `'arctic peers invite --replace ${id}' prints the command.`
-    );
-  if (code === 'removed_there')
-    return "If the removal was intended, uninstall the agent: 'arctic agent uninstall'.";
-  if (code === 'node_limit')
-    return "Remove peers that are not used ('arctic peers list'), or install a license with a higher limit.";
+  switch (code) {
+    case 'other_history':
+      return [
+        doctorOn(name),
+        step(
+          `If ${name} is a limited member older than 1.8, upgrade it. It then discards the conflicting history automatically.`,
+        ),
+      ];
+    case 'receives_nothing':
+      return [doctorOn(name), step('Check that large packets pass in both directions (path MTU).')];
+    case 'unknown_peer':
+    case 'catching_up':
+      return [
+        step(
+          `Wait. ${name} may have been restored from a backup, and this host sends it the missing events automatically.`,
+        ),
+        on(name, asOperator('Watch the progress.', 'arctic status')),
+      ];
+    case 'same_private_address':
+      return [
+        step(`Check the uplink and the agent of ${name}. Two sites can have the same private address.`),
+        lastResort(
+          asFullMember(
+            `Only if this host has replaced ${name}, remove the old peer.`,
+            `arctic peers delete ${id}`,
+          ),
+        ),
+      ];
+    case 'license_mismatch':
+      return [
+        asOperator("Show this host's license.", 'arctic license status'),
+        asOperator(
+          "Compare it with the peer's license.",
+          `arctic license status --url ${shellWord(`${scheme}://${address}`)}`,
+        ),
+        step('Bootstrap the host with the wrong license again, using the correct one.'),
+      ];
+    // Its agent may be well, and the peer a name of the past: nothing is to be bootstrapped before that is known.
+    case 'invalid_signature':
+      return [
+        step('The agent at that address has a different key. Find out whether that host was set up again.'),
+        lastResort(
+          asFullMember(
+            'If it was, add it in place of the old peer.',
+            `arctic peers add ${shellWord(address)} --replace ${id}`,
+          ),
+        ),
+        lastResort(invite('If it is behind NAT, invite it instead.')),
+        step('If it was not set up again, its key was replaced or damaged. Bootstrap that host again.'),
+      ];
+    case 'not_bootstrapped':
+      return [
+        on(
+          name,
+          asRoot(
+            'That host was reinstalled or lost its database. Restore its backup.',
+            'arctic restore FILE',
+          ),
+        ),
+        lastResort(invite('Without a backup, invite it again.')),
+      ];
+    case 'removed_there':
+      return [asRoot('If the removal was intended, uninstall the agent.', 'arctic agent uninstall')];
+    case 'node_limit':
+      return FREE_A_NODE;
+  }
   if (peer.isBehindNat)
-    return `This host cannot dial a peer behind NAT. Check the power and the line of ${peer.name}, and run 'arctic doctor' there. If the host is lost: 'arctic peers invite --replace ${id}'.`;
-  if (code === 'timeout')
-    return `Look for a firewall or NAT between the hosts, in both directions: '${curlOf(peer)}'.`;
+    return [
+      step(`Check the power and the uplink of ${name}. It is behind NAT, so this host cannot connect to it.`),
+      doctorOn(name),
+      lastResort(invite('If that host is lost for good, invite a replacement.')),
+    ];
   if (code === 'refused' || code === 'stopped')
-    return `Start the agent there ('systemctl start arctic') and open its port: '${curlOf(peer)}'.`;
-  return `Check the path in both directions: '${curlOf(peer)}', then 'arctic cluster sync'.`;
+    return [on(name, START), tryPeer('Check that its API port is open.', peer)];
+  if (code === 'timeout')
+    return [
+      step(`Check that ${name} is up.`),
+      tryPeer('Look for a firewall or NAT that blocks its API port, in either direction.', peer),
+    ];
+  return [
+    tryPeer('Check the network path in both directions.', peer),
+    asOperator('Then retry.', 'arctic cluster sync'),
+  ];
 }

@@ -1,6 +1,10 @@
-import type { Condition } from '../contract.ts';
-import type { Facts, KernelFacts } from '../facts.ts';
+import { asRoot, step } from '../../../events/remedy.ts';
+import { shellWord } from '../../../events/text/shell-word.ts';
+import type { Advice, Condition } from '../contract.ts';
+import type { KernelFacts } from '../facts.ts';
+import { RESTART, SYNC_CLOCK } from '../steps.ts';
 import { FORWARD_RULES_BYPASSED, TRANSLATION_MISSED } from './forward-rules.ts';
+import { of } from './of-facts.ts';
 import { OWN_PORT_CONDITIONS } from './own-ports.ts';
 
 /** Less than this and the log may not take the next change; a few thousand events and their WAL. */
@@ -15,10 +19,11 @@ const older = (release: string, [major, minor]: readonly [number, number]): bool
   return a < major || (a === major && b < minor);
 };
 
-const lacks =
-  (feature: keyof KernelFacts, text: string, remedy: string) =>
-  ({ kernel }: Facts) =>
-    kernel && (kernel[feature] === true ? [] : [{ text, remedy }]);
+const lacks = (feature: keyof KernelFacts, text: string, ...steps: readonly Advice[]) =>
+  of('kernel', (kernel) => kernel[feature] !== true && { text, steps });
+
+const load = (module: string, option: string): Advice =>
+  asRoot(`Load the kernel module, which needs ${option}.`, `modprobe ${module}`);
 
 /** The one whose rules set marks and redirect, in both families. */
 const isMangle = (table: string): boolean => / mangle$/.test(table);
@@ -28,54 +33,46 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     code: 'host-not-linux',
     severity: 'critical',
     area: 'host',
-    summary: 'The host does not run Linux.',
-    symptoms: [],
-    dependsOn: [],
-    detect: ({ host }) =>
-      host &&
-      (host.platform === 'linux'
-        ? []
-        : [
-            {
-              text: `the agent runs on Linux only, and this is ${host.platform}.`,
-              remedy: 'Run the agent on a Linux host; from here, ask it with --url.',
-            },
-          ]),
+    summary: 'This host does not run Linux.',
+    detect: of(
+      'host',
+      ({ platform }) =>
+        platform !== 'linux' && {
+          text: `the agent runs only on Linux, and this host runs ${platform}.`,
+          steps: [step('Run the agent on a Linux host, and connect to it from here.', 'arctic login URL')],
+        },
+    ),
   },
   {
     code: 'host-no-privilege',
     severity: 'warning',
     area: 'host',
-    summary: 'The checks of the kernel need CAP_NET_ADMIN.',
+    summary:
+      'The command ran without CAP_NET_ADMIN, which the kernel checks need. The agent gets this capability from its unit.',
     symptoms: ['MACVLAN interface not created'],
     dependsOn: ['host-not-linux'],
-    detect: ({ host }) =>
-      host &&
-      (host.netAdmin
-        ? []
-        : [
-            {
-              text: 'this command runs without CAP_NET_ADMIN, so the kernel and the private files were not checked.',
-              remedy:
-                "Run it as root: 'sudo arctic doctor'. (The unit gives the agent itself the capability.)",
-            },
-          ]),
+    detect: of(
+      'host',
+      ({ netAdmin }) =>
+        !netAdmin && {
+          text: 'this command runs without CAP_NET_ADMIN, so it did not check the kernel or the private files.',
+          steps: [step('Run the checks as root.', 'sudo arctic doctor')],
+        },
+    ),
   },
   {
     code: 'host-disk-low',
     severity: 'critical',
     area: 'host',
-    summary: 'The file system of the event log is nearly full.',
-    symptoms: [],
-    dependsOn: [],
+    summary: 'The file system that holds the event log is nearly full.',
     detect: ({ host }) => {
       if (host?.freeBytes === undefined) return undefined;
       if (host.freeBytes >= LOW_SPACE_BYTES) return [];
       const mib = Math.floor(host.freeBytes / 1024 / 1024);
       return [
         {
-          text: `the file system of ${host.dataDir} has ${mib} MiB left; the agent refuses changes when the disk is full.`,
-          remedy: `Free some space there: 'df -h ${host.dataDir}', 'du -xh ${host.dataDir} | sort -h | tail'.`,
+          text: `the file system of ${host.dataDir} has ${mib} MiB left. The agent refuses changes when the disk is full.`,
+          steps: [step('Free some space on that file system.', `df -h ${shellWord(host.dataDir)}`)],
         },
       ];
     },
@@ -84,122 +81,123 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     code: 'host-conntrack-full',
     severity: 'critical',
     area: 'host',
-    summary: 'The kernel tracks nearly as many connections as it can.',
+    summary: "The kernel's conntrack table is at least 90% full.",
     symptoms: ['Connection timeout'],
-    dependsOn: [],
-    detect: ({ host }) =>
-      host &&
-      (host.tracked === undefined || host.tracked.count < host.tracked.limit * NEARLY_FULL
-        ? []
-        : [
-            {
-              text: `the kernel tracks ${host.tracked.count} connections of at most ${host.tracked.limit}; at the limit it drops all new connections.`,
-              remedy:
-                `Raise the limit: 'sysctl -w net.netfilter.nf_conntrack_max=${host.tracked.limit * 4}', and save it in /etc/sysctl.d. Or use notrack for ` +
-                'traffic that needs no tracking, such as queries to a DNS server.',
-            },
-          ]),
+    detect: of(
+      'host',
+      ({ tracked }) =>
+        tracked &&
+        tracked.count >= tracked.limit * NEARLY_FULL && {
+          text: `the conntrack table holds ${tracked.count} of at most ${tracked.limit} connections. When it is full, the kernel drops all new connections.`,
+          steps: [
+            asRoot(
+              'Raise the limit, and save it in /etc/sysctl.d.',
+              `sysctl -w net.netfilter.nf_conntrack_max=${tracked.limit * 4}`,
+            ),
+            asRoot(
+              'Or add notrack rules for traffic that needs no tracking, such as queries to a DNS server.',
+            ),
+          ],
+        },
+    ),
   },
   {
     code: 'clock-not-synchronised',
     severity: 'warning',
     area: 'clock',
-    summary: 'The clock of the host is not synchronised.',
-    symptoms: [],
-    dependsOn: [],
-    detect: ({ host }) =>
-      host?.clockSynchronised === undefined
-        ? undefined
-        : host.clockSynchronised
-          ? []
-          : [
-              {
-                text: 'the clock of this host is not synchronised; changes are delayed when it differs from other peers by more than 60 s.',
-                remedy: "Start NTP: 'timedatectl set-ntp true', or chrony; then look at 'timedatectl'.",
-              },
-            ],
+    summary: "This host's clock is not synchronized with NTP.",
+    detect: ({ host }) => {
+      if (host?.clockSynchronised === undefined) return undefined;
+      const text =
+        "this host's clock is not synchronized. Changes are delayed if it differs from a peer's clock by more than 60 s.";
+      return host.clockSynchronised ? [] : [{ text, steps: [SYNC_CLOCK] }];
+    },
   },
   {
     code: 'kernel-old',
     severity: 'warning',
     area: 'kernel',
-    summary: 'The kernel is older than 5.10.',
-    symptoms: [],
+    summary: 'The kernel is older than Linux 5.10.',
     dependsOn: ['host-not-linux'],
-    detect: ({ host }) =>
-      host &&
-      (host.platform !== 'linux' || !older(host.kernelRelease, OLDEST_KERNEL)
-        ? []
-        : [
-            {
-              text: `the kernel is ${host.kernelRelease}; Arctic is made for 5.10 and later.`,
-              remedy: 'Upgrade the kernel.',
-            },
-          ]),
+    detect: of(
+      'host',
+      ({ platform, kernelRelease }) =>
+        platform === 'linux' &&
+        older(kernelRelease, OLDEST_KERNEL) && {
+          text: `the kernel is ${kernelRelease}, but Arctic supports 5.10 and later.`,
+          steps: [asRoot('Upgrade the kernel.')],
+        },
+    ),
   },
   {
     code: 'kernel-no-nftables',
     severity: 'critical',
     area: 'kernel',
-    summary: 'The kernel has no nf_tables.',
+    summary: 'The kernel does not support nftables.',
     symptoms: ['Traffic is not being routed', 'Firewall rules missing'],
     dependsOn: ['host-no-privilege'],
     detect: lacks(
       'nftables',
-      'the kernel rejects nf_tables requests, so the agent cannot write rules.',
-      "Load the module: 'modprobe nf_tables' (CONFIG_NF_TABLES).",
+      'the kernel rejects nf_tables requests, so the agent cannot install its rules.',
+      load('nf_tables', 'CONFIG_NF_TABLES'),
     ),
   },
   {
     code: 'kernel-no-tproxy',
     severity: 'critical',
     area: 'kernel',
-    summary: 'The kernel cannot redirect TCP (no TPROXY).',
+    summary: 'The kernel does not support TPROXY, which the agent uses to intercept TCP.',
     symptoms: ['Traffic is not being routed', 'TProxy engine not applying config'],
     dependsOn: ['kernel-no-nftables', 'host-no-privilege'],
     detect: lacks(
       'tproxy',
       'the kernel cannot redirect TCP (no TPROXY), so the agent does not start.',
-      "Load the module: 'modprobe nft_tproxy' (CONFIG_NFT_TPROXY).",
+      load('nft_tproxy', 'CONFIG_NFT_TPROXY'),
     ),
   },
   {
     code: 'kernel-no-macvlan',
     severity: 'warning',
     area: 'kernel',
-    summary: 'The kernel cannot make MACVLAN interfaces.',
+    summary: 'The kernel cannot create MACVLAN interfaces.',
     symptoms: ['MACVLAN interface not created', 'MACVLAN interface missing'],
     dependsOn: ['host-no-privilege'],
     detect: lacks(
       'macvlan',
-      'the kernel cannot make MACVLAN interfaces, so a service with requires_interface has none.',
-      "Load the module: 'modprobe macvlan' (CONFIG_MACVLAN).",
+      'the kernel cannot create MACVLAN interfaces, so services with requires_interface get no interface.',
+      load('macvlan', 'CONFIG_MACVLAN'),
     ),
   },
   {
     code: 'kernel-no-arp-tables',
     severity: 'warning',
     area: 'kernel',
-    summary: 'The kernel cannot stop a parent interface from answering ARP for a service.',
+    summary:
+      "The kernel cannot filter ARP, so a parent interface replies to ARP requests for a service's address.",
     symptoms: ['Traffic is not being routed'],
     dependsOn: ['host-no-privilege', 'kernel-no-nftables', 'kernel-no-macvlan'],
     detect: lacks(
       'arpTables',
-      'the kernel has no nf_tables for ARP, so the parent interface also answers ARP for the address of a service. Clients that use that answer bypass the service.',
-      "Use a kernel with CONFIG_NF_TABLES_ARP, or 'sysctl net.ipv4.conf.PARENT.arp_filter=1', which affects the parent's ARP answers for all addresses.",
+      "the kernel has no nf_tables support for ARP, so the parent interface also replies to ARP requests for a service's address. Clients that use that reply bypass the service.",
+      asRoot('Use a kernel with CONFIG_NF_TABLES_ARP.'),
+      asRoot(
+        'Or turn on arp_filter, which affects all addresses of the parent interface.',
+        'sysctl net.ipv4.conf.PARENT.arp_filter=1',
+      ),
     ),
   },
   {
     code: 'kernel-no-tun',
     severity: 'warning',
     area: 'kernel',
-    summary: 'The kernel cannot make TUN devices.',
+    summary: 'The agent cannot create TUN devices, which carry all protocols other than TCP.',
     symptoms: ['IP tunnel not applying config'],
     dependsOn: ['host-no-privilege'],
     detect: lacks(
       'tun',
-      '/dev/net/tun cannot be opened, so traffic other than TCP has no tunnel.',
-      "Load the module: 'modprobe tun' (CONFIG_TUN); in a container, pass /dev/net/tun in.",
+      'the agent cannot open /dev/net/tun, so it can carry only TCP.',
+      load('tun', 'CONFIG_TUN'),
+      step('If the agent runs in a container, pass the device /dev/net/tun to the container.'),
     ),
   },
   {
@@ -211,75 +209,88 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     dependsOn: ['host-no-privilege'],
     detect: lacks(
       'bbr',
-      'the kernel cannot load BBR, so TCP links are slower on a lossy line.',
-      "Load the module: 'modprobe tcp_bbr' (CONFIG_TCP_CONG_BBR).",
+      'the kernel cannot load BBR, so the TCP transport is slower on links with packet loss.',
+      load('tcp_bbr', 'CONFIG_TCP_CONG_BBR'),
     ),
   },
   {
     code: 'kernel-no-ipv6',
     severity: 'info',
     area: 'kernel',
-    summary: 'The host has no IPv6.',
-    symptoms: [],
+    summary: 'IPv6 is disabled on this host.',
     dependsOn: ['host-no-privilege'],
     detect: lacks(
       'ipv6',
-      'IPv6 is not in the kernel, or is off on the loopback device; routes with IPv6 prefixes do nothing on this host.',
-      "If this host needs IPv6, run 'sysctl net.ipv6.conf.lo.disable_ipv6=0', or boot without ipv6.disable=1.",
+      'IPv6 is disabled in the kernel or on the loopback interface, so IPv6 routes have no effect on this host.',
+      asRoot(
+        'If you need IPv6, boot without ipv6.disable=1 and enable IPv6 on loopback.',
+        'sysctl net.ipv6.conf.lo.disable_ipv6=0',
+      ),
     ),
   },
   {
     code: 'kernel-no-owner-flag',
     severity: 'warning',
     area: 'kernel',
-    summary: 'The kernel cannot protect the tables of the agent from other programs.',
+    summary: "The kernel cannot protect the agent's nftables tables from other programs.",
     symptoms: ['Firewall rules missing'],
     dependsOn: ['host-no-privilege', 'kernel-no-nftables'],
     detect: lacks(
       'ownerFlag',
-      "the kernel has no owner flag for nf_tables (NFT_TABLE_F_OWNER, 5.12), so another program's 'nft flush ruleset' removes the rules until the agent restores them.",
-      'No action is required. Linux 5.12 and later have the flag.',
+      "the kernel lacks the nftables owner flag (NFT_TABLE_F_OWNER). If another program flushes the ruleset, the agent's rules are missing until the agent restores them.",
+      step('No action is needed. Linux 5.12 and later have the flag.'),
     ),
   },
   {
     code: 'host-xtables',
     severity: 'critical',
     area: 'kernel',
-    summary: 'Rules of iptables-legacy may conflict with the packet marks of Arctic.',
+    summary: "Rules in the mangle table of iptables-legacy may conflict with Arctic's packet marks.",
     symptoms: ['Traffic is not being routed'],
     dependsOn: ['host-no-privilege'],
     detect: ({ kernel }) =>
       kernel?.xtables.filter(isMangle).map((table) => ({
         subject: table,
-        text: `the table ${table} of the old xtables (iptables-legacy) has rules. They may mark or redirect packets at the same hook as Arctic's rules, in no fixed order, so the agent does not start.`,
-        remedy:
-          "Move those rules to nf_tables ('update-alternatives --set iptables /usr/sbin/iptables-nft') and empty the table ('iptables-legacy -t mangle -F', then '-X'; ip6tables-legacy for IPv6). If they concern other traffic, set ALLOW_XTABLES=1.",
+        text: `the table ${table} of iptables-legacy has rules. They may mark or redirect packets before or after Arctic's rules, in no fixed order, so the agent does not start.`,
+        steps: [
+          asRoot(
+            'Switch to the nftables backend, and load those rules again.',
+            'update-alternatives --set iptables /usr/sbin/iptables-nft',
+          ),
+          asRoot(
+            'Then empty the legacy table.',
+            ['-F', '-X']
+              .map((flag) => `${table.startsWith('ip6') ? 'ip6' : 'ip'}tables-legacy -t mangle ${flag}`)
+              .join('; '),
+          ),
+          asRoot('If the rules match only traffic that Arctic does not carry, set ALLOW_XTABLES=1 instead.'),
+        ],
       })),
   },
   {
     code: 'parent-interface-missing',
     severity: 'warning',
     area: 'kernel',
-    summary: 'There is no parent interface for service interfaces.',
+    summary: 'The agent cannot find the parent interface on which it creates service interfaces.',
     symptoms: ['MACVLAN interface not created', 'MACVLAN interface missing'],
     dependsOn: ['host-no-privilege'],
-    detect: ({ kernel }) =>
-      kernel &&
-      (kernel.parentInterface !== undefined
-        ? []
-        : [
-            {
-              text: 'the interface in PARENT_INTERFACE, or that of the default route, does not exist. The agent cannot create service interfaces or determine its own address.',
-              remedy:
-                "Set PARENT_INTERFACE to an interface from 'ip link show', or add a default route. Then restart the agent.",
-            },
-          ]),
+    detect: of(
+      'kernel',
+      ({ parentInterface }) =>
+        parentInterface === undefined && {
+          text: 'the interface in PARENT_INTERFACE does not exist, or this host has no default route. The agent cannot create service interfaces or determine its own address.',
+          steps: [
+            asRoot('Add a default route, or set PARENT_INTERFACE to an existing interface.', 'ip link show'),
+            RESTART,
+          ],
+        },
+    ),
   },
   {
     code: 'host-firewall-closed',
     severity: 'warning',
     area: 'ports',
-    summary: "The host's own firewall may block peers.",
+    summary: "This host's firewall blocks peers from the agent's ports.",
     symptoms: ['Agent not responding', 'Peers cannot communicate', 'Connection timeout'],
     dependsOn: ['host-no-privilege'],
     detect: ({ kernel, peers }) =>
@@ -288,22 +299,23 @@ export const HOST_CONDITIONS: readonly Condition[] = [
         ...(peers?.some(({ fallbacks }) => fallbacks) &&
           peers.every(({ state }) => state === 'active') && { severity: 'info' as const }),
         subject: `${table} ${chain}`,
-        text: `${rule} keeps peers from ${ports.join(', ')}.`,
-        remedy: `Accept those ports from the peers; '${listing}' shows the chain.`,
+        text: `${rule} blocks peers from ${ports.join(', ')}.`,
+        steps: [asRoot('List the chain, and add a rule that accepts those ports from the peers.', listing)],
       })),
   },
   {
     code: 'host-firewall-obstructs',
     severity: 'warning',
     area: 'kernel',
-    summary: "The host's own firewall blocks traffic that Arctic carries.",
+    summary:
+      "This host's firewall blocks traffic that Arctic carries. The fix has the exact rule for nftables, iptables or firewalld.",
     symptoms: ['Traffic is not being routed', 'Connection timeout'],
     dependsOn: ['host-no-privilege'],
     detect: ({ kernel }) =>
-      kernel?.obstacles.map(({ table, chain, refuses, remedy, reversePath }) => ({
+      kernel?.obstacles.map(({ table, chain, refuses, steps, reversePath }) => ({
         subject: `${table} ${chain}`,
-        text: `the chain ${chain} of table ${table} ${reversePath ? 'checks the reverse path strictly' : 'drops unexpected packets'} and has no rule for ${refuses}.`,
-        remedy: `If a service uses this host: ${remedy}.`,
+        text: `the chain ${chain} of table ${table} ${reversePath ? 'has a strict reverse path filter' : 'drops unexpected packets'} and has no rule for ${refuses}.`,
+        steps,
       })),
   },
   FORWARD_RULES_BYPASSED,
@@ -313,18 +325,15 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     code: 'settings-invalid',
     severity: 'critical',
     area: 'settings',
-    summary: 'A setting of the agent is not usable.',
+    summary: 'A setting of the agent is invalid.',
     symptoms: ['Agent not responding'],
-    dependsOn: [],
-    detect: ({ settings }) =>
-      settings &&
-      (settings.fault === undefined
-        ? []
-        : [
-            {
-              text: settings.fault,
-              remedy: `Correct it in ${settings.file}, then 'systemctl restart arctic'.`,
-            },
-          ]),
+    detect: of(
+      'settings',
+      ({ fault, file }) =>
+        fault !== undefined && {
+          text: fault,
+          steps: [asRoot(`Correct the setting in ${file}.`), RESTART],
+        },
+    ),
   },
 ];

@@ -1,28 +1,32 @@
+import { asFullMember, asRoot, on } from '../../../events/remedy.ts';
 import type { Condition, Instance } from '../contract.ts';
 import type { KeptSourceFault, WayBackFacts } from '../facts.ts';
+import { upgradeOn } from '../steps.ts';
+import { ago, isRecent, ofServicesWith } from './of-facts.ts';
 
-/** A refusal is reported for this long: the client will try again. */
-const NOTICE_MS = 10 * 60_000;
-const GRANT = "On a full member, run 'arctic peers update PEER --client-networks CIDR,...'";
+const grant = (text: string) => [asFullMember(text, 'arctic peers update PEER --client-networks CIDRS')];
 
-function explain(fault: KeptSourceFault): Pick<Instance, 'text' | 'remedy'> {
+function explain(fault: KeptSourceFault): Pick<Instance, 'text' | 'steps'> {
   switch (fault.kind) {
     case 'no_networks':
       return {
-        text: `carries no client, because ${fault.peer} has no client networks.`,
-        remedy: `${GRANT}.`,
+        text: `carries no client traffic, because ${fault.peer} has no client networks.`,
+        steps: grant(`Set the client networks of ${fault.peer}.`),
       };
     case 'conflict':
-      return { text: `drops some clients: ${fault.text}.`, remedy: `${GRANT} to correct one of them.` };
+      return {
+        text: `drops some clients: ${fault.text}.`,
+        steps: grant('Correct the client networks of one of the two sites.'),
+      };
     case 'old_exit':
       return {
-        text: `shows the exit's address while it uses ${fault.peer}, whose agent is older than v1.9.`,
-        remedy: `Run 'arctic agent upgrade' on ${fault.peer}.`,
+        text: `shows servers the exit's address while it uses ${fault.peer}, whose agent is older than 1.9.`,
+        steps: [upgradeOn(fault.peer)],
       };
     case 'no_labels':
       return {
-        text: "keeps only the addresses of TCP here, and shows this host's address for other protocols.",
-        remedy: 'Use a kernel with CONFIG_NF_CONNTRACK_LABELS.',
+        text: "keeps client addresses only for TCP. For other protocols, servers see this host's address.",
+        steps: [asRoot('Use a kernel with CONFIG_NF_CONNTRACK_LABELS.')],
       };
   }
 }
@@ -32,18 +36,21 @@ export function missingWayBack({ service, exit, isFallback, checks }: WayBackFac
   const missing = checks.filter(({ returns }) => !returns);
   if (missing.length === 0) return undefined;
   const listOf = (all: readonly string[]): string => [...new Set(all)].join(', ');
-  const routes = missing.map(({ network, via }) =>
-    via === null ? `${network} to ${exit}` : `'ip route add ${network} via ${via}'`,
-  );
+  const routes = new Map(missing.map(({ network, via }) => [`${network} ${via}`, { network, via }]));
   return {
     subject: service,
     text:
-      `service ${service} has no way back at ${isFallback ? 'its fallback exit ' : ''}${exit}: the answers of ${listOf(missing.map(({ server }) => server))} ` +
+      `service ${service} has no return route at ${isFallback ? 'its fallback exit ' : ''}${exit}: replies from ${listOf(missing.map(({ server }) => server))} ` +
       `to ${listOf(missing.map(({ network }) => network))} do not arrive there. ` +
       (isFallback
-        ? "Connections fail while it is in use, because it keeps the clients' addresses too."
-        : 'They take another gateway, or a firewall drops the clients.'),
-    remedy: `Add the missing route on the servers' gateway, or on each server: ${listOf(routes)}.`,
+        ? 'Connections would fail after a failover, because that exit also keeps client addresses.'
+        : 'The servers use another gateway, or a firewall drops the traffic.'),
+    steps: [...routes.values()].map(({ network, via }) =>
+      on(
+        "the servers' gateway or each server",
+        asRoot(`Route ${network} to ${exit}.`, via && `ip route add ${network} via ${via}`),
+      ),
+    ),
     ...((isFallback || missing.length < checks.length) && { severity: 'warning' }),
   };
 }
@@ -54,32 +61,29 @@ export const KEPT_SOURCE_CONDITIONS: readonly Condition[] = [
     code: 'service-source-not-kept',
     severity: 'warning',
     area: 'services',
-    summary: 'A service with keep_source cannot show the addresses of all its clients.',
+    summary: 'A service with keep_source cannot preserve the source address of every client.',
     symptoms: ['Traffic is not being routed'],
-    dependsOn: [],
-    detect: ({ services }) =>
-      services?.every(({ keptSource }) => keptSource !== undefined)
-        ? services.flatMap(({ name, keptSource, foreignSource }) => {
-            if (keptSource) {
-              const { text, remedy } = explain(keptSource);
-              return { subject: name, text: `service ${name} ${text}`, remedy };
-            }
-            if (foreignSource === undefined || foreignSource.agoMs > NOTICE_MS) return [];
-            return {
-              subject: name,
-              text: `service ${name} refused a connection from ${foreignSource.address} ${Math.round(foreignSource.agoMs / 1_000)} s ago: that address is not in the client networks of its entry.`,
-              remedy: `If the address belongs to that site, add its network. ${GRANT}.`,
-            };
-          })
-        : undefined,
+    detect: ofServicesWith('keptSource', ({ name, keptSource, foreignSource }) => {
+      if (keptSource) {
+        const { text, steps } = explain(keptSource);
+        return { text: `service ${name} ${text}`, steps };
+      }
+      return (
+        isRecent(foreignSource) && {
+          text: `service ${name} refused a connection from ${foreignSource.address} ${ago(foreignSource)}: that address is not in the client networks of its entry.`,
+          steps: grant(
+            "If the address belongs to that site, add its network to the entry's client networks.",
+          ),
+        }
+      );
+    }),
   },
   {
     code: 'service-no-way-back',
     severity: 'critical',
     area: 'services',
-    summary: 'Servers do not route the client networks of a service with keep_source back to its exit.',
+    summary: 'A service has keep_source, but the servers do not route the client networks back to its exit.',
     symptoms: ['Traffic is not being routed', 'Connection timeout'],
-    dependsOn: [],
     detect: ({ waysBack }) => waysBack?.flatMap((one) => missingWayBack(one) ?? []),
   },
 ];

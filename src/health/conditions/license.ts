@@ -1,172 +1,171 @@
+import { asFullMember, asRoot } from '../../../events/remedy.ts';
+import { shellWord } from '../../../events/text/shell-word.ts';
 import type { Condition, Instance } from '../contract.ts';
 import type { Facts, LicenseFacts } from '../facts.ts';
+import { FREE_A_NODE, LARGER_LICENSE } from '../steps.ts';
+import { of } from './of-facts.ts';
 
-const inState =
-  (state: string, instance: (license: LicenseFacts) => Instance) =>
-  ({ license }: Facts) =>
-    license ? (license.state === state ? [instance(license)] : []) : undefined;
+const ofLicense = (select: (license: LicenseFacts) => Instance | false) => (facts: Facts) =>
+  facts.license ? of('license', (license) => license && select(license))(facts) : undefined;
 
-const RENEW = "Install a new license: 'arctic license install FILE'.";
+const RENEW = [asFullMember('Install a new license.', 'arctic license install FILE')];
+
+const inState = (state: string, textOf: (day: string) => string) =>
+  ofLicense(
+    (license) =>
+      license.state === state && {
+        text: `license ${license.licenseId} ${textOf(license.expiresAt.slice(0, 10))}.`,
+        steps: RENEW,
+      },
+  );
 
 export const LICENSE_CONDITIONS: readonly Condition[] = [
   {
     code: 'trust-roots-missing',
     severity: 'critical',
     area: 'trust roots',
-    summary: 'No license root is trusted on this host.',
-    symptoms: [],
+    summary: 'This host has no trust root. A trust root is the public key that verifies a license.',
     dependsOn: ['trust-root-refused'],
-    detect: ({ trust }) =>
-      trust &&
-      (trust.roots > 0 || trust.fault !== undefined
-        ? []
-        : [
-            {
-              text: `${trust.directory} holds no *.pub, so no license can be verified.`,
-              remedy: `Copy the root.pub of the issuer there: 'install -D -m 0644 root.pub ${trust.directory}/root.pub'.`,
-            },
-          ]),
+    detect: of(
+      'trust',
+      ({ roots, fault, directory }) =>
+        roots === 0 &&
+        fault === undefined && {
+          text: `${directory} contains no *.pub file, so the agent cannot verify a license.`,
+          steps: [
+            asRoot(
+              "Install the public key of the license's issuer.",
+              `install -D -m 0644 root.pub ${shellWord(`${directory}/root.pub`)}`,
+            ),
+          ],
+        },
+    ),
   },
   {
     code: 'trust-root-refused',
     severity: 'critical',
     area: 'trust roots',
-    summary: 'A license root is refused.',
-    symptoms: [],
-    dependsOn: [],
-    detect: ({ trust }) =>
-      trust &&
-      (trust.fault === undefined
-        ? []
-        : [{ text: trust.fault, remedy: 'Correct the trust root; the agent does not start until then.' }]),
+    summary: 'A trust root is malformed, or has unsafe permissions.',
+    detect: of(
+      'trust',
+      ({ fault }) =>
+        fault !== undefined && {
+          text: fault,
+          steps: [asRoot('Fix or remove that file. The agent does not start until you do.')],
+        },
+    ),
   },
   {
     code: 'license-missing',
     severity: 'critical',
     area: 'license',
     summary: 'No license is installed.',
-    symptoms: [],
     dependsOn: ['not-bootstrapped', 'agent-silent'],
     holdsBackReady: true,
-    detect: ({ license }) =>
-      license === undefined
-        ? undefined
-        : license === null
-          ? [{ text: 'no license is installed.', remedy: RENEW }]
-          : [],
+    detect: of(
+      'license',
+      (license) => license === null && { text: 'no license is installed.', steps: RENEW },
+    ),
   },
   {
     code: 'license-warning',
     severity: 'warning',
     area: 'license',
-    summary: 'The license ends within 30 days.',
-    symptoms: [],
-    dependsOn: [],
-    detect: inState('warning', (license) => ({
-      text: `license ${license.licenseId} ends on ${license.expiresAt.slice(0, 10)}.`,
-      remedy: RENEW,
-    })),
+    summary: 'The license expires within 30 days.',
+    detect: inState('warning', (day) => `expires on ${day}`),
   },
   {
     code: 'license-grace',
     severity: 'warning',
     area: 'license',
-    summary: 'The license has expired; everything still works.',
-    symptoms: [],
-    dependsOn: [],
-    detect: inState('grace', (license) => ({
-      text: `license ${license.licenseId} expired on ${license.expiresAt.slice(0, 10)}; writes are refused 14 days after that.`,
-      remedy: RENEW,
-    })),
+    summary: 'The license has expired and is in its grace period. Everything still works.',
+    detect: inState(
+      'grace',
+      (day) => `expired on ${day}. The configuration becomes read-only 14 days after that date`,
+    ),
   },
   {
     code: 'license-read-only',
     severity: 'critical',
     area: 'license',
-    summary: 'The license is past its grace period; changes are refused.',
-    symptoms: [],
-    dependsOn: [],
-    detect: inState('read_only', (license) => ({
-      text: `license ${license.licenseId} is past its grace period: changes are refused, traffic still flows.`,
-      remedy: RENEW,
-    })),
+    summary: 'The license is past its grace period, so the configuration is read-only.',
+    detect: inState(
+      'read_only',
+      () => 'is past its grace period. The configuration is read-only, but traffic is still carried',
+    ),
   },
   {
     code: 'license-suspended',
     severity: 'critical',
     area: 'license',
-    summary: 'The license is suspended; services are stopped.',
+    summary: 'The license is suspended, so all services are stopped.',
     symptoms: ['Traffic is not being routed'],
-    dependsOn: [],
     holdsBackReady: true,
-    detect: inState('suspended', (license) => ({
-      text: `license ${license.licenseId} is suspended: services are stopped. Their traffic goes directly, not encrypted, unless on_failure is reject.`,
-      remedy: RENEW,
-    })),
+    detect: inState(
+      'suspended',
+      () =>
+        'is suspended: services are stopped. Their traffic is sent directly and unencrypted, unless on_failure is reject',
+    ),
   },
   {
     code: 'license-untrusted',
     severity: 'warning',
     area: 'license',
-    summary: 'A newer license is not accepted on this host.',
-    symptoms: [],
+    summary: 'Another member installed a newer license that this host does not accept.',
     dependsOn: ['trust-roots-missing', 'trust-root-refused'],
-    detect: ({ untrustedLicense: license, trust }) =>
-      license === undefined
-        ? undefined
-        : license === null
-          ? []
-          : [
-              {
-                text:
-                  `license ${license.licenseId}, issued on ${license.issuedAt.slice(0, 10)} and installed by ` +
-                  `${license.installedBy.join(', ')}, ${license.otherCustomer === null ? 'is signed by no trust root of this host' : `belongs to another customer, ${license.otherCustomer}`}; ` +
-                  `${license.inForce} stays in force here.`,
-                remedy:
-                  (license.otherCustomer === null
-                    ? `If you trust its issuer, copy that root.pub to ${trust?.directory ?? 'trust-roots/'} on this host; it takes effect within seconds. `
-                    : '') +
-                  "If the license is unexpected, remove the peer that installed it: 'arctic peers delete PEER_ID --yes'.",
-              },
-            ],
+    detect: of(
+      'untrustedLicense',
+      (license, { trust }) =>
+        license && {
+          text:
+            `license ${license.licenseId}, issued on ${license.issuedAt.slice(0, 10)} and installed by ` +
+            `${license.installedBy.join(', ')}, ${license.otherCustomer === null ? 'is not signed by a trust root of this host' : `belongs to another customer, ${license.otherCustomer}`}. ` +
+            `This host keeps using ${license.inForce}.`,
+          steps: [
+            ...(license.otherCustomer === null
+              ? [
+                  asRoot(
+                    `If you trust the issuer, copy its root.pub to ${trust?.directory ?? 'trust-roots/'}. It takes effect within seconds.`,
+                  ),
+                ]
+              : []),
+            asFullMember(
+              'If you did not expect this license, remove the peer that installed it.',
+              'arctic peers delete PEER',
+            ),
+          ],
+        },
+    ),
   },
   {
     code: 'license-nodes-used',
     severity: 'info',
     area: 'license',
-    summary: 'The cluster is at the node limit of its license.',
+    summary: 'The cluster has as many members as its license allows.',
     symptoms: ['Node limit exceeded'],
     dependsOn: ['peer-set-aside'],
-    detect: ({ license }) =>
-      !license
-        ? undefined
-        : license.nodes < license.maxNodes
-          ? []
-          : [
-              {
-                text: `${license.nodes} of ${license.maxNodes} nodes are in use; another peer gets 'node limit exceeded'.`,
-                remedy:
-                  "Remove peers that are not used ('arctic peers delete PEER_ID --yes'), or install a license with a higher limit.",
-              },
-            ],
+    detect: ofLicense(
+      ({ nodes, maxNodes }) =>
+        nodes >= maxNodes && {
+          text: `${nodes} of ${maxNodes} licensed nodes are in use. Adding a peer fails with 'node limit exceeded'.`,
+          steps: FREE_A_NODE,
+        },
+    ),
   },
   {
     code: 'license-services-used',
     severity: 'info',
     area: 'license',
-    summary: 'The cluster is at the service limit of its license.',
-    symptoms: [],
-    dependsOn: [],
-    detect: ({ license }) =>
-      !license
-        ? undefined
-        : license.services < license.maxServices
-          ? []
-          : [
-              {
-                text: `${license.services} of ${license.maxServices} services are in use; another one is refused.`,
-                remedy: 'Delete a service that is not used, or install a license with a higher limit.',
-              },
-            ],
+    summary: 'The cluster has as many services as its license allows.',
+    detect: ofLicense(
+      ({ services, maxServices }) =>
+        services >= maxServices && {
+          text: `${services} of ${maxServices} licensed services are in use, so you cannot add another one.`,
+          steps: [
+            asFullMember('Delete a service that you no longer use.', 'arctic services delete SERVICE'),
+            LARGER_LICENSE,
+          ],
+        },
+    ),
   },
 ];

@@ -1,31 +1,39 @@
 /** The condition under which this host loses its measurements of traffic. */
+import { asRoot, step } from '../../../events/remedy.ts';
+import { shellWord } from '../../../events/text/shell-word.ts';
 import type { StorageFault } from '../../measurements/contract.ts';
-import type { Condition, Instance } from '../contract.ts';
+import type { Advice, Condition, Instance } from '../contract.ts';
+import { SYNC_CLOCK } from '../steps.ts';
+import { of } from './of-facts.ts';
 
 function explain({ path, cause, detail }: StorageFault): Instance {
-  const text = (reason: string) => `the agent stores no measurements of traffic in ${path}: ${reason}.`;
+  const because = (reason: string, ...steps: readonly Advice[]) => ({
+    text: `the agent cannot store traffic measurements in ${path}: ${reason}.`,
+    steps,
+  });
   switch (cause) {
     case 'disk_low':
-      return {
-        text: text('it leaves the last 100 MiB of the disk to the event log'),
-        remedy: `Free some space: 'df -h ${path}'. The agent then stores the last three hours from memory.`,
-      };
+      return because(
+        'the last 100 MiB of the disk are reserved for the event log',
+        step(
+          'Free some disk space. The agent then saves the last three hours from memory.',
+          `df -h ${shellWord(path)}`,
+        ),
+      );
     case 'newer_format':
-      return {
-        text: text('a newer agent wrote that file'),
-        remedy:
-          "Upgrade this agent, or delete the file with its measurements. Until then the clients' addresses in it do not expire.",
-      };
+      return because(
+        'a newer agent wrote that file',
+        asRoot(
+          'Upgrade this agent, or delete the file and its measurements. Until then, the client addresses in the file do not expire.',
+        ),
+      );
     case 'clock':
-      return {
-        text: text("this host's clock is not set"),
-        remedy: "Set the clock: 'timedatectl set-ntp true'.",
-      };
+      return because("this host's clock is not set", SYNC_CLOCK);
     case 'failed':
-      return {
-        text: text(detail ?? 'a write failed'),
-        remedy: 'Check the disk and the permissions of that file. The agent tries again each minute.',
-      };
+      return because(
+        detail ?? 'a write failed',
+        asRoot("Check the disk and the file's permissions. The agent retries every minute."),
+      );
   }
 }
 
@@ -34,9 +42,8 @@ export const MEASUREMENT_CONDITIONS: readonly Condition[] = [
     code: 'measurements-not-stored',
     severity: 'warning',
     area: 'host',
-    summary: 'The agent cannot store its measurements of traffic.',
-    symptoms: [],
+    summary: 'The agent cannot store its traffic measurements.',
     dependsOn: ['host-disk-low'],
-    detect: ({ measurementFault: fault }) => (fault === null ? [] : fault && [explain(fault)]),
+    detect: of('measurementFault', (fault) => fault && explain(fault)),
   },
 ];

@@ -1,11 +1,13 @@
 /** The conditions about a peer's API, carrier and tunnel ports. */
+
 import { supports } from '../../../events/features.ts';
-import { FALLBACK_TEXTS, type Fallback } from '../../../events/text/fallback-text.ts';
+import { asFullMember, asRoot, on, type Step, step } from '../../../events/remedy.ts';
+import type { Fallback } from '../../../events/text/fallback-text.ts';
 import { portsReason } from '../closed-ports.ts';
 import type { Condition } from '../contract.ts';
 import type { PeerFacts } from '../facts.ts';
-import { handshakeRemedy } from './handshake-advice.ts';
-import { ofPeers, ofPeersWith } from './of-peers.ts';
+import { handshakeSteps } from './handshake-advice.ts';
+import { ofContacts, ofPeers, ofPeersWith } from './of-peers.ts';
 
 /** Neither the probes of the ports, which are rare, nor a service has found that no link can be made. */
 const mayHaveLinks = ({ isCutOff, closedPorts }: PeerFacts): boolean =>
@@ -19,14 +21,19 @@ const dialsIn = (peer: PeerFacts): boolean =>
   peer.isMissed !== true &&
   mayHaveLinks(peer);
 
-const portsAdvice = ({ name, version }: PeerFacts): string =>
+const portsAdvice = ({ name, version }: PeerFacts): Step =>
   typeof version === 'string' && !supports(version, 'announcedPorts')
-    ? `${name} runs v${version}, which needs both directions open. It ignores announced ports and dials its own port numbers.`
-    : "One direction is enough. If a NAT forwards other numbers, give them with 'arctic peers update PEER --tproxy-port PORT --tunnel-port PORT'.";
+    ? step(
+        `Open both directions, and use the same port numbers on both hosts: ${name} runs v${version}, which requires that.`,
+      )
+    : asFullMember(
+        'One open direction is enough. If a NAT forwards different port numbers, enter them.',
+        'arctic peers update PEER --tproxy-port PORT --tunnel-port PORT',
+      );
 
-const ofFallback = (fallback: Fallback, remedy: string) =>
+const ofFallback = (fallback: Fallback, textOf: (name: string) => string, advice: string) =>
   ofPeers(({ name, fallbacks }) =>
-    fallbacks?.includes(fallback) ? { text: `${FALLBACK_TEXTS[fallback].began(name)}.`, remedy } : undefined,
+    fallbacks?.includes(fallback) ? { text: textOf(name), steps: [step(advice)] } : undefined,
   );
 
 export const PEER_PORT_CONDITIONS: readonly Condition[] = [
@@ -34,43 +41,46 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
     code: 'peer-links-on-api-port',
     severity: 'info',
     area: 'peers',
-    summary: "Links with a peer use the API's port, because the carrier port cannot be reached.",
-    symptoms: [],
-    dependsOn: [],
+    summary: "A peer's TPROXY_PORT is unreachable, so carried TCP uses the API port instead.",
     detect: ofFallback(
       'api_port',
-      'No action is needed. KCP works only with TPROXY_PORT open for TCP and UDP; the links then return by themselves.',
+      (name) =>
+        `TCP traffic to and from peer ${name} uses the API's port, because TPROXY_PORT is unreachable.`,
+      'No action is needed. To use KCP, open TPROXY_PORT for TCP and UDP. Traffic then moves back automatically.',
     ),
   },
   {
     code: 'peer-tunnel-over-tcp',
     severity: 'info',
     area: 'peers',
-    summary: 'The tunnel to a peer uses TCP, because UDP does not pass.',
-    symptoms: [],
-    dependsOn: [],
+    summary: 'UDP to a peer is blocked, so the tunnel uses TCP instead.',
     detect: ofFallback(
       'tunnel_link',
-      'No action is needed. On a lossy line calls are better with TUNNEL_PORT (UDP) open; the tunnel then returns by itself.',
+      (name) => `the tunnel to peer ${name} uses TCP, because UDP is blocked.`,
+      'No action is needed. For better VoIP on a link with packet loss, open TUNNEL_PORT (UDP). The tunnel then moves back automatically.',
     ),
   },
   {
     code: 'peer-ports-closed',
     severity: 'warning',
     area: 'peers',
-    summary: 'Ports that the traffic between two peers needs are closed.',
+    summary: 'A firewall or NAT blocks ports that carry traffic between this host and a peer.',
     symptoms: ['Traffic is not being routed', 'Peers cannot communicate', 'High latency'],
     dependsOn: ['peer-name-unresolved', 'peer-routing-loop', 'peer-tunnel-over-tcp'],
-    detect: ofPeers((peer) => {
+    detect: ofContacts((peer) => {
       const { name, address, closedPorts } = peer;
       const closed = portsReason(closedPorts);
       return closed === null
         ? undefined
         : {
             text: `peer ${name} (${address}): ${closed}.`,
-            remedy:
-              'Open these ports in the stated direction, or forward them on the NAT. TPROXY_PORT carries TCP connections, ' +
-              `over TCP or KCP (UDP). TUNNEL_PORT (UDP) carries other protocols. ${portsAdvice(peer)} The agent probes the ports again every six heartbeats.`,
+            steps: [
+              step(
+                'Open these ports in the stated direction, or forward them on the NAT. TPROXY_PORT (TCP, and UDP for KCP) carries TCP traffic. TUNNEL_PORT (UDP) carries other protocols.',
+              ),
+              portsAdvice(peer),
+              step('The agent tests the ports again every six heartbeats.'),
+            ],
           };
     }),
   },
@@ -78,15 +88,15 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
     code: 'peer-api-closed',
     severity: 'warning',
     area: 'peers',
-    summary: "A peer's API does not answer this host.",
+    summary: "A peer's API port does not respond to this host.",
     symptoms: ['Peers cannot communicate'],
     dependsOn: ['peer-name-unresolved', 'peer-routing-loop', 'peer-unreachable'],
-    detect: ofPeers((peer, facts) => {
+    detect: ofContacts((peer, facts) => {
       const { name, address, scheme, tried } = peer;
       if (tried?.api === undefined || !tried.resolves) return undefined;
       return {
-        text: `${scheme}://${address}/livez of ${name} does not answer this host: ${tried.api}.`,
-        remedy: handshakeRemedy(tried.apiCode, peer, facts),
+        text: `the API of ${name} (${scheme}://${address}/livez) does not respond to this host: ${tried.api}.`,
+        steps: handshakeSteps(tried.apiCode, peer, facts),
       };
     }),
   },
@@ -94,7 +104,7 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
     code: 'peer-carrier-closed',
     severity: 'critical',
     area: 'peers',
-    summary: 'The carrier port of a peer cannot be reached.',
+    summary: "A peer's TPROXY_PORT, which carries TCP traffic, is unreachable.",
     symptoms: ['Traffic is not being routed', 'High latency', 'TProxy engine not applying config'],
     dependsOn: ['peer-name-unresolved', 'peer-unreachable', 'peer-api-closed', 'peer-links-on-api-port'],
     detect: ofPeers((peer) => {
@@ -103,16 +113,16 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
       // Idle links outlast the closing of their port, so the agent may not have moved them yet.
       const hasFallback = supports(peer.version, 'apiLinks');
       const movesLinks = hasFallback && mayHaveLinks(peer);
-      const fails = `accelerated connections fail${hasFallback ? ", and no link has come up on the API's port either" : ''}`;
-      const effect = movesLinks ? "new links use the API's port" : fails;
+      const fails = `accelerated connections fail${hasFallback ? ", and the fallback to the API's port does not work either" : ''}`;
+      const effect = movesLinks ? "new connections use the API's port" : fails;
       const proxy =
         hasFallback && !movesLinks
-          ? " A proxy that ends TLS, or a firewall that passes only TLS, stops links on the API's port."
+          ? " A proxy that terminates TLS, or a firewall that allows only TLS, breaks the fallback to the API's port."
           : '';
       return {
         ...(movesLinks && { severity: 'info' as const }),
         text: `TCP ${tried.carrierPort} of ${name} (TPROXY_PORT) cannot be reached: ${tried.carrier}; ${effect}.`,
-        remedy: `Open TCP ${tried.carrierPort} between the hosts.${proxy} ${portsAdvice(peer)}`,
+        steps: [step(`Open TCP ${tried.carrierPort} between the hosts.${proxy}`), portsAdvice(peer)],
       };
     }),
   },
@@ -120,15 +130,17 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
     code: 'peer-calls-back',
     severity: 'info',
     area: 'peers',
-    summary: 'The carrier port of a peer cannot be reached, so the peer has to dial this host.',
-    symptoms: [],
+    summary: "A peer's TPROXY_PORT is unreachable, so that peer opens all connections between the two hosts.",
     dependsOn: ['peer-name-unresolved', 'peer-links-on-api-port'],
     detect: ofPeers((peer) =>
       dialsIn(peer)
         ? {
-            text: `TCP ${peer.tried?.carrierPort} of ${peer.name} (TPROXY_PORT) cannot be reached: ${peer.tried?.carrier}; links between the two hosts must come from ${peer.name}.`,
-            remedy:
-              'No action is needed while the ports of this host are open. If neither host can be dialed, chain two services through a hub.',
+            text: `TCP ${peer.tried?.carrierPort} of ${peer.name} (TPROXY_PORT) cannot be reached: ${peer.tried?.carrier}. Traffic is still carried, because ${peer.name} connects to this host.`,
+            steps: [
+              step(
+                "No action is needed while this host's ports are open. If neither host accepts inbound connections, chain two services through a hub.",
+              ),
+            ],
           }
         : undefined,
     ),
@@ -137,7 +149,7 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
     code: 'peer-tunnel-closed',
     severity: 'warning',
     area: 'peers',
-    summary: 'The tunnel port of a peer is closed.',
+    summary: "A peer's TUNNEL_PORT, which carries protocols other than TCP, is closed.",
     symptoms: ['Peers cannot communicate', 'IP tunnel not applying config'],
     dependsOn: ['peer-name-unresolved', 'peer-unreachable', 'peer-api-closed', 'peer-tunnel-over-tcp'],
     detect: ofPeers((peer) => {
@@ -145,7 +157,11 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
       if (tried?.tunnel === undefined || !tried.resolves || dialsIn(peer)) return undefined;
       return {
         text: `UDP ${tried.tunnelPort} of ${name} (TUNNEL_PORT) is refused: ${tried.tunnel}; only TCP is carried.`,
-        remedy: `Open UDP ${tried.tunnelPort} between the hosts; 'ss -ulnp' there shows the listening program. ${portsAdvice(peer)}`,
+        steps: [
+          step(`Open UDP ${tried.tunnelPort} between the hosts.`),
+          on(name, asRoot('Check that the agent listens on that port.', 'ss -ulnp')),
+          portsAdvice(peer),
+        ],
       };
     }),
   },
@@ -153,7 +169,7 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
     code: 'peer-kcp-silent',
     severity: 'warning',
     area: 'peers',
-    summary: 'A peer does not answer over KCP; its services go over TCP.',
+    summary: 'A peer does not respond over KCP (UDP), so its services use TCP.',
     symptoms: ['High latency'],
     dependsOn: [
       'peer-name-unresolved',
@@ -166,8 +182,12 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
       kcpSilent == null
         ? undefined
         : {
-            text: `UDP ${kcpSilent} of ${name} (TPROXY_PORT) does not answer this host; its services over KCP are carried over TCP until it does.`,
-            remedy: `Open UDP ${kcpSilent} from this host to ${name}. If ${name} accepts no inbound connections, open this host's TPROXY_PORT for UDP instead.`,
+            text: `UDP ${kcpSilent} of ${name} (TPROXY_PORT) does not respond to this host. Services that use KCP are carried over TCP until it does.`,
+            steps: [
+              step(
+                `Open UDP ${kcpSilent} from this host to ${name}. If ${name} accepts no inbound connections, open this host's TPROXY_PORT for UDP instead.`,
+              ),
+            ],
           },
     ),
   },
@@ -175,16 +195,19 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
     code: 'peer-udp-throttled',
     severity: 'warning',
     area: 'peers',
-    summary: "The line to a peer throttles UDP; services with the transport 'auto' go over TCP.",
+    summary: "The link to a peer throttles UDP, so services with the transport 'auto' use TCP.",
     symptoms: ['High latency'],
     dependsOn: ['peer-unreachable', 'peer-kcp-silent'],
     detect: ofPeersWith('throttle', ({ name, throttle }) =>
       throttle == null
         ? undefined
         : {
-            text: `UDP between this host and ${name} is throttled: ${throttle}. Services with the transport 'auto' go over TCP.`,
-            remedy:
-              "Look for a UDP rate limit or flood protection in the routers, or ask the provider. The limit also slows the tunnel and services with the transport 'kcp'.",
+            text: `UDP between this host and ${name} is throttled: ${throttle}. Services with the transport 'auto' now use TCP.`,
+            steps: [
+              step(
+                "Look for a UDP rate limit or flood protection on the routers, or ask the provider. The limit also slows the tunnel and services with the transport 'kcp'.",
+              ),
+            ],
           },
     ),
   },

@@ -1,8 +1,11 @@
 import { splitAddress } from '../../../events/net/address.ts';
+import { asFullMember, asOperator, asRoot, on, step } from '../../../events/remedy.ts';
+import { shellWord } from '../../../events/text/shell-word.ts';
 import { MAX_SKEW_MS } from '../../../events/time/hlc.ts';
 import type { Condition } from '../contract.ts';
 import type { Facts, PeerFacts } from '../facts.ts';
-import { curlOf, handshakeRemedy, mayBeAlive, successorOf } from './handshake-advice.ts';
+import { doctorOn, FREE_A_NODE, upgradeOn } from '../steps.ts';
+import { handshakeSteps, mayBeAlive, successorOf, tryPeer } from './handshake-advice.ts';
 import { ofContacts, ofPeers, ofPeersWith } from './of-peers.ts';
 
 const namesOf = (ids: readonly string[] | null | undefined, { peers = [] }: Facts): string =>
@@ -19,22 +22,32 @@ function isExplained(peer: PeerFacts, { membership }: Facts): boolean {
   return peer.reasonCode === 'receives_nothing' && hasCause;
 }
 
+const FIND_COPY = step('Find and stop the cloned machine or restored database that uses the same key.');
+
 export const PEER_CONDITIONS: readonly Condition[] = [
   {
     code: 'left-cluster',
     severity: 'critical',
     area: 'peers',
-    summary: 'This host is no longer a member of its cluster.',
+    summary: 'This host left its cluster, or was removed from it.',
     symptoms: ['Peers cannot communicate'],
-    dependsOn: [],
     detect: ({ membership }) =>
       membership &&
       (membership.local === 'left' || membership.local === 'removed'
         ? [
             {
               text: `this host ${membership.local === 'left' ? 'left' : 'was removed from'} its cluster: members ignore its changes, and its services are stopped.`,
-              remedy:
-                "Add it again from a member ('arctic peers add HOST:PORT'). Behind NAT, set it up anew: 'arctic agent uninstall --purge' here, and 'arctic peers invite --replace NAME' on a full member.",
+              steps: [
+                on('a full member', asFullMember('Add this host again.', 'arctic peers add HOST:PORT')),
+                asRoot(
+                  'If this host is behind NAT, erase its installation instead.',
+                  'arctic agent uninstall --purge',
+                ),
+                on(
+                  'a full member',
+                  asFullMember('Then invite it again.', 'arctic peers invite --replace PEER'),
+                ),
+              ],
             },
           ]
         : []),
@@ -43,7 +56,8 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     code: 'own-history-forked',
     severity: 'critical',
     area: 'peers',
-    summary: "This host's key signed two histories.",
+    summary:
+      "This host's key signed two conflicting histories, usually because the machine was cloned or restored from an old copy.",
     symptoms: ['Nothing can be changed on this host'],
     dependsOn: ['left-cluster'],
     detect({ membership }) {
@@ -52,18 +66,25 @@ export const PEER_CONDITIONS: readonly Condition[] = [
       if (forkedAt !== undefined)
         return [
           {
-            text: `this host's key signed two histories: all hosts ignore its events from number ${forkedAt} on, and this host refuses changes.`,
-            remedy:
-              'Find the cloned machine or the restored database that has its key. Then run ' +
-              "'arctic peers delete PEER_ID' on another full member, bootstrap this host again, and add it.",
+            text: `this host's key signed two conflicting histories. All hosts ignore its events from number ${forkedAt} on, and this host is read-only.`,
+            steps: [
+              FIND_COPY,
+              on('another full member', asFullMember('Remove this host.', 'arctic peers delete PEER')),
+              step('Bootstrap this host again, and add it to the cluster.'),
+            ],
           },
         ];
       if (!ownFork?.refusesChanges) return [];
       return [
         {
-          text: `this host's key signed two histories: ${ownFork.holders.join(', ') || 'a member'} holds other events from number ${ownFork.seq} on, so this host refuses changes.`,
-          remedy:
-            "Stop any copy of this machine. Then run 'arctic cluster rewind' here: it lists the changes that it would drop, and then takes the members' history.",
+          text: `this host's key signed two conflicting histories: ${ownFork.holders.join(', ') || 'a member'} has different events from number ${ownFork.seq} on. This host is read-only.`,
+          steps: [
+            FIND_COPY,
+            asOperator(
+              "Adopt the members' history. The command first lists the changes that it would discard.",
+              'arctic cluster rewind',
+            ),
+          ],
         },
       ];
     },
@@ -72,7 +93,8 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     code: 'lost-history-found',
     severity: 'critical',
     area: 'peers',
-    summary: 'A host that is no member holds a history that this host has lost, and was admitted in it.',
+    summary:
+      'This host was restored to an older state, and has forgotten a member that joined after that point.',
     symptoms: ['Peers cannot communicate'],
     dependsOn: ['left-cluster', 'own-history-forked'],
     detect({ membership }) {
@@ -81,10 +103,17 @@ export const PEER_CONDITIONS: readonly Condition[] = [
       const names = fork.holders.join(', ');
       return [
         {
-          text: `${names} joined in a history that this host lost in a restore or a snapshot, from its event ${fork.seq} on. This host has made other changes since, so ${names} is no member and is cut off.`,
-          remedy:
-            `To take that history back, run 'arctic cluster rewind' here: it first lists the changes that it would drop. ` +
-            `To keep this one, run 'arctic cluster rewind --members', and set ${names} up again with a new invitation.`,
+          text: `this host lost its events from number ${fork.seq} on in a restore or snapshot rollback, and has made other changes since. The lost events admitted ${names}, so ${names} is no longer a member and is cut off.`,
+          steps: [
+            asOperator(
+              'To recover the lost history, rewind this host. The command first lists the changes that it would discard.',
+              'arctic cluster rewind',
+            ),
+            asOperator(
+              `To keep the current history instead, rewind the members. Then set up ${names} again with a new invitation.`,
+              'arctic cluster rewind --members',
+            ),
+          ],
         },
       ];
     },
@@ -93,7 +122,8 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     code: 'changes-refused',
     severity: 'warning',
     area: 'peers',
-    summary: 'This host refuses changes.',
+    summary:
+      'This host is temporarily read-only, because it is missing some of its own events or its clock is wrong.',
     symptoms: ['Nothing can be changed on this host'],
     dependsOn: ['left-cluster', 'own-history-forked', 'host-is-clone'],
     detect: ({ membership }) =>
@@ -102,9 +132,14 @@ export const PEER_CONDITIONS: readonly Condition[] = [
         ? []
         : [
             {
-              text: `nothing can be changed on this host now: ${membership.hold}.`,
-              remedy:
-                "Follow the step that the message names, or wait if it names none. Without a credential that this host knows, add '--recovery-token-file /etc/arctic/recovery.token'.",
+              text: `this host is read-only for now: ${membership.hold}.`,
+              steps: [
+                step('Follow the instruction in the message. If it has none, wait.'),
+                asRoot(
+                  'If the agent refuses your credential, add the recovery token to each command.',
+                  'arctic status --recovery-token-file /etc/arctic/recovery.token',
+                ),
+              ],
             },
           ]),
   },
@@ -112,30 +147,30 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     code: 'peer-set-aside',
     severity: 'critical',
     area: 'peers',
-    summary: 'The cluster has more peers than its license allows; the newest peer is set aside.',
+    summary: 'The cluster has more peers than its license allows, so the newest peer is inactive.',
     symptoms: ['Node limit exceeded'],
-    dependsOn: [],
     detect: ({ membership }) =>
       membership?.setAside.map(({ name, local, reason }) => ({
         subject: name,
         text: `${local ? 'this host' : `peer ${name}`} is ${reason}.`,
-        remedy:
-          "Remove a peer that is not used ('arctic peers delete PEER_ID --yes'), or install a license with a higher limit.",
+        steps: FREE_A_NODE,
       })),
   },
   {
     code: 'peer-name-unresolved',
     severity: 'warning',
     area: 'peers',
-    summary: "A peer's address does not resolve.",
+    summary: "A peer's host name does not resolve.",
     symptoms: ['DNS resolution'],
-    dependsOn: [],
     detect: ofPeers(({ name, address, tried }) =>
       tried === undefined || tried.resolves
         ? undefined
         : {
             text: `the address of ${name}, ${address}, does not resolve on this host.`,
-            remedy: `Check the resolvers ('nslookup ${splitAddress(address).host}'), or set ADVERTISE_ADDRESS on that peer to an IP address and restart its agent.`,
+            steps: [
+              step("Check this host's DNS resolvers.", `nslookup ${shellWord(splitAddress(address).host)}`),
+              on(name, asRoot('Or set ADVERTISE_ADDRESS to an IP address, and restart the agent.')),
+            ],
           },
     ),
   },
@@ -143,7 +178,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     code: 'peer-unreachable',
     severity: 'critical',
     area: 'peers',
-    summary: 'A peer is unreachable.',
+    summary: 'This host cannot reach a peer. The message gives the reason, and the fix depends on it.',
     symptoms: [
       'Peers cannot communicate',
       'Connection refused',
@@ -160,10 +195,12 @@ export const PEER_CONDITIONS: readonly Condition[] = [
       if (peer.reachedBy === 'member') {
         const hub = namesOf(peer.reachedThrough?.slice(0, 1), facts);
         return {
-          text: `peer ${name} (${address}) shares a service with this host, but neither reaches the other: ${why}.`,
-          remedy:
-            `Both reach ${hub}. Replace the service by two that chain through ${hub} (nat.md), ` +
-            'or open the ports of one of the two hosts.',
+          text: `peer ${name} (${address}) shares a service with this host, but neither host can reach the other: ${why}.`,
+          steps: [
+            step(
+              `Both hosts can reach ${hub}. Replace the service with two services that chain through ${hub}, or open the ports of one of the two hosts.`,
+            ),
+          ],
         };
       }
       const successor =
@@ -171,11 +208,16 @@ export const PEER_CONDITIONS: readonly Condition[] = [
       if (successor !== undefined)
         return {
           text: `peer ${name} (${address}) no longer exists: its address now belongs to ${successor === name ? 'a new peer with the same name' : successor}.`,
-          remedy: `'arctic peers replace ${id}' moves its services to ${successor}, and removes the old peer.`,
+          steps: [
+            asFullMember(
+              `Move its services to ${successor}, and remove the old peer.`,
+              `arctic peers replace ${id}`,
+            ),
+          ],
         };
       return {
         text: `peer ${name} (${address}) is unreachable: ${why}.`,
-        remedy: handshakeRemedy(code, peer, facts),
+        steps: handshakeSteps(code, peer, facts),
       };
     }),
   },
@@ -183,7 +225,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     code: 'peer-pending',
     severity: 'warning',
     area: 'peers',
-    summary: 'A peer has not completed a handshake yet.',
+    summary: 'A peer has not completed a handshake with this host yet.',
     symptoms: ['Peers cannot communicate', 'Peer already exists'],
     dependsOn: ['host-is-clone', 'peer-name-unresolved', 'peer-routing-loop', 'left-cluster'],
     detect: ofContacts((peer, facts) => {
@@ -191,7 +233,10 @@ export const PEER_CONDITIONS: readonly Condition[] = [
       if (state !== 'pending') return undefined;
       return {
         text: `peer ${name} (${address}) has not completed a handshake with this host yet${reason === null ? '' : `: ${reason}`}.`,
-        remedy: `Wait for the next heartbeat, or run 'arctic cluster sync'. If that does not help: ${handshakeRemedy(peer.reasonCode, peer, facts)}`,
+        steps: [
+          step('Wait for the next heartbeat. If the peer is still pending, continue.'),
+          ...handshakeSteps(peer.reasonCode, peer, facts),
+        ],
       };
     }),
   },
@@ -199,22 +244,29 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     code: 'peer-forked',
     severity: 'critical',
     area: 'peers',
-    summary: 'A peer signed two histories.',
+    summary:
+      "A peer's key signed two conflicting histories, usually because the machine was cloned or restored from an old copy.",
     symptoms: ['Nothing can be changed on this host'],
-    dependsOn: [],
     detect: ofPeers(({ id, name, address, reason, forkedAt, reportsFork }) => {
       if (forkedAt !== undefined)
         return {
           text: `peer ${name} (${address}) ${reason}.`,
-          remedy:
-            'Find the cloned machine or the restored database that has its key. Then, on a full member, run ' +
-            `'arctic peers delete ${id}' at once: the removals, limits and revocations that ${name} made since the fork count again only then. ` +
-            `Bootstrap that host again, add it with --replace ${id}, and repeat its other changes.`,
+          steps: [
+            FIND_COPY,
+            asFullMember(
+              `Remove the peer now. Until you do, the removals, role limits and revocations that ${name} made since the conflict have no effect.`,
+              `arctic peers delete ${id}`,
+            ),
+            asFullMember(
+              'Bootstrap that host again, then add it and repeat its other changes.',
+              `arctic peers add HOST:PORT --replace ${id}`,
+            ),
+          ],
         };
       if (!reportsFork) return undefined;
       return {
-        text: `peer ${name} (${address}) has found a second history of its own, and refuses changes.`,
-        remedy: `Nothing is to be done on this host. On ${name}, run 'arctic cluster rewind'.`,
+        text: `peer ${name} (${address}) has found that its key signed two conflicting histories, and is read-only.`,
+        steps: [on(name, asOperator("Adopt the members' history.", 'arctic cluster rewind'))],
       };
     }),
   },
@@ -222,19 +274,27 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     code: 'peer-rewrote-past',
     severity: 'critical',
     area: 'peers',
-    summary: 'A peer signed a checkpoint that contradicts the events it signed before.',
-    symptoms: [],
-    dependsOn: [],
+    summary:
+      'A peer signed a checkpoint that contradicts its earlier events. Its database was modified, or its key was copied.',
     detect: ofPeersWith('rewrote', ({ id, name, address, rewrote }) =>
       rewrote == null
         ? undefined
         : {
             text:
               `peer ${name} (${address}) signed a checkpoint over its first ${rewrote.size} events that contradicts the events it sent ` +
-              `this host: it changed its past. The evidence is in event ${rewrote.event}.`,
-            remedy:
-              "Its database was altered, or its key was copied. Run 'arctic doctor' and 'arctic log verify' there. Then, on a full member, run " +
-              `'arctic peers delete ${id}', and bootstrap that host again.`,
+              `this host. Its history was rewritten. The evidence is in event ${rewrote.event}.`,
+            steps: [
+              doctorOn(name),
+              on(
+                name,
+                asRoot(
+                  'Check whether its database was modified. If not, its key was copied.',
+                  'arctic log verify',
+                ),
+              ),
+              asFullMember('Remove the peer.', `arctic peers delete ${id}`),
+              step('Bootstrap that host again, and add it to the cluster.'),
+            ],
           },
     ),
   },
@@ -242,7 +302,8 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     code: 'peer-one-sided',
     severity: 'warning',
     area: 'peers',
-    summary: 'A peer is reached in one direction only, or only through other members.',
+    summary:
+      'Connections between this host and a peer work in only one direction, or only through other members.',
     symptoms: ['Peers cannot communicate', 'Connection timeout'],
     dependsOn: ['peer-name-unresolved', 'peer-routing-loop'],
     detect: ofContacts((peer) => {
@@ -250,7 +311,11 @@ export const PEER_CONDITIONS: readonly Condition[] = [
       if (state !== 'active' || reason === null || forkedAt !== undefined) return undefined;
       return {
         text: `peer ${name} (${address}): ${reason}.`,
-        remedy: `Test both directions: '${curlOf(peer)}' here, and the same from there to this host; open or forward the port that does not answer.`,
+        steps: [
+          tryPeer(`Test the path to ${name}.`, peer),
+          on(name, step('Test the path back to this host in the same way.')),
+          step('Open or forward the port that does not respond.'),
+        ],
       };
     }),
   },
@@ -258,9 +323,9 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     code: 'peer-indirect',
     severity: 'info',
     area: 'peers',
-    summary: 'Peers are reached only through another member.',
+    summary:
+      'This host reaches some peers only through another member. This is normal between sites behind NAT.',
     symptoms: ['Peers cannot communicate'],
-    dependsOn: [],
     detect(facts) {
       const far = facts.peers?.filter(({ state, reachedBy }) => state === 'active' && reachedBy === 'member');
       if (!far?.length) return far && [];
@@ -271,8 +336,11 @@ export const PEER_CONDITIONS: readonly Condition[] = [
       return [
         {
           text: `this host reaches ${firstNames(far)} only through ${hubs}.`,
-          remedy:
-            'Configuration changes and --peer still work. For traffic between the sites, chain two services through a hub (nat.md).',
+          steps: [
+            step(
+              'No action is needed for configuration changes or --peer. To carry traffic between the sites, chain two services through a hub.',
+            ),
+          ],
         },
       ];
     },
@@ -281,16 +349,14 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     code: 'peer-not-quantum-safe',
     severity: 'info',
     area: 'peers',
-    summary: 'The session with a peer uses no post-quantum key exchange.',
-    symptoms: [],
-    dependsOn: [],
+    summary: "A peer's agent is too old for post-quantum key exchange.",
     detect(facts) {
       const old = facts.peers?.filter(({ keyExchange }) => keyExchange === 'X25519');
       if (!old?.length) return old && [];
       return [
         {
-          text: `the keys with ${firstNames(old)} follow from X25519 alone, so a later quantum computer could read recorded traffic.`,
-          remedy: 'Upgrade those agents to 1.8 or later, which adds ML-KEM-768.',
+          text: `the sessions with ${firstNames(old)} use only X25519 for key exchange, so a future quantum computer could decrypt recorded traffic.`,
+          steps: [{ ...upgradeOn(firstNames(old)), text: 'Upgrade to 1.8 or later, which adds ML-KEM-768.' }],
         },
       ];
     },

@@ -1,7 +1,6 @@
+import { asRoot, on, type Step, step } from '../../../events/remedy.ts';
 import type { Condition, Instance } from '../contract.ts';
 import type { Facts, PlacedService, Way } from '../facts.ts';
-
-const PAGE = 'placement.md in the manual';
 
 const ofServices =
   (select: (service: PlacedService, facts: NonNullable<Facts['placement']>) => Instance | undefined) =>
@@ -11,8 +10,10 @@ const ofServices =
       return instance === undefined ? [] : [{ subject: service.name, ...instance }];
     });
 
-const loopRemedy = ({ gateway }: Way): string =>
-  `Remove the route to this host from ${gateway}. Put it on the clients, or use a policy route that excludes this host; see ${PAGE}.`;
+const endLoop = ({ gateway }: Way): readonly Step[] => [
+  on(`the router ${gateway}`, step('Remove the route that points to this host.')),
+  step("Put that route on the clients instead, or use a policy route that excludes this host's own traffic."),
+];
 
 /** The way of the clients' packets to this host, and onwards. Only doctor has these facts. */
 export const PLACEMENT_CONDITIONS: readonly Condition[] = [
@@ -20,16 +21,15 @@ export const PLACEMENT_CONDITIONS: readonly Condition[] = [
     code: 'peer-routing-loop',
     severity: 'critical',
     area: 'peers',
-    summary: 'A router returns the packets for a peer to this host.',
+    summary: "A router sends this host's packets for a peer back to this host.",
     symptoms: ['Peers cannot communicate', 'Connection timeout'],
-    dependsOn: [],
     detect: ({ placement }) =>
       placement?.peers
         .filter(({ way }) => way.loops)
         .map(({ name, way }) => ({
           subject: name,
           text: `a routing loop cuts off peer ${name}: the router ${way.gateway} returns packets for ${way.address} to this host.`,
-          remedy: loopRemedy(way),
+          steps: endLoop(way),
         })),
   },
   {
@@ -37,9 +37,8 @@ export const PLACEMENT_CONDITIONS: readonly Condition[] = [
     severity: 'warning',
     area: 'services',
     summary:
-      "A router returns the packets for a service's network to this host, so the service cannot be bypassed.",
+      "A router sends packets for a service's remote network back to this host. Bypassed traffic would loop.",
     symptoms: ['Traffic is not being routed'],
-    dependsOn: [],
     detect: ofServices(({ name, ways }, { peers }) => {
       const way = ways.find(
         ({ loops, gateway }) =>
@@ -47,8 +46,8 @@ export const PLACEMENT_CONDITIONS: readonly Condition[] = [
       );
       return (
         way && {
-          text: `service ${name} has a routing loop: the router ${way.gateway} returns packets for ${way.network} to this host. While the exit is down, clients cannot go directly.`,
-          remedy: loopRemedy(way),
+          text: `service ${name} has a routing loop: the router ${way.gateway} returns packets for ${way.network} to this host. While the exit is down, bypassed traffic cannot reach that network.`,
+          steps: endLoop(way),
         }
       );
     }),
@@ -57,19 +56,23 @@ export const PLACEMENT_CONDITIONS: readonly Condition[] = [
     code: 'service-network-unrouted',
     severity: 'warning',
     area: 'services',
-    summary: 'This host has no route to the far network of a service.',
+    summary: "This host has no route to a service's remote network.",
     symptoms: ['Traffic is not being routed'],
-    dependsOn: [],
     detect: ofServices(({ name, side, ways }, { device }) => {
       const way = ways.find((one) => one.device === undefined);
       if (way === undefined) return undefined;
       const effect =
         side === 'entry'
-          ? "Its own connections to that network fail, and the clients' UDP may fail"
+          ? "This host's own connections to that network fail, and the clients' UDP may fail"
           : "The clients' UDP may fail";
       return {
-        text: `this host has no route to ${way.network}, the far network of service ${name}. ${effect}.`,
-        remedy: `Add any route, such as 'ip route add ${way.network} dev ${device ?? 'INTERFACE'}'. Add it to the host's network configuration too.`,
+        text: `this host has no route to ${way.network}, the remote network of service ${name}. ${effect}.`,
+        steps: [
+          asRoot(
+            "Add any route to that network, and save it in the host's network configuration.",
+            `ip route add ${way.network} dev ${device ?? 'INTERFACE'}`,
+          ),
+        ],
       };
     }),
   },
@@ -77,15 +80,19 @@ export const PLACEMENT_CONDITIONS: readonly Condition[] = [
     code: 'service-bridged',
     severity: 'warning',
     area: 'services',
-    summary: 'A bridge of this host passes traffic that a service would carry.',
+    summary: "A service's traffic crosses a bridge on this host. The agent intercepts only routed traffic.",
     symptoms: ['Traffic goes past a service', 'Traffic is not being routed'],
-    dependsOn: [],
     detect: ofServices(({ name, side, ways, hasClient }) => {
       const way = ways.find(({ bridgePorts }) => bridgePorts.length > 1);
       return way && side === 'entry' && hasClient !== true
         ? {
             text: `service ${name} does not capture traffic that crosses the bridge ${way.device} (${way.bridgePorts.slice(0, 4).join(', ')}). That traffic is not encrypted, even with on_failure reject.`,
-            remedy: `Give the clients behind the bridge a route to ${way.network} via this host's address; see ${PAGE}.`,
+            steps: [
+              on(
+                'the clients behind the bridge',
+                step(`Add a route to ${way.network} via this host's address.`),
+              ),
+            ],
           }
         : undefined;
     }),
@@ -94,14 +101,19 @@ export const PLACEMENT_CONDITIONS: readonly Condition[] = [
     code: 'service-unused',
     severity: 'info',
     area: 'services',
-    summary: 'No other host has used a service since the agent started.',
+    summary:
+      "No client has used a service since the agent started. The clients' packets may not reach this host.",
     symptoms: ['Traffic goes past a service', 'Traffic is not being routed'],
     dependsOn: ['service-bridged', 'service-without-route', 'service-without-peer', 'service-failed'],
     detect: ofServices(({ name, hasClient }) =>
       hasClient === false
         ? {
             text: `no other host has made a TCP connection through service ${name} since the agent started.`,
-            remedy: `The clients' packets must reach this host. Make it their gateway, or give them a route to it. See ${PAGE}.`,
+            steps: [
+              step(
+                "Send the clients' packets to this host: make it their gateway, or give them a route through it.",
+              ),
+            ],
           }
         : undefined,
     ),

@@ -1,7 +1,9 @@
 /** The conditions under which a peer answers but changes are delayed: full disks, lag and wrong clocks. */
+import { asFullMember, asOperator, asRoot, on, step } from '../../../events/remedy.ts';
 import { lossText } from '../../../events/text/describe.ts';
 import { MAX_SKEW_MS } from '../../../events/time/hlc.ts';
 import type { Condition } from '../contract.ts';
+import { doctorOn, readLog, SYNC_CLOCK } from '../steps.ts';
 import { ofPeers, ofPeersWith } from './of-peers.ts';
 
 const SKEW_NOTICE_MS = 5_000;
@@ -13,19 +15,33 @@ const LOSS_NOTICE_MS = 7 * 86_400_000;
 
 const seconds = (ms: number): string => `${(Math.abs(ms) / 1000).toFixed(1)} s`;
 
+/** Either of the two clocks may be the wrong one. */
+const clockDiffers = (limitMs: number, effect: string) =>
+  ofPeers(({ name, clockSkewMs }) =>
+    clockSkewMs === null || Math.abs(clockSkewMs) <= limitMs
+      ? undefined
+      : {
+          text: `the clock of ${name} is ${seconds(clockSkewMs)} ${clockSkewMs > 0 ? 'ahead of' : 'behind'} this host's. ${effect}`,
+          steps: [SYNC_CLOCK, on(name, { ...SYNC_CLOCK, text: 'Do the same for the peer.' })],
+        },
+  );
+
 export const REPLICATION_CONDITIONS: readonly Condition[] = [
   {
     code: 'peer-unwritable',
     severity: 'critical',
     area: 'peers',
-    summary: 'A peer cannot store changes.',
+    summary: 'A peer cannot write its event log, usually because its disk is full.',
     symptoms: ['Applied state does not match the database'],
     dependsOn: ['peer-unreachable'],
     detect: ofPeersWith('unwritable', ({ name, unwritable }) =>
       unwritable
         ? {
-            text: `peer ${name} cannot write its event log, so changes and revoked credentials do not take effect there.`,
-            remedy: `Free disk space on ${name}, or run 'arctic doctor' there. The peer then catches up by itself.`,
+            text: `peer ${name} cannot write its event log, so changes and credential revocations do not take effect there.`,
+            steps: [
+              on(name, asRoot('Free some disk space. The peer then catches up automatically.')),
+              { ...doctorOn(name), text: 'If the disk is not full, look for another cause.' },
+            ],
           }
         : undefined,
     ),
@@ -34,7 +50,7 @@ export const REPLICATION_CONDITIONS: readonly Condition[] = [
     code: 'replication-stalled',
     severity: 'warning',
     area: 'peers',
-    summary: 'A peer answers, but changes do not pass between it and this host.',
+    summary: 'A peer responds, but changes do not replicate between it and this host.',
     symptoms: ['Applied state does not match the database'],
     dependsOn: [
       'peer-unreachable',
@@ -50,10 +66,17 @@ export const REPLICATION_CONDITIONS: readonly Condition[] = [
       const [behind, ahead] =
         stalled.behind === 'peer' ? [`peer ${name}`, 'this host'] : ['this host', `peer ${name}`];
       return {
-        text: `${behind} has lacked changes that ${ahead} holds for ${Math.round(stalled.ms / 1000)} s, although heartbeats pass.`,
-        remedy:
-          `Run 'arctic doctor' on ${name}, and look for refused events in the agent's log on ${behind}. ` +
-          'Check that large packets pass in both directions. Upgrade an agent older than v1.6.0.',
+        text: `${behind} has been missing changes from ${ahead} for ${Math.round(stalled.ms / 1000)} s, although heartbeats arrive.`,
+        steps: [
+          doctorOn(name),
+          {
+            ...readLog("Look for refused events in the agent's log."),
+            host: stalled.behind === 'peer' ? name : null,
+          },
+          step(
+            'Check that large packets pass in both directions (path MTU). Upgrade any agent older than 1.6.',
+          ),
+        ],
       };
     }),
   },
@@ -61,15 +84,18 @@ export const REPLICATION_CONDITIONS: readonly Condition[] = [
     code: 'peer-lagging',
     severity: 'warning',
     area: 'peers',
-    summary: 'A peer lags far behind the log.',
+    summary: 'A peer is at least 1,000 events behind this host.',
     symptoms: ['Applied state does not match the database'],
     dependsOn: ['peer-unreachable', 'peer-pending'],
     detect: ofPeers(({ name, lag }) =>
       lag < LAG_NOTICE
         ? undefined
         : {
-            text: `peer ${name} lacks ${lag} events.`,
-            remedy: "'arctic cluster sync' starts a gossip round; if the lag remains, read the peer's log.",
+            text: `peer ${name} is ${lag} events behind.`,
+            steps: [
+              asOperator('Synchronize now.', 'arctic cluster sync'),
+              on(name, readLog("If the peer stays behind, read its agent's log.")),
+            ],
           },
     ),
   },
@@ -77,34 +103,30 @@ export const REPLICATION_CONDITIONS: readonly Condition[] = [
     code: 'peer-clock-skew',
     severity: 'critical',
     area: 'clock',
-    summary: "A peer's clock is off by more than 60 s; its changes are held back.",
+    summary: 'The clocks of this host and a peer differ by more than 60 s, which delays changes.',
     symptoms: ['Peers cannot communicate'],
-    dependsOn: [],
-    detect: ofPeers(({ name, clockSkewMs }) =>
-      clockSkewMs === null || Math.abs(clockSkewMs) <= MAX_SKEW_MS
-        ? undefined
-        : {
-            text: `the clock of ${name} is ${seconds(clockSkewMs)} ${clockSkewMs > 0 ? 'ahead of' : 'behind'} this host's; changes from the host that is ahead are held back.`,
-            remedy:
-              "Correct the wrong clock ('timedatectl', 'chronyc tracking') and synchronise both with NTP.",
-          },
-    ),
+    detect: clockDiffers(MAX_SKEW_MS, 'Changes from the host that is ahead are delayed.'),
   },
   {
     code: 'peer-changes-held',
     severity: 'critical',
     area: 'clock',
-    summary: "A peer's clock was ahead when it made its newest changes; they are held back.",
+    summary:
+      'A peer made changes while its clock was ahead. They take effect only when their date is reached.',
     symptoms: ['Peers cannot communicate'],
     dependsOn: ['peer-clock-skew'],
     detect: ofPeers(({ id, name, changesHeldUntil }) =>
       changesHeldUntil === undefined
         ? undefined
         : {
-            text: `the newest changes made on ${name} are dated in the future, so they are held back here until ${changesHeldUntil}, together with its later changes.`,
-            remedy:
-              'Make changes on another member until then. If that is too long, replace the peer: run ' +
-              `'arctic peers delete ${id}', bootstrap that host again, and add it.`,
+            text: `the newest changes made on ${name} are dated in the future, so this host delays them and all later changes from ${name} until ${changesHeldUntil}.`,
+            steps: [
+              step('Make changes on another member until then.'),
+              asFullMember(
+                'If that is too long, remove the peer. Then bootstrap that host again and add it.',
+                `arctic peers delete ${id}`,
+              ),
+            ],
           },
     ),
   },
@@ -112,25 +134,15 @@ export const REPLICATION_CONDITIONS: readonly Condition[] = [
     code: 'peer-clock-off',
     severity: 'warning',
     area: 'clock',
-    summary: "A peer's clock is off by more than 5 s.",
-    symptoms: [],
+    summary: 'The clocks of this host and a peer differ by more than 5 s.',
     dependsOn: ['peer-clock-skew'],
-    detect: ofPeers(({ name, clockSkewMs }) =>
-      clockSkewMs === null || Math.abs(clockSkewMs) <= SKEW_NOTICE_MS
-        ? undefined
-        : {
-            text: `the clock of ${name} is ${seconds(clockSkewMs)} ${clockSkewMs > 0 ? 'ahead of' : 'behind'} this host's.`,
-            remedy: 'Synchronise both clocks with NTP; beyond 60 s changes are held back.',
-          },
-    ),
+    detect: clockDiffers(SKEW_NOTICE_MS, 'Changes are delayed if the difference exceeds 60 s.'),
   },
   {
     code: 'local-events-lost',
     severity: 'warning',
     area: 'peers',
-    summary: 'This host has lost local events that a peer had witnessed.',
-    symptoms: [],
-    dependsOn: [],
+    summary: 'This host has lost part of its local history, which a peer had countersigned.',
     detect: ({ losses, now }) =>
       losses
         ?.filter(({ until }) => now - Date.parse(until) < LOSS_NOTICE_MS)
@@ -138,9 +150,14 @@ export const REPLICATION_CONDITIONS: readonly Condition[] = [
           subject: loss.until,
           ...(loss.restored && { severity: 'info' as const }),
           text: `this host ${lossText(loss)}.`,
-          remedy:
-            `${loss.restored ? '' : 'Find out who reverted or changed its disk. '}Outages, drift and uses of credentials in that time are unknown. ` +
-            "Keep a copy of the former database if there is one: 'arctic events list --db FILE' reads it. This finding ends after 7 days.",
+          steps: [
+            ...(loss.restored ? [] : [step("Find out who reverted or modified this host's disk.")]),
+            asRoot(
+              'The record of outages, drift and credential use in that period is lost. If you have a copy of the old database, keep it and read the events from it.',
+              'arctic events list --db FILE',
+            ),
+            step('This condition clears after 7 days.'),
+          ],
         })),
   },
 ];

@@ -1,5 +1,7 @@
 /** Notes for a security review of the installation. They change no exit code. */
+import { asRoot } from '../../../events/remedy.ts';
 import type { Condition } from '../contract.ts';
+import { of } from './of-facts.ts';
 
 /** The last day with security fixes, by major version: https://github.com/nodejs/Release#release-schedule */
 const NODE_END_OF_LIFE: Readonly<Record<string, string>> = {
@@ -17,39 +19,44 @@ export const SECURITY_CONDITIONS: readonly Condition[] = [
     code: 'node-end-of-life',
     severity: 'info',
     area: 'installation',
-    summary: 'Node.js gets no more security fixes.',
-    symptoms: [],
-    dependsOn: [],
-    detect: ({ node, now }) => {
-      if (node === undefined) return undefined;
-      const end = NODE_END_OF_LIFE[/\d+/.exec(node.version)?.[0] ?? ''];
-      if (end === undefined || now <= Date.parse(`${end}T23:59:59Z`)) return [];
-      return [
-        {
-          text: `Node.js ${node.version} reached its end of life on ${end}, and gets no more security fixes.`,
-          remedy: node.isBundled
-            ? "Install a newer release of Arctic, which brings its own Node.js: 'arctic agent upgrade FILE'."
-            : "Install Arctic's package. Or build Arctic again with a maintained Node.js, and run its 'arctic agent upgrade'.",
-        },
-      ];
-    },
+    summary: 'The version of Node.js that runs the agent no longer gets security fixes.',
+    detect: of('node', ({ version, isBundled }, { now }) => {
+      const end = NODE_END_OF_LIFE[/\d+/.exec(version)?.[0] ?? ''];
+      if (end === undefined || now <= Date.parse(`${end}T23:59:59Z`)) return undefined;
+      return {
+        text: `Node.js ${version} reached its end of life on ${end}, and no longer gets security fixes.`,
+        steps: [
+          isBundled
+            ? asRoot(
+                'Install a newer release of Arctic, which includes its own Node.js.',
+                'arctic agent upgrade FILE',
+              )
+            : asRoot(
+                "Install Arctic's package, or rebuild Arctic with a supported Node.js. Then switch the agent to it.",
+                'arctic agent upgrade',
+              ),
+        ],
+      };
+    }),
   },
   {
     code: 'unit-runs-as-root',
     severity: 'info',
     area: 'installation',
-    summary: 'The unit runs the agent as root.',
-    symptoms: [],
+    summary: 'The systemd unit runs the agent as root instead of a dedicated user.',
     dependsOn: ['unit-missing', 'unit-of-other-program'],
-    detect: ({ install }) => {
-      if (install?.asRoot === undefined) return install && [];
-      const { obstacle } = install.asRoot;
-      return [
-        {
-          text: `the unit runs the agent as root${obstacle === undefined ? '' : `, because ${obstacle}`}.`,
-          remedy: `${obstacle === undefined ? 'Run' : 'Change that, and run'} 'arctic agent upgrade', which gives the agent a user of its own.`,
+    detect: of(
+      'install',
+      ({ asRoot: root }) =>
+        root && {
+          text: `the unit runs the agent as root${root.obstacle === undefined ? '' : `, because ${root.obstacle}`}.`,
+          steps: [
+            asRoot(
+              `${root.obstacle === undefined ? 'Give' : 'Fix that, then give'} the agent its own user.`,
+              'arctic agent upgrade',
+            ),
+          ],
         },
-      ];
-    },
+    ),
   },
 ];

@@ -1,25 +1,9 @@
+import { asFullMember, asOperator, asRoot, step } from '../../../events/remedy.ts';
 import { type Cause, causeText, lapseText } from '../../../events/time/period.ts';
 import type { Condition, Instance } from '../contract.ts';
-import type { Facts, ServiceFacts } from '../facts.ts';
-
-const ofServices =
-  (select: (service: ServiceFacts) => Instance | undefined) =>
-  ({ services }: Facts) =>
-    services?.flatMap((service) => {
-      const instance = select(service);
-      return instance === undefined ? [] : [{ subject: service.name, ...instance }];
-    });
-
-/** For a fact that only the agent has. Without it the condition is not judged, and doctor shows the agent's own finding. */
-const ofServicesWith =
-  <K extends keyof ServiceFacts>(
-    key: K,
-    select: (fact: Exclude<ServiceFacts[K], undefined>, service: ServiceFacts) => Instance | undefined,
-  ) =>
-  (facts: Facts) =>
-    facts.services?.every((service) => service[key] !== undefined)
-      ? ofServices((service) => select(service[key] as Exclude<ServiceFacts[K], undefined>, service))(facts)
-      : undefined;
+import type { ServiceFacts } from '../facts.ts';
+import { changeService, doctorOn, RESTART, readLog } from '../steps.ts';
+import { of, ofServices, ofServicesWith } from './of-facts.ts';
 
 const STOPS: ReadonlySet<Cause> = new Set([
   'exit_down',
@@ -41,13 +25,19 @@ const ofStopped = (
     return tell(service, (isExitDown && fault.detail) || causeText(fault), isExitDown);
   });
 
+const endStop = (isExitDown: boolean) =>
+  step(
+    `${isExitDown ? 'Start the agent on the exit, or open the port between the hosts' : 'Fix that cause'}. The service then resumes automatically.`,
+  );
+
 /** Services, and the reconcilers that put them in place. */
 export const SERVICE_CONDITIONS: readonly Condition[] = [
   {
     code: 'reconciler-failed',
     severity: 'critical',
     area: 'reconcilers',
-    summary: 'A reconciler cannot apply the desired state.',
+    summary:
+      'The agent cannot apply the configuration. A reconciler is the part of the agent that configures the network, the firewall, the TCP proxy or the tunnel.',
     symptoms: [
       'Traffic is not being routed',
       'MACVLAN interface not created',
@@ -64,14 +54,18 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
         .map(({ name, error }) => ({
           subject: name,
           text: `the ${name} reconciler fails: ${error ?? 'no reason given'}.`,
-          remedy: `'journalctl -u arctic | grep reconciler=${name}' shows the details; 'systemctl restart arctic' forces a full pass.`,
+          steps: [
+            readLog('Read the details.', `reconciler=${name}`),
+            { ...RESTART, text: 'To apply the whole configuration again, restart the agent.' },
+          ],
         })),
   },
   {
     code: 'reconciler-restrained',
     severity: 'warning',
     area: 'reconcilers',
-    summary: 'A reconciler delays repairs: another program keeps undoing them, or OBSERVE_ONLY is set.',
+    summary:
+      'The agent delays repairs of its kernel state, because another program keeps undoing them or OBSERVE_ONLY is set.',
     symptoms: ['Firewall rules missing', 'Applied state does not match the database'],
     dependsOn: ['reconciler-failed', 'agent-silent'],
     detect: ({ reconcilers }) =>
@@ -82,8 +76,14 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
               {
                 subject: name,
                 text: `the ${name} reconciler delays repairs: ${condition}.`,
-                remedy:
-                  "'arctic drift' shows the time of the next repair and the program that undid the last; 'arctic events list --type drift.found' lists the differences. If OBSERVE_ONLY=1 is set, remove it.",
+                steps: [
+                  asOperator(
+                    'See which program undoes the repairs, and when the next one is due.',
+                    'arctic drift',
+                  ),
+                  asOperator('List the differences.', 'arctic events list --type drift.found'),
+                  asRoot('If OBSERVE_ONLY=1 is set, remove it.'),
+                ],
               },
             ],
       ),
@@ -92,7 +92,7 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     code: 'service-failed',
     severity: 'critical',
     area: 'services',
-    summary: 'A service is not applied.',
+    summary: 'The agent cannot apply one service.',
     symptoms: ['Traffic is not being routed', 'MACVLAN interface missing'],
     dependsOn: ['reconciler-failed'],
     detect: ofServices(({ id, name, failed }) => {
@@ -100,8 +100,11 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
       return first === undefined
         ? undefined
         : {
-            text: `service ${name} is not applied by ${first.reconciler}: ${first.reason}.`,
-            remedy: `'arctic services get ${id}' and 'journalctl -u arctic | grep reconciler=${first.reconciler}' show the details.`,
+            text: `the ${first.reconciler} reconciler cannot apply service ${name}: ${first.reason}.`,
+            steps: [
+              asOperator("Show the service's status.", `arctic services get ${id}`),
+              readLog('Read the details.', `reconciler=${first.reconciler}`),
+            ],
           };
     }),
   },
@@ -109,42 +112,55 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     code: 'service-direct',
     severity: 'critical',
     area: 'services',
-    summary: 'A service is stopped or reaches no exit; its new connections go directly, not encrypted.',
+    summary:
+      'A service is stopped or cannot reach an exit, so its traffic is bypassed: sent directly and unencrypted.',
     symptoms: ['Traffic goes past a service', 'Traffic is not being routed', 'High latency'],
     dependsOn: ['left-cluster'],
-    detect: ofStopped('direct', ({ id, name, bypassed }, why, isExitDown) => ({
-      text: `service ${name} is bypassed: its new connections go directly, not encrypted: ${why}.${bypassed ? ` Packets so far: ${bypassed}.` : ''}`,
-      remedy:
-        `The service resumes when ${isExitDown ? 'the exit answers' : 'that cause is removed'}. To refuse the connections instead: ` +
-        `'arctic services update ${id} --on-failure reject'.`,
+    detect: ofStopped('direct', (service, why, isExitDown) => ({
+      text: `service ${service.name} is bypassed, so new connections are sent directly and unencrypted: ${why}.${service.bypassed ? ` Packets so far: ${service.bypassed}.` : ''}`,
+      steps: [
+        endStop(isExitDown),
+        changeService(
+          service,
+          'To reject the connections instead, change on_failure.',
+          `arctic services update ${service.id} --on-failure reject`,
+        ),
+      ],
     })),
   },
   {
     code: 'service-cut-off',
     severity: 'critical',
     area: 'services',
-    summary: 'A service is stopped or reaches no exit; its new connections are refused.',
+    summary:
+      'A service with on_failure reject is stopped or cannot reach an exit, so its traffic is rejected.',
     symptoms: ['Traffic is not being routed'],
-    dependsOn: [],
-    detect: ofStopped('refused', ({ id, name }, why, isExitDown) => ({
-      text: `service ${name} refuses new connections, because on_failure is reject: ${why}.`,
-      remedy:
-        `${isExitDown ? 'Start the agent on the exit, or open the port between the hosts' : 'Remove that cause'}. ` +
-        `To send the connections directly until then, not encrypted: 'arctic services update ${id} --on-failure direct'.`,
+    detect: ofStopped('refused', (service, why, isExitDown) => ({
+      text: `service ${service.name} rejects new connections, because on_failure is reject: ${why}.`,
+      steps: [
+        endStop(isExitDown),
+        changeService(
+          service,
+          'To send the connections directly and unencrypted until then, change on_failure.',
+          `arctic services update ${service.id} --on-failure direct`,
+        ),
+      ],
     })),
   },
   {
     code: 'service-on-fallback',
     severity: 'warning',
     area: 'services',
-    summary: 'A service uses a fallback exit.',
+    summary: 'A service has failed over to a fallback exit.',
     symptoms: ['High latency'],
-    dependsOn: [],
-    detect: ofServicesWith('fallbackExit', (exit, { id, name, verdict }) =>
+    detect: ofServicesWith('fallbackExit', ({ id, name, verdict, fallbackExit: exit }) =>
       verdict.exits?.fallback
         ? {
             text: `service ${name} uses its fallback exit ${exit}: ${verdict.exits.fallback.reason}.`,
-            remedy: `Repair the preferred exit; the service then returns by itself. 'arctic services get ${id}' shows the details.`,
+            steps: [
+              step('Fix the preferred exit. The service then moves back automatically.'),
+              asOperator('Show the details.', `arctic services get ${id}`),
+            ],
           }
         : undefined,
     ),
@@ -153,24 +169,26 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     code: 'service-hub-fault',
     severity: 'warning',
     area: 'services',
-    summary: 'A hub does not carry the traffic of a service on.',
+    summary: "A hub is not forwarding a service's traffic.",
     symptoms: ['Traffic is not being routed'],
-    dependsOn: [],
     detect: ({ hubFaults }) =>
       hubFaults?.map(({ id, name, fault }) => ({
         subject: name,
         text: `service ${name}: ${lapseText(fault)}.`,
-        remedy: `Run 'arctic doctor' on the hub. 'arctic history ${id}' shows when the fault began.`,
+        steps: [
+          doctorOn(fault.hub?.name ?? 'the hub'),
+          asOperator('See when the problem began.', `arctic history ${id}`),
+        ],
       })),
   },
   {
     code: 'service-takes-neighbours',
     severity: 'warning',
     area: 'services',
-    summary: "A route from v1.4 also captures traffic to one of the host's own networks.",
+    summary: "A route created by Arctic 1.4 also captures traffic to one of this host's own networks.",
     symptoms: ['Traffic is not being routed'],
-    dependsOn: [],
-    detect: ofServicesWith('neighbours', (neighbours, { id, name }) => {
+    detect: ofServicesWith('neighbours', (service) => {
+      const { id, name, neighbours = [] } = service;
       const [first] = neighbours;
       const shown = neighbours
         .slice(0, 5)
@@ -178,7 +196,18 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
       return (
         first && {
           text: `service ${name} captures traffic to this host's own networks: ${shown.join(', ')}${neighbours.length > shown.length ? ', ...' : ''}.`,
-          remedy: `To exclude these networks: 'arctic routes update ${first.route} --service ${id} --no-include-local'. If the capture is intended, use --include-local.`,
+          steps: [
+            changeService(
+              service,
+              'Exclude these networks.',
+              `arctic routes update ${first.route} --service ${id} --no-include-local`,
+            ),
+            changeService(
+              service,
+              'Or confirm that you want them captured.',
+              `arctic routes update ${first.route} --service ${id} --include-local`,
+            ),
+          ],
         }
       );
     }),
@@ -187,17 +216,22 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     code: 'tunnel-one-way',
     severity: 'warning',
     area: 'services',
-    summary: 'The IP tunnel of a service does not answer; protocols other than TCP follow on_failure.',
+    summary:
+      "A service's tunnel gets no replies. TCP is still carried, but other protocols are bypassed or rejected.",
     symptoms: ['IP tunnel not applying config', 'Peers cannot communicate'],
     dependsOn: ['reconciler-failed', 'peer-unreachable', 'peer-pending'],
-    detect: ofServicesWith('tunnelPort', (port, { name, verdict }) => {
+    detect: ofServicesWith('tunnelPort', ({ name, verdict, tunnelPort: port }) => {
       const fault = verdict.faults.find(({ cause }) => cause === 'tunnel_blocked');
       return (
         fault && {
           text:
             `service ${name} carries only TCP: ${fault.detail}. Other protocols ` +
-            `${fault.traffic === 'refused' ? 'are blocked' : 'go directly, not encrypted'}.`,
-          remedy: `Open UDP ${port} (TUNNEL_PORT) between the hosts. One direction is enough if both run v1.6.0 or later.`,
+            `${fault.traffic === 'refused' ? 'are rejected' : 'are bypassed (sent directly, unencrypted)'}.`,
+          steps: [
+            step(
+              `Open UDP ${port} (TUNNEL_PORT) between the hosts. One direction is enough if both run 1.6 or later.`,
+            ),
+          ],
         }
       );
     }),
@@ -206,19 +240,29 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     code: 'service-without-peer',
     severity: 'warning',
     area: 'services',
-    summary: 'A service is stopped: one of its peers is no longer a member.',
+    summary: 'A service is stopped, because its entry or exit is no longer a member.',
     symptoms: ['Traffic is not being routed'],
     dependsOn: ['left-cluster'],
-    detect: ofServicesWith('gone', ([peer], { id, name }) =>
+    detect: ofServicesWith('gone', ({ id, name, gone: [peer] = [] }) =>
       peer === undefined
         ? undefined
         : {
-            text: `service ${name} is stopped: ${peer.name} ${peer.state === 'left' ? 'left' : 'was removed from'} the cluster.`,
-            remedy: `${
-              peer.hasSuccessor
-                ? `'arctic peers replace ${peer.id}' moves its services to the new peer on that host.`
-                : `'arctic peers add HOST:PORT' adds ${peer.name} again. For a new host, or one behind NAT: 'arctic peers invite --replace ${peer.id}'. 'arctic services delete ${id}' deletes the service.`
-            } Until then, its traffic follows on_failure.`,
+            text: `service ${name} is stopped: ${peer.name} ${peer.state === 'left' ? 'left' : 'was removed from'} the cluster. Its traffic is bypassed or rejected, as on_failure says.`,
+            steps: peer.hasSuccessor
+              ? [
+                  asFullMember(
+                    'Move its services to the new peer on that host.',
+                    `arctic peers replace ${peer.id}`,
+                  ),
+                ]
+              : [
+                  asFullMember(`Add ${peer.name} again.`, 'arctic peers add HOST:PORT'),
+                  asFullMember(
+                    'For a new host, or one behind NAT, create an invitation instead.',
+                    `arctic peers invite --replace ${peer.id}`,
+                  ),
+                  asFullMember('Or delete the service.', `arctic services delete ${id}`),
+                ],
           },
     ),
   },
@@ -226,15 +270,20 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     code: 'service-without-route',
     severity: 'warning',
     area: 'services',
-    summary: 'A service carries nothing: it has no route and no interface.',
+    summary: 'A service has no route and no interface, so it carries nothing.',
     symptoms: ['Traffic is not being routed'],
-    dependsOn: [],
-    detect: ofServices(({ id, name, routes, requiresInterface }) =>
-      routes > 0 || requiresInterface
+    detect: ofServices((service) =>
+      service.routes > 0 || service.requiresInterface
         ? undefined
         : {
-            text: `service ${name} has no route and no interface, so it carries nothing.`,
-            remedy: `'arctic routes add --service ${id} --priority 100 --dest-cidr CIDR'.`,
+            text: `service ${service.name} has no route and no interface, so it carries nothing.`,
+            steps: [
+              changeService(
+                service,
+                'Add a route.',
+                `arctic routes add --service ${service.id} --priority 100 --dest-cidr CIDR`,
+              ),
+            ],
           },
     ),
   },
@@ -242,33 +291,40 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     code: 'service-elsewhere',
     severity: 'info',
     area: 'services',
-    summary: 'No service starts at this host.',
+    summary: 'This host is not the entry of any service.',
     symptoms: ['Traffic is not being routed'],
-    dependsOn: [],
-    detect: ({ services }) =>
-      services &&
-      (services.length === 0 || services.some(({ fromHere }) => fromHere)
-        ? []
-        : [
-            {
-              text: 'no service has this host as its source, so traffic from here is not captured.',
-              remedy: 'Test from the source of the service, or create one that starts here.',
-            },
-          ]),
+    detect: of(
+      'services',
+      (services) =>
+        services.length > 0 &&
+        !services.some(({ fromHere }) => fromHere) && {
+          text: 'this host is not the entry of any service, so connections that start at this site are not carried.',
+          steps: [
+            step(
+              "No action is needed on an exit. Test from the service's entry, or create a service that starts here.",
+            ),
+          ],
+        },
+    ),
   },
   {
     code: 'service-limited',
     severity: 'info',
     area: 'services',
-    summary: 'A bandwidth limit shapes a service.',
+    summary: 'A service has a bandwidth limit.',
     symptoms: ['High latency'],
-    dependsOn: [],
-    detect: ofServices(({ id, name, limitMbps }) =>
-      limitMbps <= 0
+    detect: ofServices((service) =>
+      service.limitMbps <= 0
         ? undefined
         : {
-            text: `service ${name} is limited to ${limitMbps} Mbit/s (bandwidth_limit_mbps).`,
-            remedy: `If that is too low: 'arctic services update ${id} --bandwidth-limit 0'.`,
+            text: `service ${service.name} is limited to ${service.limitMbps} Mbit/s (bandwidth_limit_mbps).`,
+            steps: [
+              changeService(
+                service,
+                'If that is too low, remove the limit.',
+                `arctic services update ${service.id} --bandwidth-limit 0`,
+              ),
+            ],
           },
     ),
   },
@@ -276,7 +332,7 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     code: 'drift',
     severity: 'warning',
     area: 'drift',
-    summary: 'The kernel or an engine differs from the desired state.',
+    summary: 'The state of the kernel, the TCP proxy or the tunnel differs from the configuration.',
     symptoms: [
       'Traffic is not being routed',
       'Firewall rules missing',
@@ -288,22 +344,11 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
         ?.filter(({ items }) => items.length > 0)
         .map(({ reconciler, items }) => ({
           subject: reconciler,
-          text: `${items.length} item${items.length === 1 ? '' : 's'} differ${items.length === 1 ? 's' : ''} for ${reconciler}: ${items.slice(0, 3).join('; ')}${items.length > 3 ? '; ...' : ''}.`,
-          remedy: "'arctic drift' shows them; 'arctic cluster sync' runs a full pass now.",
+          text: `the ${reconciler} state differs from the configuration in ${items.length} item${items.length === 1 ? '' : 's'}: ${items.slice(0, 3).join('; ')}${items.length > 3 ? '; ...' : ''}.`,
+          steps: [
+            asOperator('Show the differences.', 'arctic drift'),
+            asOperator('Apply the configuration again now.', 'arctic cluster sync'),
+          ],
         })),
-  },
-  {
-    code: 'peer-ignores-routes',
-    severity: 'critical',
-    area: 'services',
-    summary: 'An entry or exit is too old for routes with a protocol, ports or exceptions.',
-    symptoms: [],
-    dependsOn: ['left-cluster'],
-    detect: ({ ignoredRoutes }) =>
-      ignoredRoutes?.map(({ peer, routes }) => ({
-        subject: peer,
-        text: `the older agent of ${peer} ignores the routes ${routes}. As an entry it sends their traffic unencrypted, and as an exit it refuses it.`,
-        remedy: `Run 'arctic agent upgrade' on ${peer}, or make these routes plain.`,
-      })),
   },
 ];

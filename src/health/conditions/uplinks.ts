@@ -1,6 +1,9 @@
+import { asFullMember, asOperator, asRoot, on, type Step, step } from '../../../events/remedy.ts';
+import { shellWord } from '../../../events/text/shell-word.ts';
 import { standbyReason } from '../../../events/text/uplink-text.ts';
 import type { Condition, Instance } from '../contract.ts';
 import type { Facts, UplinkFacts } from '../facts.ts';
+import { doctorOn, upgradeOn } from '../steps.ts';
 
 /** The log keeps it as the key of a condition, so it never changes. */
 export const uplinkSubject = ({
@@ -23,40 +26,59 @@ const isDown = (one: UplinkFacts): boolean => one.state === 'down' && !isMissing
 
 const UDP_PORTS = 'UDP 61000 and 51840';
 const TCP_PORTS = 'TCP 8080 and 61000';
-const openOnLine = (ports: string) => (): string =>
-  `Open the agents' ports in the router or firewall of that line. By default these are ${ports}.`;
-const deviceOf = ({ name }: UplinkFacts): string => name.split('@')[0] ?? name;
+const openPorts = (ports: string) => (): Step =>
+  step(`Open the agents' ports on the router or firewall of that uplink. The defaults are ${ports}.`);
+const deviceOf = ({ name }: UplinkFacts): string => shellWord(name.split('@')[0] ?? name);
 
-/** The step for a fault of one of this host's uplinks. */
-const REMEDIES: Readonly<Partial<Record<string, (device: string) => string>>> = {
+/** By the reason: the step on the host that has the uplink. */
+const STEPS: Readonly<Partial<Record<string, (device: string) => Step>>> = {
   interface_down: (device) =>
-    `Bring it up in the host's network manager, or with 'ip link set ${device} up'.`,
-  no_carrier: () => 'Check its cable, and the power of its modem or router.',
-  no_address: (device) => `Check its DHCP client or its static address: 'ip address show ${device}'.`,
+    asRoot("Bring the interface up, by hand or in the host's network manager.", `ip link set ${device} up`),
+  no_carrier: () => step('Check its cable, and the power of its modem or router.'),
+  no_address: (device) => step('Check its DHCP client or its static address.', `ip address show ${device}`),
   no_default_route: (device) =>
-    `Give it a default route with a metric of its own, or declare it as ${device}@GATEWAY. dhclient adds no second default route without a metric.`,
+    asRoot(
+      `Give it a default route with its own metric, or declare it as ${device}@GATEWAY. dhclient does not add a second default route without a metric.`,
+    ),
   no_route: (device) =>
-    `Check that it has a route in the peer's address family: 'ip route show table all dev ${device}'.`,
+    step("Check that it has a route in the peer's address family.", `ip route show table all dev ${device}`),
   own_filter: (device) =>
-    `Let the agent's packets leave by ${device}: read the output rules in 'nft list ruleset'.`,
+    asRoot(`Find the output rule that blocks the agent's packets on ${device}.`, 'nft list ruleset'),
   reverse_filter: (device) =>
-    `Read the prerouting rules in 'nft list ruleset'. Make a reverse path filter loose; firewalld has IPv6_rpfilter for that. If another uplink has the same address, set rp_filter=2 for ${device}.`,
+    asRoot(
+      `If another uplink has the same address, set rp_filter=2 for ${device}. Otherwise find the reverse path filter in the prerouting rules, and make it loose (firewalld: IPv6_rpfilter).`,
+      'nft list ruleset',
+    ),
   stalled: (device) =>
-    `Check the modem's signal, or restart it. 'tc -s qdisc show dev ${device}' shows the waiting packets.`,
-  portal: () => "Open any http:// page over that line and follow the provider's page. A SIM may be used up.",
-  foreign: () => "Exempt the peer's address from the proxy on that line, or correct that address.",
-  filter: openOnLine(`${TCP_PORTS}, and ${UDP_PORTS}`),
-  size: () => 'Have the provider mend the MTU of that line, or remove the filter that drops large packets.',
-  no_udp: openOnLine(UDP_PORTS),
-  no_tcp: openOnLine(TCP_PORTS),
+    step(
+      "Check the modem's signal, or restart the modem. Packets are stuck in the queue.",
+      `tc -s qdisc show dev ${device}`,
+    ),
+  portal: () =>
+    step(
+      "Open any http:// page over that uplink, and follow the provider's instructions. The SIM may be out of data.",
+    ),
+  foreign: () => step("Exempt the peer's address from the proxy on that uplink, or correct that address."),
+  filter: openPorts(`${TCP_PORTS}, and ${UDP_PORTS}`),
+  size: () =>
+    step('Ask the provider to fix the MTU of that uplink, or remove the filter that drops large packets.'),
+  no_udp: openPorts(UDP_PORTS),
+  no_tcp: openPorts(TCP_PORTS),
 };
 
-function remedyOf(one: UplinkFacts): string {
-  const step = REMEDIES[one.reason_code ?? '']?.(deviceOf(one));
+function stepsOf(one: UplinkFacts): readonly Step[] {
+  const known = STEPS[one.reason_code ?? '']?.(deviceOf(one));
   if (one.isLocal)
-    return step ?? 'Packets leave this host, and nothing returns. Check the line and its router.';
-  return step ?? "Run 'arctic doctor' on that peer. If its line works, open the agent's ports on it.";
+    return [
+      known ?? step('Packets leave this host, but no replies arrive. Check the uplink and its router.'),
+    ];
+  return known
+    ? [on(one.peer, known)]
+    : [doctorOn(one.peer), step("If that uplink works, open the agent's ports on it.")];
 }
+
+/** A limited member may change only its own uplinks. */
+const changeUplinks = ({ isLocal }: UplinkFacts) => (isLocal ? asOperator : asFullMember);
 
 const each =
   (
@@ -68,38 +90,51 @@ const each =
       ?.filter(holds)
       .map((one) => ({ subject: uplinkSubject(one), ...tell(one, uplinkSubject(one), uplinks) }));
 
-const common = { severity: 'warning', area: 'peers', symptoms: [], dependsOn: [] } as const;
+const USAGE = 'See how much data the standby has used.';
+
+const common = { severity: 'warning', area: 'peers' } as const;
 
 /** Traffic continues on the other uplinks, so only these conditions show that the reserve is gone. */
 export const UPLINK_CONDITIONS: readonly Condition[] = [
   {
     ...common,
     code: 'uplink-missing',
-    summary: 'A declared uplink does not exist on this host.',
-    detect: each(isMissing, ({ reason, standby, peerId }, label) => ({
-      text: `uplink ${label} cannot be used: ${reason}.`,
-      remedy: `Connect the device, or correct the list with 'arctic peers update ${peerId} --${standby ? 'standby-' : ''}uplinks UPLINKS'.`,
+    summary: 'A configured uplink has no interface on its host.',
+    detect: each(isMissing, (one, label) => ({
+      text: `uplink ${label} cannot be used: ${one.reason}.`,
+      steps: [
+        changeUplinks(one)(
+          'Connect the device, or correct the list of uplinks.',
+          `arctic peers update ${one.peerId} ${one.standby ? '--standby-uplinks' : '--uplinks'} UPLINKS`,
+        ),
+      ],
     })),
   },
   {
     ...common,
     code: 'uplink-ignored',
-    summary: 'A peer with uplinks runs a version without them.',
+    summary: 'A peer has uplinks configured, but its agent is too old to use them.',
     detect: each(
       ({ isIgnored }) => isIgnored === true,
-      ({ peerId }, label) => ({
-        text: `uplink ${label} is ignored: that agent is older than v1.7.0, and uses only its default route.`,
-        remedy: `Run 'arctic agent upgrade' there, or clear the uplinks with 'arctic peers update ${peerId} --uplinks= --standby-uplinks='.`,
+      (one, label) => ({
+        text: `uplink ${label} is ignored: that agent is older than 1.7, and uses only its default route.`,
+        steps: [
+          upgradeOn(one.peer),
+          changeUplinks(one)(
+            'Or clear its uplinks.',
+            `arctic peers update ${one.peerId} --uplinks= --standby-uplinks=`,
+          ),
+        ],
       }),
     ),
   },
   {
     ...common,
     code: 'uplink-down',
-    summary: 'An active uplink does not work.',
+    summary: 'An active uplink is down. The message gives the reason, and the fix depends on it.',
     detect: each(
       (one) => isDown(one) && !one.standby,
-      (one, label) => ({ text: `uplink ${label} is down: ${one.reason}.`, remedy: remedyOf(one) }),
+      (one, label) => ({ text: `uplink ${label} is down: ${one.reason}.`, steps: stepsOf(one) }),
     ),
   },
   {
@@ -108,30 +143,35 @@ export const UPLINK_CONDITIONS: readonly Condition[] = [
     summary: 'An uplink passes only TCP or only UDP.',
     detect: each(
       ({ state, reason }) => state !== 'down' && reason !== null,
-      (one, label) => ({ text: `uplink ${label} works only in part: ${one.reason}.`, remedy: remedyOf(one) }),
+      (one, label) => ({ text: `uplink ${label} works only partially: ${one.reason}.`, steps: stepsOf(one) }),
     ),
   },
   {
     ...common,
     code: 'uplink-standby-down',
-    summary: 'A standby uplink could not take over.',
+    summary: 'A standby uplink is down, so it could not take over in a failover.',
     detect: each(
       (one) => isDown(one) && one.standby,
       (one, label) => ({
-        text: `the standby uplink ${label} could not take over: ${one.reason}.`,
-        remedy: remedyOf(one),
+        text: `the standby uplink ${label} is down and could not take over: ${one.reason}.`,
+        steps: stepsOf(one),
       }),
     ),
   },
   {
     ...common,
     code: 'uplink-standby-in-use',
-    summary: 'A metered standby uplink carries traffic.',
+    summary: 'A standby uplink, which may be metered, is carrying traffic.',
     detect: each(
       ({ standby, state }) => standby && state === 'carrying',
       ({ isLocal, peerId }, label, all) => ({
         text: `the standby uplink ${label} carries traffic, because ${standbyReason(all.filter((one) => one.peerId === peerId))}.`,
-        remedy: `Repair an active uplink; traffic then returns by itself. 'arctic usage --by uplink${isLocal ? '' : ` --peer ${peerId}`}' shows the cost.`,
+        steps: [
+          step('Fix an active uplink. Traffic then moves back automatically.'),
+          isLocal
+            ? asOperator(USAGE, 'arctic usage --by uplink')
+            : asFullMember(USAGE, `arctic usage --by uplink --peer ${peerId}`),
+        ],
       }),
     ),
   },

@@ -133,8 +133,8 @@ function byChain<T extends { readonly refusal: Refusal | undefined }>(findings: 
 const obstacle = (
   { table, chain }: Refusal,
   refuses: FirewallObstacle['refuses'],
-  remedy: string,
-): FirewallObstacle => ({ table: tableName(table), chain, refuses, remedy });
+  steps: FirewallObstacle['steps'],
+): FirewallObstacle => ({ table: tableName(table), chain, refuses, steps });
 
 function obstaclesOfTable(host: Host, present: readonly CarriedRoute[]): readonly FirewallObstacle[] {
   const routes = present.length > 0 ? present : FUTURE_ROUTES;
@@ -166,13 +166,13 @@ function obstaclesOfTable(host: Host, present: readonly CarriedRoute[]): readonl
       ),
     ),
     ...byChain(routes.flatMap((route) => refusesArrivals(host, route))).map(({ refusal, all }) => {
-      const remedy = admitArrivals(
+      const steps = admitArrivals(
         refusal,
         all.some(({ toHost }) => toHost),
       );
       return all.some(({ reversePath }) => reversePath)
-        ? { ...obstacle(refusal, 'traffic of tunnels', remedy), reversePath: true as const }
-        : obstacle(refusal, 'replies to carried traffic', remedy);
+        ? { ...obstacle(refusal, 'traffic of tunnels', steps), reversePath: true as const }
+        : obstacle(refusal, 'replies to carried traffic', steps);
     }),
   ];
 }

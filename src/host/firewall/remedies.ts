@@ -1,4 +1,5 @@
 /** The commands that let carried traffic pass a firewall. None of them opens a port of the host itself. Pure. */
+import { asRoot, on, type Step } from '../../../events/remedy.ts';
 import { MARK } from '../../../projections/desired/contract.ts';
 import { cidrText } from '../../kernel/rt/cidr.ts';
 import { addressBits, type Bits, equals, hexOf, lowest } from '../../kernel/rule-walk/bits.ts';
@@ -9,20 +10,28 @@ import { iptablesOf, isFirewalld, tableName } from './names.ts';
 type Match = readonly [nft: string, iptables: string];
 
 const [OWN, MASK] = [MARK.own, MARK.kindMask].map((mark) => `0x${mark.toString(16)}`);
-const KEEP = "; then add the same to that firewall's configuration";
+const ACCEPT = 'If a service uses this host, accept that traffic.';
+const andKeep = (command: string): readonly Step[] => [
+  asRoot(ACCEPT, command),
+  asRoot("Add the same rule to the firewall's saved configuration."),
+];
 
 /** Accepts just before the refusing rule, so that all earlier rules still hold. `first` runs before that. */
-function accepting({ table, chain, position }: Place, matches: readonly Match[], first?: Match): string {
+function accepting(
+  { table, chain, position }: Place,
+  matches: readonly Match[],
+  first?: Match,
+): readonly Step[] {
   const program = iptablesOf(table);
   if (program !== undefined) {
     const where = position === null ? `-A ${chain}` : `-I ${chain} ${position}`;
     const rules = matches.map(([, match]) => `-t ${table.name} ${where} ${match} -j ACCEPT`);
-    return `'${[...(first ? [first[1]] : []), ...rules].map((rule) => `${program} ${rule}`).join('; ')}'${KEEP}`;
+    return andKeep([...(first ? [first[1]] : []), ...rules].map((rule) => `${program} ${rule}`).join('; '));
   }
   const name = `rule ${tableName(table)} ${chain}`;
   const where = position === null ? `add ${name}` : `insert ${name} index ${position - 1}`;
   const rules = matches.map(([match]) => `${where} ${match} accept`);
-  return `'nft "${[...(first ? [first[0]] : []), ...rules].join('; ')}"'${KEEP}`;
+  return andKeep(`nft "${[...(first ? [first[0]] : []), ...rules].join('; ')}"`);
 }
 
 /** The fewest networks that cover this one except the holes. */
@@ -44,9 +53,17 @@ export function beyondHost({ addresses }: Host, network: Bits): readonly Bits[] 
 }
 
 /** firewalld matches no marks, so it accepts captured connections by their destination. */
-function richRules(networks: readonly Bits[]): string {
+function richRules(networks: readonly Bits[]): readonly Step[] {
   if (networks.length === 0)
-    return "add its routes, then run 'arctic doctor' on its entry for the rules of firewalld";
+    return [
+      on(
+        "the service's entry",
+        asRoot(
+          'If a service will use this host, add its routes. Then run the checks again to get the firewalld rules.',
+          'arctic doctor',
+        ),
+      ),
+    ];
   const loops = (['ipv4', 'ipv6'] as const).flatMap((family) => {
     const cidrs = networks
       .filter(({ length }) => length === (family === 'ipv4' ? 32 : 128))
@@ -58,16 +75,21 @@ function richRules(networks: readonly Bits[]): string {
           `for net in ${cidrs.join(' ')}; do firewall-cmd --permanent --zone=ZONE --add-rich-rule="${rule}"; done`,
         ];
   });
-  return `'${loops.join('; ')}; firewall-cmd --reload', with the zone of the clients. These networks leave out this host's addresses`;
+  return [
+    asRoot(
+      `${ACCEPT} The networks exclude this host's own addresses. Replace ZONE with the zone of the clients.`,
+      `${loops.join('; ')}; firewall-cmd --reload`,
+    ),
+  ];
 }
 
-export const admitCaptured = (refusal: Place, networks: readonly Bits[]): string =>
+export const admitCaptured = (refusal: Place, networks: readonly Bits[]): readonly Step[] =>
   isFirewalld(refusal.table)
     ? richRules(networks)
     : accepting(refusal, [[`meta mark and ${MASK} == ${OWN}`, `-m mark --mark ${OWN}/${MASK}`]]);
 
 /** The tunnels get a zone without services: in another zone they would reach that zone's ports of the host. */
-function tunnelZone(sides: readonly ('entry' | 'exit')[]): string {
+function tunnelZone(sides: readonly ('entry' | 'exit')[]): readonly Step[] {
   const policies = sides.flatMap((side) => {
     const [from, to] = side === 'entry' ? ['ZONE', 'arctic'] : ['arctic', 'ZONE'];
     const policy = `--policy=arctic-${side}`;
@@ -81,11 +103,17 @@ function tunnelZone(sides: readonly ('entry' | 'exit')[]): string {
   const commands = ['--new-zone=arctic', '--zone=arctic --change-interface=arctun+', ...policies].map(
     (one) => `firewall-cmd --permanent ${one}`,
   );
-  return `'${commands.join('; ')}; firewall-cmd --reload', with the zone of the ${sides.map((side) => (side === 'entry' ? 'clients' : 'servers')).join(', then of the ')}`;
+  const zones = sides.map((side) => (side === 'entry' ? 'clients' : 'servers')).join(', then of the ');
+  return [
+    asRoot(
+      `${ACCEPT} Replace ZONE with the zone of the ${zones}.`,
+      `${commands.join('; ')}; firewall-cmd --reload`,
+    ),
+  ];
 }
 
 /** Not for destination NAT: a published port of a container counts as the host's. */
-export const forwardTunnels = (refusal: Place, sides: readonly ('entry' | 'exit')[]): string =>
+export const forwardTunnels = (refusal: Place, sides: readonly ('entry' | 'exit')[]): readonly Step[] =>
   isFirewalld(refusal.table)
     ? tunnelZone(sides)
     : accepting(refusal, [
@@ -94,7 +122,7 @@ export const forwardTunnels = (refusal: Place, sides: readonly ('entry' | 'exit'
       ]);
 
 /** Prerouting rules may run before conntrack. So a packet for this host passes there, and is dropped later unless it is a reply. */
-export function admitArrivals(refusal: Place, toHost: boolean): string {
+export function admitArrivals(refusal: Place, toHost: boolean): readonly Step[] {
   const loopback: Match = ['iifname lo', '-i lo'];
   if (!toHost)
     return accepting(refusal, [

@@ -85,7 +85,7 @@ t.test(
     );
     t.match(
       (await run('doctor')).stdout,
-      /service web is bypassed: its new connections go directly, not\s+encrypted/,
+      /\[service-direct\]: service web /,
     );
     t.match((await run('drift')).stdout, /no difference/i, 'that is as it should be');
 
@@ -124,6 +124,6 @@ s.on('data', (d) => process.stdout.write(d)); s.on('close', () => { console.log(
       30_000,
     );
     t.equal(await ask(cluster, 'client'), 'ECONNRESET', 'reject: nothing goes past it');
-    t.match((await run('doctor')).stdout, /service web refuses new connections/);
+    t.match((await run('doctor')).stdout, /\[service-cut-off\]: service web /);
   },
 );

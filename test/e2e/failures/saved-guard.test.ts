@@ -36,7 +36,7 @@ t.test('the saved guard', { timeout: 200_000 }, async (t) => {
   const { ask, gives } = await serve(lab);
   for (const host of ['entry', 'client']) await serve(lab, host);
   await gives('10.91.3.1', 'tcp');
-  await doctorSays(/next boot is out of date: cannot write/);
+  await doctorSays(/guard-unsaved.*cannot write/s);
   rmdirSync(`${file}.new`);
   t.match(await arctic('agent', '--lift-guard'), { code: 3, stderr: /another agent is running/ });
 
@@ -73,7 +73,7 @@ t.test('the saved guard', { timeout: 200_000 }, async (t) => {
   await Promise.all([agent.stop(), member(1).agent.stop()]);
   await arctic('restore', backup, '--yes');
   await lab.startAgent('entry');
-  await doctorSays(/event log is older than this host's guard/);
+  await doctorSays(/guard-kept/);
   t.equal(await ask('tcp'), 'ECONNREFUSED', 'the restored log has no service, and the guard stays');
   await eventually('resumed', async () => (await run('cluster', 'resume', '--yes')).code === 0);
   await t.resolves(gives('10.91.1.2', 'tcp'), 'until an operator gives the lost events up');

@@ -133,7 +133,7 @@ t.test('the head office of a star', { timeout: 900_000 }, async (t) => {
     t.match(await atHq('services', 'delete', 'one', '--yes'), { stderr: /arctic cluster\s+rewind/ });
     t.match(await atHq('peers', 'list'), { stdout: /entry +\S+ +unreachable/ });
     await until('shop points to the head office', async () =>
-      /On exit, run 'arctic cluster rewind'/.test((await conditionOf(shop, 'peer-forked')).remedy),
+      /\(on exit\): 'arctic cluster rewind'/.test((await conditionOf(shop, 'peer-forked')).remedy),
     );
 
     const stateOfHq = async () => [

@@ -117,7 +117,7 @@ t.test('doctor finds what is the matter, with the agent up and with it down', as
   t.ok(codes(taken).includes('port-taken'));
   t.match(
     taken.findings.find(({ code }) => code === 'port-taken')?.text,
-    /node \(process \d+\) holds TCP 8080/,
+    /node \(process \d+\) is using TCP 8080/,
   );
   t.notOk(codes(taken).includes('agent-silent'));
   await squatter.stop();

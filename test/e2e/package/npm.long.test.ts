@@ -72,7 +72,7 @@ for (const wanted of ['latest', '11', '10']) {
     sh(clone, `${pack}; ${install}`, NO_COMPILER);
     t.throws(
       () => sh(clone, `DATA_DIR=${prefix}/data unshare --net ${arctic} agent`),
-      /'npm run postinstall' in/,
+      /'npm run postinstall'/,
     );
     sh(clone, compile);
     const { lab, member } = await clusterThatCarries(t, [node, arctic]);

@@ -55,7 +55,7 @@ t.test('1.8.0: a third full member is removed', { timeout: 900_000 }, async (t) 
     ]);
   const found = await notes();
   t.equal(found.length, 1);
-  t.match(found, [{ code: 'removal-not-final', severity: 'info', text: /past changes on exit\.$/ }]);
+  t.match(found, [{ code: 'removal-not-final', severity: 'info', text: / on exit / }]);
 
   const [all, report] = [join(lab.directory, 'all.jsonl'), join(lab.directory, 'report.csv')];
   t.match(await run('audit', 'export', '--annotate', '--file', report), { code: 0 });

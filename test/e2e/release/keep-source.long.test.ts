@@ -46,7 +46,7 @@ for (const role of ['entry', 'exit'] as const)
     await sees(role === 'exit' ? nat : client, 'after a downgrade');
     if (role === 'exit')
       await eventually('the entry names the exit', async () =>
-        /service-source-not-kept.*older than v1\.9/.test(await call('GET', '/v1/cluster/status')),
+        /service-source-not-kept.*older than 1\.9/.test(await call('GET', '/v1/cluster/status')),
       );
 
     await restart(released, 'current');

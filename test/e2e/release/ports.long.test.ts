@@ -26,7 +26,7 @@ for (const release of RELEASES_BEFORE_1_6)
       eventually(
         'the older peer is named',
         async () =>
-          /TCP port 62000.*dials its own port numbers/.test(await call('GET', '/v1/cluster/status')),
+          /TCP port 62000.*same port numbers/.test(await call('GET', '/v1/cluster/status')),
         60_000,
       ),
     );

@@ -37,7 +37,7 @@ t.test('an exit at its file limit is full, and nothing goes past it', { timeout:
     await sleep(1_000);
   }
   t.same([...sources], [EXIT]);
-  t.match(await status(0), /its exit is full/);
+  t.match(await status(0), /service-full.*its exit has reached/s);
   t.notMatch(await status(0), /service-direct|cannot be reached/);
   t.match(await status(1), /file descriptors/);
   for (const socket of held) socket.destroy();

@@ -109,7 +109,7 @@ createServer((request, response) => request.pipe(response)).listen(8000, '::', (
       (await entry.agent.request('GET', '/v1/cluster/status', { token: entry.token })).text;
     await eventually(
       'a condition says so',
-      async () => /UDP 61000 of \S+ .*does not answer/.test(await conditions()),
+      async () => /UDP 61000 of \S+ .*does not respond/.test(await conditions()),
       30_000,
     );
     await lab.exec('exit', ['nft', 'delete table inet shut']);

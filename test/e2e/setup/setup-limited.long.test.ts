@@ -14,7 +14,7 @@ t.test('six answers make a limited member with a service', async (t) => {
   t.match(screen, /Ready: service entry-exit carries 10\.91\.3\.0\/24/);
   t.equal(first.answers() + second.answers(), 6);
   await second.sees(/Waiting for the first client/);
-  t.match(oneLine(second.screen()), 'on a full member: arctic services reverse entry-exit');
+  t.match(oneLine(second.screen()), '(on a full member): arctic services reverse entry-exit');
   second.press('enter');
   t.equal(await second.leaves(), 0, second.screen());
 

@@ -64,7 +64,7 @@ t.test('failover has no blind spot', { timeout: 400_000 }, async (t) => {
       await within('its tunnel', () => condition('entry', 'service-standby-down')),
       /spare: UDP port 51840/,
     );
-    t.match((await arctic('entry', 'doctor')).stdout, /could not switch/);
+    t.match((await arctic('entry', 'doctor')).stdout, /\[service-standby-down\]/);
     t.equal(await ready('?exits=true'), 200);
     await unblock('spare');
     await t.resolves(within('it is back', async () => !(await condition('entry', 'service-standby-down'))));

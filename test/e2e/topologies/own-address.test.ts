@@ -36,7 +36,7 @@ t.test('an agent follows its address, and a clone does not', { timeout: 200_000 
   const copied = head();
   const clone = { ...exit, agent: await lab.startAgent('server', { env }) };
   await eventually('the clone knows', async () =>
-    (await status(clone)).includes(`original answered at ${moved}`),
+    (await status(clone)).includes(`original runs at ${moved}`),
   );
   t.match(await status(exit), `a clone of this host runs at ${address.ipv4}`);
   await t.rejects(callerOf(clone)('POST', '/v1/credentials', {}), /503 .*this host is a clone/);

@@ -102,7 +102,7 @@ t.test('a star of sites that only dial out', { timeout: 300_000 }, async (t) => 
         ({ code }: { code: string }) => code === 'peer-unreachable',
       ),
     );
-    t.match(found, { severity: 'critical', remedy: /chain through hub \(topologies\.md\)/ });
+    t.match(found, { severity: 'critical', remedy: /chain through hub/ });
     t.equal(await answerer(sites, 'east', 'west'), idOf('west'), 'questions still pass');
   });
 });

@@ -45,9 +45,9 @@ t.test('a condition names the cause that was seen', LIMIT, async (t) => {
     [onLine('let a proxy answer for a dead line'), /^uplink-down: .*wan1.*another server/],
     [onLine('refuse the ports on the line'), /^uplink-down: .*wan1.*a filter.*Open/],
     [onLine('block UDP on the line'), /^uplink-partial: .*wan1.*UDP does not.*51840/],
-    [onLine('lose one direction of the line'), /^uplink-down: .*wan1.*nothing returns/],
+    [onLine('lose one direction of the line'), /^uplink-down: .*wan1.*no replies arrive/],
     [onLine('lose the default route of the line'), /^uplink-down: .*no default route.*dhclient/],
-    [onHost('output', 'oifname wan1 drop'), /^uplink-down: .*wan1.*firewall.*output rules/],
+    [onHost('output', 'oifname wan1 drop'), /^uplink-down: .*wan1.*firewall.*output rule/],
     [
       onHost('prerouting', 'iifname wan1 fib saddr . iif oif missing drop'),
       /^uplink-down: .*wan1.*reverse path/,

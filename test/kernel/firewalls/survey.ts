@@ -1,4 +1,5 @@
 import { systemClock } from '../../../events/clock.ts';
+import type { Step } from '../../../events/remedy.ts';
 import { type SurveyOptions, surveyFirewall } from '../../../src/host/firewall/survey.ts';
 import type { Kernel } from '../../../src/kernel/contract.ts';
 
@@ -10,6 +11,6 @@ export const survey = (kernel: Kernel, options: Partial<SurveyOptions> = {}) =>
 
 export const obstaclesOf = async (kernel: Kernel) => (await survey(kernel)).kernel.obstacles;
 
-/** The first command that a remedy quotes. */
-export const commandOf = (finding: { readonly remedy: string } | undefined): string =>
-  /'([^']*)'/.exec(finding?.remedy ?? '')?.[1] ?? 'false';
+/** The command of a remedy's first step. */
+export const commandOf = (finding: { readonly steps: readonly Step[] } | undefined): string =>
+  finding?.steps[0]?.command ?? 'false';

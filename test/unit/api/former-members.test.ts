@@ -74,12 +74,12 @@ t.test(
     const departures = log.read({ types: ['peer.removed'] }).map((event) => event.id);
     const data = { last_seq: seq, hash, as_of_ms: clock.now(), departures, left: false };
     log.append([{ type: 'peer.history_pinned', entity: rome, data }], SYSTEM);
-    t.match(await conditions('removal-not-final'), [{ severity: 'info', text: /on oslo\./ }]);
+    t.match(await conditions('removal-not-final'), [{ severity: 'info', text: / on oslo / }]);
     t.same(await conditions('removal-disputed'), []);
 
     log.append([forkOf(rome, { id, hash, seq })], SYSTEM);
     t.equal((await signIn()).status, 401);
-    t.match(await conditions('removal-disputed'), [{ text: /^peer oslo runs an agent before 1\.9/ }]);
+    t.match(await conditions('removal-disputed'), [{ text: /^peer oslo .* 1\.9/ }]);
 
     fromRome({ type: 'peer.updated', entity: log.origin, data: { name: 'taken' } });
     t.match(await send('GET', `/v1/peers/${log.origin}`, { token }), { body: { name: 'first' } });

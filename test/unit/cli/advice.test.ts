@@ -2,9 +2,11 @@
 import { spawnSync } from 'node:child_process';
 import t from 'tap';
 import { foldCommand } from '../../../cli/setup/by-hand.ts';
-import { withCredential } from '../../../cli/text/advice.ts';
+import { fitToAsker } from '../../../cli/text/advice.ts';
+import { stepLines } from '../../../cli/text/steps.ts';
+import { asOperator, asRoot, on, step } from '../../../events/remedy.ts';
 import { isBehindNat } from '../../../projections/desired/site-networks.ts';
-import { fitRemedy, ownRoleOf } from '../../../src/health/advice.ts';
+import { ownRoleOf } from '../../../src/health/advice.ts';
 import { evaluate } from '../../../src/health/evaluate.ts';
 import { hostFacts } from '../../../src/health/host.ts';
 
@@ -17,32 +19,21 @@ const at = (peer: string) => ({ now: 0, ownRole: ownRoleOf(MEMBERS, peer) });
 t.test('a limited member names the host that may run a command', async (t) => {
   const remedyAt = (peer: string) =>
     evaluate({ ...at(peer), admission: { closed: false, tooOld: [] } }).findings[0]?.remedy;
-  t.match(remedyAt('peer_shop'), /^This host is a limited member, so run 'arctic cluster close' on hq\./);
-  t.match(remedyAt('peer_hq'), /^Run 'arctic cluster close'/);
-  for (const [command, isOwn] of [
-    ['peers update peer_shop --uplinks wan0', true],
-    ['peers list', true],
-    ['cluster sync', true],
-    ['peers update peer_shop --role full', false],
-    ['peers update peer_hq --address HOST:PORT', false],
-    ['peers invite --replace peer_x', false],
-    ['services reverse svc_x', false],
-    ['license install FILE', false],
-  ] as const) {
-    const remedy = `Run 'arctic ${command}'.`;
-    t.equal(fitRemedy(remedy, at('peer_shop')) === remedy, isOwn, command);
-  }
+  t.equal(remedyAt('peer_shop'), "Require invitations (on hq): 'arctic cluster close'.");
+  t.equal(remedyAt('peer_hq'), "Require invitations: 'arctic cluster close'.");
 });
 
-t.test('a remedy with systemd names the commands for a container', async (t) => {
-  const remedyOf = (isInContainer: boolean) =>
+t.test('a container gets its own commands in place of those for systemd', async (t) => {
+  const commandsOf = (isInContainer: boolean) =>
     evaluate({
       now: 0,
       host: { ...hostFacts('/'), isInContainer, clockSynchronised: true },
       agent: { url: 'https://localhost:8080', silence: 'connection refused' },
-    }).findings.find(({ code }) => code === 'agent-silent')?.remedy;
-  t.match(remedyOf(true), /systemctl start arctic.*'docker compose restart' and 'docker compose logs'/);
-  t.match(remedyOf(false), /run 'arctic setup'\.$/);
+    })
+      .findings.find(({ code }) => code === 'agent-silent')
+      ?.steps.map(({ command }) => command);
+  t.same(commandsOf(true), ['docker compose start', 'docker compose logs --tail 50', 'arctic setup']);
+  t.same(commandsOf(false), ['systemctl start arctic', 'journalctl -u arctic -n 50', 'arctic setup']);
 });
 
 t.test('only the only full member misses a backup', async (t) => {
@@ -55,20 +46,38 @@ t.test('only the only full member misses a backup', async (t) => {
   t.same(codes({ now: 0, ownRole, hasBackup: false }), []);
 });
 
-t.test('a command that needed the recovery token passes it on', async (t) => {
-  const fit = (text: string) => withCredential(text, { text: () => '/t' });
-  const flag = '--recovery-token-file /t';
-  t.equal(
-    fit("add one again: arctic peers add 10.0.0.2:8080; if no member is left, run 'arctic cluster resume'."),
-    `add one again: arctic peers add 10.0.0.2:8080 ${flag}; if no member is left, run 'arctic cluster resume ${flag}'.`,
+const STEPS = [
+  step('Wait.'),
+  asOperator('Continue without the events.', 'arctic cluster resume'),
+  asRoot('Upgrade the agent.', 'arctic agent upgrade'),
+  on('hq', asOperator('Watch the progress.', 'arctic status')),
+];
+
+t.test('the recovery token is passed on to the commands that ask this agent', async (t) => {
+  t.same(
+    fitToAsker(STEPS, { tokenFile: '/my token' }).map(({ command }) => command),
+    [
+      null,
+      "arctic cluster resume --recovery-token-file '/my token'",
+      'arctic agent upgrade',
+      'arctic status',
+    ],
   );
-  for (const text of [
-    `Run 'arctic status ${flag}'.`,
-    "Run 'arctic agent upgrade'.",
-    'the table arctic peers use',
-  ])
-    t.equal(fit(text), text);
-  t.equal(withCredential("'arctic status'", { text: () => undefined }), "'arctic status'");
+  t.same(fitToAsker(STEPS, {}), STEPS);
+});
+
+t.test('the steps for another host name it, and each command has its own line', async (t) => {
+  t.same(stepLines(fitToAsker(STEPS, { farHost: 'shop' }), 40).split('\n'), [
+    'Fix: Wait.',
+    '     Continue without the events (on',
+    '     shop):',
+    '       arctic cluster resume',
+    '     Upgrade the agent (on shop, as',
+    '     root):',
+    '       arctic agent upgrade',
+    '     Watch the progress (on hq):',
+    '       arctic status',
+  ]);
 });
 
 t.test('a peer is behind NAT if it came from a public address that it does not have', async (t) => {

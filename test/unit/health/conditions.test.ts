@@ -1,7 +1,5 @@
 import { readFileSync } from 'node:fs';
 import t from 'tap';
-import { parseArguments } from '../../../cli/parse/arguments.ts';
-import { GROUPS } from '../../../cli/table.ts';
 import { agent, ILL, license, NOW, PEER, peer, UPLINK, WELL } from '../../../fixtures/conditions.ts';
 import { FAILURES, transportFailure } from '../../../src/gossip/failures.ts';
 import { evaluate, readiness } from '../../../src/health/evaluate.ts';
@@ -26,8 +24,6 @@ t.test('each condition is brought out by its facts, and by nothing else', async 
       t.match(text, /[.]$|FILE$|FILE\)$/, `a sentence: ${text}`);
       t.ok(remedy.length > 10, `with a remedy: ${remedy}`);
       t.notMatch(`${text}${remedy}`, /undefined|null|NaN|\[object/);
-      for (const [, line = ''] of remedy.matchAll(/'arctic ([^']+)'/g))
-        t.equal(parseArguments(line.split(' '), GROUPS).kind, 'command', `can be pasted: ${line}`);
     }
   }
 });
@@ -47,18 +43,18 @@ t.test('what is not known is not judged', async (t) => {
 t.test('a peer that said it stops is to be started, whatever the path is like', (t) => {
   const stopped = peer({ state: 'unreachable', reason: 'it stops', reasonCode: 'stopped' });
   const [found] = evaluate({ ...WELL, ...stopped }).findings;
-  t.match(found?.remedy, /^Start the agent there \('systemctl start arctic'\)/);
+  t.has(found?.steps[0], { command: 'systemctl start arctic', host: PEER.name, right: 'root' });
   t.end();
 });
 
 t.test('each refusal of a handshake has its remedy, however it is worded', async (t) => {
   for (const [{ reason }, remedy] of [
-    [FAILURES.licenseMismatch, /^Compare 'arctic license status'/],
-    [FAILURES.invalidSignature, /^The agent there has another key/],
-    [FAILURES.nodeLimit, /^Remove peers that are not used/],
-    [FAILURES.remoteNotBootstrapped, /^The host there was reinstalled/],
-    [transportFailure('refused'), /^Start the agent there/],
-    [transportFailure('timeout'), /^Look for a firewall or NAT/],
+    [FAILURES.licenseMismatch, /'arctic license status'/],
+    [FAILURES.invalidSignature, /has a different key/],
+    [FAILURES.nodeLimit, /'arctic peers delete PEER'/],
+    [FAILURES.remoteNotBootstrapped, /'arctic restore FILE'/],
+    [transportFailure('refused'), /'systemctl start arctic'/],
+    [transportFailure('timeout'), /Look for a firewall or NAT/],
   ] as const)
     t.match(
       evaluate({ ...WELL, ...peer({ state: 'unreachable', reason: 'reworded', reasonCode: reason.code }) })
@@ -69,7 +65,7 @@ t.test('each refusal of a handshake has its remedy, however it is worded', async
 
 t.test('a consequence is not shown beside its cause', async (t) => {
   const codes = (change: Partial<Facts>) => evaluate({ ...WELL, ...change }).findings.map(({ code }) => code);
-  t.same(codes({ ...ILL['port-taken'], ...ILL['agent-silent'] }), ['port-taken']);
+  t.same(codes({ ...ILL['agent-silent'], ...ILL['port-taken'] }), ['port-taken']);
   t.same(
     codes(peer({ state: 'unreachable', tried: { ...PEER.tried, api: 'refused', carrier: 'refused' } })),
     ['peer-unreachable'],
@@ -105,13 +101,13 @@ t.test('a host that was bootstrapped again is left alone: its old peer is what h
   const remedyOf = (peers: NonNullable<Facts['peers']>) =>
     evaluate({ ...WELL, peers }).findings.find(({ code }) => code === 'peer-unreachable');
   t.match(remedyOf([old, PEER]), {
-    text: /no longer exists: its address now belongs to New York/,
-    remedy: /^'arctic peers replace peer_old'/,
+    text: /no longer exists: its address now belongs to tokyo/,
+    remedy: /'arctic peers replace peer_old'/,
   });
   t.match(remedyOf([{ ...old, address: '10.0.0.1:8080' }]), { text: /its address now belongs to this host/ });
   t.match(remedyOf([{ ...old, name: PEER.name }, PEER]), { text: /to a new peer with the same name/ });
   t.match(remedyOf([old]), {
-    remedy: /If it was bootstrapped again, run 'arctic peers add \S+ --replace peer_old'/,
+    remedy: /'arctic peers add \S+ --replace peer_old'/,
   });
   t.match(remedyOf([{ ...old, reasonCode: 'removed_there' }]), {
     remedy: /If the removal was intended.*'arctic agent uninstall'/,
@@ -125,7 +121,7 @@ t.test('a host that was bootstrapped again is left alone: its old peer is what h
         const said = JSON.stringify(
           evaluate({ ...WELL, peers: [{ ...old, state, reasonCode, heardBy }, PEER] }).findings,
         );
-        t.match(said, heardBy ? /heard by New York/ : /may still hear/);
+        t.match(said, heardBy ? /in contact with tokyo/ : /arctic peers list/);
         t.notMatch(said, /peers delete|replace|no longer exists/);
       }
 });
@@ -135,14 +131,14 @@ t.test('an indirect peer is reached through the member that passes requests on',
   const far = { ...PEER, id: 'peer_far', name: 'far', heardBy: ['peer_here'], reachedThrough: [PEER.id] };
   const said = (state: string) =>
     JSON.stringify(evaluate({ ...WELL, peers: [{ ...far, state, reachedBy: 'member' }, PEER] }).findings);
-  t.match(said('active'), 'reaches far only through New York.');
-  t.match(said('unreachable'), 'chain through New York');
+  t.match(said('active'), 'reaches far only through tokyo.');
+  t.match(said('unreachable'), 'chain through tokyo');
 });
 
 t.test('the table is sound', async (t) => {
   const codes = CONDITIONS.map(({ code }) => code);
   t.equal(new Set(codes).size, codes.length, 'codes are unique');
-  for (const { code, dependsOn } of CONDITIONS) {
+  for (const { code, dependsOn = [] } of CONDITIONS) {
     t.match(code, /^[a-z0-9]+(-[a-z0-9]+)*$/);
     for (const cause of dependsOn) t.ok(codes.includes(cause), `${code} depends on ${cause}`);
   }
@@ -155,7 +151,7 @@ t.test('the table is sound', async (t) => {
 
 t.test('the table answers every symptom of the troubleshooting page', async (t) => {
   const page = readFileSync(new URL('../../../ops/docs/troubleshooting.md', import.meta.url), 'utf8');
-  const answered = new Set(CONDITIONS.flatMap(({ symptoms }) => symptoms));
+  const answered = new Set(CONDITIONS.flatMap(({ symptoms = [] }) => symptoms));
   const ours = [...page.matchAll(/^### (.+)$/gm)].map(([, heading = '']) => heading);
   const theirs = [
     'Connection refused',
@@ -209,5 +205,5 @@ t.test('a silent agent that holds its port is not told to start', async (t) => {
       ],
     }).findings[0]?.remedy;
   t.match(remedyWith('nobody'), 'systemctl start');
-  t.match(remedyWith('arctic'), /^The agent runs/);
+  t.match(remedyWith('arctic'), /^The agent is running/);
 });

@@ -68,6 +68,15 @@ t.test('the dashboard and the alerts ask for metrics that exist', async (t) => {
       t.ok(names.has(name) || ofPaths.getSingleMetric(name), `${where}: ${name}`);
   for (const { alert, annotations } of rules)
     t.ok(annotations['summary'] && annotations['remedy'], `${alert} says what to do`);
+  const anchors = rules.flatMap(
+    ({ annotations }) => annotations['runbook']?.split('/conditions.md#')[1] ?? [],
+  );
+  t.ok(anchors.includes('{{ $labels.code }}'), 'the alerts for conditions link to their page');
+  for (const anchor of anchors.filter((one) => !one.startsWith('{{')))
+    t.ok(
+      CONDITIONS.some(({ code }) => code === anchor),
+      anchor,
+    );
   const shown = new Set(asked.flatMap(([, expression]) => namesIn(expression)));
   for (const name of names)
     if (name.startsWith('arctic_') && !/_(sum|count)$/.test(name))

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { concerning, isUndecided, type Outcome, verdictOf } from '../../../cli/setup/verdict.ts';
-import { step } from '../../../events/remedy.ts';
+import { remedyText, step } from '../../../events/remedy.ts';
 import type { Finding } from '../../../src/health/contract.ts';
 
 const finding = (area: Finding['area'], severity: Finding['severity'], subject?: string): Finding => ({
@@ -23,7 +23,13 @@ const said = (more: Partial<Outcome>) => {
     service: { ...service, onFailure: 'direct' },
   };
   const { works, headline, details } = verdictOf({ ...outcome, ...more });
-  return { works, text: [headline, ...details].join('\n') };
+  return {
+    works,
+    text: [
+      headline,
+      ...details.map((one) => (typeof one === 'string' ? one : one.label + remedyText(one.steps))),
+    ].join('\n'),
+  };
 };
 
 t.test('only findings in the way of the new service count', async (t) => {

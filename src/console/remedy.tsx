@@ -1,0 +1,35 @@
+import { leadText, placeText, type Step, stepsOf } from '../../events/remedy.ts';
+import { Copyable } from './parts.tsx';
+
+/** A step may come from another member. So only a plain call of one of these programs gets a button, and no shell syntax. */
+const PLAIN = /^(arctic|systemctl|journalctl|sysctl|modprobe|timedatectl) [\w =:,./@-]+$/;
+
+interface Props {
+  readonly condition: Parameters<typeof stepsOf>[0];
+  /** The members that report it. The reader's browser is on none of them, so each command names its host. */
+  readonly hosts: readonly string[];
+}
+
+function Action({ step, hosts }: Pick<Props, 'hosts'> & { readonly step: Step }) {
+  const { text, command } = step;
+  if (command === null) return <p class="muted">{leadText(step)}</p>;
+  const placed = { ...step, host: step.host ?? hosts.join(', ') };
+  return PLAIN.test(command) ? (
+    <>
+      <p class="muted">{text}</p>
+      <Copyable label={`Run ${placeText(placed)}`} text={command} />
+    </>
+  ) : (
+    <p class="muted">
+      {leadText(placed)} <code>{command}</code>
+    </p>
+  );
+}
+
+export const Remedy = ({ condition, hosts }: Props) => (
+  <>
+    {stepsOf(condition).map((step) => (
+      <Action key={`${step.text} ${step.command}`} step={step} hosts={hosts} />
+    ))}
+  </>
+);

@@ -1,0 +1,56 @@
+/** Members whose agents are too old for a feature that the cluster uses. The fix is always an upgrade. */
+import { step } from '../../../events/remedy.ts';
+import type { Condition } from '../contract.ts';
+import type { Facts } from '../facts.ts';
+import { upgradeOn } from '../steps.ts';
+
+const tooOld = (namesOf: (facts: Facts) => readonly string[] | undefined, effect: string) => ({
+  area: 'peers' as const,
+  dependsOn: ['left-cluster'],
+  detect: (facts: Facts) =>
+    namesOf(facts)?.map((name) => ({
+      subject: name,
+      text: `the agent on ${name} is too old to ${effect}.`,
+      steps: [upgradeOn(name)],
+    })),
+});
+
+export const OLD_AGENT_CONDITIONS: readonly Condition[] = [
+  {
+    code: 'peer-ignores-invitations',
+    severity: 'warning',
+    summary: 'The cluster requires invitations, but the agent of one member is too old to enforce them.',
+    ...tooOld(
+      ({ admission }) => admission && (admission.closed ? admission.tooOld : []),
+      'require invitations, so it admits any host that has the license',
+    ),
+  },
+  {
+    code: 'peer-ignores-locks',
+    severity: 'warning',
+    summary: 'The agent of a full member is too old to enforce service locks.',
+    ...tooOld(
+      ({ roles }) => roles?.ignoringLocks,
+      'enforce service locks, so it lets a limited member change a locked service',
+    ),
+  },
+  {
+    code: 'peer-ignores-roles',
+    severity: 'critical',
+    summary: 'The agent of a full member is too old to enforce roles.',
+    ...tooOld(({ roles }) => roles?.tooOld, 'enforce roles, so it treats limited members as full members'),
+  },
+  {
+    code: 'peer-ignores-routes',
+    severity: 'critical',
+    area: 'services',
+    summary: 'The agent of an entry or exit is too old for routes with a protocol, ports or exceptions.',
+    dependsOn: ['left-cluster'],
+    detect: ({ ignoredRoutes }) =>
+      ignoredRoutes?.map(({ peer, routes }) => ({
+        subject: peer,
+        text: `the agent on ${peer} is too old for the routes ${routes}, and ignores them. As an entry it sends their traffic unencrypted. As an exit it refuses their traffic.`,
+        steps: [upgradeOn(peer), step('Or remove the protocol, ports and exceptions from these routes.')],
+      })),
+  },
+];
