@@ -10,6 +10,7 @@ import { periodsAtExits } from '../members/exit-periods.ts';
 import { type AtHubs, askHubs, NO_HUBS, NOW, throughHubs } from '../members/hubs.ts';
 import { problemsIn } from '../members/problems.ts';
 import { followChain, type Hop } from '../members/which-chain.ts';
+import { shellWord } from '../output/shell-word.ts';
 import { printable } from '../output/terminal.ts';
 import { momentLabel, readWholeMoment } from '../parse/moment.ts';
 import { noteUndated } from '../text/late-note.ts';
@@ -149,6 +150,12 @@ export const which: Run = async (context, input) => {
     context.terminal.note(
       printable(
         `Note: earlier in that time, the verdict was ${lapseText(first)}; from ${periodSpan(first, context.clock.now())}. 'arctic history ${first.service_id} --at WHEN' lists all periods.`,
+      ),
+    );
+  if (far?.askElsewhere !== undefined)
+    context.terminal.note(
+      printable(
+        `Note: to include traffic that the exit dropped, run this command on a full member with --peer ${shellWord(far.askElsewhere)}.`,
       ),
     );
   for (const name of far?.unknown ?? [])

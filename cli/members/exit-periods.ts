@@ -2,14 +2,17 @@
 import { isPosition } from '../../events/time/moment.ts';
 import type { Answer } from '../answers.ts';
 import type { Client } from '../client/client.ts';
-import { peerNames } from '../client/resolve.ts';
 import { askMembers } from './members.ts';
 
-/** `unknown`: the exits that cannot tell. A position belongs to one log, so no exit is asked about it. */
+/** `unknown`: the exits that cannot tell. `askElsewhere`: this limited member may not ask them.
+ * A position belongs to one log, so no exit is asked about it. */
 export async function periodsAtExits(client: Client, { past, at }: Answer<'GET /v1/which'>) {
   if (!past?.route || at === null || isPosition(at)) return { periods: [], unknown: [] };
   const { service_id, target_peer, fallback_peers = [] } = past.route;
-  const exits = [...(await peerNames(client))].flatMap(([peer_id, name]) =>
+  const peers = await client.list('/v1/peers', 'peers');
+  const own = peers.find(({ is_local }) => is_local);
+  if (own?.role === 'limited') return { periods: [], unknown: [], askElsewhere: own.name };
+  const exits = peers.flatMap(({ id: peer_id, name }) =>
     name === target_peer || fallback_peers.includes(name) ? { peer_id, name, is_local: false } : [],
   );
   const replies = await askMembers(client, exits, (far) => far.get('/v1/problems', { query: { at } }));

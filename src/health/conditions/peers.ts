@@ -198,7 +198,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
           text: `peer ${name} (${address}) shares a service with this host, but neither host can reach the other: ${why}.`,
           steps: [
             step(
-              `Both hosts can reach ${hub}. Replace the service with two services that chain through ${hub}, or open the ports of one of the two hosts.`,
+              `Both hosts can reach ${hub}. Replace the service with two services that chain through ${hub}, or open the ports of one of the two hosts. See nat.md in the manual.`,
             ),
           ],
         };
@@ -338,7 +338,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
           text: `this host reaches ${firstNames(far)} only through ${hubs}.`,
           steps: [
             step(
-              'No action is needed for configuration changes or --peer. To carry traffic between the sites, chain two services through a hub.',
+              'No action is needed for configuration changes or --peer. To carry traffic between the sites, chain two services through a hub. See nat.md in the manual.',
             ),
           ],
         },

@@ -12,7 +12,9 @@ const ofServices =
 
 const endLoop = ({ gateway }: Way): readonly Step[] => [
   on(`the router ${gateway}`, step('Remove the route that points to this host.')),
-  step("Put that route on the clients instead, or use a policy route that excludes this host's own traffic."),
+  step(
+    "Put that route on the clients instead, or use a policy route that excludes this host's own traffic. See placement.md in the manual.",
+  ),
 ];
 
 /** The way of the clients' packets to this host, and onwards. Only doctor has these facts. */
@@ -90,7 +92,9 @@ export const PLACEMENT_CONDITIONS: readonly Condition[] = [
             steps: [
               on(
                 'the clients behind the bridge',
-                step(`Add a route to ${way.network} via this host's address.`),
+                step(
+                  `Add a route to ${way.network} via this host's address. See placement.md in the manual.`,
+                ),
               ),
             ],
           }
@@ -111,7 +115,7 @@ export const PLACEMENT_CONDITIONS: readonly Condition[] = [
             text: `no other host has made a TCP connection through service ${name} since the agent started.`,
             steps: [
               step(
-                "Send the clients' packets to this host: make it their gateway, or give them a route through it.",
+                "Send the clients' packets to this host: make it their gateway, or give them a route through it. See placement.md in the manual.",
               ),
             ],
           }

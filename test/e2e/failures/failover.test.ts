@@ -83,10 +83,7 @@ t.test(
       (await run('services', 'get', 'web')).stdout,
       /Traffic: +direct and NOT encrypted since .*cannot be reached/s,
     );
-    t.match(
-      (await run('doctor')).stdout,
-      /\[service-direct\]: service web /,
-    );
+    t.match((await run('doctor')).stdout, /\[service-direct\]: service web /);
     t.match((await run('drift')).stdout, /no difference/i, 'that is as it should be');
 
     await eventually('UDP past it', async () => (await askByUdp(cluster, 'client')) === direct, 60_000);

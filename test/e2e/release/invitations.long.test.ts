@@ -23,7 +23,8 @@ t.test(
     await restart(released, 'released');
     await eventually(
       'a condition names the peer',
-      async () => /"peer-ignores-invitations"[^}]*"subject":"exit"/.test(await call('GET', '/v1/cluster/status')),
+      async () =>
+        /"peer-ignores-invitations"[^}]*"subject":"exit"/.test(await call('GET', '/v1/cluster/status')),
       60_000,
     );
     t.ok(await agree());

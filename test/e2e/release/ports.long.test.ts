@@ -25,8 +25,7 @@ for (const release of RELEASES_BEFORE_1_6)
     await t.resolves(
       eventually(
         'the older peer is named',
-        async () =>
-          /TCP port 62000.*same port numbers/.test(await call('GET', '/v1/cluster/status')),
+        async () => /TCP port 62000.*same port numbers/.test(await call('GET', '/v1/cluster/status')),
         60_000,
       ),
     );

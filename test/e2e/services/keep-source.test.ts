@@ -175,7 +175,7 @@ t.test('services that keep the addresses of their clients', { timeout: 550_000 }
     await sees(shop.address, shop.host, hq.address);
     t.match((await run('shop', test)).text, /The way back works at hq, for [^ ]*.*10\.91\.3\.2/);
     await sh(hq.host, `ip route add ${shop.network} via 10.91.3.254`);
-    const route = `'ip route add ${shop.network} via ${hq.gateway}'`;
+    const route = `ip route add ${shop.network} via ${hq.gateway}`;
     t.match((await run('shop', 'doctor')).text, route);
     const { code, text } = await run('shop', test);
     t.match([code, text], [6, route]);

@@ -6,6 +6,7 @@ import { parseArguments } from '../../../cli/parse/arguments.ts';
 import { GROUPS } from '../../../cli/table.ts';
 import { remedyText, stepsOf } from '../../../events/remedy.ts';
 import { examplesOf, PEER, peer, WELL } from '../../../fixtures/conditions.ts';
+import { retiredWordsIn } from '../../../ops/docs/retired-words.ts';
 import { evaluate } from '../../../src/health/evaluate.ts';
 import type { Facts } from '../../../src/health/facts.ts';
 import { CONDITIONS } from '../../../src/health/table.ts';
@@ -73,6 +74,14 @@ t.test('a shell can read each command, and no text hides one', async (t) => {
     t.notMatch(text, /\b(arctic|systemctl|journalctl) [a-z]/, code);
     t.match(text, /^[A-Z].*\.$/, code);
   }
+});
+
+t.test("causes and steps use the glossary's words", async (t) => {
+  const texts = [...CONDITIONS.map(({ summary }) => summary), ...stepsOn({}).map(({ text }) => text)];
+  t.same(
+    texts.filter((text) => retiredWordsIn(text).length > 0),
+    [],
+  );
 });
 
 t.test('a limited member is told to run only what its role allows', async (t) => {
