@@ -27,9 +27,11 @@ export const asOperator = needing('credential');
 export const asFullMember = needing('full_member');
 export const on = (host: string, one: Step): Step => ({ ...one, host });
 
-/** Such as `on paris, as root`. Empty if any user of the reporting host can take the step. */
-export const placeText = ({ host, right }: Step): string =>
-  [host !== null && `on ${host}`, right === 'root' && 'as root'].filter(Boolean).join(', ');
+/** Such as `on paris, as root`. Root is named only for a command. */
+export const placeText = ({ host, right, command }: Step): string =>
+  [host !== null && `on ${host}`, right === 'root' && command !== null && 'as root']
+    .filter(Boolean)
+    .join(', ');
 
 /** The text of a step with its place. It ends with a colon if a command follows. */
 export function leadText(one: Step): string {

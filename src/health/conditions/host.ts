@@ -72,7 +72,9 @@ export const HOST_CONDITIONS: readonly Condition[] = [
       return [
         {
           text: `the file system of ${host.dataDir} has ${mib} MiB left. The agent refuses changes when the disk is full.`,
-          steps: [step('Free some space on that file system.', `df -h ${shellWord(host.dataDir)}`)],
+          steps: [
+            step('Check that file system, and free some space on it.', `df -h ${shellWord(host.dataDir)}`),
+          ],
         },
       ];
     },
@@ -280,7 +282,10 @@ export const HOST_CONDITIONS: readonly Condition[] = [
         parentInterface === undefined && {
           text: 'the interface in PARENT_INTERFACE does not exist, or this host has no default route. The agent cannot create service interfaces or determine its own address.',
           steps: [
-            asRoot('Add a default route, or set PARENT_INTERFACE to an existing interface.', 'ip link show'),
+            asRoot(
+              'Add a default route, or set PARENT_INTERFACE to an interface from this list.',
+              'ip link show',
+            ),
             RESTART,
           ],
         },

@@ -16,7 +16,7 @@ function explain({ path, cause, detail }: StorageFault): Instance {
       return because(
         'the last 100 MiB of the disk are reserved for the event log',
         step(
-          'Free some disk space. The agent then saves the last three hours from memory.',
+          'Check the disk, and free some space. The agent then saves the last three hours from memory.',
           `df -h ${shellWord(path)}`,
         ),
       );

@@ -247,10 +247,10 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     summary:
       "A peer's key signed two conflicting histories, usually because the machine was cloned or restored from an old copy.",
     symptoms: ['Nothing can be changed on this host'],
-    detect: ofPeers(({ id, name, address, reason, forkedAt, reportsFork }) => {
+    detect: ofPeers(({ id, name, address, forkedAt, reportsFork }) => {
       if (forkedAt !== undefined)
         return {
-          text: `peer ${name} (${address}) ${reason}.`,
+          text: `peer ${name} (${address}) signed two conflicting histories. All hosts ignore its events from number ${forkedAt} on.`,
           steps: [
             FIND_COPY,
             asFullMember(
