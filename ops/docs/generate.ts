@@ -185,7 +185,7 @@ function eventCatalogue(): string {
 function metrics(): string {
   return page(
     '# Metrics',
-    'The agent serves these at `/metrics` of its API, beside the usual `process_*` and `nodejs_*` families. A scrape needs a token, except from\n' +
+    'The agent serves these at `/metrics` of its API, in addition to the usual `process_*` and `nodejs_*` families. A scrape needs a token, except from\n' +
       'loopback. [Monitor](monitoring.md#prometheus-and-grafana) has the scrape configuration, the dashboard and the alerts.',
     table(
       ['Metric', 'Type', 'Labels', 'Meaning'],

@@ -116,6 +116,11 @@ export function blocksOf(page: string, heading?: string) {
       if (!block?.code.includes(words)) throw new Error(`${page} has no further block with: ${words}`);
       return Object.entries(places).reduce((done, [from, to]) => done.replaceAll(from, to), block.code);
     },
+    /** The lines of the remaining shell blocks, and the commands after a `$` prompt in the others. */
+    lines: (): string[] =>
+      left.flatMap(({ language, code }) =>
+        language === 'sh' ? code.trim().split('\n') : (code.match(/(?<=^\$ ).*/gm) ?? []),
+      ),
     commands: (): string[] => left.flatMap(({ language, code }) => (language === 'sh' ? code : [])),
   };
 }

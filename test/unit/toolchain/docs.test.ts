@@ -79,6 +79,24 @@ t.test('every link resolves, with its anchor', async (t) => {
   }
 });
 
+t.test('every page that a message or an alert names exists', async (t) => {
+  const named = ['cli', 'events', 'src/health', 'src/api', 'src/console', 'ops/dashboards']
+    .flatMap((folder) =>
+      readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' }).map((name) =>
+        join(folder, name),
+      ),
+    )
+    .filter((file) => /\.(tsx?|yaml|json)$/.test(file))
+    .flatMap((file) =>
+      matches(read(file).replaceAll(/^\s*(\/?\*|\/\/).*/gm, ''), /\b([a-z-]+\.md(?:#[\w-]+)?)(?![#\w])/g),
+    );
+  t.ok(named.includes('placement.md'), 'the messages were read');
+  t.strictSame(
+    named.filter((link) => !resolves('ops/docs/install.md', link)),
+    [],
+  );
+});
+
 t.test('the README leads to every page', async (t) => {
   const readme = read('README.md');
   t.strictSame(
