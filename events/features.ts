@@ -35,6 +35,7 @@ export const FEATURES = {
   finalRemovals: { since: '1.9.0', title: "the pinned end of a former member's history" },
   rewindRecords: { since: '1.9.0', title: 'the record of a rewind' },
   keptSources: { since: '1.9.0', title: "services that keep the clients' addresses" },
+  silenceLimit: { since: '1.9.0', title: 'probes of a silent peer during a rest' },
 } as const satisfies Record<string, { readonly since: string; readonly title: string }>;
 
 export type Feature = keyof typeof FEATURES;

@@ -133,11 +133,11 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     test: 'test/unit/commands/peers.test.ts',
   },
   {
-    name: 'suspicion-waits-for-limited-members',
-    file: 'src/gossip/machine/detection.ts',
-    text: 'peer !== link.peer && mayConfirm(peer)',
-    replacement: 'peer !== link.peer',
-    test: 'test/simulation/cluster/found.test.ts',
+    name: 'dead-peer-is-named-late',
+    file: 'src/gossip/machine/membership.ts',
+    text: 'silence.review(link);',
+    replacement: '',
+    test: 'test/simulation/silence.test.ts',
   },
   {
     name: 'returned-exit-is-found-late',

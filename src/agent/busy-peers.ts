@@ -1,8 +1,8 @@
-/** Keeps gossip at its full pace with the peers whose services have traffic. */
+/** Keeps gossip at its full pace with the peers whose services have traffic, and tells it when the tunnel last heard each peer. */
 import type { PeerId } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
 import { recurring } from '../../events/recurring.ts';
-import type { TunnelEngine } from '../engines/iptun/contract.ts';
+import type { TunnelEngine, TunnelStats } from '../engines/iptun/contract.ts';
 import type { TproxyEngine } from '../engines/tproxy/contract.ts';
 import { exitsOf } from '../engines/tproxy/outages.ts';
 import type { GossipService } from '../gossip/gossip.ts';
@@ -11,17 +11,15 @@ export interface BusyPeersDeps {
   readonly clock: Pick<Clock, 'monotonic' | 'after'>;
   readonly engine: Pick<TproxyEngine, 'configured' | 'stats'>;
   readonly tunnel: Pick<TunnelEngine, 'stats'>;
-  readonly gossip: Pick<GossipService, 'wake'>;
+  readonly gossip: Pick<GossipService, 'wake' | 'heardInTunnel'>;
 }
 
 /** Between two looks at the counters, ms. Below a heartbeat, so the first ping after a rest is no later than a regular one. */
 const PAUSE = 2_000;
 
 /** For each peer a sum of counters, which traffic changes and probes do not. */
-function trafficByPeer({ engine, tunnel }: BusyPeersDeps): ReadonlyMap<string, number> {
-  const sums = new Map(
-    tunnel.stats().peers.map(({ peerId, sent, received }) => [peerId, sent.packets + received.packets]),
-  );
+function trafficByPeer({ engine }: BusyPeersDeps, { peers }: TunnelStats): ReadonlyMap<string, number> {
+  const sums = new Map(peers.map(({ peerId, sent, received }) => [peerId, sent.packets + received.packets]));
   const { entries, exits } = engine.configured();
   const { services } = engine.stats();
   for (const [side, configured] of [
@@ -40,7 +38,10 @@ function trafficByPeer({ engine, tunnel }: BusyPeersDeps): ReadonlyMap<string, n
 export function watchBusyPeers(deps: BusyPeersDeps) {
   let before: ReadonlyMap<string, number> = new Map();
   return recurring(deps.clock, PAUSE, () => {
-    const sums = trafficByPeer(deps);
+    const tunnels = deps.tunnel.stats();
+    for (const { peerId, heardAgoMs } of tunnels.peers)
+      if (heardAgoMs !== null) deps.gossip.heardInTunnel(peerId as PeerId, heardAgoMs);
+    const sums = trafficByPeer(deps, tunnels);
     for (const [peer, sum] of sums) if (sum !== before.get(peer)) deps.gossip.wake(peer as PeerId);
     before = sums;
   });

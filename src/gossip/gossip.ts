@@ -104,6 +104,7 @@ export interface GossipService extends Gossip {
   isSilent: Machine['isSilent'];
   /** Call at least once a heartbeat while services have traffic with the peer: it then gets every heartbeat. */
   wake(peer: PeerId): void;
+  heardInTunnel: Machine['heardInTunnel'];
   /** Why `config` events must not be appended here now; undefined while they may. */
   holdReason(): string | undefined;
   /** Throws UNAVAILABLE with that reason. To be asked before every write. */
@@ -266,6 +267,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
     hurry: machine.hurry,
     isSilent: machine.isSilent,
     wake: machine.wake,
+    heardInTunnel: machine.heardInTunnel,
     async findOriginal(limitMs) {
       await within(limitMs, machine.clones.findOriginal);
       if (cloneReason() === undefined) return false;

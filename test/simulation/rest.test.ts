@@ -7,11 +7,12 @@ const MINUTE = 60_000;
 const SEEDS = [1, 2, 3, 4, 5, 6, 7, 8];
 
 /** Two hosts at a random moment of their rest. `dialable`: whether the hub can dial the branch. */
-function pair(seed: number, { hubRests = true, rests = true, dialable = true } = {}) {
+function pair(seed: number, { hubRests = true, dialable = true } = {}) {
   const world = new World(seed, { light: true });
-  const [hub, branch] = [hubRests && rests, rests].map((rests) =>
-    world.add({ heartbeat: HEARTBEAT, rests }),
-  ) as [Node, Node];
+  const [hub, branch] = [hubRests, true].map((rests) => world.add({ heartbeat: HEARTBEAT, rests })) as [
+    Node,
+    Node,
+  ];
   for (const node of [hub, branch]) {
     node.bootstrap();
     node.start();
@@ -29,28 +30,31 @@ function pair(seed: number, { hubRests = true, rests = true, dialable = true } =
     return world.requests - before;
   }
 
-  /** Milliseconds until the branch gives the hub up. */
-  function outage(traffic: boolean): number {
-    const begun = world.time.now;
-    world.groups = ({ index }) => index;
-    world.until(() => {
-      if (traffic) branch.running.wake(hub.peerId);
-      return branch.running.observed(hub.peerId).state === 'unreachable';
-    }, 10 * MINUTE);
-    return world.time.now - begun;
-  }
-
   const givenUp = () => [hub, branch].flatMap((node) => node.local('peer.unreachable'));
-  return { world, hub, branch, requestsIn, outage, givenUp };
+  return { world, hub, branch, requestsIn, givenUp };
 }
 
-t.test('an idle pair has one exchange in 25 s, through renewals and behind a NAT', async (t) => {
-  for (const dialable of [true, false]) {
-    const { requestsIn, givenUp } = pair(1, { dialable });
-    const aMinute = requestsIn(150) / 150;
-    t.ok(aMinute > 2 && aMinute < 2.6, `${aMinute} requests a minute`);
-    t.same(givenUp(), []);
-  }
+t.test(
+  'an idle pair with a tunnel has one exchange in 25 s, through renewals and behind a NAT',
+  async (t) => {
+    for (const dialable of [true, false]) {
+      const { hub, branch, requestsIn, givenUp } = pair(1, { dialable });
+      const aMinute =
+        requestsIn(150, () => {
+          hub.running.heardInTunnel(branch.peerId, 3_000);
+          branch.running.heardInTunnel(hub.peerId, 3_000);
+        }) / 150;
+      t.ok(aMinute > 2 && aMinute < 2.6, `${aMinute} requests a minute`);
+      t.same(givenUp(), []);
+    }
+  },
+);
+
+t.test('without a tunnel it has one in 17 s', async (t) => {
+  const { requestsIn, givenUp } = pair(1);
+  const aMinute = requestsIn(30) / 30;
+  t.ok(aMinute > 3 && aMinute < 3.7, `${aMinute} requests a minute`);
+  t.same(givenUp(), []);
 });
 
 t.test('a peer that does not rest gets every heartbeat', async (t) => {
@@ -60,16 +64,7 @@ t.test('a peer that does not rest gets every heartbeat', async (t) => {
 t.test('traffic at one end brings back every heartbeat at both', async (t) => {
   const { hub, branch, requestsIn } = pair(1);
   t.ok(requestsIn(10, () => hub.running.wake(branch.peerId)) > 200);
-  t.ok(requestsIn(10) < 32, 'the pair rests again afterwards');
-});
-
-t.test('traffic after a rest finds an outage as early as without rests', async (t) => {
-  const longest = (rests: boolean, traffic: boolean) =>
-    Math.max(...SEEDS.map((seed) => pair(seed, { rests }).outage(traffic)));
-  const usual = longest(false, true);
-  t.ok(usual < 2 * MINUTE);
-  t.ok(longest(true, true) <= usual);
-  t.ok(longest(true, false) <= usual + 30_000, 'without traffic it takes one rest longer');
+  t.ok(requestsIn(10) < 42, 'the pair rests again afterwards');
 });
 
 t.test('a change ends the rest, and a peer behind a NAT is not given up meanwhile', async (t) => {

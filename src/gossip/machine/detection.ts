@@ -38,12 +38,14 @@ export interface Detection {
   answered(): void;
   /** A probe of the peer failed. */
   silent(link: Link, fault: TransportFault | 'invalid'): void;
+  /** Suspects the peer, and asks other members to probe it. */
+  suspect(link: Link): void;
   /** Another member says that it reached the peer. */
   vouched(link: Link): void;
   /** Another member asks about a peer: it suspects it too. */
   suspectedBy(link: Link, by: Link): void;
-  /** A timer of this host came this much after its time, ms. */
-  late(ms: number): void;
+  /** A timer of this host came this much after its time, ms. True if that shows that this host is slow. */
+  late(ms: number): boolean;
   /** By what the limit of a request is multiplied (Lifeguard: 1 + local health score). */
   patience(): number;
   /** Until the next probe of the peer, ms, before jitter. */
@@ -79,7 +81,18 @@ export function createDetection(
       });
   };
 
+  const beginSuspicion = (link: Link): number => {
+    if (link.suspectSince === undefined) link.confirmedBy = undefined;
+    link.state = 'suspect';
+    link.suspectSince ??= clock.monotonic();
+    return link.suspectSince;
+  };
+
   return {
+    suspect(link) {
+      beginSuspicion(link);
+      probeIndirectly(link);
+    },
     answered() {
       health = Math.max(0, health - 1);
     },
@@ -93,17 +106,13 @@ export function createDetection(
       const reason = faultReason(fault);
       // What it was given up for stays the reason; the pings that go on only notice its return.
       if (link.state === 'unreachable') return;
-      if (link.suspectSince === undefined) {
-        link.suspectSince = now;
-        link.confirmedBy = undefined;
-        link.state = 'suspect';
-      }
+      const since = beginSuspicion(link);
       const possible = [...links.keys()].filter((peer) => peer !== link.peer && mayConfirm(peer)).length;
       const limit = suspicionTimeout(heartbeat, links.size + 1, {
         possible,
         given: link.confirmedBy?.size ?? 0,
       });
-      if (now - link.suspectSince < limit) {
+      if (now - since < limit) {
         probeIndirectly(link);
         return;
       }
@@ -122,7 +131,7 @@ export function createDetection(
       if (link.suspectSince !== undefined) confirm(link, by.peer);
     },
     late(ms) {
-      if (ms < OWN_LATENESS * heartbeat) return;
+      if (ms < OWN_LATENESS * heartbeat) return false;
       health = Math.min(MAX_HEALTH_SCORE, health + 1);
       slowUntil = clock.monotonic() + requestTimeout(heartbeat) * (1 + health);
       for (const link of links.values()) {
@@ -130,6 +139,7 @@ export function createDetection(
         link.suspectSince = clock.monotonic();
         link.confirmedBy = undefined;
       }
+      return true;
     },
     patience: () => 1 + health,
     pause(link) {

@@ -38,6 +38,7 @@ export function createHearsay(
   deps: {
     readonly links: ReadonlyMap<PeerId, Link>;
     readonly ways: Pick<Ways, 'canHold' | 'isOpen'>;
+    readonly isSuspect: (link: Link) => boolean;
     readonly rest: Pick<Rest, 'wakeAll'>;
     readonly history: Pick<History, 'digest' | 'tips'>;
   },
@@ -63,7 +64,7 @@ export function createHearsay(
     const behind: PeerId[] = [];
     for (const link of links.values()) {
       if (link === asker) continue;
-      if (!ways.isOpen(link) || !ways.canHold(link)) except.push(link.peer);
+      if (!ways.isOpen(link) || !ways.canHold(link) || deps.isSuspect(link)) except.push(link.peer);
       else if (link.remote?.digest !== history.digest()) behind.push(link.peer);
     }
     if (except.length > MOST_MISSED || except.length === links.size - 1) return undefined;
@@ -110,6 +111,8 @@ export function createHearsay(
         link.isVouched = through.length > 0;
         link.wasVouched ||= link.isVouched;
         if (link.isVouched) link.vouchedUntil = now + wayLifetime(heartbeat);
+        // This host heard the peer itself until it fell silent, and now the members have lost it too.
+        else if (deps.isSuspect(link) && isHeard(link)) link.vouchedUntil = 0;
         if (link.isVouched || isOpen || now >= link.vouchedUntil) link.through = through;
         if (!link.isVouched && link.state === 'unreachable' && misses.length < MOST_MISSED)
           misses.push(link.peer);

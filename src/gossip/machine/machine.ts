@@ -30,7 +30,7 @@ import { createExchange } from './exchange.ts';
 import { createForks } from './forks.ts';
 import { createFormerMembers } from './former-members.ts';
 import { givenNames, mayTakeName } from './given-names.ts';
-import { createHearsay } from './hearsay.ts';
+import { createHearsay, type Hearsay } from './hearsay.ts';
 import { createHistory, lagOf } from './history.ts';
 import { createHolding } from './holding.ts';
 import { createIntake } from './intake.ts';
@@ -108,6 +108,8 @@ export interface Machine {
   isSilent(peer: PeerId): boolean;
   /** See `Rest.wake`. */
   wake(peer: PeerId): void;
+  /** See `Silence.heardInTunnel`. */
+  heardInTunnel(peer: PeerId, agoMs: number): void;
 }
 
 const NEVER_SEEN: PeerObservation = {
@@ -228,7 +230,11 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
   }
 
   const rest = createRest(deps, links, { heartbeat, rests: options.rests === true });
-  const hearsay = createHearsay(deps, { links, ways, rest, history }, heartbeat);
+  const hearsay: Hearsay = createHearsay(
+    deps,
+    { links, ways, rest, history, isSuspect: (link) => membership.isSuspect(link) },
+    heartbeat,
+  );
   const intake = createIntake({ machine: deps, links, history, forks, others, rewinds });
   const exchange = createExchange({
     machine: deps,
@@ -595,6 +601,10 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
     wake(peer) {
       const link = links.get(peer);
       if (link !== undefined) rest.wake(link);
+    },
+    heardInTunnel(peer, agoMs) {
+      const link = links.get(peer);
+      if (link !== undefined) membership.heardInTunnel(link, agoMs);
     },
     renewSessions() {
       for (const link of links.values()) link.renew = true;

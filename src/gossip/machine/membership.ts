@@ -1,6 +1,8 @@
 import type { PeerId } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
+import { supports } from '../../../events/features.ts';
 import { type PeerReason, peerReason } from '../../../events/reasons/peer.ts';
+import { isBehindNat } from '../../../projections/desired/site-networks.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import type { PeerView } from '../../../projections/views.ts';
 import type { PeerObservation } from '../contract.ts';
@@ -15,6 +17,7 @@ import {
   HANDSHAKE_TRIES,
   HURRIED_PINGS,
   HURRY_EVERY,
+  PROBING_TIMEOUTS,
   PUSH_ALL_LIMIT,
   RENEW_AFTER,
   RENEW_GRACE,
@@ -38,6 +41,7 @@ import type { Hearsay } from './hearsay.ts';
 import type { History } from './history.ts';
 import { createLink, endpointsOf, isPartner, joinedAt, type Link, partners } from './links.ts';
 import type { Rest } from './rest.ts';
+import { createSilence, type Silence } from './silence.ts';
 import { nextSkew, type SkewBounds } from './skew.ts';
 import type { Ways } from './ways.ts';
 
@@ -61,7 +65,11 @@ export interface MembershipDeps {
  * Who is there: sessions kept alive and renewed, silence noticed (detection.ts), and the state of each peer as this host sees
  * it. Only transitions become events.
  */
-export interface Membership extends Pick<Detection, 'vouched' | 'suspectedBy' | 'late'> {
+export interface Membership
+  extends Pick<Detection, 'vouched' | 'suspectedBy'>,
+    Pick<Silence, 'heardInTunnel' | 'isSuspect'> {
+  /** A timer of this host came this much after its time, ms. */
+  late(ms: number): void;
   linkOf(peer: PeerId): Link;
   /** Ends every session with a peer and forgets its link. */
   drop(peer: PeerId): void;
@@ -96,6 +104,9 @@ export interface Membership extends Pick<Detection, 'vouched' | 'suspectedBy' | 
 const reasonFor = ({ reason, text }: HandshakeFailure): PeerReason => ({ code: reason.code, text });
 
 const BEFORE_RESTORE: readonly PeerReason['code'][] = ['not_bootstrapped', 'invalid_signature'];
+
+/** A NAT, or another host with the same private address, fails a dial in these ways. */
+const DIAL_FAULTS: readonly PeerReason['code'][] = ['refused', 'reset', 'no_route'];
 
 /** How long a contact waits for one under way to end, ms. */
 const BUSY_PAUSE = 50;
@@ -146,12 +157,17 @@ export function createMembership(
     clock.monotonic() < link.vouchedUntil && deps.hearsay.mayBeIndirect(link);
 
   /** Two sites behind NAT can have the same private address. This host then dials itself, and the peer's key is not at fault. */
-  const reasonOf = (link: Link): PeerReason | null =>
-    link.reason?.code === 'invalid_signature' &&
-    viewOf(link)?.address === views.peers.get(identity.peerId)?.address &&
-    [...links.values()].some(({ holds }) => holds)
+  const reasonOf = (link: Link): PeerReason | null => {
+    const [{ reason, lastWay }, view] = [link, viewOf(link)];
+    if (reason === null || view === undefined) return reason;
+    const isUndialable = lastWay ? lastWay.by === 'held' : isBehindNat(view);
+    if (isUndialable && DIAL_FAULTS.includes(reason.code)) return peerReason('silent');
+    return reason.code === 'invalid_signature' &&
+      view.address === views.peers.get(identity.peerId)?.address &&
+      [...links.values()].some(({ holds }) => holds)
       ? peerReason('same_private_address')
-      : link.reason;
+      : reason;
+  };
 
   const setFound = (link: Link): void => {
     link.lost = false;
@@ -249,6 +265,25 @@ export function createMembership(
       giveUp: setUnreachable,
     },
     { heartbeat },
+  );
+
+  const silence = createSilence(
+    {
+      clock,
+      links,
+      // An older peer that cannot be dialed sends no ping before the end of its rest.
+      isWatched: (link) =>
+        !deps.hearsay.isUnrelated(link) &&
+        (clock.monotonic() >= link.excusedUntil || supports(live(link)?.version, 'silenceLimit')),
+      probe: (link, isFirst) => (isFirst && live(link) ? deps.exchange.compare(link, () => {}) : hurry(link)),
+      suspect(link) {
+        detection.suspect(link);
+        // The heartbeats ask the other members about it.
+        deps.rest.wakeAll();
+      },
+      giveUp: (link) => setUnreachable(link, link.dialFault ?? peerReason('timeout')),
+    },
+    heartbeat,
   );
 
   const noteEndpoint = (link: Link, endpoint: string | undefined): void => {
@@ -483,9 +518,16 @@ export function createMembership(
       dropStale(link);
     },
     suspectedBy: detection.suspectedBy,
-    late: detection.late,
+    late(ms) {
+      if (detection.late(ms)) silence.restartProbes();
+    },
+    heardInTunnel: silence.heardInTunnel,
+    isSuspect: silence.isSuspect,
     // A hurried ping that hangs must soon make room for the next.
-    patience: (link) => (clock.monotonic() - link.hurriedAt < HURRY_EVERY ? 1 : detection.patience()),
+    patience: (link) =>
+      clock.monotonic() - link.hurriedAt < HURRY_EVERY
+        ? 1
+        : Math.max(detection.patience(), silence.isProbing(link) ? PROBING_TIMEOUTS : 1),
     vouched: detection.vouched,
     resume(link) {
       link.state = 'active';
@@ -540,6 +582,7 @@ export function createMembership(
       sessions.sweep(now);
       let greetings = 0;
       for (const link of links.values()) {
+        silence.review(link);
         if (link.state === 'unreachable') judge(link);
         const first = !link.attempted;
         if (link.shaking || (first && link.pinging)) {

@@ -1,0 +1,65 @@
+import { silenceLimits } from '../parameters.ts';
+import type { MachineDeps } from './core.ts';
+import type { Link } from './links.ts';
+
+/**
+ * Bounds the time in which a dead peer is noticed. SWIM (detection.ts) counts failed pings, and slows them down after each failure,
+ * so it takes minutes on a host with few peers. This part counts the time without any sign of life instead:
+ *
+ *   quiet --overdue--> probed once a second --no reply--> suspect --no reply--> unreachable
+ *
+ * The tunnel's probes are signs of life too, so an idle pair with a service needs no further ping.
+ */
+export interface Silence {
+  /** The tunnel received an authenticated packet from the peer so long ago, ms. */
+  heardInTunnel(link: Link, agoMs: number): void;
+  isProbing(link: Link): boolean;
+  /** Several probes in a row have had no reply. */
+  isSuspect(link: Link): boolean;
+  /** This host stood still, so its probes so far prove nothing. */
+  restartProbes(): void;
+  review(link: Link): void;
+}
+
+export interface SilenceDeps {
+  readonly clock: MachineDeps['clock'];
+  readonly links: ReadonlyMap<unknown, Link>;
+  /** False leaves the peer to SWIM. */
+  readonly isWatched: (link: Link) => boolean;
+  /** The first probe waits for its reply until the end, for the sake of slow links. The others are retries for lossy ones. */
+  readonly probe: (link: Link, isFirst: boolean) => void;
+  readonly suspect: (link: Link) => void;
+  readonly giveUp: (link: Link) => void;
+}
+
+export function createSilence(deps: SilenceDeps, heartbeat: number): Silence {
+  const { clock, links } = deps;
+  const tunnelHeardAt = new WeakMap<Link, number>();
+  let probes = new WeakMap<Link, { readonly since: number; isSuspect: boolean }>();
+
+  return {
+    heardInTunnel: (link, agoMs) => void tunnelHeardAt.set(link, clock.monotonic() - agoMs),
+    isProbing: (link) => link.state !== 'unreachable' && probes.has(link),
+    isSuspect: (link) => link.state !== 'active' && probes.get(link)?.isSuspect === true,
+    restartProbes() {
+      probes = new WeakMap();
+    },
+    review(link) {
+      if (link.heardAt === undefined || link.state === 'unreachable') return;
+      const now = clock.monotonic();
+      const { overdue, suspect, unreachable } = silenceLimits(heartbeat, links.size);
+      const aliveAt = Math.max(link.heardAt, tunnelHeardAt.get(link) ?? 0);
+      // A peer that another member still reaches is not dead.
+      if (now - aliveAt < overdue || (link.vouchedAt ?? 0) > aliveAt + overdue || !deps.isWatched(link))
+        return void probes.delete(link);
+      const known = probes.get(link);
+      const run = known && known.since > aliveAt ? known : { since: now, isSuspect: false };
+      probes.set(link, run);
+      if (now - run.since >= unreachable) return deps.giveUp(link);
+      deps.probe(link, run !== known);
+      if (run.isSuspect || now - run.since < suspect) return;
+      run.isSuspect = true;
+      deps.suspect(link);
+    },
+  };
+}
