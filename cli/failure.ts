@@ -98,3 +98,10 @@ export function toFailure(error: unknown): Failure {
   const text = error instanceof Error ? error.message : String(error);
   return new Failure(EXIT.general, text.split('\n')[0] ?? 'unknown fault', [], { cause: error });
 }
+
+/** A narrow credential, a suspended license or an older agent costs one part of an answer, not all of it. */
+export const orRefusal = <T>(answer: Promise<T>): Promise<T | Refusal> =>
+  answer.catch((error: unknown) => {
+    if (error instanceof Refusal) return error;
+    throw error;
+  });

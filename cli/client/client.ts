@@ -66,7 +66,7 @@ export interface Client {
    * A client for another member, through the agent that answered last. It ends with this one.
    * @throws Failure with a recovery token, which must not leave its host
    */
-  member(peerId: string): Client;
+  member(peerId: string, timeoutMs?: number): Client;
   /** The peer of `--peer`, whose answers these are. */
   readonly forwardedTo?: string | undefined;
   /** The agent that answered last. */
@@ -95,6 +95,8 @@ export interface ClientOptions {
   /** Value of `X-Arctic-Peer`. */
   readonly forwardTo: string | undefined;
   readonly version: string;
+  /** Of each request, in place of the usual timeout. */
+  readonly timeoutMs?: number | undefined;
   /** Goes with every request that may change something. */
   readonly reason?: string | undefined;
 }
@@ -337,7 +339,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
     return {
       method,
       path: withQuery(path, call.query),
-      timeoutMs: call.timeoutMs,
+      timeoutMs: call.timeoutMs ?? options.timeoutMs,
       headers: {
         ...headersOf(call.headers ?? {}, call.direct !== true),
         ...proof,
@@ -505,12 +507,12 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
         throw explain401(refusal(answer.status, parseBody(answer, answered.base), answered.base));
       return unbroken(answer);
     },
-    member(forwardTo) {
+    member(forwardTo, timeoutMs = options.timeoutMs) {
       if (authority.kind === 'file') throw usageFailure('the file holds the log of another host');
       if (authority.kind === 'recovery')
         throw usageFailure('a recovery token is valid on one host only; use a credential');
       return createClient(
-        { ...options, forwardTo, target: { cluster, endpoints: [answered], unknown: false } },
+        { ...options, forwardTo, timeoutMs, target: { cluster, endpoints: [answered], unknown: false } },
         deps,
       );
     },

@@ -1,63 +1,98 @@
-/** `arctic status --at`: the problems that the hosts recorded for a past moment. */
+/** `arctic status --at`: the incidents of a past time, from the problems that the hosts recorded. */
 import type { Static } from 'typebox';
 import { EXIT } from '../../events/errors.ts';
 import { isPosition, utcText } from '../../events/time/moment.ts';
+import { plansOf } from '../../projections/verdict/accounts.ts';
+import { storyOf } from '../../projections/verdict/merge.ts';
+import type { ServicePlan } from '../../projections/verdict/story.ts';
 import type { StatusThen } from '../../src/api/schemas/members.ts';
 import type { Immutable } from '../answers.ts';
+import type { Client } from '../client/client.ts';
 import type { Context } from '../context.ts';
-import { usageFailure } from '../failure.ts';
-import { askMembers, membersAmong } from '../members/members.ts';
+import { orRefusal, Refusal, usageFailure } from '../failure.ts';
+import type { HubReplies } from '../members/hubs.ts';
+import { askCluster, askMembers, membersAmong, missingIn, speaksForCluster } from '../members/members.ts';
 import { problemsIn } from '../members/problems.ts';
 import { readWholeMoment } from '../parse/moment.ts';
-import { incidentLines, severityText } from '../text/incidents.ts';
+import { CONSEQUENCE_INDENT, storyEntries } from '../text/incidents.ts';
 import { entry } from '../text/story.ts';
 
-function describe(
-  { host, at, since = at, unrecorded, incidents }: Awaited<ReturnType<typeof problemsIn>>,
-  { output, clock }: Context,
-): string {
-  const lines = [
-    ...(unrecorded === null ? [] : [entry(`unknown: ${unrecorded}`, output.columns)]),
-    ...incidents.flatMap((one) =>
-      incidentLines(
-        one,
-        (span) => `${severityText(one)}: ${one.text}; from ${span}`,
-        clock.now(),
-        output.columns,
-      ),
+type Problems = Awaited<ReturnType<typeof problemsIn>>;
+
+/** The services at both ends of the range. A database, and a service that lived only within the range, have just their peers. */
+async function plansThen(client: Client, own: Problems, all: readonly Problems[]): Promise<ServicePlan[]> {
+  const states = await Promise.all(
+    [...new Set([own.since ?? own.at, own.at])].map((at) =>
+      orRefusal(client.get('/v1/timeline/state', { query: { at } })),
     ),
+  );
+  const plans = [
+    ...all
+      .flatMap(({ services = [] }) => services)
+      .map(({ name, peers: [entry = '', ...exits] }) => ({ name, entry, exits })),
+    ...states.flatMap((one) => (one instanceof Refusal ? [] : plansOf(one.services, one.sites))),
   ];
-  const [first, last] = [utcText(since), utcText(at)];
-  return [
-    entry(`${host} ${first === last ? `at ${last}` : `from ${first} to ${last}`}`, output.columns, ''),
-    `${output.style.bold('Problems:')}${lines.length === 0 ? ' none' : ''}`,
-    ...lines,
-    '',
-  ].join('\n');
+  return [...new Map(plans.map((one) => [one.name, one])).values()];
 }
 
 /** A day, minute or second is meant whole. */
-export async function statusAt(context: Context, typed: string, all: boolean): Promise<number> {
+export async function statusAt(
+  context: Context,
+  typed: string,
+  { all, details }: { readonly all: boolean; readonly details: boolean },
+): Promise<number> {
   const [since, at] = readWholeMoment(context, typed, 'at');
   if (all && isPosition(at))
     throw usageFailure('a position belongs to the log of one host; with --all give a time.');
   const client = await context.hostClient();
-  if (!all) {
-    const answer = await problemsIn(client, client, since, at);
-    await context.output.either(answer, () => describe(answer, context));
-    return EXIT.success;
+  const status = client.get('/v1/cluster/status');
+  const cluster = await (all ? status : orRefusal(status));
+  const peers = cluster instanceof Refusal ? [] : cluster.peers;
+  const hubs: HubReplies = new Map();
+  const own = await problemsIn(client, client, since, at, hubs);
+  const ask = (far: Client, { is_local }: { readonly is_local: boolean }) =>
+    is_local ? Promise.resolve(own) : problemsIn(client, far, since, at, hubs);
+  const members = all
+    ? await askMembers(client, membersAmong(peers), ask)
+    : speaksForCluster(client, peers) && !isPosition(at)
+      ? await askCluster(client, peers, ask)
+      : [];
+  const accounts = [
+    own,
+    ...members.flatMap(({ name, is_local, answer }) =>
+      answer && !is_local ? { ...answer, host: name } : [],
+    ),
+  ];
+  const story = storyOf({
+    members: membersAmong(peers).map(({ name }) => name),
+    services: await plansThen(client, own, accounts),
+    accounts,
+    missing: missingIn(members),
+  });
+
+  function describe(): string {
+    const { columns, style } = context.output;
+    const [first, last] = [utcText(own.since ?? own.at), utcText(own.at)];
+    const lines = [
+      ...storyEntries(story, { day: Date.parse(own.at), details, withNotes: true }),
+      ...accounts.flatMap(({ host, unrecorded, downtimes }) =>
+        unrecorded === null || downtimes?.length ? [] : `${host}: unknown: ${unrecorded}`,
+      ),
+    ].map((one) =>
+      typeof one === 'string' ? entry(one, columns) : entry(one.below, columns, CONSEQUENCE_INDENT),
+    );
+    const subject = members.length > 1 ? `${members.length} members` : own.host;
+    return [
+      entry(`${subject} ${first === last ? `at ${last}` : `from ${first} to ${last}`}`, columns, ''),
+      `${style.bold('Problems:')}${lines.length === 0 ? ' none' : ''}`,
+      ...lines,
+      '',
+    ].join('\n');
   }
-  const { peers } = await client.get('/v1/cluster/status');
-  const members = await askMembers(client, membersAmong(peers), (far) => problemsIn(client, far, since, at));
-  const complete = members.every(({ error }) => error === null);
-  await context.output.either({ complete, members } satisfies Immutable<Static<typeof StatusThen>>, () =>
-    members
-      .map(({ name, answer, error }) =>
-        answer === null
-          ? `${entry(`${name}: unknown: ${error}`, context.output.columns, '')}\n`
-          : describe(answer, context),
-      )
-      .join('\n'),
+  const complete = story.missing.length === 0;
+  await context.output.either(
+    all ? ({ complete, members, story } satisfies Immutable<Static<typeof StatusThen>>) : { ...own, story },
+    describe,
   );
-  return complete ? EXIT.success : EXIT.connection;
+  return all && !complete ? EXIT.connection : EXIT.success;
 }

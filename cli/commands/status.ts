@@ -3,9 +3,12 @@ import { EXIT } from '../../events/errors.ts';
 import { reasonSuffix } from '../../events/text/describe.ts';
 import { FALLBACK_TEXTS } from '../../events/text/fallback-text.ts';
 import { isPosition, utcText } from '../../events/time/moment.ts';
-import { namedExits } from '../../projections/desired/relevant.ts';
+import { accountNow, plansOf } from '../../projections/verdict/accounts.ts';
 import { type Incident, incidentsOf, worstFirst } from '../../projections/verdict/incidents.ts';
+import { storyOf } from '../../projections/verdict/merge.ts';
 import { verdictIn } from '../../projections/verdict/older.ts';
+import type { Account, Story } from '../../projections/verdict/story.ts';
+import { fateOf } from '../../projections/verdict/story-text.ts';
 import type { StatusOfAll } from '../../src/api/schemas/members.ts';
 import type { Status } from '../../src/api/schemas/questions.ts';
 import type { Answer, BriefService, Immutable } from '../answers.ts';
@@ -13,15 +16,24 @@ import { briefServices } from '../client/brief-services.ts';
 import type { Client } from '../client/client.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
-import { Refusal, usageFailure } from '../failure.ts';
+import { Failure, orRefusal, Refusal, usageFailure } from '../failure.ts';
 import { joinEntries, withHubs } from '../members/entry-states.ts';
-import { askMembers, membersAmong, type Reply } from '../members/members.ts';
+import type { HubReplies } from '../members/hubs.ts';
+import {
+  askCluster,
+  askMembers,
+  type Member,
+  membersAmong,
+  missingIn,
+  type Reply,
+  speaksForCluster,
+} from '../members/members.ts';
 import { readBound } from '../parse/filters.ts';
 import { remarksText } from '../text/event-line.ts';
 import { sizeText } from '../text/figures.ts';
-import { CONSEQUENCE_INDENT } from '../text/incidents.ts';
+import { CONSEQUENCE_INDENT, type ListEntry, storyEntries, withoutDay } from '../text/incidents.ts';
 import { pathLines } from '../text/paths.ts';
-import { verdictLine } from '../text/service-status.ts';
+import { verdictLine, withoutReasons } from '../text/service-status.ts';
 import { entry, repairText } from '../text/story.ts';
 import { statusAt } from './status-at.ts';
 
@@ -35,13 +47,19 @@ interface Report {
   readonly activity: Activity | Refusal;
 }
 
-/** The asked host, and with --all every other member. */
+/** The asked host first, then the other members that were asked. */
 type Hosts = readonly Reply<Report>[];
+
+interface View {
+  readonly story: Story;
+  readonly details: boolean;
+  readonly now: number;
+}
 
 interface Section {
   readonly title: string;
-  /** The most important first. `below` belongs to the entry before it. */
-  readonly entries: readonly (string | { readonly below: string })[];
+  /** The most important first. */
+  readonly entries: readonly ListEntry[];
   /** Entries in all, if the agent sent only some. */
   readonly count?: number;
   /** The count is a lower bound. */
@@ -52,18 +70,14 @@ interface Section {
 
 /** A screen of 24 lines, less the prompt. */
 const SCREEN_LINES = 23;
-
-/** A narrow credential, a suspended license or an older agent costs one section, not the whole answer. */
-const orRefusal = <T>(answer: Promise<T>): Promise<T | Refusal> =>
-  answer.catch((error: unknown) => {
-    if (error instanceof Refusal) return error;
-    throw error;
-  });
+/** The problems take so many of them before the other sections get any. */
+const PROBLEM_LINES = 12;
+const MAX_CHANGES = 5;
 
 const refused = (title: string, { message }: Refusal): Section => ({
   title,
   entries: [`not available: ${message}`],
-  more: 'status | less',
+  more: 'status --details',
 });
 
 /** One line for each state that occurs: `active: london, rome`. */
@@ -85,7 +99,18 @@ function peerSection({ peers }: Cluster): Section {
   return { title: 'Peers', entries, more: 'peers list' };
 }
 
-function serviceSection(services: readonly BriefService[], { peers }: Cluster, hosts: Hosts): Section {
+/** The incidents give the reasons, so a service's line repeats them only with `details`. */
+function serviceSection(
+  services: readonly BriefService[],
+  { peers }: Cluster,
+  hosts: Hosts,
+  { story, details, now }: View,
+): Section {
+  const inferred = new Map(
+    story.incidents
+      .flatMap((one) => one.services.filter(({ inferred }) => inferred))
+      .map((one) => [one.name, one]),
+  );
   const name = (id: string): string => peers.find((peer) => peer.id === id)?.name ?? id;
   const replies = hosts.map(({ answer, error, ...member }): Reply<readonly BriefService[]> => {
     if (answer === null) return { ...member, answer, error };
@@ -102,11 +127,17 @@ function serviceSection(services: readonly BriefService[], { peers }: Cluster, h
       const isAsked = asked.has(one.source_peer_id);
       const isUnknown = verdict.cause === null && verdict.status === 'unknown';
       const isWell = isUnknown ? !isAsked : verdict.cause === null && verdict.status === 'applied';
+      const guess = inferred.get(one.name);
       const way = !isUnknown
-        ? verdictLine(verdict, { ...one, ...one.entry.state })
-        : isAsked
-          ? `state unknown: no answer from ${source}`
-          : `state: ask --peer ${source}, or --all`;
+        ? withoutDay(
+            verdictLine(details ? verdict : withoutReasons(verdict, name), { ...one, ...one.entry.state }),
+            now,
+          )
+        : guess
+          ? fateOf(guess)
+          : isAsked
+            ? `state unknown: no answer from ${source}`
+            : `state: run 'arctic status' on ${source}`;
       return {
         rank: isWell ? 2 - Number(isAsked) : 0,
         text: `${one.name}: ${source} -> ${name(one.target_peer_id)}, ${one.route_count} route${one.route_count === 1 ? '' : 's'}, ${way}`,
@@ -120,42 +151,32 @@ function serviceSection(services: readonly BriefService[], { peers }: Cluster, h
 /** With several hosts, each entry names its own. */
 const labelOf = (hosts: Hosts, name: string): string => (hosts.length > 1 ? `on ${name}: ` : '');
 
-function problemsOf({ cluster, services }: Report): readonly Incident[] {
-  const rows = services instanceof Refusal ? [] : services;
-  const names = new Map(cluster.peers.map(({ id, name }) => [id, name]));
-  const name = (id: string): string => names.get(id) ?? id;
-  const periods = rows.flatMap((row) => {
+function accountOf(host: string, { cluster, services }: Report, own: Cluster): Account {
+  const verdicts = (services instanceof Refusal ? [] : services).map((row) => {
     const isEntry = row.source_peer_id === cluster.peer_id;
-    return verdictIn(row, isEntry, name(row.source_peer_id))
-      .faults.filter(({ cause, counted }) => (isEntry || counted) && cause !== 'agent_starting')
-      .map((fault) => ({ ...fault, service: row.name, from: fault.since, until: null }));
+    const entry = own.peers.find(({ id }) => id === row.source_peer_id)?.name;
+    return { name: row.name, isEntry, verdict: verdictIn(row, isEntry, entry) };
   });
-  const ends = new Map(rows.map((row) => [row.name, [row.source_peer_id, ...namedExits(row)].map(name)]));
-  const incidents = incidentsOf({ conditions: cluster.conditions, periods, ends });
+  return accountNow(host, cluster, verdicts);
+}
+
+const plansIn = ({ cluster, services }: Report) =>
+  plansOf(services instanceof Refusal ? [] : services, cluster.peers);
+
+/** The incidents as one host sees them. */
+function problemsOf(report: Report): readonly Incident[] {
+  const ends = new Map(plansIn(report).map(({ name, entry, exits }) => [name, [entry, ...exits]]));
+  const incidents = incidentsOf({ ...accountOf('', report, report.cluster), ends });
   return worstFirst(incidents.filter(({ severity }) => severity !== 'info'));
 }
 
-/** A screen must have room for the next incident. A pipe gets all. */
-const MAX_CONSEQUENCES = 3;
-
-function problemSection(hosts: Hosts, isScreen: boolean): Section {
-  const silent = hosts.flatMap(({ name, error }) =>
-    error === null ? [] : `no answer from ${name}: ${error}`,
-  );
-  const found = hosts.flatMap(({ name, answer }) =>
-    (answer === null ? [] : problemsOf(answer)).flatMap(({ severity, text, consequences }) => {
-      const all = consequences.map((one) => one.text);
-      const rest = isScreen ? all.length - MAX_CONSEQUENCES : 0;
-      const shown = rest > 1 ? [...all.slice(0, MAX_CONSEQUENCES), `and ${rest} more`] : all;
-      return [`${severity}: ${labelOf(hosts, name)}${text}.`, ...shown.map((below) => ({ below }))];
-    }),
-  );
-  return {
-    title: 'Problems',
-    entries: [...silent, ...found],
-    more: hosts.length > 1 ? 'status --all | less' : 'doctor',
-  };
-}
+const storyIn = (own: Report, hosts: Hosts): Story =>
+  storyOf({
+    members: membersAmong(own.cluster.peers).map(({ name }) => name),
+    services: plansIn(own),
+    accounts: hosts.flatMap(({ name, answer }) => (answer ? accountOf(name, answer, own.cluster) : [])),
+    missing: missingIn(hosts),
+  });
 
 /** Absent until a connection has lost its link. */
 function outageSections(hosts: Hosts): readonly Section[] {
@@ -167,7 +188,7 @@ function outageSections(hosts: Hosts): readonly Section[] {
   });
   return entries.length === 0
     ? []
-    : [{ title: 'Connections that lost their link', entries, more: 'status --all | less' }];
+    : [{ title: 'Connections that lost their link', entries, more: 'status --all --details' }];
 }
 
 /** Absent while all traffic uses its usual ports. */
@@ -181,17 +202,19 @@ function noteSections(hosts: Hosts): readonly Section[] {
   );
   return entries.length === 0
     ? []
-    : [{ title: 'Notes', entries, more: hosts.length > 1 ? 'status --all | less' : 'doctor' }];
+    : [{ title: 'Notes', entries, more: hosts.length > 1 ? 'status --all --details' : 'doctor' }];
 }
 
-/** Absent without uplinks. */
-function pathSections(hosts: Hosts): readonly Section[] {
+/** Absent without uplinks. An incident already says that no path to an unreachable peer works. */
+function pathSections(hosts: Hosts, details: boolean): readonly Section[] {
   const entries = hosts.flatMap(({ name, answer }) =>
-    pathLines(answer?.cluster.peers ?? []).map((line) => `${labelOf(hosts, name)}${line}`),
+    pathLines(answer?.cluster.peers.filter(({ state }) => details || state !== 'unreachable') ?? []).map(
+      (line) => `${labelOf(hosts, name)}${line}`,
+    ),
   );
   return entries.length === 0
     ? []
-    : [{ title: 'Paths', entries, more: hosts.length > 1 ? 'status --all | less' : 'status | less' }];
+    : [{ title: 'Paths', entries, more: hosts.length > 1 ? 'status --all --details' : 'status --details' }];
 }
 
 function hostSection(hosts: Hosts): Section {
@@ -218,7 +241,19 @@ function versionSection({ peers }: Cluster, hosts: Hosts): Section {
   };
 }
 
-function activitySections(activity: Activity, hosts: Hosts, now: number): readonly Section[] {
+/** The agents keep the records of peers and of the cluster up to date by themselves. */
+const isRoutine = ({ actor, type }: Activity['changes'][number]): boolean =>
+  actor.kind === 'system' && /^(peer|cluster|license|invitation)\./.test(type);
+
+function activitySections(
+  activity: Activity,
+  hosts: Hosts,
+  now: number,
+  isWhole: boolean,
+): readonly Section[] {
+  const changes = isWhole
+    ? activity.changes
+    : activity.changes.filter((one) => !isRoutine(one)).slice(0, MAX_CHANGES);
   const short = (time: string): string =>
     utcText(time).replace(utcText(now).slice(0, 11), '').replace(' UTC', '');
   const since = `since ${short(activity.since)} UTC`;
@@ -239,13 +274,13 @@ function activitySections(activity: Activity, hosts: Hosts, now: number): readon
   return [
     {
       title: `Changes ${since}`,
-      entries: activity.changes.map(
+      entries: changes.map(
         ({ time, actor_name, text, similar, reason, ...remarks }) =>
           `${short(time)} ${actor_name}: ${text}${similar === 0 ? '' : ` (and ${similar} similar)`}${remarksText(remarks)}${reasonSuffix(reason)}`,
       ),
       count: activity.change_count,
       atLeast: !activity.all_counted,
-      more: 'events tail',
+      more: isWhole ? 'events tail' : 'status --details',
     },
     {
       title: `Drift repaired ${since}`,
@@ -256,26 +291,34 @@ function activitySections(activity: Activity, hosts: Hosts, now: number): readon
   ];
 }
 
-/** The sections take turns at the lines of the screen. A pipe gets every entry. */
-function layOut(head: string, sections: readonly Section[], { output: { columns, style } }: Context): string {
+/** The first section has priority, and then all take turns at the lines of the screen. A pipe and `isWhole` get every entry. */
+function layOut(
+  head: string,
+  sections: readonly Section[],
+  { output: { columns, style } }: Context,
+  isWhole: boolean,
+): string {
   const height = (text: string): number => text.split('\n').length;
   const top = entry(head, columns, '');
-  let free = columns === undefined ? Number.POSITIVE_INFINITY : SCREEN_LINES - height(top) - sections.length;
+  let free =
+    columns === undefined || isWhole
+      ? Number.POSITIVE_INFINITY
+      : SCREEN_LINES - height(top) - sections.length;
   const parts = sections.map((section) => ({ ...section, shown: [] as string[] }));
-  for (let grew = true; grew; ) {
-    grew = false;
-    for (const { entries, shown } of parts) {
-      const next = entries[shown.length];
-      const text =
-        typeof next === 'object'
-          ? entry(next.below, columns, CONSEQUENCE_INDENT)
-          : next && entry(next, columns);
-      if (text === undefined || height(text) > free) continue;
-      free -= height(text);
-      shown.push(text);
-      grew = true;
-    }
+  /** False if the section has no further entry that fits. */
+  function grow({ entries, shown }: (typeof parts)[number], room: number): boolean {
+    const next = entries[shown.length];
+    const text =
+      typeof next === 'object'
+        ? entry(next.below, columns, CONSEQUENCE_INDENT)
+        : next && entry(next, columns);
+    if (text === undefined || height(text) > room) return false;
+    free -= height(text);
+    return shown.push(text) > 0;
   }
+  const reserved = Number.isFinite(free) ? Math.max(0, free - PROBLEM_LINES) : 0;
+  while (parts[0] && grow(parts[0], free - reserved));
+  while (parts.filter((part) => grow(part, free)).length > 0);
   const lines = parts.flatMap(({ title, entries, count = entries.length, atLeast, more, shown }) => {
     const rest =
       count === 0
@@ -289,13 +332,30 @@ function layOut(head: string, sections: readonly Section[], { output: { columns,
 }
 
 /** `host` speaks to the host whose report this is, and `client` reaches every member. */
-async function reportOf(client: Client, host: Client, since: string | undefined): Promise<Report> {
+async function reportOf(
+  client: Client,
+  host: Client,
+  since: string | undefined,
+  hubs: HubReplies,
+): Promise<Report> {
   const cluster = await host.get('/v1/cluster/status');
   const [services, activity] = await Promise.all([
-    orRefusal(briefServices(host).then((rows) => withHubs(client, host, rows))),
+    orRefusal(briefServices(host).then((rows) => withHubs(client, host, rows, hubs))),
     orRefusal(host.get('/v1/activity', { query: { since } })),
   ]);
   return { cluster, services, activity };
+}
+
+/** Only a member's conditions and the services that enter there, so the size of its replies does not grow with the cluster. */
+async function briefReportOf(client: Client, host: Client, id: string, hubs: HubReplies) {
+  const [cluster, services] = await Promise.all([
+    host.get('/v1/cluster/status', { query: { brief: true } }),
+    orRefusal(briefServices(host, { source_peer_id: id }).then((rows) => withHubs(client, host, rows, hubs))),
+  ]);
+  // An agent of 1.4 forwards no request, and answers it itself.
+  if (cluster.peer_id !== id)
+    throw new Failure(EXIT.general, 'the asked agent is too old to forward requests');
+  return { cluster, services };
 }
 
 /** A member speaks for its end of a service. The name and the entry are those that the asked host knows. */
@@ -318,47 +378,62 @@ const asJson = (report: Report): Immutable<Static<typeof Status>> => ({
 
 export const status: Run = async (context, input) => {
   const since = readBound(context, input, 'since');
-  const all = input.flag('all');
+  const [all, details] = [input.flag('all'), input.flag('details')];
   const at = input.text('at');
   if (input.text('db') !== undefined && (at === undefined || all))
     throw usageFailure(
       all ? '--db reads a file; leave out --all.' : '--db reads the past; give a time with --at.',
     );
   if (at !== undefined && since !== undefined) throw usageFailure('give either --at or --since, not both.');
-  if (at !== undefined) return statusAt(context, at, all);
+  if (at !== undefined) return statusAt(context, at, { all, details });
   if (all && isPosition(since ?? ''))
     throw usageFailure('a position belongs to the log of one host; with --all give a time.');
   const client = await context.hostClient();
-  const own = await reportOf(client, client, since);
+  const hubs: HubReplies = new Map();
+  const own = await reportOf(client, client, since, hubs);
   const { cluster, services, activity } = own;
+  const ask = async (far: Client, { peer_id, is_local }: Member): Promise<Report> => {
+    if (is_local) return own;
+    if (all) return asKnownHere(await reportOf(client, far, since, hubs), own);
+    return asKnownHere({ ...(await briefReportOf(client, far, peer_id, hubs)), activity }, own);
+  };
   const members = membersAmong(cluster.peers).filter(({ is_local }) => all || is_local);
-  const hosts = await askMembers(client, members, async (far, { is_local }) =>
-    is_local ? own : asKnownHere(await reportOf(client, far, since), own),
-  );
-  const answers: Immutable<Static<typeof StatusOfAll>['members']> = hosts.map((one) => ({
+  const hosts = await (!all && speaksForCluster(client, cluster.peers)
+    ? askCluster(client, cluster.peers, ask)
+    : askMembers(client, members, ask));
+  const story = storyIn(own, hosts);
+  const now = context.clock.now();
+  const view = { story, details, now };
+  /** The hosts whose paths, notes and repairs are shown. */
+  const shown = hosts.filter(({ is_local }) => all || is_local);
+  const answers: Immutable<Static<typeof StatusOfAll>['members']> = shown.map((one) => ({
     ...one,
     answer: one.answer && asJson(one.answer),
   }));
-  const now = context.clock.now();
   const host = cluster.peers.find(({ is_local }) => is_local);
-  await context.output.either({ ...asJson(own), ...(all && { members: answers }) }, () =>
+  await context.output.either({ ...asJson(own), story, ...(all && { members: answers }) }, () =>
     layOut(
       `${host ? `${host.name} (${host.address})` : cluster.peer_id}, ${cluster.version}, license ${cluster.license_state}, ${utcText(now)}`,
       [
-        problemSection(hosts, context.output.columns !== undefined),
+        {
+          title: 'Problems',
+          entries: storyEntries(story, { day: now, details, withNotes: false }),
+          more: 'status --details',
+        },
         ...(all ? [hostSection(hosts), versionSection(cluster, hosts)] : [peerSection(cluster)]),
         services instanceof Refusal
           ? refused('Services', services)
-          : serviceSection(services, cluster, hosts),
-        ...noteSections(hosts),
-        ...pathSections(hosts),
-        ...outageSections(hosts),
+          : serviceSection(services, cluster, hosts, view),
+        ...noteSections(shown),
+        ...pathSections(shown, details),
+        ...outageSections(shown),
         ...(activity instanceof Refusal
           ? [refused('Changes and drift', activity)]
-          : activitySections(activity, hosts, now)),
+          : activitySections(activity, shown, now, details || since !== undefined)),
       ],
       context,
+      details,
     ),
   );
-  return hosts.every(({ error }) => error === null) ? EXIT.success : EXIT.connection;
+  return !all || story.missing.length === 0 ? EXIT.success : EXIT.connection;
 };

@@ -1,13 +1,14 @@
 import { EXIT } from '../../events/errors.ts';
 import { choiceSuffix, isExcepted } from '../../events/net/route-choice.ts';
 import { gravest, isPartial, lapseText } from '../../events/time/period.ts';
+import { throughHubs } from '../../projections/verdict/hubs.ts';
 import { verdictIn } from '../../projections/verdict/older.ts';
 import { faultOfPeriod, withFaults } from '../../projections/verdict/verdict.ts';
 import type { Answer } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import type { Run } from '../command.ts';
 import { periodsAtExits } from '../members/exit-periods.ts';
-import { type AtHubs, askHubs, NO_HUBS, NOW, throughHubs } from '../members/hubs.ts';
+import { type AtHubs, askHubs, NO_HUBS, NOW } from '../members/hubs.ts';
 import { problemsIn } from '../members/problems.ts';
 import { followChain, type Hop } from '../members/which-chain.ts';
 import { shellWord } from '../output/shell-word.ts';

@@ -3,6 +3,7 @@
 import type { Static } from 'typebox';
 import type { Verdict } from '../../events/verdict.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
+import { throughHubs } from '../../projections/verdict/hubs.ts';
 import { verdictIn } from '../../projections/verdict/older.ts';
 import { joinVerdicts } from '../../projections/verdict/verdict.ts';
 import type { CheckedService } from '../../src/api/schemas/members.ts';
@@ -12,7 +13,7 @@ import type { Client } from '../client/client.ts';
 import { peerNames } from '../client/resolve.ts';
 import type { Context } from '../context.ts';
 import { Failure } from '../failure.ts';
-import { askHubs, NOW, throughHubs } from './hubs.ts';
+import { askHubs, type HubReplies, NOW } from './hubs.ts';
 import { askMembers, noteSilent, type Reply } from './members.ts';
 
 export type Checked<Row> = Omit<Row, 'verdict'> &
@@ -64,9 +65,10 @@ export async function withHubs<Row extends BriefService>(
   client: Client,
   host: Client,
   rows: readonly Row[],
+  known: HubReplies,
 ): Promise<readonly Row[]> {
   if (!rows.some(({ verdict }) => verdict?.exits)) return rows;
-  const hubs = await askHubs(client, host, NOW);
+  const hubs = await askHubs(client, host, NOW, [], known);
   return rows.map((row) =>
     row.verdict?.exits ? { ...row, verdict: throughHubs(row.verdict, row.id, hubs) } : row,
   );
@@ -90,11 +92,12 @@ export async function askEntries<Row extends BriefService>(
     name: names.get(peer_id) ?? peer_id,
     is_local: peer_id === asked?.peer_id,
   }));
+  const hubs: HubReplies = new Map();
   const replies = await askMembers<readonly BriefService[]>(
     client,
     entries,
     async (far, { peer_id, is_local }) =>
-      withHubs(client, far, is_local ? rows : await briefServices(far, { source_peer_id: peer_id })),
+      withHubs(client, far, is_local ? rows : await briefServices(far, { source_peer_id: peer_id }), hubs),
   );
   noteSilent(context, replies, 'the state of the services that enter at');
   return { rows: joinEntries(rows, replies, names), names };

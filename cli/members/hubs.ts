@@ -3,13 +3,11 @@
 import { EXIT } from '../../events/errors.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import { isPosition } from '../../events/time/moment.ts';
-import type { Verdict } from '../../events/verdict.ts';
-import { whileUsed } from '../../projections/verdict/hubs.ts';
-import { faultOfPeriod, withFaults } from '../../projections/verdict/verdict.ts';
+import { atHubs, atSilentHubs, transitsUsed, wasUsed } from '../../projections/verdict/hubs.ts';
 import type { Answer, ItemOf } from '../answers.ts';
 import type { Client, Query } from '../client/client.ts';
 import { Failure } from '../failure.ts';
-import { askMembers, type Member } from './members.ts';
+import { askMembers, type Member, type Reply } from './members.ts';
 
 type Hubs = Answer<'GET /v1/hubs'>;
 type Period = ItemOf<Hubs['periods']>['period'];
@@ -23,6 +21,9 @@ export interface AtHubs {
   /** Those that traffic passed, as each hub confirms them. */
   readonly transits: Hubs['transits'];
 }
+
+/** By hub: its reply to one query. All entries share it, so that a hub is asked once. */
+export type HubReplies = Map<string, Promise<readonly Reply<Hubs>[]>>;
 
 export const NO_HUBS: AtHubs = { periods: [], unknown: [], transits: [] };
 export const NOW = { since: 'now', until: 'now' } as const;
@@ -43,69 +44,46 @@ export async function askHubs(
   entry: Client,
   query: HubQuery,
   exits: readonly Member[] = [],
+  known: HubReplies = new Map(),
 ): Promise<AtHubs> {
   const { status, body: own } = await entry.call('GET', '/v1/hubs', { query, accept: [403, 404] });
   if (status !== 200) return NO_HUBS;
   const { since, until = NOW.until } = query;
   const { uses } = own;
-  const wasUsed = (exit: string, service?: string): boolean =>
-    uses.some(
-      ({ service_id, tcp, tunnel }) => (service ?? service_id) === service_id && [tcp, tunnel].includes(exit),
-    );
-  const expected = own.transits.filter(({ exit_id, service_id }) => wasUsed(exit_id, service_id));
   const hubs = new Map<string, Member>([
-    ...exits.filter(({ peer_id }) => wasUsed(peer_id)).map((one) => [one.peer_id, one] as const),
-    ...expected.map(({ hub_id, hub }) => [hub_id, { peer_id: hub_id, name: hub, is_local: false }] as const),
+    ...exits.filter(({ peer_id }) => wasUsed(uses, peer_id)).map((one) => [one.peer_id, one] as const),
+    ...transitsUsed(own).map(
+      ({ hub_id, hub }) => [hub_id, { peer_id: hub_id, name: hub, is_local: false }] as const,
+    ),
   ]);
-  const replies = await askMembers(client, [...hubs.values()], (far) => {
+  const ask = (far: Client) => {
     if (isPosition(since ?? '') || isPosition(until))
       throw new Failure(EXIT.usage, 'a position belongs to one log; give a time');
     return hubsOf(far, query);
-  });
-  const found = replies.flatMap(({ answer }) => answer?.periods ?? []);
+  };
+  for (const [id, hub] of hubs) if (!known.has(id)) known.set(id, askMembers(client, [hub], ask));
+  const replies = (await Promise.all([...hubs.keys()].map((id) => known.get(id) ?? []))).flat();
+  const answers = replies.flatMap(({ answer }) => answer ?? []);
   // A period is listed whole, so it needs the entry's exits outside the range too.
-  const times = found.flatMap(({ period }) => [period.from, period.until ?? NOW.until]).sort();
+  const times = answers
+    .flatMap(({ periods }) => periods.flatMap(({ period }) => [period.from, period.until ?? NOW.until]))
+    .sort();
   const wider = { ...query, since: times[0], until: times.at(-1) };
-  const allUses = found.length === 0 || since === NOW.since ? uses : (await hubsOf(entry, wider)).uses;
+  const allUses = times.length === 0 || since === NOW.since ? uses : (await hubsOf(entry, wider)).uses;
   const isTime = (bound: string | undefined): bound is string =>
     Date.parse(bound ?? '') >= 0 && !isPosition(bound ?? '');
   const [first, last] = [isTime(since) ? since : '', isTime(until) ? isoTime(Date.parse(until) + 1) : null];
+  const errorOf = (hub: string) => replies.find(({ peer_id }) => peer_id === hub)?.error ?? null;
   return {
-    periods: found
-      .flatMap(({ exit_id, period }) => whileUsed(period, exit_id, allUses))
-      .filter((one) => (last === null || one.from < last) && (one.until === null || one.until > first)),
-    unknown: expected.flatMap(
-      ({ service_id, service, exit_id, hub_id, hub, onward_service, on_failure, is_whole }) => {
-        const detail = replies.find(({ peer_id }) => peer_id === hub_id)?.error ?? null;
-        const period: Period = {
-          ...{
-            service_id,
-            service,
-            entry: hub,
-            traffic: 'unknown',
-            protocols: 'all',
-            cause: 'hub_silent',
-            detail,
-            on_failure,
-          },
-          ...{ hub: { name: hub, service: onward_service, is_whole }, from: first, until: last },
-        };
-        return detail === null ? [] : whileUsed(period, exit_id, uses);
-      },
+    periods: atHubs(answers, allUses).filter(
+      (one) => (last === null || one.from < last) && (one.until === null || one.until > first),
     ),
+    unknown: atSilentHubs(own, errorOf, { from: first, until: last }),
     transits: replies.flatMap(
       ({ peer_id, answer }) =>
-        answer?.transits.filter((one) => one.hub_id === peer_id && wasUsed(one.exit_id, one.service_id)) ??
-        [],
+        answer?.transits.filter(
+          (one) => one.hub_id === peer_id && wasUsed(uses, one.exit_id, one.service_id),
+        ) ?? [],
     ),
   };
 }
-
-/** Adds the faults that hubs had at one moment to the verdict of the entry. */
-export const throughHubs = (verdict: Verdict, service: string, { periods, unknown }: AtHubs): Verdict =>
-  withFaults(verdict, [
-    ...periods.filter(({ service_id }) => service_id === service).map(faultOfPeriod),
-    ...unknown
-      .filter(({ service_id }) => service_id === service)
-      .map((one) => ({ ...faultOfPeriod(one), since: null })),
-  ]);

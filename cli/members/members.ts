@@ -1,6 +1,7 @@
 /** Asks other members a question through the agent at hand, which forwards it. */
 import { EXIT, FORWARDING_POINTER } from '../../events/errors.ts';
 import { readForwardingFault } from '../../events/reasons/older.ts';
+import type { Answer } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { Unreachable } from '../client/exchange.ts';
 import type { Context } from '../context.ts';
@@ -41,10 +42,11 @@ export async function askMembers<T>(
   client: Client,
   members: readonly Member[],
   ask: (client: Client, member: Member) => Promise<T>,
+  requestMs?: number,
 ): Promise<readonly Reply<T>[]> {
   async function replyOf(member: Member): Promise<Reply<T>> {
     try {
-      const far = member.is_local ? client : client.member(member.peer_id);
+      const far = member.is_local ? client : client.member(member.peer_id, requestMs);
       const timeoutMs = indirect.has(member) ? SILENT_THROUGH_MS : SILENT_MS;
       if (!member.is_local) await far.get('/v1/cluster/identity', { open: true, timeoutMs });
       return { ...member, answer: await ask(far, member), error: null };
@@ -83,6 +85,31 @@ export const membersAmong = (
       return member;
     })
     .sort((a, b) => Number(b.is_local) - Number(a.is_local));
+
+type Peers = Answer<'GET /v1/cluster/status'>['peers'];
+
+/** A limited member may not ask the others, and `--peer` asks for the view of one host. */
+export const speaksForCluster = (client: Client, peers: Peers): boolean =>
+  client.forwardedTo === undefined && peers.some(({ is_local, role }) => is_local && role !== 'limited');
+
+/** For a command that asks all members unbidden, so it waits for none that is known to be unreachable, and briefly for the others. */
+export async function askCluster<T>(
+  client: Client,
+  peers: Peers,
+  ask: (client: Client, member: Member) => Promise<T>,
+): Promise<readonly Reply<T>[]> {
+  const isLost = ({ state, reached_by }: Peers[number]) => state === 'unreachable' && !reached_by;
+  return [
+    ...(await askMembers(client, membersAmong(peers.filter((one) => !isLost(one))), ask, SILENT_THROUGH_MS)),
+    ...peers.filter(isLost).map(({ id, name, reason }) => {
+      const error = `not reachable${reason === null ? '' : `: ${reason}`}`;
+      return { peer_id: id, name, is_local: false, answer: null, error };
+    }),
+  ];
+}
+
+export const missingIn = (replies: readonly Reply<unknown>[]) =>
+  replies.flatMap(({ name: host, error }) => (error === null ? [] : { host, error }));
 
 /** `lacking`: the part of the answer that only these members have. */
 export function noteSilent(

@@ -3,13 +3,19 @@ import { EXIT } from '../../events/errors.ts';
 import { incidentsOf, worstFirst } from '../../projections/verdict/incidents.ts';
 import type { Client } from '../client/client.ts';
 import { Failure, Refusal } from '../failure.ts';
-import { askHubs } from './hubs.ts';
+import { askHubs, type HubReplies } from './hubs.ts';
 
 /**
  * @param client reaches every member
  * @param host speaks to the host whose problems these are
  */
-export async function problemsIn(client: Client, host: Client, since: string, until: string) {
+export async function problemsIn(
+  client: Client,
+  host: Client,
+  since: string,
+  until: string,
+  known?: HubReplies,
+) {
   const ask = (query: { since?: string }) =>
     host.call('GET', '/v1/problems', { query: { ...query, at: until }, accept: [404] });
   const { status, body } = await ask(since === until ? {} : { since }).catch((error: unknown) => {
@@ -22,7 +28,7 @@ export async function problemsIn(client: Client, host: Client, since: string, un
       EXIT.general,
       "this agent is older than 1.7 and records no problems. 'arctic history SERVICE' lists the outages.",
     );
-  const hubs = await askHubs(client, host, { since, until });
+  const hubs = await askHubs(client, host, { since, until }, [], known);
   const periods = [...body.periods, ...hubs.periods, ...hubs.unknown];
   const ends = new Map(body.services?.map(({ name, peers }) => [name, peers]));
   return {

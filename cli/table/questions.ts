@@ -3,32 +3,42 @@ import { ALL_MEMBERS, DB, RECENT, SINCE, TIMES, UNTIL } from './history.ts';
 
 export const STATUS: Group = {
   name: 'status',
-  summary: 'This host, its problems and the last hour, on one screen.',
+  summary: 'The problems and the last hour, on one screen.',
   commands: [
     {
       name: 'status',
       summary: 'Show problems, peers, services, recent changes and repaired drift.',
       description:
-        'Run this first in an incident. It shows problems, peers, services, and the changes and repairs of the ' +
-        "last hour. At a terminal the output is cut to one screen. 'arctic doctor' adds checks of the host and " +
+        'Run this first in an incident. It shows each fault once, with its site and the affected services, and then the peers, ' +
+        'the services, and the changes and repairs of the last hour. A full member reports on the whole cluster, and a limited ' +
+        "member on itself. At a terminal the output is cut to one screen. 'arctic doctor' adds checks of the host and " +
         `the remedies. ${TIMES}`,
       flags: [
-        ALL_MEMBERS,
+        {
+          ...ALL_MEMBERS,
+          summary:
+            'Also show the paths, repairs and version of every member. Exit code 4 if one gives no answer.',
+        },
+        {
+          name: 'details',
+          type: 'boolean',
+          summary: 'Show the report of each host, the full reasons and all changes, on more than one screen.',
+        },
         RECENT,
         {
           name: 'at',
           type: 'text',
           value: 'WHEN',
           summary:
-            'Show the problems that the host recorded for this position, or within this day, minute or second.',
+            'Show the problems that the hosts recorded for this position, or within this day, minute or second.',
         },
         DB,
       ],
       examples: [
-        { line: 'arctic status', says: 'this host' },
-        { line: 'arctic status --all', says: 'the whole cluster' },
+        { line: 'arctic status', says: 'the cluster, or on a limited member that host' },
+        { line: 'arctic status --details', says: 'the report of each host' },
         { line: 'arctic status --peer london --since yesterday', says: 'another host, further back' },
-        { line: 'arctic status --all --at 08:30', says: 'the problems of this morning' },
+        { line: 'arctic status --at 08:30', says: 'the problems of this morning' },
       ],
       json: {
         anyOf: [{ api: 'Status' }, { api: 'StatusOfAll' }, { api: 'Problems' }, { api: 'StatusThen' }],

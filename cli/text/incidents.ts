@@ -1,5 +1,9 @@
 /** The lines of an incident: its first cause, and its consequences below it. */
-import type { Consequence, Incident } from '../../projections/verdict/incidents.ts';
+import { groupBy } from '../../events/group-by.ts';
+import { utcText } from '../../events/time/moment.ts';
+import { type Consequence, type Incident, worstFirst } from '../../projections/verdict/incidents.ts';
+import type { Story } from '../../projections/verdict/story.ts';
+import { fateLines, headlineOf, listText } from '../../projections/verdict/story-text.ts';
 import { entry, periodSpan } from './story.ts';
 
 export const CONSEQUENCE_INDENT = '    ';
@@ -10,8 +14,6 @@ const spanOf = ({ from, until }: Consequence, now: number): string =>
 /** `12:00:07 for 36 s` on the day of the incident's start. */
 const shortSpan = (part: Consequence, { from }: Incident, now: number): string =>
   spanOf(part, now).replace(new RegExp(`^${from?.slice(0, 10)} (\\S+) UTC`), '$1');
-
-export const severityText = ({ severity }: Incident): string => (severity === 'info' ? 'note' : severity);
 
 /** `head` words the first line, given the time of the whole incident. */
 export const incidentLines = (
@@ -25,3 +27,50 @@ export const incidentLines = (
     entry(`${shortSpan(one, incident, now)}  ${one.text}`, columns, CONSEQUENCE_INDENT),
   ),
 ];
+
+/** `below` belongs to the entry before it. */
+export type ListEntry = string | { readonly below: string };
+
+/** Leaves the date out of the times of this day. */
+export const withoutDay = (text: string, day: number): string =>
+  text.replaceAll(utcText(day).slice(0, 11), '');
+
+const MAX_NAMES = 5;
+
+/** Each incident with the fate of its services, the worst first. `details` adds every service, and the report of each host. */
+export function storyEntries(
+  { incidents, missing }: Story,
+  {
+    day,
+    details,
+    withNotes,
+  }: { readonly day: number; readonly details: boolean; readonly withNotes: boolean },
+): readonly ListEntry[] {
+  const timeText = (time: string): string => withoutDay(utcText(time), day);
+  const maxNames = details ? Number.POSITIVE_INFINITY : MAX_NAMES;
+  const silent = groupBy(
+    missing.filter(({ explained }) => details || !explained),
+    ({ error }) => error,
+  );
+  return [
+    ...worstFirst(incidents)
+      .filter(({ severity }) => withNotes || severity !== 'info')
+      .flatMap((one) => [
+        `${one.severity === 'info' ? 'note' : one.severity}: ${headlineOf(one, timeText)}`,
+        ...[
+          ...fateLines(one, maxNames),
+          ...(details ? one.consequences : []).map(
+            ({ host, from, until, text }) =>
+              `on ${host}${from === null ? '' : ` from ${timeText(from)}`}${until === null ? '' : ` to ${timeText(until)}`}: ${text}`,
+          ),
+        ].map((below) => ({ below })),
+      ]),
+    ...[...silent].map(
+      ([error, all]) =>
+        `no answer from ${listText(
+          all.map(({ host }) => host),
+          maxNames,
+        )}: ${error}`,
+    ),
+  ];
+}

@@ -16,6 +16,7 @@ import {
 import { groupBy } from '../../events/group-by.ts';
 import { MOST_HUBS } from '../../events/net/hubs.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
+import { isDeliveredAtHub } from '../desired/hub-action.ts';
 import { coverageOf, type LocalNetwork } from '../desired/local-networks.ts';
 import { type Box, contains, flowsOf, intersection } from './box.ts';
 import { kindOf } from './fate.ts';
@@ -77,11 +78,11 @@ function fateOf(rules: readonly Rule[]): Fate {
   };
 }
 
-/** The flows of a hub's rule that the hub delivers itself, by the rules of src/desired-state/hub.ts. */
+/** The flows of a hub's rule that the hub delivers itself. */
 function keptAtHub(rule: Rule, sender: string): readonly Box[] {
   const { service, isKept, home } = rule;
-  const keepsAll = isKept && service.on_failure === 'direct';
-  return keepsAll || exitOf(rule) === sender || !service.isChained ? [rule] : home;
+  const match = { leadsBack: exitOf(rule) === sender, isKept, on_failure: service.on_failure };
+  return isDeliveredAtHub(match) || !service.isChained ? [rule] : home;
 }
 
 function isSame(before: readonly RoutedService[], after: readonly RoutedService[]): boolean {

@@ -7,6 +7,7 @@ import { gapAt, lastBoundary } from '../../events/time/gaps.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import type { Moment } from '../../events/time/moment.ts';
 import { CAUSES, type Period } from '../../events/time/period.ts';
+import { downtimesIn } from './downtimes.ts';
 import {
   type Episode,
   type EpisodeLog,
@@ -61,6 +62,7 @@ export function* problemsIn(
     at: isoTime(last.ms),
     unrecorded: whyUnrecorded(log, last) ?? whyUnrecorded(log, first),
     services,
+    downtimes: yield* downtimesIn(log, first, last),
     conditions: episodes
       .sort((a, b) => WORST_FIRST.indexOf(a.severity) - WORST_FIRST.indexOf(b.severity))
       .map(({ entity: _entity, traffic: _traffic, isPartial: _isPartial, ...condition }) => condition),

@@ -1,5 +1,8 @@
 /** Joins the answers of an entry and its hubs: a fault at a hub counts while the entry sent the traffic there. Pure. */
 import { type Cause, isPartial, type Period } from '../../events/time/period.ts';
+import type { Verdict } from '../../events/verdict.ts';
+import type { Transit } from './transit.ts';
+import { faultOfPeriod, withFaults } from './verdict.ts';
 
 /** A time in which the entry sent the traffic of a service to the same exits. */
 export interface ExitUse {
@@ -57,3 +60,57 @@ export function whileUsed<One extends Period>(
     return { ...period, protocols: hasTcp ? 'all' : 'non_tcp', ...(hub && { hub }), from, until };
   });
 }
+
+/** The reply of `GET /v1/hubs`. */
+export interface HubsReply<One extends Period = HubPeriod['period']> {
+  readonly transits: readonly (Transit & Readonly<Record<'service' | 'hub' | 'onward_service', string>>)[];
+  readonly uses: readonly ExitUse[];
+  readonly periods: readonly { readonly exit_id: string; readonly period: One }[];
+}
+
+export const wasUsed = (uses: readonly ExitUse[], exit: string, service?: string): boolean =>
+  uses.some(
+    ({ service_id, tcp, tunnel }) => (service ?? service_id) === service_id && [tcp, tunnel].includes(exit),
+  );
+
+/** The transits of the traffic that this entry sent. */
+export const transitsUsed = ({ transits, uses }: HubsReply<Period>) =>
+  transits.filter(({ exit_id, service_id }) => wasUsed(uses, exit_id, service_id));
+
+/** The times within the range in which the entry sent traffic to a hub that gave no reply. `errorOf` is null for any other hub. */
+export const atSilentHubs = (
+  entry: HubsReply<Period>,
+  errorOf: (hub: string) => string | null,
+  range: Pick<Period, 'from' | 'until'>,
+) =>
+  transitsUsed(entry).flatMap(
+    ({ service_id, service, exit_id, hub_id, hub, onward_service, on_failure, is_whole }) => {
+      const detail = errorOf(hub_id);
+      const period = {
+        ...{ service_id, service, entry: hub, detail, on_failure, ...range },
+        ...({ traffic: 'unknown', protocols: 'all', cause: 'hub_silent' } as const),
+        hub: { name: hub, service: onward_service, is_whole },
+      };
+      return detail === null ? [] : whileUsed(period, exit_id, entry.uses);
+    },
+  );
+
+/** The faults of hubs that concern the entry with these uses. */
+export const atHubs = <One extends Period>(
+  hubs: readonly Pick<HubsReply<One>, 'periods'>[],
+  uses: readonly ExitUse[],
+): readonly One[] =>
+  hubs.flatMap(({ periods }) => periods.flatMap(({ exit_id, period }) => whileUsed(period, exit_id, uses)));
+
+/** Adds the faults that hubs had at one moment to the verdict of the entry. */
+export const throughHubs = (
+  verdict: Verdict,
+  service: string,
+  { periods, unknown }: Readonly<Record<'periods' | 'unknown', readonly Period[]>>,
+): Verdict =>
+  withFaults(verdict, [
+    ...periods.filter(({ service_id }) => service_id === service).map(faultOfPeriod),
+    ...unknown
+      .filter(({ service_id }) => service_id === service)
+      .map((one) => ({ ...faultOfPeriod(one), since: null })),
+  ]);

@@ -120,7 +120,7 @@ export const byStart = (a: Span, b: Span): number => (a.from ?? '').localeCompar
 export const worst = (all: readonly Severity[]): Severity =>
   SEVERITIES.find((one) => all.includes(one)) ?? 'info';
 
-export function severityOf(lapse: Lapse): Severity {
+function severityOf(lapse: Lapse): Severity {
   const { hub: _, ...own } = lapse;
   if (isPartial(own)) return 'info';
   return lapse.protocols === 'all' && (lapse.traffic === 'direct' || lapse.traffic === 'refused')

@@ -3,21 +3,20 @@
  * (incidents.ts), and those groups by the site at fault. The command line, the console and the audit report print the result. Pure.
  */
 import { groupBy } from '../../events/group-by.ts';
-import { isPartial, lapseText } from '../../events/time/period.ts';
-import { whileUsed } from './hubs.ts';
+import { isPartial } from '../../events/time/period.ts';
+import { atHubs } from './hubs.ts';
 import {
   AFTERMATH,
   byStart,
-  distance,
+  type Evidence,
   groupsOf,
   type Item,
   incidentOf,
   NO_TUNNEL,
-  severityOf,
   worst,
 } from './incidents.ts';
 import { mayFollow, outagesOf, type Report, spanOver } from './outages.ts';
-import type { AffectedService, ClusterEvidence, ClusterIncident, ServicePlan, Story } from './story.ts';
+import type { AffectedService, ClusterEvidence, ClusterIncident, Story } from './story.ts';
 import { listText } from './story-text.ts';
 
 type Head = Pick<ClusterIncident, 'cause' | 'sites' | 'summary' | 'detail' | 'from' | 'until'>;
@@ -94,27 +93,24 @@ function mergeBy(
   });
 }
 
-/** A fault of a hub's service also affects the services that bring their traffic there, while their entries use that hub. */
-function passThroughHubs({ accounts }: ClusterEvidence, plans: Plans, drafts: readonly Draft[]): void {
-  for (const { host, hubs } of accounts)
-    for (const { exit_id, period } of hubs?.periods ?? []) {
-      const entry = plans.get(period.service)?.entry;
-      const uses = accounts.flatMap((one) => ((entry ?? one.host) === one.host && one.hubs?.uses) || []);
-      const isCause = ({ cause, subject, ...span }: Item): boolean =>
-        cause === period.cause && subject === period.hub?.service && distance(span, period) === 0;
-      const draft = drafts.find(({ reports }) =>
-        reports.some((one) => one.host === host && one.parts.some(isCause)),
-      );
-      for (const part of draft ? whileUsed(period, exit_id, uses) : []) {
-        const { cause, service: subject, from, until } = part;
-        const text = `service ${subject}: ${lapseText(part)}`;
-        const root = { cause, subject, severity: severityOf(part), text, from, until, period: part };
-        draft?.reports.push({ host, root, parts: [root], from, until });
-      }
-    }
+/**
+ * Each host's incidents. A fault of a hub's service also affects the services that bring their traffic there, while their entries
+ * use that hub. It counts as a report of the hub, unless the hub's own account lacks it.
+ */
+function reportsOf({ accounts }: ClusterEvidence, ends: Evidence['ends']): readonly Report[] {
+  const hubs = accounts.flatMap(({ hubs }) => hubs ?? []);
+  const isConfirmed = ({ cause, period }: Item): boolean =>
+    accounts
+      .find(({ host }) => host === period?.hub?.name)
+      ?.periods.some((one) => one.cause === cause && one.service === period?.hub?.service) ?? true;
+  return accounts.flatMap(({ host, conditions, periods, hubs: own }) =>
+    groupsOf({ conditions, periods: [...periods, ...atHubs(hubs, own?.uses ?? [])], ends }).map((group) => {
+      const hub = isConfirmed(group.root) ? group.root.period?.hub : undefined;
+      const root = hub ? { ...group.root, subject: hub.service } : group.root;
+      return { root, parts: group.parts, host: hub?.name ?? host, ...spanOver(group.parts) };
+    }),
+  );
 }
-
-type Plans = ReadonlyMap<string, ServicePlan>;
 
 function finish(draft: Draft): ClusterIncident {
   const { reports, inferred, ...head } = draft;
@@ -134,20 +130,10 @@ function finish(draft: Draft): ClusterIncident {
 }
 
 export function storyOf(evidence: ClusterEvidence): Story {
-  const { members, services, accounts, missing } = evidence;
-  const plans: Plans = new Map(services.map((one) => [one.name, one]));
+  const { members, services, missing } = evidence;
+  const plans = new Map(services.map((one) => [one.name, one]));
   const ends = new Map(services.map(({ name, entry, exits }) => [name, [entry, ...exits]]));
-  const open = new Set<Report>(
-    accounts
-      .flatMap(({ host, conditions, periods }) =>
-        groupsOf({ conditions, periods, ends }).map((group) => ({
-          ...group,
-          host,
-          ...spanOver(group.parts),
-        })),
-      )
-      .sort(byStart),
-  );
+  const open = new Set(reportsOf(evidence, ends).toSorted(byStart));
   const take = (wanted: (report: Report) => unknown): readonly Report[] =>
     [...open].filter((report) => wanted(report) && open.delete(report));
   /** Gives each open report to the newest incident that explains it. */
@@ -185,7 +171,7 @@ export function storyOf(evidence: ClusterEvidence): Story {
           ?.slice(0, 2)
           .some(isAbout) === true
       );
-    if (cause === 'agent_starting') return isAbout(report.host);
+    if (cause === 'agent_starting' || cause === 'hub_silent') return isAbout(report.host);
     const hasLost = (peer: string | null) =>
       reports.some(({ host, root }) => host === peer || root.subject === peer);
     return OF_LOST_PEER.includes(cause) && (isAbout(subject) || (isAbout(report.host) && hasLost(subject)));
@@ -223,7 +209,6 @@ export function storyOf(evidence: ClusterEvidence): Story {
     ...uplinks,
     ...ownCauses(take(({ root }) => !AFTERMATH.includes(root.cause))),
   ];
-  passThroughHubs(evidence, plans, drafts);
 
   const affects = (draft: Draft, { root }: Report): boolean =>
     servicesOf(draft).some(({ name }) => name === root.subject);

@@ -32,7 +32,7 @@ interface Outage {
 
 /** All hosts notice and record one fault within this time. */
 const MAX_ONSET_MS = 60_000;
-const AGENT_ENDS = ['agent_stopped', 'agent_crashed'];
+const AGENT_ENDS = ['agent_stopped', 'agent_crashed', 'agent_paused'];
 
 export function spanOver(all: readonly Span[]): Span {
   const [from = null] = all.flatMap((one) => one.from ?? []).sort();
@@ -58,7 +58,7 @@ function lostPeers({ root: { cause, subject } }: Report, service: ServicePlan | 
 /** The host's agent did not run, or its log cannot tell. */
 const isDowntime = ({ root: { cause, period } }: Report): boolean =>
   period !== undefined &&
-  (AGENT_ENDS.includes(cause) || (period.traffic === 'unknown' && cause !== 'pass_failed'));
+  (AGENT_ENDS.includes(cause) || (period.traffic === 'unknown' && !period.hub && cause !== 'pass_failed'));
 
 const othersIn = (losses: readonly Loss[], site: string): ReadonlySet<string> =>
   new Set(losses.flatMap(({ host, peers }) => (host === site ? peers : peers.includes(site) ? host : [])));

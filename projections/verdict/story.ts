@@ -7,7 +7,7 @@ import type { Consequence, Evidence, Incident, Span } from './incidents.ts';
 export interface Account {
   readonly host: string;
   readonly conditions: Evidence['conditions'];
-  /** Those that the host itself recorded. */
+  /** Those that the host recorded. They may include those of its hubs, in place of `hubs`. */
   readonly periods: Evidence['periods'];
   /** The times without a working agent. A host that is the entry of no service has no period for them. */
   readonly downtimes?: readonly (Span & { readonly cause: string })[] | undefined;

@@ -1,9 +1,10 @@
-/** Finds the services of hubs that carry the traffic of a service on. The rules are those of src/desired-state/hub.ts. Pure. */
+/** Finds the services of hubs that carry the traffic of a service on. Pure. */
 import type { PeerId } from '../../events/brand.ts';
 import { type Bits, bitsOf } from '../../events/net/cidr.ts';
 import { MOST_HUBS } from '../../events/net/hubs.ts';
 import { destinationOf, isExcepted, isNarrowed } from '../../events/net/route-choice.ts';
 import { calling, isPause, sorting, type Work } from '../../events/slices.ts';
+import { isDeliveredAtHub } from '../desired/hub-action.ts';
 import { coverageOf, type LocalNetwork } from '../desired/local-networks.ts';
 import { compareEqualPrefixes, matchesTraffic } from '../desired/precedence.ts';
 import { namedExits } from '../desired/relevant.ts';
@@ -146,9 +147,10 @@ export function* transitsOf(
   /** Undefined if the hub delivers all of this traffic itself. */
   function carriedOn(taken: Taken, hub: PeerId, sender: PeerId): Taken | undefined {
     const { route, service, region } = taken;
-    if (service.target_peer_id === sender) return undefined;
     const home = hub === local.id ? coverage(route, namedExits(service)).map(({ cidr }) => bitsOf(cidr)) : [];
-    if (home.length > 0 && service.on_failure === 'direct') return undefined;
+    const { on_failure, target_peer_id } = service;
+    const isKept = home.length > 0 && on_failure === 'direct';
+    if (isDeliveredAtHub({ leadsBack: target_peer_id === sender, isKept, on_failure })) return undefined;
     if (home.some((bits) => region.bits.startsWith(bits))) return undefined;
     return home.some((bits) => overlap(bits, region.bits)) ? { ...taken, isWhole: false } : taken;
   }

@@ -7,6 +7,7 @@ import { addressHex, networkHex, prefixLength } from '../../events/net/cidr.ts';
 import type { DesiredFirewall, DesiredTproxy, RouteClass } from '../../projections/desired/contract.ts';
 import { findRoute, whyNotOnward } from '../../projections/desired/find-route.ts';
 import { classKey } from '../../projections/desired/firewall.ts';
+import { hubAction } from '../../projections/desired/hub-action.ts';
 import { keptByClass } from '../../projections/desired/hub-networks.ts';
 import { sha256 } from '../../projections/digest.ts';
 import type { Onward, TproxyHub } from '../engines/tproxy/contract.ts';
@@ -50,15 +51,14 @@ export function hubOf(
     const service = route && services.get(route.service_id);
     if (route === undefined || service === undefined) return { way: 'delivered' };
     const { service_id: serviceId, mark, on_failure, rests } = service;
-    // Two sites may have wide routes to each other.
-    if (exitOf.get(serviceId) === peer) return { way: 'leads_back', serviceId };
     const kept = whyNotOnward(firewall.classes, route, destination);
-    if (kept === 'home') return { way: 'delivered' };
-    if (!kept && !rests)
-      return keeping.has(serviceId) && !mayShow(peer, client)
-        ? { way: 'refused', serviceId }
-        : { way: 'carried', serviceId, mark };
-    return { way: on_failure === 'reject' ? 'refused' : kept ? 'kept' : 'bypassed', serviceId };
+    const way = hubAction({ leadsBack: exitOf.get(serviceId) === peer, isKept: kept === 'kept', on_failure });
+    if (kept === 'home' && way !== 'leads_back') return { way: 'delivered' };
+    if (way !== 'forwarded') return { way, serviceId };
+    if (rests) return { way: on_failure === 'reject' ? 'refused' : 'bypassed', serviceId };
+    return keeping.has(serviceId) && !mayShow(peer, client)
+      ? { way: 'refused', serviceId }
+      : { way: 'carried', serviceId, mark };
   };
   const sources =
     keeping.size === 0

@@ -145,12 +145,16 @@ export const PROBING_TIMEOUTS = 2.2;
 /**
  * The limits of machine/silence.ts, ms. A peer is probed after `overdue` without a sign of life, which is above the pause between two
  * pings. The other two count from the first probe. With a tick of 1 s, a dead peer is unreachable after 17 + 11 + 1 s at most.
+ * One end of a pair `leads` by 2 s, so that its probe saves the other end's.
  */
-export const silenceLimits = (heartbeat: number, peers: number) => ({
-  overdue: Math.max(17_000, 1.1 * pingInterval(heartbeat, peers) + heartbeat),
-  suspect: Math.max(3_000, 0.6 * heartbeat),
-  unreachable: Math.max(11_000, PROBING_TIMEOUTS * heartbeat),
-});
+export function silenceLimits(heartbeat: number, peers: number, leads: boolean) {
+  const lead = leads ? 2_000 : 0;
+  return {
+    overdue: Math.max(17_000, 1.1 * pingInterval(heartbeat, peers) + heartbeat) - lead,
+    suspect: Math.max(3_000, 0.6 * heartbeat) + lead,
+    unreachable: Math.max(11_000, PROBING_TIMEOUTS * heartbeat) + lead,
+  };
+}
 
 /** How long a peer has to dial this host after an offer before it is sent the events, ms: three of its pings. */
 export const offerPatience = (heartbeat: number, peers: number): number => 3 * pingInterval(heartbeat, peers);

@@ -14,7 +14,13 @@ import { evaluate } from '../../health/evaluate.ts';
 import { factsOf } from '../conditions.ts';
 import { type ApiContext, type App, actorOf, commandOf, emptyBody } from '../context.ts';
 import { conditionResource, licenseResource, lockResource, peerStatus } from '../resources.ts';
-import { AcquireLockBody, InitBody, RewindBody, RewindQuery } from '../schemas/cluster.ts';
+import {
+  AcquireLockBody,
+  ClusterStatusQuery,
+  InitBody,
+  RewindBody,
+  RewindQuery,
+} from '../schemas/cluster.ts';
 import { overUplinks } from '../traffic/paths.ts';
 import { resumptionOf } from '../traffic/traffic.ts';
 
@@ -38,7 +44,7 @@ export function clusterEndpoints(app: App, context: ApiContext): void {
     };
   });
 
-  app.get('/v1/cluster/status', () => {
+  app.get('/v1/cluster/status', { schema: { querystring: ClusterStatusQuery } }, ({ query }) => {
     const cluster = views.cluster();
     return {
       cluster_id: cluster.cluster_id,
@@ -55,7 +61,9 @@ export function clusterEndpoints(app: App, context: ApiContext): void {
       conditions: evaluate(factsOf(context)).findings.map(conditionResource),
       peers: views.peers
         .list()
-        .map((peer) => ({ ...peerStatus(context, peer), ...overUplinks(context.paths, peer.id) })),
+        .map((peer) => peerStatus(context, peer))
+        .filter(({ is_local, state }) => !query.brief || is_local || state === 'unreachable')
+        .map((peer) => ({ ...peer, ...overUplinks(context.paths, peer.id) })),
       resumption: resumptionOf(context.traffic.stats()),
     };
   });

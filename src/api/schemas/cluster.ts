@@ -101,6 +101,10 @@ const HealthCondition = Type.Object(
   },
   strict,
 );
+/** Other parameters are ignored, as they were before this one existed. */
+export const ClusterStatusQuery = Type.Object({
+  brief: Type.Optional(Type.Boolean({ description: 'List only this host and the unreachable peers.' })),
+});
 export const ClusterStatus = Type.Object(
   {
     cluster_id: ClusterIdField,

@@ -8,17 +8,65 @@ const part = {
   until: Nullable(Time, { description: 'Null while it lasts.' }),
 };
 
+const severity = Type.Enum(['critical', 'warning', 'info']);
+
 /** The command line adds these to an answer. */
 export const Incidents = Type.Optional(
   Type.Array(
     Type.Object(
       {
         ...part,
-        severity: Type.Enum(['critical', 'warning', 'info']),
+        severity,
         consequences: Type.Array(Type.Object(part, strict)),
       },
       strict,
     ),
     { description: 'The conditions and periods, grouped by their first cause.' },
+  ),
+);
+
+const AffectedService = Type.Object(
+  {
+    name: Type.String(),
+    traffic: Type.Enum(['direct', 'refused', 'failed', 'unknown', 'fallback']),
+    partial: Type.Boolean({ description: '`traffic` holds only for some connections or protocols.' }),
+    inferred: Type.Boolean({
+      description: 'The entry gave no reply, so `traffic` follows from `on_failure`.',
+    }),
+  },
+  strict,
+);
+
+const ClusterIncident = Type.Object(
+  {
+    ...part,
+    severity,
+    sites: Type.Array(Type.String(), { description: 'The members at fault, or else those that report it.' }),
+    summary: Type.String({ description: '`text` without the detail.' }),
+    detail: Nullable(Type.String()),
+    services: Type.Array(AffectedService),
+    consequences: Type.Array(Type.Object({ host: Type.String(), ...part }, strict)),
+  },
+  strict,
+);
+
+/** The command line adds this to an answer. */
+export const Story = Type.Optional(
+  Type.Object(
+    {
+      incidents: Type.Array(ClusterIncident, { description: 'Oldest first.' }),
+      missing: Type.Array(
+        Type.Object(
+          {
+            host: Type.String(),
+            error: Type.String(),
+            explained: Type.Boolean({ description: 'An incident says that the member is unreachable.' }),
+          },
+          strict,
+        ),
+        { description: 'The members that gave no reply.' },
+      ),
+    },
+    { ...strict, description: 'The incidents of all asked members, merged by site and first cause.' },
   ),
 );

@@ -4,7 +4,7 @@ import { Type } from 'typebox';
 import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { Drift, DriftThen } from './drift.ts';
 import { Nullable, strict } from './fields.ts';
-import { Incidents } from './incidents.ts';
+import { Incidents, Story } from './incidents.ts';
 import { ClientRate, ClientsNow, Measurement, Usage } from './measurements.ts';
 import { PeerWithLine } from './peers.ts';
 import { History, Problems, Status } from './questions.ts';
@@ -118,6 +118,7 @@ export const StatusThen = Type.Object(
   {
     complete: Type.Boolean({ description: 'Every asked member answered.' }),
     members: Type.Array(MemberThen),
+    story: Story,
   },
   strict,
 );

@@ -6,7 +6,7 @@ import { ClusterStatus } from './cluster.ts';
 import { RepairedFields } from './drift.ts';
 import { EffectiveAt, LateChanges, ListedEvent, OriginName, Summary } from './events.ts';
 import { CidrText, Nullable, Priority, Reason, RouteNumber, strict, Time } from './fields.ts';
-import { Incidents } from './incidents.ts';
+import { Incidents, Story } from './incidents.ts';
 import { HistoryPeriods, Period } from './periods.ts';
 import { ChoiceFields } from './routes.ts';
 import { Service } from './services.ts';
@@ -225,12 +225,18 @@ export const Problems = Type.Object(
       },
     ),
     periods: Type.Array(Period, { description: 'Of the services that were not carried then.' }),
+    downtimes: Type.Optional(
+      Type.Array(Type.Pick(Period, ['cause', 'from', 'until'], strict), {
+        description: 'The times without a working agent, or without a reliable record.',
+      }),
+    ),
     services: Type.Optional(
       Type.Array(Type.Object({ name: Type.String(), peers: Type.Array(Type.String()) }, strict), {
         description: 'The names of the entry and the exits of each service that these concern.',
       }),
     ),
     incidents: Incidents,
+    story: Story,
   },
   strict,
 );
@@ -242,6 +248,7 @@ export const Status = Type.Object(
     services: Nullable(Type.Array(ServiceBrief)),
     activity: Nullable(Activity),
     incidents: Incidents,
+    story: Story,
   },
   strict,
 );

@@ -84,6 +84,8 @@ export const TimelineState = Type.Object(
           name: Type.String(),
           source_peer_id: PeerIdField,
           target_peer_id: PeerIdField,
+          fallback_peer_ids: Type.Optional(Type.Array(PeerIdField)),
+          on_failure: Type.Optional(Type.Enum(['direct', 'reject'])),
           settings: Type.Array(Type.Object({ label: Type.String(), text: Type.String() }, strict)),
           route_count: Count,
           routes: Type.Array(Type.Object({ id, priority, source_cidr, dest_cidr, ...ChoiceFields }, strict), {

@@ -105,13 +105,15 @@ export function networkOf(
     places: seesPeers || reader.maySee('services') ? places.length : 0,
     sites,
     services: services.map((service) => {
-      const { id, name, source_peer_id, target_peer_id } = service;
+      const { id, name, source_peer_id, target_peer_id, on_failure } = service;
       const routes = then.routes.eachOf(id);
       return {
         id,
         name,
         source_peer_id,
         target_peer_id,
+        fallback_peer_ids: [...(service.fallback_peer_ids ?? [])],
+        on_failure,
         settings: SETTINGS.filter(
           (one) =>
             one.default !== undefined && (one.kind === 'choice' || !isDefault(one, service[one.field])),

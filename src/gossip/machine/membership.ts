@@ -270,6 +270,7 @@ export function createMembership(
   const silence = createSilence(
     {
       clock,
+      localPeer: identity.peerId,
       links,
       // An older peer that cannot be dialed sends no ping before the end of its rest.
       isWatched: (link) =>
@@ -281,7 +282,10 @@ export function createMembership(
         // The heartbeats ask the other members about it.
         deps.rest.wakeAll();
       },
-      giveUp: (link) => setUnreachable(link, link.dialFault ?? peerReason('timeout')),
+      giveUp(link, silentMs) {
+        link.lastSeenAt = Math.round(clock.now() - silentMs);
+        setUnreachable(link, link.dialFault ?? peerReason('timeout'));
+      },
     },
     heartbeat,
   );

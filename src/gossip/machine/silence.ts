@@ -23,13 +23,14 @@ export interface Silence {
 
 export interface SilenceDeps {
   readonly clock: MachineDeps['clock'];
+  readonly localPeer: string;
   readonly links: ReadonlyMap<unknown, Link>;
   /** False leaves the peer to SWIM. */
   readonly isWatched: (link: Link) => boolean;
   /** The first probe waits for its reply until the end, for the sake of slow links. The others are retries for lossy ones. */
   readonly probe: (link: Link, isFirst: boolean) => void;
   readonly suspect: (link: Link) => void;
-  readonly giveUp: (link: Link) => void;
+  readonly giveUp: (link: Link, silentMs: number) => void;
 }
 
 export function createSilence(deps: SilenceDeps, heartbeat: number): Silence {
@@ -47,7 +48,11 @@ export function createSilence(deps: SilenceDeps, heartbeat: number): Silence {
     review(link) {
       if (link.heardAt === undefined || link.state === 'unreachable') return;
       const now = clock.monotonic();
-      const { overdue, suspect, unreachable } = silenceLimits(heartbeat, links.size);
+      const { overdue, suspect, unreachable } = silenceLimits(
+        heartbeat,
+        links.size,
+        deps.localPeer < link.peer,
+      );
       const aliveAt = Math.max(link.heardAt, tunnelHeardAt.get(link) ?? 0);
       // A peer that another member still reaches is not dead.
       if (now - aliveAt < overdue || (link.vouchedAt ?? 0) > aliveAt + overdue || !deps.isWatched(link))
@@ -55,7 +60,7 @@ export function createSilence(deps: SilenceDeps, heartbeat: number): Silence {
       const known = probes.get(link);
       const run = known && known.since > aliveAt ? known : { since: now, isSuspect: false };
       probes.set(link, run);
-      if (now - run.since >= unreachable) return deps.giveUp(link);
+      if (now - run.since >= unreachable) return deps.giveUp(link, now - aliveAt);
       deps.probe(link, run !== known);
       if (run.isSuspect || now - run.since < suspect) return;
       run.isSuspect = true;

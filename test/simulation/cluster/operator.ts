@@ -52,13 +52,13 @@ export function send(host: Host, method: string, path: string, headers: object, 
   });
 }
 
-export async function arctic(host: Host, argv: readonly string[]) {
+export async function arctic(host: Host, argv: readonly string[], columns?: number) {
   const printed = { stdout: '', stderr: '' };
   const code = await main(argv, host.env, {
-    stdoutIsTerminal: false,
+    stdoutIsTerminal: columns !== undefined,
     stderrIsTerminal: false,
     canAsk: false,
-    columns: undefined,
+    columns,
     data(text) {
       printed.stdout += text;
     },

@@ -1,0 +1,32 @@
+/** The times in which a host had no working agent, or no reliable record. */
+import type { AnyEvent } from '../../events/envelope.ts';
+import type { Work } from '../../events/slices.ts';
+import { gapBetween, lastBoundary, nextBoundary, type RunLog } from '../../events/time/gaps.ts';
+import { isoTime } from '../../events/time/hlc.ts';
+import type { Cause } from '../../events/time/period.ts';
+import type { Point } from './episodes.ts';
+
+export interface Downtime {
+  readonly cause: Cause;
+  readonly from: string;
+  readonly until: string | null;
+}
+
+/** Those that overlap the range, oldest first. */
+export function* downtimesIn(log: RunLog, first: Point, last: Point): Work<readonly Downtime[]> {
+  const timeOf = (event: AnyEvent | undefined) => event && log.recordedAt(event.position);
+  const found: Downtime[] = [];
+  let begin = lastBoundary(log, first.position);
+  for (let after = first.position; after <= last.position; yield) {
+    const end = nextBoundary(log, after);
+    const stop =
+      begin?.type === 'agent.stopped' ? { cause: 'agent_stopped' as const, from: timeOf(begin) } : undefined;
+    const { cause, from } = gapBetween(log, begin, end) ?? stop ?? {};
+    const until = timeOf(end) ?? Number.POSITIVE_INFINITY;
+    if (cause && from !== undefined && from <= last.ms && from < until && until >= first.ms)
+      found.push({ cause, from: isoTime(from), until: end ? isoTime(until) : null });
+    if (end === undefined) break;
+    [begin, after] = [end, end.position];
+  }
+  return found;
+}
