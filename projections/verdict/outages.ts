@@ -32,7 +32,8 @@ interface Outage {
 
 /** All hosts notice and record one fault within this time. */
 const MAX_ONSET_MS = 60_000;
-const AGENT_ENDS = ['agent_stopped', 'agent_crashed', 'agent_paused'];
+/** The causes of a time in which a host had no working agent. */
+export const AGENT_ENDS = ['agent_stopped', 'agent_crashed', 'agent_paused'];
 
 export function spanOver(all: readonly Span[]): Span {
   const [from = null] = all.flatMap((one) => one.from ?? []).sort();
@@ -72,7 +73,7 @@ export function outagesOf({ members, services, accounts }: ClusterEvidence, repo
   );
   /** Nobody has a sign of life from the site. */
   const isGone = (site: string): boolean =>
-    !answered.has(site) && !unreachable.get(site)?.some(({ isAlive }) => isAlive);
+    !answered.has(site) && !unreachable.get(site)?.every(({ isAlive }) => isAlive);
   const losses = reports.flatMap((report): Loss[] => {
     const peers = lostPeers(report, plans.get(report.root.subject ?? ''));
     const { host, from, root } = report;
@@ -104,10 +105,12 @@ export function outagesOf({ members, services, accounts }: ClusterEvidence, repo
       isGone(site) || (answered.has(site) && isIsolated(site, around))
         ? othersIn(together, site).size + (isGone(site) ? 0.5 : 0)
         : 0;
+    // A peer that is alive and gave no account may be the isolated end just as well.
+    const isOpen = loss.peers.some((peer) => !answered.has(peer) && !isGone(peer));
     const [first, second] = [...loss.peers, loss.host]
       .map((site) => ({ site, score: scoreOf(site) }))
       .sort((a, b) => b.score - a.score);
-    if (first && second && (first.score > second.score || (first.score > 0 && isGone(first.site))))
+    if (first && second && !isOpen && (first.score > second.score || (first.score > 0 && isGone(first.site))))
       return [first.site];
     return [loss.host, ...loss.peers.slice(0, 1)];
   }
@@ -152,6 +155,14 @@ export function outagesOf({ members, services, accounts }: ClusterEvidence, repo
     outage.reports.push(loss.report);
   }
 
+  /** A single witness that reaches nobody may have lost its own uplink. */
+  function isDown({ sites: [site = '', other], losses: own, downtimes }: Outage): boolean {
+    if (downtimes.some(({ cause }) => AGENT_ENDS.includes(cause))) return true;
+    const first = own.find(({ isSilent }) => isSilent);
+    if (other !== undefined || first === undefined || !isGone(site)) return false;
+    return othersIn(own, site).size > 1 || !isIsolated(first.host, lossesAround(first));
+  }
+
   function describe(outage: Outage) {
     const { sites, downtimes, losses: own } = outage;
     const [site = '', other] = sites;
@@ -180,22 +191,17 @@ export function outagesOf({ members, services, accounts }: ClusterEvidence, repo
     const cause = 'peer-unreachable';
     if (other !== undefined) return told(cause, `${other} ${is} unreachable from ${site}`, reason);
     if (!isGone(site)) return told(cause, `${site} ${is} cut off from ${listText(others)}`, null);
-    // A host that reaches nobody may have lost its own uplink.
-    const isWitnessed = others.length > 1 || !isIsolated(first.host, lossesAround(first));
-    return told(cause, `${site} ${is} ${isWitnessed ? 'down' : `unreachable from ${first.host}`}`, reason);
+    return told(cause, `${site} ${is} ${isDown(outage) ? 'down' : `unreachable from ${first.host}`}`, reason);
   }
 
   /** The services whose entry gave no account, and that have lost an exit in the outage. */
-  function inferred({ sites: [site = '', other], losses: own, downtimes }: Outage) {
-    const isDown =
-      other === undefined &&
-      (downtimes.some(({ cause }) => AGENT_ENDS.includes(cause)) ||
-        (isGone(site) && own.some(({ isSilent }) => isSilent)));
-    const silent = own.filter(({ isSilent }) => isSilent);
+  function inferred(outage: Outage) {
+    const down = isDown(outage) ? outage.sites[0] : undefined;
+    const silent = outage.losses.filter(({ isSilent }) => isSilent);
     return services.flatMap(({ name, entry, exits, on_failure }) => {
       if (answered.has(entry)) return [];
       const lost = othersIn(silent, entry);
-      const isLost = (exit: string) => lost.has(exit) || (isDown && (site === entry || site === exit));
+      const isLost = (exit: string) => lost.has(exit) || down === entry || down === exit;
       if (!isLost(exits[0] ?? '')) return [];
       const fate = on_failure === 'reject' ? 'refused' : (on_failure ?? 'unknown');
       return {

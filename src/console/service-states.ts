@@ -7,9 +7,15 @@ export const rankOf = (state: string): number => WORST_FIRST.indexOf(state);
 export const stateOf = ({ id }: Service, observations: Observations): string =>
   observations.get(id)?.state ?? 'unknown';
 
-/** The worst state, the number of services in it, and the traffic of all. */
+/** A fault beyond a hub does not break the line to that hub. */
+function lineStateOf(service: Service, observations: Observations): string {
+  const state = stateOf(service, observations);
+  return state === 'down' && observations.get(service.id)?.verdict?.faults[0]?.hub ? 'degraded' : state;
+}
+
+/** The worst state on a line, the number of services in it, and the traffic of all. */
 export function summaryOf(services: readonly Service[], observations: Observations) {
-  const states = services.map((one) => stateOf(one, observations));
+  const states = services.map((one) => lineStateOf(one, observations));
   const state = states.reduce((a, b) => (rankOf(b) < rankOf(a) ? b : a), 'up');
   return {
     state,

@@ -14,13 +14,14 @@ const isIll = ({ state, standby }: Uplink): boolean => state === 'down' || (stan
 
 /**
  * Joins the rows about one site. The shown host judges the contact if it can, then another member, then the site itself.
- * A site knows its own uplinks best.
+ * A site knows its own uplinks best, and the past times at which its agent was down.
  */
 export function joinRows(
   shown: Observation | undefined,
   own: Observation | undefined,
   others: readonly Observation[],
 ) {
+  if (own?.state === 'down') return own;
   const contact = [shown, ...others, own].find((row) => row && row.state !== 'unknown') ?? shown;
   // A site that is down gives no answer, so `own` may be an older one.
   const rows = contact?.state === 'down' ? [shown, ...others] : [own, shown, ...others];

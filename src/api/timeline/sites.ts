@@ -6,9 +6,11 @@ import { uplinksOf } from '../../../events/net/uplinks.ts';
 import type { Work } from '../../../events/slices.ts';
 import { type DampedFilter, surroundings } from '../../../events/time/flapping.ts';
 import { gapAt } from '../../../events/time/gaps.ts';
+import { CAUSES } from '../../../events/time/period.ts';
 import { namedExits } from '../../../projections/desired/relevant.ts';
 import { type Episode, eachEpisode } from '../../../projections/history/episodes.ts';
 import { isLimited } from '../../../projections/roles.ts';
+import { AGENT_ENDS } from '../../../projections/verdict/outages.ts';
 import type { PeerView, Views } from '../../../projections/views.ts';
 import { isMember } from '../../commands/peers.ts';
 import { UPLINK_STATES, uplinkSubject } from '../../health/conditions/uplinks.ts';
@@ -67,7 +69,7 @@ function uplinksThen(peer: PeerView, isLocal: boolean, isProbed: boolean, condit
   });
 }
 
-/** Empty for a time without an agent. */
+/** A time without an agent has only the row of this host. */
 export function* sitesThen(
   { log }: ApiContext,
   then: Views,
@@ -76,7 +78,11 @@ export function* sitesThen(
   const around = surroundings(log, moment);
   const last = (filter: DampedFilter) => around.before(filter).next().value;
   const run = last({ types: ['agent.started', 'agent.stopped'] });
-  if (run?.type === 'agent.stopped' || gapAt(log, moment) !== undefined) return [];
+  const cause = gapAt(log, moment)?.cause ?? (run?.type === 'agent.stopped' ? 'agent_stopped' : undefined);
+  if (cause !== undefined)
+    return [
+      { id: log.origin, state: AGENT_ENDS.includes(cause) ? 'down' : 'unknown', reason: CAUSES[cause] },
+    ];
   const members = then.peers.list().filter(isMember);
   const served = servedBy(log.origin, then);
 

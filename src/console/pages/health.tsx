@@ -1,15 +1,17 @@
+import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Answer, ItemOf } from '../../../cli/answers.ts';
 import { groupBy } from '../../../events/group-by.ts';
 import { roleText } from '../../../events/text/role-text.ts';
+import type { ClusterIncident, Story } from '../../../projections/verdict/story.ts';
 import type { Network } from '../answers.ts';
-import type { Asking } from '../api.ts';
 import { counted, rounded } from '../format.ts';
-import { askEach } from '../members.ts';
+import { IncidentList, problemsOf } from '../incident-list.tsx';
 import { Badge, NeedsScope, Pending, Problem, Table } from '../parts.tsx';
 import { PathTable } from '../path-table.tsx';
 import { Remedy } from '../remedy.tsx';
-import { useAnswer, useLoad, useSession } from '../session.ts';
+import { type Report, storyIn, useReports } from '../reports.ts';
+import { useAnswer, useSession } from '../session.ts';
 
 const MOST_ALIKE = 3;
 const SEVERITIES = ['critical', 'warning', 'info'];
@@ -59,38 +61,60 @@ interface Scene {
 }
 
 /** Each member judges only its own conditions, so every other one is asked too. This host comes first. */
-function useMembers<T>(
-  { network }: Scene,
-  own: T | undefined,
-  version: unknown,
-  ask: (how: Asking) => Promise<T>,
-) {
+function useMembers<T>({ network }: Scene, own: T | undefined, partOf: (report: Report) => T | undefined) {
   const { pulse } = useSession();
-  const sites = network?.sites.filter(({ member }) => member !== false) ?? [];
-  const others = sites.filter(({ id }) => id !== pulse.peerId);
-  const ids = others.map(({ id }) => id);
-  const { data } = useLoad(ids, version, () => askEach(ids, ask));
-  const here = sites.find(({ id }) => id === pulse.peerId)?.name ?? 'this host';
-  const far = others.map(({ id, name }) => ({ host: name, answer: data?.get(id), wasAsked: data?.has(id) }));
-  const silent = far
-    .filter(({ answer, wasAsked }) => wasAsked && answer === undefined)
-    .map(({ host }) => host);
+  const reports = useReports(network, false);
+  const nameOf = (id: string | undefined) => network?.sites.find((one) => one.id === id)?.name;
+  const far = [...reports].flatMap(([id, report]) =>
+    id === pulse.peerId ? [] : { host: nameOf(id) ?? id, answer: report && partOf(report) },
+  );
   return {
-    answers: [{ host: here, answer: own }, ...far].flatMap(({ host, answer }) =>
-      answer ? [{ host, answer }] : [],
+    answers: [{ host: nameOf(pulse.peerId) ?? 'this host', answer: own }, ...far].flatMap(
+      ({ host, answer }) => (answer ? [{ host, answer }] : []),
     ),
-    silence: silent.length > 0 && <p class="muted">No answer from {silent.join(', ')}.</p>,
+    story: network && reports.size > 0 ? storyIn(network, reports) : undefined,
   };
 }
 
+const titleOf = (story: Story | undefined): string => {
+  if (story === undefined) return 'Loading…';
+  const { length } = problemsOf(story);
+  return length === 0 ? 'No problems found' : counted(length, 'incident');
+};
+
+/** One fault raises conditions on many hosts, so they are folded while an incident tells it. */
+function AllConditions({
+  story,
+  count,
+  children,
+}: {
+  readonly story: Story | undefined;
+  readonly count: number;
+  readonly children: ComponentChildren;
+}) {
+  return count === 0 ? null : (
+    <details class="conditions" open={story !== undefined && problemsOf(story).length === 0}>
+      <summary>{counted(count, 'condition')} of the single hosts</summary>
+      <ul class="stack">{children}</ul>
+    </details>
+  );
+}
+
+/** The condition that is the first cause, or else one about an affected service. */
+const causeAmong = (conditions: readonly Condition[], { cause, consequences, services }: ClusterIncident) =>
+  conditions.find(
+    ({ code, text }) =>
+      code === cause && consequences.some((one) => one.cause === code && text.startsWith(one.text)),
+  ) ??
+  conditions.find(
+    ({ severity, subject }) => severity !== 'info' && services.some(({ name }) => name === subject),
+  );
+
 /** The conditions that the hosts recorded for the moment of the timeline. */
 function PastConditions({ at, network }: Scene & { readonly at: string }) {
-  const { api, zone } = useSession();
+  const { zone } = useSession();
   const { data, error } = useAnswer('/v1/problems', { at });
-  // Positions belong to one log, so the others are asked by time.
-  const { answers, silence } = useMembers({ network }, data, network?.time, (how) =>
-    api.get('/v1/problems', { at: network?.time }, how),
-  );
+  const { answers, story } = useMembers({ network }, data, ({ problems }) => problems);
   if (data === undefined) return <Pending error={error} />;
   const conditions = worstFirst(
     answers.flatMap(({ host, answer }) => answer.conditions.map((one) => ({ ...one, host }))),
@@ -99,7 +123,7 @@ function PastConditions({ at, network }: Scene & { readonly at: string }) {
   return (
     <div class="stack">
       <div class="heading">
-        <h2>{unknown.length === answers.length ? 'Unknown' : counted(conditions.length, 'condition')}</h2>
+        <h2>{unknown.length === answers.length && !story?.incidents.length ? 'Unknown' : titleOf(story)}</h2>
         <Badge tone="past">{zone.text(data.at)}</Badge>
       </div>
       {unknown.map(({ host, answer }) => (
@@ -107,8 +131,8 @@ function PastConditions({ at, network }: Scene & { readonly at: string }) {
           Unknown on {host}: {answer.unrecorded}
         </p>
       ))}
-      {silence}
-      <ul class="stack">
+      {story && <IncidentList story={story} day={data.at} />}
+      <AllConditions story={story} count={conditions.length}>
         {conditions.map(({ host, code, subject, severity, text, since, until }) => (
           <li key={`${host} ${code} ${text}`} class="card finding">
             <div class="heading">
@@ -123,7 +147,7 @@ function PastConditions({ at, network }: Scene & { readonly at: string }) {
             </p>
           </li>
         ))}
-      </ul>
+      </AllConditions>
     </div>
   );
 }
@@ -138,13 +162,11 @@ export function HealthPage({ network }: Scene) {
 }
 
 function PresentHealth({ network }: Scene) {
-  const { api, place, pulse, zone } = useSession();
+  const { api, place, zone } = useSession();
   const { data, error } = useAnswer('/v1/cluster/status', api.may('peers.read') ? {} : undefined, {
     measured: true,
   });
-  const { answers, silence } = useMembers({ network }, data, pulse.tick, (how) =>
-    api.get('/v1/cluster/status', {}, how),
-  );
+  const { answers, story } = useMembers({ network }, data, ({ status }) => status);
   if (!api.may('peers.read')) return <NeedsScope scope="peers.read" />;
   if (data === undefined) return <Pending error={error} />;
   const all = answers.flatMap(({ host, answer }) => answer.conditions.map((one) => ({ ...one, host })));
@@ -157,20 +179,27 @@ function PresentHealth({ network }: Scene) {
     <div class="stack">
       <Problem error={error} />
       <div class="heading">
-        <h2>
-          {conditions.length === 0 ? 'No condition needs attention' : counted(conditions.length, 'condition')}
-        </h2>
+        <h2>{titleOf(story)}</h2>
         <span class="muted">
           Arctic {data.version} · license {data.license_state}
         </span>
         {place.at && <Badge tone="past">Without the scope history.read, this page shows the present</Badge>}
       </div>
-      {silence}
-      <ul class="stack">
+      {story && (
+        <IncidentList
+          story={story}
+          day={network?.time ?? ''}
+          remedyOf={(incident) => {
+            const cause = causeAmong(conditions, incident);
+            return cause && <Remedy condition={cause} hosts={cause.hosts} />;
+          }}
+        />
+      )}
+      <AllConditions story={story} count={conditions.length}>
         {[...groupBy(conditions, ({ code }) => code)].map(([code, alike]) => (
           <Findings key={code} alike={alike} />
         ))}
-      </ul>
+      </AllConditions>
       <section class="card events">
         <h2>Peers</h2>
         <Table columns={['Name', 'State', 'Role', 'Address', 'Version', 'Log', 'Last seen']}>

@@ -1,35 +1,30 @@
 import { groupBy } from '../../../events/group-by.ts';
+import type { Story } from '../../../projections/verdict/story.ts';
+import { fateOf } from '../../../projections/verdict/story-text.ts';
 import type { Network, Observations } from '../answers.ts';
 import { counted } from '../format.ts';
-import { askEach } from '../members.ts';
+import { MapSentence } from '../incident-list.tsx';
 import { NetworkMap } from '../network-map.tsx';
 import { Badge, Empty, NeedsScope } from '../parts.tsx';
+import { type Reports, storyIn, useReports, withHubs } from '../reports.ts';
 import { ServiceList } from '../service-list.tsx';
 import { rankOf } from '../service-states.ts';
-import { useAnswer, useLoad, useSession } from '../session.ts';
+import { useAnswer, useSession } from '../session.ts';
 import { IllSites } from '../site-list.tsx';
 import { joinRows } from '../site-states.ts';
 
-/** Each end of a service knows only its own side, and each site its own uplinks, so all of them are asked. */
-function useObservations(network: Network): Observations {
-  const { api, place, pulse } = useSession();
-  const shown =
-    useAnswer('/v1/timeline/observations', { at: place.at }, { measured: !place.at }).data?.observations ??
-    [];
+/** Each end of a service knows only its own side, and each site its own uplinks, so the reports of all are joined. */
+function useObservations(network: Network, reports: Reports, story: Story): Observations {
+  const { place, pulse } = useSession();
+  // This answer alone follows a drag along the timeline, so it waits for no other.
+  const { data } = useAnswer('/v1/timeline/observations', { at: place.at }, { measured: !place.at });
+  const shown = (data?.observations ?? []).map((row) => withHubs(row, pulse.peerId ?? '', reports));
   const shownOf = new Map(shown.map((one) => [one.id, one]));
-  const ends = new Set(network.services.flatMap((one) => [one.source_peer_id, one.target_peer_id]));
-  const isSilent = (id: string) => !place.at && ['down', 'unknown'].includes(shownOf.get(id)?.state ?? '');
-  const asked = network.sites
-    .map(({ id }) => id)
-    .filter((id) => id !== pulse.peerId && (ends.has(id) || shownOf.get(id)?.uplinks) && !isSilent(id));
-  const at = place.at && network.time;
-  const { data } = useLoad([asked, at], at ?? `${pulse.head} ${pulse.tick}`, async () => ({
-    at,
-    answers: await askEach(asked, (how) => api.get('/v1/timeline/observations', { at }, how)),
-  }));
-  // The services of a peer that cannot answer are shown as unknown. An answer about another moment must not colour this one.
-  const far = asked.flatMap((host) =>
-    ((data?.at === at && data?.answers.get(host)?.observations) || []).map((row) => ({ host, row })),
+  const far = [...reports].flatMap(([host, report]) =>
+    (host === pulse.peerId ? [] : (report?.observations ?? [])).map((row) => ({
+      host,
+      row: withHubs(row, host, reports),
+    })),
   );
   const worstLast = [...far.map(({ row }) => row), ...shown].sort(
     (a, b) => rankOf(b.state) - rankOf(a.state),
@@ -37,6 +32,13 @@ function useObservations(network: Network): Observations {
   const observations = new Map(
     worstLast.filter(({ id }) => id.startsWith('svc_')).map((one) => [one.id, one]),
   );
+  const fates = new Map(story.incidents.flatMap(({ services }) => services).map((one) => [one.name, one]));
+  for (const { id, name } of network.services) {
+    const fate = fates.get(name);
+    if (!fate?.inferred || observations.has(id)) continue;
+    const state = fate.traffic === 'fallback' ? 'degraded' : fate.traffic === 'unknown' ? 'unknown' : 'down';
+    observations.set(id, { id, state, reason: fateOf(fate), bits_per_second: null });
+  }
   const farOf = groupBy(far, ({ row }) => row.id);
   for (const { id } of network.sites) {
     const rows = farOf.get(id) ?? [];
@@ -53,7 +55,9 @@ function useObservations(network: Network): Observations {
 
 export function MapPage({ network }: { readonly network: Network }) {
   const { api, place, zone } = useSession();
-  const observations = useObservations(network);
+  const reports = useReports(network, true);
+  const story = storyIn(network, reports);
+  const observations = useObservations(network, reports, story);
   return (
     <div class="map-page">
       <IllSites network={network} observations={observations} />
@@ -69,6 +73,7 @@ export function MapPage({ network }: { readonly network: Network }) {
               )}`}
           </span>
         </p>
+        <MapSentence story={story} day={network.time} />
         {network.sites.length > 0 ? (
           <NetworkMap network={network} observations={observations} />
         ) : api.may('peers.read') ? (

@@ -120,9 +120,14 @@ t.test('an outage is part of the past', async (t) => {
     );
   t.same(
     [await states(2), await states(1), await states(0)],
-    [['up', 'up', 'up'], ['up', 'down', 'up'], ['down']],
+    [
+      ['up', 'up', 'up'],
+      ['up', 'down', 'up'],
+      ['down', 'down'],
+    ],
   );
   t.match((await get(`/observations?at=${agent.log.head}`)).body.observations, [
+    { id: agent.log.origin, state: 'down', reason: 'agent stopped' },
     { traffic: 'direct', reason: 'direct and NOT encrypted: agent stopped (SIGTERM)' },
   ]);
 });

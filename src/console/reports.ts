@@ -1,0 +1,102 @@
+/** Loads the report of every member about the moment of the timeline, and merges them into the incidents of the cluster. */
+import type { Answer } from '../../cli/answers.ts';
+import { accountNow, plansOf } from '../../projections/verdict/accounts.ts';
+import { atHubs, atSilentHubs, throughHubs } from '../../projections/verdict/hubs.ts';
+import { storyOf } from '../../projections/verdict/merge.ts';
+import type { Account, Story } from '../../projections/verdict/story.ts';
+import type { Network, Observation } from './answers.ts';
+import type { Asking } from './api.ts';
+import { askEach } from './members.ts';
+import { useLoad, useSession } from './session.ts';
+
+/** A narrow credential or an older agent leaves parts out. */
+export interface Report {
+  readonly observations: readonly Observation[];
+  /** Of the present. */
+  readonly status?: Answer<'GET /v1/cluster/status'> | undefined;
+  /** Of the past. */
+  readonly problems?: Answer<'GET /v1/problems'> | undefined;
+  readonly hubs?: Answer<'GET /v1/hubs'> | undefined;
+}
+
+/** By member, this host first. A member that gave no reply has undefined, and one that was not asked is absent. */
+export type Reports = ReadonlyMap<string, Report | undefined>;
+
+const optional = <T>(answer: Promise<T> | false) => (answer ? answer.catch(() => undefined) : undefined);
+
+/** `isBrief`: the members leave their healthy peers out. */
+export function useReports(network: Network | undefined, isBrief: boolean): Reports {
+  const { api, place, pulse } = useSession();
+  // A position belongs to one log, so the members are asked by time.
+  const at = place.at && network?.time;
+  const version = at ?? `${pulse.head} ${pulse.tick}`;
+
+  async function load(how: Asking, hasHubs: boolean): Promise<Report> {
+    const { observations } = await api.get('/v1/timeline/observations', { at }, how);
+    const moment = { since: at ?? 'now', until: at ?? 'now' };
+    const brief = isBrief || !how.host ? 'true' : undefined;
+    return {
+      observations,
+      status: await optional(!at && api.may('peers.read') && api.get('/v1/cluster/status', { brief }, how)),
+      problems: await optional(!!at && api.may('history.read') && api.get('/v1/problems', { at }, how)),
+      hubs: await optional(hasHubs && api.may('services.read') && api.get('/v1/hubs', moment, how)),
+    };
+  }
+
+  // This host does not wait for silent members. An answer about another moment must not color this one.
+  const first = useLoad(
+    [at, !network],
+    version,
+    async () => network && { at, report: await load({}, true) },
+  ).data;
+  const own = first?.at === at ? first?.report : undefined;
+  const stateOf = (id: string) => own?.observations.find((one) => one.id === id)?.state;
+  const others = (own ? (network?.sites ?? []) : [])
+    .filter(({ id, member }) => id !== pulse.peerId && member !== false)
+    .map(({ id }) => id);
+  const lost = at ? [] : others.filter((id) => stateOf(id) === 'down');
+  const asked = others.filter((id) => !lost.includes(id) && (at || stateOf(id) !== 'unknown'));
+  const entryOf = (service: string) => network?.services.find(({ id }) => id === service)?.source_peer_id;
+  const ofHubs = new Set(own?.hubs?.transits.flatMap((one) => [one.hub_id, entryOf(one.service_id)]));
+  const far = useLoad([asked, at], version, async () => ({
+    at,
+    reports: await askEach(asked, (how) => load(how, ofHubs.has(how.host))),
+  })).data;
+  return new Map([
+    ...(own && pulse.peerId ? [[pulse.peerId, own] as const] : []),
+    ...(far && far.at === at ? [...far.reports].filter(([id]) => asked.includes(id)) : []),
+    ...lost.map((id) => [id, undefined] as const),
+  ]);
+}
+
+/** Adds the faults at hubs to the row of a service that enters at this member. */
+export function withHubs(row: Observation, entry: string, reports: Reports): Observation {
+  const own = reports.get(entry)?.hubs;
+  if (own === undefined || !row.verdict?.exits) return row;
+  const hubs = [...reports.values()].flatMap((one) => one?.hubs ?? []);
+  const errorOf = (hub: string) => (reports.has(hub) && !reports.get(hub) ? 'no reply' : null);
+  const verdict = throughHubs(row.verdict, row.id, {
+    periods: atHubs(hubs, own.uses),
+    unknown: atSilentHubs(own, errorOf, { from: '', until: null }),
+  });
+  return verdict === row.verdict ? row : { ...row, verdict, state: verdict.state, reason: verdict.text };
+}
+
+export function storyIn({ sites, services }: Network, reports: Reports): Story {
+  const nameOf = (id: string): string => sites.find((one) => one.id === id)?.name ?? id;
+  const byId = new Map(services.map((one) => [one.id, one]));
+  function accountOf(id: string, { observations, status, problems, hubs }: Report): Account {
+    if (problems) return { ...problems, host: nameOf(id), hubs };
+    const verdicts = observations.flatMap(({ id: service, verdict }) => {
+      const { name, source_peer_id } = byId.get(service) ?? {};
+      return name && verdict ? { name, verdict, isEntry: source_peer_id === id } : [];
+    });
+    return { ...accountNow(nameOf(id), status ?? { conditions: [], peers: [] }, verdicts), hubs };
+  }
+  return storyOf({
+    members: sites.filter(({ member }) => member !== false).map(({ name }) => name),
+    services: plansOf(services, sites),
+    accounts: [...reports].flatMap(([id, report]) => (report ? accountOf(id, report) : [])),
+    missing: [...reports].flatMap(([id, report]) => (report ? [] : { host: nameOf(id), error: 'no reply' })),
+  });
+}
