@@ -33,6 +33,22 @@ groups:
           summary: Traffic of service {{ $labels.name }} leaves {{ $labels.instance }} NOT encrypted.
           remedy: "On that host: arctic status; arctic doctor"
           runbook: /usr/share/doc/arctic/conditions.md#service-direct
+      # A site's metrics travel through a full member, so a site that loses that member cannot report its bypass.
+      # The full member reports the site's services in its place. If that member is down too, the site's last scrape decides.
+      - alert: ArcticSilentSiteUnencrypted
+        expr: >-
+          max by (site) (
+            topk by (instance) (100, count by (instance, site) (arctic_silent_site_service{traffic="direct"}))
+            or label_replace(
+              max by (job, instance) (last_over_time(arctic_services_fail_open[1d])) > 0 and on (job, instance) up == 0,
+              "site", "$1", "instance", "(.*)")
+          )
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Site {{ $labels.site }} is silent. The traffic of {{ $value }} of its services is probably NOT encrypted.
+          remedy: "On a full member or on that host: arctic status"
+          runbook: /usr/share/doc/arctic/conditions.md#peer-unreachable
       - alert: ArcticUplinkDown
         expr: topk by (instance) (20, min by (instance, uplink) (arctic_uplink_up) == 0)
         for: 2m

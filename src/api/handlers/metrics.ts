@@ -19,6 +19,7 @@ import { largeBody } from '../http/large-body.ts';
 import { baseUrl } from '../http/proxy.ts';
 import { peerResource } from '../resources.ts';
 import { PeerParams } from '../schemas/peers.ts';
+import { registerSilentSiteMetrics } from '../silent-sites.ts';
 import { servicesNow } from '../verdicts.ts';
 
 const FAULTS = OUTCOMES.filter((outcome) => isDrift({ outcome }));
@@ -187,6 +188,7 @@ export function metricEndpoints(app: App, context: ApiContext): void {
           this.inc({ service, name: nameOfService(views, service), side, outcome }, count);
     },
   });
+  registerSilentSiteMetrics(context);
   const answers = new Counter({
     name: 'arctic_http_requests_total',
     help: 'Requests answered by the API.',

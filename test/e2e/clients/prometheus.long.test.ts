@@ -82,4 +82,28 @@ t.test('every panel has data and every rule evaluates', async (t) => {
       t.ok(await series(expr.replaceAll('$instance', '.*').replace(/ > 0$/, '')), title);
     }
   for (const { name, health } of (await ask('rules')).groups[0].rules) t.equal(health, 'ok', name);
+
+  await t.test('the alert fires for a branch that has lost its head office', async (t) => {
+    const routes = [{ priority: 1, dest_cidr: '10.99.0.0/24' }];
+    const [source_peer_id, target_peer_id] = [1, 0].map((at) => member(at).identity.peer_id);
+    await call('POST', '/v1/changes', {
+      changes: [{ kind: 'create_service', name: 'tills', source_peer_id, target_peer_id, routes }],
+    });
+    const holds = (query: string) =>
+      eventually(query, () => sleep(1_000).then(async () => (await series(query)) === 1), 300_000);
+    await holds('arctic_services_fail_open{instance="exit"} == 1');
+    const alert = 'ALERTS{alertname="ArcticSilentSiteUnencrypted",alertstate="firing",site="exit"}';
+    t.equal(await series('ALERTS{alertname="ArcticSilentSiteUnencrypted"}'), 0);
+    await lab.exec('exit', [
+      'nft',
+      'table inet cut { chain in { type filter hook input priority 0; iifname wan0 drop; }; }',
+    ]);
+    await holds('arctic_silent_site_service{instance="entry",site="exit",name="tills",traffic="direct"}');
+    await t.resolves(holds(alert));
+
+    await member(0).agent.kill();
+    await holds('absent(arctic_silent_site_service)');
+    await holds('time() - max(timestamp(ALERTS{alertname="ArcticAgentDown",instance="entry"})) < 60');
+    t.equal(await series(alert), 1, 'it goes on firing when the head office is down too');
+  });
 });

@@ -1,0 +1,77 @@
+/** The metrics about members that this host cannot reach. A silent site reports nothing, but its services are in every member's log. */
+import { Gauge } from 'prom-client';
+import { isLimited } from '../../projections/roles.ts';
+import { accountNow, plansOf } from '../../projections/verdict/accounts.ts';
+import { storyOf } from '../../projections/verdict/merge.ts';
+import { isMember } from '../commands/peers.ts';
+import type { ApiContext } from './context.ts';
+import { peerStatus } from './resources.ts';
+
+/** A branch records no outage of another branch with which it shares no service. */
+const watchedPeers = (context: ApiContext) =>
+  context.views.peers
+    .list()
+    .filter((peer) => isMember(peer) && peer.id !== context.identity.peerId)
+    .map((peer) => peerStatus(context, peer))
+    .filter(({ unrelated }) => !unrelated);
+
+/** The services that enter at an unreachable member, each with the fate that its settings give it. */
+function silentServices(context: ApiContext) {
+  const { views, identity } = context;
+  const own = views.peers.get(identity.peerId);
+  const peers = watchedPeers(context).filter(({ state }) => state === 'unreachable');
+  if (own === undefined || peers.length === 0 || isLimited(views, own.id)) return [];
+  const conditions = peers.map(
+    ({ name }) => ({ code: 'peer-unreachable', severity: 'critical', subject: name, text: '' }) as const,
+  );
+  const services = plansOf(views.services.list(), views.peers.list());
+  const { incidents } = storyOf({
+    members: views.peers.list().flatMap((peer) => (isMember(peer) ? peer.name : [])),
+    services,
+    accounts: [accountNow(own.name, { conditions, peers }, [])],
+    missing: [],
+  });
+  const fates = new Map(incidents.flatMap((one) => one.services.map(({ name, traffic }) => [name, traffic])));
+  return views.services.list().flatMap(({ id: service, name, source_peer_id }) => {
+    const [site, traffic] = [peers.find(({ id }) => id === source_peer_id)?.name, fates.get(name)];
+    return site && traffic ? { service, name, site, traffic } : [];
+  });
+}
+
+export function registerSilentSiteMetrics(context: ApiContext): void {
+  const registers = [context.registry];
+  new Gauge({
+    name: 'arctic_peer_unreachable',
+    help: '1 for each member that this host cannot reach.',
+    labelNames: ['peer', 'name'],
+    registers,
+    collect() {
+      this.reset();
+      for (const { id: peer, name, state } of watchedPeers(context))
+        if (state === 'unreachable') this.set({ peer, name }, 1);
+    },
+  });
+  new Gauge({
+    name: 'arctic_silent_site_service',
+    help: 'On a full member: 1 for the probable fate of a service that enters at an unreachable site: direct, refused or fallback.',
+    labelNames: ['service', 'name', 'site', 'traffic'],
+    registers,
+    collect() {
+      this.reset();
+      for (const labels of silentServices(context)) this.set(labels, 1);
+    },
+  });
+  new Gauge({
+    name: 'arctic_services_fail_open',
+    help: 'Services that enter here, have no fallback exit, and send their traffic unencrypted when their exit is lost.',
+    registers,
+    collect() {
+      const { views, identity } = context;
+      const failOpen = views.services
+        .list()
+        .filter(({ source_peer_id }) => source_peer_id === identity.peerId)
+        .filter(({ on_failure, fallback_peer_ids }) => on_failure === 'direct' && !fallback_peer_ids?.length);
+      this.set(failOpen.length);
+    },
+  });
+}
