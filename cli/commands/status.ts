@@ -64,14 +64,16 @@ interface Section {
   readonly count?: number;
   /** The count is a lower bound. */
   readonly atLeast?: boolean;
+  /** So many of the first entries have priority over all others. */
+  readonly urgent?: number;
   /** The command that shows the rest. */
   readonly more: string;
 }
 
 /** A screen of 24 lines, less the prompt. */
 const SCREEN_LINES = 23;
-/** The problems take so many of them before the other sections get any. */
-const PROBLEM_LINES = 12;
+/** Critical incidents take up to so many of them before the other sections get any. */
+const MAX_URGENT_LINES = 12;
 const MAX_CHANGES = 5;
 
 const refused = (title: string, { message }: Refusal): Section => ({
@@ -291,7 +293,7 @@ function activitySections(
   ];
 }
 
-/** The first section has priority, and then all take turns at the lines of the screen. A pipe and `isWhole` get every entry. */
+/** Urgent entries come first, and then the sections take turns at the lines of the screen. A pipe and `isWhole` get every entry. */
 function layOut(
   head: string,
   sections: readonly Section[],
@@ -316,9 +318,10 @@ function layOut(
     free -= height(text);
     return shown.push(text) > 0;
   }
-  const reserved = Number.isFinite(free) ? Math.max(0, free - PROBLEM_LINES) : 0;
-  while (parts[0] && grow(parts[0], free - reserved));
-  while (parts.filter((part) => grow(part, free)).length > 0);
+  const reserved = Number.isFinite(free) ? Math.max(0, free - MAX_URGENT_LINES) : 0;
+  for (const part of parts) while (part.shown.length < (part.urgent ?? 0) && grow(part, free - reserved));
+  const turns = parts.flatMap((part) => (part.title === 'Services' ? [part, part, part] : [part]));
+  while (turns.filter((part) => grow(part, free)).length > 0);
   const lines = parts.flatMap(({ title, entries, count = entries.length, atLeast, more, shown }) => {
     const rest =
       count === 0
@@ -404,6 +407,7 @@ export const status: Run = async (context, input) => {
   const story = storyIn(own, hosts);
   const now = context.clock.now();
   const view = { story, details, now };
+  const entriesOf = (one: Story) => storyEntries(one, { day: now, details, withNotes: false });
   /** The hosts whose paths, notes and repairs are shown. */
   const shown = hosts.filter(({ is_local }) => all || is_local);
   const answers: Immutable<Static<typeof StatusOfAll>['members']> = shown.map((one) => ({
@@ -417,7 +421,11 @@ export const status: Run = async (context, input) => {
       [
         {
           title: 'Problems',
-          entries: storyEntries(story, { day: now, details, withNotes: false }),
+          entries: entriesOf(story),
+          urgent: entriesOf({
+            incidents: story.incidents.filter(({ severity }) => severity === 'critical'),
+            missing: [],
+          }).length,
           more: 'status --details',
         },
         ...(all ? [hostSection(hosts), versionSection(cluster, hosts)] : [peerSection(cluster)]),

@@ -55,6 +55,8 @@ const SLOW = [
   'simulation/clients',
   'simulation/cluster/found',
   'simulation/cluster/repeats',
+  'simulation/cluster/story',
+  'simulation/silence',
   'simulation/convergence',
   'simulation/false-positives',
   'simulation/far-behind',

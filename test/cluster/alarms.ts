@@ -192,7 +192,7 @@ function ofPeer(model: Model, host: Site, peer: Site): Alarms {
     },
     [`peer-unreachable ${peer}`]: {
       must: union(
-        after(without(silent.must, had(`replaced ${peer}`).may), manual.suspicion(plan.sites.length)),
+        after(without(silent.must, had(`replaced ${peer}`).may), manual.SILENCE),
         after(announced, manual.DETECTION),
       ),
       may: union(away, forked),

@@ -107,7 +107,7 @@ export async function askPast(
   const past = {
     ...{ periods: [], episodes: [], events: [], incidents: [] },
     ...{ moments: [], ways: [], reported: [], drift: [] },
-  } as { [Key in keyof Past]: Past[Key][number][] };
+  } as { [Key in Exclude<keyof Past, 'stories'>]: Past[Key][number][] };
 
   async function askSite(site: Site): Promise<void> {
     const get = <T>(path: string) => call<T>(cluster, site, 'GET', path);

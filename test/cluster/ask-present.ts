@@ -1,8 +1,9 @@
 /** Asks the agents about the present while a schedule plays. It judges nothing. */
 import type { Answer } from '../../cli/answers.ts';
+import { storyNow } from './ask-story.ts';
 import type { Cluster, Site } from './contract.ts';
-import { enteringAt, workloadOf } from './plan.ts';
-import type { Asked, Claim, Present, Said } from './record.ts';
+import { enteringAt, HUB, workloadOf } from './plan.ts';
+import type { Asked, Claim, Present, Said, Told } from './record.ts';
 import { call } from './world.ts';
 
 type Verdict = NonNullable<Answer<'GET /v1/which'>['verdict']>;
@@ -54,6 +55,7 @@ function samplesOf(text: string, metric: string): Record<string, string>[] {
 interface Found {
   readonly verdicts?: readonly Omit<Said, keyof Asked>[];
   readonly shown?: readonly string[];
+  readonly story?: Omit<Told, keyof Asked>;
   readonly probe?: { readonly isReady: boolean; readonly hasExits: boolean };
 }
 
@@ -116,6 +118,9 @@ const doctor: Question = async (cluster, site) => {
   return { shown: shownIn(findings.filter(({ area }) => DOCTOR_AREAS.includes(area))) };
 };
 
+/** The least pause between two runs of `status`, which asks every member. */
+const STORY_MS = 15_000;
+
 export interface Pace {
   /** The least pause between two questions to one site. It grows while nothing happens. */
   readonly askMs: number;
@@ -125,7 +130,7 @@ export interface Pace {
 
 export function createAsker(cluster: Cluster, { askMs, doctorMs }: Pace) {
   const { plan, now, sleep } = cluster;
-  const present: Present = { verdicts: [], alarms: [], probes: [], unanswered: [] };
+  const present: Present = { stories: [], verdicts: [], alarms: [], probes: [], unanswered: [] };
   let [isOver, edgeAt] = [false, now()];
   const sleepers = new Set<() => void>();
 
@@ -139,6 +144,7 @@ export function createAsker(cluster: Cluster, { askMs, doctorMs }: Pace) {
     }
     present.verdicts.push(...(found.verdicts ?? []).map((one) => ({ ...asked, ...one })));
     if (found.shown) present.alarms.push({ ...asked, shown: found.shown });
+    if (found.story) present.stories?.push({ ...asked, ...found.story });
     if (found.probe) present.probes.push({ ...asked, ...found.probe });
   }
 
@@ -179,7 +185,14 @@ export function createAsker(cluster: Cluster, { askMs, doctorMs }: Pace) {
     }
   }
 
-  const loops = [...plan.sites.map(watch), ...(doctorMs === undefined ? [] : [examine(doctorMs)])];
+  async function follow(): Promise<void> {
+    while (!isOver) {
+      await ask(HUB, 'the command status', async () => ({ story: await storyNow(cluster) }));
+      for (let left = STORY_MS; left > 0 && !isOver; left -= askMs) await pause(Math.min(askMs, left));
+    }
+  }
+
+  const loops = [...plan.sites.map(watch), follow(), ...(doctorMs === undefined ? [] : [examine(doctorMs)])];
   return {
     onEdge: wakeAll,
     /** Ends with every question to every site. */

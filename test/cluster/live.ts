@@ -3,6 +3,7 @@ import { alarmsOf } from './alarms.ts';
 import { askFinal } from './ask-final.ts';
 import { askPast } from './ask-past.ts';
 import { createAsker, type Pace, shownAt } from './ask-present.ts';
+import { storiesThen } from './ask-story.ts';
 import type { Cluster, Copy, Site } from './contract.ts';
 import type { Effect } from './effects.ts';
 import { modelOf, PLANES } from './model.ts';
@@ -89,7 +90,10 @@ export async function observe<C extends Cluster>(
   }
   const present = await asker.stop();
   const span = { from: began, until: now() };
-  const past = await askPast(cluster, span, journal.effects, moments);
+  const past = {
+    ...(await askPast(cluster, span, journal.effects, moments)),
+    stories: await storiesThen(cluster, journal.effects),
+  };
   const final = await askFinal(cluster, span, options.directory);
   const witnessed = Object.fromEntries(plan.workloads.map((one) => [one.name, cluster.witnessed(one)]));
   const { effects, complaints } = journal;

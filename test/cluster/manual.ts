@@ -18,8 +18,10 @@ export const PATH_SWITCH = 5_000;
 export const ORPHANED = 30_000;
 /** behavior.md: a connection waits for up to 300 s. */
 export const RESUME = 300_000;
-/** behavior.md: a silent peer shows as unreachable within two minutes, or three in a cluster of 30. */
-export const suspicion = (members: number): number => 120_000 * Math.max(1, Math.log10(members));
+/** behavior.md: a silent peer shows as unreachable within 30 s. */
+export const SILENCE = 30_000;
+/** behavior.md: plain `status` waits for a member for up to 8 s a request, and ends within 30 s. */
+export const STATUS = 30_000;
 /** security-design.md: an agent tries an unreachable peer again every 30 s. behavior.md: an idle pair exchanges a heartbeat in 25 s. */
 export const GOSSIP = 30_000;
 /** security-design.md: it tries every 3 s if the two share a service. */

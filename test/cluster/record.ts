@@ -39,7 +39,25 @@ export interface Episode extends Span {
   readonly times: number;
 }
 
+/** The head office's story of the whole cluster. */
+export interface Told extends Span {
+  readonly incidents: readonly {
+    readonly cause: string;
+    readonly severity: string;
+    readonly sites: readonly Site[];
+    readonly services: readonly {
+      readonly name: string;
+      readonly traffic: string;
+      readonly inferred: boolean;
+    }[];
+  }[];
+  readonly downOnMap: readonly Site[];
+  /** Of the present: the unreachable peers, and the services of silent sites that go directly. */
+  readonly metrics?: { readonly unreachable: readonly string[]; readonly unencrypted: readonly string[] };
+}
+
 export interface Present {
+  readonly stories?: Told[];
   readonly verdicts: Said[];
   /** Warnings and critical conditions, as `CODE SUBJECT`. The metrics have only the code. */
   readonly alarms: (Asked & { readonly shown: readonly string[] })[];
@@ -48,6 +66,7 @@ export interface Present {
 }
 
 export interface Past {
+  readonly stories?: readonly Told[];
   readonly periods: readonly Period[];
   readonly episodes: readonly Episode[];
   readonly events: readonly Episode[];

@@ -4,6 +4,7 @@ import { type Case, caseOf, type Rules } from './case.ts';
 import type { Service, Workload } from './contract.ts';
 import { addressesAt, HUB, serviceNamed, workloadOf } from './plan.ts';
 import type { Life, Usage } from './record.ts';
+import { STORY_RULES } from './story-rules.ts';
 import { TRAFFIC_RULES } from './traffic-rules.ts';
 import { VERDICT_RULES } from './verdict-rules.ts';
 
@@ -79,7 +80,13 @@ const FINAL_RULES: Rules = {
       .map((site) => `the metrics of ${site} are missing or wrong`),
 };
 
-export const RULES: Rules = { ...TRAFFIC_RULES, ...VERDICT_RULES, ...ALARM_RULES, ...FINAL_RULES };
+export const RULES: Rules = {
+  ...TRAFFIC_RULES,
+  ...VERDICT_RULES,
+  ...ALARM_RULES,
+  ...STORY_RULES,
+  ...FINAL_RULES,
+};
 
 /** By rule. */
 export type Breaches = Record<string, string[]>;

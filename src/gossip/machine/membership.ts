@@ -106,7 +106,13 @@ const reasonFor = ({ reason, text }: HandshakeFailure): PeerReason => ({ code: r
 const BEFORE_RESTORE: readonly PeerReason['code'][] = ['not_bootstrapped', 'invalid_signature'];
 
 /** A NAT, or another host with the same private address, fails a dial in these ways. */
-const DIAL_FAULTS: readonly PeerReason['code'][] = ['refused', 'reset', 'no_route'];
+const DIAL_FAULTS: readonly PeerReason['code'][] = [
+  'refused',
+  'reset',
+  'no_route',
+  'not_arctic',
+  'unverified',
+];
 
 /** How long a contact waits for one under way to end, ms. */
 const BUSY_PAUSE = 50;

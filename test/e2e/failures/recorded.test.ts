@@ -50,14 +50,14 @@ t.test(
       );
     t.match((await arctic('which', '10.91.3.2', '--at', middle)).stdout, /Then: failed/);
     t.match(
-      (await arctic('status', '--all', '--at', middle)).stdout,
-      /^entry at .*connections fail.*\nexit at .*connections fail/s,
+      (await arctic('status', '--all', '--at', middle, '--details')).stdout,
+      /^2 members at (?=.*\n {4}on entry [^\n]*connections fail)(?=.*\n {4}on exit [^\n]*connections fail)/s,
     );
     t.equal((await arctic('drift')).code, 0);
     const copy = join(member(0).agent.dataDir, 'arctic.db');
     t.match(
       (await arctic('status', '--at', middle, '--db', copy)).stdout,
-      /warning: service web: connections fail/,
+      /warning: .*; 1 service (is|was) affected\n {4}failing: web/,
     );
   },
 );

@@ -52,7 +52,7 @@ t.test('any host answers for the cluster', { timeout: 300_000 }, async (t) => {
   t.match(await paris('status --all'), {
     code: 4,
     stdout:
-      /no answer from london: [\s\S]*web: sydney -> london, 1 route, direct and NOT encrypted[\s\S]*on sydney: ip rule 92/,
+      /critical: london is down since [\s\S]*rejected: payroll[\s\S]*web: sydney -> london, 1 route, direct and NOT encrypted[\s\S]*on sydney: ip rule 92/,
   });
   const version = readVersion();
   t.match(

@@ -57,7 +57,7 @@ for (const release of ['1.5.0', '1.6.0'] as const)
       );
       t.match(await run('current', 'status', '--all', '--at', at), {
         code: 4,
-        stdout: /connections fail.*exit: unknown: .*older than 1.7/s,
+        stdout: /failing: web.*no answer from exit: .*older than 1.7/s,
       });
       isFailing = false;
       await clients;
@@ -87,6 +87,6 @@ for (const release of ['1.5.0', '1.6.0'] as const)
       });
       await restart(entry, 'current');
       await agree();
-      t.match((await run('current', 'status', '--at', at)).stdout, /connections fail/);
+      t.match((await run('current', 'status', '--at', at)).stdout, /failing: web/);
     },
   );

@@ -198,7 +198,7 @@ t.test('through a hub', { timeout: 300_000 }, async (t) => {
     const fault = /direct and NOT encrypted at the hub hub \(service hub-to-west\)/;
     const lines = [
       'status',
-      `status --at ${at}`,
+      `status --at ${at} --details`,
       'services get east-to-hub',
       `history east-to-hub --at ${at}`,
       `which ${west.address}`,

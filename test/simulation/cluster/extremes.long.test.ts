@@ -1,6 +1,7 @@
 /** The lives that real hosts cannot afford. */
 import t from 'tap';
 import { star } from './plans.ts';
+import { checkScreens } from './screens.ts';
 import { checkLife, checkSeeds } from './seeds.ts';
 
 /** Session keys are renewed every hour, and those that were not die after two. */
@@ -13,3 +14,6 @@ await t.test(`a fault after ${QUIET_HOURS} quiet hours`, (t) =>
   ]),
 );
 await t.test('30 sites', (t) => checkSeeds(t, star(29), 1, 1));
+await t.test('a dead branch and a dead head office among 30 sites', (t) =>
+  checkScreens(t, star(29), 'branch-1'),
+);

@@ -141,9 +141,9 @@ t.test('the answers of a limited member', async (t) => {
       (await ask('/v1/services')).body.services.map((one: Json) => one.deviations.length).join(),
       '1,0',
     );
-    const status = await arctic('status --all');
-    t.match(status, /on branch: service own.*111 packets/s);
-    t.notMatch(status, /222 packets|on branch: service other/);
+    const status = await arctic('status --all --details');
+    t.match(status, /on branch[^\n]*: service own.*111 packets/s);
+    t.notMatch(status, /222 packets|on branch[^\n]*: service other/);
 
     const { services } = (await send('GET', '/v1/services', { token })).body;
     const period = { entry: 'first', traffic: 'direct', protocols: 'all', cause: 'no_route', detail: null };
@@ -175,6 +175,7 @@ t.test('the answers of a limited member', async (t) => {
             ),
           );
     const commands = [
+      'status',
       'status --all',
       'status --all --at now',
       'drift --all',

@@ -125,7 +125,7 @@ for (const outcome of ['lingering', 'far_side'] as const)
     const { run, says, json, count, wait } = await createScene(t);
     const { middle } = count(outcome);
     t.match(await says('status'), /1 route, [\w ]+NOT encrypted since/);
-    t.notMatch(await says('status'), /(warning|critical): service web/);
+    t.notMatch(await says('status'), /(warning|critical): .*service web/);
     t.equal((await run('drift')).code, 0);
     wait(12);
     t.match((await json('history web')).periods, [
@@ -134,7 +134,7 @@ for (const outcome of ['lingering', 'far_side'] as const)
     t.match(await says(`which 10.2.0.9 --at ${middle}`), /Then: partly direct and NOT encrypted/);
     await run('services update web --on-failure reject');
     count(outcome);
-    t.equal(/warning: service web/.test(await says('status')), outcome === 'far_side');
+    t.equal(/warning: on sydney since .*: service web/.test(await says('status')), outcome === 'far_side');
   });
 
 t.test('a minute has the problems that lay inside it, each once', async (t) => {
@@ -174,8 +174,10 @@ t.test('every command names the fate of a service without an exit', async (t) =>
       t.hasStrict((await json(line)).verdict, due, line);
     for (const line of ['status', `status --at ${now()}`])
       t.match(
-        await says(line),
-        new RegExp(`critical: service web is stopped: london was removed.*\\n {4}.*${due.text.slice(0, -9)}`),
+        await says(`${line} --details`),
+        new RegExp(
+          `critical: on sydney.*: service web is stopped: london was removed.*(\\n {4}.*)+${due.text.slice(0, -9)}`,
+        ),
         line,
       );
   }
@@ -196,7 +198,7 @@ t.test('a crash ends the conditions of its run, and an older agent recorded none
   ]);
   t.match(
     await says(`status --at ${new Date(Date.parse(last_alive_at) + 9_000).toISOString()}`),
-    /unknown: agent crashed/,
+    /sydney was down from .*: agent crashed/,
   );
   t.match(await says(`status --at ${now()}`), /unknown: agent 1.6.0 did not record/);
 });

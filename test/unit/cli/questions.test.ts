@@ -235,11 +235,11 @@ Incidents
     const { stdout } = await run('status --no-color', []);
     const lines = stdout.trimEnd().split('\n');
     t.ok(lines.length <= 23 && lines.every((line) => line.length <= 80), 'of 80x24');
-    t.match(stdout, /more in 'arctic events tail'\n.*service service-8 created/);
+    t.match(stdout, /more in 'arctic status --details'\n.*service service-8 created/);
     t.match(
-      await good('status'),
+      await good('status --details'),
       'service web changed: target peer from london to zürich',
-      'a pipe gets the rest',
+      'a flag gives the rest',
     );
   });
 });

@@ -1,0 +1,60 @@
+/** Asks the head office for the story of the whole cluster, now and afterwards. It judges nothing. */
+import type { Answer } from '../../cli/answers.ts';
+import type { Cluster, Span } from './contract.ts';
+import type { Effect } from './effects.ts';
+import { HUB } from './plan.ts';
+import type { Told } from './record.ts';
+import { instant } from './spans.ts';
+import { call, run } from './world.ts';
+
+type Observations = Answer<'GET /v1/timeline/observations'>;
+
+async function incidentsAt(cluster: Cluster, ...flags: string[]): Promise<Told['incidents']> {
+  const { story }: Answer<'GET /v1/problems'> = JSON.parse(
+    await run(cluster, HUB, 'status', '--json', ...flags),
+  );
+  if (story === undefined) throw new Error('status has no story');
+  return story.incidents.map(({ cause, severity, sites, services }) => ({
+    cause,
+    severity,
+    sites,
+    services,
+  }));
+}
+
+const downIn = ({ siteOfPeer }: Cluster, { observations }: Observations) =>
+  observations.flatMap(({ id, state }) => (state === 'down' && siteOfPeer.get(id)) || []);
+
+/** Plain `status`, the map and the metrics. */
+export async function storyNow(cluster: Cluster): Promise<Omit<Told, keyof Span>> {
+  const incidents = await incidentsAt(cluster);
+  const map = await call<Observations>(cluster, HUB, 'GET', '/v1/timeline/observations');
+  const { text } = await cluster.request(HUB, 'GET', '/metrics');
+  const names = (pattern: RegExp) => [...text.matchAll(pattern)].map(([, name = '']) => name);
+  return {
+    incidents,
+    downOnMap: downIn(cluster, map),
+    metrics: {
+      unreachable: names(/^arctic_peer_unreachable\{.*name="([^"]*)".*\} 1$/gm),
+      unencrypted: names(/^arctic_silent_site_service\{.*name="([^"]*)".*traffic="direct".*\} 1$/gm),
+    },
+  };
+}
+
+/** `status --at`, and the site's own row of the map, for the middle of each time without a working agent. */
+export async function storiesThen(cluster: Cluster, effects: readonly Effect[]): Promise<Told[]> {
+  const told: Told[] = [];
+  for (const { name, began, ending } of effects) {
+    const [, site] = /^(?:stopped|killed) (.+)$/.exec(name) ?? [];
+    if (site === undefined) continue;
+    const ms = Math.round((began + ending) / 2);
+    const at = new Date(ms).toISOString();
+    const map = await call<Observations>(cluster, site, 'GET', `/v1/timeline/observations?at=${at}`);
+    told.push({
+      ...instant(ms),
+      incidents: await incidentsAt(cluster, '--at', at),
+      downOnMap: downIn(cluster, map),
+    });
+  }
+  return told;
+}
