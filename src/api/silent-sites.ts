@@ -42,13 +42,13 @@ export function registerSilentSiteMetrics(context: ApiContext): void {
   const registers = [context.registry];
   new Gauge({
     name: 'arctic_peer_unreachable',
-    help: '1 for each member that this host cannot reach.',
+    help: '1 while this host cannot reach the member, else 0.',
     labelNames: ['peer', 'name'],
     registers,
     collect() {
       this.reset();
       for (const { id: peer, name, state } of watchedPeers(context))
-        if (state === 'unreachable') this.set({ peer, name }, 1);
+        this.set({ peer, name }, Number(state === 'unreachable'));
     },
   });
   new Gauge({

@@ -20,7 +20,7 @@ export const ORPHANED = 30_000;
 export const RESUME = 300_000;
 /** behavior.md: a silent peer shows as unreachable within 30 s. */
 export const SILENCE = 30_000;
-/** behavior.md: plain `status` waits for a member for up to 8 s a request, and ends within 30 s. */
+/** behavior.md: plain `status` ends within 30 s while members die. */
 export const STATUS = 30_000;
 /** security-design.md: an agent tries an unreachable peer again every 30 s. behavior.md: an idle pair exchanges a heartbeat in 25 s. */
 export const GOSSIP = 30_000;
