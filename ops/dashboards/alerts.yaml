@@ -81,6 +81,7 @@ groups:
           summary: >-
             The license of {{ $labels.instance }} {{ if gt $value 0.0 }}ends in {{ $value | humanizeDuration }}{{ else }}has ended{{ end }}.
           remedy: arctic license install FILE
+          runbook: /usr/share/doc/arctic/conditions.md#license-warning
       - alert: ArcticReconcilerFailing
         expr: topk by (instance) (20, max by (job, instance, reconciler) (arctic_reconciler_consecutive_failures) > 3)
         for: 2m

@@ -136,7 +136,8 @@ t.test('access.md', LIMIT, async (t) => {
   await until('the proxy answers', async () => (await behindProxy()).stdout.includes('london'));
 
   await t.test('an administrator who is not root', LIMIT, async (t) => {
-    await t.rejects(runAsUser('london', 'arctic status'), 'the account has no access before');
+    const { stdout } = await runAsUser('london', 'cat /etc/arctic/recovery.token 2>&1 || true');
+    t.match(stdout, 'Permission denied', "the account cannot read root's files");
     t.match((await runAsUser('london', page.take('sudo arctic'))).stdout, 'sydney-london');
   });
 
@@ -152,7 +153,8 @@ t.test('access.md', LIMIT, async (t) => {
     t.equal(renewed.subjectAltName, old.subjectAltName);
     t.ok(Date.parse(renewed.validTo) > Date.parse(old.validTo));
     t.match((await run('london', 'arctic peers get london')).stdout, renewed.fingerprint256.slice(0, 47));
-    await t.rejects(run('client', 'arctic status'), 'the pin of the old certificate stops a login');
+    const { stderr } = await run('client', 'arctic status', { check: false });
+    t.match(stderr, /certificate\s+has\s+changed/, 'the laptop has pinned the old certificate');
     const places = { ...alice.places, '3A:F1:...': renewed.fingerprint256 };
     const login = blocksOf('access.md').take('arctic login https://london', places);
     t.match((await run('client', login, alice)).stdout, 'sydney-london');
