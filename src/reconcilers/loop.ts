@@ -77,6 +77,8 @@ export class ReconcileLoop {
   #idlePassMs = 0;
   readonly #culprits = new Culprits();
   readonly #fights = new Fights();
+  /** Set from a foreign change whose repair a fight delays until the next pass. The rules may be missing in that time. */
+  #postponed: string | undefined;
   /** What was last reported without being repaired. */
   #reported = '';
   readonly #awaited = new Set<{ readonly position: Position; readonly resolve: () => void }>();
@@ -118,6 +120,10 @@ export class ReconcileLoop {
   wakeForForeignChange(notice: KernelNotice, afterMs: number): void {
     this.#culprits.note(notice);
     const delay = this.#fights.delayMs(this.#deps.clock.monotonic());
+    if (delay > 0 && this.#postponed === undefined && !this.#stopped) {
+      this.#postponed = this.#condition() ?? undefined;
+      if (!this.#running) this.#recordPostponed();
+    }
     this.#schedule(
       Math.max(afterMs, delay, this.#idlePassMs * IDLE_SHARE),
       notice.overrun ? 'full' : 'notice',
@@ -184,6 +190,7 @@ export class ReconcileLoop {
     if (problem !== undefined) return { state: 'failed', reason: problem };
     if (this.#state === 'failed' && this.#problems.size === 0)
       return { state: 'failed', reason: this.#lastError };
+    if (this.#postponed !== undefined) return { state: 'failed', reason: this.#postponed };
     if (this.isBusy || this.#state === 'pending')
       return { state: 'pending', reason: this.#deps.waitingFor() ?? this.#condition() };
     return { state: 'applied', reason: null };
@@ -230,6 +237,7 @@ export class ReconcileLoop {
       return;
     }
     this.#running = true;
+    this.#postponed = undefined;
     this.#lastRun = new Date(this.#deps.clock.now()).toISOString();
     this.#culprits.beginPass();
     const started = this.#deps.clock.monotonic();
@@ -240,7 +248,16 @@ export class ReconcileLoop {
       this.#fail(error instanceof Error ? error.message : String(error), error);
     } finally {
       this.#running = false;
+      this.#recordPostponed();
     }
+  }
+
+  #recordPostponed(): void {
+    if (this.#postponed === undefined) return;
+    const { clock, position } = this.#deps;
+    this.#recordedFailure = this.#postponed;
+    const retryMs = this.#fights.delayMs(clock.monotonic());
+    this.#journal.failed(this.#postponed, position(), { retryMs, failures: this.#failures });
   }
 
   /** Observes and applies; answers how many differences there were. */
@@ -308,7 +325,7 @@ export class ReconcileLoop {
     }
     // Also a pass that had nothing to do leaves the digest of what is desired now, so that `drift --at` can compare.
     const news = this.#applied?.digest !== digest;
-    const recovered = this.#state === 'failed' && problems.length === 0;
+    const recovered = (this.#state === 'failed' || this.#recordedFailure !== null) && problems.length === 0;
     this.#applied = { digest, position };
     for (const one of this.#awaited) if (one.position <= position && this.#awaited.delete(one)) one.resolve();
     if (differences.length > 0 || news || recovered) {

@@ -228,14 +228,23 @@ t.test('somebody who fights back is answered more slowly', async (t) => {
     run.notice({});
     await run.clock.advance(100);
   }
-  const repairs = run.types().filter((type) => type === 'drift.repaired').length;
+  const types = run.types();
+  const repairs = types.filter((type) => type === 'drift.repaired').length;
   t.ok(repairs >= 6 && repairs <= 15, `${repairs} repairs in 30 s of fight`);
   const [report] = await run.reconcilers.drift();
   const [status] = run.reconcilers.status();
   t.match(report, { differences: [{ item: 'shelf' }], repair_at: status?.next_run_at });
   t.ok(Date.parse(report?.repair_at ?? '') > run.clock.now(), 'repair waits, and is said to');
+  const service = () => run.reconcilers.serviceStatus('svc_1' as never).firewall;
+  t.match(
+    service(),
+    { state: 'failed', reason: /keeps changing shelf back/ },
+    'the verdict cannot say carried',
+  );
+  t.equal(types.at(-1), 'reconcile.failed', 'nor can the history');
   await run.clock.advance(300_000);
   t.match(await run.reconcilers.drift(), [{ differences: { length: 0 }, repair_at: null }], 'in peace');
+  t.same([service().state, run.types().at(-1)], ['applied', 'reconcile.applied']);
 });
 
 t.test('the runner reports when the log is applied, with or without a change', async (t) => {
