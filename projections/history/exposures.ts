@@ -30,6 +30,8 @@ export interface ExposureQuestion {
   readonly wanted: ReadonlySet<string>;
   /** Only the traffic to this network counts. */
   readonly network?: Cidr | undefined;
+  /** Leaves out the lasting periods that began with the end of another: the fix of a typo takes the mistyped network out for good. */
+  readonly omitsFixes?: boolean;
 }
 
 /** The changes that can take traffic out of a service. A service that loses a member keeps its routes, and has its own cause. */
@@ -238,7 +240,12 @@ export function* exposuresOf(
     if (exposes) yield* begin(before, routingWith(near), change, time);
     yield;
   }
+  const fixes = new Set(
+    question.omitsFixes ? exposures.map(({ period, until }) => `${period.service_id} ${until}`) : [],
+  );
   return exposures.flatMap(({ period, until }) =>
-    until === null || until > period.from ? { ...period, until } : [],
+    (until === null ? fixes.has(`${period.service_id} ${period.from}`) : until <= period.from)
+      ? []
+      : { ...period, until },
   );
 }

@@ -42,9 +42,10 @@ export interface PeriodQuestion {
   readonly until?: Moment | undefined;
   /**
    * Adds the periods in which a change had taken traffic out of a service: of all traffic, or of that to one network. They concern no
-   * traffic that the service still has, so the verdict on the service lacks them.
+   * traffic that the service still has, so the verdict on the service lacks them. `problems`: traffic that never got a route
+   * again was meant to lose it, so its period counts only in a range in which it begins.
    */
-  readonly exposed?: 'all' | Cidr | undefined;
+  readonly exposed?: 'all' | 'problems' | Cidr | undefined;
   /** Leaves out the periods that fail this test. */
   readonly counts?: (period: Period) => boolean;
   /** The newest so many; by default all. */
@@ -352,12 +353,15 @@ function* exposedPeriods(log: PeriodLog, question: PeriodQuestion): Work<readonl
   if (wanted.size === 0) return [];
   const first = question.since ? pointOf(log, question.since, 'first').ms : Number.NEGATIVE_INFINITY;
   const last = question.until ? pointOf(log, question.until, 'last').ms : Number.POSITIVE_INFINITY;
-  const network = exposed === 'all' ? undefined : exposed;
-  const periods = yield* exposuresOf(log, { entering, wanted, network }, [...MEMBERSHIP, ...SETTINGS]);
-  return periods.filter(
-    (one) =>
-      Date.parse(one.from) <= last && (one.until === null || Date.parse(one.until) > first) && counts(one),
-  );
+  const omitsFixes = exposed === 'problems';
+  const network = exposed === 'all' || exposed === 'problems' ? undefined : exposed;
+  const reaches = ({ from, until }: Period): boolean =>
+    until === null ? !omitsFixes || Date.parse(from) >= first : Date.parse(until) > first;
+  const periods = yield* exposuresOf(log, { entering, wanted, network, omitsFixes }, [
+    ...MEMBERSHIP,
+    ...SETTINGS,
+  ]);
+  return periods.filter((one) => Date.parse(one.from) <= last && reaches(one) && counts(one));
 }
 
 export function* periodsOf(log: PeriodLog, question: PeriodQuestion): Work<Periods> {

@@ -6,7 +6,7 @@ import { isDrift } from '../../events/text/deviation-text.ts';
 import { gapAt, lastBoundary } from '../../events/time/gaps.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import type { Moment } from '../../events/time/moment.ts';
-import { CAUSES, type Period } from '../../events/time/period.ts';
+import { CAUSES } from '../../events/time/period.ts';
 import { downtimesIn } from './downtimes.ts';
 import {
   type Episode,
@@ -44,10 +44,7 @@ export function* problemsIn(
   const [first, last] = [pointOf(log, range.since, 'first'), pointOf(log, range.until, 'last')];
   const episodes: Episode[] = [];
   yield* eachEpisode(log, range, (episode) => episodes.push(episode));
-  // Traffic that never got a route again was meant to lose it, so that period is a problem only where it begins.
-  const counts = ({ cause, from, until }: Period): boolean =>
-    cause !== 'no_route' || until !== null || Date.parse(from) >= first.ms;
-  const { periods } = yield* periodsOf(log, { ...range, exposed: 'all', counts });
+  const { periods } = yield* periodsOf(log, { ...range, exposed: 'problems' });
   const name = (id: string): string => nameOf(id) ?? id;
   const services = [];
   for (const id of new Set([

@@ -203,6 +203,17 @@ t.test('a crash ends the conditions of its run, and an older agent recorded none
   t.match(await says(`status --at ${now()}`), /unknown: agent 1.6.0 did not record/);
 });
 
+t.test('the probe for exits follows the verdict, and a time in the future is unknown', async (t) => {
+  const { run, json } = await createScene(t);
+  t.match(await run('health --exits'), { code: 0, stdout: /exits: +ok/ });
+  t.match((await json('which 10.2.0.9 --at 2099-01-01')).verdict, { traffic: 'unknown' });
+  await run('peers delete london --yes');
+  t.match(await run('health --exits'), {
+    code: 1,
+    stdout: /exits: +failed \(1 service direct and NOT encrypted: no exit is a member\)/,
+  });
+});
+
 t.test('a wrong route is a period of the network', async (t) => {
   const { run, json, now, wait } = await createScene(t);
   await run('routes update 1 --service web --dest-cidr 10.3.0.0/16');

@@ -119,8 +119,10 @@ t.test('a typo, a narrowed route and a deleted service each have a period', asyn
   t.match(periods('all')[0], { service_id: WEB, traffic: 'direct', cause: 'no_route', on_failure: 'reject' });
   t.match(periods('10.3.0.9/32' as Cidr).at(-1), { from: 200, until: 260 }, 'one address has its own end');
   t.match(problemsAt(40), { length: 1, 0: /10\.3\.0\.0/ });
-  t.match(problemsAt(72), { length: 1, 0: /10\.30\.0\.0/ });
-  t.same(problemsAt(90), [], 'a network that never gets a route again is no lasting problem');
+  t.same(problemsAt(72), [], 'the fix of a typo is no problem');
+  at(300, deleted(4, MAIL));
+  t.match(problemsAt(300), { length: 1, 0: /10\.3\.0\.0\/25/ });
+  t.same(problemsAt(301), [], 'a network that never gets a route again is no lasting problem');
 });
 
 const [FIRST_SEED = 1, SEEDS = 6] = (process.env['EXPOSURE_SEEDS'] ?? '1,6').split(',').map(Number);
