@@ -2,6 +2,7 @@ import sade from 'sade';
 import { systemClock } from '../events/clock.ts';
 import { type ErrorDetail, EXIT, schemaFaultText } from '../events/errors.ts';
 import { readBuild, readVersion } from '../src/version.ts';
+import type { MemberDatabases } from './audit/offline.ts';
 import type { Command, Group } from './command.ts';
 import { Failure, isRefusal, Refusal, toFailure, usageFailure } from './failure.ts';
 import { chooseTemporaryDirectory } from './files/temporary-directory.ts';
@@ -98,7 +99,7 @@ async function runLine(argv: readonly string[], env: Environment, terminal: Term
   for (const note of repetitionNotes(flagsOf(command), options)) terminal.note(note);
   // At boot, the guard must not wait for the volume of DATA_DIR.
   if (options['load-guard'] === undefined) await chooseTemporaryDirectory(env);
-  const run = async (values: Dispatch['options']): Promise<number> => {
+  const run = async (values: Dispatch['options'], members?: MemberDatabases): Promise<number> => {
     const input = createInput(command.name, flagsOf(command), args, values);
     const [{ createContext }, body] = await Promise.all([import('./client/session.ts'), command.load()]);
     const context = await createContext(input, {
@@ -110,6 +111,7 @@ async function runLine(argv: readonly string[], env: Environment, terminal: Term
       local: command.actsOn !== undefined,
       reason: command.changes && (await import('./client/reason.ts')).readReason(input, env),
       database: values['db'] === undefined ? undefined : input.text('db'),
+      members,
       completionScript: async (shell) =>
         (await import('./help/completion-script.ts')).completionScript(shell, GROUPS),
       manPage: async () => (await import('./help/man-page.ts')).manPage(GROUPS, version, readBuild().date),

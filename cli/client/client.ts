@@ -67,6 +67,8 @@ export interface Client {
    * @throws Failure with a recovery token, which must not leave its host
    */
   member(peerId: string, timeoutMs?: number): Client;
+  /** False if the answers come from the log of one host. */
+  readonly reachesMembers: boolean;
   /** The peer of `--peer`, whose answers these are. */
   readonly forwardedTo?: string | undefined;
   /** The agent that answered last. */
@@ -83,8 +85,8 @@ export type Authority =
   | { readonly kind: 'token'; readonly token: string }
   /** `again` reads the file it came from, since each start of an agent writes another; empty for a pipe, which gives it once. */
   | { readonly kind: 'recovery'; readonly token: string; readonly again: (() => string) | undefined }
-  /** The answers come from a database, which asks for no credentials. */
-  | { readonly kind: 'file' }
+  /** The answers come from a database, which asks for no credentials. A bundle has the databases of other members too. */
+  | { readonly kind: 'file'; readonly hasMembers: boolean }
   /** Client credentials of the cluster in the configuration, if it has any. */
   | { readonly kind: 'cluster' };
 
@@ -508,7 +510,8 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
       return unbroken(answer);
     },
     member(forwardTo, timeoutMs = options.timeoutMs) {
-      if (authority.kind === 'file') throw usageFailure('the file holds the log of another host');
+      if (authority.kind === 'file' && !authority.hasMembers)
+        throw usageFailure('the file holds the log of another host');
       if (authority.kind === 'recovery')
         throw usageFailure('a recovery token is valid on one host only; use a credential');
       return createClient(
@@ -516,6 +519,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
         deps,
       );
     },
+    reachesMembers: authority.kind !== 'file' || authority.hasMembers,
     forwardedTo: options.forwardTo,
     endpoint: () => answered,
     cluster: () => cluster,

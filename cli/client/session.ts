@@ -1,5 +1,6 @@
 import type { Clock } from '../../events/clock.ts';
 import { EXIT } from '../../events/errors.ts';
+import type { MemberDatabases } from '../audit/offline.ts';
 import { cachePath, openCache } from '../config/cache.ts';
 import type { Config } from '../config/config.ts';
 import { configPath, exposure, readConfig, updateConfig } from '../config/config-file.ts';
@@ -31,6 +32,8 @@ interface Surroundings {
   readonly reason?: string | undefined;
   /** The value of `--db`. */
   readonly database: string | undefined;
+  /** Set if `--db` names a bundle. */
+  readonly members?: MemberDatabases | undefined;
   readonly completionScript: Context['completionScript'];
   readonly manPage: Context['manPage'];
 }
@@ -177,13 +180,13 @@ export async function createContext(input: Input, around: Surroundings): Promise
       import('./client.ts'),
       import('./offline-exchange.ts'),
     ]);
-    const exchange = await openOfflineExchange(file, { terminal, clock });
+    const exchange = await openOfflineExchange(file, { terminal, clock }, around.members);
     const endpoints = [{ base: file, peerId: undefined, peerName: undefined }];
     const client = createClient(
       {
         target: { cluster: undefined, endpoints, unknown: false },
         config: await config(),
-        authority: { kind: 'file' },
+        authority: { kind: 'file', hasMembers: around.members !== undefined },
         forwardTo: undefined,
         version,
       },

@@ -5,6 +5,7 @@ import { checkSeries, type Part } from '../../events/audit/series.ts';
 import { MOST_FAULTS } from '../../events/audit/verify.ts';
 import { judgeWitnesses, lossFaults, touches, type WitnessDemand } from '../../events/audit/wholeness.ts';
 import { EXIT } from '../../events/errors.ts';
+import { isBundle } from '../audit/archive.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
 import { Failure, systemReason, usageFailure } from '../failure.ts';
@@ -123,9 +124,14 @@ async function tellSeries(context: Context, verdicts: readonly Verdict[], pinned
   const { style } = context.output;
   const names = new Map(verdicts.flatMap((one) => [...one.names]));
   const unsound = verdicts.filter(({ sound }) => !sound).map(({ path }) => `${path} does not verify`);
-  const { order, notes, ...series } = verdicts.every(({ isIntact }) => isIntact)
+  const {
+    order,
+    notes,
+    hosts = 1,
+    ...series
+  } = verdicts.every(({ isIntact }) => isIntact)
     ? checkSeries(verdicts.map(partOf), (id) => names.get(id) ?? id)
-    : { order: verdicts.map(({ path }) => path), faults: [], notes: [] };
+    : { order: verdicts.map(({ path }) => path), faults: [], notes: [], hosts: 1 };
   const faults = [...unsound, ...series.faults];
   const sound = faults.length === 0;
   const sorted = verdicts.toSorted((a, b) => order.indexOf(a.path) - order.indexOf(b.path));
@@ -136,7 +142,11 @@ async function tellSeries(context: Context, verdicts: readonly Verdict[], pinned
       ...notes.map((note) => style.yellow(printable(`Note: ${note}.`))),
       ...faults.map((fault) => style.red(printable(fault))),
       sound
-        ? style.green(`The series of ${files.length} files has no gap and no overlap.\n`)
+        ? style.green(
+            hosts > 1
+              ? `The ${files.length} files of ${hosts} hosts verify, with no gap and no overlap for any host.\n`
+              : `The series of ${files.length} files has no gap and no overlap.\n`,
+          )
         : style.red(`The series does not verify: ${counted(faults.length, 'fault')}.\n`),
     ].join('\n'),
   );
@@ -156,6 +166,12 @@ export const verifyExport: Run = async (context, input) => {
     throw usageFailure(
       '--since and --until give the period of one report, so they need --against and a single FILE.',
     );
+  const bundle = [...paths, against].find((path) => path !== undefined && isBundle(path));
+  if (bundle !== undefined) {
+    if (paths.length > 1 || against !== undefined)
+      throw usageFailure(`${bundle} is a bundle, which is checked alone: arctic audit verify ${bundle}`);
+    return (await import('../audit/verify-bundle.ts')).verifyBundle(context, bundle, rootKeys, demand);
+  }
   const period = paths.length > 1 ? { since: null, until: null } : { since, until };
   const full = against === undefined ? undefined : await verifiedExport(context, against, rootKeys);
   const files: Verdict[] = [];

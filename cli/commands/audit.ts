@@ -38,6 +38,7 @@ interface Wanted extends Range {
   readonly format: Format;
   readonly without_license?: true;
   readonly annotate?: true;
+  readonly concise?: true;
   readonly with_witnesses?: true;
   readonly after?: readonly ChainEnd[];
 }
@@ -64,7 +65,7 @@ async function agentSource(context: Context): Promise<Source> {
         const unknown =
           after && [404, 405].includes(error.status)
             ? 'after'
-            : ['annotate', 'with_witnesses'].find((name) =>
+            : ['concise', 'annotate', 'with_witnesses'].find((name) =>
                 error.details.some(({ pointer }) => pointer.endsWith(name)),
               );
         if (unknown === undefined) throw error;
@@ -255,9 +256,10 @@ async function copy(
 }
 
 function readFormat(context: Context, input: Input): Format {
-  const given = input.text('format') ?? (input.flag('annotate') ? 'report' : undefined);
-  if (input.flag('annotate') && given !== 'report')
-    throw usageFailure(`--annotate writes a report, so it cannot be used with --format ${given}.`);
+  const [annotating] = ['annotate', 'concise'].filter((flag) => input.flag(flag));
+  const given = input.text('format') ?? (annotating && 'report');
+  if (annotating && given !== 'report')
+    throw usageFailure(`--${annotating} writes a report, so it cannot be used with --format ${given}.`);
   if (input.flag('with-witnesses') && given === 'report')
     throw usageFailure(
       "a report has no proof, so it takes no --with-witnesses. Give the option to the export for 'audit verify REPORT --against EXPORT'.",
@@ -310,6 +312,7 @@ async function extentUpTo(source: Source, until: string): Promise<Extent | undef
 }
 
 export const exportHistory: Run = async (context, input) => {
+  if (input.flag('all')) return (await import('../audit/collect.ts')).exportBundle(context, input);
   const { terminal } = context;
   const range = readRange(context, input);
   const format = readFormat(context, input);
@@ -340,6 +343,7 @@ export const exportHistory: Run = async (context, input) => {
       format,
       ...(input.flag('without-license') && { without_license: true }),
       ...(input.flag('annotate') && { annotate: true }),
+      ...(input.flag('concise') && { annotate: true, concise: true }),
       ...(input.flag('with-witnesses') && { with_witnesses: true }),
     };
     const wanted = after === undefined ? asked : await continuing(context, after, asked);
@@ -377,7 +381,7 @@ export const exportHistory: Run = async (context, input) => {
   if (
     path !== undefined &&
     key === undefined &&
-    (format !== 'report' || input.flag('annotate') || after !== undefined)
+    (format !== 'report' || input.flag('annotate') || input.flag('concise') || after !== undefined)
   )
     terminal.note(
       'Note: this export is not sealed, so events can be removed from it unnoticed. To seal it, add --key peer.key or export from the running agent.',

@@ -117,7 +117,7 @@ export const which: Run = async (context, input) => {
   const own = await client.get('/v1/which', { query });
   const isLive = input.text('db') === undefined;
   const far =
-    isLive &&
+    client.reachesMembers &&
     (own.verdict ? own.verdict.exits !== null : own.period === null || (own.period && isPartial(own.period)))
       ? await periodsAtExits(client, own)
       : undefined;

@@ -1,4 +1,6 @@
-import { rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
@@ -17,4 +19,10 @@ export async function temporarily<T>(path: string, run: () => Promise<T>): Promi
     for (const signal of SIGNALS) process.off(signal, onSignal);
     remove();
   }
+}
+
+/** Only this user can enter the directory. */
+export function inTemporaryDirectory<T>(prefix: string, run: (directory: string) => Promise<T>): Promise<T> {
+  const directory = mkdtempSync(join(tmpdir(), prefix));
+  return temporarily(directory, () => run(directory));
 }

@@ -5,7 +5,8 @@ export const DB: Flag = {
   name: 'db',
   type: 'text',
   value: 'FILE',
-  summary: 'Read a backup or a copy of arctic.db (with its arctic.db-wal). Needs no agent.',
+  summary:
+    'Read an audit bundle or export, a backup, or a copy of arctic.db (with its -wal). Needs no agent.',
   completes: 'file',
 };
 
@@ -289,8 +290,14 @@ export const AUDIT: Group = {
         'Asks a running agent, which seals the export with its key. Filtered events appear as hashes. The ' +
         'formats jsonl and csv contain the license, unless you give --without-license or lack the scope admin. A ' +
         'report never contains it. --since also includes older changes that arrived late. Use --after for a ' +
-        `series that contains each change exactly once. ${TIMES}`,
+        'series that contains each change exactly once. --all writes one bundle for the whole cluster; --since ' +
+        `and --until then limit its report, but not its histories. ${TIMES}`,
       flags: [
+        {
+          ...ALL_MEMBERS,
+          summary:
+            "Write a .tar.gz with every member's history and a merged report. Exit code 4 if one is missing.",
+        },
         SINCE,
         {
           name: 'after',
@@ -313,6 +320,11 @@ export const AUDIT: Group = {
           name: 'annotate',
           type: 'boolean',
           summary: 'Write a report that also lists its period, traffic that was not carried, and conflicts.',
+        },
+        {
+          name: 'concise',
+          type: 'boolean',
+          summary: 'Like --annotate, without routine events. Verifying it needs Arctic 1.9 or later.',
         },
         {
           name: 'without-license',
@@ -342,6 +354,7 @@ export const AUDIT: Group = {
         },
       ],
       examples: [
+        { line: 'arctic audit export --all --file audit.tar.gz', says: 'the whole cluster, for an auditor' },
         {
           line: 'arctic audit export --file march.jsonl --since 2026-03-01 --until 2026-03-31',
           says: 'all of March',
@@ -351,7 +364,7 @@ export const AUDIT: Group = {
           says: 'the next file of the series, up to 30 April',
         },
         {
-          line: 'arctic audit export --annotate --since 2026-03-01 --until 2026-03-31 --file march.csv',
+          line: 'arctic audit export --concise --since 2026-03-01 --until 2026-03-31 --file march.csv',
           says: 'the report for an auditor',
         },
         {
@@ -365,18 +378,18 @@ export const AUDIT: Group = {
     {
       name: 'audit verify',
       actsOn: 'files',
-      summary: 'Check an export or a series, without an agent; names every bad line.',
+      summary: 'Check a bundle, an export or a series, without an agent; names every fault.',
       description:
         'Exit code 1 if a line is missing, added, moved, altered or forged, or if the host lost local events of the period without a restore. With --root-key, the export must be ' +
         "sealed. Without it, the command trusts the key in the file: compare that key with 'arctic cluster " +
-        "identity' on the exporting host. Several files must form a series without gaps or overlaps, in any " +
+        "identity' on the exporting host. The files of one host must form a series without gaps or overlaps, in any " +
         'order. To check a report, give a full export of the same host with --against.',
       args: [
         {
           name: 'FILE',
           required: true,
           repeats: true,
-          summary: 'The export, or several; - reads stdin.',
+          summary: 'A bundle, or one or more exports; - reads stdin.',
           completes: 'file',
         },
       ],
@@ -408,6 +421,7 @@ export const AUDIT: Group = {
         },
       ],
       examples: [
+        { line: 'arctic audit verify audit.tar.gz --root-key hq.json', says: 'check a bundle' },
         { line: 'arctic audit verify march.jsonl', says: 'check an export' },
         { line: 'arctic audit verify march.jsonl april.jsonl', says: 'check a series' },
         { line: 'arctic audit verify changes.csv --against all.jsonl', says: 'check a report' },
@@ -422,7 +436,7 @@ export const AUDIT: Group = {
       ],
       standalone: true,
       json: {
-        anyOf: [{ schema: 'AUDITED' }, { schema: 'AUDITED_SERIES' }],
+        anyOf: [{ schema: 'AUDITED' }, { schema: 'AUDITED_SERIES' }, { schema: 'AUDITED_BUNDLE' }],
       },
       load: async () => (await import('../commands/audit-verify.ts')).verifyExport,
     },

@@ -2,6 +2,7 @@ import type { PeerId, Position } from '../brand.ts';
 import { chainKey } from '../log/heads.ts';
 import type { EventRow } from '../log/rows.ts';
 import type { Stream } from '../stream.ts';
+import { openSummary } from '../time/flapping.ts';
 import { isoTime, timeText } from '../time/hlc.ts';
 import { isPosition } from '../time/moment.ts';
 import type { AuditOptions, AuditSource } from './contract.ts';
@@ -73,7 +74,10 @@ export function* exportAudit(
     forks: Object.fromEntries(forks),
     sealed_by: sealedBy,
     keys: Object.fromEntries(source.chains().map(({ origin, publicKey }) => [origin, publicKey])),
-    ...(cosigned && { cosigned }),
+    ...(cosigned && {
+      cosigned,
+      ...(isWhole(filter) && end === head && { flapping: openSummary(source) ?? null }),
+    }),
   });
   const chains = new Map<string, ExportedChain>();
   const statements = lastStatements(source, head);

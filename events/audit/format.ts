@@ -6,6 +6,7 @@ import type { Forks } from '../log/contract.ts';
 import { GENESIS_HASH } from '../proof/chain.ts';
 import type { Stream } from '../stream.ts';
 import type { NameOf } from '../text/describe.ts';
+import type { Summary } from '../time/flapping.ts';
 import { isPosition, utcText } from '../time/moment.ts';
 
 /**
@@ -27,6 +28,8 @@ export interface AuditFilter {
   readonly without_license?: true;
   /** It begins where another export ended; `since` is the time of that end. */
   readonly continued?: true;
+  /** An annotated report without the rows of routine events, in today's words. Verifiers before 1.9 refuse it. */
+  readonly concise?: true;
 }
 
 /** Whether every event up to some position is in the export, if only as a withheld one. */
@@ -42,7 +45,9 @@ export const filterWords = ({
   actor,
   without_license,
   continued,
+  concise,
 }: AuditFilter): string[] => [
+  ...(concise ? ['without routine events'] : []),
   ...(without_license ? ['without the license'] : []),
   ...(types === null ? [] : [`only ${types.join(', ')}`]),
   ...(actor === null ? [] : [`only by ${actor}`]),
@@ -139,6 +144,8 @@ export interface HeaderLine {
   readonly keys: Readonly<Record<PeerId, string>>;
   /** The last local checkpoint that each witness has cosigned. The export then has every hash of the exporter's two chains. */
   readonly cosigned?: readonly string[];
+  /** With `cosigned`, since 1.9: the damped events that the log does not have yet. */
+  readonly flapping?: Summary | null;
 }
 
 /** What stands in an event's line before the event itself. `context`: not asked for, but the proof of another needs it. */

@@ -62,7 +62,7 @@ export function* exportReport(
       const event = { ...body, position } as AnyEvent;
       if (isExplanation(event) && event.version === 1 && !isRefusal(change)) explanation = event;
       if (!extent.take(stored, body).wanted) continue;
-      const isNew = UNKNOWN_TO_1_7.has(body.type);
+      const isNew = !filter.concise && UNKNOWN_TO_1_7.has(body.type);
       const words = wordsOf(
         body,
         change,
@@ -129,7 +129,7 @@ function* silently<Result>(work: Work<Result>): Generator<string, Result, void> 
   return step.value;
 }
 
-function periodRow(period: Period, nameOf: NameOf): Partial<Row> {
+export function periodRow(period: Period, nameOf: NameOf): Partial<Row> {
   const { service_id, from, until, traffic } = period;
   const length =
     until === null

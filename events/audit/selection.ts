@@ -83,10 +83,14 @@ export function createSelection(
   };
 }
 
+/** A concise report has no rows for these. The reason of a change is a remark on that change. */
+const ROUTINE = ['reconcile.applied', 'handshake.succeeded', 'change.explained', 'change.explained_locally'];
+
 export const fits = (
   { type, actor }: Pick<EventBody, 'type' | 'actor'>,
-  { types, actor: wanted }: Pick<AuditFilter, 'types' | 'actor'>,
+  { types, actor: wanted, concise }: Pick<AuditFilter, 'types' | 'actor' | 'concise'>,
 ): boolean =>
+  !(concise && ROUTINE.includes(type)) &&
   (types === null || types.includes(type)) &&
   (wanted === null || actor.id === wanted || (actor.id === null && actor.kind === wanted));
 

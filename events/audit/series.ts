@@ -34,6 +34,8 @@ export interface SeriesVerdict {
   readonly faults: readonly string[];
   /** Facts that a reader should know, although no event is missing or repeated. */
   readonly notes: readonly string[];
+  /** Set if the files are one series for each of so many hosts. */
+  readonly hosts?: number;
 }
 
 type Piece = Cover & { readonly part: Part };
@@ -41,9 +43,32 @@ type Piece = Cover & { readonly part: Part };
 const byBeginning = (a: Piece, b: Piece): number =>
   a.first_hlc === b.first_hlc ? 0 : String(a.first_hlc) < String(b.first_hlc) ? -1 : 1;
 
-/** Proves that each event from the start of the first part to the end of the last is in exactly one part. */
+const startOf = ({ filter }: Part): number => boundMs(filter.since) ?? Number(filter.since);
+
+/** Files of several hosts are one series if one host continues another. They are a series for each host if all begin together. */
 export function checkSeries(given: readonly Part[], nameOf: (id: string) => string): SeriesVerdict {
-  const startOf = ({ filter }: Part): number => boundMs(filter.since) ?? Number(filter.since);
+  const byHost = [...groupBy(given, ({ exporter }) => exporter).values()];
+  const starts = new Set(byHost.map((parts) => Math.min(...parts.map(startOf))));
+  if (byHost.length === 1 || starts.size > 1) return checkOneSeries(given, nameOf);
+  const each = byHost.map((parts) => checkOneSeries(parts, nameOf));
+  const [first, ...others] = byHost.map(([part]) => part as Part);
+  const foreign = others.filter((part) => first && !isOfSameCluster(first, part));
+  return {
+    hosts: byHost.length,
+    order: each.flatMap(({ order }) => order),
+    faults: [
+      ...foreign.map(({ file }) => `${first?.file} and ${file} are of different clusters`),
+      ...each.flatMap(({ faults }) => faults),
+    ],
+    notes: each.flatMap(({ notes }) => notes),
+  };
+}
+
+const isOfSameCluster = (a: Part, b: Part): boolean =>
+  b.covers.some(({ origin }) => a.covers.some((one) => one.origin === origin));
+
+/** Proves that each event from the start of the first part to the end of the last is in exactly one part. */
+function checkOneSeries(given: readonly Part[], nameOf: (id: string) => string): SeriesVerdict {
   const parts = given.toSorted((a, b) => startOf(a) - startOf(b));
   const faults: string[] = [];
   const notes: string[] = [];
@@ -56,7 +81,7 @@ export function checkSeries(given: readonly Part[], nameOf: (id: string) => stri
       notes.push(
         `${part.file} has the local events of ${nameOf(part.exporter)}, ${previous.file} those of ${nameOf(previous.exporter)}`,
       );
-    if (!part.covers.some(({ origin }) => previous.covers.some((one) => one.origin === origin)))
+    if (!isOfSameCluster(previous, part))
       faults.push(`${previous.file} and ${part.file} are of different clusters`);
   }
   const pieces = parts.flatMap((part) => part.covers.map((cover) => ({ ...cover, part })));

@@ -24,6 +24,9 @@ export interface Gap {
   readonly end: AnyEvent | undefined;
 }
 
+/** The key in `meta` of an imported log: the time up to which its agent has vouched for it, ms since the epoch. */
+export const RECORD_END = 'record_end_ms';
+
 /** A running agent records these when it can vouch for its log again. */
 const RESUMPTIONS: readonly string[] = ['log.stalled', 'agent.paused', 'clock.stepped'];
 /** The events that begin or end a run of the agent, or a gap. */
@@ -109,7 +112,9 @@ export function gapBetween(
   if (!isRunning(begin)) return lost === undefined ? undefined : { cause: 'log_restored', from: lost, end };
   if (end?.type === 'agent.stopped') return undefined;
   if (end === undefined)
-    return log.writes ? undefined : { cause: 'log_ended', from: lastSignOfLife(log, log.head), end };
+    return log.writes
+      ? undefined
+      : { cause: 'log_ended', from: Number(log.meta?.get(RECORD_END) ?? lastSignOfLife(log, log.head)), end };
   if (RESUMPTIONS.includes(end.type)) return gapEndedBy(log, end);
   // Agents before 1.6 record no crash: their logs only have two starts in a row.
   const note = log.pages({ after: end.position, limit: 1 }).next().value?.[0];

@@ -21,6 +21,13 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     test: 'test/unit/engines/tproxy/outages.test.ts',
   },
   {
+    name: 'a-frozen-agent-reads-as-carried',
+    file: 'src/agent/time-watch.ts',
+    text: 'const MIN_PAUSE_MS = 5_000;',
+    replacement: 'const MIN_PAUSE_MS = 500_000;',
+    test: 'test/unit/projections/periods.test.ts',
+  },
+  {
     name: 'no-condition-is-recorded',
     file: 'src/agent/condition-watch.ts',
     text: 'if (events.length > 0) write(events);',

@@ -53,6 +53,8 @@ const SLOW = [
   'kernel/simulated-packets',
   'simulation/audit-series',
   'simulation/clients',
+  'simulation/cluster/bundle',
+  'unit/cli/audit-bundle',
   'simulation/cluster/found',
   'simulation/cluster/repeats',
   'simulation/cluster/story',

@@ -5,6 +5,7 @@ import type { Clock } from '../../events/clock.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { LogError } from '../../events/log/errors.ts';
 import { openLogReader } from '../../events/log/log.ts';
+import { RECORD_END } from '../../events/time/gaps.ts';
 import { createDirectory } from '../../projections/history/directory.ts';
 import { contestedFields, explainConflict } from '../../projections/history/explain.ts';
 import { foldAt } from '../../projections/history/past.ts';
@@ -19,7 +20,7 @@ import { validatorCompiler } from './http/validation.ts';
 export interface OfflineApi {
   readonly host: string;
   readonly position: number;
-  /** When the last event was recorded, ms since the epoch; undefined for an empty log. */
+  /** The end of the record, ms since the epoch; undefined for an empty log. */
   readonly endedAt: number | undefined;
   /** Rejects if the log is damaged. */
   get(url: string): Promise<{ readonly status: number; readonly text: string }>;
@@ -59,6 +60,7 @@ export async function openOfflineApi(path: string, clock: Clock): Promise<Offlin
   eventEndpoints(app, context, createEventRows(context));
   questionEndpoints(app, context);
   driftEndpoints(app, context);
+  app.get('/v1/cluster/identity', () => ({ peer_id: log.origin }));
   // Commands read only names from these two lists.
   app.get('/v1/peers', () => ({
     peers: views.peers.list().map(({ id, name, membership }) => ({ id, name, state: membership })),
@@ -68,7 +70,7 @@ export async function openOfflineApi(path: string, clock: Clock): Promise<Offlin
   return {
     host: context.directory.nameOf(log.origin) ?? log.origin,
     position: log.head,
-    endedAt: log.recordedAt(log.head),
+    endedAt: Number(log.meta?.get(RECORD_END)) || log.recordedAt(log.head),
     async get(url) {
       const { statusCode, body } = await app.inject(url);
       if (fault !== undefined) throw fault;

@@ -1,5 +1,6 @@
 /** Asks for the state at the end: usage, roles, the proofs of each history, and the metrics of all sites. It judges nothing. */
 import type { Answer } from '../../cli/answers.ts';
+import { askBundle } from './ask-bundle.ts';
 import { iso } from './ask-past.ts';
 import type { Cluster, Site, Span } from './contract.ts';
 import { READING } from './manual.ts';
@@ -102,5 +103,6 @@ export async function askFinal(cluster: Cluster, life: Span, directory?: string)
     directory === undefined ? [] : auditsOf(cluster, life.until, directory),
   ]);
   const roles = (await Promise.all(cluster.plan.sites.map(rolesAt))).flat();
-  return { usage, audits, roles, scraped: await scrapeAll(cluster) };
+  const bundle = directory === undefined ? undefined : await askBundle(cluster, life, directory);
+  return { usage, audits, ...(bundle && { bundle }), roles, scraped: await scrapeAll(cluster) };
 }

@@ -9,7 +9,7 @@ import { FOREVER, instant } from './spans.ts';
 import { call, run } from './world.ts';
 
 export const iso = (ms: number): string => new Date(ms).toISOString();
-const spanOf = (from: string | null, until: string | null): Span => ({
+export const spanOf = (from: string | null, until: string | null): Span => ({
   from: from === null ? -FOREVER : Date.parse(from),
   until: until === null ? FOREVER : Date.parse(until),
 });

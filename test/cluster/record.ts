@@ -98,10 +98,22 @@ export interface Audit {
   readonly faults: readonly string[];
 }
 
+/** The bundle of `audit export --all`, by the commands that read it offline. */
+export interface Bundle {
+  readonly faults: readonly string[];
+  readonly members: readonly { readonly site: Site; readonly isCountersigned: boolean }[];
+  /** Those of the entries, by `history --db`. */
+  readonly periods: readonly Period[];
+  /** The merged report, and the services in the table of routes that have measurements. */
+  readonly report: string;
+  readonly measured: readonly string[];
+}
+
 /** The state at the end. */
 export interface Final {
   readonly usage: readonly Usage[];
   readonly audits: readonly Audit[];
+  readonly bundle?: Bundle;
   readonly roles: readonly { readonly site: Site; readonly peer: string; readonly role: string }[];
   /** The sites that the discovery of the head office lists, and whether their scrape has their id and services. */
   readonly scraped: Readonly<Record<Site, boolean>>;

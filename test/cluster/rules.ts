@@ -1,5 +1,6 @@
 /** Judges the record of a life. Pure. */
 import { ALARM_RULES } from './alarm-rules.ts';
+import { BUNDLE_RULES } from './bundle-rules.ts';
 import { type Case, caseOf, type Rules } from './case.ts';
 import type { Service, Workload } from './contract.ts';
 import { addressesAt, HUB, serviceNamed, workloadOf } from './plan.ts';
@@ -85,6 +86,7 @@ export const RULES: Rules = {
   ...VERDICT_RULES,
   ...ALARM_RULES,
   ...STORY_RULES,
+  ...BUNDLE_RULES,
   ...FINAL_RULES,
 };
 

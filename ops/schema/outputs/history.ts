@@ -177,3 +177,36 @@ export const AUDITED_SERIES = Type.Object(
   },
   strict,
 );
+
+/** `audit verify` for the file of `audit export --all`. */
+export const AUDITED_BUNDLE = Type.Object(
+  {
+    sound: Type.Boolean({ description: 'Nothing is wrong. Members may still be missing.' }),
+    complete: Type.Boolean({ description: 'The bundle is sound, and no member is missing.' }),
+    bundle_faults: Texts,
+    collector: Nullable(PeerIdField),
+    collector_key: Nullable(PublicKeyField),
+    sealed_at: Nullable(Time),
+    requested_by: Nullable(Type.String()),
+    since: Nullable(Time),
+    until: Nullable(Time),
+    members: Type.Array(
+      Type.Object(
+        {
+          peer_id: PeerIdField,
+          name: Type.String(),
+          file: Nullable(Type.String()),
+          missing: Nullable(Type.String({ description: 'Why the bundle lacks this member.' })),
+          events: Count,
+          exported_at: Nullable(Time),
+          countersigned_until: Nullable(Time),
+          witnesses: Texts,
+          losses: AUDITED.properties.losses,
+        },
+        strict,
+      ),
+      { description: 'Empty if the archive or its seal has a fault.' },
+    ),
+  },
+  strict,
+);

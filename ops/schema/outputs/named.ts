@@ -13,6 +13,7 @@ export {
 } from './deletions.ts';
 export {
   AUDITED,
+  AUDITED_BUNDLE,
   AUDITED_SERIES,
   FOLD_VERIFIED,
   FOREIGN_LICENSE,

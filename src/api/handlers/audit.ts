@@ -1,6 +1,7 @@
 import { Readable } from 'node:stream';
 import type { FastifyReply } from 'fastify';
 import { type Static, Type } from 'typebox';
+import { BundleSeal, bundleMessage, type Seal } from '../../../events/audit/bundle.ts';
 import type { AuditOptions } from '../../../events/audit/contract.ts';
 import { exportAudit } from '../../../events/audit/export.ts';
 import type { AuditFilter, ChainEnd } from '../../../events/audit/format.ts';
@@ -10,6 +11,7 @@ import { HlcField, PeerIdField } from '../../../events/catalogue/fields.ts';
 import { ArcticError } from '../../../events/errors.ts';
 import { GENESIS_HASH } from '../../../events/proof/chain.ts';
 import { nextSlice } from '../../../events/slices.ts';
+import { isoTime } from '../../../events/time/hlc.ts';
 import { momentText, type Span } from '../../../events/time/moment.ts';
 import { expectTypes } from '../../../events/wanted-types.ts';
 import { createAnnotator } from '../../../projections/history/annotator.ts';
@@ -34,6 +36,11 @@ const AuditQuery = Type.Object(
       Type.Boolean({
         description:
           'A report also has its period, the periods of traffic and lost writes. Default without `admin`, and for POST.',
+      }),
+    ),
+    concise: Type.Optional(
+      Type.Boolean({
+        description: 'With `annotate`: leave out routine events. Verifiers before 1.9 refuse the report.',
       }),
     ),
     with_witnesses: Type.Optional(
@@ -70,6 +77,8 @@ const ContinueBody = Type.Object(
   },
   { additionalProperties: false },
 );
+
+const SealBody = Type.Object({ sha256: BundleSeal.properties.sha256 }, { additionalProperties: false });
 
 /** A witness that is slower leaves its earlier signature in the export. */
 const WITNESS_TIMEOUT_MS = 10_000;
@@ -118,6 +127,7 @@ export function auditEndpoints(app: App, context: ApiContext): void {
       actor: query.actor === undefined ? null : await directory.idOf(query.actor, 'actor'),
       ...((query.without_license || !isAdmin) && { without_license: true }),
       ...(after && { continued: true }),
+      ...(query.concise && { concise: true }),
     };
     if (types !== null) expectTypes(types, log);
     if (after !== undefined && boundMs(filter.since) === undefined)
@@ -126,6 +136,8 @@ export function auditEndpoints(app: App, context: ApiContext): void {
     const format = query.format ?? (query.annotate ? 'report' : 'jsonl');
     if (query.annotate && format !== 'report')
       throw new ArcticError('INVALID_REQUEST', `annotate applies to the format report, not to ${format}.`);
+    if (query.concise && !query.annotate)
+      throw new ArcticError('INVALID_REQUEST', 'concise applies to an annotated report; add annotate.');
     if (query.with_witnesses && format === 'report')
       throw new ArcticError(
         'INVALID_REQUEST',
@@ -157,6 +169,15 @@ export function auditEndpoints(app: App, context: ApiContext): void {
   }
 
   app.get('/v1/audit', { schema: { querystring: AuditQuery } }, ({ query }, reply) => answer(query, reply));
+  app.post('/v1/audit/seal', { schema: { body: SealBody } }, ({ body: { sha256 }, caller }): Seal => {
+    const said = {
+      peer_id: log.origin,
+      sha256,
+      sealed_at: isoTime(clock.now()),
+      requested_by: caller.clientId ?? caller.kind,
+    };
+    return { ...said, signature: Buffer.from(identity.sign(bundleMessage(said))).toString('base64') };
+  });
   // The ends of a large cluster's chains do not fit into a URL.
   app.post(
     '/v1/audit',

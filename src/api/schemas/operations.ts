@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import { BundleSeal } from '../../../events/audit/bundle.ts';
 import { dryRunPath } from '../../../events/dry-run.ts';
 import { ChangesAnswer } from './changes.ts';
 import {
@@ -626,6 +627,13 @@ export const OPERATIONS = {
     transient: true,
     answers: auditFile,
   },
+  'POST /v1/audit/seal': {
+    id: 'sealAuditBundle',
+    summary: 'Sign the list of files of an audit bundle, with the time and the caller',
+    scope: 'audit.read',
+    transient: true,
+    answers: { 200: BundleSeal },
+  },
   'GET /v1/reconcilers': {
     id: 'listReconcilers',
     summary: 'Show the state of each reconciler',
@@ -708,6 +716,7 @@ export const OPERATIONS = {
     lane: 'list',
     summary: 'Show the bytes and the last use of the routes that enter at this host',
     scope: 'services.read',
+    orScope: 'audit.read',
     answers: { 200: RoutesUsage },
   },
   'GET /v1/measurements': {

@@ -43,6 +43,19 @@ for (const release of RELEASES)
       'before and after of a released export are still checked',
     );
 
+    const bundle = join(lab.directory, 'audit.tar.gz');
+    const collector = ['--url', 'http://127.0.0.1:8080', '--token', current.token];
+    await lab.cli('entry', ['audit', 'export', '--all', '--file', bundle, ...collector]);
+    t.match(JSON.parse((await lab.cli('entry', ['audit', 'verify', bundle, '--json'])).stdout), {
+      complete: true,
+      members: { length: 2 },
+    });
+    t.match(
+      (await lab.cli('entry', ['which', '10.2.0.1', '--db', bundle, '--peer', 'exit'])).stdout,
+      /on exit at .*route 1 of web/s,
+      'a bundle has the history of a member that runs the release',
+    );
+
     const { stdout } = await lab.cli('exit', ['status', '--url', 'http://127.0.0.1:8080', '--token', token]);
     t.match(
       stdout,

@@ -1,0 +1,144 @@
+/** The container of an audit bundle: a tar archive with gzip. */
+import { createHash } from 'node:crypto';
+import {
+  closeSync,
+  createReadStream,
+  createWriteStream,
+  openSync,
+  readSync,
+  statfsSync,
+  statSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
+import { constants, createGunzip, createGzip, gunzipSync } from 'node:zlib';
+import { BUNDLE_ROOT } from '../../events/audit/bundle.ts';
+import { EXIT } from '../../events/errors.ts';
+import { errorCode, Failure } from '../failure.ts';
+import { readTar, type TarEntry, writeTar } from '../files/tar.ts';
+
+/** A cluster has at most a few thousand members. */
+const MAX_FILES = 10_000;
+
+/** One file of a bundle. The name is never used as a path on this host. */
+export interface Part {
+  readonly name: string;
+  readonly path: string;
+  readonly sha256: string;
+}
+
+/** Reads the first bytes of a file; none if it is no regular file or cannot be read. */
+export function headOf(path: string): Buffer {
+  try {
+    if (!statSync(path).isFile()) return Buffer.alloc(0);
+    const [file, head] = [openSync(path, 'r'), Buffer.alloc(4_096)];
+    try {
+      return head.subarray(0, readSync(file, head));
+    } finally {
+      closeSync(file);
+    }
+  } catch {
+    return Buffer.alloc(0);
+  }
+}
+
+export function isBundle(path: string): boolean {
+  try {
+    const start = gunzipSync(headOf(path), { finishFlush: constants.Z_SYNC_FLUSH });
+    return start.toString('latin1', 0, BUNDLE_ROOT.length) === BUNDLE_ROOT;
+  } catch {
+    return false;
+  }
+}
+
+export async function writePart(
+  name: string,
+  path: string,
+  content: AsyncIterable<Uint8Array | string> | Iterable<string>,
+): Promise<Part> {
+  const sum = createHash('sha256');
+  async function* summed() {
+    for await (const piece of content) {
+      sum.update(piece);
+      yield piece;
+    }
+  }
+  await pipeline(summed(), createWriteStream(path, { mode: 0o600 }));
+  return { name, path, sha256: sum.digest('hex') };
+}
+
+const tarOf = (parts: readonly Part[], time: string): AsyncIterable<Uint8Array> =>
+  writeTar(
+    parts.map(
+      ({ name, path }): TarEntry => ({
+        name: BUNDLE_ROOT + name,
+        mode: 0o600,
+        mtime: Math.floor(Date.parse(time) / 1_000),
+        content: { path, size: statSync(path).size },
+      }),
+    ),
+  );
+
+/** @param time the time of the seal, which dates every file */
+export const packBundle = (parts: readonly Part[], time: string, path: string): Promise<void> =>
+  pipeline(
+    Readable.from(tarOf(parts, time)),
+    createGzip(),
+    createWriteStream(path, { flags: 'wx', mode: 0o600, flush: true }),
+  );
+
+export interface Unpacked {
+  readonly parts: readonly Part[];
+  /** Why the archive could not be read to its end. */
+  readonly fault: string | undefined;
+  /** The archive has no byte but those that `packBundle` writes for its parts. Other programs may find more files in another one. */
+  isExact(time: string): Promise<boolean>;
+}
+
+export async function unpackBundle(path: string, directory: string): Promise<Unpacked> {
+  const parts: Part[] = [];
+  const whole = createHash('sha256');
+  let fault: string | undefined;
+  const [file, plain] = [createReadStream(path), createGunzip()];
+  const chunks = file
+    .on('error', (error) => plain.destroy(error))
+    .pipe(plain)
+    [Symbol.asyncIterator]();
+  async function* summed(): AsyncGenerator<Uint8Array> {
+    for (let next = await chunks.next(); next.done !== true; next = await chunks.next()) {
+      whole.update(next.value);
+      yield next.value;
+    }
+  }
+  try {
+    for await (const { name, size, content } of readTar(summed())) {
+      const { bavail, bsize } = statfsSync(directory);
+      if (size > bavail * bsize)
+        throw new Failure(
+          EXIT.general,
+          `${path} has a file of ${size} bytes, and ${directory} lacks the space. Set TMPDIR to a larger disk.`,
+        );
+      if (parts.length === MAX_FILES) throw new RangeError(`it has more than ${MAX_FILES} files`);
+      const inside = name.startsWith(BUNDLE_ROOT) ? name.slice(BUNDLE_ROOT.length) : `../${name}`;
+      parts.push(await writePart(inside, join(directory, `part-${parts.length}`), content));
+    }
+    for await (const _ of summed());
+  } catch (error) {
+    if (!(error instanceof RangeError) && !errorCode(error)?.startsWith('Z_')) throw error;
+    fault = (error as Error).message;
+  } finally {
+    file.destroy();
+    plain.destroy();
+  }
+  const found = whole.digest('hex');
+  return {
+    parts,
+    fault,
+    async isExact(time) {
+      const due = createHash('sha256');
+      for await (const piece of tarOf(parts, time)) due.update(piece);
+      return due.digest('hex') === found && plain.bytesWritten === statSync(path).size;
+    },
+  };
+}

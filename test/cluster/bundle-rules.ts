@@ -1,0 +1,81 @@
+/** Compares the audit bundle with the plan, the model, and the histories that the running agents gave. */
+import type { Case, Rules } from './case.ts';
+import { servicesOf } from './plan.ts';
+import type { Bundle, Period } from './record.ts';
+import { touches, union, without } from './spans.ts';
+
+const ofBundle =
+  (rule: (life: Case, bundle: Bundle) => readonly string[]) =>
+  (life: Case): readonly string[] =>
+    life.final.bundle ? rule(life, life.final.bundle) : [];
+
+const cellOf = (ms: number): string => new Date(ms).toISOString().slice(0, 19).replace('T', ' ');
+
+export const BUNDLE_RULES: Rules = {
+  'one bundle has every member, its witnesses and its routes': ofBundle(
+    ({ plan, final }, { faults, members, measured }) => {
+      const hasLost = (fault: string): boolean =>
+        final.audits.some(
+          ({ site, losses }) => losses > 0 && fault.includes(`the history is not whole: ${site} `),
+        );
+      return [
+        ...faults.filter((fault) => !hasLost(fault)),
+        ...plan.sites
+          .filter((site) => !members.some((one) => one.site === site && one.isCountersigned))
+          .map((site) => `the bundle has no countersigned history of ${site}`),
+        ...servicesOf(plan)
+          .filter(({ name }) => !measured.includes(name))
+          .map(({ name }) => `the bundle lacks the use of the routes of ${name}`),
+      ];
+    },
+  ),
+
+  'the bundle answers offline as the agents did': ofBundle(
+    ({ plan, past, model, within, when }, { periods }) =>
+      servicesOf(plan).flatMap(({ name, entry }) => {
+        // The history of a network has the periods of a service only while that had a route to it, of one IP version.
+        const unrouted = model.had(`unrouted ${name}`, `rebuilt ${entry}`).may;
+        const isOwn = (one: Period) => one.site === entry && one.service === name && !one.isCounted;
+        const [live, offline] = [past.periods.filter(isOwn), periods.filter(isOwn)];
+        const spans = (all: readonly Period[], cause: string) =>
+          within(union(all.filter((one) => one.cause === cause)));
+        return [...new Set([...live, ...offline].map(({ cause }) => cause))].flatMap((cause) => [
+          ...without(spans(live, cause), spans(offline, cause), unrouted).map(
+            (span) => `${when(span)}: the bundle lacks ${cause} of ${name}`,
+          ),
+          ...without(spans(offline, cause), spans(live, cause)).map(
+            (span) => `${when(span)}: only the bundle has ${cause} of ${name}`,
+          ),
+        ]);
+      }),
+  ),
+
+  'the merged report has every period, and an incident for every stopped host': ofBundle(
+    (life, { report }) => {
+      const rows = report.split('\r\n');
+      const has = (...pieces: string[]) => rows.some((row) => pieces.every((piece) => row.includes(piece)));
+      return [
+        ...life.past.periods
+          .filter(
+            ({ from, site, service, traffic }) =>
+              !has(`"${cellOf(from)}`, `"${site}"`, `service ${service}: `, `"traffic.${traffic}"`),
+          )
+          .map((one) => `${life.when(one)}: the merged report lacks ${one.cause} of ${one.service}`),
+        ...life.plan.sites
+          .filter((site) =>
+            life.model
+              .had(`stopped ${site}`, `killed ${site}`)
+              .must.some((span) => !touches(life.blurred(site), span)),
+          )
+          .filter(
+            (site) =>
+              !rows.some(
+                (row) => row.includes('"incident.') && row.split('","')[3]?.split(', ').includes(site),
+              ),
+          )
+          .map((site) => `the merged report has no incident of ${site}`),
+        ...rows.filter((row) => /of a newer Arctic|"reconcile\.applied"|"report\.missing"/.test(row)),
+      ];
+    },
+  ),
+};
