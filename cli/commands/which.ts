@@ -119,7 +119,7 @@ export const which: Run = async (context, input) => {
   const far =
     client.reachesMembers &&
     (own.verdict ? own.verdict.exits !== null : own.period === null || (own.period && isPartial(own.period)))
-      ? await periodsAtExits(client, own)
+      ? await periodsAtExits(client, own, input.text('peer') !== undefined)
       : undefined;
   const { at: _at, ...traffic } = query;
   const hubsIn = (range: { since: string; until: string }, service_id: string | undefined) =>

@@ -4,14 +4,20 @@ import type { Answer } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { askMembers } from './members.ts';
 
-/** `unknown`: the exits that cannot tell. `askElsewhere`: this limited member may not ask them.
- * A position belongs to one log, so no exit is asked about it. */
-export async function periodsAtExits(client: Client, { past, at }: Answer<'GET /v1/which'>) {
+/**
+ * `unknown`: the exits that cannot tell. `askElsewhere`: the name of this limited member, which may not ask them. With `isForwarded`
+ * a full member does the asking. A position belongs to one log, so no exit is asked about it.
+ */
+export async function periodsAtExits(
+  client: Client,
+  { past, at }: Answer<'GET /v1/which'>,
+  isForwarded: boolean,
+) {
   if (!past?.route || at === null || isPosition(at)) return { periods: [], unknown: [] };
   const { service_id, target_peer, fallback_peers = [] } = past.route;
   const peers = await client.list('/v1/peers', 'peers');
   const own = peers.find(({ is_local }) => is_local);
-  if (own?.role === 'limited') return { periods: [], unknown: [], askElsewhere: own.name };
+  if (own?.role === 'limited' && !isForwarded) return { periods: [], unknown: [], askElsewhere: own.name };
   const exits = peers.flatMap(({ id: peer_id, name }) =>
     name === target_peer || fallback_peers.includes(name) ? { peer_id, name, is_local: false } : [],
   );

@@ -10,10 +10,18 @@ interface Props {
   readonly hosts: readonly string[];
 }
 
+const MAX_NAMED = 3;
+
+/** A request to the agent is needed once. Work on the host itself is needed on each one. */
+function reporters({ right }: Step, hosts: readonly string[]): string {
+  if (right === 'credential' || right === 'full_member') return hosts.slice(0, MAX_NAMED).join(' or ');
+  return hosts.length > MAX_NAMED ? 'each of these hosts' : hosts.join(' and ');
+}
+
 function Action({ step, hosts }: Pick<Props, 'hosts'> & { readonly step: Step }) {
   const { text, command } = step;
   if (command === null) return <p class="muted">{leadText(step)}</p>;
-  const placed = { ...step, host: step.host ?? hosts.join(', ') };
+  const placed = { ...step, host: step.host ?? reporters(step, hosts) };
   return PLAIN.test(command) ? (
     <>
       <p class="muted">{text}</p>

@@ -34,6 +34,11 @@ t.test(
       t.same([code, ofAgent], [0, []], when);
       for (const name of ['settings', 'database', 'trust roots', 'API'])
         t.equal(areas.find(({ area }) => area === name)?.state, 'not checked', name);
+      const status = await lab.exec('exit', [...AS_NOBODY, ...arcticCommand(), 'status'], {
+        env,
+        check: false,
+      });
+      t.match(status.stderr, /Run the command with sudo/, `status: ${when}`);
     };
 
     chmodSync(config, 0o700);

@@ -13,6 +13,7 @@ interface Report {
     readonly subject: string | null;
     readonly text: string;
     readonly remedy: string;
+    readonly steps: readonly { readonly command: string | null }[];
   }[];
   readonly not_checked: readonly string[];
 }
@@ -140,8 +141,9 @@ t.test('doctor finds what is the matter, with the agent up and with it down', as
   t.match(damaged.findings.find(({ code }) => code === 'database-damaged')?.remedy, /arctic restore/);
 
   const text = await run('doctor');
-  t.match(text.stdout, /^database +CRITICAL\n {4}/m);
+  t.match(text.stdout, /^database +CRITICAL\n {4}Critical \[database-damaged\]: /m);
+  const commands = damaged.findings.flatMap(({ steps }) => steps.map(({ command }) => command));
   // Longer than the terminal may only be what is to be pasted, or cannot be broken.
   for (const line of text.stdout.split('\n'))
-    t.ok(line.length <= 80 || /^(\S+|'[^']+'\S*)$/.test(line.trim()), line);
+    t.ok(line.length <= 80 || !line.trim().includes(' ') || commands.includes(line.trim()), line);
 });

@@ -87,7 +87,10 @@ t.test("the agent's user", { timeout: 1_800_000 }, async (t) => {
       await machine.sh(`${inside} cat /proc/net/ip_tables_names`);
       t.match(await machine.sh('ss -tlnp | grep 8080'), '(("arctic",');
       t.match(await machine.sh(`arctic peers list --recovery-token-file '${config}/recovery.token'`), 'exit');
-      t.notMatch((await machine.attempt('arctic doctor --full')).stdout, /as root|denied|cannot (be )?read/);
+      t.notMatch(
+        (await machine.attempt('arctic doctor --full')).stdout,
+        /unit-runs-as-root|host-no-privilege|denied|cannot (be )?read/,
+      );
       t.notMatch(await machine.sh('journalctl -u arctic'), /EPERM|EACCES|EROFS|not permitted|denied/);
     }
   });

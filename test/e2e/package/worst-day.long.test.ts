@@ -101,7 +101,7 @@ t.test('the worst day', { timeout: 2_400_000 }, async (t) => {
     t.equal(await hq.sh('systemctl is-enabled arctic'), 'enabled');
     t.equal(await fingerprint(), pinned);
     t.same(await members(), expected);
-    t.notMatch(await hq.sh('arctic doctor || true'), /no backup/);
+    t.notMatch(await hq.sh('arctic doctor || true'), /no-backup/);
     await hq.sh('arctic services update depot-hq --bandwidth-limit 77');
     await eventually('a change reaches the branch', async () =>
       /77 Mbit/.test(await machines.depot.sh('arctic services get depot-hq')),

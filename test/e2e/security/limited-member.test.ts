@@ -65,6 +65,10 @@ t.test('a limited member', { timeout: 300_000 }, async (t) => {
     t.ok(await isCarried('tcp'));
     t.match(await atBranch('history', 'own'), { code: 0, stdout: /created.*by entry-admin on exit/s });
     t.match(await atBranch('drift'), { code: 0 });
+    const { stderr } = await atBranch('which', '10.91.3.2', '--at', 'now');
+    t.match(stderr, /on a full member with --peer entry\.\n$/, 'which says where the exit can be asked');
+    const there = await atHq('which', '10.91.3.2', '--at', 'now', '--peer', 'entry');
+    t.match(there, { code: 0, stderr: /^Note: --at now is [^\n]*\n$/ }, 'and there nothing is missing');
   });
   await t.test('follows only its own traffic through the hub', async (t) => {
     const onward = await ask(hq, 'POST', '/v1/services', { name: 'onward', target_peer_id: shopId });

@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import t from 'tap';
-import { parseArguments } from '../../../cli/parse/arguments.ts';
+import { flagsOf, namesOf, parseArguments } from '../../../cli/parse/arguments.ts';
 import { GROUPS } from '../../../cli/table.ts';
 import { remedyText, stepsOf } from '../../../events/remedy.ts';
 import { examplesOf, PEER, peer, WELL } from '../../../fixtures/conditions.ts';
@@ -64,6 +64,39 @@ t.test('the commands that no example reaches exist too', async (t) => {
     .filter((line) => !line.includes('${'));
   t.ok(lines.length > 80, `${lines.length} commands`);
   for (const line of lines) t.doesNotThrow(() => parse(line), line);
+});
+
+t.test('the commands and flags that error messages name exist', async (t) => {
+  const root = new URL('../../../', import.meta.url);
+  const files = ['src', 'events', 'cli'].flatMap((room) =>
+    readdirSync(new URL(room, root), { recursive: true, encoding: 'utf8' }).flatMap((name) =>
+      /\.tsx?$/.test(name) ? `${room}/${name}` : [],
+    ),
+  );
+  const known = new Map(
+    GROUPS.flatMap((group) =>
+      group.commands.flatMap((one) => namesOf(group, one).map((name) => [name, one] as const)),
+    ),
+  );
+  // The three exceptions are labels in protocols.
+  const mentions = files.flatMap((file) => [
+    ...readFileSync(new URL(file, root), 'utf8').matchAll(
+      /(?<=['`"]|: )arctic (?!v1|event stream|port test)([a-z]+)( (?:root )?[a-z][a-z-]*)?([^'`";\n]*)/g,
+    ),
+  ]);
+  t.ok(mentions.length > 300, `${mentions.length} mentions`);
+  const wrong = mentions.filter(([, noun = '', verb = '', rest = '']) => {
+    const command = known.get(noun + verb) ?? known.get(noun);
+    if (command === undefined) return verb !== '' || !GROUPS.some(({ name }) => name === noun);
+    const flags = flagsOf(command).flatMap(({ name }) => [`--${name}`, `--no-${name}`]);
+    return (rest.split(/[|,)]|\. /)[0]?.match(/--[a-z][a-z\d-]*/g) ?? []).some(
+      (flag) => !flags.includes(flag),
+    );
+  });
+  t.same(
+    wrong.map(([line]) => line),
+    [],
+  );
 });
 
 t.test('a shell can read each command, and no text hides one', async (t) => {
