@@ -86,7 +86,7 @@ t.test('each path, each switch and the cost of the standby are shown', async (t)
   await warns(0, 'uplink-standby-down wan1');
   t.match(
     (await arctic('doctor')).stdout.replace(/\s+/g, ' '),
-    'the standby uplink wan1 could not take over',
+    '[uplink-standby-down]: the standby uplink wan1 ',
   );
   await lab.exec('entry', ['sh', '-c', 'ip link set wan1 down; ip link set wan1 name other']);
   await warns(0, 'uplink-missing wan1');

@@ -73,7 +73,7 @@ t.test('a rolling upgrade', { timeout: 1_800_000 }, async (t) => {
       printf '[Service]\\nWorkingDirectory=/nowhere\\n' >fault.conf; systemctl daemon-reload; systemctl restart arctic-guard`);
     t.match(
       (await machine.attempt('arctic doctor')).stdout,
-      /arctic-guard.service failed \(exit-code, status 200\)/,
+      /\[guard-unit-failed\].*\(exit-code,\s+status\s+200\)/s,
     );
     const unprivileged = await machine.attempt(
       'setpriv --reuid=65534 --regid=65534 --clear-groups env HOME=/tmp arctic doctor',

@@ -104,7 +104,7 @@ t.test(
     const script = await run('exit', setup);
     t.match(
       script,
-      { code: 0, stdout: /^Failed: .*\n {2}arctic peers replace peer_\w+$/ms },
+      { code: 0, stdout: /^Failed: .*\n +arctic peers replace peer_\w+$/ms },
       'a script is not asked',
     );
     t.match(await run('exit', `${setup} --replace exit`), {
