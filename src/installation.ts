@@ -2,7 +2,6 @@
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { Step } from '../events/remedy.ts';
 
 /** The directory that the Debian package owns. */
 export const DEBIAN_ROOT = '/usr/lib/arctic';
@@ -20,8 +19,7 @@ export function installationKind(): 'debian' | 'tarball' | 'clone' | 'npm' {
   return existsSync(installedPath('tsconfig.json')) ? 'clone' : 'npm';
 }
 
-/** Built without events/remedy.ts, whose chunk may be the file that is missing. */
-export function repairStep(): Step {
+export function repairAdvice(): { readonly text: string; readonly command: string | null } {
   const root = installationRoot();
   const [text, command = null] = {
     debian: ['Install the package again.', 'apt reinstall ./arctic_VERSION_ARCH.deb'],
@@ -32,7 +30,7 @@ export function repairStep(): Step {
       'npm run postinstall',
     ],
   }[installationKind()] as [string, string?];
-  return { text, command, host: null, right: 'root' };
+  return { text, command };
 }
 
 /** Names a file that is missing or truncated, by the list that the build wrote. Sources have no list. */
@@ -66,6 +64,6 @@ export function loadFault(error: unknown): string | undefined {
 }
 
 export function brokenInstallation(fault: string): string {
-  const { text, command } = repairStep();
+  const { text, command } = repairAdvice();
   return `this installation of Arctic is broken: ${fault}. ${text}${command === null ? '' : ` Run '${command}'.`}`;
 }

@@ -1,10 +1,10 @@
 import { EXIT } from '../../events/errors.ts';
 import { schemeOf } from '../../events/net/endpoint.ts';
-import { remedyText } from '../../events/remedy.ts';
+import { asRoot, remedyText } from '../../events/remedy.ts';
 import { certificateFacts } from '../../src/health/certificate.ts';
 import type { Facts, KernelFacts } from '../../src/health/facts.ts';
 import { hasNetAdmin, hostFacts } from '../../src/health/host.ts';
-import { installationKind, repairStep } from '../../src/installation.ts';
+import { installationKind, repairAdvice } from '../../src/installation.ts';
 import type { Client } from '../client/client.ts';
 import { currentCluster } from '../client/target.ts';
 import { isThisHost } from '../client/this-host.ts';
@@ -76,12 +76,13 @@ async function hostSide(
     clockSynchronised: await clockSynchronised(),
   };
   const trust = trustFacts(read);
+  const repair = repairAdvice();
   return {
     ports,
     facts: {
       host,
       ...(read.hidden ? {} : { settings: { fault: read.fault, file: read.file } }),
-      program: { fault, repair: repairStep() },
+      program: { fault, repair: asRoot(repair.text, repair.command) },
       node: { version: process.version, isBundled: ['debian', 'tarball'].includes(installationKind()) },
       install: installFacts(read),
       ...(trust && { trust }),

@@ -36,8 +36,8 @@ t.test('every example raises its condition', async (t) => {
 });
 
 t.test('each command exists, and its step has the right that the command needs', async (t) => {
-  t.throws(() => parse('arctic peers delete'), 'the parser notices a missing argument');
-  t.throws(() => parse('arctic peers list --nonsense'), 'and an unknown flag');
+  t.throws(() => parse('arctic peers delete'), /PEER/, 'the parser notices a missing argument');
+  t.throws(() => parse('arctic peers list --nonsense'), /unknown flag/, 'and an unknown flag');
   for (const { code, command, right } of stepsOn({})) {
     const line = arcticLine(command);
     if (line === undefined) continue;
