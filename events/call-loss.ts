@@ -26,11 +26,11 @@ export function callLossOf({ sent, lost, repaired }: LoadCounts): CallLoss | nul
   return { before_percent: percent(lost), after_percent: percent(lost - repaired), packets: sent };
 }
 
-/** `2.1 % down (0 % after repair), 0 % up`; undefined if neither direction is known. */
+/** `2.1 % down (0 % after FEC), 0 % up`; undefined if neither direction is known. */
 export function callLossText({ download, upload }: CallLosses): string | undefined {
   const part = (loss: CallLoss | null, direction: string): string[] => {
     if (loss === null) return [];
-    const after = loss.before_percent === 0 ? '' : ` (${figureText(loss.after_percent)} % after repair)`;
+    const after = loss.before_percent === 0 ? '' : ` (${figureText(loss.after_percent)} % after FEC)`;
     return [`${figureText(loss.before_percent)} % ${direction}${after}`];
   };
   return [...part(download, 'down'), ...part(upload, 'up')].join(', ') || undefined;

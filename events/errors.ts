@@ -23,7 +23,7 @@ export const ERRORS = {
   INVALID_REQUEST: {
     status: 400,
     exit: EXIT.usage,
-    meaning: 'The request does not fit its schema or a rule.',
+    meaning: 'The request violates its schema or a validation rule.',
   },
   INVALID_CIDR: {
     status: 400,
@@ -40,15 +40,19 @@ export const ERRORS = {
   ALREADY_BOOTSTRAPPED: {
     status: 409,
     exit: EXIT.general,
-    meaning: 'This agent belongs to a cluster already.',
+    meaning: 'This agent already belongs to a cluster.',
   },
-  ALREADY_EXISTS: { status: 409, exit: EXIT.general, meaning: 'The resource exists already.' },
+  ALREADY_EXISTS: { status: 409, exit: EXIT.general, meaning: 'The resource already exists.' },
   CONFLICT: {
     status: 409,
     exit: EXIT.general,
     meaning: 'The resource changed since it was read (If-Match).',
   },
-  AMBIGUOUS: { status: 409, exit: EXIT.general, meaning: 'The route number has meant more than one route.' },
+  AMBIGUOUS: {
+    status: 409,
+    exit: EXIT.general,
+    meaning: "The route number is ambiguous. Use the route's ID.",
+  },
   CLUSTER_LOCKED: { status: 409, exit: EXIT.general, meaning: 'Another operator holds the cluster lock.' },
   NOT_BOOTSTRAPPED: {
     status: 412,
@@ -60,28 +64,32 @@ export const ERRORS = {
   LICENSE_INVALID: {
     status: 422,
     exit: EXIT.configuration,
-    meaning: 'The license does not verify against a trust root.',
+    meaning: 'The license is not signed by a trust root of this host.',
   },
   LICENSE_MISMATCH: {
     status: 422,
     exit: EXIT.configuration,
-    meaning: 'The license belongs to another customer.',
+    meaning: 'The license belongs to a different customer.',
   },
   LICENSE_READ_ONLY: {
     status: 422,
     exit: EXIT.configuration,
-    meaning: 'The license ran out of grace; writes are refused.',
+    meaning: "The license's grace period has ended, so changes are refused.",
   },
   LICENSE_SUSPENDED: {
     status: 422,
     exit: EXIT.configuration,
     meaning: 'The license is suspended; services are stopped.',
   },
-  NODE_LIMIT_EXCEEDED: { status: 422, exit: EXIT.general, meaning: 'The license caps the number of nodes.' },
+  NODE_LIMIT_EXCEEDED: {
+    status: 422,
+    exit: EXIT.general,
+    meaning: "The license's node limit has been reached.",
+  },
   SERVICE_LIMIT_EXCEEDED: {
     status: 422,
     exit: EXIT.general,
-    meaning: 'The license caps the number of services.',
+    meaning: "The license's service limit has been reached.",
   },
   HANDSHAKE_FAILED: { status: 422, exit: EXIT.connection, meaning: 'The handshake with the peer failed.' },
   CANNOT_REVOKE_CURRENT: {
@@ -92,11 +100,15 @@ export const ERRORS = {
   IDEMPOTENCY_KEY_REUSED: {
     status: 422,
     exit: EXIT.general,
-    meaning: 'A quoted Idempotency-Key was used before with another body.',
+    meaning: 'A quoted Idempotency-Key was already used with a different body.',
   },
   RATE_LIMITED: { status: 429, exit: EXIT.general, meaning: 'Too many requests.' },
-  INTERNAL: { status: 500, exit: EXIT.general, meaning: 'A fault of the agent; the log has the details.' },
-  UNAVAILABLE: { status: 503, exit: EXIT.connection, meaning: 'The agent cannot serve this now.' },
+  INTERNAL: { status: 500, exit: EXIT.general, meaning: "Internal error. The agent's log has the details." },
+  UNAVAILABLE: {
+    status: 503,
+    exit: EXIT.connection,
+    meaning: 'The agent is temporarily unable to handle the request.',
+  },
 } as const satisfies Record<string, Row>;
 
 export type ErrorCode = keyof typeof ERRORS;

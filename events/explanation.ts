@@ -14,7 +14,7 @@ export function checkReason(
 ): { readonly reason: string | undefined } | { readonly fault: string } {
   const reason = text.replaceAll(/\s+/g, ' ').trim();
   const { length } = [...reason];
-  if (length > MAX_REASON) return { fault: `has ${length} characters, and may have ${MAX_REASON}` };
+  if (length > MAX_REASON) return { fault: `has ${length} characters; the maximum is ${MAX_REASON}` };
   if (/[\p{Cc}\p{Cs}]/u.test(reason)) return { fault: 'must not contain control characters' };
   return { reason: reason || undefined };
 }

@@ -21,30 +21,30 @@ const TABLE = {
     kind: 'address',
     required: true,
     placeholder: 'HOST:PORT',
-    help: 'Address that other members dial; valid until ADVERTISE_ADDRESS changes on its host.',
+    help: 'Address at which other members reach the peer. Applies until ADVERTISE_ADDRESS changes on its host.',
   },
   tproxy_port: {
     ...PORT,
-    help: 'Outside port (TCP and UDP) of its TPROXY_PORT; valid until its port settings change.',
+    help: "Public port (TCP and UDP) for the peer's TPROXY_PORT. Applies until its port settings change.",
   },
   tunnel_port: {
     ...PORT,
-    help: 'Outside UDP port of its TUNNEL_PORT; valid until its port settings change.',
+    help: "Public UDP port for the peer's TUNNEL_PORT. Applies until its port settings change.",
   },
   uplinks: {
     ...LINES,
-    help: "Lines that it uses together, each INTERFACE or INTERFACE@GATEWAY; '' for none.",
+    help: "Active uplinks, each INTERFACE or INTERFACE@GATEWAY; '' for none.",
   },
   standby_uplinks: {
     ...LINES,
-    help: "Metered lines that it uses only while no other uplink works; '' for none.",
+    help: "Metered uplinks that are used only when all active uplinks have failed; '' for none.",
   },
   client_networks: {
     kind: 'list',
     default: [],
     placeholder: 'CIDR,...',
     title: 'Client Networks',
-    help: "The networks of its site, whose addresses a service with keep_source shows to servers; '' for none.",
+    help: "The site's client networks. With keep_source, servers see these addresses; '' for none.",
     added: { event: 'peer.client_networks_set', feature: 'keptSources' },
   },
   api_access: {
@@ -66,7 +66,7 @@ const TABLE = {
   reach: {
     kind: 'list',
     placeholder: 'CIDR,...',
-    help: "The networks to which a limited member's operator may route; '' for none.",
+    help: "The networks to which a limited member may add routes; '' for none.",
   },
 } as const satisfies Record<string, Description>;
 

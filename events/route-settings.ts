@@ -10,7 +10,7 @@ const MATCH = {
     max: 65_535,
     required: true,
     placeholder: 'N',
-    help: '0 to 65535; among equal prefixes the higher wins.',
+    help: '0 to 65535. Among routes with equal prefixes, the higher priority wins.',
   },
   source_cidr: { kind: 'cidr', default: null, placeholder: 'CIDR', help: 'Source network.' },
   dest_cidr: { kind: 'cidr', default: null, placeholder: 'CIDR', help: 'Destination network.' },
@@ -19,12 +19,12 @@ const MATCH = {
     choices: PROTOCOLS,
     default: null,
     placeholder: 'NAME',
-    help: 'Only this protocol.',
+    help: 'Match only this protocol.',
   },
   ports: {
     kind: 'networks',
     placeholder: 'PORTS',
-    help: 'Only these destination ports of TCP and UDP, such as 22,8000-8100.',
+    help: 'Match only these TCP and UDP destination ports, such as 22,8000-8100.',
   },
   except_cidrs: {
     kind: 'networks',

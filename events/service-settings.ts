@@ -52,7 +52,7 @@ const TABLE = {
     key: 'fallback_peers',
     title: 'Fallbacks',
     letter: 'F',
-    help: 'Further exits in order, used while the target is unreachable.',
+    help: 'Fallback exits, in order of preference. They are used while the target peer is unreachable.',
     added: {
       event: 'service.fallbacks_set',
       feature: 'fallbackExits',
@@ -67,7 +67,7 @@ const TABLE = {
     placeholder: 'TYPE',
     key: 'transport_type',
     title: 'Transport',
-    help: 'Transport between the peers. auto uses kcp (UDP) on long or slow lines, otherwise tcp.',
+    help: 'Transport between the peers. auto uses kcp (UDP) on high-latency or slow links, otherwise tcp.',
   },
   fully_transparent: {
     kind: 'boolean',
@@ -140,7 +140,7 @@ const TABLE = {
     placeholder: 'ACTION',
     key: 'on_failure',
     title: 'On Failure',
-    help: 'Action while the source agent is stopped or no exit is reachable: direct (not encrypted) or reject.',
+    help: 'What happens to traffic while the entry is stopped or no exit is reachable: direct (bypassed, NOT encrypted) or reject.',
   },
   locked: {
     kind: 'boolean',

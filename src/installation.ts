@@ -60,7 +60,7 @@ export function loadFault(error: unknown): string | undefined {
   if (!/NODE_MODULE_VERSION|self-register|undefined symbol/.test(message))
     return `a binary does not load (${message.replaceAll('\n', ' ')})`;
   const binary = /\/.*?\.node\b/.exec(message)?.[0] ?? named;
-  return `${binary} was built for another Node.js than this one (${process.version})`;
+  return `${binary} was built for a different Node.js version than this one (${process.version})`;
 }
 
 export function brokenInstallation(fault: string): string {

@@ -26,7 +26,7 @@ export const Counted = Type.Object(
       Type.Null(),
     ]),
     suspect: Type.Union([Text, Type.Null()], {
-      description: "Another program's rule, or the error of a dial.",
+      description: "Another program's rule, or the connection error.",
     }),
   },
   strict,

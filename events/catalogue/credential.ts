@@ -59,7 +59,7 @@ export const CredentialUsed = Type.Object({ client_id: ClientIdField }, { additi
 
 const Attempts = Type.Integer({
   minimum: 1,
-  description: 'This attempt and those before it that have no event of their own.',
+  description: 'The number of attempts, including earlier ones that were not recorded separately.',
 });
 
 /** `path` has ids and numbers only: any other parameter appears as its name, because it may be a mistyped secret. */

@@ -10,7 +10,7 @@ const id = (prefix: string, what: string) =>
   });
 
 export const PeerIdField = id('peer', 'Peer id.');
-export const ClusterIdField = id('clu', 'Cluster id; the smaller of two is the older.');
+export const ClusterIdField = id('clu', 'Cluster ID. IDs sort by age, oldest first.');
 export const ServiceIdField = id('svc', 'Service id.');
 export const RouteKeyField = id('rte', 'Key of a route.');
 export const ClientIdField = id('cli', 'OAuth2 client id.');

@@ -9,13 +9,15 @@ const optionalAmount = (description: string) =>
 const Transfer = Type.Union([
   Type.Object(
     {
-      mbps: amount('Counted at the receiver, without the first third of the time.'),
-      delay_ms: optionalAmount('Median round trip of a second connection of the same kind, meanwhile.'),
+      mbps: amount('Measured at the receiver, excluding the first third of the transfer.'),
+      delay_ms: optionalAmount('Median RTT of a second connection of the same kind during the transfer.'),
       bytes: amount('That arrived.'),
       seconds: amount('From the first byte to the last.'),
       transport: Type.Union(
         [Type.Literal('cubic'), Type.Literal('reno'), Type.Literal('tcp'), Type.Literal('kcp')],
-        { description: "The sender's congestion control for ordinary TCP, the transport in use for Arctic." },
+        {
+          description: "For ordinary TCP, the sender's congestion control. For Arctic, the transport in use.",
+        },
       ),
       limited_by: Type.Union([
         Type.Literal('line'),
@@ -34,20 +36,20 @@ const Comparison = Type.Object({ ordinary: Transfer, arctic: Transfer }, strict)
 export const ServiceLineTested = Type.Object(
   {
     exit_peer_id: PeerIdField,
-    round_trip_ms: optionalAmount('Median, on the idle line.'),
+    round_trip_ms: optionalAmount('Median RTT of the idle link.'),
     loss: Type.Union(
       [
         Type.Object(
           {
             download_percent: amount('From the exit to the entry.'),
             upload_percent: amount('From the entry to the exit.'),
-            packets: amount('Sent, in both directions together.'),
+            packets: amount('Total sent in both directions.'),
           },
           strict,
         ),
         Type.Null(),
       ],
-      { description: 'Of small packets on the idle line.' },
+      { description: 'Loss of small packets on the idle link.' },
     ),
     download: Comparison,
     upload: Comparison,

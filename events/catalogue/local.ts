@@ -153,7 +153,8 @@ export const RecoveryUsed = Type.Object(
 const End = Type.Union([UplinkField, Type.Null()]);
 const Paths = Type.Array(Type.Object({ uplink: End, peer_uplink: End }, strict), { maxItems: 25 });
 export const FallbackField = Type.Union([Type.Literal('api_port'), Type.Literal('tunnel_link')], {
-  description: "`api_port`: links use the API's port. `tunnel_link`: the tunnel uses TCP in place of UDP.",
+  description:
+    '`api_port`: carrier connections use the API port. `tunnel_link`: the tunnel uses TCP instead of UDP.',
 });
 export const FallbackSwitched = Type.Object({ fallback: FallbackField }, strict);
 /** `paths` have changed, and `carrying` have the traffic to the peer afterwards. */

@@ -34,7 +34,9 @@ export const DroppedChange = Type.Object(
     time: TimestampField,
     actor: Type.String({ maxLength: 200, description: "The name of the change's author." }),
     reason: Type.Optional(Type.String({ maxLength: MAX_REASON })),
-    repeated: Type.Boolean({ description: 'The change takes a right away, and the rewind makes it again.' }),
+    repeated: Type.Boolean({
+      description: 'The change revokes a permission, so the rewind applies it again.',
+    }),
     type: Type.String({ maxLength: 100 }),
     entity: Type.String({ maxLength: 100 }),
     seq: Seq,

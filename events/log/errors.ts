@@ -59,7 +59,7 @@ export function sqliteCode(error: unknown): string | undefined {
   return error.code.startsWith('SQLITE_') ? error.code : undefined;
 }
 
-const FULL = 'the disk is full; free some space, and the agent resumes by itself';
+const FULL = 'the disk is full; free some space, and the agent resumes automatically';
 
 const REASONS: readonly (readonly [prefix: string, trouble: LogTrouble, reason: string])[] = [
   ['SQLITE_FULL', 'unusable', FULL],

@@ -387,7 +387,7 @@ function expectIdentity(queries: RowQueries, options: LogOptions, origin: PeerId
     'foreign',
     path,
     `the identity key does not belong to the event log ${path} (${origin}): one of them was replaced. ` +
-      'Put back the peer.key that was used with it, or remove the database and bootstrap again',
+      'Restore the matching peer.key, or remove the database and bootstrap again',
   );
 }
 

@@ -163,8 +163,8 @@ function openChecked(path: string): Database.Database {
       throw new LogError(
         'foreign',
         path,
-        `${path} is empty: it holds no event log. While an agent runs, the newest events are in ${basename(path)}-wal beside ` +
-          'it, and of a young log all of them; copy both files, or use `arctic backup`',
+        `${path} is empty: it holds no event log. While an agent runs, the newest events are in ${basename(path)}-wal in the same directory, ` +
+          'and a new log keeps all its events there; copy both files, or use `arctic backup`',
       );
     }
     if (format === 1) readFormatOne(db);
@@ -227,7 +227,7 @@ function formatOf(path: string, db: Database.Database): number | undefined {
     throw new LogError(
       'newer',
       path,
-      `the event log ${path} has format ${version}, this agent knows up to ${SCHEMA_VERSION}: ` +
+      `the event log ${path} has format ${version}, but this agent supports only up to ${SCHEMA_VERSION}: ` +
         'it was written by a newer Arctic. Install that version again, or restore a backup made before the upgrade',
     );
   }

@@ -107,7 +107,7 @@ export function createWriteThread(
     const report = yield* asking('report', waits);
     if (report !== undefined && report.failure === undefined) return;
     hangUp();
-    throw Object.assign(new Error('the thread that writes the event log did not answer'), report?.failure);
+    throw Object.assign(new Error('the thread that writes the event log did not respond'), report?.failure);
   }
 
   function* spawning(): Work {

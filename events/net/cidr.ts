@@ -83,7 +83,7 @@ export function checkInterface(text: string, family: Family): Checked {
   const parsed = parse(text, 'interface');
   if ('fault' in parsed) return parsed;
   if (parsed.family !== family)
-    return { fault: `${text} is ${NAMES[parsed.family]}, but an ${NAMES[family]} address is wanted here` };
+    return { fault: `${text} is ${NAMES[parsed.family]}, but an ${NAMES[family]} address is required here` };
   const { bytes, length } = parsed;
   const reserved = reservedFor(family, bytes, length);
   if (reserved !== undefined) return { fault: `${text} is ${reserved}` };
@@ -93,7 +93,7 @@ export function checkInterface(text: string, family: Family): Checked {
   if (length < bytes.length * 8 - 1 && same(network, bytes)) {
     const first = [...network.slice(0, -1), (network.at(-1) ?? 0) + 1];
     return {
-      fault: `${text} is the address of the network; an interface needs one of its own in it, such as ${format(first)}/${length}`,
+      fault: `${text} is the address of the network; an interface needs a host address, such as ${format(first)}/${length}`,
     };
   }
   const broadcast = bytes.map((byte, at) => byte | (0xff ^ maskByte(at, length)));
@@ -154,7 +154,7 @@ function lengthOfMask(mask: string): number | undefined {
 function lengthAdvice(bytes: readonly number[], use: Use): string {
   const [address, bits] = [format(bytes), bytes.length * 8];
   const link = bits === 32 ? 24 : 64;
-  if (use === 'interface') return `add that of its link, such as ${address}/${link}`;
+  if (use === 'interface') return `add the prefix length of its subnet, such as ${address}/${link}`;
   const single = `for this one address write ${address}/${bits}`;
   const used = 8 * (bytes.findLastIndex((byte) => byte !== 0) + 1);
   if (used > link) return single;

@@ -145,7 +145,7 @@ export function checkPorts(text: string): { readonly ports: string } | { readonl
   }
   if (joined.length > MOST_IN_CHOICE)
     return {
-      fault: `${joined.length} ports and ranges are too many; a route takes ${MOST_IN_CHOICE}, so add a second one`,
+      fault: `${joined.length} ports and ranges are too many; a route allows at most ${MOST_IN_CHOICE}, so add a second one`,
     };
   return { ports: joined.map(([first, last]) => (first === last ? first : `${first}-${last}`)).join(',') };
 }
@@ -169,13 +169,13 @@ export function checkChoice(given: AnyChoice, destination: string): Choice | Cho
     if ('fault' in network) return refuse(network.fault);
     if (network.cidr === destination || !isWithin(network.cidr, destination))
       return refuse(
-        `${text} is not a smaller part of the destination ${destination}; except only networks inside it`,
+        `${text} is not a smaller part of the destination ${destination}; an exception must be inside the destination`,
       );
     networks.add(network.cidr);
   }
   if (networks.size > MOST_IN_CHOICE)
     return refuse(
-      `${networks.size} exceptions are too many; a route takes ${MOST_IN_CHOICE}, so split its destination`,
+      `${networks.size} exceptions are too many; a route allows at most ${MOST_IN_CHOICE}, so split its destination`,
     );
   const order = (cidr: Cidr): string => addressHex(cidr) + String(prefixLength(cidr)).padStart(3, '0');
   return { protocol, ...checked, except_cidrs: [...networks].sort((a, b) => (order(a) < order(b) ? -1 : 1)) };

@@ -55,7 +55,7 @@ function faultOfName(name: string): string | undefined {
   if (!DEVICE.test(device))
     return `${JSON.stringify(name)} is not an uplink. Give an interface such as wan1, or a gateway on one such as eth0@192.0.2.1`;
   if (device === 'lo' || device.startsWith('arctun'))
-    return `${device} does not lead to the internet. Give the interface of a line`;
+    return `${device} does not lead to the internet. Specify the interface of an internet connection`;
   if (rest.length === 0) return undefined;
   const gateway = canonicalIp(rest.join('@'));
   if (gateway === undefined)

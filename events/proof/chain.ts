@@ -49,7 +49,8 @@ export function transactionMessage(lastHash: string): Uint8Array {
 /** What is wrong with an event, in words that follow "event N of ORIGIN: "; undefined when it links. */
 export function linkFault(head: ChainHead, event: Omit<HashedFields, 'actor'>): string | undefined {
   if (event.origin !== head.origin || event.stream !== head.stream) return 'it belongs to another chain';
-  if (event.seq !== head.seq + 1) return `its sequence number is ${event.seq} where ${head.seq + 1} is due`;
+  if (event.seq !== head.seq + 1)
+    return `its sequence number is ${event.seq} but ${head.seq + 1} was expected`;
   if (event.prev_hash !== head.hash) return 'its prev_hash is not the hash of the event before it';
   if (event.hlc <= head.hlc) return 'its clock is not after that of the event before it';
   return undefined;

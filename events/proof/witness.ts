@@ -174,7 +174,7 @@ export function createWitness(deps: WitnessDeps): Witness {
       const note = parseNote(offered);
       const checkpoint = note && parseCheckpoint(note.text);
       if (note === undefined || checkpoint === undefined)
-        return { kind: 'refused', reason: 'it is no checkpoint' };
+        return { kind: 'refused', reason: 'it is not a checkpoint' };
       if (checkpoint.origin !== of || of === origin)
         return { kind: 'refused', reason: `it is a checkpoint of ${checkpoint.origin}` };
       const key = keyOf(publicKey);
@@ -233,8 +233,7 @@ export function noteFault(
     return `it is not signed by ${stored.origin}`;
   if (root !== undefined && Buffer.compare(root, checkpoint.root) !== 0)
     return 'its root is not that of the events before it: they were changed after it was signed';
-  if (treeBeside(stored, checkpoint) === undefined)
-    return 'the tree stored beside it is not the one it was signed over';
+  if (treeBeside(stored, checkpoint) === undefined) return 'the stored tree is not the one that was signed';
   for (const line of note.signatures) {
     const witness = witnessOf(line.name);
     const theirs = witness && keyFor(witness);

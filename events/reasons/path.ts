@@ -2,14 +2,14 @@
 import type { Reason } from './reason.ts';
 
 const TEXTS = {
-  silent: 'the peer does not answer',
+  silent: 'the peer does not respond',
   no_route: 'this host has no route to the peer',
   own_filter: "this host's firewall drops the packets",
   reverse_filter: "this host's firewall drops the peer's packets as they arrive",
-  stalled: 'the interface has stopped taking packets',
-  portal: 'a portal redirects the connections',
-  foreign: 'another server answers in place of the peer',
-  filter: "a filter closes the agent's ports",
+  stalled: 'the interface has stopped accepting packets',
+  portal: 'a captive portal redirects the connections',
+  foreign: "a different server responds at the peer's address",
+  filter: "a firewall blocks the agent's ports",
   size: 'small packets pass, but packets of full size do not',
   name: "the peer's name does not resolve",
   agent: "the peer's agent is not running",

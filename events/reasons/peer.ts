@@ -13,7 +13,7 @@ const TEXTS = {
   silent: 'it does not answer',
   unverified: 'its answers do not verify',
   stopped: 'the peer announced that it stops',
-  receives_nothing: 'it answers, but the changes of this host do not arrive there',
+  receives_nothing: "it responds, but does not receive this host's changes",
   other_history: 'it holds another history of this host, so it receives no changes',
   same_private_address: 'it does not answer, and this host has the same private address',
   invalid_signature: 'invalid signature',
@@ -22,7 +22,7 @@ const TEXTS = {
   not_bootstrapped: 'the remote agent is not bootstrapped; run `arctic bootstrap` against it first',
   removed_there:
     'the remote agent has removed this host from its cluster; add this host there, or the remote one on a third member ' +
-    '(`arctic peers add HOST:PORT`); when neither is taken, re-bootstrap one of the two',
+    '(`arctic peers add HOST:PORT`); if both fail, re-bootstrap one of the two',
   unknown_peer: 'the remote agent does not know this peer yet',
   already_member: 'peer already exists in cluster',
   self: 'the address leads back to this agent',
@@ -35,7 +35,7 @@ const TEXTS = {
   history_too_long:
     "the history of this older agent is too long to check; add it with 'arctic peers add HOST:PORT' on a member",
   join_unfinished:
-    "the remote agent is joining another cluster and admits nobody meanwhile; repeat that join, or run 'arctic peers add' there",
+    "the remote agent is joining another cluster and cannot admit peers until then; repeat that join, or run 'arctic peers add' there",
   protocol: 'no common protocol version; upgrade the older agent',
   expired: 'the handshake took too long or was answered before',
   license_changed: 'the license was replaced during the handshake',

@@ -4,10 +4,10 @@ import type { Effect, EffectKind, Fate, FateChange, Flows, Hop } from '../effect
 export const EFFECT_WORDS: Readonly<Record<EffectKind, string>> = {
   unencrypted: 'unencrypted',
   unguarded: 'unencrypted in an outage',
-  refused: 'refused',
-  moved: 'another exit',
+  refused: 'rejected',
+  moved: 'different exit',
   carried: 'newly carried',
-  failover: 'another failover',
+  failover: 'different failover',
 };
 
 const MAX_EXCEPTIONS = 3;
@@ -53,10 +53,10 @@ function hopText({ service, exits: [exit, ...fallbacks], on_failure }: Hop): str
 
 /** `to hub (east-hub), then to west (hub-west, reject)`. */
 export function fateText({ outcome, hops }: Fate): string {
-  if (outcome === 'direct') return 'direct';
+  if (outcome === 'direct') return 'bypassed';
   const last = hops.at(-1);
   if (outcome === 'carried' || last === undefined) return hops.map(hopText).join(', then ');
-  const refusal = `refused (${last.service.name}${last.exits.length === 0 ? ' has no exit' : ''})`;
+  const refusal = `rejected (${last.service.name}${last.exits.length === 0 ? ' has no exit' : ''})`;
   return [...hops.slice(0, -1).map(hopText), refusal].join(', then ');
 }
 

@@ -8,18 +8,18 @@ export type Limit = (typeof LIMITS)[number];
 export type PastLimit = (typeof PAST_LIMITS)[number];
 
 const LIMIT_WORDS: Readonly<Record<Exclude<PastLimit, 'idle'>, string>> = {
-  line: 'limited by the line',
-  loss: 'limited by loss on the line',
+  line: 'limited by the link',
+  loss: 'limited by packet loss',
   bandwidth_limit: 'limited by its bandwidth limit',
   cpu: 'limited by the CPU',
   application: 'limited by the application',
-  unknown: 'limit unknown',
+  unknown: 'bottleneck unknown',
 };
 
 export const megabitsText = (mbps: number): string =>
   mbps < 0.1 ? `${figureText(mbps * 1_000)} kbit/s` : `${figureText(mbps)} Mbit/s`;
 
-/** `28 Mbit/s, limited by the line`. A newer agent may name further limits. */
+/** `28 Mbit/s, limited by the link`. A newer agent may name further limits. */
 export const paceText = ({
   mbps,
   limited_by,
@@ -60,9 +60,9 @@ export const LINE_ROWS: readonly (readonly [title: string, text: (figures: Figur
     ({ rate_mbps, limit_found }) =>
       rate_mbps === null ? '-' : `${limit_found ? '' : 'at least '}${megabitsText(rate_mbps)}`,
   ],
-  ['Base round trip', ({ base_rtt_ms }) => withUnit(base_rtt_ms, 'ms')],
+  ['Base RTT', ({ base_rtt_ms }) => withUnit(base_rtt_ms, 'ms')],
   ['Queue', ({ queue_ms }) => withUnit(queue_ms, 'ms')],
-  ['Own loss', ({ own_loss_percent }) => withUnit(own_loss_percent, '%')],
+  ['Baseline loss', ({ own_loss_percent }) => withUnit(own_loss_percent, '%')],
   ['Congestion loss', ({ congestion_loss_percent }) => withUnit(congestion_loss_percent, '%')],
   ['State', stateText],
 ];

@@ -22,21 +22,21 @@ export const CAUSES = {
   log_restored: 'log rewound, or restored from a backup or snapshot',
   log_stalled: 'the log could not be written',
   log_ended: 'the log ends',
-  hub_silent: 'the hub gave no answer',
+  hub_silent: 'the hub did not respond',
   no_route: 'no route covered the network',
-  unencrypted: 'packets left in the clear',
+  unencrypted: 'packets left unencrypted',
   dropped: 'the host dropped packets',
   failed: 'connections did not open, or were reset',
   lingering: 'older direct connections continued',
-  exempt: 'the agent left connections alone',
-  far_side: 'the far site began connections',
+  exempt: 'some connections are exempt from capture',
+  far_side: 'the remote site opened connections',
   bypassed: 'the service was bypassed',
 } as const;
 export type Cause = keyof typeof CAUSES;
 
 export const FATES = {
-  direct: 'direct and NOT encrypted',
-  refused: 'refused',
+  direct: 'bypassed and NOT encrypted',
+  refused: 'rejected',
   failed: 'failed',
   unknown: 'unknown',
 } as const;
@@ -107,9 +107,9 @@ export const gravest = <One extends Lapse>(lapses: readonly One[]): One | undefi
   lapses.toSorted(bySeverity)[0];
 
 /** A crash removes the agent's rules and leaves the guard, but no agent saw the host afterwards. */
-const AFTER_A_CRASH = { direct: ', probably NOT encrypted', reject: ', probably refused' } as const;
+const AFTER_A_CRASH = { direct: ', probably NOT encrypted', reject: ', probably rejected' } as const;
 
-/** `non-TCP traffic refused`. */
+/** `non-TCP traffic rejected`. */
 export function fateText(lapse: Lapse): string {
   const { traffic, protocols, tcp_only, cause, on_failure, hub } = lapse;
   return printable(
@@ -126,7 +126,7 @@ export function fateText(lapse: Lapse): string {
 export const causeText = ({ cause, detail }: Pick<Lapse, 'cause' | 'detail'>): string =>
   printable(`${CAUSES[cause] ?? cause}${detail === null ? '' : ` (${detail})`}`);
 
-/** `direct and NOT encrypted: exit down (TCP port 61000 of 192.0.2.2 cannot be reached)`. */
+/** `bypassed and NOT encrypted: exit down (TCP port 61000 of 192.0.2.2 cannot be reached)`. */
 export const lapseText = (lapse: Lapse, since: string | null = null): string =>
   `${fateText(lapse)}${since === null ? '' : ` since ${utcText(since)}`}: ${causeText(lapse)}`;
 

@@ -9,7 +9,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: The agent on {{ $labels.instance }} does not answer.
+          summary: The agent on {{ $labels.instance }} is not responding.
           remedy: "On a full member: arctic peers list. On that host: systemctl status arctic; arctic doctor"
           runbook: /usr/share/doc/arctic/conditions.md#agent-silent
       # A Prometheus that starts while the agent of its service discovery is down has no target that could be down.
@@ -18,7 +18,7 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: Prometheus has discovered no Arctic agent.
+          summary: Prometheus has not discovered any Arctic agents.
           remedy: Check the agent and the credential in http_sd_configs.
       # The verdict shows a bypass also without traffic. The counter shows packets that other rules lead past a service.
       - alert: ArcticTrafficUnencrypted
@@ -46,7 +46,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: Site {{ $labels.site }} is silent. The traffic of {{ $value }} of its services is probably NOT encrypted.
+          summary: Site {{ $labels.site }} is unreachable. The traffic of {{ $value }} of its services is probably bypassed (NOT encrypted).
           remedy: "On a full member or on that host: arctic status"
           runbook: /usr/share/doc/arctic/conditions.md#peer-unreachable
       - alert: ArcticUplinkDown
@@ -63,7 +63,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.code }} is active on {{ $labels.instance }}."
+          summary: "The condition {{ $labels.code }} is active on {{ $labels.instance }}."
           remedy: "On that host: arctic doctor"
           runbook: /usr/share/doc/arctic/conditions.md#{{ $labels.code }}
       - alert: ArcticConditionWarning
@@ -71,7 +71,7 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.code }} is active on {{ $labels.instance }}."
+          summary: "The condition {{ $labels.code }} is active on {{ $labels.instance }}."
           remedy: "On that host: arctic doctor"
           runbook: /usr/share/doc/arctic/conditions.md#{{ $labels.code }}
       - alert: ArcticLicenseEnds
@@ -79,7 +79,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: >-
-            The license of {{ $labels.instance }} {{ if gt $value 0.0 }}ends in {{ $value | humanizeDuration }}{{ else }}has ended{{ end }}.
+            The license of {{ $labels.instance }} {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}.
           remedy: arctic license install FILE
           runbook: /usr/share/doc/arctic/conditions.md#license-warning
       - alert: ArcticReconcilerFailing
@@ -97,7 +97,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: More than 5 % of the connections of service {{ $labels.name }} fail on the way.
+          summary: More than 5 % of the connections of service {{ $labels.name }} are failing.
           remedy: "arctic services get {{ $labels.name }}; arctic doctor"
           runbook: /usr/share/doc/arctic/conditions.md#traffic-failed
       # The scrape of a silent or slow member is no fault of the agent that forwards it.
@@ -106,7 +106,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: The API on {{ $labels.instance }} answers with server errors.
+          summary: The API on {{ $labels.instance }} is returning server errors.
           remedy: journalctl -u arctic -p warning
       - alert: ArcticApiSlow
         expr: >-
@@ -115,5 +115,5 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: One in a hundred API requests on {{ $labels.instance }} takes over half a second.
+          summary: The 99th percentile of API latency on {{ $labels.instance }} is above 500 ms.
           remedy: "Look at the host's CPU and disk; arctic debug bundle"

@@ -127,7 +127,7 @@ function api(): string {
     '## Concurrent requests',
     `Expensive requests run in lanes. When all slots of a lane are taken, up to ${MOST_WAITING} requests wait in order. A request that finds no\n` +
       'room, or waits too long, gets 503 with `Retry-After`. While requests wait, the agent disconnects a client in that lane that has stopped\n' +
-      `sending its body or reading its answer for ${STALLED_SECONDS} s. A request with \`at\` counts as one for a past state.`,
+      `sending its body or reading its response for ${STALLED_SECONDS} s. A request with \`at\` counts as one for a past state.`,
     table(
       ['Lane', 'Slots', 'Longest wait'],
       Object.values(LANES).map(({ of, slots, waitSeconds }) => [of, String(slots), `${waitSeconds} s`]),
@@ -139,9 +139,9 @@ function api(): string {
         code(route),
         `${access.summary}${access.dryRun ? '; has a [dry run](#dry-runs)' : ''}`,
         scopeText(access),
-        access.bare === true ? 'answers' : '412',
-        access.suspended === true ? 'answers' : '422',
-        access.internal === true ? 'answers' : '403',
+        access.bare === true ? 'allowed' : '412',
+        access.suspended === true ? 'allowed' : '422',
+        access.internal === true ? 'allowed' : '403',
       ]),
     ),
     '## Error codes',
@@ -158,8 +158,8 @@ function api(): string {
 }
 
 const WHEN_LIMITED = {
-  fact: 'counts if about itself',
-  credential: 'counts for its site',
+  fact: 'accepted if about itself',
+  credential: 'accepted for its own site',
   joining: 'no effect',
   record: 'kept as its own record',
   refused: 'refused',
@@ -167,8 +167,8 @@ const WHEN_LIMITED = {
 
 function eventCatalogue(): string {
   return page(
-    '# Catalogue of events',
-    'Everything that can happen. `config` events are replicated to every peer; `local` events stay on their host. Older versions are lifted on read.',
+    '# Event types',
+    'This page lists every event type. `config` events are replicated to every peer, and `local` events stay on their host. Older versions of an event are upgraded when they are read.',
     table(
       ['Type', 'Stream', 'Version', 'Meaning', 'From a limited member'],
       Object.entries(CATALOGUE).map(([type, row]) => [

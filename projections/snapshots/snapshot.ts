@@ -99,7 +99,7 @@ export function loadSnapshot(
   if (row === undefined || row.foldVersion !== FOLD_VERSION) return undefined;
   if (row.position > head) {
     onProblem(
-      `snapshot of position ${row.position} is newer than the log (${head}); folding the log instead`,
+      `snapshot of position ${row.position} is newer than the log (${head}); replaying the log instead`,
     );
     return undefined;
   }
@@ -107,11 +107,11 @@ export function loadSnapshot(
     const state = checked(row.state);
     if (state !== undefined)
       return { fold: Fold.decode(inflateRawSync(state), trusts), position: row.position };
-    onProblem(`snapshot of position ${row.position} is damaged; folding the log instead`);
+    onProblem(`snapshot of position ${row.position} is damaged; replaying the log instead`);
     return undefined;
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
-    onProblem(`snapshot of position ${row.position} cannot be read (${reason}); folding the log instead`);
+    onProblem(`snapshot of position ${row.position} cannot be read (${reason}); replaying the log instead`);
     return undefined;
   }
 }

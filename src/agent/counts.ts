@@ -89,7 +89,7 @@ export async function startCounts(
         },
       );
   if (lines !== undefined) {
-    undo.add('counts of the lines', lines.stop);
+    undo.add('link byte counters', lines.stop);
     await lines.follow();
     addresses.onChanged(() => void lines.follow());
     projections.bus.on('changed', (name) => void (name === 'peers' && lines.follow()));

@@ -27,7 +27,7 @@ async function until(isDone: () => boolean): Promise<void> {
   const deadline = performance.now() + ANSWER_LIMIT_MS;
   while (!isDone()) {
     if (performance.now() > deadline)
-      throw new Error(`the service manager did not answer within ${ANSWER_LIMIT_MS / 1_000} s`);
+      throw new Error(`the service manager did not respond within ${ANSWER_LIMIT_MS / 1_000} s`);
     await sleep(POLL_MS);
   }
 }

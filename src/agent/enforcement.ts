@@ -138,7 +138,7 @@ export function wireEnforcement(
     flowReset.follow(checked);
     if (checked.some((event) => event.type === 'license.state_changed' && event.data.to === 'suspended'))
       logger.warn(
-        'the license is suspended: traffic goes directly and unencrypted, unless on_failure is reject',
+        'the license is suspended: traffic is bypassed (NOT encrypted), unless on_failure is reject',
       );
   });
   undo.add('flow reset', () => {

@@ -69,7 +69,7 @@ export function createInnerNetworkWatch({ kernel, clock, memory, uplinks, peers,
       const text = JSON.stringify(networks.current());
       if (text !== (memory.get() ?? '[]')) await memory.set(text);
     } catch (error) {
-      logger.warn({ err: error }, 'could not note the inner networks of this host');
+      logger.warn({ err: error }, 'could not record the internal networks of this host');
       readAfter(RETRY_MS);
     }
   }

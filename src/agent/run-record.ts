@@ -55,7 +55,10 @@ export function createRunRecord(path: string, { clock, log, record, isRecorded, 
       hasFailed = false;
     } catch (error) {
       if (!hasFailed)
-        logger.warn({ err: error }, 'could not write the alive mark; a crash would be dated too early');
+        logger.warn(
+          { err: error },
+          'could not write the liveness mark, so a crash would be recorded with too early a time',
+        );
       hasFailed = true;
     }
   }

@@ -36,7 +36,7 @@ export async function startRuns(
       );
     } catch (error) {
       fault = error instanceof Error ? error.message : String(error);
-      logger.error({ reason: fault }, 'could not rewind the log; mend the cause, and restart the agent');
+      logger.error({ reason: fault }, 'could not rewind the log; fix the cause, and restart the agent');
     }
     rewinding = undefined;
     if (isStopping) return;
@@ -48,7 +48,7 @@ export async function startRuns(
     if (fault !== undefined)
       throw new ArcticError(
         'UNAVAILABLE',
-        `the last rewind failed: ${fault}. Mend the cause, and restart the agent.`,
+        `the last rewind failed: ${fault}. Fix the cause, and restart the agent.`,
       );
     if (rewinding !== undefined) return rewinding.aside;
     const aside = asideOf(settings, platform.clock.now());

@@ -25,7 +25,7 @@ export class Unwinding {
       try {
         await step.undo();
       } catch (error) {
-        this.#logger.error({ err: error, part: step.what }, 'could not stop in order');
+        this.#logger.error({ err: error, part: step.what }, 'could not shut down cleanly');
       }
     }
   }

@@ -103,7 +103,7 @@ export async function wireUplinks(
             : undefined;
           if (history?.length)
             logger.warn(
-              "no member answers, so gossip also tries the host's own routing and its former uplinks",
+              "no member responds, so gossip also tries the host's own routing and its former uplinks",
             );
           else if (wasDetoured) logger.info('gossip uses only the declared uplinks again');
           else return;

@@ -42,7 +42,7 @@ export function registerSilentSiteMetrics(context: ApiContext): void {
   const registers = [context.registry];
   new Gauge({
     name: 'arctic_peer_unreachable',
-    help: '1 while this host cannot reach the member, else 0.',
+    help: '1 while this host cannot reach the member, otherwise 0.',
     labelNames: ['peer', 'name'],
     registers,
     collect() {
@@ -53,7 +53,7 @@ export function registerSilentSiteMetrics(context: ApiContext): void {
   });
   new Gauge({
     name: 'arctic_silent_site_service',
-    help: 'On a full member: 1 for the probable fate of a service that enters at an unreachable site: direct, refused or fallback.',
+    help: 'On a full member, 1 for the probable traffic state of each service whose entry is unreachable: direct (bypassed, NOT encrypted), refused (rejected), or fallback.',
     labelNames: ['service', 'name', 'site', 'traffic'],
     registers,
     collect() {
@@ -63,7 +63,7 @@ export function registerSilentSiteMetrics(context: ApiContext): void {
   });
   new Gauge({
     name: 'arctic_services_fail_open',
-    help: 'Services that enter here, have no fallback exit, and send their traffic unencrypted when their exit is lost.',
+    help: 'Number of services that enter at this host, have no fallback exit, and are bypassed (NOT encrypted) if their exit fails.',
     registers,
     collect() {
       const { views, identity } = context;

@@ -101,10 +101,7 @@ export function decideAdmitOnTerms(
 ): Decision<PeerId> {
   const { peer_id: id, consent } = candidate;
   if (terms.replaces === id)
-    throw new HandshakeError(
-      'HANDSHAKE_FAILED',
-      otherReason('the new host is the peer that it is to replace'),
-    );
+    throw new HandshakeError('HANDSHAKE_FAILED', otherReason('the new host cannot replace itself'));
   if (terms.reach === undefined && !isLimited(views, id) && hasLocks(views))
     requireFeature([rowOf(candidate)], 'serviceLocks');
   const room = vacated(views, terms);

@@ -23,7 +23,7 @@ export function requireClientNetworks(given: readonly string[]): string[] {
   if (networks.length > MOST_IN_REACH)
     throw invalid(
       '/client_networks',
-      `a peer has at most ${MOST_IN_REACH} client networks; give wider ones.`,
+      `a peer has at most ${MOST_IN_REACH} client networks; combine them into larger networks.`,
     );
   return networks;
 }

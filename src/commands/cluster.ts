@@ -21,7 +21,7 @@ export function decideInitCluster(
   if (!force) {
     throw new ArcticError(
       'ALREADY_EXISTS',
-      `cluster ${id} is initialised already; to write its record again use: arctic cluster init --force`,
+      `cluster ${id} is already initialized; to write its record again use: arctic cluster init --force`,
     );
   }
   return {

@@ -128,7 +128,7 @@ export function decideRevokeCredential(
 ): Decision<null> {
   requireWritable(views, context);
   const credential = requireCredential(views, clientId);
-  if (credential.revoked) throw new ArcticError('NOT_FOUND', `credential ${clientId} was revoked already.`);
+  if (credential.revoked) throw new ArcticError('NOT_FOUND', `credential ${clientId} was already revoked.`);
   if (clientId === callerClientId) {
     throw new ArcticError(
       'CANNOT_REVOKE_CURRENT',

@@ -130,7 +130,7 @@ function* recalling(log: Log, { idempotencyKey, formerKey, exclusivePrefix }: Co
   if (earlier === undefined && exclusivePrefix !== undefined && log.recallsPrefix(exclusivePrefix))
     throw new ArcticError(
       'IDEMPOTENCY_KEY_REUSED',
-      'nothing was changed: this Idempotency-Key was used with another body. Send a new key.',
+      'nothing was changed: this Idempotency-Key was used with a different body. Send a new key.',
     );
   return earlier;
 }
@@ -147,7 +147,7 @@ const versionIn = (views: Views, id: string): number | undefined =>
 function requireVersion({ entity, versions }: NonNullable<CommandRequest['expected']>, version: number) {
   if (versions.includes(version)) return;
   const difference =
-    versions.length === 0 ? 'has another ETag' : `is at version ${version}, not ${versions.join(' or ')}`;
+    versions.length === 0 ? 'has a different ETag' : `is at version ${version}, not ${versions.join(' or ')}`;
   throw new ArcticError('CONFLICT', `${entity} ${difference}: it changed since you read it; read it again.`);
 }
 

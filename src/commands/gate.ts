@@ -99,7 +99,7 @@ export function refuseLockedOut(
   if (!rewind.locksOut(client_id) && !rewind.locksOut(made_by)) return;
   throw new ArcticError(
     'UNAUTHORIZED',
-    `credential ${client_id} was revoked, rotated or limited in the history that this host has rewound, and the rewind repeats that. Use another credential, or the recovery token.`,
+    `credential ${client_id} was revoked, rotated or limited in the history that this host has rewound, and the rewind applies that change again. Use another credential, or the recovery token.`,
   );
 }
 

@@ -62,7 +62,7 @@ function refuseTooFewNodes(views: Views, license: LicenseDocumentView): void {
   throw new ArcticError(
     'NODE_LIMIT_EXCEEDED',
     `license ${license.license_id} allows ${license.max_nodes} node${license.max_nodes === 1 ? '' : 's'}, and this cluster has ` +
-      `${members.length} members: the services of ${shown.join(', ')} would stop at once, and the license in force cannot be put ` +
+      `${members.length} members: the services of ${shown.join(', ')} would stop at once, and the current license cannot be put ` +
       'back. Ask the issuer for one with more nodes, or remove peers that are not used first.',
   );
 }

@@ -53,7 +53,11 @@ export function* requiringUnlocked(views: Views, site: PeerId, events: readonly 
     Math.floor(MAX_COMPARISONS / locked.reduce((sum, { id }) => sum + views.routes.countOf(id), 1)),
   );
   if (routes.length > most)
-    throw limitedRefusal(views, site, `may change at most ${most} routes at once beside its locked services`);
+    throw limitedRefusal(
+      views,
+      site,
+      `may change at most ${most} routes at once in addition to its locked services`,
+    );
   const guarded: { readonly service: ServiceView; readonly traffic: ReturnType<typeof trafficOf> }[] = [];
   for (const service of locked)
     yield* forEachOf(

@@ -53,7 +53,7 @@ export function absenceOf(views: Pick<Views, 'license'>, { membership }: PeerVie
 
 /** Said of a peer whose history ended because it signed two. The health table knows it by its first words. */
 export const forkedReason = (forkedAt: number): string =>
-  `signed two histories: from its event ${forkedAt} on nothing of it counts on any host`;
+  `signed two histories: all hosts ignore its events from number ${forkedAt} onward`;
 
 const memberCount = (views: Views): number => views.peers.list().filter(isMember).length;
 
@@ -71,7 +71,7 @@ export function decideInvitePeer(
   context: DecisionContext,
 ): Decision<null> {
   const license = requireChangeable(views, context);
-  requireFull(views, context, 'may admit nobody', `arctic peers add ${command.address}`);
+  requireFull(views, context, 'may not admit peers', `arctic peers add ${command.address}`);
   requireAddress(command.address);
   const known = memberAt(views, command.address, command.silent);
   if (known !== undefined) throw addressTaken(known, context.localPeer);
@@ -280,7 +280,7 @@ export function decideRemovePeer(
   }
   const peer = requirePeer(views, id);
   if (peer.membership === 'removed' && !isDisputed) {
-    throw new ArcticError('NOT_FOUND', `peer ${id} (${peer.name}) was removed already.`);
+    throw new ArcticError('NOT_FOUND', `peer ${id} (${peer.name}) was already removed.`);
   }
   const { events, result } = decideWithdrawSecrets(views, id, context);
   const last_seq = views.roles().ends.get(id)?.seq ?? lastSeq;

@@ -161,7 +161,7 @@ function* mirroredRoutes(
   }
   if (mirrored.size > 0) return [...mirrored.values()];
   throw refusal(
-    `none of its routes takes traffic from ${(given ?? local).join(', ')}. Give the clients' networks with --client-cidr.`,
+    `none of its routes matches traffic from ${(given ?? local).join(', ')}. Give the clients' networks with --client-cidr.`,
   );
 }
 

@@ -37,7 +37,7 @@ export function* wayBackEvents(
     yield* forEachOf(views.routes.eachOf(other.id), ({ dest_cidr }) => {
       isRival ||= overlaps(dest_cidr);
     });
-    if (isRival) throw refuse(`may not add a way to its networks beside service ${other.name}`);
+    if (isRival) throw refuse(`may not add a route to its networks in addition to service ${other.name}`);
   }
   const covers = (networks: readonly string[], cidr: string | null): boolean =>
     cidr !== null && networks.some((network) => isWithin(cidr, network));
@@ -58,7 +58,7 @@ export function* wayBackEvents(
         );
       if (event.data.service_id !== created.entity) return false;
       if (covers(own, destinationOf(event.data)) && covers(reach, event.data.source_cidr)) return true;
-      throw refuse('may lead a service only from its reach to its own client networks');
+      throw refuse('may create a service only from networks in its reach to its own client networks');
     }),
   );
 }

@@ -31,7 +31,7 @@ export const messageOf = (error: unknown): string => (error instanceof Error ? e
 /** Relative, for a proxy that serves the agent under a path. Without credentials, so that a 401 never opens the browser's own password dialog. */
 const send = (url: string, init: RequestInit): Promise<Response> =>
   fetch(`.${url}`, { ...init, credentials: 'omit', cache: 'no-store' }).catch(() => {
-    throw new Error('The agent does not answer.');
+    throw new Error('The agent is not responding.');
   });
 
 export class Forbidden extends Error {}
@@ -39,7 +39,7 @@ export class Forbidden extends Error {}
 async function refusal(response: Response): Promise<Error> {
   const body = await response.json().catch(() => ({}));
   return new (response.status === 403 ? Forbidden : Error)(
-    String(body.error_description ?? body.error ?? `The agent answered with HTTP ${response.status}.`),
+    String(body.error_description ?? body.error ?? `The agent responded with HTTP ${response.status}.`),
   );
 }
 
@@ -94,7 +94,7 @@ export function openApi({ access_token, scope }: Grant, onEnd: (api: Api) => voi
     if (response.status === 401 && host) await ask('/v1/timeline/head', {}, {});
     else if (response.status === 401) onEnd(api);
     if (response.status === 404 && host)
-      throw new Error('That peer is no member, or its version is too old for this view.');
+      throw new Error('That peer is not a member, or its version is too old for this view.');
     throw await refusal(response);
   }
 

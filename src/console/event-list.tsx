@@ -66,7 +66,7 @@ export const EventTable = ({
 export function EventList({
   title,
   only,
-  none = 'No event matches.',
+  none = 'No matching events.',
 }: {
   readonly none?: string;
   readonly title: string;

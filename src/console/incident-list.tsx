@@ -51,7 +51,7 @@ export function IncidentList({
   const silent = story.missing.filter(({ explained }) => !explained).map(({ host }) => host);
   return (
     <>
-      {silent.length > 0 && <p class="muted">No answer from {silent.join(', ')}.</p>}
+      {silent.length > 0 && <p class="muted">No response from {silent.join(', ')}.</p>}
       <ul class="stack">
         {problemsOf(story).map((incident) => (
           <li key={incident.text} class="card finding incident">

@@ -7,8 +7,8 @@ import { useLoad, useSession } from './session.ts';
 
 const MOST_USERS = 5;
 const NO_CLIENTS: Partial<Record<NonNullable<Answer<'GET /v1/usage'>['clients']>, string>> = {
-  off: 'This host keeps no addresses of clients.',
-  expired: 'The addresses of this period have expired.',
+  off: 'This host does not record client addresses.',
+  expired: 'The client addresses for this period have expired.',
   partly_expired: 'The oldest addresses have expired.',
 };
 
@@ -47,7 +47,7 @@ export function LargestUsers({ host, of, range, version }: Props) {
       <>
         <Table columns={by === 'client' ? ['Client', 'Download', 'Upload'] : ['Service', 'Received', 'Sent']}>
           {rows.map((one) => row(one.name ?? one.key ?? 'all others', one.received_bytes, one.sent_bytes))}
-          {by === 'service' && received !== null && sent !== null && row('all, on the line', received, sent)}
+          {by === 'service' && received !== null && sent !== null && row('total on the link', received, sent)}
         </Table>
         <p class="muted">{clients && NO_CLIENTS[clients]}</p>
       </>

@@ -25,12 +25,12 @@ export function LineNow({ near, far, serviceId }: { near: End; far: End; service
   const figures = line
     ? LINE_ROWS.map(([title, text]) => [title, ...[line.in, line.out].map((one) => (one ? text(one) : '-'))])
     : [];
-  const tables = Object.entries({ 'Service now': services, 'Line now': figures }).filter(
+  const tables = Object.entries({ 'Service now': services, 'Link now': figures }).filter(
     ([, rows]) => rows.length > 0,
   );
   if (tables.length === 0) return null;
   return (
-    <section class="card line-now" aria-label="Line and limits now">
+    <section class="card line-now" aria-label="Current link and bottlenecks">
       {tables.map(([title, rows]) => (
         <Table key={title} columns={[title, `${far.name} → ${near.name}`, `${near.name} → ${far.name}`]}>
           {rows.map(([name, from, to]) => (

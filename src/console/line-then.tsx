@@ -9,7 +9,7 @@ const megabits = (value: number) => rateText(value * 1e6);
 const LINE_ROWS = [
   ['Download rate', 'download_mbps', megabits],
   ['Upload rate', 'upload_mbps', megabits],
-  ['Round trip', 'round_trip_ms', (value: number) => `${rounded(value)} ms`],
+  ['RTT', 'round_trip_ms', (value: number) => `${rounded(value)} ms`],
   ['Loss', 'loss_percent', (value: number) => `${rounded(value)} %`],
 ] as const;
 
@@ -30,15 +30,15 @@ export function LineThen({ entry, service, at }: { entry: string; service: strin
     </tr>
   );
   return (
-    <section class="card line-now" aria-label="Line and limits then">
+    <section class="card line-now" aria-label="Past link and bottlenecks">
       <Table columns={['Service', 'Then']}>
         {row('Download', paceText(data.download))}
         {row('Upload', paceText(data.upload))}
         {data.connections !== null && row('New connections', `${data.connections}, ${data.failures} failed`)}
-        {calls && row('Call loss', calls)}
+        {calls && row('VoIP loss', calls)}
       </Table>
       {data.line && (
-        <Table columns={['Line', 'Then', 'Usually']}>
+        <Table columns={['Link', 'Then', 'Usually']}>
           {LINE_ROWS.map(([title, key, text]) =>
             row(
               title,

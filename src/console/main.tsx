@@ -47,7 +47,7 @@ function Console() {
         <h1 class="brand">
           <img src="console/icon.svg" alt="" /> Arctic console
         </h1>
-        <p class="muted">Your network, now and at any time before. The console changes nothing.</p>
+        <p class="muted">Your network, now and at any past time. The console is read-only.</p>
         <Problem error={error} />
         <p>
           Run <code>arctic console</code> and open its link, or sign in with a credential.

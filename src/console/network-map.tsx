@@ -63,13 +63,13 @@ function Labels({ ring, ...scene }: Scene & { readonly ring: Ring }) {
   return pairs
     .filter(isWanted)
     .sort((a, b) => Number(isSelected(b)) - Number(isSelected(a)) || rankOf(a.state) - rankOf(b.state))
-    .map(({ key, ends, services, spots, state, inState, rate }) => {
+    .map(({ key, ends, services, spots, state, word, inState, rate }) => {
       const box = spotFor(spots);
       const only = services.length === 1 ? services[0] : undefined;
       const name = only?.name ?? counted(services.length, 'service');
       const count = inState < services.length ? `${inState} ` : '';
-      const note = state === 'up' && rate > 0 ? rateText(rate) : `${count}${state}`;
-      const title = `${ends.map((id) => siteName(scene.network, id)).join(' and ')}, ${name}: ${note}`;
+      const note = state === 'up' && rate > 0 ? rateText(rate) : `${count}${word}`;
+      const title = `${ends.map((id) => siteName(scene.network, id)).join(' and ')}, ${name}: ${note}${word === 'bypassed' ? ', NOT encrypted' : ''}`;
       return (
         box && (
           <a

@@ -21,9 +21,7 @@ export function PathTable({
   return (
     <section class="card events">
       <h2>Paths now</h2>
-      <Table
-        columns={['Hosts', 'Path', 'State', 'Since', 'Round trip', 'Rate to the peer', 'Rate from the peer']}
-      >
+      <Table columns={['Hosts', 'Path', 'State', 'Since', 'RTT', 'Rate to the peer', 'Rate from the peer']}>
         {rows.map(({ host, id, name, path }) => (
           <tr key={`${host} ${id} ${pathText(path)}`}>
             <td>

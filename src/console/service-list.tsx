@@ -5,7 +5,7 @@ import { choiceSuffix } from '../../events/net/route-choice.ts';
 import type { Network, Observations, Service } from './answers.ts';
 import { counted, rateText, shortened, siteName } from './format.ts';
 import { Badge, Empty, Link, NeedsScope, Table } from './parts.tsx';
-import { isFocused, rankOf, stateOf } from './service-states.ts';
+import { isFocused, rankOf, stateOf, wordOf } from './service-states.ts';
 import { useSession } from './session.ts';
 import { SiteDetails } from './site-list.tsx';
 
@@ -18,13 +18,6 @@ interface Scene {
 
 const pathOf = (network: Network, service: Service): string =>
   `${siteName(network, service.source_peer_id)} → ${siteName(network, service.target_peer_id)}`;
-
-/** The verdict's word for a fault, as in `services list`. An agent before 1.8 sends only the state. */
-const wordOf = (service: Service, observations: Observations): string => {
-  const state = stateOf(service, observations);
-  const status = observations.get(service.id)?.verdict?.status ?? 'applied';
-  return state === 'up' || status === 'applied' ? state : status;
-};
 
 function ServiceDetails({ service, network, observations }: Scene & { readonly service: Service }) {
   const { place, go } = useSession();

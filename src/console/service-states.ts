@@ -7,19 +7,31 @@ export const rankOf = (state: string): number => WORST_FIRST.indexOf(state);
 export const stateOf = ({ id }: Service, observations: Observations): string =>
   observations.get(id)?.state ?? 'unknown';
 
+/** What happens to a service's traffic, in the glossary's words. An agent before 1.8 sends no verdict. */
+export function wordOf({ id }: Pick<Service, 'id'>, observations: Observations): string {
+  const { state = 'unknown', verdict, traffic } = observations.get(id) ?? {};
+  if (state === 'up') return 'carried';
+  const withoutVerdict = state === 'down' ? (traffic ?? 'not carried') : state;
+  const status = verdict === undefined || verdict.status === 'applied' ? withoutVerdict : verdict.status;
+  return status.replace(/direct$/, 'bypassed').replace(/refused$/, 'rejected');
+}
+
 /** A fault beyond a hub does not break the line to that hub. */
 function lineStateOf(service: Service, observations: Observations): string {
   const state = stateOf(service, observations);
   return state === 'down' && observations.get(service.id)?.verdict?.faults[0]?.hub ? 'degraded' : state;
 }
 
-/** The worst state on a line, the number of services in it, and the traffic of all. */
+/** The worst state on a line, the number of services in it and the word for them, and the traffic of all. */
 export function summaryOf(services: readonly Service[], observations: Observations) {
   const states = services.map((one) => lineStateOf(one, observations));
   const state = states.reduce((a, b) => (rankOf(b) < rankOf(a) ? b : a), 'up');
+  const worst = services.filter((_, index) => states[index] === state);
+  const [word = 'carried', ...others] = new Set(worst.map((one) => wordOf(one, observations)));
   return {
     state,
-    inState: states.filter((one) => one === state).length,
+    word: state === 'degraded' ? state : others.length === 0 ? word : 'not carried',
+    inState: worst.length,
     rate: services.reduce((sum, { id }) => sum + (observations.get(id)?.bits_per_second ?? 0), 0),
   };
 }

@@ -38,7 +38,7 @@ function tunnelFault({ port, peers }: TunnelStats, exit: PeerId, tcpIsDown: bool
   const silent = tcpIsDown && (peer.heardAgoMs ?? Number.POSITIVE_INFINITY) >= SILENT_WITH_TCP_MS;
   const [, host = 'the exit', at = port] = /^(.+):(\d+)$/.exec(peer.endpoint ?? '') ?? [];
   if (peer.phase === 'down' && peer.isTooNarrow) return `only small packets reach UDP port ${at} of ${host}`;
-  return silent || peer.phase === 'down' ? `UDP port ${at} of ${host} does not answer` : null;
+  return silent || peer.phase === 'down' ? `UDP port ${at} of ${host} does not respond` : null;
 }
 
 const lacksTunnelOnly = (paths: ServicePaths | undefined) => (paths?.tcp.fault ? null : paths?.tunnel.fault);

@@ -87,7 +87,7 @@ export function createAdmission(
     if (isLimited(deps.views, deps.localPeer))
       return new HandshakeError(
         'HANDSHAKE_FAILED',
-        otherReason("a limited member admits nobody; run 'arctic peers invite' on a full member"),
+        otherReason("a limited member cannot admit peers; run 'arctic peers invite' on a full member"),
       );
     try {
       // First, so that a host without an invitation learns nothing about the cluster from the other refusals.

@@ -76,7 +76,7 @@ export const ignoresLocks = (peer: { readonly name: string; readonly version: st
   failed(
     'HANDSHAKE_FAILED',
     otherReason(
-      `this cluster has locked services, but ${peer.name} runs ${peer.version}, which knows no locks; upgrade it, or admit it as a limited member`,
+      `this cluster has locked services, but ${peer.name} runs ${peer.version}, which does not support locks; upgrade it, or admit it as a limited member`,
     ),
   );
 
@@ -84,7 +84,7 @@ export const ignoresRoles = (peer: { readonly name: string; readonly version: st
   failed(
     'HANDSHAKE_FAILED',
     otherReason(
-      `this cluster uses limited members, but ${peer.name} runs ${peer.version}, which knows no roles; upgrade it first`,
+      `this cluster uses limited members, but ${peer.name} runs ${peer.version}, which does not support roles; upgrade it first`,
     ),
   );
 

@@ -28,7 +28,7 @@ export function createMembershipWatch(deps: {
         return 'peer left the cluster';
       case 'member':
         return before === 'set_aside'
-          ? 'peer has a node of the license again'
+          ? "peer is within the license's node limit again"
           : 'peer is a member of the cluster';
     }
   };

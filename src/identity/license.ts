@@ -89,7 +89,7 @@ export function issueLicense(
   };
   const faults = documentFaults(license);
   if (faults.length > 0)
-    throw new ArcticError('INVALID_REQUEST', 'these terms do not make a license.', faults);
+    throw new ArcticError('INVALID_REQUEST', 'these terms are not a valid license.', faults);
   return license;
 }
 

@@ -119,7 +119,7 @@ function claimsOf(payload: JWTPayload, kid: string | undefined): TokenClaims {
   const clientId = parseClientId(payload.sub);
   const scope = payload['scope'];
   if (issuer === undefined || issuer !== kid)
-    throw unauthorized('names another issuer than the key it is signed with');
+    throw unauthorized('names a different issuer than the key it is signed with');
   if (
     clientId === undefined ||
     typeof scope !== 'string' ||

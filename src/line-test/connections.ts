@@ -37,17 +37,17 @@ const CAUSES: Readonly<Record<string, string>> = {
   EHOSTUNREACH: 'no route to the host',
   ENETUNREACH: 'no route to the host',
   ENOTFOUND: 'the name does not resolve',
-  EAI_AGAIN: 'the name server does not answer',
-  ETIMEDOUT: 'no answer in time',
-  UND_ERR_CONNECT_TIMEOUT: 'no answer in time',
+  EAI_AGAIN: 'the name server does not respond',
+  ETIMEDOUT: 'no response in time',
+  UND_ERR_CONNECT_TIMEOUT: 'no response in time',
   ECONNRESET: 'the connection was closed',
   EPIPE: 'the connection was closed',
   ERR_STREAM_PREMATURE_CLOSE: 'the connection was closed',
 };
 
 function causeOf(error: unknown): string {
-  if (error instanceof Stranger) return 'another agent or a proxy answers there';
-  if (error instanceof SyntaxError) return 'the answer is malformed';
+  if (error instanceof Stranger) return 'a different agent or a proxy responds at that address';
+  if (error instanceof SyntaxError) return 'the response is malformed';
   const { code = '', message = '' } = error as NodeJS.ErrnoException;
   return CAUSES[code] ?? message.slice(0, 200);
 }
@@ -108,7 +108,7 @@ export function createConnections(host: Host, order: LineTestOrder): Connections
     const welcome = await receive(channel, Welcome);
     if ('congestion' in welcome)
       return { channel, congestion: job === 'download' ? welcome.congestion : congestion };
-    if (welcome.refused === 'busy') throw new ExitBusy(`${exit.name} takes part in another line test`);
+    if (welcome.refused === 'busy') throw new ExitBusy(`${exit.name} is busy with another link test`);
     throw new Fault(
       `${exit.name} ${welcome.refused === 'service' ? 'does not run the service' : 'has ended the test'}`,
     );

@@ -139,7 +139,7 @@ export async function beginAtEntry(host: Host, order: LineTestOrder): Promise<Be
   if (typeof idleProbe === 'string')
     throw new ArcticError(
       'UNAVAILABLE',
-      `cannot test the line to ${exit.name}. Ordinary TCP: ${ordinary}. Arctic: ${arctic}. Run 'arctic doctor' on the entry.`,
+      `cannot test the link to ${exit.name}. Ordinary TCP: ${ordinary}. Arctic: ${arctic}. Run 'arctic doctor' on the entry.`,
     );
 
   async function transfer(way: Way, direction: Direction, report: Report): Promise<Transfer> {

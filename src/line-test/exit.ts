@@ -57,7 +57,7 @@ export function createExit(host: Host, logger: Logger, isEntry: () => boolean): 
       const bounds = { seconds, megabytes };
       const endsAt = clock.monotonic() + testLimitMs(bounds);
       current = { id, peerId, bounds, endsAt, begun: new Set(), open: new Map() };
-      logger.info({ peer: peerId, service, ...bounds }, 'a peer tests the line to this host');
+      logger.info({ peer: peerId, service, ...bounds }, 'a peer is testing the link to this host');
     }
     if (current.begun.has(`${way} ${job}`)) return { refused: 'over' };
     current.begun.add(`${way} ${job}`);

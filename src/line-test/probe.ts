@@ -26,7 +26,7 @@ export function createProbe(channel: Channel, clock: Clock, own: () => Counters)
     for (;;) {
       const answer = await channel.message();
       const next = waiting.shift();
-      if (next === undefined) throw new SyntaxError('an answer has no question');
+      if (next === undefined) throw new SyntaxError('a reply matches no request');
       next(answer);
     }
   })().catch(channel.close);

@@ -17,24 +17,32 @@ export interface PathFigures {
 /** Null has no series. */
 type Figure<Of> = readonly [suffix: string, help: string, read: (of: Of) => number | boolean | null];
 
-const STATES: readonly Figure<Pick<Path, 'state'>>[] = [
+const statesOf = (subject: 'path' | 'uplink'): readonly Figure<Pick<Path, 'state'>>[] => [
   [
     'up',
-    '1 while it works, 0 while it is down.',
+    `1 while the ${subject} is up, 0 while it is down.`,
     ({ state }) => (state === 'unknown' ? null : state !== 'down'),
   ],
   [
     'carrying',
-    '1 while traffic may use it. A standby has 0 while it is not needed.',
+    `1 while traffic may use the ${subject}; 0 while it is down or is an idle standby.`,
     ({ state }) => state === 'carrying',
   ],
 ];
 
 const OF_PATHS: readonly Figure<Path>[] = [
-  ...STATES,
-  ['rtt_seconds', 'Round trip of the path.', ({ rttMs }) => rttMs && rttMs / 1_000],
-  ['sent_bytes_total', 'Sent on the path, without IP, TCP and UDP headers.', (path) => path.sentBytes],
-  ['received_bytes_total', 'Received on the path, without those headers.', (path) => path.receivedBytes],
+  ...statesOf('path'),
+  ['rtt_seconds', 'RTT of the path.', ({ rttMs }) => rttMs && rttMs / 1_000],
+  [
+    'sent_bytes_total',
+    'Bytes sent on the path, excluding IP, TCP, and UDP headers.',
+    (path) => path.sentBytes,
+  ],
+  [
+    'received_bytes_total',
+    'Bytes received on the path, excluding IP, TCP, and UDP headers.',
+    (path) => path.receivedBytes,
+  ],
 ];
 
 /** A host whose peers have no uplinks has no series. An end without uplinks has an empty label. */
@@ -54,14 +62,14 @@ export function registerPathMetrics(registry: Registry, figures: PathFigures): v
     });
   registerFigures(registry, {
     name: 'arctic_path_switches_total',
-    help: 'Switches of the paths to a peer: path_failed, path_restored, standby_began or standby_ended.',
+    help: 'Path changes for a peer, by type: path_failed, path_restored, standby_began, or standby_ended.',
     labelNames: ['peer', 'name', 'change'],
     read(give) {
       for (const { peerId: peer, change, count } of figures.switches())
         give({ peer, name: figures.nameOf(peer), change }, count);
     },
   });
-  for (const [suffix, help, read] of STATES)
+  for (const [suffix, help, read] of statesOf('uplink'))
     registerFigures(registry, {
       name: `arctic_uplink_${suffix}`,
       help,
@@ -74,7 +82,7 @@ export function registerPathMetrics(registry: Registry, figures: PathFigures): v
   for (const direction of ['sent', 'received'] as const)
     registerFigures(registry, {
       name: `arctic_uplink_${direction}_bytes_total`,
-      help: `IP packets that the agent ${direction} on the uplink, with all overhead.`,
+      help: `Bytes that the agent ${direction} on the uplink, including all headers and overhead.`,
       labelNames: ['uplink'],
       read(give) {
         for (const { name } of figures.uplinks())

@@ -259,7 +259,7 @@ export function switchesBetween(before: readonly Tracked[], after: readonly Trac
     ...[...groupBy(turned(works, isDead), ({ reason }) => reason ?? '')].flatMap(([reason, paths]) =>
       event('path_failed', paths, reason),
     ),
-    ...event('path_restored', turned(isDead, works), 'the peer answers again'),
+    ...event('path_restored', turned(isDead, works), 'the peer responds again'),
     ...event('standby_began', wereMetered.length === 0 ? metered : [], standbyReason(after)),
     ...event('standby_ended', hasReturned ? wereMetered : [], 'an active path works again'),
   ];
@@ -299,6 +299,6 @@ export function healthOf(
   if (cause?.reason_code)
     return { name, standby, state, reason: cause.reason, reason_code: cause.reason_code };
   if (state !== 'down') return { name, standby, state, reason: null };
-  const reason = side === 'uplink' ? 'no peer answers over it' : 'the peer does not answer over it';
+  const reason = side === 'uplink' ? 'no peer responds over it' : 'the peer does not respond over it';
   return { name, standby, state, reason, reason_code: 'silent' };
 }

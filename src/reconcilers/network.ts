@@ -228,7 +228,7 @@ function* planNetwork(
     differences.push(...addressing.differences);
     const contested = (cidr: string | null, other: string): Problem => ({
       service_id: one.service_id,
-      reason: `another host${other} on the network of ${one.name} has the address ${cidr} (duplicate address detection): give the service another`,
+      reason: `another host${other} on the network of ${one.name} has the address ${cidr} (duplicate address detection): give the service a different address`,
     });
     if (conflict !== undefined) problems.push(contested(one.ipv4_cidr, ` (${conflict.other})`));
     const refusal = observed.claims.refusals.find(({ linkIndex }) => linkIndex === link.index);

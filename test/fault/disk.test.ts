@@ -36,7 +36,11 @@ t.test(
         try {
           kept.push(...log.append([routeAdded(1 + kept.length)], operator));
         } catch (error) {
-          t.match(error, { code: 'UNAVAILABLE', status: 503, message: /disk is full.*resumes by itself/ });
+          t.match(error, {
+            code: 'UNAVAILABLE',
+            status: 503,
+            message: /disk is full.*resumes automatically/,
+          });
           refused += 1;
         }
       }

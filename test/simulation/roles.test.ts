@@ -241,7 +241,7 @@ t.test('a limited member admits nobody, and its clock stops no full member', asy
   setRole(hq, branch, LIMITED);
   setRole(hq, second, LIMITED);
   settle();
-  t.match(world.tryJoin(host(), branch.address, secret), { message: /a limited member admits nobody/ });
+  t.match(world.tryJoin(host(), branch.address, secret), { message: /a limited member cannot admit peers/ });
   branch.skew = second.skew = -600_000;
   world.time.advance(10_000);
   t.equal(hq.running.holdReason(), undefined);
@@ -261,8 +261,8 @@ t.test('roles need a closed cluster, v1.7 on all members, and one full member', 
   t.throws(() => setRole(hq, hq, LIMITED), /last full member/);
   t.throws(() => run(hq, decideLeave), /last full member/);
   t.throws(() => setClosed(false), /could join again as a full one/);
-  t.match(world.tryJoin(host('v1.6.0'), hq.address, invite(hq, {})), { message: /knows no roles/ });
-  t.match(world.tryJoin(hq, host('v1.6.0').address), { message: /knows no roles/ });
+  t.match(world.tryJoin(host('v1.6.0'), hq.address, invite(hq, {})), { message: /does not support roles/ });
+  t.match(world.tryJoin(hq, host('v1.6.0').address), { message: /does not support roles/ });
 });
 
 t.test('a limited host gets no name of a member, whatever its clock and its spelling', async (t) => {

@@ -96,7 +96,7 @@ export const DOCTOR = Type.Object(
           area: Type.String(),
           subject: Nullable(Type.String()),
           text: Type.String({ description: 'The problem.' }),
-          remedy: Type.String({ description: 'The fix: its steps in one line.' }),
+          remedy: Type.String({ description: 'All steps of the fix as one string.' }),
           steps: Type.Array(RemedyStep),
           symptoms: Type.Array(Type.String(), {
             description: 'Symptoms that this problem can cause.',

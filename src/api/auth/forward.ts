@@ -242,7 +242,7 @@ const codeOf = (error: unknown): string =>
 
 function reasonOf(error: unknown): string {
   if (error instanceof errors.ConnectTimeoutError) return 'connection timeout';
-  if (error instanceof errors.HeadersTimeoutError) return 'it did not answer in time';
+  if (error instanceof errors.HeadersTimeoutError) return 'it did not respond in time';
   if (codeOf(error) === 'ECONNREFUSED') return 'connection refused';
   return error instanceof Error ? error.message : String(error);
 }

@@ -91,7 +91,7 @@ export function createGatekeeper(context: ApiContext) {
     if (isInternal && site === undefined && (target !== undefined || access.internal === undefined)) {
       throw new ArcticError(
         'FORBIDDEN',
-        'this peer is internal (api_access): it accepts only its own recovery token and forwards nothing; ask another member.',
+        'this peer is internal (api_access): it accepts only its own recovery token and forwards nothing; send the request to another member.',
       );
     }
     if (target !== undefined) {

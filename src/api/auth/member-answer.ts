@@ -66,10 +66,10 @@ export async function checkAnswer(
     return await checked(context, peer, request, answer);
   } catch (cause) {
     answer.body.on('error', () => {}).destroy();
-    const why = cause instanceof BadAnswer ? cause.message : 'broke off, or is too large';
+    const why = cause instanceof BadAnswer ? cause.message : 'was cut off, or is too large';
     throw new ArcticError(
       'UNAVAILABLE',
-      `the answer of ${peer.name} was discarded: it ${why}. Run the command on that host, and check its agent.`,
+      `the response from ${peer.name} was discarded: it ${why}. Run the command on that host, and check its agent.`,
       [],
       { cause },
     );
@@ -106,7 +106,7 @@ async function checked(context: ApiContext, peer: PeerView, request: FastifyRequ
     await nextSlice();
     const value = parse(plain);
     await nextSlice();
-    if (!fitsSchema(against, value, isLimited)) throw new BadAnswer('does not fit the schema of the API');
+    if (!fitsSchema(against, value, isLimited)) throw new BadAnswer('does not match the API schema');
     if (!isLimited) return plain;
     await inSlices(keepOwnEnd(value, peer, { log: context.log, nameOf: context.directory.nameOf }));
     return JSON.stringify(value);
@@ -134,7 +134,7 @@ async function checked(context: ApiContext, peer: PeerView, request: FastifyRequ
     body.destroy(new BadAnswer(`took over ${limitMs / 1_000} s`)),
   );
   // All answers of one member together, because a stranger can have some requests forwarded too.
-  const holding = context.heldBytes.begin({ key: `answers of ${peer.id}`, stranger: false });
+  const holding = context.heldBytes.begin({ key: `responses from ${peer.id}`, stranger: false });
   try {
     const chunks: Buffer[] = [];
     const maxBytes = isJson ? MAX_JSON_BYTES : MAX_METRICS_BYTES;

@@ -76,7 +76,7 @@ export function* checkMetrics(
   for (const [line] of text.matchAll(/[^\n]+/g)) {
     yield;
     if (++count > MAX_SERIES) return tooMany;
-    const malformed = { fault: "has a line that is not one of an agent's metrics" };
+    const malformed = { fault: 'contains text that is not an Arctic metric' };
     if (line.length > MAX_LINE_LENGTH) return malformed;
     if (COMMENT.test(line)) {
       if (!seriesLimit(peer, line)) return tooMany;

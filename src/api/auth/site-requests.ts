@@ -108,7 +108,7 @@ export function createSiteDesk({ views, clock, log }: ApiContext) {
       bodies.set(request, { signed, received: digestOfBody('') });
     }
     const isChange = access.forSites === 'change';
-    if (hops.has(hop, isChange)) throw unsigned('counts once, and this one was received before');
+    if (hops.has(hop, isChange)) throw unsigned('was already received, and cannot be replayed');
     if (requests.take(site) > 0)
       throw new ArcticError(
         'RATE_LIMITED',
@@ -142,7 +142,7 @@ export function noteBody(request: FastifyRequest, body: string): void {
 /** `preValidation`: also runs for a request whose body was left out. */
 export async function requireSignedBody(request: FastifyRequest): Promise<void> {
   const digests = bodies.get(request);
-  if (digests?.received !== digests?.signed) throw unsigned('has another body than the member signed');
+  if (digests?.received !== digests?.signed) throw unsigned('has a different body than the member signed');
 }
 
 /** `onSend`: tells the site how far it has to catch up. */

@@ -24,7 +24,9 @@ const AuditQuery = Type.Object(
   {
     since: Type.Optional(Moment),
     until: Type.Optional(Moment),
-    type: Type.Optional(Type.String({ maxLength: 500, description: 'One or several, separated by commas.' })),
+    type: Type.Optional(
+      Type.String({ maxLength: 500, description: 'One or more values, separated by commas.' }),
+    ),
     actor: Type.Optional(
       Type.String({
         maxLength: 100,
@@ -35,7 +37,7 @@ const AuditQuery = Type.Object(
     annotate: Type.Optional(
       Type.Boolean({
         description:
-          'A report also has its period, the periods of traffic and lost writes. Default without `admin`, and for POST.',
+          'Add the time range, the periods in which traffic was not carried, and overridden changes to a report. This is the default for POST and without the `admin` scope.',
       }),
     ),
     concise: Type.Optional(
@@ -44,12 +46,15 @@ const AuditQuery = Type.Object(
       }),
     ),
     with_witnesses: Type.Optional(
-      Type.Boolean({ description: 'Ask the witnesses for new signatures, and add these. Not for a report.' }),
+      Type.Boolean({
+        description:
+          'Request new countersignatures from the witnesses and include them. Not available for a report.',
+      }),
     ),
     without_license: Type.Optional(
       Type.Boolean({
         description:
-          'Replace the events that contain the license by their hashes. Always so without `admin`.',
+          'Replace the events that contain the license with their hashes. Always on without the `admin` scope.',
       }),
     ),
   },
@@ -71,7 +76,8 @@ const ContinueBody = Type.Object(
       ),
       {
         minItems: 1,
-        description: "From `extent.covers` of the earlier export's trailer. `since` is the time of its end.",
+        description:
+          "The value of `extent.covers` in the earlier export's trailer. Set `since` to the time at which that export ended.",
       },
     ),
   },

@@ -23,22 +23,28 @@ const ListQuery = Type.Object(
   {
     limit: PagingQuery.limit,
     cursor: Type.Optional(Type.String({ pattern: '^[0-9]{1,15}$' })),
-    after: Type.Optional(Type.Integer({ minimum: 0, description: 'Position; only later events.' })),
+    after: Type.Optional(
+      Type.Integer({ minimum: 0, description: 'Return only events after this log position.' }),
+    ),
     since: Type.Optional(Moment),
     until: Type.Optional(Moment),
     effective: Type.Optional(Effective),
-    type: Type.Optional(Type.String({ maxLength: 500, description: 'One or several, separated by commas.' })),
+    type: Type.Optional(
+      Type.String({ maxLength: 500, description: 'One or more values, separated by commas.' }),
+    ),
     actor: Type.Optional(Type.String({ maxLength: 100, description: 'Name or id of a credential or peer.' })),
     origin: Type.Optional(Type.String({ maxLength: 100, description: 'Name or id of a peer.' })),
     entity: Type.Optional(Type.String({ maxLength: 200, description: 'Name or id.' })),
     related: Type.Optional(
       Type.Boolean({
-        description: 'True: a service as `entity` includes its routes and the loss of its peers.',
+        description:
+          'If true and `entity` is a service, also return the events of its routes and the outages of its peers.',
       }),
     ),
     named: Type.Optional(
       Type.Boolean({
-        description: 'False: server-sent events have no name, so that `EventSource.onmessage` gets them all.',
+        description:
+          'If false, server-sent events have no name, so `EventSource.onmessage` receives all of them.',
       }),
     ),
     order: Type.Optional(Type.Union([Type.Literal('asc'), Type.Literal('desc')])),

@@ -62,7 +62,7 @@ export function lineTestEndpoints(app: App, context: ApiContext): void {
     if (request.caller.kind !== 'client' || request.headers[HOP_HEADER] !== undefined)
       throw new ArcticError(
         'INVALID_REQUEST',
-        `a line test runs at the service's entry, ${entry.name}. Use a credential without --peer, or run it on that host.`,
+        `a link test runs at the service's entry, ${entry.name}. Use a credential without --peer, or run it on that host.`,
       );
     request.headers['x-arctic-peer'] = entry.id;
     return forwardTo(context, entry, request, reply, request.caller.address);
@@ -85,7 +85,7 @@ export function lineTestEndpoints(app: App, context: ApiContext): void {
       );
       return events[0]?.id ?? null;
     } catch (err) {
-      logger.warn({ err, service: service.id }, 'the result of a line test was not recorded');
+      logger.warn({ err, service: service.id }, 'the result of a link test was not recorded');
       return null;
     }
   }
@@ -137,7 +137,7 @@ export function lineTestEndpoints(app: App, context: ApiContext): void {
         } satisfies Static<typeof LineTest>);
       } catch (err) {
         if (!(err instanceof ArcticError))
-          logger.error({ err, request_id: request.id }, 'a line test failed');
+          logger.error({ err, request_id: request.id }, 'a link test failed');
         answer.fail(err);
       }
     },

@@ -62,17 +62,21 @@ export function metricEndpoints(app: App, context: ApiContext): void {
 
   new Gauge({
     name: 'arctic_info',
-    help: 'Version of this agent.',
+    help: "Always 1. The labels give the agent's version and peer ID.",
     labelNames: ['version', 'peer_id'],
     registers,
   }).set({ version: options.version, peer_id: context.identity.peerId }, 1);
-  gauge('arctic_log_head', 'Position of the newest event in the log of this peer.', () => log.head);
-  gauge('arctic_services', 'Services of the cluster.', () => views.services.size);
-  gauge('arctic_routes', 'Routes of the cluster.', () => views.routes.size);
-  gauge('arctic_members', 'Peers that are members.', () => views.peers.list().filter(isMember).length);
+  gauge('arctic_log_head', "Position of the newest event in this agent's log.", () => log.head);
+  gauge('arctic_services', 'Number of services in the cluster.', () => views.services.size);
+  gauge('arctic_routes', 'Number of routes in the cluster.', () => views.routes.size);
+  gauge(
+    'arctic_members',
+    'Number of members in the cluster.',
+    () => views.peers.list().filter(isMember).length,
+  );
   gauge(
     'arctic_license_expiry_seconds',
-    'Time of expiry of the license, seconds since the epoch; 0 without one.',
+    'License expiration time in seconds since the Unix epoch, or 0 without a license.',
     () => {
       const license = views.license();
       return license === undefined ? 0 : Date.parse(license.expires_at) / 1_000;
@@ -80,7 +84,7 @@ export function metricEndpoints(app: App, context: ApiContext): void {
   );
   new Gauge({
     name: 'arctic_peers',
-    help: 'Peers by state.',
+    help: 'Number of peers in each state.',
     labelNames: ['state'],
     registers,
     collect() {
@@ -90,7 +94,7 @@ export function metricEndpoints(app: App, context: ApiContext): void {
   });
   new Gauge({
     name: 'arctic_reconciler_applied',
-    help: '1 when the reconciler has applied the desired state, else 0.',
+    help: '1 if the reconciler has applied the desired state, otherwise 0.',
     labelNames: ['reconciler'],
     registers,
     collect() {
@@ -101,7 +105,7 @@ export function metricEndpoints(app: App, context: ApiContext): void {
   });
   new Gauge({
     name: 'arctic_reconciler_consecutive_failures',
-    help: 'Passes of the reconciler that have failed since the last good one.',
+    help: 'Number of consecutive failed runs of the reconciler.',
     labelNames: ['reconciler'],
     registers,
     collect() {
@@ -111,7 +115,7 @@ export function metricEndpoints(app: App, context: ApiContext): void {
   });
   new Gauge({
     name: 'arctic_condition',
-    help: 'Active findings of each health condition; 0 when healthy.',
+    help: 'Number of active problems for each health condition; 0 when healthy.',
     labelNames: ['code', 'severity'],
     registers,
     async collect() {
@@ -130,7 +134,7 @@ export function metricEndpoints(app: App, context: ApiContext): void {
   });
   new Gauge({
     name: 'arctic_service_verdict',
-    help: '1 for the fate of the traffic of a service that enters here: carried, direct, refused, failed or unknown.',
+    help: '1 for the current traffic state of each service that enters at this host: carried, direct (bypassed, NOT encrypted), refused (rejected), failed, or unknown.',
     labelNames: ['service', 'name', 'traffic', 'protocols', 'partial', 'cause', 'tcp_only'],
     registers,
     collect() {
@@ -156,7 +160,7 @@ export function metricEndpoints(app: App, context: ApiContext): void {
   });
   new Gauge({
     name: 'arctic_service_limited',
-    help: '1 for the present limit of a service: line, bandwidth_limit, cpu, application, idle or unknown.',
+    help: '1 for the current bottleneck of each service: `line` (the link), bandwidth_limit, cpu, application, idle, or unknown.',
     labelNames: ['service', 'name', 'direction', 'by'],
     registers,
     collect() {
@@ -170,7 +174,7 @@ export function metricEndpoints(app: App, context: ApiContext): void {
   });
   new Counter({
     name: 'arctic_traffic_outcome_total',
-    help: 'Packets that went another way than through Arctic, by outcome; connections for `failed`.',
+    help: 'Packets of a service that Arctic did not carry, by outcome. The outcome `failed` counts connections.',
     labelNames: ['service', 'name', 'side', 'outcome'],
     registers,
     collect() {
@@ -191,13 +195,13 @@ export function metricEndpoints(app: App, context: ApiContext): void {
   registerSilentSiteMetrics(context);
   const answers = new Counter({
     name: 'arctic_http_requests_total',
-    help: 'Requests answered by the API.',
+    help: 'Requests handled by the API.',
     labelNames: ['method', 'route', 'status'],
     registers,
   });
   const seconds = new Histogram({
     name: 'arctic_http_request_seconds',
-    help: 'Time to answer a request.',
+    help: 'Time taken to handle an API request.',
     labelNames: ['method', 'route'],
     buckets: BUCKETS,
     registers,

@@ -53,7 +53,7 @@ const HistoryQuery = Type.Object(
       Type.Integer({
         minimum: 1,
         maximum: 10_000,
-        description: `The newest so many; default ${DEFAULT_EVENTS}.`,
+        description: `The number of most recent events to return. The default is ${DEFAULT_EVENTS}.`,
       }),
     ),
   },
@@ -68,11 +68,13 @@ const WhichQuery = Type.Object(
       Type.Integer({
         minimum: 1,
         maximum: 65_535,
-        description: 'Destination port; of TCP unless a protocol is given.',
+        description: 'Destination port. The protocol defaults to TCP.',
       }),
     ),
     at: Type.Optional(Moment),
-    via: Type.Optional(text('The id of a peer that carries the traffic to this host. It sets `onward`.')),
+    via: Type.Optional(
+      text('The ID of a peer that sends the traffic to this host. The response then includes `onward`.'),
+    ),
   },
   strict,
 );

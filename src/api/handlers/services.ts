@@ -33,7 +33,9 @@ import { servicesNow } from '../verdicts.ts';
 
 const ShowQuery = Type.Object({
   routes: Type.Optional(
-    Type.Boolean({ description: 'False: `routes` is empty, and `route_count` still counts them.' }),
+    Type.Boolean({
+      description: 'If false, `routes` is empty. `route_count` still gives the number of routes.',
+    }),
   ),
 });
 const ListQuery = Type.Object(

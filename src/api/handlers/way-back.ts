@@ -43,12 +43,12 @@ export function wayBackEndpoints(
     if (!service.keep_source)
       throw new ArcticError(
         'INVALID_REQUEST',
-        `service ${name} needs no way back: it has no keep_source, so servers answer the exit itself.`,
+        `service ${name} needs no return route: it does not use keep_source, so servers reply to the exit's own address.`,
       );
     if (!namedExits(service).includes(identity.peerId))
       throw new ArcticError(
         'INVALID_REQUEST',
-        `this host is no exit of service ${name}. Send the request to an exit, or use X-Arctic-Peer.`,
+        `this host is not an exit of service ${name}. Send the request to an exit, or use X-Arctic-Peer.`,
       );
     const checks = running.get(id) ?? check(service).finally(() => running.delete(id));
     running.set(id, checks);

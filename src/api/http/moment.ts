@@ -14,7 +14,7 @@ export const Moment = Type.String({
 /** A query parameter that chooses between the two times of a change. */
 export const Effective = Type.Boolean({
   description:
-    'True: a time selects the changes by when they took effect on this host, not by when they were made.',
+    'If true, a time selects changes by when they took effect on this host instead of when they were made.',
 });
 
 /** Throws INVALID_REQUEST naming the parameter. */

@@ -9,11 +9,11 @@ export const PagingQuery = {
     Type.Integer({
       minimum: 1,
       maximum: MAX_LIMIT,
-      description: `Items a page; ${DEFAULT_LIMIT} by default.`,
+      description: `Items per page. The default is ${DEFAULT_LIMIT}.`,
     }),
   ),
   cursor: Type.Optional(
-    Type.String({ maxLength: 200, description: 'The `next_cursor` of the page before.' }),
+    Type.String({ maxLength: 200, description: 'The `next_cursor` of the previous page.' }),
   ),
 };
 

@@ -22,7 +22,10 @@ export interface Described {
 
 const REFUSALS = [
   ...Object.entries(ERRORS),
-  ['INVALID_REQUEST', { status: 415, meaning: 'The body has another media type or encoding.' }] as const,
+  [
+    'INVALID_REQUEST',
+    { status: 415, meaning: 'The body has an unsupported media type or encoding.' },
+  ] as const,
 ];
 const STATUSES = [...new Set(REFUSALS.map(([, { status }]) => status))];
 const ONLY_OF_CHANGES = [409, 413, 415];

@@ -11,12 +11,13 @@ const changes: RequestHeader['takenBy'] = (method, { transient }) => method !== 
 
 export const REQUEST_HEADERS: Readonly<Record<string, RequestHeader>> = {
   'X-Arctic-Peer': {
-    description: 'Forwards the request to this member. An internal peer forwards nothing.',
+    description:
+      'Forwards the request to this member. A peer with `api_access: internal` does not forward requests.',
     example: 'peer_01JD0000000000000000000000',
     takenBy: () => true,
   },
   'X-Request-Id': {
-    description: "Becomes the correlation id of the request's events and log lines.",
+    description: "Sets the correlation ID of the request's events and log entries.",
     example: 'ticket-4711',
     takenBy: () => true,
   },
@@ -27,13 +28,13 @@ export const REQUEST_HEADERS: Readonly<Record<string, RequestHeader>> = {
     takenBy: (_method, { versioned }) => versioned === true,
   },
   'If-None-Match': {
-    description: 'The weak ETag of an earlier answer. The answer is 304 while it is unchanged.',
+    description: 'The weak ETag of an earlier response. The API returns 304 if the response is unchanged.',
     example: 'W/"n4bQgYhMfWWaL-qgxVrQFa"',
     takenBy: (method) => method === 'GET',
   },
   'Idempotency-Key': {
     description:
-      'For 7 days, the same agent answers a repeated request with its first result. A key in double quotes gets 422 with another body.',
+      'For 7 days, the same agent returns the original result for a repeated request. Reusing a double-quoted key with a different body returns 422.',
     example: '"create-web-1"',
     takenBy: changes,
   },
@@ -44,7 +45,7 @@ export const REQUEST_HEADERS: Readonly<Record<string, RequestHeader>> = {
   },
   'X-Arctic-Reason': {
     description:
-      'The reason for the change, which is signed with it: up to 500 characters of UTF-8, percent-encoded. An agent before 1.8 ignores it.',
+      'The reason for the change, which is signed along with the change: up to 500 characters of percent-encoded UTF-8. Agents before 1.8 ignore it.',
     example: 'CHG-4711%20new%20printer%20network',
     takenBy: changes,
   },
@@ -57,7 +58,7 @@ export const REQUEST_HEADERS: Readonly<Record<string, RequestHeader>> = {
 
 export const ANSWER_HEADERS = {
   'X-Request-Id': "Identifies the request in events and in the agent's log.",
-  ETag: 'A strong tag is a version, for If-Match. A weak tag is a digest of the answer, for If-None-Match.',
+  ETag: 'A strong tag is a version, for If-Match. A weak tag is a digest of the response, for If-None-Match.',
   Location: 'The path of the new resource.',
   'Content-Disposition': 'A file name for the export.',
   'WWW-Authenticate': 'The challenge of RFC 6750, with the error and the missing scope.',

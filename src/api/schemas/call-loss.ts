@@ -6,8 +6,8 @@ const Percent = (description: string) => Type.Number({ minimum: 0, maximum: 100,
 const CallLoss = Nullable(
   Type.Object(
     {
-      before_percent: Percent('Lost on the line.'),
-      after_percent: Percent('Still lost after the repair.'),
+      before_percent: Percent('Packet loss on the link, before FEC.'),
+      after_percent: Percent('Packet loss that remains after FEC.'),
       packets: Type.Integer({ minimum: 0 }),
     },
     strict,
@@ -17,5 +17,8 @@ const CallLoss = Nullable(
 
 export const CallLosses = Type.Object(
   { download: CallLoss, upload: CallLoss },
-  { ...strict, description: 'The loss of calls and other datagrams in the tunnel between entry and exit.' },
+  {
+    ...strict,
+    description: 'Packet loss of VoIP and other datagrams in the tunnel between the entry and the exit.',
+  },
 );

@@ -31,7 +31,7 @@ const PeerStatus = Type.Object(
     unrelated: Type.Optional(
       Type.Boolean({
         description:
-          'Another branch without a service with the queried agent, which does not record its outages. Since 1.8.',
+          'True for a branch that shares no service with the queried agent. The agent does not record its outages. Since 1.8.',
       }),
     ),
     reason_code: Type.Optional(
@@ -79,11 +79,11 @@ export const AcquireLockBody = Type.Object(
 export const RemedyStep = Type.Object(
   {
     text: Type.String(),
-    command: Nullable(
-      Type.String({ description: 'A line for a shell. Words in capitals are placeholders.' }),
-    ),
+    command: Nullable(Type.String({ description: 'A shell command. Words in capitals are placeholders.' })),
     host: Nullable(
-      Type.String({ description: 'Where to take the step. Null: on the host that reports the problem.' }),
+      Type.String({
+        description: 'The host on which to take the step. Null means the host that reports the problem.',
+      }),
     ),
     right: Type.Enum(RIGHTS),
   },
@@ -96,7 +96,7 @@ const HealthCondition = Type.Object(
     area: Type.String(),
     subject: Nullable(Type.String()),
     text: Type.String({ description: 'The problem.' }),
-    remedy: Type.String({ description: 'The fix: its steps in one line.' }),
+    remedy: Type.String({ description: 'All steps of the fix as one string.' }),
     steps: Type.Optional(Type.Array(RemedyStep, { description: 'Since 1.9.' })),
   },
   strict,
@@ -118,7 +118,7 @@ export const ClusterStatus = Type.Object(
     log_head: Type.Integer({ minimum: 0 }),
     projection_digest: Type.String(),
     lock: Nullable(Lock),
-    conditions: Type.Array(HealthCondition, { description: 'Health conditions that hold, the worst first.' }),
+    conditions: Type.Array(HealthCondition, { description: 'Active health conditions, most severe first.' }),
     peers: Type.Array(PeerStatus),
     resumption: Type.Optional(Resumption),
   },
@@ -134,11 +134,13 @@ export const Resumed = Type.Object(
 export const RewindQuery = Type.Object(
   {
     members: Type.Optional(
-      Type.Boolean({ description: "Keep this host's history, and drop that of the members." }),
+      Type.Boolean({
+        description: "Keep this host's history, and drop the history that the other members hold.",
+      }),
     ),
     repeat: Type.Optional(
       Type.Boolean({
-        description: 'Make the dropped removals, limits and revocations again. The default is true.',
+        description: 'Apply the dropped removals, role limits, and revocations again. The default is true.',
       }),
     ),
   },
@@ -150,7 +152,7 @@ export const RewindBody = Type.Object(
     approved: Type.Optional(
       Type.String({
         maxLength: 64,
-        description: 'The `digest` of a plan. The rewind fails if it would drop other changes.',
+        description: 'The `digest` of a plan. The rewind fails if the changes to drop differ from that plan.',
       }),
     ),
   },
@@ -166,7 +168,7 @@ export const RewindPlan = Type.Object(
       description: 'The names of the hosts that hold the other history.',
     }),
     incomplete: Type.Array(Type.String(), {
-      description: 'The holders that have not sent all dropped changes yet.',
+      description: 'The hosts with the other history that have not sent all dropped changes yet.',
     }),
     digest: Type.String(),
   },
@@ -177,10 +179,10 @@ export const Rewound = Type.Object(
     ...Type.Partial(RewindPlan).properties,
     from_seq: RewindPlan.properties.from_seq,
     aside: Type.Union([Type.String(), Type.Null()], {
-      description: 'The directory that keeps the present log. Null: this host drops nothing.',
+      description: 'The directory in which the current log is saved. Null if this host drops nothing.',
     }),
     dropped: Type.Array(Type.String(), {
-      description: 'The first 100 events that this host drops, in words.',
+      description: 'Descriptions of the first 100 events that this host drops.',
     }),
     unlisted: Type.Optional(
       Type.Integer({ minimum: 0, description: 'The number of further dropped events.' }),

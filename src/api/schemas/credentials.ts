@@ -11,7 +11,8 @@ const credential = {
   scopes: Type.Array(ShortScope),
   license_id: LicenseIdField,
   site: Nullable(PeerIdField, {
-    description: 'The limited member on which it was created. It works only there.',
+    description:
+      'The limited member on which the credential was created. The credential works only on that member.',
   }),
   created_at: Time,
   last_used_at: Nullable(Time),

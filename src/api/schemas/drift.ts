@@ -8,7 +8,7 @@ import { Nullable, strict, Time } from './fields.ts';
 const Culprit = Nullable(
   Type.Object({ pid: Nullable(Type.Integer()), program: Nullable(Type.String()) }, strict),
 );
-const Host = Type.String({ description: 'Name of the peer that answers.' });
+const Host = Type.String({ description: 'Name of the responding peer.' });
 const DifferenceFields = {
   item: Type.String(),
   desired: Nullable(Type.String()),
@@ -40,16 +40,16 @@ const TrafficDrift = Type.Object(
     service: Type.String(),
     ...Counted.properties,
     at_least: Type.Optional(
-      Type.Boolean({ description: 'Set if the end is not on record, so that the count may be too low.' }),
+      Type.Boolean({ description: 'Set if the end was not recorded. The count may then be too low.' }),
     ),
     since: Time,
-    until: Nullable(Time, { description: 'Null while it lasts.' }),
+    until: Nullable(Time, { description: 'Null while ongoing.' }),
   },
   { ...strict, description: 'Traffic that left unencrypted, was dropped or failed.' },
 );
 const EndedTraffic = {
   ended_traffic: Type.Array(TrafficDrift, {
-    description: 'Ended since `repaired_since`, newest first; at most 50.',
+    description: 'Problems that ended after `repaired_since`, newest first; at most 50.',
   }),
   ended_traffic_count: Type.Integer({ minimum: 0 }),
 };
@@ -70,11 +70,12 @@ export const Drift = Type.Object(
               {
                 time: Time,
                 exact: Type.Boolean({
-                  description: 'False: not before this time, when a pass last found everything in place.',
+                  description:
+                    'If false, the time is only a lower bound: the last reconciler run that found no drift.',
                 }),
                 event_id: Nullable(EventEnvelope.properties.id),
                 position: Nullable(Type.Integer({ minimum: 1 })),
-                reason: Nullable(Type.String({ description: 'Why it is not repaired.' })),
+                reason: Nullable(Type.String({ description: 'Why the drift has not been repaired.' })),
                 by: Culprit,
               },
               strict,
@@ -97,7 +98,8 @@ export const Drift = Type.Object(
                     strict,
                   ),
                   {
-                    description: 'The first pass that found this difference; null until it is recorded.',
+                    description:
+                      'The first reconciler run that found this difference. Null until that run is recorded.',
                   },
                 ),
                 repair: Nullable(
@@ -106,7 +108,7 @@ export const Drift = Type.Object(
                       waits_until: Time,
                       undone: Type.Integer({
                         minimum: 0,
-                        description: 'Recorded reversals of the repair, at most 500.',
+                        description: 'How many times the repair was undone, up to 500.',
                       }),
                       by: Culprit,
                     },
@@ -114,7 +116,7 @@ export const Drift = Type.Object(
                   ),
                   {
                     description:
-                      'Repair waits, because another program keeps undoing it; null: nothing waits.',
+                      'Set while the repair is delayed because another program keeps undoing it. Otherwise null.',
                   },
                 ),
                 last_event: EventSummary,
@@ -133,7 +135,7 @@ export const DriftThen = Type.Object(
   {
     host: Host,
     at: Time,
-    position: Type.Integer({ minimum: 0, description: 'The newest event of this log by then.' }),
+    position: Type.Integer({ minimum: 0, description: 'The newest event in this log at that time.' }),
     drift: Type.Boolean(),
     // Only `arctic drift --db` gives these, for the end of the file.
     ...Type.Partial(Type.Object({ repaired_since: Time, ...RepairedFields, ...EndedTraffic })).properties,
@@ -143,14 +145,16 @@ export const DriftThen = Type.Object(
         {
           reconciler: Type.String(),
           state: Type.Union([
-            Type.Literal('matched', { description: 'The last pass left the desired state in place.' }),
-            Type.Literal('drifted', { description: 'Something had been changed and was not repaired yet.' }),
+            Type.Literal('matched', { description: 'The last reconciler run applied the desired state.' }),
+            Type.Literal('drifted', { description: 'The host had drifted and was not repaired yet.' }),
             Type.Literal('pending', { description: 'A newer desired state was not applied yet.' }),
-            Type.Literal('failed', { description: 'The last pass could not apply the desired state.' }),
+            Type.Literal('failed', {
+              description: 'The last reconciler run could not apply the desired state.',
+            }),
             Type.Literal('stopped', { description: 'The agent was not running, so there is no record.' }),
             Type.Literal('unknown', {
               description:
-                'No pass is recorded by then, or the log has a gap: a crash, a restore or a full disk.',
+                'No reconciler run was recorded by that time, or the log has a gap from a crash, a restore, or a full disk.',
             }),
           ]),
           text: Type.String({ description: 'For a person.' }),
@@ -158,7 +162,7 @@ export const DriftThen = Type.Object(
           applied_digest: Nullable(Type.String()),
           event_id: Nullable(EventEnvelope.properties.id),
           until: Nullable(Type.Object({ time: Time, event_id: EventEnvelope.properties.id }, strict), {
-            description: 'When that ended, where it has.',
+            description: 'When this state ended, if it has ended.',
           }),
           by: Culprit,
           differences: Type.Array(Type.Object(DifferenceFields, strict)),

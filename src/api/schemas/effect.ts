@@ -15,10 +15,12 @@ const Named = Type.Object(
 );
 
 const usage = {
-  bytes: count('Payload in both directions, today and on the six days before (UTC).'),
-  measured_seconds: count('The part of those days that was measured.'),
+  bytes: count('Payload in both directions during the last seven days, including today (UTC).'),
+  measured_seconds: count('How much of those seven days was measured.'),
   last_used_at: Nullable(Time, { description: 'Null if no use was measured.' }),
-  unused_seconds: count('For so long the route has carried nothing. Time that was not measured ends it.'),
+  unused_seconds: count(
+    'How long the route has carried no traffic. A gap in the measurements resets this time.',
+  ),
 };
 export const RouteUsage = Type.Object(usage, strict);
 export const RoutesUsage = Type.Object(
@@ -55,7 +57,7 @@ export const Fate = Type.Object(
         },
         strict,
       ),
-      { description: "The entry's service, then those of hubs." },
+      { description: "The entry's service, followed by the services of any hubs." },
     ),
   },
   strict,
@@ -65,18 +67,20 @@ const FateChange = Type.Object(
   {
     kind: Type.Enum(EFFECT_KINDS, {
       description:
-        '`unguarded`: still carried, but no longer with `reject`. `moved`: by another exit. `failover`: other fallback exits, or now with `reject`.',
+        '`unguarded`: still carried, but no longer with `reject`. `moved`: carried through a different exit. `failover`: the fallback exits change, or `reject` is turned on.',
     }),
     entry: Named,
     ...flows,
-    except: Type.Array(Type.Object(flows, strict), { description: 'The first 20 parts that do not belong.' }),
-    except_count: count('All of those parts.'),
+    except: Type.Array(Type.Object(flows, strict), {
+      description: 'The first 20 ranges that are excluded from this change.',
+    }),
+    except_count: count('The total number of excluded ranges.'),
     before: Fate,
     after: Fate,
     usage: Type.Optional(
       Nullable(RouteUsage, {
         description:
-          'Of the whole route that takes the traffic before. Only the command line adds it. Null: unknown.',
+          'Usage of the whole route that matches the traffic before the change. Only the CLI adds this field. Null if unknown.',
       }),
     ),
   },
@@ -87,15 +91,17 @@ export const Effect = Type.Unsafe<EffectData>(
   Type.Object(
     {
       complete: Type.Boolean({
-        description: 'False if the search was ended, because too many routes overlap.',
+        description: 'False if the analysis stopped early because too many routes overlap.',
       }),
       counts: Type.Object(
         Object.fromEntries(EFFECT_KINDS.map((kind) => [kind, Type.Integer({ minimum: 0 })])),
         strict,
       ),
-      changes: Type.Array(FateChange, { description: 'The first 200, gravest first. No flow is in two.' }),
+      changes: Type.Array(FateChange, {
+        description: 'The first 200 changes, most severe first. Each flow appears in only one change.',
+      }),
       unknown_networks: Type.Array(Named, {
-        description: 'These hosts were taken to have no networks of their own.',
+        description: 'Hosts whose local networks are unknown. The analysis assumes that they have none.',
       }),
     },
     strict,

@@ -15,15 +15,16 @@ export const Summary = Type.Object(
     type: Type.String(),
     actor: EventEnvelope.properties.actor,
     actor_name: ActorName,
-    text: Type.String({ description: 'The event in one line.' }),
+    text: Type.String({ description: 'A short description of the event.' }),
   },
   strict,
 );
 export const EventSummary = Nullable(Summary);
-const Text = Type.String({ description: 'The event in one line.' });
+const Text = Type.String({ description: 'A short description of the event.' });
 const Happened = Type.String({
   format: 'date-time',
-  description: 'The time by the clock of its origin; for a local event, the wall clock of this host.',
+  description:
+    "The time on the clock of the peer that wrote the event. For a local event, this host's wall-clock time.",
 });
 export const EffectiveAt = Type.Optional(
   Type.String({
@@ -37,7 +38,7 @@ const Evidence = Type.Optional(
     [Type.Literal('refused'), Type.Literal('joining'), Type.Literal('newer'), Type.Literal('malformed')],
     {
       description:
-        'Why the event has no effect on this host. Do not read its `data`. That of a limited member is empty unless it was `joining`; an audit export has it.',
+        "Why the event has no effect on this host. Do not use its `data`. For a limited member's event, `data` is empty unless the reason is `joining`; an audit export includes the data.",
     },
   ),
 );
@@ -65,7 +66,9 @@ export const EventWithOutcome = Type.Object(
     text: Text,
     actor_name: ActorName,
     origin_name: OriginName,
-    outcome: Outcomes('The outcome for each field it wrote. The loser of a conflict stays in the log.'),
+    outcome: Outcomes(
+      'The outcome for each field that the event wrote. An event that loses a conflict stays in the log.',
+    ),
   },
   strict,
 );
@@ -80,14 +83,14 @@ export const ListedEvent = Type.Object(
     actor_name: ActorName,
     origin_name: OriginName,
     lost: Outcomes(
-      'Fields it lost in a conflict: to a later write of another host that this host had already, to a concurrent delete, or to a fork of its origin. A refused event of a limited member has the one field `event`.',
+      "Fields for which the event lost a conflict: to a later write that this host had already received, to a concurrent deletion, or to a fork. For a limited member's refused event, the only field is `event`.",
     ),
     overridden: Outcomes(
-      'Fields replaced by a later-arriving update of another host. The log does not show whether its author had seen this event.',
+      "Fields that were overwritten by an update that arrived later from another host. The log does not show whether that update's author had seen this event.",
     ),
     overrides: Type.Array(Type.Object({ field: Type.String(), event: Summary }, strict), {
       description:
-        "For an update: the fields whose value came from another host's event, and that event. It looks back 16 events of the entity.",
+        "For an update: the fields whose previous value came from another host's event, along with that event. Only the entity's last 16 events are searched.",
     }),
   },
   strict,
@@ -95,7 +98,7 @@ export const ListedEvent = Type.Object(
 
 export const LateChanges = Type.Object(
   {
-    host: Type.String({ description: 'Name of the peer that answers.' }),
+    host: Type.String({ description: 'Name of the responding peer.' }),
     changes: Type.Array(
       Type.Object(
         {
@@ -107,21 +110,26 @@ export const LateChanges = Type.Object(
         },
         strict,
       ),
-      { description: 'The newest ten, oldest first. `effective_at` is the time on the host that answers.' },
+      {
+        description:
+          'The ten newest changes, oldest first. `effective_at` is the time on the responding host.',
+      },
     ),
     count: Type.Integer({ minimum: 0 }),
     unexamined: Type.Integer({
       minimum: 0,
-      description: 'Further late events that were too many to read. They may concern the question too.',
+      description:
+        'The number of additional late events that were not examined. They may also affect the result.',
     }),
     joined_at: Nullable(Time, {
       description:
-        'Set if the host joined after an asked time. The changes that it received then are not named.',
+        'Set if the host joined after a requested time. The changes that the host received when it joined are not listed.',
     }),
   },
   {
     ...strict,
-    description: 'Changes that were made on one side of an asked time and took effect here on the other.',
+    description:
+      'Changes that were made before a requested time but took effect on this host after it, or the reverse.',
   },
 );
 export const EventList = Type.Object(

@@ -10,10 +10,10 @@ export const Time = Type.String({ format: 'date-time', examples: ['2026-03-01T12
 export const CidrText = Type.String({ minLength: 1, maxLength: 64, examples: ['192.168.100.0/24'] });
 export const Version = Type.Integer({
   minimum: 0,
-  description: 'Counts the changes. If-Match accepts it as well as the ETag.',
+  description: 'Increases with each change. If-Match accepts this value or the ETag.',
 });
 const Cursor = Nullable(
-  Type.String({ description: 'Give it as `cursor` for the next page; null on the last.' }),
+  Type.String({ description: 'Pass this as `cursor` to get the next page. Null on the last page.' }),
 );
 export const Priority = Type.Integer({ minimum: 0, maximum: 65_535, description: 'Higher wins.' });
 export const RouteNumber = Type.Integer({ minimum: 1 });
@@ -41,7 +41,7 @@ export const RoleField = Type.Union([Type.Literal('full'), Type.Literal('limited
 });
 export const Reach = Nullable(ReachField, {
   description:
-    "The networks to which a limited member's operator may route. Null for a full member; in a request, null changes nothing.",
+    'The networks to which a limited member may add routes. Null for a full member. In a request, null leaves the value unchanged.',
 });
 
 export const Reason = Type.Optional(

@@ -7,7 +7,7 @@ export const LogLevelBody = Type.Object(
     seconds: Type.Integer({
       minimum: 1,
       maximum: 3_600,
-      description: 'The configured level returns after this time.',
+      description: 'The log level returns to its configured value after this time.',
     }),
   },
   strict,
@@ -17,7 +17,9 @@ export const Health = Type.Object({ status: Type.Literal('ok'), timestamp: Time 
 /** Other parameters are ignored: probes add their own. */
 export const ReadinessQuery = Type.Object({
   exits: Type.Optional(
-    Type.Boolean({ description: 'Also fail while a service that enters here reaches none of its exits.' }),
+    Type.Boolean({
+      description: 'Also fail while a service that enters at this host cannot reach any of its exits.',
+    }),
   ),
 });
 export const Readiness = Type.Object(
@@ -33,10 +35,10 @@ export const Readiness = Type.Object(
 export const MetricsTargets = Type.Array(
   Type.Object(
     {
-      targets: Type.Array(Type.String(), { description: 'This agent, as the request has named it.' }),
+      targets: Type.Array(Type.String(), { description: "This agent's address, as given in the request." }),
       labels: Type.Record(Type.String(), Type.String(), {
         description:
-          "`instance` is the member's name. `__meta_arctic_peer_id` and `__meta_arctic_role` serve relabelling.",
+          "`instance` is the member's name. Use `__meta_arctic_peer_id` and `__meta_arctic_role` for relabeling.",
       }),
     },
     strict,

@@ -17,16 +17,18 @@ export const Hubs = Type.Object(
           hub: Type.String(),
           onward_service_id: ServiceIdField,
           onward_service: Type.String(),
-          on_failure: Type.With(Period.properties.on_failure, { description: 'Of the onward service.' }),
+          on_failure: Type.With(Period.properties.on_failure, {
+            description: "The value for the hub's onward service.",
+          }),
           is_whole: Type.Boolean({
-            description: 'False: only a part of the traffic takes the onward service.',
+            description: 'False if only part of the traffic uses the onward service.',
           }),
         },
         strict,
       ),
       {
         description:
-          'The services that carry traffic on. Only a hub knows which traffic it keeps, so ask each hub too.',
+          'The services that forward traffic at hubs. Only a hub knows which traffic it delivers locally, so query each hub too.',
       },
     ),
     uses: Type.Array(
@@ -40,10 +42,10 @@ export const Hubs = Type.Object(
         },
         strict,
       ),
-      { description: 'This host as an entry: the exits to which it sent that traffic.' },
+      { description: 'The exits to which this host, as an entry, sent the traffic.' },
     ),
     periods: Type.Array(Type.Object({ exit_id: ExitId, period: Period }, strict), {
-      description: 'This host as a hub: the periods in which it did not carry that traffic on.',
+      description: 'The periods in which this host, as a hub, did not forward the traffic.',
     }),
   },
   strict,

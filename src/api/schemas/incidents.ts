@@ -5,7 +5,7 @@ const part = {
   cause: Type.String({ description: 'The code of a condition, or the cause of a period.' }),
   text: Type.String(),
   from: Nullable(Time, { description: 'Null if the host does not know the time.' }),
-  until: Nullable(Time, { description: 'Null while it lasts.' }),
+  until: Nullable(Time, { description: 'Null while ongoing.' }),
 };
 
 const severity = Type.Enum(['critical', 'warning', 'info']);
@@ -21,7 +21,7 @@ export const Incidents = Type.Optional(
       },
       strict,
     ),
-    { description: 'The conditions and periods, grouped by their first cause.' },
+    { description: 'The conditions and periods, grouped by root cause.' },
   ),
 );
 
@@ -29,9 +29,11 @@ const AffectedService = Type.Object(
   {
     name: Type.String(),
     traffic: Type.Enum(['direct', 'refused', 'failed', 'unknown', 'fallback']),
-    partial: Type.Boolean({ description: '`traffic` holds only for some connections or protocols.' }),
+    partial: Type.Boolean({
+      description: 'True if `traffic` applies to only some connections or protocols.',
+    }),
     inferred: Type.Boolean({
-      description: 'The entry gave no reply, so `traffic` follows from `on_failure`.',
+      description: 'True if the entry did not respond, so `traffic` is inferred from `on_failure`.',
     }),
   },
   strict,
@@ -41,7 +43,9 @@ const ClusterIncident = Type.Object(
   {
     ...part,
     severity,
-    sites: Type.Array(Type.String(), { description: 'The members at fault, or else those that report it.' }),
+    sites: Type.Array(Type.String(), {
+      description: 'The members that have the problem or, if those are unknown, the members that report it.',
+    }),
     summary: Type.String({ description: '`text` without the detail.' }),
     detail: Nullable(Type.String()),
     services: Type.Array(AffectedService),
@@ -64,9 +68,9 @@ export const Story = Type.Optional(
           },
           strict,
         ),
-        { description: 'The members that gave no reply.' },
+        { description: 'The members that did not respond.' },
       ),
     },
-    { ...strict, description: 'The incidents of all asked members, merged by site and first cause.' },
+    { ...strict, description: 'The incidents of all queried members, merged by site and root cause.' },
   ),
 );

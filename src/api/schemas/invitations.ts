@@ -23,14 +23,14 @@ export const Invitation = Type.Object(
     ]),
     issued_by: PeerIdField,
     client_id: Nullable(ClientIdField, {
-      description: 'The credential that created it; null for the recovery token.',
+      description: 'The credential that created the invitation. Null for the recovery token.',
     }),
     client_name: Nullable(Type.String()),
     role: RoleField,
     reach: Reach,
     client_networks: AdmissionTerms.client_networks,
     replaces: Type.Optional(
-      Nullable(PeerIdField, { description: 'The peer whose place the invited host takes. Since 1.8.' }),
+      Nullable(PeerIdField, { description: 'The peer that the invited host replaces. Since 1.8.' }),
     ),
     used_by: Nullable(PeerIdField),
     created_at: Time,
@@ -63,7 +63,7 @@ export const WelcomeKey = Type.Object(
   {
     public_key: PublicKeyField,
     exchange_key: ExchangeKey,
-    signature: Type.String({ description: "Of `exchange_key`, by the peer's key." }),
+    signature: Type.String({ description: "The signature of `exchange_key`, made with the peer's key." }),
   },
   strict,
 );

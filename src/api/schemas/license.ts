@@ -19,7 +19,11 @@ export const License = Type.Object(
     signature: Type.Optional(LicenseDocument.properties.signature),
     state: LicenseState,
     state_changes_at: Nullable(Time),
-    nodes: Type.Integer({ minimum: 0, description: 'Members, those that are set aside included.' }),
+    nodes: Type.Integer({
+      minimum: 0,
+      description:
+        'The number of members, including those that are set aside because they exceed the license.',
+    }),
     services: Type.Integer({ minimum: 0 }),
   },
   strict,
@@ -31,7 +35,7 @@ export const ReplaceLicenseQuery = Type.Object(
       Type.Boolean({
         description:
           'Accept a license with fewer nodes than there are members. The newest members are set aside, and their services stop. ' +
-          'Otherwise the refusal names those members.',
+          'Without this option, the request fails and the error lists those members.',
       }),
     ),
   },

@@ -8,9 +8,11 @@ import { Nullable, strict } from './fields.ts';
 export const LineTestBody = Type.Object(
   {
     seconds: Type.Optional(
-      Type.Integer({ ...BOUNDS.seconds, description: 'Of each of the four transfers.' }),
+      Type.Integer({ ...BOUNDS.seconds, description: 'The limit for each of the four transfers.' }),
     ),
-    megabytes: Type.Optional(Type.Integer({ ...BOUNDS.megabytes, description: 'Of all four together.' })),
+    megabytes: Type.Optional(
+      Type.Integer({ ...BOUNDS.megabytes, description: 'The limit for all four transfers combined.' }),
+    ),
   },
   strict,
 );

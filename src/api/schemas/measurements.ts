@@ -17,18 +17,18 @@ const Covered = {
 
 const ClientsKept = Type.Enum(['kept', 'partly_expired', 'expired', 'off', 'not_allowed'], {
   description:
-    'Whether the answer can name clients. `not_allowed`: the token lacks the scope `history.read`.',
+    'Whether the response can list clients. `not_allowed`: the token lacks the scope `history.read`.',
 });
 
 const amounts = {
   sent_bytes: Count(
-    'Payload that this host sent to its peers. 0 for an uplink, which counts only on the line.',
+    'Payload that this host sent to its peers. Always 0 for an uplink, which counts only bytes on the wire.',
   ),
   received_bytes: Count('Payload that this host received from its peers.'),
   line_sent_bytes: Unknowable(
-    "IP packets to the peers, with all of Arctic's overhead. Null for a service or client, which share the line.",
+    "Bytes on the wire sent to peers, including all of Arctic's overhead. Null for a service or client, because those share the link.",
   ),
-  line_received_bytes: Unknowable('IP packets from the peers.'),
+  line_received_bytes: Unknowable('Bytes on the wire received from peers.'),
   connections: Unknowable('New TCP connections. Null for a client.'),
   failures: Unknowable('TCP connections that were refused or failed. Null for a client.'),
 };
@@ -39,24 +39,28 @@ export const UsageRow = Type.Object(
   {
     key: Nullable(Type.String(), {
       description:
-        "The service's or peer's id, the client's address, the date or the uplink. Null for the sum of all others.",
+        'The service ID, peer ID, client address, date, or uplink. Null for the row that sums all others.',
     }),
-    name: Nullable(Type.String(), { description: 'Of the service or peer, also after its deletion.' }),
+    name: Nullable(Type.String(), {
+      description: 'The name of the service or peer, even if it has been deleted.',
+    }),
     ...amounts,
-    download_bytes: Type.Optional(Count('Of a client: the payload from its servers.')),
-    upload_bytes: Type.Optional(Count('Of a client: the payload to its servers.')),
-    measured_ms: Type.Optional(Count('Of a day: its part with measurements. At 0 its amounts are unknown.')),
+    download_bytes: Type.Optional(Count('For a client: the payload received from servers.')),
+    upload_bytes: Type.Optional(Count('For a client: the payload sent to servers.')),
+    measured_ms: Type.Optional(
+      Count("For a day: how much of the day was measured. If this is 0, the day's amounts are unknown."),
+    ),
   },
   strict,
 );
 
 export const Usage = Type.Object(
   {
-    peer_id: Type.With(PeerIdField, { description: 'The host that measured.' }),
+    peer_id: Type.With(PeerIdField, { description: 'The host that took the measurements.' }),
     by: Type.Enum(USAGE_GROUPS),
     ...Covered,
     line_measured_ms: Type.Optional(
-      Count('The part of `measured_ms` in which the bytes on the line were counted.'),
+      Count('The part of `measured_ms` in which bytes on the wire were counted.'),
     ),
     clients: Type.Optional(ClientsKept),
     rows: Type.Array(UsageRow, {
@@ -75,7 +79,7 @@ export const Usage = Type.Object(
         ),
         {
           description:
-            'The bytes on each uplink of this host. Absent without any, and for one service or peer.',
+            'The bytes on each uplink of this host. Absent if the host has no uplinks, or if the request selects one service or peer.',
         },
       ),
     ),
@@ -117,9 +121,9 @@ export const ClientsNow = Type.Object(
 export const PastPace = Type.Object(
   {
     mbps: Count('The mean payload of all protocols, over the measured time.'),
-    peak_mbps: Count('The highest rate of a few seconds.'),
+    peak_mbps: Count('The peak rate, averaged over a few seconds.'),
     limited_by: Type.Enum(PAST_LIMITS, {
-      description: 'The limit for most of the time in which the service moved data in this direction.',
+      description: 'The most common bottleneck while the service transferred data in this direction.',
     }),
   },
   strict,
@@ -127,10 +131,14 @@ export const PastPace = Type.Object(
 
 const LineValues = Type.Object(
   {
-    download_mbps: Unknowable("The line's rate from the exit to the entry, where it was full."),
-    upload_mbps: Unknowable("The line's rate from the entry to the exit, where it was full."),
+    download_mbps: Unknowable(
+      "The link's bandwidth from the exit to the entry, measured while the link was full.",
+    ),
+    upload_mbps: Unknowable(
+      "The link's bandwidth from the entry to the exit, measured while the link was full.",
+    ),
     round_trip_ms: Unknowable('With queues.'),
-    loss_percent: Unknowable('Of the worse direction.'),
+    loss_percent: Unknowable('The value for the worse direction.'),
   },
   strict,
 );
@@ -139,20 +147,24 @@ export const Measurement = Type.Object(
   {
     service_id: ServiceIdField,
     ...Covered,
-    peer_id: Nullable(PeerIdField, { description: 'The other end that carried most. Null without traffic.' }),
+    peer_id: Nullable(PeerIdField, {
+      description: 'The peer that carried the most traffic. Null if there was no traffic.',
+    }),
     download: Nullable(PastPace, {
       description: 'From the exit to the entry. Null if nothing was measured.',
     }),
     upload: Nullable(PastPace),
     connections: Unknowable('New TCP connections.'),
     failures: Unknowable('TCP connections that were refused or failed.'),
-    line: Nullable(LineValues, { description: 'The line to that peer in the period.' }),
-    usual_line: Nullable(LineValues, { description: 'Its medians in the week around the period.' }),
+    line: Nullable(LineValues, { description: 'The link to that peer during the period.' }),
+    usual_line: Nullable(LineValues, {
+      description: "The link's median values in the week around the period.",
+    }),
     call_loss: Type.Optional(CallLosses),
     other_services: Type.Array(
       Type.Object({ service_id: ServiceIdField, name: Type.String(), ...rates }, strict),
       {
-        description: 'The largest other services on the same line.',
+        description: 'The busiest other services on the same link.',
       },
     ),
     clients_kept: ClientsKept,
@@ -160,5 +172,5 @@ export const Measurement = Type.Object(
       description: 'The largest clients of this service, with their mean rates.',
     }),
   },
-  { ...strict, description: 'The speed of a service in a past period, and its limit.' },
+  { ...strict, description: 'The throughput and bottleneck of a service in a past period.' },
 );

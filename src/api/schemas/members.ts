@@ -13,8 +13,8 @@ import { Pace, SidesTraffic, Traffic } from './traffic.ts';
 
 const member = {
   name: Type.String(),
-  is_local: Type.Boolean({ description: 'This is the asked host.' }),
-  error: Nullable(Type.String({ description: 'Why the member gave no answer.' })),
+  is_local: Type.Boolean({ description: 'True for the queried host.' }),
+  error: Nullable(Type.String({ description: 'Why the member did not respond.' })),
 };
 
 const AtEntry = Type.Object(
@@ -30,7 +30,7 @@ const AtEntry = Type.Object(
   },
   {
     ...strict,
-    description: 'The service as its entry reports it. The other fields are those of the asked host.',
+    description: 'The service as its entry reports it. The other fields come from the queried host.',
   },
 );
 export const CheckedService = Type.Object({ ...Service.properties, entry: AtEntry }, strict);
@@ -46,7 +46,7 @@ export const PeerWithServices = Type.Object(
         ),
         {
           description:
-            'Between the asked host and the peer. Absent if there are none, or without `services.read`.',
+            'The paths between the queried host and the peer. Absent if there are none, or without the scope `services.read`.',
         },
       ),
     ),
@@ -61,16 +61,16 @@ export const SpeedThen = Type.Object(
     service_id: ServiceIdField,
     service: Type.String(),
     entry: Type.Object({ peer_id: PeerIdField, ...member }, strict),
-    exit: Nullable(Type.String({ description: 'Name of the exit that carried most.' })),
-    measurement: Nullable(Measurement, { description: 'Null if the entry gave no answer.' }),
+    exit: Nullable(Type.String({ description: 'Name of the exit that carried the most traffic.' })),
+    measurement: Nullable(Measurement, { description: 'Null if the entry did not respond.' }),
     around: Nullable(
       Type.Object(
         {
           events: Type.Array(History.properties.events.items, {
-            description: 'Of the service, from an hour before the period to an hour after it.',
+            description: 'For the service, from an hour before the period to an hour after it.',
           }),
           problems: Type.Array(MemberThen, {
-            description: 'Of its entry and exit, within the period.',
+            description: "For the service's entry and exit, within the period.",
           }),
         },
         strict,
@@ -91,7 +91,7 @@ export const ClusterHistory = Type.Object(
           ...member,
           late: History.properties.late,
           events: Type.Array(History.properties.events.items, {
-            description: "The events that only this entry has, with its log's positions.",
+            description: "The events that only this entry has, with their positions in the entry's log.",
           }),
         },
         strict,
@@ -107,7 +107,7 @@ export const ClusterHistory = Type.Object(
     speed: Type.Optional(
       Type.Array(SpeedThen, {
         description:
-          'For a service, with a time in --at or --since: one item for each entry that it had then.',
+          'When --at or --since gives a time for a service: one item for each entry that the service had then.',
       }),
     ),
   },
@@ -116,7 +116,7 @@ export const ClusterHistory = Type.Object(
 
 export const StatusThen = Type.Object(
   {
-    complete: Type.Boolean({ description: 'Every asked member answered.' }),
+    complete: Type.Boolean({ description: 'True if every queried member responded.' }),
     members: Type.Array(MemberThen),
     story: Story,
   },
@@ -133,8 +133,8 @@ export const StatusOfAll = Type.Object(
 
 export const DriftOfAll = Type.Object(
   {
-    drift: Type.Boolean({ description: 'A member that answered has drift.' }),
-    complete: Type.Boolean({ description: 'Every member answered.' }),
+    drift: Type.Boolean({ description: 'True if any responding member has drift.' }),
+    complete: Type.Boolean({ description: 'True if every member responded.' }),
     members: Type.Array(
       Type.Object(
         { peer_id: PeerIdField, ...member, answer: Type.Union([Drift, DriftThen, Type.Null()]) },
@@ -147,7 +147,7 @@ export const DriftOfAll = Type.Object(
 
 export const UsageOfAll = Type.Object(
   {
-    complete: Type.Boolean({ description: 'Every member answered.' }),
+    complete: Type.Boolean({ description: 'True if every member responded.' }),
     members: Type.Array(Type.Object({ peer_id: PeerIdField, ...member, answer: Nullable(Usage) }, strict), {
       description: 'Both ends count the same bytes, so do not add the members up.',
     }),
@@ -177,7 +177,7 @@ export const TrafficByClient = Type.Object(
     }),
     clients: Type.Array(
       Type.Object({ ...ClientRate.properties, service: Type.String(), entry: Type.String() }, strict),
-      { description: 'Of all entries, largest first.' },
+      { description: 'From all entries, largest first.' },
     ),
     entries: Type.Array(
       Type.Object(

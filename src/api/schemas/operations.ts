@@ -177,7 +177,7 @@ export const OPERATIONS = {
   'POST /v1/peers': { id: 'addPeer', summary: 'Add a peer', scope: 'peers.write', answers: { 201: Peer } },
   'POST /v1/peers/preview': {
     id: 'previewPeer',
-    summary: 'List the contents that adding a peer would merge',
+    summary: 'Preview what adding a peer would merge into the cluster',
     scope: 'peers.write',
     answers: { 200: MergePreview },
   },
@@ -208,7 +208,7 @@ export const OPERATIONS = {
     dryRun: true,
     lane: 'change',
     versioned: true,
-    summary: 'Move the services of a peer to its successor and remove it; needs `services.write` too',
+    summary: "Move a peer's services to its replacement and remove the peer (also needs `services.write`)",
     scope: 'peers.write',
     answers: { 200: ReplacedPeer },
   },
@@ -240,7 +240,7 @@ export const OPERATIONS = {
   },
   'GET /v1/welcome': {
     id: 'getWelcomeKey',
-    summary: "Read the key to which an invited host encrypts its invitation's secret",
+    summary: 'Get the key that an invited host uses to encrypt its invitation secret',
     scope: 'none',
     public: true,
     internal: true,
@@ -248,7 +248,7 @@ export const OPERATIONS = {
   },
   'POST /v1/welcome': {
     id: 'fetchWelcome',
-    summary: 'Fetch the license with an invitation, which stays valid',
+    summary: 'Fetch the license with an invitation, without using up the invitation',
     scope: 'none',
     public: true,
     internal: true,
@@ -313,22 +313,21 @@ export const OPERATIONS = {
     id: 'reverseService',
     dryRun: true,
     lane: 'change',
-    summary: 'Make the service for the other direction, or add the routes that it lacks',
+    summary: 'Create the reverse service, or add its missing routes',
     scope: 'services.write',
     forSites: 'change',
     answers: { 200: ReversedService },
   },
   'GET /v1/services/:id/way-back': {
     id: 'checkWayBack',
-    summary:
-      "Check, at an exit of a service with keep_source, that servers route the clients' networks back to it",
+    summary: 'Check that servers route the client networks back to this exit (for keep_source)',
     scope: 'services.read',
     forSites: 'question',
     answers: { 200: WayBack },
   },
   'POST /v1/services/:id/test': {
     id: 'testLine',
-    summary: 'Measure the line of a service, with ordinary TCP and through Arctic',
+    summary: "Test a service's link with ordinary TCP and through Arctic",
     scope: 'services.write',
     transient: true,
     answers: {
@@ -423,7 +422,7 @@ export const OPERATIONS = {
   },
   'POST /v1/cluster/resume': {
     id: 'resumeChanges',
-    summary: 'Let a restored host accept changes without the members that have not answered',
+    summary: 'Let a restored host accept changes without waiting for unreachable members',
     scope: 'admin',
     suspended: true,
     answers: { 200: Resumed },
@@ -437,7 +436,7 @@ export const OPERATIONS = {
   },
   'POST /v1/cluster/rewind': {
     id: 'rewindHistory',
-    summary: "End a fork of this host's own history by dropping one of the two",
+    summary: "Resolve a fork of this host's history by dropping one branch",
     scope: 'admin',
     suspended: true,
     answers: { 200: Rewound },
@@ -490,13 +489,13 @@ export const OPERATIONS = {
   },
   'POST /v1/cluster/init': {
     id: 'initCluster',
-    summary: 'Initialise the cluster record',
+    summary: 'Initialize the cluster record',
     scope: 'admin',
     answers: { 200: InitAnswer },
   },
   'PUT /v1/log-level': {
     id: 'setLogLevel',
-    summary: 'Raise the log level for a while',
+    summary: 'Change the log level temporarily',
     scope: 'admin',
     suspended: true,
     transient: true,
@@ -569,7 +568,7 @@ export const OPERATIONS = {
   'GET /v1/problems': {
     id: 'getProblems',
     lane: 'past',
-    summary: 'List the problems of a past moment',
+    summary: 'List the problems at a past time',
     scope: 'history.read',
     answers: { 200: Problems },
   },
@@ -585,14 +584,14 @@ export const OPERATIONS = {
   'GET /v1/history': {
     id: 'getHistory',
     lane: 'past',
-    summary: 'Tell the history of a thing or network',
+    summary: 'Show the history of a resource or network',
     scope: 'history.read',
     answers: { 200: History },
   },
   'GET /v1/names': {
     id: 'lookUpName',
     lane: 'search',
-    summary: 'Find the ids for a name, deleted things included',
+    summary: 'Find the IDs for a name, including deleted resources',
     scope: 'audit.read',
     orScope: 'history.read',
     answers: { 200: Found },
@@ -700,7 +699,7 @@ export const OPERATIONS = {
   'GET /v1/traffic/clients': {
     id: 'getTrafficByClient',
     lane: 'status',
-    summary: 'Show the present rates of services and their largest clients',
+    summary: 'Show the current rates of services and their busiest clients',
     scope: 'services.read',
     answers: { 200: ClientsNow },
   },
@@ -722,13 +721,13 @@ export const OPERATIONS = {
   'GET /v1/measurements': {
     id: 'getMeasurement',
     lane: 'search',
-    summary: 'Show the speed of a service in a past period, and its limit',
+    summary: "Show a service's throughput and bottleneck in a past period",
     scope: 'services.read',
     answers: { 200: Measurement },
   },
   'POST /v1/console/links': {
     id: 'createConsoleLink',
-    summary: "Make the single-use secret of a sign-in link, for the token's read scopes",
+    summary: "Create a single-use sign-in secret that grants the token's read scopes",
     scope: 'any',
     transient: true,
     answers: { 201: ConsoleLink },

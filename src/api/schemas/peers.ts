@@ -22,7 +22,8 @@ export const ClosedPort = Type.Object(
     protocol: Type.Union([Type.Literal('tcp'), Type.Literal('udp')]),
     port: Type.Integer({ minimum: 1, maximum: 65_535 }),
     direction: Type.Union([Type.Literal('out'), Type.Literal('in')], {
-      description: 'Out: of the peer, closed to this host. In: of this host, closed to the peer.',
+      description:
+        "`out`: the peer's port is closed to this host. `in`: this host's port is closed to the peer.",
     }),
     host: Type.String({ description: 'The address that was tried.' }),
   },
@@ -35,22 +36,24 @@ const Described = Type.Object(
     name: NameField,
     public_key: Type.String({
       pattern: '^([A-Za-z0-9+/]{43}=)?$',
-      description:
-        'Empty while members contradict each other about it and the peer itself has not been heard.',
+      description: 'Empty while members report conflicting values and the peer itself has not responded.',
     }),
     is_local: Type.Boolean(),
     address: AddressField,
     endpoints: Type.Array(EndpointField),
     inside_address: Nullable(AddressField, {
-      description: "The agent's own address, while `address` is one that it has adopted from a NAT.",
+      description:
+        "The agent's local address, if `address` is a public address that the agent discovered behind NAT.",
     }),
-    tproxy_port: Nullable(PortField, { description: 'The port for carriers, if announced or set.' }),
+    tproxy_port: Nullable(PortField, {
+      description: 'The port for carrier connections, if announced or set.',
+    }),
     tunnel_port: Nullable(PortField, { description: 'The port for the tunnel, if announced or set.' }),
     uplinks: Type.Array(UplinkField, {
-      description: "The active uplinks. Empty: it uses its host's routing.",
+      description: "The active uplinks. If empty, the peer uses its host's routing.",
     }),
     standby_uplinks: Type.Array(UplinkField, {
-      description: 'Uplinks that carry traffic only while no active one works.',
+      description: 'Uplinks that carry traffic only when all active uplinks have failed.',
     }),
     uplink_addresses: Type.Record(Type.String(), Type.Array(Type.String()), {
       description: 'The IP addresses that its agent last announced, by uplink.',
@@ -67,7 +70,7 @@ const Described = Type.Object(
       ),
       {
         description:
-          'Where the carriers and the tunnel of the queried agent dial the peer. `ip` is the address of `host` in use, once a service needs it.',
+          'Where the queried agent connects to the peer for carrier connections and the tunnel. `ip` is the resolved address of `host`, once a service needs it.',
       },
     ),
     state: Type.Union([
@@ -81,7 +84,8 @@ const Described = Type.Object(
     forked_at: Nullable(
       Type.Integer({
         minimum: 1,
-        description: 'Its key signed two histories: all hosts ignore its events from this number on.',
+        description:
+          "Set if the peer's key signed two histories. All hosts ignore the peer's events from this number onward.",
       }),
     ),
     closed_ports: Type.Array(ClosedPort, {
@@ -93,7 +97,7 @@ const Described = Type.Object(
     client_networks: Settings.client_networks,
     refused_events: Type.Integer({
       minimum: 0,
-      description: 'Events that it signed while its role did not allow them.',
+      description: 'Events that the peer signed but that its role did not allow.',
     }),
     last_seen_at: Nullable(Time),
     created_at: Time,
@@ -103,33 +107,35 @@ const Described = Type.Object(
     }),
     certificate: Nullable(Type.String(), {
       description:
-        "SHA-256 fingerprint of its API's certificate. Null: it has none, is no member, or has not been heard yet.",
+        "SHA-256 fingerprint of the peer's API certificate. Null if the peer has no certificate, is not a member, or has not responded yet.",
     }),
     heard_by: Nullable(Type.Array(PeerIdField), {
       description:
-        'The queried agent if it hears the peer, else the members that do. Null: some member has not answered.',
+        'The queried agent if it can reach the peer, otherwise the members that can. Null if a member has not responded.',
     }),
     calls_back: Type.Boolean({
       description:
-        'It is an exit of the queried agent, which cannot dial its carrier port. So it dials the links itself.',
+        "True if the queried agent cannot connect to this exit's carrier port, so the exit opens the carrier connections.",
     }),
     fallbacks: Type.Optional(
       Type.Array(FallbackField, {
-        description: 'How the traffic with it avoids closed ports. Absent: it does not.',
+        description: 'How traffic to the peer works around closed ports. Absent if no workaround is in use.',
       }),
     ),
     reached_by: Nullable(Type.Union([Type.Literal('direct'), Type.Literal('held'), Type.Literal('member')]), {
       description:
-        'How the queried agent reaches its API: by a dial, over a connection that the peer holds, or through a member. ' +
-        'Null: not at all, or it is the queried agent.',
+        "How the queried agent reaches the peer's API: by connecting to it, over a connection that the peer opened, or through a member. " +
+        'Null if the peer is unreachable or is the queried agent.',
     }),
     key_exchange: Type.Optional(
       Type.String({
         description:
-          'Of its session with the queried agent: `X25519+ML-KEM-768`, or `X25519` with an agent before 1.8. Absent without a session.',
+          "The key exchange of the peer's session with the queried agent: `X25519+ML-KEM-768`, or `X25519` with an agent before 1.8. Absent without a session.",
       }),
     ),
-    reached_through: Type.Array(PeerIdField, { description: 'The members that pass requests on to it.' }),
+    reached_through: Type.Array(PeerIdField, {
+      description: 'The members that forward requests to the peer.',
+    }),
   },
   strict,
 );
@@ -141,7 +147,8 @@ export const OverUplinks = {
   ),
   paths: Type.Optional(
     Type.Array(Path, {
-      description: 'From the queried agent. Absent without a service between the two, or without uplinks.',
+      description:
+        'The paths from the queried agent to the peer. Absent if they share no service or have no uplinks.',
     }),
   ),
 };
@@ -160,7 +167,7 @@ export const RemovedPeer = Type.Object(
     kept_credential: Nullable(
       Type.String({
         description:
-          'The credential of this request, if it was created on that peer too. Replace it, then revoke it.',
+          "This request's credential, if it was also created on the removed peer. Replace the credential, then revoke it.",
       }),
     ),
   },
@@ -171,7 +178,8 @@ export const ReplacePeerBody = Type.Object(
     successor_id: PeerIdField,
     name: Type.Optional(
       Type.With(NameField, {
-        description: "Of the successor. Default: the old peer's name if both have one address, else its own.",
+        description:
+          "The name of the replacement. Defaults to the old peer's name if both have the same address, otherwise to the replacement's own name.",
       }),
     ),
   },
@@ -193,7 +201,7 @@ export const AdmissionTerms = {
   client_networks: Settings.client_networks,
   replaces: Type.Optional(
     Type.With(PeerIdField, {
-      description: 'The admission also replaces this peer. Its role and reach are the defaults.',
+      description: 'The new host replaces this peer, and inherits its role and reach by default.',
     }),
   ),
 };
@@ -236,8 +244,8 @@ export const UpdatePeerBody = Type.Object(
     ...Settings,
     endpoints: Type.Optional(Type.Array(EndpointField, { minItems: 1, maxItems: 16 })),
     reach: Type.Optional(Reach),
-    tproxy_port: Type.Optional(Nullable(PortField, { description: 'Null leaves it as it is.' })),
-    tunnel_port: Type.Optional(Nullable(PortField, { description: 'Null leaves it as it is.' })),
+    tproxy_port: Type.Optional(Nullable(PortField, { description: 'Null leaves the value unchanged.' })),
+    tunnel_port: Type.Optional(Nullable(PortField, { description: 'Null leaves the value unchanged.' })),
     uplinks: Type.Optional(UplinkList),
     standby_uplinks: Type.Optional(UplinkList),
   },

@@ -10,7 +10,7 @@ export const Period = Type.Object(
     service: Type.String(),
     entry: Type.String({ description: 'Name of the peer that recorded it.' }),
     traffic: Type.Enum(['direct', 'refused', 'failed', 'unknown'], {
-      description: 'Direct traffic is not encrypted.',
+      description: '`direct` means bypassed (NOT encrypted). `refused` means rejected.',
     }),
     protocols: Type.Enum(['all', 'non_tcp']),
     tcp_only: Type.Optional(
@@ -23,8 +23,7 @@ export const Period = Type.Object(
     on_failure: Type.Enum(['direct', 'reject']),
     counted: Type.Optional(
       Type.With(Counted, {
-        description:
-          'The traffic that the host counted. The size of a lasting period is that of its beginning.',
+        description: 'The traffic that the host counted. For an ongoing period, this is the initial count.',
       }),
     ),
     hub: Type.Optional(
@@ -32,13 +31,13 @@ export const Period = Type.Object(
         {
           name: Type.String(),
           service: Type.String(),
-          is_whole: Type.Boolean({ description: 'False: only a part of the traffic is concerned.' }),
+          is_whole: Type.Boolean({ description: 'False if only part of the traffic is affected.' }),
         },
-        { ...strict, description: "The fault is that of a hub's service, which carries the traffic on." },
+        { ...strict, description: "Set if the problem is in a hub's service that forwards the traffic." },
       ),
     ),
     from: Time,
-    until: Nullable(Time, { description: 'Null while it lasts.' }),
+    until: Nullable(Time, { description: 'Null while ongoing.' }),
   },
   { ...strict, description: 'A period in which traffic of a service was not carried.' },
 );
@@ -49,10 +48,10 @@ export const HistoryPeriods = Type.Object(
   {
     periods: Type.Array(Period, {
       description:
-        'Of the service, or of the services that led to the network; oldest first. A host knows only its own side.',
+        'The periods of the service, or of the services that led to the network, oldest first. A host knows only its own side.',
     }),
-    period_count: Type.Integer({ minimum: 0, description: 'In all; the list may be shorter.' }),
-    entries: Type.Array(End, { description: 'The peers at which those services have entered.' }),
+    period_count: Type.Integer({ minimum: 0, description: 'The total number. The list may be shorter.' }),
+    entries: Type.Array(End, { description: 'The peers that have been entries of those services.' }),
     exits: Type.Array(End, { description: 'The members that have been exits of those services.' }),
   },
   strict,

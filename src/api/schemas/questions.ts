@@ -12,7 +12,7 @@ import { ChoiceFields } from './routes.ts';
 import { Service } from './services.ts';
 import { Verdict } from './verdict.ts';
 
-const Count = Type.Integer({ minimum: 0, description: 'In all; the list may be shorter.' });
+const Count = Type.Integer({ minimum: 0, description: 'The total number. The list may be shorter.' });
 
 export const Found = Type.Object(
   {
@@ -28,13 +28,15 @@ export const Found = Type.Object(
           id: Type.String(),
           name: Type.String(),
           former_name: Type.Optional(
-            Type.String({ description: 'The name asked for, if the thing no longer has it.' }),
+            Type.String({ description: 'The requested name, if the resource has since been renamed.' }),
           ),
-          gone: Type.Boolean({ description: 'Deleted, revoked, or no member any more.' }),
+          gone: Type.Boolean({
+            description: 'True if the resource was deleted or revoked, or is no longer a member.',
+          }),
         },
         strict,
       ),
-      { description: 'Present names before former ones; existing things first.' },
+      { description: 'Current names come before former names, and existing resources before deleted ones.' },
     ),
     suggestion: Nullable(Type.String({ description: 'A similar name, if nothing matches.' })),
   },
@@ -67,7 +69,7 @@ const path = {
 export const History = Type.Object(
   {
     ...Found.properties,
-    host: Type.String({ description: 'Name of the peer that answers.' }),
+    host: Type.String({ description: 'Name of the responding peer.' }),
     network: Nullable(CidrText),
     events: Type.Array(LifeEvent, { description: 'Oldest first.' }),
     event_count: Count,
@@ -122,22 +124,26 @@ const ServiceBrief = Type.Omit(Service, ['routes'], strict);
 
 export const Which = Type.Object(
   {
-    host: Type.String({ description: 'Name of the peer that answers.' }),
+    host: Type.String({ description: 'Name of the responding peer.' }),
     address: Type.String(),
     from: Nullable(Type.String()),
     protocol: Type.Optional(ProtocolField),
     port: Type.Optional(Type.Integer()),
-    at: Nullable(Type.String({ description: 'The position or time asked for.' })),
-    past: Nullable(Routing, { description: 'By the state that was in force on this host then.' }),
+    at: Nullable(Type.String({ description: 'The requested position or time.' })),
+    past: Nullable(Routing, {
+      description: 'The result under the configuration that this host had applied at that time.',
+    }),
     late: Nullable(LateChanges),
     period: Nullable(Period, {
       description: 'With `at`: set if the service of the route was not carried then.',
     }),
     verdict: Type.Optional(
-      Type.With(Verdict, { description: 'On this traffic: at the end of `at`, or else now.' }),
+      Type.With(Verdict, {
+        description: 'The verdict for this traffic at the end of `at`, or now if `at` is not set.',
+      }),
     ),
     now: Routing,
-    service: Nullable(ServiceBrief, { description: 'The service that takes the traffic now.' }),
+    service: Nullable(ServiceBrief, { description: 'The service that matches the traffic now.' }),
     local: Nullable(
       Type.String({ description: 'Why the traffic stays on this host or its own network, if it does.' }),
     ),
@@ -150,10 +156,10 @@ export const Which = Type.Object(
         Type.Literal('bypassed'),
         Type.Literal('refused'),
       ]),
-      { description: 'With `via`: whether this host carries the traffic on, or why not.' },
+      { description: 'With `via`: whether this host forwards the traffic, or why not.' },
     ),
     next: Nullable(Type.Object({ hub: Type.String(), hub_id: PeerIdField, via: PeerIdField }, strict), {
-      description: 'Set if the exit has a route of its own for the traffic. Ask it with this `via`.',
+      description: 'Set if the exit has its own route for the traffic. Query the exit with this `via`.',
     }),
   },
   strict,
@@ -168,7 +174,7 @@ export const WhichThroughHubs = Type.Object(
         {
           hub: Type.String(),
           way: Type.String({
-            description: 'A value of `onward`, or `loop`, or `unknown` if the hub did not answer.',
+            description: 'A value of `onward`, or `loop`, or `unknown` if the hub did not respond.',
           }),
           service: Nullable(Type.String({ description: "The hub's own service that matches." })),
           text: Type.String(),
@@ -204,27 +210,29 @@ export const Activity = Type.Object(
 
 export const Problems = Type.Object(
   {
-    host: Type.String({ description: 'Name of the peer that answers.' }),
+    host: Type.String({ description: 'Name of the responding peer.' }),
     since: Type.Optional(Time),
     at: Time,
     unrecorded: Nullable(
-      Type.String({ description: 'Why the log lacks the conditions of the start or the end.' }),
+      Type.String({
+        description: 'Why the log has no record of the conditions at the start or end of the period.',
+      }),
     ),
     conditions: Type.Array(
       Type.Object(
         {
           ...Type.Pick(ConditionEnded, ['code', 'severity', 'subject', 'text', 'times']).properties,
           since: Time,
-          until: Nullable(Time, { description: 'Null while it lasts.' }),
+          until: Nullable(Time, { description: 'Null while ongoing.' }),
         },
         strict,
       ),
       {
         description:
-          'Those that held between `since` and `at`, the worst first. The text is the last one recorded.',
+          'The conditions that were active between `since` and `at`, most severe first. Each has its last recorded text.',
       },
     ),
-    periods: Type.Array(Period, { description: 'Of the services that were not carried then.' }),
+    periods: Type.Array(Period, { description: 'The periods in which services were not carried.' }),
     downtimes: Type.Optional(
       Type.Array(Type.Pick(Period, ['cause', 'from', 'until'], strict), {
         description: 'The times without a working agent, or without a reliable record.',
@@ -232,7 +240,7 @@ export const Problems = Type.Object(
     ),
     services: Type.Optional(
       Type.Array(Type.Object({ name: Type.String(), peers: Type.Array(Type.String()) }, strict), {
-        description: 'The names of the entry and the exits of each service that these concern.',
+        description: 'The names of the entry and exits of each affected service.',
       }),
     ),
     incidents: Incidents,

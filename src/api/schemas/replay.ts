@@ -21,12 +21,12 @@ const Reached = {
   position: Type.Integer({
     minimum: 0,
     description:
-      'The last row of the log up to the moment: the position asked for, or the head where it is past that.',
+      'The last log position at that time: the requested position, or the newest position if the request is beyond the end of the log.',
   }),
   hlc: Nullable(Type.String()),
   last_change: Nullable(Mark, {
     description:
-      'The last event up to the position that this state is made of; those after it were local facts.',
+      'The last configuration event that this state includes. Any later events up to the position are local events.',
   }),
 };
 export const Replayed = Type.Object(

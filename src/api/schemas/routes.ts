@@ -14,19 +14,20 @@ const AddedFields = settingFields<AddedRouteSettings>(ADDED_ROUTE_SETTINGS, (sch
 export const ChoiceFields = {
   protocol: Type.Optional(
     Nullable(ProtocolField, {
-      description: 'The only protocol that the route takes. `icmp` includes ICMPv6.',
+      description: 'The only protocol that the route matches. `icmp` includes ICMPv6.',
     }),
   ),
   ports: Type.Optional(
     Nullable(Type.String({ maxLength: 2_000, examples: ['22,445,8000-8100'] }), {
-      description: 'The only destination ports that the route takes. Without a protocol: of TCP and UDP.',
+      description:
+        'The only destination ports that the route matches. Without a protocol, they apply to TCP and UDP.',
     }),
   ),
   except_cidrs: Type.Optional(
     Type.Unsafe<readonly string[]>(
       Type.Array(CidrText, {
         maxItems: 1_000,
-        description: 'Networks inside the destination that the route does not take.',
+        description: 'Networks inside the destination that the route excludes.',
       }),
     ),
   ),
@@ -46,7 +47,7 @@ export const Route = Type.Object(
   strict,
 );
 export const RouteName = Type.Union([RouteNumber, RouteKeyField], {
-  description: 'The number of the route, or the id that a refusal with the code AMBIGUOUS gives.',
+  description: "The route's number, or the ID from an AMBIGUOUS error.",
 });
 export const RouteParams = Type.Object({ id: ServiceIdField, route_id: RouteName }, strict);
 const RouteMatch = {

@@ -87,7 +87,7 @@ export const Service = Type.Object(
     deviations: Type.Optional(
       Type.Array(Type.Object({ ...Counted.properties, since: Time }, strict), {
         description:
-          'Traffic that the asked host now counts on another way, the gravest first. Absent if there is none.',
+          'Traffic that the queried host currently sees not being carried, most severe first. Absent if there is none.',
       }),
     ),
     verdict: Type.Optional(Verdict),
@@ -121,8 +121,8 @@ export const ReverseServiceBody = Type.Object(
         minItems: 1,
         maxItems: 64,
         description:
-          "The clients' networks. Default: the source of each route, or else the entry's inner networks. " +
-          'Only the entry knows those, so send that request there, or with `X-Arctic-Peer`.',
+          "The clients' networks. Default: the source of each route, or else the entry's internal networks. " +
+          'Only the entry knows its networks, so send the request to the entry, or use `X-Arctic-Peer`.',
       }),
     ),
   },
@@ -131,7 +131,7 @@ export const ReverseServiceBody = Type.Object(
 export const ReversedService = Type.Object(
   {
     service: Service,
-    created: Type.Boolean({ description: 'False: the service existed.' }),
+    created: Type.Boolean({ description: 'False if the service already existed.' }),
     routes_added: Count,
   },
   strict,
@@ -144,13 +144,16 @@ export const WayBack = Type.Object(
           server: Type.String(),
           network: Type.With(CidrText, { description: 'A client network.' }),
           returns: Type.Boolean({
-            description: "The server's answer to that network has reached this exit.",
+            description: "True if the server's reply to that network reached this exit.",
           }),
           via: Nullable(Type.String(), { description: "The exit's address in the server's network." }),
         },
         strict,
       ),
-      { description: "Only of the servers that answer the exit's own address. Empty if it has found none." },
+      {
+        description:
+          "Covers only servers that reply to the exit's own address. Empty if the exit found none.",
+      },
     ),
   },
   strict,

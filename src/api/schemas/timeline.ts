@@ -18,7 +18,7 @@ export const TimelineSummary = Type.Object(
     until: Time,
     buckets: Type.Array(
       Type.Object({ change: Count, drift: Count, repair: Count, fault: Count, other: Count }, strict),
-      { description: 'Events of each kind, in equal stretches of time, oldest first.' },
+      { description: 'The number of events of each kind in equal time intervals, oldest first.' },
     ),
   },
   strict,
@@ -29,7 +29,8 @@ const Author = Type.Object(
     position: Count,
     time: Time,
     actor: Type.String({
-      description: 'A name, or the id if the caller may not read that name. Of a drift: the program.',
+      description:
+        'A name, or the id if the caller may not read that name. For drift, the program that caused it.',
     }),
     address: Nullable(Type.String({ description: 'Source address of the request.' })),
     host: Type.String({ description: 'The peer that wrote the event.' }),
@@ -49,7 +50,7 @@ export const TimelineEvent = Type.Object(
         { item: Type.String(), desired: Nullable(Type.String()), observed: Nullable(Type.String()) },
         strict,
       ),
-      { description: 'Of a drift; empty without the scope admin.' },
+      { description: 'Set for drift. Empty without the scope `admin`.' },
     ),
   },
   strict,
@@ -68,14 +69,16 @@ export const TimelineState = Type.Object(
         {
           id: PeerIdField,
           place: Type.Integer({ description: 'Rank by first appearance in this log; it never changes.' }),
-          name: Type.String({ description: 'The id without the scope peers.read.' }),
+          name: Type.String({
+            description: 'The name, or the ID if the token lacks the scope `peers.read`.',
+          }),
           address: Nullable(Type.String()),
           member: Nullable(Type.Boolean()),
-          reach: Type.Optional(Type.Array(Type.String(), { description: 'Only of a limited member.' })),
+          reach: Type.Optional(Type.Array(Type.String(), { description: 'Set only for a limited member.' })),
         },
         strict,
       ),
-      { description: 'The members, and the ends of services.' },
+      { description: 'The members, and the entries and exits of services.' },
     ),
     services: Type.Array(
       Type.Object(
@@ -89,7 +92,7 @@ export const TimelineState = Type.Object(
           settings: Type.Array(Type.Object({ label: Type.String(), text: Type.String() }, strict)),
           route_count: Count,
           routes: Type.Array(Type.Object({ id, priority, source_cidr, dest_cidr, ...ChoiceFields }, strict), {
-            description: 'The first 4; of the service in the query, the first 200 that match.',
+            description: 'The first 4 routes. For the service in the query, the first 200 matching routes.',
           }),
         },
         strict,
@@ -130,7 +133,7 @@ export const TimelineDifference = Type.Object(
               },
               strict,
             ),
-            { description: 'The differing fields, in words.' },
+            { description: 'A description of the fields that differ.' },
           ),
         },
         strict,
@@ -150,14 +153,15 @@ export const TimelineObservations = Type.Object(
           state: Type.Enum(['up', 'degraded', 'down', 'unknown']),
           traffic: Type.Optional(
             Type.Enum(['direct', 'refused', 'failed', 'unknown'], {
-              description: 'Of a service that is not carried; of its non-TCP traffic if it is degraded.',
+              description:
+                'Set for a service that is not carried. For a degraded service, this describes the non-TCP traffic.',
             }),
           ),
           reason: Nullable(Type.String()),
           verdict: Type.Optional(Verdict),
           uplinks: Type.Optional(
             Type.Array(UplinkHealth, {
-              description: 'Of a peer that has uplinks. The past has them from the recorded conditions.',
+              description: 'Set for a peer that has uplinks. Past values come from the recorded conditions.',
             }),
           ),
           bits_per_second: Nullable(Type.Number({ description: 'Both directions; null without a sample.' })),
@@ -166,7 +170,7 @@ export const TimelineObservations = Type.Object(
       ),
       {
         description:
-          'Of peers, of the services that enter at this host, and of those that deviate at this exit. No peers are listed for a time without an agent.',
+          'The states of peers, of services that enter at this host, and of services with a problem at this exit. No peers are listed for a time when the agent was not running.',
       },
     ),
   },
@@ -180,17 +184,22 @@ export const TrafficSamples = Type.Object(
     times: Type.Array(Type.Number(), { description: 'Milliseconds since the epoch, oldest first.' }),
     step_ms: Type.Optional(
       Type.Number({
-        description: 'Each value covers this long before its time. A longer period has longer steps.',
+        description:
+          'The interval that each value covers, ending at its timestamp. Longer periods have longer intervals.',
       }),
     ),
-    sent: Series('Bits a second of payload to the other peer.'),
-    received: Series('Bits a second from the other peer.'),
+    sent: Series('Payload sent to the other peer, in bits per second.'),
+    received: Series('Payload received from the other peer, in bits per second.'),
     connections: Series('Open connections.'),
-    new_connections: Series('New connections a second.'),
-    waiting_connections: Series('Open connections that lost their link and wait for another.'),
-    limit_wait: Series('Milliseconds a second that all connections waited for the bandwidth limit.'),
-    round_trip: Series('Milliseconds, of the links to the other peer.'),
-    loss: Series('Percent of the bytes sent over those links that were sent again.'),
+    new_connections: Series('New connections per second.'),
+    waiting_connections: Series(
+      'Open connections that lost their carrier connection and are waiting to resume.',
+    ),
+    limit_wait: Series(
+      'Total time that connections waited for the bandwidth limit, in milliseconds per second.',
+    ),
+    round_trip: Series('RTT of the carrier connections to the other peer, in milliseconds.'),
+    loss: Series('Percentage of bytes retransmitted on the carrier connections.'),
   },
   strict,
 );

@@ -13,26 +13,30 @@ const Loss = Type.Number({
 
 const Waiting = Type.Integer({
   minimum: 0,
-  description: 'Connections that lost their link and wait for another.',
+  description: 'Connections that lost their carrier connection and are waiting to resume.',
 });
-const Resumed = Type.Integer({ minimum: 0, description: 'Times a connection continued on another link.' });
+const Resumed = Type.Integer({
+  minimum: 0,
+  description: 'The number of times a connection resumed on a new carrier connection.',
+});
 const NotResumed = Type.Integer({
   minimum: 0,
-  description: 'Connections that lost their link and were reset.',
+  description: 'Connections that lost their carrier connection and were reset.',
 });
 
 export const Pace = Type.Object(
   {
     mbps: Type.Number({ minimum: 0, description: 'Payload of all protocols in the last 2 s.' }),
     limited_by: Type.Enum(LIMITS, {
-      description: '`unknown`: on a local path, or beside an agent before 1.6, the figures may not tell.',
+      description:
+        '`unknown`: the bottleneck cannot always be determined on a local path, or with a peer before 1.6.',
     }),
   },
   strict,
 );
 
 export const Throughput = Type.Object(
-  { peer_id: Type.String({ description: 'The other end.' }), download: Pace, upload: Pace },
+  { peer_id: Type.String({ description: 'The peer at the other end.' }), download: Pace, upload: Pace },
   { ...strict, description: 'A download runs from the exit to the entry.' },
 );
 
@@ -41,22 +45,30 @@ export const LineFigures = Type.Object(
     rate_mbps: Nullable(
       Type.Number({
         minimum: 0,
-        description: "Arctic's share of the line, headers included. Null before the first transfer.",
+        description:
+          "Arctic's share of the link's bandwidth, including headers. Null before the first transfer.",
       }),
     ),
     limit_found: Type.Boolean({ description: 'False while `rate_mbps` is only a lower bound.' }),
-    base_rtt_ms: Type.Number({ minimum: 0, description: 'The round trip without queues.' }),
+    base_rtt_ms: Type.Number({ minimum: 0, description: 'The RTT without queuing delay.' }),
     queue_ms: Nullable(Type.Number({ minimum: 0, description: 'Null when the figures are older than 3 s.' })),
     own_loss_percent: Nullable(
-      Type.Number({ minimum: 0, description: 'Lost at any load. Null until enough packets were sent.' }),
+      Type.Number({
+        minimum: 0,
+        description:
+          'Baseline packet loss, which occurs at any load. Null until enough packets have been sent.',
+      }),
     ),
     congestion_loss_percent: Nullable(
-      Type.Number({ minimum: 0, description: 'Lost because the line was full. Null like `queue_ms`.' }),
+      Type.Number({
+        minimum: 0,
+        description: 'Packet loss caused by congestion. Null when the measurements are older than 3 s.',
+      }),
     ),
-    full: Type.Boolean({ description: 'The line holds connections back now.' }),
-    shared: Type.Boolean({ description: 'Other traffic keeps a queue on the line now.' }),
+    full: Type.Boolean({ description: 'True while the link is the bottleneck.' }),
+    shared: Type.Boolean({ description: 'True while other traffic is causing queuing on the link.' }),
     cpu_bound: Type.Boolean({ description: 'A relay thread of the sending host is saturated now.' }),
-    age_ms: Type.Number({ minimum: 0, description: 'Since the figures were measured.' }),
+    age_ms: Type.Number({ minimum: 0, description: 'The age of the measurements.' }),
   },
   strict,
 );
@@ -66,7 +78,7 @@ export const LineNow = Type.Object(
   {
     ...strict,
     description:
-      'The model of the line from the asked host to the peer (`out`) and back (`in`). A peer before 1.6 reports no `in`.',
+      'Measurements of the link from the queried host to the peer (`out`) and back (`in`). A peer before 1.6 reports no `in`.',
   },
 );
 
@@ -77,7 +89,7 @@ export const Resumption = Type.Object(
     not_resumed: NotResumed,
     retained_bytes: Type.Integer({
       minimum: 0,
-      description: 'Sent, and kept until the peer acknowledges them.',
+      description: 'Sent data that is buffered until the peer acknowledges it.',
     }),
     budget_bytes: Type.Integer({ minimum: 0, description: 'The limit of `retained_bytes`.' }),
     overflows: Type.Integer({
@@ -96,16 +108,18 @@ export const SidesTraffic = Type.Object(
     connections: Count,
     active: Count,
     bytes_in: Type.Integer({ description: 'Read from clients (entry) or destinations (exit).' }),
-    bytes_out: Type.Integer({ description: 'Written to them.' }),
+    bytes_out: Type.Integer({ description: 'Written to clients (entry) or destinations (exit).' }),
     refused: Count,
     failed: Count,
     timed_out: Nullable(Count),
-    reused: Nullable(Type.Integer({ description: 'Connections on a link that had carried one before.' })),
+    reused: Nullable(
+      Type.Integer({ description: 'Connections that reused an existing carrier connection.' }),
+    ),
     limiter_waits: Nullable(Count),
     limiter_wait_ms: Nullable(Milliseconds),
-    opened: Nullable(Type.Integer({ minimum: 0, description: 'Connections whose destination answered.' })),
+    opened: Nullable(Type.Integer({ minimum: 0, description: 'Connections that the destination accepted.' })),
     mean_open_ms: Nullable(
-      Type.Number({ description: 'Until the destination was connected; null before the first.' }),
+      Type.Number({ description: 'Time to connect to the destination. Null before the first connection.' }),
     ),
     waiting: Type.Optional(Waiting),
     resumed: Type.Optional(Resumed),
@@ -128,7 +142,7 @@ export const LinksTraffic = Type.Object(
     transport: Transport,
     idle: Type.Integer({
       minimum: 0,
-      description: 'Warm and without a connection; over KCP none is needed.',
+      description: 'Idle carrier connections that are ready for use. KCP needs none.',
     }),
     leased: Type.Integer({ minimum: 0, description: 'With a connection.' }),
     rtt_ms: Nullable(Milliseconds),
@@ -152,7 +166,7 @@ export const TunnelNow = Type.Object(
     mtu: Count,
     sent: TunnelCounts,
     received: TunnelCounts,
-    lost: Type.Integer({ minimum: 0, description: 'Datagrams the peer sent that did not come.' }),
+    lost: Type.Integer({ minimum: 0, description: 'Datagrams from the peer that did not arrive.' }),
     dropped: Type.Object({ unready: Count, socket: Count, limit: Count, line: Count }, strict),
     refused: Type.Object(
       {
@@ -173,7 +187,7 @@ export const Traffic = Type.Object(
   {
     at: Time,
     implementation: Type.Union([Type.Literal('native'), Type.Literal('typescript')], {
-      description: 'Always `native`; only agents before 1.5.0 can answer `typescript`.',
+      description: 'Always `native`; only agents before 1.5.0 can return `typescript`.',
     }),
     services: Type.Array(SidesTraffic),
     links: Type.Array(LinksTraffic),
@@ -192,8 +206,8 @@ export const FlowNow = Type.Object(
     client: End,
     destination: End,
     state: Type.Union([
-      Type.Literal('waiting', { description: 'For a link to the peer.' }),
-      Type.Literal('connecting', { description: 'To the destination.' }),
+      Type.Literal('waiting', { description: 'Waiting for a carrier connection to the peer.' }),
+      Type.Literal('connecting', { description: 'Connecting to the destination.' }),
       Type.Literal('open'),
       Type.Literal('closing', { description: 'One direction has ended.' }),
     ]),
@@ -201,17 +215,24 @@ export const FlowNow = Type.Object(
     bytes_in: Count,
     bytes_out: Count,
     open_ms: Nullable(Milliseconds),
-    reused: Type.Boolean({ description: 'Its link had carried a connection before.' }),
+    reused: Type.Boolean({ description: 'True if the connection reused an existing carrier connection.' }),
     limiter_waits: Count,
     limiter_wait_ms: Milliseconds,
     waiting_ms: Type.Optional(
       Nullable(
-        Type.Number({ minimum: 0, description: 'Since it lost its link; null unless it waits to resume.' }),
+        Type.Number({
+          minimum: 0,
+          description:
+            'Time since the connection lost its carrier connection. Null unless it is waiting to resume.',
+        }),
       ),
     ),
     resumed: Type.Optional(Resumed),
     resumable: Type.Optional(
-      Type.Boolean({ description: 'It would outlive its link now, as far as this host knows.' }),
+      Type.Boolean({
+        description:
+          'True if this host expects the connection to resume after losing its carrier connection.',
+      }),
     ),
     retained_bytes: Type.Optional(Count),
     path: Nullable(
@@ -224,13 +245,15 @@ export const FlowNow = Type.Object(
           bytes_sent: Count,
           bytes_retransmitted: Count,
           retransmissions: Count,
-          congestion_control: Nullable(Type.String({ description: 'Null over KCP, which has its own.' })),
+          congestion_control: Nullable(
+            Type.String({ description: 'Null over KCP, which has its own congestion control.' }),
+          ),
         },
         strict,
       ),
       {
         description:
-          "The connection's link in this host's sending direction, since the link was opened. Over KCP the figures " +
+          "Statistics of the carrier connection in this host's sending direction, since it was opened. Over KCP the figures " +
           'cover all connections to the peer.',
       },
     ),

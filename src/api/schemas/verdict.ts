@@ -13,15 +13,18 @@ const Fault = Type.Object(
 export const Verdict = Type.Object(
   {
     traffic: Type.Enum(['carried', 'direct', 'refused', 'failed', 'unknown'], {
-      description: 'Direct traffic is not encrypted. Only the entry can say `carried`.',
+      description:
+        '`direct` means bypassed (NOT encrypted), and `refused` means rejected. Only the entry can report `carried`.',
     }),
     protocols: Type.With(protocols, { description: '`non_tcp`: TCP is carried.' }),
-    partial: Type.Boolean({ description: '`traffic` holds for some connections only.' }),
+    partial: Type.Boolean({ description: 'True if `traffic` applies to only some connections.' }),
     cause: Nullable(cause),
     text: Type.String(),
-    status: Type.String({ description: 'The word of `arctic services list`.' }),
+    status: Type.String({ description: 'The status in `arctic services list`.' }),
     state: Type.Enum(['up', 'degraded', 'down', 'unknown']),
-    faults: Type.Array(Fault, { description: 'The gravest first. The fields above are those of the first.' }),
+    faults: Type.Array(Fault, {
+      description: 'Most severe first. The fields above describe the first item.',
+    }),
     exits: Nullable(
       Type.Object(
         {
@@ -38,6 +41,6 @@ export const Verdict = Type.Object(
   {
     ...strict,
     description:
-      'What happens to the traffic. An agent answers for its own host; the command line adds the faults at hubs.',
+      'What happens to the traffic. An agent reports only on its own host; the CLI adds problems at hubs.',
   },
 );

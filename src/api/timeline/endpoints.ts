@@ -28,7 +28,7 @@ const Filter = Type.Object({
   kind: Type.Optional(
     Type.String({
       pattern: `^((${KINDS.join('|')})(,|$)){1,5}$`,
-      description: `One or several of ${KINDS.join(', ')}, separated by commas.`,
+      description: `One or more of ${KINDS.join(', ')}, separated by commas.`,
     }),
   ),
   search: Type.Optional(

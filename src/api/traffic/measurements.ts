@@ -31,7 +31,7 @@ const UsageQuery = Type.Object(
     ...Range,
     service: Type.Optional(ServiceIdField),
     peer: Type.Optional(PeerIdField),
-    limit: limit('Named rows, apart from days; 100 by default.'),
+    limit: limit('The maximum number of rows, except when grouping by day. The default is 100.'),
     zone: Type.Optional(
       Type.String({ maxLength: 64, description: 'The IANA time zone of the days; UTC by default.' }),
     ),
@@ -51,7 +51,10 @@ const RoutesQuery = Type.Object(
   },
   strict,
 );
-const ClientsQuery = Type.Object({ limit: limit('Named clients; 100 by default.') }, strict);
+const ClientsQuery = Type.Object(
+  { limit: limit('The maximum number of clients. The default is 100.') },
+  strict,
+);
 const SamplesQuery = Type.Object({ id: Type.Union([ServiceIdField, PeerIdField]), ...Range }, strict);
 
 const invalid = (parameter: string, message: string): ArcticError =>

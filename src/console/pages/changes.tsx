@@ -74,8 +74,8 @@ export function ChangesPage({ network }: { readonly network: Network }) {
       {data.late && (
         <div class="card finding">
           <p>
-            This page compares the states that {data.late.host} had. By when changes were made, the answer
-            differs in:
+            This page compares the states that {data.late.host} had applied. These changes took effect there
+            at a different time than they were made:
           </p>
           {lateLines(data.late).map((line) => (
             <p key={line} class="muted">
@@ -84,9 +84,7 @@ export function ChangesPage({ network }: { readonly network: Network }) {
           ))}
         </div>
       )}
-      {data.total === 0 && (
-        <Empty>Nothing differs. Drag a mark of the timeline to compare other moments.</Empty>
-      )}
+      {data.total === 0 && <Empty>No differences. Drag a mark on the timeline to compare other times.</Empty>}
       {data.effect && data.total > 0 && <EffectCard effect={data.effect} />}
       <ul class="stack">
         {data.changes.map((change) => (

@@ -33,7 +33,7 @@ function trafficVerdict(
       (one) =>
         `Service ${one.service}: ${HEADLINES[one.outcome]} since ${zone.text(one.since)} (${one.at_least ? 'at least ' : ''}${measureText(one)}).`,
     );
-  const text = lines.join(' ') || 'The traffic at this host goes as intended.';
+  const text = lines.join(' ') || 'Traffic at this host is handled as configured.';
   return [
     { reconciler: 'traffic', state: traffic.length === 0 ? 'matched' : 'drifted', text, differences: [] },
   ];
@@ -54,14 +54,13 @@ async function verdicts({ api, place: { at, host }, zone }: Session): Promise<re
       text:
         one.last_error ??
         one.condition ??
-        (one.last_run_at ? `Last pass at ${zone.text(one.last_run_at)}.` : 'No pass yet.'),
+        (one.last_run_at ? `Last checked at ${zone.text(one.last_run_at)}.` : 'Not checked yet.'),
       differences: [],
     }));
   }
   if ('at' in drift) return [...drift.reconcilers, ...trafficVerdict(drift, true, zone)];
   const kernel = drift.reconcilers.map(({ reconciler, differences, since }) => {
-    if (differences.length === 0)
-      return { reconciler, state: 'matched', text: 'No difference from the log.', differences };
+    if (differences.length === 0) return { reconciler, state: 'matched', text: 'No drift.', differences };
     const began = since ? ` since ${zone.text(since.time)}` : '';
     const text = `${counted(differences.length, 'difference')}${began}, by ${since?.by?.program ?? 'an unknown program'}. ${since?.reason ?? ''}`;
     return { reconciler, state: 'drifted', text, differences };
@@ -104,7 +103,7 @@ function OtherMembers({ network }: { readonly network: Network }) {
         );
       })}
       {calm.length > 0 && <p class="muted">No such event on {names(calm)}.</p>}
-      {silent.length > 0 && <p class="muted">No answer from {names(silent)}.</p>}
+      {silent.length > 0 && <p class="muted">No response from {names(silent)}.</p>}
     </>
   );
 }

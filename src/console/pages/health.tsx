@@ -94,7 +94,7 @@ function AllConditions({
 }) {
   return count === 0 ? null : (
     <details class="conditions" open={story !== undefined && problemsOf(story).length === 0}>
-      <summary>{counted(count, 'condition')} of the single hosts</summary>
+      <summary>{counted(count, 'condition')} on individual hosts</summary>
       <ul class="stack">{children}</ul>
     </details>
   );
@@ -225,7 +225,7 @@ function PresentHealth({ network }: Scene) {
       <PathTable hosts={answers.map(({ host, answer }) => ({ host, peers: answer.peers }))} />
       {data.resumption && (
         <section class="card events">
-          <h2>Connections that lost their link</h2>
+          <h2>Interrupted connections</h2>
           <Table columns={['Waiting now', 'Resumed', 'Not resumed', 'Retained data']}>
             <tr>
               <td>{data.resumption.waiting}</td>

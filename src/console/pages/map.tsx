@@ -37,7 +37,14 @@ function useObservations(network: Network, reports: Reports, story: Story): Obse
     const fate = fates.get(name);
     if (!fate?.inferred || observations.has(id)) continue;
     const state = fate.traffic === 'fallback' ? 'degraded' : fate.traffic === 'unknown' ? 'unknown' : 'down';
-    observations.set(id, { id, state, reason: fateOf(fate), bits_per_second: null });
+    const traffic = fate.traffic === 'fallback' ? undefined : fate.traffic;
+    observations.set(id, {
+      id,
+      state,
+      ...(traffic && { traffic }),
+      reason: fateOf(fate),
+      bits_per_second: null,
+    });
   }
   const farOf = groupBy(far, ({ row }) => row.id);
   for (const { id } of network.sites) {
@@ -77,7 +84,7 @@ export function MapPage({ network }: { readonly network: Network }) {
         {network.sites.length > 0 ? (
           <NetworkMap network={network} observations={observations} />
         ) : api.may('peers.read') ? (
-          <Empty>This host was in no cluster at that time.</Empty>
+          <Empty>This host was not in a cluster at that time.</Empty>
         ) : (
           <NeedsScope scope="peers.read" />
         )}

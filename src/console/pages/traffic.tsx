@@ -35,16 +35,16 @@ function plotsOf(near: Samples, far: Samples | undefined) {
   const whole = (value: number) => (Number.isInteger(value) ? String(value) : '');
   return [
     { title: 'Throughput', lines: [near.received, near.sent], text: rateText, isWide: true },
-    { title: 'Waiting for the limit', lines: both('limit_wait'), text: unit('ms/s') },
+    { title: 'Waiting for the bandwidth limit', lines: both('limit_wait'), text: unit('ms/s') },
     { title: 'Open connections', lines: [near.connections], text: whole },
     ...(near.waiting_connections?.some(Boolean)
-      ? [{ title: 'Connections waiting for a link', lines: [near.waiting_connections], text: whole }]
+      ? [{ title: 'Connections waiting to resume', lines: [near.waiting_connections], text: whole }]
       : []),
     // An agent of 1.5 does not count them.
     ...(near.new_connections
       ? [{ title: 'New connections', lines: [near.new_connections], text: unit('/s') }]
       : []),
-    { title: 'Round trip', lines: both('round_trip'), text: unit('ms') },
+    { title: 'RTT', lines: both('round_trip'), text: unit('ms') },
     { title: 'Loss', lines: both('loss'), text: unit('%') },
   ];
 }
@@ -111,8 +111,8 @@ export function TrafficPage({ network }: { readonly network: Network }) {
           {nearName} → {farName}
         </b>
         <span class="muted">
-          {data?.oneEnd && `${farName} gives no samples. `}Dashed lines are events. Drag to zoom. Times are{' '}
-          {zone.isLocal ? 'local' : 'UTC'}.
+          {data?.oneEnd && `${farName} has no measurements. `}Dashed markers are events. Drag to zoom. Times
+          are {zone.isLocal ? 'local' : 'UTC'}.
         </span>
       </div>
       <Problem error={error} />

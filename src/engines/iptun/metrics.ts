@@ -11,32 +11,56 @@ const PEERS: readonly (readonly [
 ])[] = [
   [
     'handshake_age_seconds',
-    'Age of the current session.',
+    'Age of the current tunnel session with the peer.',
     ({ handshakeAgeMs }) => (handshakeAgeMs === null ? null : handshakeAgeMs / 1_000),
   ],
   [
     'heard_ago_seconds',
-    'Time since the last authenticated datagram.',
+    'Time since the tunnel last received an authenticated datagram from the peer.',
     ({ heardAgoMs }) => (heardAgoMs === null ? null : heardAgoMs / 1_000),
   ],
-  ['mtu_bytes', 'MTU of the TUN device.', ({ mtu }) => mtu],
-  ['sent_packets_total', 'Packets sent into the tunnel.', ({ sent }) => sent.packets],
-  ['sent_bytes_total', 'Bytes of those packets.', ({ sent }) => sent.bytes],
-  ['sent_datagrams_total', 'Datagrams that carried them.', ({ sent }) => sent.datagrams],
-  ['sent_wire_bytes_total', 'Bytes of those datagrams.', ({ sent }) => sent.wireBytes],
-  ['received_packets_total', 'Packets delivered out of the tunnel.', ({ received }) => received.packets],
-  ['received_bytes_total', 'Bytes of those packets.', ({ received }) => received.bytes],
-  ['received_datagrams_total', 'Datagrams that carried them.', ({ received }) => received.datagrams],
-  ['received_wire_bytes_total', 'Bytes of those datagrams.', ({ received }) => received.wireBytes],
-  ['lost_datagrams', 'Datagrams the peer sent that did not arrive.', ({ lost }) => lost],
+  ['mtu_bytes', "MTU of the tunnel's TUN device.", ({ mtu }) => mtu],
+  ['sent_packets_total', 'Packets sent into the tunnel to the peer.', ({ sent }) => sent.packets],
+  [
+    'sent_bytes_total',
+    'Bytes of the packets sent into the tunnel to the peer, before encapsulation.',
+    ({ sent }) => sent.bytes,
+  ],
+  ['sent_datagrams_total', 'Encrypted tunnel datagrams sent to the peer.', ({ sent }) => sent.datagrams],
+  [
+    'sent_wire_bytes_total',
+    'Bytes of the encrypted tunnel datagrams sent to the peer.',
+    ({ sent }) => sent.wireBytes,
+  ],
+  [
+    'received_packets_total',
+    'Packets received through the tunnel from the peer.',
+    ({ received }) => received.packets,
+  ],
+  [
+    'received_bytes_total',
+    'Bytes of the packets received through the tunnel from the peer, after decapsulation.',
+    ({ received }) => received.bytes,
+  ],
+  [
+    'received_datagrams_total',
+    'Encrypted tunnel datagrams received from the peer.',
+    ({ received }) => received.datagrams,
+  ],
+  [
+    'received_wire_bytes_total',
+    'Bytes of the encrypted tunnel datagrams received from the peer.',
+    ({ received }) => received.wireBytes,
+  ],
+  ['lost_datagrams', 'Tunnel datagrams from the peer that did not arrive.', ({ lost }) => lost],
   [
     'repaired_datagrams_total',
-    'Lost datagrams of the peer that parity has restored.',
+    'Lost tunnel datagrams from the peer that FEC recovered.',
     ({ loads }) => loads?.in.repaired ?? null,
   ],
   [
     'sent_parity_bytes_total',
-    'Bytes of parity for the repair, with IP headers.',
+    'Bytes of FEC data sent through the tunnel to the peer, including IP headers.',
     ({ loads }) => loads?.parityBytes ?? null,
   ],
 ];
@@ -76,7 +100,7 @@ export function registerTunnelMetrics(
     });
   registerFigures(registry, {
     name: 'arctic_tunnel_aead',
-    help: '1 for the cipher that encrypts datagrams to the peer.',
+    help: '1 for the cipher that encrypts tunnel datagrams to the peer.',
     labelNames: ['peer', 'name', 'aead'],
     read(give) {
       for (const { peerId, aead } of stats().peers) give({ peer: peerId, name: peerName(peerId), aead }, 1);
@@ -84,7 +108,7 @@ export function registerTunnelMetrics(
   });
   registerFigures(registry, {
     name: 'arctic_tunnel_dropped_total',
-    help: 'Packets not sent (unready, socket, limit, line) and datagrams or packets of the peer not delivered, by reason.',
+    help: 'Tunnel packets dropped, by reason. The reasons unready, socket, limit, and `line` (the link is full) are outbound; the others are inbound.',
     labelNames: ['peer', 'name', 'reason'],
     read(give) {
       for (const one of stats().peers)
@@ -94,7 +118,7 @@ export function registerTunnelMetrics(
   });
   registerFigures(registry, {
     name: 'arctic_tunnel_stray_datagrams_total',
-    help: 'Datagrams that belong to no peer: wrong format (foreign), unknown key (unknown), or failed authentication (forged).',
+    help: 'Tunnel datagrams that belong to no peer, by reason: wrong format (foreign), unknown key (unknown), or failed authentication (forged).',
     labelNames: ['reason'],
     read(give) {
       const { foreign, unknown, forged } = stats().refused;

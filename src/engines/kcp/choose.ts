@@ -68,8 +68,8 @@ export const LEAST_SAMPLES = 256;
 export const DWELL_MS = 30_000;
 
 export const WAITING = {
-  trying: 'the peer has not answered over UDP yet',
-  unreachable: 'the peer does not answer over UDP',
+  trying: 'the peer has not responded over UDP yet',
+  unreachable: 'the peer does not respond over UDP',
 };
 
 const DIRECTIONS = ['out', 'in'] as const;
@@ -143,7 +143,7 @@ function wishByModel(seen: Evidence, current: 'tcp' | 'kcp', { fast, ceiling }: 
   const loss = ownLoss(seen) ?? 0;
   const lossy = onKcp ? loss > LEAVE_LOSS : loss >= ENTER_LOSS;
   if (fast && !lossy) return { transport: 'tcp', reason: `a fast line, ${megabits(bestRate(line))}` };
-  if (ceiling && !lossy) return { transport: 'tcp', reason: 'KCP ran out of CPU time on this line' };
+  if (ceiling && !lossy) return { transport: 'tcp', reason: 'KCP ran out of CPU time on this link' };
   const { lanes = 1 } = seen;
   if (lanes > 1) return { transport: 'kcp', reason: `${lanes} paths, which one connection can use at once` };
   if (rtt >= (onKcp ? LEAVE_LONG_MS : ENTER_LONG_MS)) {
@@ -151,7 +151,7 @@ function wishByModel(seen: Evidence, current: 'tcp' | 'kcp', { fast, ceiling }: 
   }
   const limited = DIRECTIONS.map((way) => line[way]).find((one) => one?.limitFound);
   return limited
-    ? { transport: 'kcp', reason: `a line of ${megabits(limited.rateBits)}, ${ms}` }
+    ? { transport: 'kcp', reason: `a link of ${megabits(limited.rateBits)}, ${ms}` }
     : { transport: 'tcp', reason: `a short path that has carried all traffic, ${ms}` };
 }
 
@@ -159,7 +159,7 @@ function wishByModel(seen: Evidence, current: 'tcp' | 'kcp', { fast, ceiling }: 
 function wishByComparison(usual: Wish, comparison: Comparison, before: Comparison | undefined): Wish {
   const { trial, throttle } = comparison;
   if (prefersTcp(comparison)) {
-    const reason = throttle ? throttleInWords(throttle) : 'a trial of whether TCP is faster than KCP';
+    const reason = throttle ? throttleInWords(throttle) : 'testing whether TCP is faster than KCP';
     return {
       transport: 'tcp',
       reason: throttle?.confirmations ? `UDP is throttled: ${reason}` : reason,
@@ -167,7 +167,7 @@ function wishByComparison(usual: Wish, comparison: Comparison, before: Compariso
     };
   }
   if (trial && throttle)
-    return { transport: 'kcp', reason: 'a trial of whether KCP is still slower than TCP', atOnce: true };
+    return { transport: 'kcp', reason: 'testing whether KCP is still slower than TCP', atOnce: true };
   return before && prefersTcp(before) ? { ...usual, atOnce: true } : usual;
 }
 

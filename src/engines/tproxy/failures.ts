@@ -16,7 +16,7 @@ const FORGET_MS = 600_000;
 const SETTLE_MS = 500;
 
 const REASONS: Readonly<Record<string, string>> = {
-  ETIMEDOUT: "the exit's dials time out",
+  ETIMEDOUT: "the exit's connection attempts time out",
   EHOSTUNREACH: 'the exit has no route to the destination',
   ENETUNREACH: "the exit has no route to the destination's network",
   EADDRNOTAVAIL: 'the exit has no free port or source address',
@@ -84,7 +84,7 @@ export function createFailures({ clock, services }: FailureDeps) {
   function takeDials(serviceId: string, side: Failures['side'], streak: Streak, now: number): Failures {
     const { count, taken, first, last, flow, error } = streak;
     streak.taken = count;
-    const reason = REASONS[error] ?? `a route or rule of the exit forbids the dial (${error})`;
+    const reason = REASONS[error] ?? `a route or rule of the exit forbids the connection (${error})`;
     const ages = { firstAgoMs: now - first, lastAgoMs: now - last };
     const isUnanswered = streaks.get(serviceId) === streak;
     return { serviceId, side, count: count - taken, ...ages, flow, reason, isUnanswered };

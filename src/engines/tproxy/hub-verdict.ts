@@ -17,7 +17,7 @@ export function hubVerdict(question: string, { exits, hub }: TproxyConfig, warnS
   warnSeldom(
     'hub',
     { service, client, destination: `${address} port ${port}`, refused_by: onward.serviceId },
-    "connection refused: it matches a service of this exit with on_failure reject or keep_source, which does not carry it on; 'arctic which' gives the reason",
+    "connection refused: it matches a service of this exit with on_failure reject or keep_source, which does not forward it; 'arctic which' gives the reason",
   );
   return { errno: constants.errno.EACCES, onward: 0 };
 }

@@ -15,52 +15,100 @@ const SIDES = ['entry', 'exit'] as const;
 
 /** What of a service's counters is shown, and whether it only ever grows. */
 const FLOWS: readonly (readonly [suffix: string, help: string, read: (flow: FlowCounters) => number])[] = [
-  ['connections_total', 'Connections accepted.', (flow) => flow.connections],
-  ['active_connections', 'Open connections.', (flow) => flow.active],
-  ['received_bytes_total', 'Bytes read from clients (entry) or destinations (exit).', (flow) => flow.bytesIn],
-  ['sent_bytes_total', 'Bytes written to clients (entry) or destinations (exit).', (flow) => flow.bytesOut],
-  ['refused_total', 'Connections refused by a rule or a limit.', (flow) => flow.refused],
-  ['failed_total', 'Connections that did not reach their destination.', (flow) => flow.failed],
+  ['connections_total', 'TCP connections accepted for the service.', (flow) => flow.connections],
+  ['active_connections', 'Open TCP connections of the service.', (flow) => flow.active],
+  [
+    'received_bytes_total',
+    'TCP bytes read from clients (at the entry) or servers (at the exit).',
+    (flow) => flow.bytesIn,
+  ],
+  [
+    'sent_bytes_total',
+    'TCP bytes written to clients (at the entry) or servers (at the exit).',
+    (flow) => flow.bytesOut,
+  ],
+  ['refused_total', 'TCP connections refused by a rule or a connection limit.', (flow) => flow.refused],
+  ['failed_total', 'TCP connections that did not reach their destination.', (flow) => flow.failed],
 ];
 
 const DETAILS: readonly (readonly [suffix: string, help: string, read: (detail: FlowDetail) => number])[] = [
-  ['reused_links_total', 'Connections on a link that had carried one before.', (detail) => detail.reused],
-  ['timed_out_total', 'Connections reset by the idle timeout.', (detail) => detail.timedOut],
-  ['limiter_waits_total', 'Times the bandwidth limit held a connection.', (detail) => detail.limiterWaits],
+  [
+    'reused_links_total',
+    'TCP connections that reused an existing carrier connection.',
+    (detail) => detail.reused,
+  ],
+  ['timed_out_total', 'TCP connections reset by the idle timeout.', (detail) => detail.timedOut],
+  [
+    'limiter_waits_total',
+    "Number of times the service's bandwidth limit delayed a TCP connection.",
+    (detail) => detail.limiterWaits,
+  ],
   [
     'limiter_wait_seconds_total',
-    'Time that connections waited for the bandwidth limit.',
+    "Total time that TCP connections waited for the service's bandwidth limit.",
     (detail) => detail.limiterWaitMs / 1_000,
   ],
   [
     'waiting_connections',
-    'Connections that lost their link and wait for another.',
+    'TCP connections that lost their carrier connection and are waiting to resume.',
     (detail) => detail.suspended,
   ],
-  ['resumed_total', 'Times a connection continued on another link.', (detail) => detail.resumed],
-  ['not_resumed_total', 'Connections that lost their link and were reset.', (detail) => detail.notResumed],
+  [
+    'resumed_total',
+    'Number of times a TCP connection resumed on a new carrier connection.',
+    (detail) => detail.resumed,
+  ],
+  [
+    'not_resumed_total',
+    'TCP connections that lost their carrier connection and were reset.',
+    (detail) => detail.notResumed,
+  ],
 ];
 
 const RETAINED: readonly (readonly [suffix: string, help: string, key: keyof TproxyStats['retained']])[] = [
-  ['bytes', 'Sent data that is kept until the peer acknowledges it.', 'bytes'],
-  ['budget_bytes', 'Limit of the retained data (TPROXY_RESUME_MEGABYTES).', 'budget'],
-  ['overflows_total', 'Times a connection dropped retained data for lack of memory.', 'overflows'],
+  [
+    'bytes',
+    'Sent TCP data that is buffered until the peer acknowledges it, so that connections can resume.',
+    'bytes',
+  ],
+  [
+    'budget_bytes',
+    'Memory limit for the TCP data that is buffered so that connections can resume (TPROXY_RESUME_MEGABYTES).',
+    'budget',
+  ],
+  [
+    'overflows_total',
+    'Number of times a TCP connection discarded its resume buffer because the memory limit was reached.',
+    'overflows',
+  ],
 ];
 
 /** Of links to a peer, this side's sending. */
 const PATHS: readonly (readonly [suffix: string, help: string, read: (path: Path) => number])[] = [
-  ['rtt_seconds', 'Round trip of the link that sent last.', (path) => path.rttMs / 1_000],
-  ['sent_bytes_total', 'Bytes sent on links, repeated ones counted again.', (path) => path.bytesSent],
-  ['retransmitted_bytes_total', 'Bytes sent again on links.', (path) => path.bytesRetransmitted],
+  [
+    'rtt_seconds',
+    'RTT of the most recently used carrier connection to the peer.',
+    (path) => path.rttMs / 1_000,
+  ],
+  [
+    'sent_bytes_total',
+    'Bytes sent on carrier connections to the peer, including retransmissions.',
+    (path) => path.bytesSent,
+  ],
+  [
+    'retransmitted_bytes_total',
+    'Bytes retransmitted on carrier connections to the peer.',
+    (path) => path.bytesRetransmitted,
+  ],
 ];
 
 const THREADS: readonly (readonly [suffix: string, help: string, read: (thread: Thread) => number])[] = [
   [
     'busy_seconds_total',
-    'Time that a thread had work. A rate near 1 means that it is saturated.',
+    'Time that a TCP relay thread was busy. A rate near 1 means that the thread is saturated.',
     (thread) => thread.busyMs / 1_000,
   ],
-  ['connections', 'Open connections that a thread carries.', (thread) => thread.flows],
+  ['connections', 'Open connections on a TCP relay thread.', (thread) => thread.flows],
 ];
 
 type Thread = ReturnType<TproxyEngine['stats']>['threads'][number];
@@ -113,7 +161,7 @@ export function registerTproxyMetrics(
     registry,
     {
       name: 'arctic_tproxy_open_seconds',
-      help: 'Time until the destination was connected.',
+      help: 'Time taken to connect to the destination of a TCP connection.',
       labelNames,
       read: (give) =>
         services((labels, { detail }) => {
@@ -124,7 +172,7 @@ export function registerTproxyMetrics(
   );
   registerFigures(registry, {
     name: 'arctic_tproxy_stray_refusals_total',
-    help: 'Refused without a service: connections that were not captured, links without a session, and flows that no route allows.',
+    help: 'Refused connections that belong to no service, by kind: not captured (connection), no session (link), or no matching route (flow).',
     labelNames: ['kind'],
     read(give) {
       const { connections, carriers, flows } = stats().refused;
@@ -134,7 +182,7 @@ export function registerTproxyMetrics(
   });
   registerFigures(registry, {
     name: 'arctic_tproxy_links',
-    help: 'Links to other agents by state.',
+    help: 'Carrier connections to the peer, by state.',
     labelNames: ['peer', 'state'],
     read(give) {
       for (const [peer, links] of Object.entries(stats().carriers)) {
@@ -145,7 +193,7 @@ export function registerTproxyMetrics(
   });
   registerFigures(registry, {
     name: 'arctic_tproxy_threads',
-    help: 'Threads of the TCP engine (RELAY_THREADS).',
+    help: 'Number of TCP relay threads (RELAY_THREADS).',
     labelNames: [],
     read: (give) => give({}, stats().threads.length),
   });

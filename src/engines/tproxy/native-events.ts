@@ -85,7 +85,7 @@ function lineOf(event: RelayEvent): Line | undefined {
     case 'exit-full':
       return warn(event.peer, 'connection refused: the exit is full');
     case 'timeout':
-      return warn(event.service, 'the exit timed out dialing a destination');
+      return warn(event.service, 'the exit timed out connecting to a destination');
     case 'dial-failed': {
       if (errnoName(event.error) === 'ETIMEDOUT') return undefined;
       const { service, flow } = event;
@@ -108,10 +108,12 @@ function lineOf(event: RelayEvent): Line | undefined {
       );
     case 'called':
       return info(
-        event.called ? 'the peer cannot be dialed, and calls back' : 'the peer no longer calls back',
+        event.called
+          ? 'cannot connect to the peer, so the peer opens the carrier connections'
+          : 'the peer no longer opens the carrier connections',
       );
     case 'dial':
-      return warn(event.peer, 'cannot dial a link to the peer');
+      return warn(event.peer, 'cannot open a carrier connection to the peer');
     case 'unreachable':
       return warn(event.peer, 'connection reset: timed out waiting for a link to the peer');
     case 'lost':
@@ -136,11 +138,11 @@ function lineOf(event: RelayEvent): Line | undefined {
     case 'datagrams':
       return warn('', 'the UDP port cannot be opened: services with transport kcp are carried over TCP');
     case 'kcp':
-      if (event.state === 'up') return info('the peer answers over KCP');
+      if (event.state === 'up') return info('the peer responds over KCP');
       if (event.state !== 'down') return undefined;
       return warn(
         event.peer,
-        'the peer does not answer over KCP: its services are carried over TCP until it does',
+        'the peer does not respond over KCP: its services are carried over TCP until it does',
       );
     case 'descriptors':
       return warn('', 'new connections are delayed: the process is out of file descriptors');

@@ -41,7 +41,7 @@ export function judgePath(
   if (seen.leastRttMs <= 0) return last;
   const as = (kind: PathKind, reason: string): PathVerdict =>
     last?.kind === kind ? last : { kind, reason, since: now };
-  const rtt = `least round trip ${seen.leastRttMs.toFixed(2)} ms`;
+  const rtt = `minimum RTT ${seen.leastRttMs.toFixed(2)} ms`;
   if (seen.leastRttMs >= LONG_RTT_MS) return as('long', rtt);
   const loss = seen.bytesSent >= LEAST_SENT ? seen.bytesRetransmitted / seen.bytesSent : undefined;
   if (loss !== undefined && loss >= MUCH_LOSS) return as('long', `${(loss * 100).toFixed(2)} % sent again`);

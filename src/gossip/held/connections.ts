@@ -122,7 +122,7 @@ export function createHeldConnections(
     const endpoint = deps.machine().ways.dialed(peer);
     if (endpoint === undefined) return take(peer);
     const socket = await dial(peer, endpoint).catch(() => {
-      throw noWay(`${nameOf(peer)} does not answer at ${authorityOf(endpoint)}`);
+      throw noWay(`${nameOf(peer)} does not respond at ${authorityOf(endpoint)}`);
     });
     if (members) await ask(peer, socket, { kind: 'splice', target: peer });
     return socket;
@@ -251,5 +251,5 @@ export function createHeldConnections(
 
 const REFUSALS = {
   no_way: 'cannot reach it either',
-  busy: 'has too many connections of this host',
+  busy: 'has too many connections from this host',
 } as const;

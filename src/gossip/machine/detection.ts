@@ -118,7 +118,7 @@ export function createDetection(
       }
       const vouched = link.vouchedAt !== undefined && now - link.vouchedAt < vouchLifetime(heartbeat);
       if (vouched && !deps.isIndirect(link)) {
-        link.reason = { ...reason, text: `answers other members but not this host: ${reason.text}` };
+        link.reason = { ...reason, text: `responds to other members but not to this host: ${reason.text}` };
         probeIndirectly(link);
       } else {
         deps.giveUp(link, reason);

@@ -61,7 +61,7 @@ export function createHolding(deps: HoldingDeps, { heartbeat }: { readonly heart
     const pause = hold.failures < QUICK_FAILURES ? HURRY_EVERY / 2 : retryUnreachable(heartbeat);
     hold.retryAt = clock.monotonic() + pause;
     if (hold.failures === QUICK_FAILURES)
-      report('warn', 'the peer cannot dial this host, and CONNECT requests do not reach its agent', {
+      report('warn', 'the peer cannot connect to this host, and CONNECT requests do not reach its agent', {
         peer: link.peer,
       });
   }
@@ -113,9 +113,13 @@ export function createHolding(deps: HoldingDeps, { heartbeat }: { readonly heart
             silences: 0,
             failures: 0,
           });
-          report('info', 'the peer cannot dial this host, so this host holds connections to it', {
-            peer: link.peer,
-          });
+          report(
+            'info',
+            'the peer cannot connect to this host, so this host keeps connections to the peer open',
+            {
+              peer: link.peer,
+            },
+          );
         }
         const hold = holds.get(link);
         if (hold !== undefined) keep(link, hold);

@@ -119,8 +119,8 @@ function blockedWay(
     {
       pointer: '/address',
       message:
-        `nothing answers at ${address}: the agent has to run there ('systemctl start arctic'), and TCP port ${port} ` +
-        `to be open for connections from this host (inbound; on a NAT, forwarded to the agent)${alsoNeeded(dataPorts)}`,
+        `nothing responds at ${address}: the agent must be running there ('systemctl start arctic'), and TCP port ${port} ` +
+        `must be open for connections from this host (inbound; on a NAT, forwarded to the agent)${alsoNeeded(dataPorts)}`,
     },
   ];
 }
@@ -288,7 +288,7 @@ export function join(
         link.oneWay = true;
         link.reason = otherReason(
           `only one direction works: this agent reaches the peer, but the peer's connections to this agent (${own}) do not arrive; ` +
-            `let TCP port ${port} in to this host (on a NAT, forward it), or set ADVERTISE_ADDRESS to an address that others reach and restart the agent`,
+            `allow inbound TCP port ${port} on this host (on a NAT, forward it), or set ADVERTISE_ADDRESS to an address that others reach and restart the agent`,
         );
         report('warn', link.reason.text, {
           peer: link.peer,

@@ -255,7 +255,7 @@ export function createMembership(
 
   const reportSkew: Membership['reportSkew'] = (peer, ms) => {
     record([{ type: 'clock.skew_detected', entity: peer, data: { peer_id: peer, skew_ms: Math.round(ms) } }]);
-    report('warn', 'clocks differ by more than 60 s; synchronise them (chrony, systemd-timesyncd)', {
+    report('warn', 'clocks differ by more than 60 s; synchronize them (chrony, systemd-timesyncd)', {
       peer,
       skew_ms: Math.round(ms),
     });

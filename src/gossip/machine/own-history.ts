@@ -122,12 +122,11 @@ export function createOwnHistory(deps: OwnHistoryDeps): OwnHistory {
     );
     if (strangers.length > 0)
       return (
-        `${what}; the database does not list the peers at ${listNames(strangers.map(({ address }) => address))}, and waits for them to dial in. ` +
-        `If they cannot dial this host, run 'arctic peers add ${strangers[0]?.address}'; ${GIVE_UP}`
+        `${what}; the database does not list the peers at ${listNames(strangers.map(({ address }) => address))}, and waits for them to connect. ` +
+        `If they cannot connect to this host, run 'arctic peers add ${strangers[0]?.address}'; ${GIVE_UP}`
       );
     const silent = missing.peers.filter(({ id }) => links.get(id)?.compared === false);
-    if (silent.length > 0)
-      return `${what}; still to answer: ${namesOf(silent.map(({ id }) => id))}; ${GIVE_UP}`;
+    if (silent.length > 0) return `${what}; waiting for: ${namesOf(silent.map(({ id }) => id))}; ${GIVE_UP}`;
     const holders = exchange.forgotten();
     if (holders.size > 0) return `${what} (${namesOf(holders.keys())})${slowClock()}`;
     giveUp('every peer was asked');
@@ -165,7 +164,7 @@ export function createOwnHistory(deps: OwnHistoryDeps): OwnHistory {
     const open = known.filter((link) => !link.attempted || (expectsCalls && isLimited(views, link.peer)));
     return open.length === 0 && !starting
       ? undefined
-      : `this host has just started and compares its log with its peers' (still to answer: ${namesOf(starting ? knownAtStart : open.map(({ peer }) => peer))})`;
+      : `this host has just started and compares its log with its peers' (waiting for: ${namesOf(starting ? knownAtStart : open.map(({ peer }) => peer))})`;
   };
 
   const holdReason = (): string | undefined => {

@@ -174,7 +174,7 @@ export function createRecall(
         reply = yield* storing(session, attempt, request);
       }
       if (views.peers.get(session.peerId) === undefined) return reply;
-      report('info', 'a peer that this host had forgotten has returned its admission', {
+      report('info', "a peer that was missing from this host's log has supplied its admission record", {
         peer: session.peerId,
       });
       return end(session);

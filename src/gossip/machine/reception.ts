@@ -232,8 +232,8 @@ export function createReception(deps: ReceptionDeps): Reception {
       body = opened.answer(reply);
     } catch (error) {
       if (!(error instanceof RangeError)) throw error;
-      report('warn', 'an answer to a peer is too large to send', { peer: link.peer, reason: error.message });
-      return respond(413, { error: 'The answer is too large to send.', code: 'TOO_LARGE' });
+      report('warn', 'a response to a peer is too large to send', { peer: link.peer, reason: error.message });
+      return respond(413, { error: 'The response is too large to send.', code: 'TOO_LARGE' });
     }
     // The first word under a new session: compare the logs from this side too.
     if (fresh) clock.after(0, () => membership.contact(link, () => {}));
@@ -246,7 +246,7 @@ export function createReception(deps: ReceptionDeps): Reception {
         return respond(413, { error: `A message has at most ${MAX_BODY} bytes.`, code: 'TOO_LARGE' });
       if (request.method === 'POST' && request.path === HANDSHAKE_PATH) return onHandshake(request);
       if (request.method === 'POST' && request.path === GOSSIP_PATH) return yield* onGossip(request);
-      return respond(404, { error: 'Agents have no such resource for each other.', code: 'NOT_FOUND' });
+      return respond(404, { error: 'The protocol between agents has no such endpoint.', code: 'NOT_FOUND' });
     },
     sweep() {
       pending.sweep(clock.monotonic());

@@ -90,19 +90,19 @@ export function createRestore(machine: MachineDeps, links: ReadonlyMap<PeerId, L
       const full = all.filter(({ id }) => !isLimited(views, id));
       if (all.length === 0)
         return (
-          `${what}; it knows no member yet, and waits for one to dial in. If no member can dial this host, run ` +
+          `${what}; it knows no member yet, and waits for one to connect. If no member can connect to this host, run ` +
           `'arctic peers add HOST:PORT' with the address of one; ${GIVE_UP}`
         );
       // Branches do not reach each other, and the events of a limited host travel through full members.
       const silent = (isLimited(views, identity.peerId) ? full : all).filter((one) => !isHeard(one, own));
       if (silent.length > 0)
         return (
-          `${what}; no answer from ${listNames(silent.map(({ name }) => name))}. ` +
-          `Members dial in by themselves, and 'arctic peers add HOST:PORT' finds one that has moved; ${GIVE_UP}`
+          `${what}; no response from ${listNames(silent.map(({ name }) => name))}. ` +
+          `Members reconnect automatically, and 'arctic peers add HOST:PORT' finds one that has moved; ${GIVE_UP}`
         );
       const left = full.length > 0 ? 0 : Math.ceil((startedAt + dialIn - clock.monotonic()) / 1_000);
       return left > 0
-        ? `${what}; it waits ${left} s more for members that it has forgotten to dial in`
+        ? `${what}; it waits ${left} s more for members that are missing from its log to connect`
         : undefined;
     },
   };

@@ -107,7 +107,8 @@ export function createRewinds(deps: {
         "a full member has published the fork of this host, so no rewind can end it; 'arctic doctor' names the steps.",
       );
     const [fork, held] = [forks.own(), others.held()];
-    if (fork?.exact === false) throw notYet('still searches for the event at which its histories part');
+    if (fork?.exact === false)
+      throw notYet('is still searching for the event at which its histories diverge');
     const seq = fork?.first.seq ?? held[0]?.events[0]?.seq;
     if (seq === undefined) return undefined;
     const other = held.find(({ events }) => events[0]?.seq === seq)?.events;

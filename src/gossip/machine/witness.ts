@@ -74,7 +74,7 @@ export function createWitnessing(deps: WitnessingDeps, options: { readonly heart
 
   /** Hashes on until the peer asks again, for as long as that makes progress. */
   const judge = (peer: PeerId, key: Uint8Array, note: string, before = 0) => {
-    const verdict = guarded('could not judge a checkpoint', () => witness?.judge(peer, key, note));
+    const verdict = guarded('could not verify a checkpoint', () => witness?.judge(peer, key, note));
     if (verdict?.kind === 'waiting' && verdict.have !== before)
       continueWith(peer, () => judge(peer, key, note, verdict.have));
     return verdict;
@@ -85,13 +85,13 @@ export function createWitnessing(deps: WitnessingDeps, options: { readonly heart
     // Who has forgotten events of its own must not sign for what is left. Who has signed two histories shows the one it holds:
     // nothing else it says counts any more, and this is what convicts it where the other one is held.
     if (deps.holdReason() !== undefined && !deps.forked()) return;
-    if (guarded('could not read the own events', () => witness.advance()) === false) {
+    if (guarded("could not read this host's own events", () => witness.advance()) === false) {
       continueWith(deps.machine.identity.peerId, make);
       return;
     }
     dueAt = clock.monotonic() + checkpointEvery(options.heartbeat);
     guarded('could not make a checkpoint', () => witness.checkpoint());
-    current = guarded('could not read the own checkpoint', () => witness.newest());
+    current = guarded("could not read this host's own checkpoint", () => witness.newest());
     chosen = [];
   };
 

@@ -37,7 +37,7 @@ const merge = (answers: readonly Answer[]): Answer =>
   answers.some(Boolean) ? [...new Set(answers.flatMap((one) => one ?? []))] : undefined;
 
 const unanswered = (host: string): Error =>
-  Object.assign(new Error(`no name server answers for ${host}`), { code: 'EAI_AGAIN' });
+  Object.assign(new Error(`no name server responds for ${host}`), { code: 'EAI_AGAIN' });
 
 export function createNameLookup({ clock, random, read, system, uplinks, send }: NameLookupDeps) {
   const pending = new Set<() => void>();

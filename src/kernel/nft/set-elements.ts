@@ -107,7 +107,7 @@ async function untilSettled<T>(
     // The generation may have moved on as well; the reader above finds out.
     await new Promise((resolve) => setTimeout(resolve, REHASH_PAUSE * tries));
   }
-  throw new KernelError('EINTR', 4, elementsSubject(source), 'the set is being reorganised');
+  throw new KernelError('EINTR', 4, elementsSubject(source), 'the set is being reorganized');
 }
 
 const elementsSubject = ({ head }: SetSource): string => `read elements of set ${head.name ?? ''}`;

@@ -54,7 +54,7 @@ export async function readGeneration(socket: NetlinkSocket): Promise<number> {
   await get(socket, NFT_MSG.getGeneration, 0, 'read the generation', generationSchema, {}, (message) => {
     generation = decode(generationSchema, message).id;
   });
-  if (generation === undefined) throw new KernelError('EUNKNOWN', 0, 'read the generation', 'no answer');
+  if (generation === undefined) throw new KernelError('EUNKNOWN', 0, 'read the generation', 'no response');
   return generation;
 }
 

@@ -53,7 +53,7 @@ export function withoutHostAddresses(
     const free = <C extends string>(cidr: C | null): C | null => {
       const holder = cidr === null ? undefined : holders.get(addressOf(cidr));
       if (holder === undefined) return cidr;
-      const reason = `the address ${cidr} is this host's own, on ${holder}: give the service another`;
+      const reason = `the address ${cidr} is this host's own, on ${holder}: give the service a different address`;
       problems.push({ service_id: one.service_id, reason });
       return null;
     };

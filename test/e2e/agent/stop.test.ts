@@ -27,7 +27,7 @@ t.test('an agent that waits for a hung peer stops in order', { timeout: 120_000 
   t.match(ended, { code: 0 });
   t.ok(Date.now() - since < IN_ORDER_MS, `${Date.now() - since} ms`);
   t.match(entry.agent.process.output(), /\bstopped\b/);
-  t.notMatch(entry.agent.process.output(), /could not stop in order/);
+  t.notMatch(entry.agent.process.output(), /could not shut down cleanly/);
   await forwarded;
 });
 

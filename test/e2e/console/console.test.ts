@@ -67,7 +67,7 @@ t.test('sign in, and see three agents', async (t) => {
   t.same(await violations(), []);
   await signIn(sydney.identity);
   t.match(await sees('.site', /sydney up.*london up.*paris up/s), /london.*10\.91\.3\.0\/24/);
-  t.ok(await sees('.label', /backup up/), 'the state of a service comes from its entry');
+  t.ok(await sees('.label', /backup carried/), 'the state of a service comes from its entry');
   t.same(await page.evaluate('[localStorage.length, sessionStorage.length, document.cookie]'), [0, 1, '']);
   t.equal((await member(2).agent.request('GET', '/console')).status, 404, 'CONSOLE=0');
 });
@@ -84,7 +84,7 @@ t.test('a change appears by itself; scrub back, compare, and send the address', 
   t.same(await places(), before.places);
 
   await scrub(0.9, -0.01);
-  await sees('main', /in no cluster at that time/);
+  await sees('main', /not in a cluster at that time/);
   await enter('Time', MARKUP);
   await sees('[role=alert]', /'<img src=x.*' is not a position/);
   await enter('Time', before.time);
@@ -141,7 +141,7 @@ t.test('the keyboard alone', async (t) => {
   await page.keyboard.press('Enter');
   await tabTo('[role=slider]');
   await page.keyboard.press('Home');
-  await sees('main', /in no cluster/);
+  await sees('main', /not in a cluster/);
   await page.keyboard.press('ArrowRight');
   await page.waitForURL(/at=\d+$/);
   await page.keyboard.press('End');
@@ -164,7 +164,7 @@ t.test('every page: wide and light, narrow and dark', async (t) => {
     Map: /web [\d.]+ [kM]bit\/s/,
     Changes: /service <img/,
     Traffic:
-      /limited by its bandwidth limit.*Largest clients.*10\.91\.1\.2[\d.]+ [kM]B.*Throughput[\d.]+ [kM]bit\/s.*for the limit[1-9][\d.]* ms\/s.*Round trip[\d.]+ ms/,
+      /limited by its bandwidth limit.*Largest clients.*10\.91\.1\.2[\d.]+ [kM]B.*Throughput[\d.]+ [kM]bit\/s.*for the bandwidth limit[1-9][\d.]* ms\/s.*RTT[\d.]+ ms/,
     Drift: /matched.*repaired.*rule 92.*unknown program/,
     Audit: /<img/,
     Health: /TLS.*Copy.*paris.*Not resumed.*0 MB of [\d.]+ MB/,
@@ -223,17 +223,17 @@ t.test('a link signs in once, and only to read', async (t) => {
 t.test('a credential with read scopes only', async (t) => {
   await signIn(await call('POST', '/v1/credentials', { scopes: ['peers.read', 'services.read'] }));
   await open('Drift');
-  await sees('main', /Last pass.*repaired/);
+  await sees('main', /Last checked.*repaired/);
   await open('Audit');
   t.notMatch(await sees('main', /service web changed/), /night-shift|signed log/);
   t.notMatch(await exported('Export CSV'), /license|credential/);
   await open('Map');
-  await sees('.label', /backup up/);
+  await sees('.label', /backup carried/);
 });
 
 t.test('the agent restarts under it, and later the token expires', async (t) => {
   await sydney.agent.stop();
-  await sees('[role=alert]', /does not answer/);
+  await sees('[role=alert]', /is not responding/);
   const clock = await createMovableClock(lab.directory);
   await lab.startAgent('sydney', { env: clock.env });
   await eventually(

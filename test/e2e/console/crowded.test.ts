@@ -49,7 +49,7 @@ for (const [width, height] of [
 
 t.test('the table begins with the faults; a search or a label narrows it', async (t) => {
   const states = () => page.locator('.services tbody .badge').allTextContents();
-  t.strictSame((await states()).slice(0, 7), [...Array(5).fill('down'), 'degraded', 'degraded']);
+  t.strictSame((await states()).slice(0, 7), [...Array(5).fill('not carried'), 'degraded', 'degraded']);
   t.equal((await states()).length, 100);
   await page.getByLabel('Find service').fill('payroll down');
   await holds("document.querySelectorAll('.services tbody tr').length === 1");

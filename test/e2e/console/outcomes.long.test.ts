@@ -46,7 +46,7 @@ t.test(
     await open('Drift');
     const text = await sees(/Drift and repairs on london.*connections fail/);
     t.match(text, /Drift and repairs on sydney/);
-    t.notMatch(text, /No event matches/);
+    t.notMatch(text, /No matching events/);
     await page.getByLabel('Seen from').selectOption({ label: 'sydney' });
     await sees(/trafficdriftedService web: connections fail since/);
 

@@ -81,7 +81,7 @@ t.test(
     t.match((await run('services', 'list')).stdout, /web .* direct/);
     t.match(
       (await run('services', 'get', 'web')).stdout,
-      /Traffic: +direct and NOT encrypted since .*cannot be reached/s,
+      /Traffic: +bypassed and NOT encrypted since .*cannot be reached/s,
     );
     t.match((await run('doctor')).stdout, /\[service-direct\]: service web /);
     t.match((await run('drift')).stdout, /no difference/i, 'that is as it should be');

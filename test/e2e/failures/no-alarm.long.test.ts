@@ -73,7 +73,7 @@ t.test(
     });
     t.match(
       (await arctic('status')).stdout,
-      /routes, partly direct and NOT encrypted since .*: older direct connections/,
+      /routes, partly bypassed and NOT encrypted since .*: older direct connections/,
     );
     t.equal((await arctic('drift')).code, 0);
 

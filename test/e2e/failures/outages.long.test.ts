@@ -99,7 +99,7 @@ for (const FIREWALL_OWNER of ['1', '0'])
       await gives('ECONNREFUSED', 'tcp');
       await gives('EPERM', 'udp', undefined, 'entry');
       await nothingLeaked('license suspended');
-      t.match(lab.agents.at(-1)?.process.output(), /the license is suspended: traffic goes directly/);
+      t.match(lab.agents.at(-1)?.process.output(), /the license is suspended: traffic is bypassed/);
       await lab.agents.at(-1)?.stop();
       await lab.startAgent('entry', { env: envOf('entry') });
       await nothingLeaked('restarted with a suspended license');
@@ -133,7 +133,7 @@ t.test(
       t.match(await prints('services', 'list'), /web .* tcp-only/);
       t.match(
         await prints('services', 'get', 'web'),
-        /non-TCP traffic direct and NOT encrypted since .*UDP port 4500 of 10.91.2.2 does not answer/,
+        /non-TCP traffic bypassed and NOT encrypted since .*UDP port 4500 of 10.91.2.2 does not respond/,
       );
       t.match(await prints('doctor'), /service web carries only TCP.*Open UDP 4500/);
       await lab.exec(host, ['nft', 'delete table inet block']);

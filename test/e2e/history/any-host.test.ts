@@ -43,7 +43,7 @@ t.test('any host answers for the cluster', { timeout: 300_000 }, async (t) => {
   await shows(`services list --token ${narrow}`, /web .* direct\n.*payroll .* refused\n/);
   t.match(await paris('services get web'), {
     code: 0,
-    stdout: /Traffic: +direct and NOT encrypted since .*: exit down/,
+    stdout: /Traffic: +bypassed and NOT encrypted since .*: exit down/,
   });
   t.match(await paris('history payroll --since 2m'), {
     code: 0,
@@ -52,7 +52,7 @@ t.test('any host answers for the cluster', { timeout: 300_000 }, async (t) => {
   t.match(await paris('status --all'), {
     code: 4,
     stdout:
-      /critical: london is down since [\s\S]*rejected: payroll[\s\S]*web: sydney -> london, 1 route, direct and NOT encrypted[\s\S]*on sydney: ip rule 92/,
+      /critical: london is down since [\s\S]*rejected: payroll[\s\S]*web: sydney -> london, 1 route, bypassed and NOT encrypted[\s\S]*on sydney: ip rule 92/,
   });
   const version = readVersion();
   t.match(
@@ -81,7 +81,7 @@ t.test('any host answers for the cluster', { timeout: 300_000 }, async (t) => {
   await start('sydney');
   t.match(
     (await paris('history web')).stdout,
-    /exit down[\s\S]*direct and NOT encrypted[\s\S]*agent crashed\n.*unknown, probably NOT encrypted\n/,
+    /exit down[\s\S]*bypassed and NOT encrypted[\s\S]*agent crashed\n.*unknown, probably NOT encrypted\n/,
   );
   t.match((await paris('history sydney --peer sydney')).stdout, 'ended uncleanly; last known alive at');
 

@@ -145,11 +145,11 @@ t.test('why it was slow yesterday', { timeout: 300_000 }, async (t) => {
     history(2, 'lossy', '14:20'),
     history(2, 'full', '16:00'),
   ]);
-  t.match(full, /Download: .* limited by the line/);
+  t.match(full, /Download: .* limited by the link/);
   t.match(capped, /Download: .* limited by its bandwidth limit/);
   t.match(trickle, /Download: .* limited by the application/);
   t.match(busy, /Download: .* limited by the CPU/);
-  t.match(lossy, /Download: .* limited by loss on the line/);
+  t.match(lossy, /Download: .* limited by packet loss/);
   t.match(lossy, /loss [\d.]+ % \(usually [\d.]+ %\)/);
   t.match(full, new RegExp(`Clients: +${lab.host('client').address.ipv4}: download`));
   t.match(capped, /Same line: +service full: download/);

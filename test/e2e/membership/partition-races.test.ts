@@ -128,7 +128,7 @@ t.test('races, clocks and removals', { timeout: 280_000 }, async (t) => {
       );
       return states.every((state) => state === 'active');
     });
-    t.match(north.agent.process.output(), /peer has a node of the license again.*name=west/);
+    t.match(north.agent.process.output(), /peer is within the license's node limit again.*name=west/);
   });
 
   await t.test('clocks more than 60 s apart are reported on both sides', async (t) => {

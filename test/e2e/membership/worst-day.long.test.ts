@@ -92,7 +92,7 @@ t.test('the head office of a star', { timeout: 900_000 }, async (t) => {
       await replaceDisk();
       t.ok(await isCarried('tcp'));
       await until('the silent branch is named', async () =>
-        /no answer from shop\./.test((await conditionOf(hq, 'changes-refused')).text),
+        /no response from shop\./.test((await conditionOf(hq, 'changes-refused')).text),
       );
       await setLine('shop', 'up');
       await create('one');

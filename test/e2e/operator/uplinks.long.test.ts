@@ -70,7 +70,7 @@ t.test('each path, each switch and the cost of the standby are shown', async (t)
   await cutLines(lab);
   await shows('carrying', 'ready');
   const history = (await arctic('history', exit)).stdout.replace(/\s+/g, ' ');
-  t.match(history, /over wan0 failed: the peer does not answer.*over wan0 restored/);
+  t.match(history, /over wan0 failed: the peer does not respond.*over wan0 restored/);
   t.match(history, /standby to peer exit in use.*standby to peer exit left/);
   t.match(await read(0, '/metrics'), /^arctic_path_switches_total\{.*change="standby_began"\} 1$/m);
 

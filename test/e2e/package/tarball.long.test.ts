@@ -84,7 +84,7 @@ t.test('it carries traffic, and explains itself when it is broken', async (t) =>
   truncateSync(foreign, statSync(join(root, SQLITE_BINARY)).size);
   t.match(
     await without(SQLITE_BINARY, ['doctor'], readFileSync(foreign)),
-    /^1 .*was built for another Node\.js/,
+    /^1 .*was built for a different Node\.js/,
   );
   t.match(
     await without('node_modules', ['peers', 'list', '--url', agent.url]),

@@ -111,7 +111,7 @@ t.test('after the loss of a head office of 1.7.0', { timeout: 1_800_000 }, async
     const root = `--trust-root ${join(host('hq').configDir, 'trust-roots/root.pub')}`;
     await run('depot', `${setup} --name depot --first ${license} ${root}`);
     const add = `peers add ${lab.host('depot').address.ipv4}:8080`;
-    t.match((await attempt('hq', add)).stderr, /knows no locks/);
+    t.match((await attempt('hq', add)).stderr, /does not support locks/);
     t.match(await json('hq', `${add} --role limited --reach ${network}`), {
       role: 'limited',
       reach: [network],

@@ -63,8 +63,8 @@ t.test('the limit of a download', { timeout: 300_000 }, async (t) => {
       },
       60_000,
     );
-  const peer = await shown(/^site +download +[\d.]+ Mbit\/s, limited by the line$/m, 'peers', 'get', 'exit');
-  t.match(peer, /^Base round trip +\d+ ms +\d+ ms$/m, 'both directions have a model');
+  const peer = await shown(/^site +download +[\d.]+ Mbit\/s, limited by the link$/m, 'peers', 'get', 'exit');
+  t.match(peer, /^Base RTT +\d+ ms +\d+ ms$/m, 'both directions have a model');
   const { line } = JSON.parse(await call('GET', `/v1/peers/${member(1).identity.peer_id}`));
   t.ok(line.in.base_rtt_ms > 2 && line.in.rate_mbps > 0, JSON.stringify(line.in));
 

@@ -152,11 +152,11 @@ t.test('a line test', { timeout: 600_000 }, async (t) => {
       return /^ESTAB +\d+ +\d{5,} .*\n.*/m.exec(text)?.[0] ?? false;
     });
     t.match(sockets, /\bcubic\b/);
-    await t.rejects(call('POST', `${service}/test`), /409.*another line test/);
+    await t.rejects(call('POST', `${service}/test`), /409.*another link test/);
     t.same(await listeners(), before, 'no new socket listens');
     const result: LineTest = (await running).json();
     t.match(transfers(result), [
-      { error: /API port of exit.*no answer in time|closed/ },
+      { error: /API port of exit.*no response in time|closed/ },
       ...Array(3).fill({ mbps: Number }),
     ]);
     t.ok(

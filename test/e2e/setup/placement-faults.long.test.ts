@@ -106,5 +106,5 @@ t.test('doctor names the faults of an entry beside its router', { timeout: 400_0
   await finds(0);
   await member(1).agent.stop();
   await isSeenAs('client', NEAR.client);
-  t.match((await arctic[0]('status')).stdout, /direct and NOT encrypted/);
+  t.match((await arctic[0]('status')).stdout, /bypassed and NOT encrypted/);
 });

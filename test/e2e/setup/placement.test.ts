@@ -69,7 +69,7 @@ t.test('beside the router', { timeout: 400_000 }, async (t) => {
   t.equal(await seenAs('client'), at.exit);
   t.equal(await person.leaves(), 0);
   t.match(person.screen(), `has carried its first client, ${at.client}.`);
-  t.match(await loseExit(), 'direct and NOT encrypted');
+  t.match(await loseExit(), 'bypassed and NOT encrypted');
   await settlesOn('client', at.client);
 });
 
@@ -82,7 +82,7 @@ t.test('as the gateway', { timeout: 400_000 }, async (t) => {
   t.equal(await way.person.leaves(), 0);
   t.match(way.person.screen(), 'No client has been carried yet');
   t.equal(await way.seenAs('client'), way.at.exit);
-  t.match(await way.loseExit(), 'refused since');
+  t.match(await way.loseExit(), 'rejected since');
   await way.settlesOn('client', 'ECONNREFUSED');
 });
 
@@ -91,6 +91,6 @@ t.test('for itself', { timeout: 400_000 }, async (t) => {
   t.equal(await person.leaves(), 0, 'it waits for no client');
   t.match(step, 'Only programs on this host are carried');
   t.same([await seenAs('entry'), await seenAs('client')], [at.exit, at.client]);
-  t.match(await loseExit(), 'direct and NOT encrypted');
+  t.match(await loseExit(), 'bypassed and NOT encrypted');
   await settlesOn('entry', NEAR.entry);
 });

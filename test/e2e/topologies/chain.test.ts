@@ -195,7 +195,7 @@ t.test('through a hub', { timeout: 300_000 }, async (t) => {
     const at = new Date().toISOString();
     const says = async (...argv: string[]) =>
       (await s.arctic('east', ...argv)).stdout.replaceAll(/\s+/g, ' ');
-    const fault = /direct and NOT encrypted at the hub hub \(service hub-to-west\)/;
+    const fault = /bypassed and NOT encrypted at the hub hub \(service hub-to-west\)/;
     const lines = [
       'status',
       `status --at ${at} --details`,

@@ -144,7 +144,8 @@ t.test(
         code: 'HANDSHAKE_FAILED',
         details: [
           {
-            message: /TCP port 8080 to be open.*inbound.*TCP port 61000, UDP port 61000, and UDP port 51840/,
+            message:
+              /TCP port 8080 must be open.*inbound.*TCP port 61000, UDP port 61000, and UDP port 51840/,
           },
         ],
       });

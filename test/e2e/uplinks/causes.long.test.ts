@@ -42,8 +42,8 @@ t.test('a condition names the cause that was seen', LIMIT, async (t) => {
 
   for (const [begin, expected] of [
     [onLine('let a portal take the line'), /^uplink-down: .*wan1.*portal.*SIM/],
-    [onLine('let a proxy answer for a dead line'), /^uplink-down: .*wan1.*another server/],
-    [onLine('refuse the ports on the line'), /^uplink-down: .*wan1.*a filter.*Open/],
+    [onLine('let a proxy answer for a dead line'), /^uplink-down: .*wan1.*a different server/],
+    [onLine('refuse the ports on the line'), /^uplink-down: .*wan1.*a firewall blocks.*Open/],
     [onLine('block UDP on the line'), /^uplink-partial: .*wan1.*UDP does not.*51840/],
     [onLine('lose one direction of the line'), /^uplink-down: .*wan1.*no replies arrive/],
     [onLine('lose the default route of the line'), /^uplink-down: .*no default route.*dhclient/],

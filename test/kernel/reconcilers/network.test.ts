@@ -210,7 +210,7 @@ t.test('an IPv4 address that another host has is not used, and its device is nam
   t.strictSame(problems, [
     {
       service_id: one.service_id,
-      reason: `another host (${mac}) on the network of svc_1 has the address 10.77.0.1/24 (duplicate address detection): give the service another`,
+      reason: `another host (${mac}) on the network of svc_1 has the address 10.77.0.1/24 (duplicate address detection): give the service a different address`,
     },
   ]);
   t.ok(told > 0, 'a notice wakes the reconciler');

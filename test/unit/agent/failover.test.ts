@@ -155,13 +155,13 @@ t.test('calls that return before TCP are not reported as direct', async (t) => {
   const { clock, web, down, stateOf } = createWorld();
   for (const plane of [down.tcp, down.udp]) plane.add(paris);
   await clock.advance(20_000);
-  t.match(stateOf(web)?.verdict.text, /^direct and NOT encrypted/);
+  t.match(stateOf(web)?.verdict.text, /^bypassed and NOT encrypted/);
   down.udp.clear();
   await clock.advance(5_000);
   t.match(stateOf(web)?.verdict, {
     protocols: 'all',
     faults: [{ tcp_only: true }],
-    text: /^TCP direct and NOT/,
+    text: /^TCP bypassed and NOT/,
   });
 });
 

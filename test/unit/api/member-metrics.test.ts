@@ -78,11 +78,11 @@ t.test('the metrics of members', async (t) => {
     for (const [line, error] of [
       ['arctic_members{instance="lyon"} 1', /label instance/],
       ['arctic_members{job="node"} 1', /label job/],
-      ['arctic_members{__name__="up"} 1', /not one of an agent's/],
-      ['up 1', /not one of an agent's/],
-      ['arctic_members 1 1700000000000', /not one of an agent's/],
-      ['# HELP arctic_members x\rup 1', /not one of an agent's/],
-      [`arctic_members{a="${'x'.repeat(2_000)}"} 1`, /not one of an agent's/],
+      ['arctic_members{__name__="up"} 1', /not an Arctic metric/],
+      ['up 1', /not an Arctic metric/],
+      ['arctic_members 1 1700000000000', /not an Arctic metric/],
+      ['# HELP arctic_members x\rup 1', /not an Arctic metric/],
+      [`arctic_members{a="${'x'.repeat(2_000)}"} 1`, /not an Arctic metric/],
     ] as const)
       t.match(await scrape(`${line}\n`), { status: 503, body: { error } }, line.slice(0, 50));
     const claims = [

@@ -112,7 +112,7 @@ t.test("the clients' networks are never guessed from a public uplink or another 
     [id, {}, 400, /route 1 names no source.*--client-cidr/],
     [far, {}, 400, /--client-cidr/],
     [empty, {}, 400, /has no route/],
-    [id, { client_cidrs: ['fd01::/64'] }, 400, /none of its routes takes traffic from fd01::\/64/],
+    [id, { client_cidrs: ['fd01::/64'] }, 400, /none of its routes matches traffic from fd01::\/64/],
     [id, { client_cidrs: ['10.1.0.1/24'] }, 400, /host bits/],
     [id, { client_cidrs: ['10.1.0.0/24'], name: 'web' }, 409, /has the name "web" already/],
   ] as const)

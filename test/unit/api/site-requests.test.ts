@@ -22,7 +22,7 @@ t.test('a request of 1.7 is served once, however its header is spelled', async (
   for (const again of [hop, `${hop}=`, hop.replace(' ', ' 0')])
     t.match(await send('POST', PATH, { headers: { ...headers, 'x-arctic-hop': again }, body }), {
       status: 401,
-      body: { error: /counts once/ },
+      body: { error: /cannot be replayed/ },
     });
 });
 

@@ -128,7 +128,7 @@ t.test('an outage is part of the past', async (t) => {
   );
   t.match((await get(`/observations?at=${agent.log.head}`)).body.observations, [
     { id: agent.log.origin, state: 'down', reason: 'agent stopped' },
-    { traffic: 'direct', reason: 'direct and NOT encrypted: agent stopped (SIGTERM)' },
+    { traffic: 'direct', reason: 'bypassed and NOT encrypted: agent stopped (SIGTERM)' },
   ]);
 });
 

@@ -203,7 +203,7 @@ t.test('exports and reports across a partition', async (t) => {
   await t.test("an auditor's report has periods and losers, and verifies without the license", async (t) => {
     t.match(
       report,
-      /service wéb: direct and NOT encrypted: exit down \(no answer\); 36 s, until .*"traffic\.direct"/,
+      /service wéb: bypassed and NOT encrypted: exit down \(no answer\); 36 s, until .*"traffic\.direct"/,
     );
     t.match(
       report,

@@ -44,7 +44,7 @@ async function makeCluster(t: Test) {
 
 t.test('every command with --dry-run shows its effect and changes nothing', async (t) => {
   const { agent, run } = await makeCluster(t);
-  const gone = /! unencrypted: any -> 10\.2\.0\.0\/16 at \S+\n +to paris \(web, reject\) -> direct/;
+  const gone = /! unencrypted: any -> 10\.2\.0\.0\/16 at \S+\n +to paris \(web, reject\) -> bypassed/;
   const lines: Readonly<Record<string, readonly [string, RegExp]>> = {
     'routes add': [
       '--service web --priority 1 --dest-cidr 10.0.0.0/8',
@@ -67,8 +67,8 @@ t.test('every command with --dry-run shows its effect and changes nothing', asyn
     'services delete': ['web', gone],
     'peers add': ['oslo.example:8080', /^Dry run: would add oslo/],
     'peers update': ['paris --name paris', /the command would change nothing/],
-    'peers delete': ['paris', /refused: any -> 10\.2\.0\.0\/16.*\n.*-> refused \(web has no exit\)/],
-    'peers replace': ['paris rome', /another exit: any -> 10\.2\.0\.0\/16.*\n.*-> to rome/],
+    'peers delete': ['paris', /rejected: any -> 10\.2\.0\.0\/16.*\n.*-> rejected \(web has no exit\)/],
+    'peers replace': ['paris rome', /different exit: any -> 10\.2\.0\.0\/16.*\n.*-> to rome/],
     'peers remove-self': ['--yes', gone],
     'cluster rewind': ['--members', /Dry run: nothing was changed/],
   };

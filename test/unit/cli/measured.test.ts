@@ -88,7 +88,7 @@ t.test('history says why a service was slow', async (t) => {
   t.equal(
     (await ask(...at)).stdout.split('\n\n')[0],
     `Speed of web from paris to london, 2025-03-01 14:00 to 14:01 UTC
-  Download:    3.1 Mbit/s, limited by loss on the line (peak 4 Mbit/s)
+  Download:    3.1 Mbit/s, limited by packet loss (peak 4 Mbit/s)
   Upload:      idle
   Incomplete:  the figures miss 20 s of this period
   Connections: 12 new, 1 failed

@@ -131,7 +131,7 @@ for (const outcome of ['lingering', 'far_side'] as const)
     t.match((await json('history web')).periods, [
       { cause: outcome, traffic: 'direct', counted: { count: 40 } },
     ]);
-    t.match(await says(`which 10.2.0.9 --at ${middle}`), /Then: partly direct and NOT encrypted/);
+    t.match(await says(`which 10.2.0.9 --at ${middle}`), /Then: partly bypassed and NOT encrypted/);
     await run('services update web --on-failure reject');
     count(outcome);
     t.equal(/warning: on sydney since .*: service web/.test(await says('status')), outcome === 'far_side');
@@ -158,7 +158,7 @@ t.test('every command names the fate of a service without an exit', async (t) =>
   const { run, says, json, now, wait } = await createScene(t);
   await run('peers delete london --yes');
   for (const [on_failure, traffic, fate] of [
-    ['direct', 'direct', 'direct and NOT encrypted'],
+    ['direct', 'direct', 'bypassed and NOT encrypted'],
     ['reject', 'refused', 'refused'],
   ]) {
     await run(`services update web --on-failure ${on_failure}`);

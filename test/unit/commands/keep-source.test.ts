@@ -106,12 +106,15 @@ t.test('a site makes the reverse of its service, and nothing beyond', async (t) 
   t.match(reverse(withVoice()), ALLOWED);
   for (const [expected, answer] of [
     [/to its own client networks/, reverse(withVoice(), { client_cidrs: ['10.1.0.0/16'] })],
-    [/from its reach/, reverse(withVoice((sites) => sites.route(HQ, 2, VOICE, null, '10.9.0.0/16')))],
     [
-      /beside service service-2/,
+      /from networks in its reach/,
+      reverse(withVoice((sites) => sites.route(HQ, 2, VOICE, null, '10.9.0.0/16'))),
+    ],
+    [
+      /in addition to service service-2/,
       reverse(withVoice((sites) => sites.route(HQ, 2, sites.service(HQ, 2, HQ, SECOND), null, '10.0.0.0/8'))),
     ],
-    [/beside service service-2/, reverse(withVoice((sites) => sites.service(HQ, 2, HQ, SHOP)))],
+    [/in addition to service service-2/, reverse(withVoice((sites) => sites.service(HQ, 2, HQ, SHOP)))],
     [
       /begin at host-3/,
       reverse(withVoice((sites) => sites.add(HQ, 'service.lock_set', VOICE, { locked: true }))),

@@ -141,7 +141,7 @@ const NEWCOMER = {
 t.test('a newcomer is not its own successor, and a full one must know the locks', async (t) => {
   const admit = (setup: Setup, terms: object) =>
     answerTo(() => decideAdmitOnTerms(viewsOfSites(setup), NEWCOMER, terms, AT_HQ));
-  t.match(admit(asIs, { replaces: NEWCOMER.peer_id }), /the peer that it is to replace/);
+  t.match(admit(asIs, { replaces: NEWCOMER.peer_id }), /cannot replace itself/);
   t.match(admit(asIs, {}), ALLOWED);
   t.match(admit(withLock, {}), `locked services: peer ${NEWCOMER.peer_id} runs 1.7.0`);
   t.match(admit(withLock, { reach: [] }), ALLOWED);

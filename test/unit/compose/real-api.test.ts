@@ -107,7 +107,7 @@ services:
     { kind: 'carried', dest_cidr: '10.10.0.0/16', after: { hops: [{ route: null }] } },
   ]);
   t.match(await home.run(['compose', 'apply', file, '--no-color'], { answers: ['n'] }), {
-    stdout: /! unencrypted: any -> 10\.1\.0\.0\/16 at london\n +to paris \(web\) -> direct/,
+    stdout: /! unencrypted: any -> 10\.1\.0\.0\/16 at london\n +to paris \(web\) -> bypassed/,
     stderr: /Traffic will go unencrypted\. Make this change\?/,
   });
   t.match(await run('apply', file, '--yes', '--strict'), {

@@ -48,7 +48,7 @@ const OF_WHOLE: readonly (readonly [RegExp, Forgery])[] = [
   [/before and after values do not follow/, set('event', { before: { priority: 1 } })],
   [/before and after values do not follow/, set('event', { after: { priority: 1 } })],
   [/its prev_hash is not/, (lines) => Object.assign(all(lines, 'event')[2].event, { prev_hash: HASH })],
-  [/its sequence number is 2 where 1 is due/, (lines) => Object.assign(lines[1].event, { seq: 2 })],
+  [/its sequence number is 2 but 1 was expected/, (lines) => Object.assign(lines[1].event, { seq: 2 })],
   [/it signs event 9, but/, set('signature', { seq: 9 })],
   [/it signs event 3, but/, set('signature', { hash: HASH })],
   [/no signature covers its end/, (lines) => lines.splice(lines.indexOf(all(lines, 'signature').at(-1)), 1)],

@@ -328,7 +328,7 @@ t.test(
   'what the operating system refuses is named for what it is, and is never a fault of the agent',
   async (t) => {
     for (const [code, trouble, message] of [
-      ['SQLITE_FULL', 'unusable', /disk is full.*resumes by itself/],
+      ['SQLITE_FULL', 'unusable', /disk is full.*resumes automatically/],
       ['SQLITE_IOERR_SHMSIZE', 'unusable', /disk is full/],
       ['SQLITE_READONLY_DBMOVED', 'unusable', /read-only.*write access/],
       ['SQLITE_CANTOPEN', 'unusable', /cannot be opened/],

@@ -151,7 +151,7 @@ t.test('what is not a checkpoint of that origin is refused', async (t) => {
   const [ofA, ofB] = [witnessFor(a, 1), witnessFor(b, 2)];
   const note = ofA.checkpoint() ?? '';
   for (const [offered, reason] of [
-    ['nonsense', /no checkpoint/],
+    ['nonsense', /not a checkpoint/],
     [note.replace(/\n4\n|\n5\n/, '\n3\n'), /not signed/],
     [note.replaceAll(a.origin, b.origin), /is a checkpoint of/],
   ] as const)
@@ -256,7 +256,7 @@ t.test('a stored tree that was altered is found, and nothing is signed or accuse
   t.match(witnessFor(other, 2).judge(log.origin, keyOf(1), next), { kind: 'cosigned' }, 'and is believed');
   for (const one of [log, other]) one.close();
   for (const [index, path] of paths.entries()) {
-    const reason = /the tree stored beside it is not the one it was signed over/;
+    const reason = /the stored tree is not the one that was signed/;
     t.match(verifyLog({ path }).fault, { reason });
     t.throws(() => openHost({ path, n: index + 1 }), { trouble: 'damaged', message: reason });
   }

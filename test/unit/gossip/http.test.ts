@@ -313,7 +313,7 @@ t.test('the handshake failures of the troubleshooting page, over real sockets', 
     details: [
       {
         message:
-          `nothing answers at 127.0.0.1:${port}: the agent has to run there ('systemctl start arctic'), and TCP port ${port} to be open for connections from this host (inbound; ` +
+          `nothing responds at 127.0.0.1:${port}: the agent must be running there ('systemctl start arctic'), and TCP port ${port} must be open for connections from this host (inbound; ` +
           'on a NAT, forwarded to the agent); the traffic itself needs TCP port 61000, UDP port 61000, and UDP port 51840 open in ' +
           "both directions ('arctic doctor' tries them)",
       },

@@ -88,7 +88,7 @@ t.test('a peer that others still reach is not given up: one broken path is no de
   world.time.advance(60_000);
   t.match(a.running.observed(b.peerId), {
     state: 'active',
-    reason: /^answers other members but not this host/,
+    reason: /^responds to other members but not to this host/,
   });
   t.equal(a.local('peer.unreachable').length, 0);
   a.write('by-way-of-c');

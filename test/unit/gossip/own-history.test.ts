@@ -31,7 +31,7 @@ t.test(
     world.time.advance(600_000);
     t.match(
       b.running.holdReason(),
-      /20 of its own events are missing.*still to answer: host-0; if they are gone for good, run 'arctic cluster resume/,
+      /20 of its own events are missing.*waiting for: host-0; if they are gone for good, run 'arctic cluster resume/,
       'not even after ten minutes alone',
     );
     world.groups = undefined;

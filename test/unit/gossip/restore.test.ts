@@ -30,7 +30,7 @@ function restart(world: World, node: Node): void {
 t.test('a restored host refuses changes until a member has answered, across restarts', async (t) => {
   const { world, a, b } = restoredAlone();
   restart(world, b);
-  t.match(b.running.holdReason(), /restored from a backup.*no answer from host-0.*arctic cluster resume/);
+  t.match(b.running.holdReason(), /restored from a backup.*no response from host-0.*arctic cluster resume/);
   world.groups = undefined;
   t.ok(world.until(() => b.running.holdReason() === undefined, 60_000));
   b.write('after the restore');

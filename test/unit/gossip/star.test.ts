@@ -18,7 +18,7 @@ t.test(
     hq.restoreBackup(backup);
     world.time.advance(300_000);
     t.equal(hq.views.peers.get(stolen.peerId)?.membership, 'member', 'so far only the thief has spoken');
-    t.match(hq.running.holdReason(), /no answer from host-3\. .*arctic cluster resume/);
+    t.match(hq.running.holdReason(), /no response from host-3\. .*arctic cluster resume/);
     hq.kill();
     hq.start();
     world.time.advance(60_000);
@@ -57,7 +57,7 @@ t.test('an operator goes on without a branch that is gone for good', async (t) =
   gone.kill();
   hq.restoreBackup(backup);
   world.time.advance(60_000);
-  t.match(hq.running.holdReason(), /no answer from host-2\./);
+  t.match(hq.running.holdReason(), /no response from host-2\./);
   t.ok(hq.running.resume(SYSTEM_CONTEXT));
   remove(gone);
   const label = change(hq);

@@ -107,9 +107,9 @@ t.test('each outage is told once, and no short gap', async (t) => {
       told.push(...(await during(3_100 + random.fraction() * 3_000, ...WELL)));
       if (isLong)
         expected.push(
-          'path to peer hub over wan1 failed: the peer does not answer; traffic uses lte0',
+          'path to peer hub over wan1 failed: the peer does not respond; traffic uses lte0',
           'standby to peer hub in use: no active path works; traffic uses lte0',
-          'path to peer hub over wan1 restored: the peer answers again; traffic uses wan1',
+          'path to peer hub over wan1 restored: the peer responds again; traffic uses wan1',
           'standby to peer hub left: an active path works again; traffic uses wan1',
         );
     }
@@ -122,7 +122,7 @@ t.test('an uplink is blamed only while another path reaches the peer', async (t)
   await during(5_000, report(1, 'up'), report(1, 'down', false, { transport: 'kcp' }), report(2, 'down'));
   t.strictSame(states(), ['carrying', 'down'], 'a dead standby, and a closed UDP port');
   t.strictSame(await during(5_000, report(1, 'down'), report(2, 'down')), [
-    'path to peer hub over wan1 failed: the peer does not answer; no path is left',
+    'path to peer hub over wan1 failed: the peer does not respond; no path is left',
   ]);
   t.strictSame(states(), ['unknown', 'down'], 'the peer may be gone, which does not repair the standby');
   await during(70_000, report(0, 'up'), report(1, 'down'), report(2, 'down'));
@@ -136,7 +136,7 @@ t.test('a dead peer is no dead line, although its standby was last seen alive', 
   const { during, states } = scene();
   await during(5_000, ...WELL);
   t.strictSame(await during(60_000, report(1, 'down'), report(2, 'up', true, IDLE)), [
-    'path to peer hub over wan1 failed: the peer does not answer; no path is left',
+    'path to peer hub over wan1 failed: the peer does not respond; no path is left',
   ]);
   t.strictSame(states(), ['unknown', 'ready']);
   t.match(await during(5_000, report(1, 'down'), report(2, 'up')), [/^standby to peer hub in use/]);

@@ -88,7 +88,7 @@ t.test('each kind of change has its words', async (t) => {
   let remove = () => history.events[0];
   t.strictSame(
     told(() => (remove = route(web, null, '10.2.0.0/16'))),
-    ['newly carried: any -> 10.2.0.0/16 at host-1: direct -> to host-2 (service-1, reject)'],
+    ['newly carried: any -> 10.2.0.0/16 at host-1: bypassed -> to host-2 (service-1, reject)'],
   );
   t.strictSame(
     told(() => route(files, null, '10.2.0.0/16', { priority: 50 })),
@@ -110,17 +110,17 @@ t.test('each kind of change has its words', async (t) => {
   t.strictSame(
     told(() => removePeer(3)),
     [
-      'another exit: 10.1.0.0/24 -> 10.2.0.0/16 (TCP 22) at host-1, except to 10.2.9.0/24: to host-3 (service-2) -> to host-2 (service-1, reject)',
+      'different exit: 10.1.0.0/24 -> 10.2.0.0/16 (TCP 22) at host-1, except to 10.2.9.0/24: to host-3 (service-2) -> to host-2 (service-1, reject)',
     ],
   );
   t.strictSame(
     told(() => removePeer(2)),
     [
-      'refused: any -> 10.2.0.0/16 at host-1: to host-2 (service-1, reject) -> refused (service-1 has no exit)',
+      'rejected: any -> 10.2.0.0/16 at host-1: to host-2 (service-1, reject) -> rejected (service-1 has no exit)',
     ],
   );
   t.strictSame(told(remove), [
-    'unencrypted: any -> 10.2.0.0/16 at host-1: refused (service-1 has no exit) -> direct',
+    'unencrypted: any -> 10.2.0.0/16 at host-1: rejected (service-1 has no exit) -> bypassed',
   ]);
 });
 
@@ -139,7 +139,7 @@ t.test("a change at a hub concerns the hub's branches", async (t) => {
   route(service(1, 1, 2, 'reject'), null, '10.3.0.0/24');
   const remove = route(service(2, 2, 3, 'reject'), null, '10.3.0.0/16');
   t.strictSame(told(remove), [
-    'unencrypted: any -> 10.3.0.0/16 at host-2: to host-3 (service-2, reject) -> direct',
+    'unencrypted: any -> 10.3.0.0/16 at host-2: to host-3 (service-2, reject) -> bypassed',
     'unencrypted: any -> 10.3.0.0/24 at host-1: to host-2 (service-1, reject), then to host-3 (service-2, reject) -> to host-2 (service-1, reject)',
   ]);
 });
@@ -174,7 +174,9 @@ t.test(
     const networks = new Map([[peer(2), [{ cidr: '10.1.0.0/24', leads_to: [] }]]]);
     t.strictSame(
       told(() => route(web, null, '10.0.0.0/8', { local: false }), networks),
-      ['newly carried: any -> 10.0.0.0/8 at host-2, except to 10.1.0.0/24: direct -> to host-1 (service-1)'],
+      [
+        'newly carried: any -> 10.0.0.0/8 at host-2, except to 10.1.0.0/24: bypassed -> to host-1 (service-1)',
+      ],
     );
     t.match(effect(() => route(web, null, '172.16.0.0/12')).unknown_networks, [{ name: 'host-2' }]);
   },

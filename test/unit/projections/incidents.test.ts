@@ -69,13 +69,13 @@ t.test('an unreachable peer explains the outages of its services, and nothing el
   t.same(told({ conditions, periods: [...OUTAGE, ...others] }), [
     [
       '8-70 peer-unreachable of hq',
-      'service web: non-TCP traffic direct and NOT encrypted: tunnel blocked',
-      'service web: direct and NOT encrypted: exit down (no link)',
+      'service web: non-TCP traffic bypassed and NOT encrypted: tunnel blocked',
+      'service web: bypassed and NOT encrypted: exit down (no link)',
       'service pos: refused',
-      'service web: partly direct and NOT encrypted: older direct connections continued',
+      'service web: partly bypassed and NOT encrypted: older direct connections continued',
     ],
-    ['20-25 service web: direct and NOT encrypted: packets left in the clear'],
-    ['21-40 service logs: direct and NOT encrypted: exit down (port closed)'],
+    ['20-25 service web: bypassed and NOT encrypted: packets left unencrypted'],
+    ['21-40 service logs: bypassed and NOT encrypted: exit down (port closed)'],
   ]);
 });
 
@@ -88,17 +88,17 @@ t.test('without a condition, the cause that the periods share comes first', asyn
   t.same(told({ periods: [...OUTAGE, ...later] }), [
     [
       '8-70 exit down (no link)',
-      'service web: non-TCP traffic direct and NOT encrypted: tunnel blocked',
-      'service web: direct and NOT encrypted',
+      'service web: non-TCP traffic bypassed and NOT encrypted: tunnel blocked',
+      'service web: bypassed and NOT encrypted',
       'service pos: refused',
-      'service web: partly direct and NOT encrypted: older direct connections continued',
+      'service web: partly bypassed and NOT encrypted: older direct connections continued',
     ],
     [
       '200-211 agent stopped',
-      'service web: direct and NOT encrypted',
-      'service web: direct and NOT encrypted: agent started, rules not applied yet',
+      'service web: bypassed and NOT encrypted',
+      'service web: bypassed and NOT encrypted: agent started, rules not applied yet',
     ],
-    ['300-310 service web: direct and NOT encrypted: exit down (no link)'],
+    ['300-310 service web: bypassed and NOT encrypted: exit down (no link)'],
   ]);
 });
 
@@ -112,7 +112,7 @@ t.test('an outage beyond a hub explains the failed connections at the entry', as
     [
       '5-40 exit down',
       'service web: failed: connections did not open, or were reset',
-      'service web: refused at the hub hq (service hq-depot)',
+      'service web: rejected at the hub hq (service hq-depot)',
     ],
   ]);
 });

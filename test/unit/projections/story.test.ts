@@ -147,7 +147,7 @@ t.test('a dead LAN and a dead uplink are one incident each, and other faults sta
       'on hq and shop since 1: license-warning',
       'hq cannot reach the servers in its network since 12; 2 services are affected',
       'on hq since 50: uplink-down',
-      'on depot since 70: service stock: refused: a reconciler failed; 1 service is affected',
+      'on depot since 70: service stock: rejected: a reconciler failed; 1 service is affected',
     ],
   );
 });

@@ -246,7 +246,7 @@ t.test("an address that is the host's own is never the interface's", async (t) =
     exactly([
       {
         service_id: serviceId(1),
-        reason: "the address 10.5.0.1/24 is this host's own, on eth0: give the service another",
+        reason: "the address 10.5.0.1/24 is this host's own, on eth0: give the service a different address",
       },
     ]),
   );

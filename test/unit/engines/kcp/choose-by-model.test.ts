@@ -29,7 +29,7 @@ t.test('the first figures decide', async (t) => {
     [{}, undefined, 'kcp', 'a long path, 60 ms'],
     [{ baseRttMs: 0.3, limitFound: true, ownLoss: 0.05 }, undefined, 'tcp', 'a local path, 0.3 ms'],
     [{ baseRttMs: 5 }, undefined, 'tcp', 'a short path that has carried all traffic, 5.0 ms'],
-    [{ baseRttMs: 5 }, { rateBits: 50e6, limitFound: true }, 'kcp', 'a line of 50 Mbit/s, 5.0 ms'],
+    [{ baseRttMs: 5 }, { rateBits: 50e6, limitFound: true }, 'kcp', 'a link of 50 Mbit/s, 5.0 ms'],
     [{}, { rateBits: 900e6 }, 'tcp', 'a fast line, 900 Mbit/s'],
     [{ ownLoss: 0.03 }, { rateBits: 900e6 }, 'kcp', '3.0 % loss, 60 ms'],
   ];
@@ -66,7 +66,7 @@ t.test('a lack of CPU time counts when it lasts', async (t) => {
   t.equal(look(strained).transport, 'kcp', 'one look');
   look({});
   look({}, strained);
-  t.has(look({}, strained), { transport: 'tcp', reason: 'KCP ran out of CPU time on this line' });
+  t.has(look({}, strained), { transport: 'tcp', reason: 'KCP ran out of CPU time on this link' });
   t.equal(look({}, { rateBits: 200e6 }).transport, 'tcp', 'TCP leaves the CPU idle, which is no news');
   t.equal(look({}, { rateBits: 350e6 }, CPU_HOLD_MS).transport, 'tcp', 'TCP carries more');
   t.equal(look({}, { rateBits: 200e6 }).transport, 'kcp', 'TCP carries no more');

@@ -116,7 +116,7 @@ t.test('a lossy long path goes over KCP, and back when it is mended', async (t) 
     'on a short one TCP repairs',
   );
   const gone = chooseTransport({ ...up(0.05), state: 'unreachable' }, kcp, DWELL_MS + 1);
-  t.match(gone, { transport: 'tcp', reason: 'the peer does not answer over UDP' });
+  t.match(gone, { transport: 'tcp', reason: 'the peer does not respond over UDP' });
 });
 
 t.test('what is carried now, and why', async (t) => {
@@ -127,7 +127,11 @@ t.test('what is carried now, and why', async (t) => {
     roundTripMs: 100,
     loss: 0.05,
   });
-  t.match(carriageOf('auto', undefined, undefined), { transport: 'tcp', reason: /not answered/, loss: null });
+  t.match(carriageOf('auto', undefined, undefined), {
+    transport: 'tcp',
+    reason: /not responded/,
+    loss: null,
+  });
   t.match(carriageOf('kcp', { ...up(0), state: 'unreachable' }, undefined), {
     transport: 'tcp',
     reason: /does not/,
