@@ -106,6 +106,14 @@ t.test('audit.md', LIMIT, async (t) => {
   const page = blocksOf('audit.md');
   const { input, places } = credentialIn(await run('sydney', page.take('credentials create')));
   await run('server', page.take('arctic login', places), { input });
+  await run('server', page.take('--all'));
+  const offline = page.take('--db audit.tar.gz', {
+    '10.2.0.0/16': '10.91.3.0/24',
+    '10.2.0.10': '10.91.3.2',
+    '2026-03-14T09:00': 'now',
+    paris: 'sydney',
+  });
+  t.match((await run('server', offline)).stdout, 'sydney-london');
   const { stdout } = await run('server', page.commands().join(''));
   t.match(stdout, /verif.*april\.csv/s);
   t.match((await run('server', 'cat all.jsonl')).stdout, 'service.created');
