@@ -47,7 +47,7 @@ t.test('any host answers for the cluster', { timeout: 300_000 }, async (t) => {
   });
   t.match(await paris('history payroll --since 2m'), {
     code: 0,
-    stdout: /\nIncidents\n[\s\S]* and ongoing, .* (refused: exit down|exit down .*\n(.*\n)*.* refused\n)/,
+    stdout: /\nIncidents\n[\s\S]* and ongoing, .* (rejected: exit down|exit down .*\n(.*\n)*.* rejected\n)/,
   });
   t.match(await paris('status --all'), {
     code: 4,

@@ -162,7 +162,7 @@ t.test('the report tells each fault once, in plain words', async (t) => {
   t.equal(report.match(/"hq was down from .*"incident\./g)?.length, 1);
   t.match(
     report,
-    `"branch-1","service ${said.service}: direct and NOT encrypted: no route covered the network (any -> ${said.dest_cidr}, after a route was changed); 20 s`,
+    `"branch-1","service ${said.service}: bypassed and NOT encrypted: no route covered the network (any -> ${said.dest_cidr}, after a route was changed); 20 s`,
   );
   t.match(report, /10\.99\.0\.0\/24.* -- reason: =CHG-1"/);
   t.match(report, /"on branch-1 from .* to .*no route covered the network .*"incident\./);

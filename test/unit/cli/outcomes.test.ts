@@ -159,7 +159,7 @@ t.test('every command names the fate of a service without an exit', async (t) =>
   await run('peers delete london --yes');
   for (const [on_failure, traffic, fate] of [
     ['direct', 'direct', 'bypassed and NOT encrypted'],
-    ['reject', 'refused', 'refused'],
+    ['reject', 'refused', 'rejected'],
   ]) {
     await run(`services update web --on-failure ${on_failure}`);
     wait(40);
@@ -210,7 +210,7 @@ t.test('the probe for exits follows the verdict, and a time in the future is unk
   await run('peers delete london --yes');
   t.match(await run('health --exits'), {
     code: 1,
-    stdout: /exits: +failed \(1 service direct and NOT encrypted: no exit is a member\)/,
+    stdout: /exits: +failed \(1 service bypassed and NOT encrypted: no exit is a member\)/,
   });
 });
 

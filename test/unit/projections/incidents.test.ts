@@ -71,7 +71,7 @@ t.test('an unreachable peer explains the outages of its services, and nothing el
       '8-70 peer-unreachable of hq',
       'service web: non-TCP traffic bypassed and NOT encrypted: tunnel blocked',
       'service web: bypassed and NOT encrypted: exit down (no link)',
-      'service pos: refused',
+      'service pos: rejected',
       'service web: partly bypassed and NOT encrypted: older direct connections continued',
     ],
     ['20-25 service web: bypassed and NOT encrypted: packets left unencrypted'],
@@ -90,7 +90,7 @@ t.test('without a condition, the cause that the periods share comes first', asyn
       '8-70 exit down (no link)',
       'service web: non-TCP traffic bypassed and NOT encrypted: tunnel blocked',
       'service web: bypassed and NOT encrypted',
-      'service pos: refused',
+      'service pos: rejected',
       'service web: partly bypassed and NOT encrypted: older direct connections continued',
     ],
     [
