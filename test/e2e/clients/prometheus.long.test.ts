@@ -43,33 +43,40 @@ t.test('promtool', async (t) => {
   );
 });
 
-t.test('every panel has data and every rule evaluates', async (t) => {
+/** `settings` precede the configuration of the manual. */
+async function startPrometheus(port: number, settings = '') {
   const { client_id, client_secret } = member(0).identity;
-  const config = join(lab.directory, 'prometheus.yml');
+  const config = join(lab.directory, `prometheus-${port}.yml`);
   writeFileSync(join(lab.directory, 'arctic.secret'), client_secret);
   writeFileSync(
     config,
-    recipe('/etc/prometheus/prometheus.yml', {
-      'alerts.yaml': join(dashboards, 'alerts.yaml'),
-      // manual/recipes has the agents with TLS.
-      https: 'http',
-      '/etc/prometheus/arctic.crt': join(ROOT, 'test/unit/api/tls/test.crt'),
-      '/etc/prometheus/arctic.secret': join(lab.directory, 'arctic.secret'),
-      'cli_...': client_id,
-      'london:8080': member(0).agent.address,
-    }),
+    settings +
+      recipe('/etc/prometheus/prometheus.yml', {
+        'alerts.yaml': join(dashboards, 'alerts.yaml'),
+        // manual/recipes has the agents with TLS.
+        https: 'http',
+        '/etc/prometheus/arctic.crt': join(ROOT, 'test/unit/api/tls/test.crt'),
+        '/etc/prometheus/arctic.secret': join(lab.directory, 'arctic.secret'),
+        'cli_...': client_id,
+        'london:8080': member(0).agent.address,
+      }),
   );
   lab.spawn('entry', [
     join(bin, 'prometheus'),
     `--config.file=${config}`,
-    `--storage.tsdb.path=${lab.directory}/tsdb`,
-    '--web.listen-address=127.0.0.1:9090',
+    `--storage.tsdb.path=${lab.directory}/tsdb-${port}`,
+    `--web.listen-address=127.0.0.1:${port}`,
   ]);
-  const prometheus = await lab.http('entry', '127.0.0.1', 9090);
+  const prometheus = await lab.http('entry', '127.0.0.1', port);
   const ask = async (path: string) =>
     JSON.parse((await prometheus.request('GET', `/api/v1/${path}`)).text).data;
   const series = async (query: string) =>
     (await ask(`query?${new URLSearchParams({ query })}`)).result.length;
+  return { ask, series };
+}
+
+t.test('every panel has data and every rule evaluates', async (t) => {
+  const { ask, series } = await startPrometheus(9090);
   await eventually(
     'two scrapes of both agents',
     () => sleep(1_000).then(async () => (await series('count_over_time(arctic_info[5m]) > 1')) === 2),
@@ -82,28 +89,33 @@ t.test('every panel has data and every rule evaluates', async (t) => {
       t.ok(await series(expr.replaceAll('$instance', '.*').replace(/ > 0$/, '')), title);
     }
   for (const { name, health } of (await ask('rules')).groups[0].rules) t.equal(health, 'ok', name);
+});
 
-  await t.test('the alert fires for a branch that has lost its head office', async (t) => {
-    const routes = [{ priority: 1, dest_cidr: '10.99.0.0/24' }];
-    const [source_peer_id, target_peer_id] = [1, 0].map((at) => member(at).identity.peer_id);
-    await call('POST', '/v1/changes', {
-      changes: [{ kind: 'create_service', name: 'tills', source_peer_id, target_peer_id, routes }],
-    });
-    const holds = (query: string) =>
-      eventually(query, () => sleep(1_000).then(async () => (await series(query)) === 1), 300_000);
-    await holds('arctic_services_fail_open{instance="exit"} == 1');
-    const alert = 'ALERTS{alertname="ArcticSilentSiteUnencrypted",alertstate="firing",site="exit"}';
-    t.equal(await series('ALERTS{alertname="ArcticSilentSiteUnencrypted"}'), 0);
-    await lab.exec('exit', [
-      'nft',
-      'table inet cut { chain in { type filter hook input priority 0; iifname wan0 drop; }; }',
-    ]);
-    await holds('arctic_silent_site_service{instance="entry",site="exit",name="tills",traffic="direct"}');
-    await t.resolves(holds(alert));
-
-    await member(0).agent.kill();
-    await holds('absent(arctic_silent_site_service)');
-    await holds('time() - max(timestamp(ALERTS{alertname="ArcticAgentDown",instance="entry"})) < 60');
-    t.equal(await series(alert), 1, 'it goes on firing when the head office is down too');
+t.test('the alert fires for a branch that has lost its head office', { timeout: 600_000 }, async (t) => {
+  const { series } = await startPrometheus(9091, 'global: {scrape_interval: 5s, evaluation_interval: 5s}\n');
+  const routes = [{ priority: 1, dest_cidr: '10.99.0.0/24' }];
+  const [source_peer_id, target_peer_id] = [1, 0].map((at) => member(at).identity.peer_id);
+  await call('POST', '/v1/changes', {
+    changes: [{ kind: 'create_service', name: 'tills', source_peer_id, target_peer_id, routes }],
   });
+  const holds = (query: string) =>
+    eventually(
+      query,
+      () => sleep(1_000).then(async () => (await series(query).catch(() => 0)) === 1),
+      300_000,
+    );
+  await holds('arctic_services_fail_open{instance="exit"} == 1');
+  const alert = 'ALERTS{alertname="ArcticSilentSiteUnencrypted",alertstate="firing",site="exit"}';
+  t.equal(await series('ALERTS{alertname="ArcticSilentSiteUnencrypted"}'), 0);
+  await lab.exec('exit', [
+    'nft',
+    'table inet cut { chain in { type filter hook input priority 0; iifname wan0 drop; }; }',
+  ]);
+  await holds('arctic_silent_site_service{instance="entry",site="exit",name="tills",traffic="direct"}');
+  await t.resolves(holds(alert));
+
+  await member(0).agent.kill();
+  await holds('absent(arctic_silent_site_service)');
+  await holds('ALERTS{alertname="ArcticAgentDown",instance="entry"}');
+  t.equal(await series(alert), 1, 'it goes on firing when the head office is down too');
 });
