@@ -140,19 +140,19 @@ const pingInterval = (heartbeat: number, peers: number): number =>
   heartbeat * Math.max(1, Math.ceil(peers / PUSH_ALL_LIMIT));
 
 /** The time for which a silent peer is probed, in timeouts of a request. */
-export const PROBING_TIMEOUTS = 2.2;
+export const PROBING_TIMEOUTS = 2;
 
 /**
  * The limits of machine/silence.ts, ms. A peer is probed after `overdue` without a sign of life, which is above the pause between two
- * pings. The other two count from the first probe. With a tick of 1 s, a dead peer is unreachable after 17 + 11 + 1 s at most.
+ * pings. The other two count from the first probe. Each step may take a tick of 1 s more, so a dead peer is unreachable within 28 s.
  * One end of a pair `leads` by 2 s, so that its probe saves the other end's.
  */
 export function silenceLimits(heartbeat: number, peers: number, leads: boolean) {
   const lead = leads ? 2_000 : 0;
   return {
-    overdue: Math.max(17_000, 1.1 * pingInterval(heartbeat, peers) + heartbeat) - lead,
+    overdue: Math.max(16_000, 1.1 * pingInterval(heartbeat, peers) + heartbeat) - lead,
     suspect: Math.max(3_000, 0.6 * heartbeat) + lead,
-    unreachable: Math.max(11_000, PROBING_TIMEOUTS * heartbeat) + lead,
+    unreachable: Math.max(10_000, PROBING_TIMEOUTS * heartbeat) + lead,
   };
 }
 

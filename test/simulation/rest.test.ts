@@ -50,10 +50,10 @@ t.test(
   },
 );
 
-t.test('without a tunnel it has one in 15 s', async (t) => {
+t.test('without a tunnel it has one in about 15 s', async (t) => {
   const { requestsIn, givenUp } = pair(1);
   const aMinute = requestsIn(30) / 30;
-  t.ok(aMinute > 3.5 && aMinute < 4.1, `${aMinute} requests a minute`);
+  t.ok(aMinute > 3.5 && aMinute < 4.3, `${aMinute} requests a minute`);
   t.same(givenUp(), []);
 });
 
@@ -64,7 +64,7 @@ t.test('a peer that does not rest gets every heartbeat', async (t) => {
 t.test('traffic at one end brings back every heartbeat at both', async (t) => {
   const { hub, branch, requestsIn } = pair(1);
   t.ok(requestsIn(10, () => hub.running.wake(branch.peerId)) > 200);
-  t.ok(requestsIn(10) < 46, 'the pair rests again afterwards');
+  t.ok(requestsIn(10) < 48, 'the pair rests again afterwards');
 });
 
 t.test('a change ends the rest, and a peer behind a NAT is not given up meanwhile', async (t) => {

@@ -529,7 +529,7 @@ export function createMembership(
     },
     suspectedBy: detection.suspectedBy,
     late(ms) {
-      if (detection.late(ms)) silence.restartProbes();
+      if (detection.late(ms)) silence.stalled(ms);
     },
     heardInTunnel: silence.heardInTunnel,
     isSuspect: silence.isSuspect,

@@ -16,8 +16,8 @@ export interface Silence {
   isProbing(link: Link): boolean;
   /** Several probes in a row have had no reply. */
   isSuspect(link: Link): boolean;
-  /** This host stood still, so its probes so far prove nothing. */
-  restartProbes(): void;
+  /** This host stood still for so long, ms. That time does not count as probing. */
+  stalled(ms: number): void;
   review(link: Link): void;
 }
 
@@ -36,14 +36,20 @@ export interface SilenceDeps {
 export function createSilence(deps: SilenceDeps, heartbeat: number): Silence {
   const { clock, links } = deps;
   const tunnelHeardAt = new WeakMap<Link, number>();
-  let probes = new WeakMap<Link, { readonly since: number; isSuspect: boolean }>();
+  const probes = new WeakMap<
+    Link,
+    { readonly since: number; readonly stalledMs: number; isSuspect: boolean }
+  >();
+  /** In all, and the end of the last stall. */
+  let [stalledMs, resumedAt] = [0, Number.NEGATIVE_INFINITY];
 
   return {
     heardInTunnel: (link, agoMs) => void tunnelHeardAt.set(link, clock.monotonic() - agoMs),
     isProbing: (link) => link.state !== 'unreachable' && probes.has(link),
     isSuspect: (link) => link.state !== 'active' && probes.get(link)?.isSuspect === true,
-    restartProbes() {
-      probes = new WeakMap();
+    stalled(ms) {
+      stalledMs += ms;
+      resumedAt = clock.monotonic();
     },
     review(link) {
       if (link.heardAt === undefined || link.state === 'unreachable') return;
@@ -58,11 +64,13 @@ export function createSilence(deps: SilenceDeps, heartbeat: number): Silence {
       if (now - aliveAt < overdue || (link.vouchedAt ?? 0) > aliveAt + overdue || !deps.isWatched(link))
         return void probes.delete(link);
       const known = probes.get(link);
-      const run = known && known.since > aliveAt ? known : { since: now, isSuspect: false };
+      const run = known && known.since > aliveAt ? known : { since: now, stalledMs, isSuspect: false };
       probes.set(link, run);
-      if (now - run.since >= unreachable) return deps.giveUp(link, now - aliveAt);
+      const probedMs = now - run.since - (stalledMs - run.stalledMs);
+      // Replies may still wait in the sockets after a stall.
+      if (probedMs >= unreachable && now - resumedAt >= suspect) return deps.giveUp(link, now - aliveAt);
       deps.probe(link, run !== known);
-      if (run.isSuspect || now - run.since < suspect) return;
+      if (run.isSuspect || probedMs < suspect) return;
       run.isSuspect = true;
       deps.suspect(link);
     },
