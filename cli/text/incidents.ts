@@ -1,9 +1,9 @@
 /** The lines of an incident: its first cause, and its consequences below it. */
 import { groupBy } from '../../events/group-by.ts';
 import { utcText } from '../../events/time/moment.ts';
-import { type Consequence, type Incident, worstFirst } from '../../projections/verdict/incidents.ts';
+import type { Consequence, Incident } from '../../projections/verdict/incidents.ts';
 import type { Story } from '../../projections/verdict/story.ts';
-import { fateLines, headlineOf, listText } from '../../projections/verdict/story-text.ts';
+import { fateLines, headlineOf, inOrder, listText } from '../../projections/verdict/story-text.ts';
 import { entry, periodSpan } from './story.ts';
 
 export const CONSEQUENCE_INDENT = '    ';
@@ -53,7 +53,7 @@ export function storyEntries(
     ({ error }) => error,
   );
   return [
-    ...worstFirst(incidents)
+    ...inOrder(incidents)
       .filter(({ severity }) => withNotes || severity !== 'info')
       .flatMap((one) => [
         `${one.severity === 'info' ? 'note' : one.severity}: ${headlineOf(one, timeText)}`,

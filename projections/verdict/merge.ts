@@ -99,10 +99,13 @@ function mergeBy(
  */
 function reportsOf({ accounts }: ClusterEvidence, ends: Evidence['ends']): readonly Report[] {
   const hubs = accounts.flatMap(({ hubs }) => hubs ?? []);
+  // The hub's account may be a moment older, and have the fault of the tunnel that precedes that of TCP.
   const isConfirmed = ({ cause, period }: Item): boolean =>
     accounts
       .find(({ host }) => host === period?.hub?.name)
-      ?.periods.some((one) => one.cause === cause && one.service === period?.hub?.service) ?? true;
+      ?.periods.some(
+        (one) => one.service === period?.hub?.service && (one.cause === cause || cause === 'exit_down'),
+      ) ?? true;
   return accounts.flatMap(({ host, conditions, periods, hubs: own }) =>
     groupsOf({ conditions, periods: [...periods, ...atHubs(hubs, own?.uses ?? [])], ends }).map((group) => {
       const hub = isConfirmed(group.root) ? group.root.period?.hub : undefined;
@@ -117,6 +120,7 @@ function finish(draft: Draft): ClusterIncident {
   const parts = reports.flatMap(({ host, parts }) => parts.map((one) => ({ ...one, host })));
   return {
     ...head,
+    from: head.from ?? parts.flatMap(({ from }) => from ?? []).sort()[0] ?? null,
     text: head.detail === null ? head.summary : `${head.summary}: ${head.detail}`,
     severity: worst([
       ...parts.map(({ severity }) => severity),

@@ -48,6 +48,9 @@ export const mayFollow = (cause: Span, effect: Span): boolean =>
 const beginTogether = (a: Span, b: Span): boolean =>
   a.from === null || b.from === null || Math.abs(startOf(a) - startOf(b)) <= MAX_ONSET_MS;
 
+/** The report has a period of a hub, which that hub's own account does not confirm. */
+const isHearsay = ({ host, root }: Report): boolean => (root.period?.hub?.name ?? host) !== host;
+
 function lostPeers({ root: { cause, subject } }: Report, service: ServicePlan | undefined) {
   if (cause === 'peer-unreachable' || cause === 'peer-pending') return subject === null ? [] : [subject];
   const exits = service?.exits ?? [];
@@ -75,7 +78,7 @@ export function outagesOf({ members, services, accounts }: ClusterEvidence, repo
   const isGone = (site: string): boolean =>
     !answered.has(site) && !unreachable.get(site)?.every(({ isAlive }) => isAlive);
   const losses = reports.flatMap((report): Loss[] => {
-    const peers = lostPeers(report, plans.get(report.root.subject ?? ''));
+    const peers = isHearsay(report) ? [] : lostPeers(report, plans.get(report.root.subject ?? ''));
     const { host, from, root } = report;
     const isSilent = root.cause === 'peer-unreachable';
     const { until } = isSilent ? root : report;
@@ -128,7 +131,9 @@ export function outagesOf({ members, services, accounts }: ClusterEvidence, repo
 
   const downtimes = [
     ...accounts.flatMap(({ host, downtimes = [] }) => downtimes.map((one) => ({ ...one, host, own: [] }))),
-    ...reports.filter(isDowntime).map((one) => ({ ...one.root, host: one.host, own: [one] })),
+    ...reports
+      .filter((one) => isDowntime(one) && !isHearsay(one))
+      .map((one) => ({ ...one.root, host: one.host, own: [one] })),
   ].sort((a, b) => startOf(a) - startOf(b));
   for (const { host, cause, from, until, own } of downtimes) {
     const outage = extend(at([host], { from, until }), [host], { from, until });

@@ -1,5 +1,6 @@
 /** The sentences of an incident of the cluster. */
 import { groupBy } from '../../events/group-by.ts';
+import { worstFirst } from './incidents.ts';
 import type { AffectedService, ClusterIncident } from './story.ts';
 
 /** `a, b and c`, or `a, b and 5 more`. */
@@ -7,6 +8,10 @@ export function listText(names: readonly string[], max = 3): string {
   const shown = names.length > max ? [...names.slice(0, max - 1), `${names.length - max + 1} more`] : names;
   return shown.length < 2 ? shown.join() : `${shown.slice(0, -1).join(', ')} and ${shown.at(-1)}`;
 }
+
+/** The worst first. Within a severity, those that affect traffic precede the warnings about settings. */
+export const inOrder = (incidents: readonly ClusterIncident[]): readonly ClusterIncident[] =>
+  worstFirst(incidents.toSorted((a, b) => Number(b.services.length > 0) - Number(a.services.length > 0)));
 
 /** `hq is down since 15:15: agent crashed; 4 services are affected`. `timeText` formats an ISO time. */
 export function headlineOf(incident: ClusterIncident, timeText: (time: string) => string): string {

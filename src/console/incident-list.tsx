@@ -1,20 +1,14 @@
 /** The incidents of the cluster: the worst one as a sentence on the map, and all of them on the page Health. */
 import type { ComponentChildren } from 'preact';
-import { worstFirst } from '../../projections/verdict/incidents.ts';
 import type { ClusterIncident, Story } from '../../projections/verdict/story.ts';
-import { fateLines, headlineOf } from '../../projections/verdict/story-text.ts';
+import { fateLines, headlineOf, inOrder } from '../../projections/verdict/story-text.ts';
 import { Badge, Link } from './parts.tsx';
 import { useSession } from './session.ts';
 
 const MAX_NAMES = 8;
 
-/** Without the notes. The worst first, and then those that affect most services. */
 export const problemsOf = ({ incidents }: Story): readonly ClusterIncident[] =>
-  worstFirst(
-    incidents
-      .filter(({ severity }) => severity !== 'info')
-      .sort((a, b) => b.services.length - a.services.length),
-  );
+  inOrder(incidents.filter(({ severity }) => severity !== 'info'));
 
 /** `day`: a time whose date goes without saying. */
 function Headline({ incident, day }: { readonly incident: ClusterIncident; readonly day: string }) {

@@ -34,7 +34,7 @@ export function useReports(network: Network | undefined, isBrief: boolean): Repo
   async function load(how: Asking, hasHubs: boolean): Promise<Report> {
     const { observations } = await api.get('/v1/timeline/observations', { at }, how);
     const moment = { since: at ?? 'now', until: at ?? 'now' };
-    const brief = isBrief || !how.host ? 'true' : undefined;
+    const brief = isBrief || how.host === place.host ? 'true' : undefined;
     return {
       observations,
       status: await optional(!at && api.may('peers.read') && api.get('/v1/cluster/status', { brief }, how)),
@@ -45,11 +45,11 @@ export function useReports(network: Network | undefined, isBrief: boolean): Repo
 
   // This host does not wait for silent members. An answer about another moment must not color this one.
   const first = useLoad(
-    [at, !network],
+    [at, !network, place.host],
     version,
-    async () => network && { at, report: await load({}, true) },
+    async () => network && { at, host: place.host, report: await load({ host: place.host }, true) },
   ).data;
-  const own = first?.at === at ? first?.report : undefined;
+  const own = first && first.at === at && first.host === place.host ? first.report : undefined;
   const stateOf = (id: string) => own?.observations.find((one) => one.id === id)?.state;
   const others = (own ? (network?.sites ?? []) : [])
     .filter(({ id, member }) => id !== pulse.peerId && member !== false)

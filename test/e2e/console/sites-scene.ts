@@ -62,8 +62,15 @@ export async function createThirtySites(t: Pick<Test, 'teardown'>) {
   return {
     identity,
     address: { url: `http://127.0.0.1:${port}/console`, close() {} },
-    /** The other sites are silent, so the scene supplies their observations. */
-    supply: (page: Page) =>
-      page.route('**/v1/timeline/observations*', (route) => route.fulfill({ json: { observations } })),
+    /** The other sites are silent, so the scene supplies their observations and conditions. */
+    async supply(page: Page) {
+      const conditions = [{ code: 'peer-unreachable', severity: 'critical', subject: 'leeds', text: '' }];
+      await page.route('**/v1/timeline/observations*', (route) => route.fulfill({ json: { observations } }));
+      await page.route('**/v1/cluster/status*', (route) =>
+        route.fulfill({
+          json: { conditions: route.request().headers()['x-arctic-peer'] ? [] : conditions, peers: [] },
+        }),
+      );
+    },
   };
 }

@@ -10,6 +10,7 @@ await supply(page);
 await page.goto(url);
 await signIn(identity);
 await page.locator('.ill-sites').waitFor();
+await page.locator('.story').waitFor();
 
 const texts = (selector: string) => page.locator(selector).allTextContents();
 async function edges(selector: string) {
@@ -30,6 +31,7 @@ for (const [width, height] of [
       'downleeds: unreachable (connection timeout)',
       'degradedyork: uplink dsl is down; standby lte is in use',
     ]);
+    t.strictSame(await texts('.story span'), ['leeds is down; 1 service is affected']);
     t.ok((await edges('.ill-sites')).bottom < height / 2);
     t.strictSame(await texts('.site:not([data-tone=up])'), ['leeds down ', 'york on lte ']);
     t.equal(await page.locator('.site').count(), 30);

@@ -76,6 +76,19 @@ t.test('the head office says what follows from a dead branch, also through its h
   t.strictSame(story(given).missing, [{ host: 'shop', error: 'timeout', explained: true }]);
 });
 
+t.test('a fault beyond a hub is never blamed on the link to that hub', async (t) => {
+  const hub = { name: 'hq', service: 'tills', is_whole: true };
+  const beyond = (cause: Cause) => ({ periods: [period('stock', cause, 130, undefined, { hub })] });
+  const hq = { conditions: [lost('shop', 100)], periods: [period('tills', 'tunnel_blocked', 108)] };
+  t.match(told({ hq, depot: beyond('exit_down') }), { length: 1, 0: [/^shop is down/, /web/, /stock/] });
+  for (const cause of ['exit_down', 'agent_crashed'] as const)
+    t.match(
+      told({ hq: {}, depot: beyond(cause) }),
+      { length: 1, 0: [/^on depot since 130: .*hub hq/] },
+      cause,
+    );
+});
+
 t.test('a crash is one incident, although no other member has named the host', async (t) => {
   t.strictSame(
     told({
