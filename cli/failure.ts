@@ -47,7 +47,7 @@ function exitOf(code: string, status: number): number {
 
 const systemReasons: Readonly<Record<string, string>> = {
   EACCES: 'permission denied',
-  EEXIST: 'the file exists already',
+  EEXIST: 'the file already exists',
   EISDIR: 'it is a directory',
   ENOENT: 'no such file or directory',
   ENOSPC: 'no space left on the device',

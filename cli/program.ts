@@ -121,7 +121,9 @@ async function runLine(argv: readonly string[], env: Environment, terminal: Term
       if (named !== undefined && command.actsOn === 'this host')
         await (await import('./parse/named-host.ts')).requireThisHost(command.name, context, input);
       if (named !== undefined && command.actsOn === 'files')
-        terminal.note(`Note: 'arctic ${command.name}' asks no agent, so --${named} has no effect.`);
+        terminal.note(
+          `Note: 'arctic ${command.name}' does not contact an agent, so --${named} has no effect.`,
+        );
       return await body(context, input);
     } catch (error) {
       if (!(error instanceof Failure)) throw error;

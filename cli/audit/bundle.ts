@@ -153,7 +153,7 @@ export async function openBundle(
     textOf(FILES.sums),
   ];
   const unreadable = (name: string): string =>
-    `${name} ${parts.has(name) ? 'was altered, or is of a newer Arctic' : 'is missing'}`;
+    `${name} ${parts.has(name) ? 'was altered, or was written by a newer Arctic' : 'is missing'}`;
   const faults = [
     ...(archive.fault === undefined ? [] : [`the archive is damaged: ${archive.fault}`]),
     ...archive.parts
@@ -184,7 +184,7 @@ export async function openBundle(
         ({ name }) => `the member ${name} is not listed in ${FILES.index}`,
       ),
       ...differing(index.members, known.members).map(
-        ({ name }) => `${FILES.index} lists ${name}, which is no member`,
+        ({ name }) => `${FILES.index} lists ${name}, which is not a member`,
       ),
     );
     const isSigned = (one: Seal): boolean =>

@@ -175,7 +175,7 @@ function readPeriod(context: Context, input: Input): Job['period'] {
   const { since, until } = readRange(context, input);
   const timeOf = (bound: string | undefined): string | null => {
     if (bound !== undefined && isPosition(bound))
-      throw usageFailure('a position belongs to the log of one host; with --all give a time.');
+      throw usageFailure('a log position is specific to one host; with --all, give a time instead.');
     return bound === undefined ? null : isoTime(Date.parse(bound));
   };
   return { since: timeOf(since), until: timeOf(until) };

@@ -130,7 +130,7 @@ function parseBody(answer: Answer, base: string): unknown {
     return JSON.parse(answer.text);
   } catch {
     throw connectionFailure(
-      `${base} does not answer as an Arctic agent (HTTP ${answer.status}, ${answer.contentType || 'no type'}). ` +
+      `${base} does not respond as an Arctic agent (HTTP ${answer.status}, ${answer.contentType || 'no type'}). ` +
         'Check the address.',
     );
   }
@@ -146,7 +146,7 @@ function readDetails(value: unknown): readonly ErrorDetail[] {
 function refusal(status: number, body: unknown, base: string): Failure {
   if (!isRow(body) || typeof body['error'] !== 'string')
     return connectionFailure(
-      `${base} does not answer as an Arctic agent (HTTP ${status}). Check the address.`,
+      `${base} does not respond as an Arctic agent (HTTP ${status}). Check the address.`,
     );
   const code = typeof body['code'] === 'string' ? body['code'] : '';
   // The token endpoint has a word of RFC 6749 in `error`.
@@ -160,7 +160,7 @@ function refusal(status: number, body: unknown, base: string): Failure {
 
 const endless = (key: string): Failure =>
   connectionFailure(
-    `the member's list of ${key} does not end. Run the command on that host, and check its agent.`,
+    `the member returned an endless list of ${key}. Run the command on that host, and check its agent.`,
   );
 
 const withQuery = (path: string, query: Query | undefined): string => {
@@ -240,9 +240,9 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
     if (failed === undefined) throw new TypeError('no endpoint was tried');
     if (endpoints.length > 1)
       throw connectionFailure(
-        `none of the ${endpoints.length} endpoints in the configuration answers; ${failed.message}. ` +
+        `none of the ${endpoints.length} endpoints in the configuration responds; ${failed.message}. ` +
           (failed.trustRemedy ??
-            'Check that an agent runs and that its port is open, or name one with --url.'),
+            'Check that an agent is running and its port is open, or choose another agent with --url.'),
         failed,
       );
     throw failed.toFailure();
@@ -267,7 +267,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
     if (!instead || toldInstead || (failed === undefined && options.forwardTo !== undefined)) return;
     toldInstead = true;
     const name = peers.find((peer) => peer.peer_id === default_peer)?.name ?? default_peer;
-    const why = failed?.message ?? `${name} did not answer a moment ago`;
+    const why = failed?.message ?? `${name} did not respond a moment ago`;
     terminal.note(`Note: ${why}; asked ${endpoint.peerName ?? endpoint.base} instead.`);
   };
 
@@ -378,7 +378,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
   const explain401 = (failure: Failure): Failure => {
     const isLacking = authority.kind === 'cluster' && cluster === undefined;
     if (!(failure instanceof Refusal) || failure.status !== 401 || !isLacking) return failure;
-    const why = `the agent at ${answered.base} asks for credentials, and the configuration of this user has none for it.`;
+    const why = `the agent at ${answered.base} requires credentials, and this user's configuration has none for it.`;
     return Object.assign(withoutCredentials(failure, why), { lacksCredential: true });
   };
 
@@ -428,7 +428,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
       throw explain401(refusal(status, body, answered.base));
     if (status !== 204 && !isRow(body))
       throw connectionFailure(
-        `this CLI cannot read the agent's answer to ${method} ${path}. Compare 'arctic version' on both.`,
+        `this CLI cannot read the agent's response to ${method} ${path}. Compare 'arctic version' on both hosts.`,
       );
     bytesRead += answer.text.length;
     return { status, body: body as Body };

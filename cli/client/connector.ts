@@ -32,9 +32,9 @@ export interface Connector {
 
 const LATENESS = {
   // The system's own code: it tries for longer than anybody waits here.
-  EAI_AGAIN: 'the name server does not answer',
+  EAI_AGAIN: 'the name server does not respond',
   CONNECT_TIMEOUT: 'connection timeout',
-  HEADERS_TIMEOUT: 'no answer in time',
+  HEADERS_TIMEOUT: 'no response in time',
 } as const;
 type Lateness = keyof typeof LATENESS;
 

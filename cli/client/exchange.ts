@@ -52,10 +52,10 @@ const reasons: Readonly<Record<string, string>> = {
   EHOSTUNREACH: 'no route to the host',
   ENETUNREACH: 'the network is unreachable',
   ENOTFOUND: 'the name does not resolve',
-  EAI_AGAIN: 'the name server does not answer',
+  EAI_AGAIN: 'the name server does not respond',
   ETIMEDOUT: 'connection timeout',
   CONNECT_TIMEOUT: 'connection timeout',
-  HEADERS_TIMEOUT: 'no answer in time',
+  HEADERS_TIMEOUT: 'no response in time',
   ERR_INVALID_URL: 'the URL is not valid',
 };
 
@@ -104,7 +104,7 @@ export class Unreachable extends Error {
   toFailure(): Failure {
     const remedy =
       this.trustRemedy ??
-      "Check on that host that it runs ('systemctl status arctic') and that its port is open, or name another agent with --url.";
+      "Check that the agent is running on that host ('systemctl status arctic') and that its port is open, or choose another agent with --url.";
     return connectionFailure(`cannot reach the agent at ${this.base}: ${this.reason}. ${remedy}`, this);
   }
 
@@ -128,7 +128,7 @@ function unreachable(base: string, error: unknown, timeoutMs: number): Unreachab
   const code = errorCode(error) ?? '';
   const timedOut = error instanceof Error && (error.name === 'TimeoutError' || error.name === 'AbortError');
   const reason = timedOut
-    ? `no answer within ${timeoutMs} ms`
+    ? `no response within ${timeoutMs} ms`
     : code.startsWith('HPE_')
       ? 'it does not speak HTTP'
       : NO_TLS.has(code)

@@ -34,7 +34,7 @@ function pick(kind: string, wanted: string, rows: readonly Named[]): string {
   if (found.length > 1)
     throw new Failure(
       EXIT.usage,
-      `there are ${found.length} ${kind}s that '${wanted}' could be: ${found.join(', ')}. Give the id.`,
+      `there are ${found.length} ${kind}s that match '${wanted}': ${found.join(', ')}. Give the id.`,
     );
   if (only !== undefined) return only;
   const names = rows.map((row) => row.name);

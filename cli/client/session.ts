@@ -161,7 +161,7 @@ export async function createContext(input: Input, around: Surroundings): Promise
 
   /** Whoever went over to TLS is sent no more tokens in the clear. */
   const onSecured = async (base: string) => {
-    terminal.note(`Note: ${base} speaks TLS now; asking it with https://.`);
+    terminal.note(`Note: ${base} now uses TLS; connecting with https://.`);
     const { withSecured } = await import('../config/known-peers.ts');
     const known = await config();
     if (withSecured(known, base) === known) return;
@@ -249,7 +249,7 @@ export async function createContext(input: Input, around: Surroundings): Promise
     async confirm(question) {
       if (input.flag('yes')) return;
       if (!terminal.canAsk)
-        throw usageFailure(`${question} There is no terminal to ask on; add --yes to confirm.`);
+        throw usageFailure(`${question} There is no terminal for the prompt; add --yes to confirm.`);
       const answer = await terminal.ask(`${question} [y/N] `);
       if (!/^y(es)?$/i.test(answer?.trim() ?? ''))
         throw new Failure(EXIT.general, 'cancelled; nothing was changed.');

@@ -31,7 +31,7 @@ function identityOf({ status, text }: Answer, base: string): Stranger['identity'
     return { peer_id, cluster_id, license_id };
   if (textOf(body, 'code') !== undefined && status !== 404)
     throw new Refusal(status, show(body, 'code'), show(body, 'error'));
-  throw connectionFailure(`${base} does not answer as an Arctic agent (HTTP ${status}). Check the address.`);
+  throw connectionFailure(`${base} does not respond as an Arctic agent (HTTP ${status}). Check the address.`);
 }
 
 /** Accepts any certificate and sends no secret. Tries `otherwise` if the port of `base` does not speak TLS. @throws Failure */

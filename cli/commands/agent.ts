@@ -71,7 +71,7 @@ const JOBS: Readonly<Record<string, (context: Context) => Promise<readonly strin
     const steps = await liftGuard(readAgentSettings(context.env));
     if (steps.length === 0) return ['found no guard'];
     context.terminal.note(
-      'Services with on_failure reject now send directly and unencrypted, until the agent starts.',
+      'Traffic of services with on_failure reject is now bypassed, NOT encrypted, until the agent starts.',
     );
     return inWords(steps);
   },
@@ -299,7 +299,7 @@ export const uninstall: Run = async (context, input) => {
     context.terminal.note(`Kept ${what}: it is a mount point or a link, or it holds other files.`);
   if (purge && root === '' && existsSync(context.configPath))
     context.terminal.note(
-      `${dirname(context.configPath)} stays, with your credentials. Delete it if you no longer manage a cluster from here.`,
+      `${dirname(context.configPath)} was kept, because it contains your credentials. Delete it if you no longer manage a cluster from here.`,
     );
   return EXIT.success;
 };

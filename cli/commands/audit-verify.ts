@@ -41,7 +41,7 @@ async function verifiedExport(context: Context, path: string, rootKeys: readonly
   const verdict = await withProgress(context, 'verifying', (show) => verifyFile(path, rootKeys, show));
   if (verdict !== undefined) return { ...verdict, path };
   throw usageFailure(
-    `${path} is a report, which carries no proof. Check it against a full export: arctic audit verify ${path} --against EXPORT`,
+    `${path} is a report, which contains no proof. Check it against a full export: arctic audit verify ${path} --against EXPORT`,
   );
 }
 
@@ -59,7 +59,7 @@ async function verifiedReport(
     );
   const rows = await reportRowsOf(path);
   if (rows === undefined) {
-    const what = 'the file is not a report: it does not begin with the names of the columns';
+    const what = 'the file is not a report: it does not begin with the column names';
     return { ...full, path, sound: false, faults: [{ line: 1, what }], faultCount: 1 };
   }
   const report = await checkReport(rows, { header, pinned, read: () => linesOf(full.path) }, period);

@@ -245,8 +245,7 @@ async function copy(
       report(`${mebibytes(bytes)} exported`);
     }
     const end = endOf(tail, format);
-    if (end === undefined)
-      throw connectionFailure('the export broke off before its end; run the command again.');
+    if (end === undefined) throw connectionFailure('the export was interrupted; run the command again.');
     sink.finish();
     return { bytes, license, ...end };
   } catch (error) {
@@ -262,7 +261,7 @@ function readFormat(context: Context, input: Input): Format {
     throw usageFailure(`--${annotating} writes a report, so it cannot be used with --format ${given}.`);
   if (input.flag('with-witnesses') && given === 'report')
     throw usageFailure(
-      "a report has no proof, so it takes no --with-witnesses. Give the option to the export for 'audit verify REPORT --against EXPORT'.",
+      "a report has no proof, so it takes no --with-witnesses. Use that option on the export for 'audit verify REPORT --against EXPORT'.",
     );
   const file = input.text('file') ?? '';
   if (given === undefined && /\.csv$/i.test(file))
@@ -320,7 +319,7 @@ export const exportHistory: Run = async (context, input) => {
   const key = input.text('key');
   if (key !== undefined && path === undefined)
     throw usageFailure(
-      '--key seals the export of a file; a running agent seals its own. Leave it out, or give --db.',
+      '--key applies only with --db, because a running agent seals its own exports. Remove --key, or add --db.',
     );
   const target = input.text('file');
   const after = input.text('after');
@@ -365,7 +364,7 @@ export const exportHistory: Run = async (context, input) => {
     for (const line of lossLines(stated?.losses ?? [], 'this host')) terminal.note(line);
     if (isPlain)
       terminal.note(
-        'Note: with --annotate a report also has unencrypted and refused traffic and lost writes, and can be proven complete.',
+        'Note: with --annotate a report also has bypassed and rejected traffic and conflicting changes, and can be proven complete.',
       );
     else if (extent === undefined && range.since !== undefined && !isPosition(range.since))
       terminal.note(

@@ -28,8 +28,6 @@ export const backup: Run = async (context, input) => {
     ['Events', String(manifest.head)],
     ['Holds', files.map(({ name }) => name).join(', ')],
   ]);
-  context.terminal.note(
-    'The backup holds the private key of this peer: keep it as secret as the host itself.',
-  );
+  context.terminal.note("The backup contains this peer's private key. Store it securely.");
   return EXIT.success;
 };

@@ -40,7 +40,7 @@ export async function readLicenseFile(context: Context, path: string): Promise<R
 function required(answer: Answer<'POST /v1/bootstrap'>, field: keyof typeof answer): string {
   const value = textOf(answer, field);
   if (value === undefined)
-    throw new Failure(EXIT.general, `the agent was bootstrapped, but its answer has no ${field}.`);
+    throw new Failure(EXIT.general, `the agent was bootstrapped, but its response has no ${field}.`);
   return value;
 }
 
@@ -176,8 +176,9 @@ export const bootstrap: Run = async (context, input) => {
   const endpoint = cluster.peers[0]?.endpoints.at(-1);
   if (former !== undefined && endpoint !== undefined)
     context.terminal.note(
-      printable(`This host was the peer ${former.name}. To rejoin with its services, run on a member:`) +
-        `\n  arctic peers add ${shellWord(authorityOf(endpoint))} --replace ${shellWord(former.peer_id)}`,
+      printable(
+        `This host used to be the peer ${former.name}. To rejoin with its services, run on a member:`,
+      ) + `\n  arctic peers add ${shellWord(authorityOf(endpoint))} --replace ${shellWord(former.peer_id)}`,
     );
   return EXIT.success;
 };

@@ -63,7 +63,7 @@ export const status: Run = async (context) => {
               (row) =>
                 `${fold(printable(`${show(row, 'severity')}: ${show(row, 'text')}`), context.output.width)}\n`,
             ),
-            "'arctic doctor' says what to do.\n",
+            "'arctic doctor' suggests fixes.\n",
           ]),
     ].join(''),
   );
@@ -106,19 +106,19 @@ export const unlock: Run = async (context) => {
   }
   await context.confirm(`Break the cluster lock of ${show(lease, 'holder')} (${show(lease, 'purpose')})?`);
   await client.delete('/v1/cluster/lock');
-  await context.output.either({ released: true }, () => 'The cluster lock is broken.\n');
+  await context.output.either({ released: true }, () => 'The cluster lock was released.\n');
   return EXIT.success;
 };
 
 export const init: Run = async (context, input) => {
   const force = input.flag('force');
   const client = await context.client();
-  if (force) await context.confirm(`Initialise the cluster record again on ${await askedHostText(client)}?`);
+  if (force) await context.confirm(`Initialize the cluster record again on ${await askedHostText(client)}?`);
   const answer = await client.post('/v1/cluster/init', { body: { force } });
   await context.output.either(answer, () =>
     answer.initialised === false
-      ? `Cluster ${show(answer, 'cluster_id')} is initialised already; --force does it again.\n`
-      : `Cluster ${show(answer, 'cluster_id')} initialised.\n`,
+      ? `Cluster ${show(answer, 'cluster_id')} is initialized already; use --force to initialize it again.\n`
+      : `Cluster ${show(answer, 'cluster_id')} initialized.\n`,
   );
   return EXIT.success;
 };
@@ -126,8 +126,8 @@ export const init: Run = async (context, input) => {
 export const resume: Run = async (context) => {
   const client = await context.hostClient();
   await context.confirm(
-    `Accept changes on ${await askedHostText(client)} without the members that have not answered? ` +
-      'If one returns with newer events of that host, the history forks, and the changes of one side are lost.',
+    `Accept changes on ${await askedHostText(client)} without the members that have not responded? ` +
+      "If one of them returns with newer events from that host, the history forks, and one side's changes are lost.",
   );
   const answer = await client.post('/v1/cluster/resume', { body: {} });
   await context.output.either(answer, () =>

@@ -33,7 +33,7 @@ function write(path: string, text: string, how: { readonly replace: boolean }): 
   const part = `${path}.part-${process.pid}`;
   try {
     if (!how.replace && existsSync(path))
-      throw configurationFailure(`cannot write ${path}: it exists already, and is left as it is.`);
+      throw configurationFailure(`cannot write ${path}: the file already exists and was not changed.`);
     const mode = existsSync(path) ? statSync(path).mode & 0o777 : 0o666;
     writeFileSync(part, text, { flag: 'wx', mode });
     if (how.replace) renameSync(part, realPath(path));
@@ -56,7 +56,7 @@ export const init: Run = async (context, input) => {
   await context.output.either(
     { file: path },
     () =>
-      `${path} written. Change it to your peers, then run: arctic compose apply${path === 'cluster.yaml' ? '' : ` ${path}`}\n`,
+      `${path} written. Edit it to list your peers, then run: arctic compose apply${path === 'cluster.yaml' ? '' : ` ${path}`}\n`,
   );
   return EXIT.success;
 };
@@ -146,7 +146,7 @@ export const diff: Run = async (context, input) => {
     const { plan, path } = prepared;
     await context.output.either(planData(plan), () =>
       plan.changes.length === 0
-        ? `No difference: the cluster is as ${path} says.\n`
+        ? `No difference: the cluster matches ${path}.\n`
         : renderPlan(plan, context.output.style, context.clock.now()),
     );
     showWarnings(context, input, plan.warnings);

@@ -60,7 +60,7 @@ export const rename: Run = async (context, input) => {
   const name = input.arg(1);
   if (name.trim() === '') throw usageFailure('NAME must not be empty.');
   const taken = Object.entries(config.clusters).find(([other, one]) => other !== id && one.name === name);
-  if (taken !== undefined) throw usageFailure(`cluster ${taken[0]} has the name '${name}' already.`);
+  if (taken !== undefined) throw usageFailure(`cluster ${taken[0]} is already named '${name}'.`);
   await context.changeConfig((current) => withCluster(current, id, (cluster) => ({ ...cluster, name })));
   await context.output.either({ cluster_id: id, name }, () => `Cluster ${id} is now called ${name}.\n`);
   return EXIT.success;
@@ -119,7 +119,7 @@ export const logout: Run = async (context, input) => {
   cache.keepCertificates(cluster_id, []);
   await context.output.either({ cluster_id, client_id }, () => `Logged out of ${name}.\n`);
   context.terminal.note(
-    `The credential stays valid. To end it, run on a member:\n  arctic credentials revoke ${client_id}`,
+    `The credential stays valid. To revoke it, run on a member:\n  arctic credentials revoke ${client_id}`,
   );
   return EXIT.success;
 };

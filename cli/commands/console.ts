@@ -24,7 +24,7 @@ export const signInLink: Run = async (context, input) => {
       if (!(error instanceof Refusal) || !isUnknownOperation(error.message)) throw error;
       throw new Failure(
         EXIT.general,
-        `the agent at ${client.endpoint().base} is older than 1.6 and makes no sign-in links. Upgrade it, or open /console there and sign in with a credential.`,
+        `the agent at ${client.endpoint().base} is older than 1.6 and cannot create sign-in links. Upgrade it, or open /console there and sign in with a credential.`,
       );
     });
   const peer = input.text('peer');
@@ -33,7 +33,7 @@ export const signInLink: Run = async (context, input) => {
   // A browser sends the fragment to no server or proxy.
   const url = `${base}/console#/map?${query}`;
   await context.output.either({ url, ...link }, () => `${url}\n`);
-  context.terminal.note(`The link works once, until ${utcText(link.expires_at)}. It can only read.`);
+  context.terminal.note(`The link works once, until ${utcText(link.expires_at)}. It gives read-only access.`);
   const { port } = new URL(base);
   if (isLoopback(base) && port !== '')
     context.terminal.note(`On another machine, first run: ssh -L ${port}:localhost:${port} THIS-HOST`);

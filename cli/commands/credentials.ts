@@ -74,7 +74,7 @@ export const create: Run = async (context, input) => {
     ['Name', show(row, 'name')],
     ['Scopes', show(row, 'scopes')],
   ]);
-  context.terminal.note('The secret is shown this once; only its hash is kept.');
+  context.terminal.note('The secret is shown only once; Arctic stores only its hash.');
   context.terminal.note(
     `To use it on another machine, run there:\n  ${printable(await loginLine(client, row.client_id))}`,
   );
@@ -92,7 +92,7 @@ export const rename: Run = async (context, input) => {
 export const revoke: Run = async (context, input) => {
   const client = await context.client();
   const id = await credentialId(input.arg(0), client);
-  await context.confirm(`Revoke credential ${input.arg(0)}? Its users are locked out at once.`);
+  await context.confirm(`Revoke credential ${input.arg(0)}? Its users lose access immediately.`);
   await client.delete(`/v1/credentials/${encodeURIComponent(id)}`);
   await context.output.either({ revoked: id }, () => `Credential ${input.arg(0)} revoked.\n`);
   return EXIT.success;
@@ -147,6 +147,6 @@ export const rotate: Run = async (context, input) => {
     ['Client Secret', show(row, 'client_secret')],
     ['Old Secret Until', showTime(row, 'previous_secret_valid_until')],
   ]);
-  context.terminal.note('The secret is shown this once; only its hash is kept.');
+  context.terminal.note('The secret is shown only once; Arctic stores only its hash.');
   return EXIT.success;
 };

@@ -150,7 +150,7 @@ export async function examine(
   // Without its settings, the agent's address is a guess. systemd may still know that the agent is down.
   if (!answers && read?.hidden && context.url === undefined && (!systemdRuns() || (await unitIsActive()))) {
     gaps.push(
-      `agent: it does not respond at ${url}. Its settings, which this user cannot read, may name another address`,
+      `agent: it does not respond at ${url}. Its settings, which this user cannot read, may specify a different address`,
     );
     return report({ now: context.clock.now(), ...side?.facts }, [], gaps);
   }

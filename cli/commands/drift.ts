@@ -31,10 +31,10 @@ const said = <R extends object>(row: R, field: keyof R): string =>
   printable(show(row, field)).replaceAll('\n', ' ');
 
 function sinceText(since: Report['since']): string {
-  if (!since) return 'since: unknown, no pass has ended yet';
+  if (!since) return 'since: unknown, no reconciler pass has finished yet';
   const when = since.exact
     ? `since: ${showTime(since, 'time')}${since.reason !== null && !since.by ? '' : `, by ${programText(since.by)}`}`
-    : `since: after ${showTime(since, 'time')}, when all was last in place`;
+    : `since: after ${showTime(since, 'time')}, when the state last matched`;
   const event = since.event_id === null ? '' : ` (${show(since, 'event_id')})`;
   return `${when}${event}${since.reason === null ? '' : `; not repaired: ${said(since, 'reason')}`}`;
 }
@@ -241,7 +241,7 @@ async function watch(context: Context, client: Client, question: Question): Prom
       silent = false;
     } catch (error) {
       if (!(error instanceof Failure) || error.exit !== EXIT.connection) throw error;
-      if (!silent) context.terminal.note(`Note: ${error.message} Trying again until it answers.`);
+      if (!silent) context.terminal.note(`Note: ${error.message} Retrying until the agent responds.`);
       silent = true;
     }
   }
@@ -250,7 +250,7 @@ async function watch(context: Context, client: Client, question: Question): Prom
 export const drift: Run = async (context, input) => {
   const given = input.text('at');
   if (given !== undefined && input.flag('watch'))
-    throw usageFailure('--at is about the past, which does not change; leave out --watch.');
+    throw usageFailure('--at shows a past state, so it cannot be combined with --watch.');
   const since = readBound(context, input, 'since');
   if (given !== undefined && since !== undefined)
     throw usageFailure('give either --at or --since, not both.');
@@ -259,7 +259,7 @@ export const drift: Run = async (context, input) => {
   if (input.text('db') !== undefined && (all || input.flag('watch')))
     throw usageFailure(`--db reads a file; leave out --${all ? 'all' : 'watch'}.`);
   if (all && isPosition(at ?? since ?? ''))
-    throw usageFailure('a position belongs to the log of one host; with --all give a time.');
+    throw usageFailure('a log position is specific to one host; with --all, give a time instead.');
   const client = await context.hostClient();
   const { peerName, base } = client.endpoint();
   const question = {

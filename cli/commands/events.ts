@@ -72,7 +72,7 @@ async function noteFlapping(context: Context, client: Client, query: Query): Pro
   });
   if (events[0]?.entity === FLAPPING)
     context.terminal.note(
-      `Recurring events were summarised in this period. See 'arctic events list --entity ${FLAPPING}' or 'arctic history NAME'.`,
+      `Recurring events were summarized in this period. See 'arctic events list --entity ${FLAPPING}' or 'arctic history NAME'.`,
     );
 }
 
@@ -226,11 +226,11 @@ export const tail: Run = async (context, input) => {
           );
         await print(row);
       }
-      context.terminal.note('Note: the agent ended the stream; asking it again.');
+      context.terminal.note('Note: the agent ended the stream; reconnecting.');
     } catch (error) {
       // A restart of the agent must not lose a line: go on after the last position once it answers again.
       if (!(error instanceof Failure) || error.exit !== EXIT.connection) throw error;
-      if (!silent) context.terminal.note(`Note: ${error.message} Trying again until it answers.`);
+      if (!silent) context.terminal.note(`Note: ${error.message} Retrying until the agent responds.`);
       silent = true;
     }
     await sleep(RECONNECT_MS);

@@ -74,10 +74,10 @@ export const flows: Run = async (context, input) => {
     rows = reply?.answer ?? [];
     const outcome =
       reply === undefined
-        ? `Ask its entry with --peer ${entry.name}`
+        ? `Query its entry with --peer ${entry.name}`
         : reply.error === null
-          ? `These are the connections at its entry ${entry.name}`
-          : `Its entry ${entry.name} gave no answer: ${reply.error}`;
+          ? `Showing the connections at its entry ${entry.name}`
+          : `Its entry ${entry.name} did not respond: ${reply.error}`;
     context.terminal.note(printable(`Note: the queried host does not carry this service. ${outcome}.`));
     if (reply?.answer == null && context.output.format === 'table') return EXIT.success;
   }

@@ -46,8 +46,8 @@ function lateLines(
   const named = late.count + late.unexamined === 0 ? null : { ...late, joined_at: null };
   const title =
     network === null
-      ? `This list selects by when a change was made. By when it took effect on ${late.host}, the list differs in:`
-      : `This is the access that ${late.host} had in force. By when changes were made, the answer differs in:`;
+      ? `This list selects changes by when they were made. By when they took effect on ${late.host}, the list differs in:`
+      : `This is the access that was in effect on ${late.host}. By when changes were made, the result differs in:`;
   const joined =
     late.joined_at &&
     `${late.host} joined the cluster ${utcText(late.joined_at)}. Earlier changes are dated by when they were made.`;

@@ -59,7 +59,7 @@ export const invite: Run = async (context, input) => {
   );
   if (old?.state === 'active')
     context.terminal.note(
-      printable(`Note: ${old.name} still answers. It is removed when the new host joins.`),
+      printable(`Note: ${old.name} still responds. It is removed when the new host joins.`),
     );
   return EXIT.success;
 };

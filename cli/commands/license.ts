@@ -24,7 +24,7 @@ const cap = (row: License, limit: keyof License, used: keyof License): string =>
 function nodes(row: License): string {
   const beyond = row.nodes - row.max_nodes;
   return beyond > 0
-    ? `${show(row, 'max_nodes')} allowed, ${show(row, 'nodes')} members: the last ${beyond === 1 ? 'is' : `${beyond} are`} set aside`
+    ? `${show(row, 'max_nodes')} allowed, ${show(row, 'nodes')} members: the last ${beyond === 1 ? 'is' : `${beyond} are`} over the limit`
     : cap(row, 'max_nodes', 'nodes');
 }
 
@@ -84,11 +84,11 @@ export const install: Run = async (context, input) => {
   const [ends, endsNow] = [textOf(license, 'expires_at'), before.status === 200 && before.body.expires_at];
   if (ends && endsNow && Date.parse(ends) < Date.parse(endsNow))
     await context.confirm(
-      `This license ends on ${ends.slice(0, 10)}, the one in force on ${endsNow.slice(0, 10)}, and that one cannot be reinstalled. Install it?`,
+      `This license expires on ${ends.slice(0, 10)}. The current license expires on ${endsNow.slice(0, 10)} and cannot be reinstalled. Install the new license?`,
     );
   const row = await put({}).catch(async (error: unknown) => {
     if (!(error instanceof Refusal) || error.code !== 'NODE_LIMIT_EXCEEDED') throw error;
-    await context.confirm(`${error.message} Install it all the same?`);
+    await context.confirm(`${error.message} Install it anyway?`);
     return put({ set_aside: true });
   });
   await context.output.fields(row, fieldsOf(row, context.clock.now()));

@@ -51,10 +51,10 @@ function describe(result: LineTest, { output }: Context): string {
   const folded = (text: string): string => (output.columns === undefined ? text : fold(text, output.width));
   return [
     output.renderFields([
-      ['Line', `${result.entry} -> ${result.exit} (service ${result.service})`],
+      ['Link', `${result.entry} -> ${result.exit} (service ${result.service})`],
       ['Round Trip', milliseconds(result.round_trip_ms)],
       ['Loss', lossText(result)],
-      ['Call Loss', (result.call_loss && callLossText(result.call_loss)) ?? '-'],
+      ['VoIP Loss', (result.call_loss && callLossText(result.call_loss)) ?? '-'],
     ]),
     output.renderTable(rows, [
       { title: 'DIRECTION', value: ({ direction }) => direction },
@@ -84,7 +84,7 @@ async function tellWayBack({ terminal, output }: Context, client: Client, id: st
     const missing = missingWayBack(answer);
     const servers = [...new Set(answer.checks.map(({ server }) => server))].join(', ');
     if (missing !== undefined) return [`Warning: ${missing.text}`, `Fix: ${remedyText(missing.steps)}`];
-    return servers === '' ? [] : `The way back works at ${answer.exit}, for ${servers}.`;
+    return servers === '' ? [] : `The return route works at ${answer.exit}, for ${servers}.`;
   });
   for (const text of [...texts, ...gaps.map((gap) => `Not checked: ${gap}.`)])
     terminal.note(fold(printable(text), output.width));

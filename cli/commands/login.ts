@@ -65,7 +65,7 @@ async function accept(
   say("Compare it with 'arctic peers get NAME' on the agent's host.");
   if (!terminal.canAsk)
     throw usageFailure(
-      'there is no terminal to confirm the certificate on; give its fingerprint with --fingerprint.',
+      'there is no terminal for confirming the certificate; give its fingerprint with --fingerprint.',
     );
   if (!/^y(es)?$/i.test((await terminal.ask('Trust this certificate? [y/N] '))?.trim() ?? ''))
     throw cancelled();

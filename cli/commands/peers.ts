@@ -64,7 +64,9 @@ function fieldsOf(row: Peer, thirds: readonly Peer[] = []): readonly (readonly [
     ...(at
       ? [['Traffic', `${at.host}${ip}, carriers ${at.tproxy_port}, tunnel ${at.tunnel_port}`] as const]
       : []),
-    ...(row.calls_back ? [['Links', 'the peer dials them, because this host cannot'] as const] : []),
+    ...(row.calls_back
+      ? [['Links', 'opened by the peer, because this host cannot connect to it'] as const]
+      : []),
     ...(row.fallbacks
       ? [['Fallback', row.fallbacks.map((one) => FALLBACK_TEXTS[one].short).join('; ')] as const]
       : []),

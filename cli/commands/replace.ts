@@ -157,7 +157,7 @@ export async function succeed(
     const answer = asks ? (await terminal.ask(question))?.trim() : undefined;
     if (answer === '' ? one.isLikely : /^y(es)?$/i.test(answer ?? ''))
       done = await carryOut(one.old, one.successor);
-    else terminal.note(`If both are one host, run: ${replaceCommand(one)}`);
+    else terminal.note(`If both are the same host, run: ${replaceCommand(one)}`);
   }
   return done;
 }
@@ -192,7 +192,7 @@ export const replace: Run = async (context, input) => {
     headers: await deciderOf(client, old, successor),
     body: { successor_id: successor.id },
     question: printable(
-      `Replace peer ${old.name} (${old.id}, ${old.state}) by ${successor.name} (${successor.id})? ${move}${limits}`,
+      `Replace peer ${old.name} (${old.id}, ${old.state}) with ${successor.name} (${successor.id})? ${move}${limits}`,
     ),
   } as const;
   if (!(await mayChange(context, input, client, change))) return EXIT.success;

@@ -156,7 +156,7 @@ export const replay: Run = async (context, input) => {
 };
 
 function verified(result: Verified, what: string, style: Style): string {
-  const head = `${show(result, 'events')} events up to position ${show(result, 'position')} folded from the first.\n`;
+  const head = `${show(result, 'events')} events up to position ${show(result, 'position')} were replayed from the start.\n`;
   const digest = show(result, 'replayed_digest');
   const problems = 'problems' in result ? result.problems.map((one) => `${String(one)}\n`) : [];
   if ('snapshot_position' in result && result.snapshot_position === null)
@@ -167,7 +167,7 @@ function verified(result: Verified, what: string, style: Style): string {
     `${head}${problems.join('')}${style.red(`the digests differ in: ${show(result, 'differing')}`)}\n` +
     `  live:     ${live}\n  replayed: ${digest}\n` +
     (what === 'rebuilt'
-      ? 'The replayed state is in force now.\n'
+      ? 'The replayed state is now active.\n'
       : "'arctic replay --rebuild' repairs the live state.\n")
   );
 }
@@ -183,7 +183,7 @@ async function actorNames(marks: readonly Mark[], { find }: Source): Promise<Nam
 
 /** `position 12, 2026-03-01 12:00:00 UTC, network-team from 10.0.0.9 (route.added evt_...)`. */
 function markText(mark: Mark, names: Names): string {
-  if (!mark) return 'no event between the two moments';
+  if (!mark) return 'no event between the two points in time';
   return `position ${show(mark, 'position')}, ${showTime(mark, 'time')}, ${actorText(mark.actor, names.get(mark.actor.id ?? ''))} (${show(mark, 'type')} ${show(mark, 'id')})`;
 }
 

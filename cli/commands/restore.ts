@@ -90,11 +90,11 @@ export const restore: Run = async (context, input) => {
     const restoration = planRestoration(work, host, context.env, occupant);
     const foreign = {
       same: '',
-      other: ' The backup belongs to another peer, which must not run anywhere else.',
-      none: ' That peer must not run anywhere else.',
+      other: ' The backup belongs to a different peer, which must not be running anywhere else.',
+      none: ' That peer must not be running anywhere else.',
     }[occupant];
     await context.confirm(
-      `Replace the event log of ${await thisHostText(context)} by the backup of ${manifest.created_at} (${origin}, ${head} events)?${foreign}`,
+      `Replace the event log of ${await thisHostText(context)} with the backup of ${manifest.created_at} (${origin}, ${head} events)?${foreign}`,
     );
     const aside = join(
       dataDir,
@@ -148,7 +148,7 @@ export const restore: Run = async (context, input) => {
       ],
     );
     note(
-      "This host refuses changes until its members have returned its newer events; 'arctic status' names the silent ones. If they are gone for good, run 'arctic cluster resume'.",
+      "This host is read-only until it has fetched its missing events from the other members. 'arctic status' lists the members that have not responded. If they are permanently gone, run 'arctic cluster resume'.",
     );
     if (occupant !== 'same' && address !== undefined)
       note(await signInAfterRestore({ context, url, configDir }, wasActive || starts));

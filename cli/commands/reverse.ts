@@ -88,7 +88,7 @@ export const reverse: Run = async (context, input) => {
     ? `Created service ${service.name}, from ${from} to ${to}.`
     : routes_added > 0
       ? `Added the missing routes to service ${service.name}.`
-      : `Service ${service.name} carries the other direction already. Nothing was changed.`;
+      : `Service ${service.name} already carries the other direction. Nothing was changed.`;
   const more = routes_added - added.length;
   await output.either(answer, () =>
     [
@@ -103,7 +103,7 @@ export const reverse: Run = async (context, input) => {
   if (forward.on_failure === 'reject' && service.on_failure !== 'reject')
     terminal.note(
       printable(
-        `Note: ${service.name} goes directly while its exit is down. To refuse that traffic too: arctic services update ${shellWord(service.name)} --on-failure reject`,
+        `Note: traffic of ${service.name} is bypassed, NOT encrypted, while its exit is down. To reject that traffic too: arctic services update ${shellWord(service.name)} --on-failure reject`,
       ),
     );
   return EXIT.success;

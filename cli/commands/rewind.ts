@@ -7,14 +7,16 @@ import { askedHostText } from '../parse/named-host.ts';
 
 type Plan = AnswerTo<'GET /v1/cluster/rewind'>;
 
-const NO_FORK = 'This host knows no second history of its own. Nothing was changed.\n';
+const NO_FORK = "This host's history has not forked. Nothing was changed.\n";
 
 function changesText({ changes = [], incomplete = [] }: Partial<Plan>): readonly string[] {
   const lines = changes.map((change) => `  ${change.repeated ? '!' : '-'} ${droppedText(change)}`);
   if (changes.some(({ repeated }) => repeated))
-    lines.push('The changes with ! take a right away, and are made again.');
+    lines.push('Changes marked ! remove a permission, so they are applied again after the rewind.');
   if (incomplete.length > 0)
-    lines.push(`The list is incomplete: ${incomplete.join(', ')} holds more, and has not sent it yet.`);
+    lines.push(
+      `The list is incomplete: ${incomplete.join(', ')} has more changes and has not sent them yet.`,
+    );
   return lines.map(printable);
 }
 
@@ -22,8 +24,8 @@ const planText = (plan: Plan, members: boolean): string =>
   [
     printable(
       members
-        ? `A rewind of the members drops these changes, which ${plan.holders.join(', ')} holds:`
-        : `A rewind takes the history that ${plan.holders.join(', ') || 'a member'} holds, and drops these changes:`,
+        ? `Rewinding the members drops these changes, held by ${plan.holders.join(', ')}:`
+        : `A rewind adopts the history held by ${plan.holders.join(', ') || 'a member'}, and drops these changes:`,
     ),
     ...changesText(plan),
   ].join('\n');
@@ -41,9 +43,9 @@ function outcomeText(answer: AnswerTo<'POST /v1/cluster/rewind'>, isShown: boole
   return [
     ...(isShown || list.length === 0 ? [] : ['Dropped these changes:', ...list]),
     aside === null
-      ? `This host keeps its history. Members drop their events of it from number ${from_seq} on when they connect.`
+      ? `This host keeps its history. When members connect, they drop their copies of its events from number ${from_seq} on.`
       : `The agent restarts and fetches the members' history. Its former log: arctic events list --db ${printable(aside)}/arctic.db`,
-    "Repeat the other changes that you want once 'arctic status' no longer reports changes-refused.",
+    "Repeat any other changes that you need after 'arctic status' no longer reports changes-refused.",
     '',
   ].join('\n');
 }
@@ -70,7 +72,7 @@ export const rewind: Run = async (context, input) => {
   if (isShown) context.terminal.note(planText(plan, members));
   if (plan === undefined)
     context.terminal.note(
-      'Note: this agent is older than 1.9. It does not list the changes first, and does not repeat removals, limits or revocations.',
+      'Note: this agent is older than 1.9. It does not list the changes first, and does not reapply removals, limits or revocations.',
     );
   const host = await askedHostText(client);
   if (!asks || plan?.from_seq !== null)

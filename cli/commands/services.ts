@@ -140,7 +140,7 @@ function describe(
     ...tunnelTo(row),
   ];
   if (far?.error)
-    fields.push(['Carried By', printable(`unknown: no answer from the entry, ${far.name}: ${far.error}`)]);
+    fields.push(['Carried By', printable(`unknown: no response from the entry, ${far.name}: ${far.error}`)]);
   if (row.requires_interface)
     fields.push(
       ['Interface', show(row, 'interface_name')],
@@ -160,7 +160,7 @@ function describe(
   return [
     output.renderFields(fields),
     far?.state ? section(`Status at the entry, ${far.name}:`, far.state) : '',
-    section(far ? 'Status on the asked host:' : 'Status:', own),
+    section(far ? 'Status on the queried host:' : 'Status:', own),
     `\n${output.style.bold('Routes:')}\n`,
     routes.length === 0 ? '  none\n' : output.renderTable(routes, routeColumns),
     more === 0 ? '' : `${more} more in 'arctic routes list --service ${row.id}'\n`,

@@ -17,7 +17,7 @@ import { printable } from '../output/terminal.ts';
 import type { Input } from '../parse/input.ts';
 import { type Plan, pathOfLicense, settingsOf, type Work } from '../setup/answers.ts';
 import { createAsker, DEFAULT_ANSWERS, interruptibly, withWayBack } from '../setup/ask.ts';
-import { clusterYaml, equivalentCommands, foldCommand } from '../setup/by-hand.ts';
+import { clusterYaml, commandsText, equivalentCommands } from '../setup/by-hand.ts';
 import {
   answers as agentAnswers,
   announceAddress,
@@ -32,7 +32,7 @@ import {
   startAgent,
 } from '../setup/carry-out.ts';
 import { canSelfSign } from '../setup/certificate.ts';
-import { finish, say } from '../setup/ending.ts';
+import { finish } from '../setup/ending.ts';
 import { writeFirstBackup } from '../setup/first-backup.ts';
 import { checkHost } from '../setup/host-check.ts';
 import { agreeOnHost } from '../setup/interview.ts';
@@ -72,7 +72,7 @@ async function joinText({ terminal }: Context, input: Input, attended: boolean):
   if (text !== undefined)
     throw usageFailure('--join and --join-file contradict each other; give one of them.');
   if (path === '-' && attended)
-    throw usageFailure('--join-file - reads stdin, so setup cannot ask there; add --unattended.');
+    throw usageFailure('--join-file - reads stdin, so setup cannot prompt; add --unattended.');
   return readTokenFile(terminal, path);
 }
 
@@ -80,7 +80,7 @@ async function lookAround(context: Context, input: Input): Promise<World> {
   const attended = !input.flag('yes') && !input.flag('unattended');
   if (attended && !context.terminal.canAsk)
     throw usageFailure(
-      'setup asks on a terminal; without one, add --unattended and give the answers as flags.',
+      'interactive setup needs a terminal; without one, add --unattended and give the settings as flags.',
     );
   const given = await joinText(context, input, attended);
   const probe = await context.clientFor(urlHere(readAgentSettings(context.env).settings));
@@ -188,7 +188,7 @@ export const setup: Run = async (outer, input) => {
   if (input.flag('restart')) forgetState(statePath);
   const saved = readState(statePath);
   if (saved) note(`Resuming the setup of ${utcText(saved.startedAt)} (--restart discards it).`);
-  if (asker) note('Esc returns to the previous question. Ctrl-C stops and keeps the answers.');
+  if (asker) note('Esc returns to the previous question. Ctrl-C stops and saves your choices.');
   const startedAt = saved?.startedAt ?? new Date(world.now).toISOString();
   const plan = await agreeOnHost(
     world,
@@ -245,14 +245,8 @@ export const setup: Run = async (outer, input) => {
 
   const commands = [...equivalentCommands(plan, wanted, work), ...replacements];
   const licensePath = plan.license && pathOfLicense(plan.license, work.configDir);
-  if (output.format === 'table' && did.length > 0) {
-    const title = "The same by hand ('arctic compose export' gives it as a file):";
-    say(
-      context,
-      `\n${[title, ...commands.map((command) => foldCommand(printable(command), output.columns))].join('\n  ')}\n`,
-    );
-  }
-  const exit = await finish(work, world, plan, client, { ...outcome, backup });
+  const recap = output.format === 'table' && did.length > 0 ? commandsText(commands, output.columns) : '';
+  const exit = await finish(work, world, plan, client, { ...outcome, backup }, recap);
   const yaml = output.format === 'table' ? '' : clusterYaml(peers, await services(), licensePath);
   await output.either({ did, commands, cluster_yaml: yaml, proof: outcome.proof ?? null }, () => '');
   return exit;

@@ -43,7 +43,7 @@ export async function statusAt(
 ): Promise<number> {
   const [since, at] = readWholeMoment(context, typed, 'at');
   if (all && isPosition(at))
-    throw usageFailure('a position belongs to the log of one host; with --all give a time.');
+    throw usageFailure('a log position is specific to one host; with --all, give a time instead.');
   const client = await context.hostClient();
   const status = client.get('/v1/cluster/status');
   const cluster = await (all ? status : orRefusal(status));

@@ -138,7 +138,7 @@ function serviceSection(
         : guess
           ? fateOf(guess)
           : isAsked
-            ? `state unknown: no answer from ${source}`
+            ? `state unknown: no response from ${source}`
             : `state: run 'arctic status' on ${source}`;
       return {
         rank: isWell ? 2 - Number(isAsked) : 0,
@@ -190,7 +190,7 @@ function outageSections(hosts: Hosts): readonly Section[] {
   });
   return entries.length === 0
     ? []
-    : [{ title: 'Connections that lost their link', entries, more: 'status --all --details' }];
+    : [{ title: 'Connections that lost their carrier', entries, more: 'status --all --details' }];
 }
 
 /** Absent while all traffic uses its usual ports. */
@@ -221,10 +221,10 @@ function pathSections(hosts: Hosts, details: boolean): readonly Section[] {
 
 function hostSection(hosts: Hosts): Section {
   const stateOf = ({ answer }: Hosts[number]): string =>
-    answer === null ? 'no answer' : problemsOf(answer).length > 0 ? 'with problems' : 'well';
+    answer === null ? 'no response' : problemsOf(answer).length > 0 ? 'with problems' : 'well';
   return {
     title: 'Members',
-    entries: grouped(hosts, ['no answer', 'with problems', 'well'], stateOf),
+    entries: grouped(hosts, ['no response', 'with problems', 'well'], stateOf),
     more: 'peers list',
   };
 }
@@ -357,7 +357,7 @@ async function briefReportOf(client: Client, host: Client, id: string, hubs: Hub
   ]);
   // An agent of 1.4 forwards no request, and answers it itself.
   if (cluster.peer_id !== id)
-    throw new Failure(EXIT.general, 'the asked agent is too old to forward requests');
+    throw new Failure(EXIT.general, 'the queried agent is too old to forward requests');
   return { cluster, services };
 }
 
@@ -385,12 +385,12 @@ export const status: Run = async (context, input) => {
   const at = input.text('at');
   if (input.text('db') !== undefined && (at === undefined || all))
     throw usageFailure(
-      all ? '--db reads a file; leave out --all.' : '--db reads the past; give a time with --at.',
+      all ? '--db reads a file; leave out --all.' : '--db shows a past state; give a time with --at.',
     );
   if (at !== undefined && since !== undefined) throw usageFailure('give either --at or --since, not both.');
   if (at !== undefined) return statusAt(context, at, { all, details });
   if (all && isPosition(since ?? ''))
-    throw usageFailure('a position belongs to the log of one host; with --all give a time.');
+    throw usageFailure('a log position is specific to one host; with --all, give a time instead.');
   const client = await context.hostClient();
   const hubs: HubReplies = new Map();
   const own = await reportOf(client, client, since, hubs);

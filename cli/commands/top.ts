@@ -228,7 +228,7 @@ export const top: Run = async (context, input) => {
       silent = false;
     } catch (error) {
       if (!live || !(error instanceof Failure) || error.exit !== EXIT.connection) throw error;
-      if (!silent) context.terminal.note(`Note: ${error.message} Trying again until it answers.`);
+      if (!silent) context.terminal.note(`Note: ${error.message} Retrying until the agent responds.`);
       silent = true;
     }
     if (!live) return EXIT.success;

@@ -22,11 +22,11 @@ type Which = Answer<'GET /v1/which'>;
 
 const REASONS = {
   outranked: 'lower precedence',
-  other_source: 'only for that source; ask with --from',
-  other_host: 'starts on another host; ask it with --peer',
+  other_source: 'only for that source; query with --from',
+  other_host: 'starts on another host; query it with --peer',
   local: "excludes this host's own networks",
-  other_traffic: 'only for that traffic; ask with --protocol and --port',
-  excepted: 'excepts this address',
+  other_traffic: 'only for that traffic; query with --protocol and --port',
+  excepted: 'lists this address as an exception',
 } as const;
 
 function describe(
@@ -72,7 +72,7 @@ function describe(
     ...((past?.route && period !== undefined) || period ? [heading(`Then: ${then}`)] : []),
     ...lateSection(
       late,
-      `This is the state that ${host} had then. By when changes were made, the answer differs in:`,
+      `This is the state of ${host} at that time. By when changes were made, the result differs in:`,
       columns,
     ),
     ...(isLive ? [heading(`Now: ${way}`)] : []),
@@ -150,7 +150,7 @@ export const which: Run = async (context, input) => {
   if (first)
     context.terminal.note(
       printable(
-        `Note: earlier in that time, the verdict was ${lapseText(first)}; from ${periodSpan(first, context.clock.now())}. 'arctic history ${first.service_id} --at WHEN' lists all periods.`,
+        `Note: earlier in that period, the state was ${lapseText(first)}; from ${periodSpan(first, context.clock.now())}. 'arctic history ${first.service_id} --at WHEN' lists all periods.`,
       ),
     );
   if (far?.askElsewhere !== undefined)
@@ -162,7 +162,7 @@ export const which: Run = async (context, input) => {
   for (const name of far?.unknown ?? [])
     context.terminal.note(
       printable(
-        `Note: the report of the exit ${name} is missing: it cannot be asked from here, or is older than 1.7.`,
+        `Note: the report of the exit ${name} is missing: it cannot be queried from here, or is older than 1.7.`,
       ),
     );
   noteUndated(context, answer, query.at);

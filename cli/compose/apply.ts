@@ -43,7 +43,7 @@ async function applyPrepared(context: Context, input: Input, prepared: Prepared)
   const dryRun = input.flag('dry-run');
   if (dryRun || plan.changes.length === 0) {
     const clusterId = coordinator.kind === 'member' ? await clusterIdOf(coordinator.client) : null;
-    const same = `No changes: the cluster is as ${path} says.\n`;
+    const same = `No changes: the cluster matches ${path}.\n`;
     await reportPlan(context, plan, same, { clusterId, dryRun });
     showWarnings(context, input, plan.warnings);
     // A run that was killed after its last change left only its lock.
@@ -131,7 +131,7 @@ async function startCluster(
   if (answer === undefined)
     throw new Failure(
       EXIT.general,
-      `'${peer.name}' (${peer.address}) was bootstrapped by somebody else in the meantime; run the command again.`,
+      `'${peer.name}' (${peer.address}) was bootstrapped by someone else during this run; run the command again.`,
     );
   const facts = factsOf(answer);
   const entry = clusterEntry(
@@ -169,7 +169,7 @@ function factsOf(answer: Answer<'POST /v1/bootstrap'>) {
   const field = (name: keyof typeof answer): string => {
     const value = textOf(answer, name);
     if (value === undefined)
-      throw new Failure(EXIT.general, `the agent was bootstrapped, but its answer has no ${name}.`);
+      throw new Failure(EXIT.general, `the agent was bootstrapped, but its response has no ${name}.`);
     return value;
   };
   return {

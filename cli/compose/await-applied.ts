@@ -166,7 +166,7 @@ function createWatcher(
     const rows = status.peers;
     const row = rows.find((one) => one.id === member.id);
     const received = row?.lag === 0;
-    const note = 'its API is internal: its reconcilers cannot be asked';
+    const note = 'its API is internal, so its reconcilers cannot be queried';
     return { ...base, received, settled: received, note };
   };
 

@@ -51,7 +51,7 @@ export function createContacts(exchange: Exchange, version: string): Contacts {
       body['code'] === 'FORBIDDEN'
         ? INTERNAL
         : textOf(body, 'error') === undefined
-          ? `it does not answer as an Arctic agent (HTTP ${answer.status})`
+          ? `it does not respond as an Arctic agent (HTTP ${answer.status})`
           : show(body, 'error').replace(/\.$/, '');
     return { base, contact: { kind: 'unreachable', reason } };
   };
@@ -96,7 +96,7 @@ export function createContacts(exchange: Exchange, version: string): Contacts {
       if (text === undefined)
         throw new Failure(
           EXIT.connection,
-          `${base} does not answer as an Arctic agent (HTTP ${answer.status}).`,
+          `${base} does not respond as an Arctic agent (HTTP ${answer.status}).`,
         );
       throw new Refusal(answer.status, show(body, 'code'), text);
     },

@@ -112,7 +112,7 @@ export async function findCoordinator(context: Context, request: CoordinatorRequ
         'give --credentials-file, or its recovery token with --url and --recovery-token-file.',
     );
   throw connectionFailure(
-    `none of the ${peers.length} peers of the file answers: ${reasons(peers, asked)}. Check that their agents run ('systemctl status arctic') and that their ports are open.`,
+    `none of the ${peers.length} peers in the file responds: ${reasons(peers, asked)}. Check that their agents run ('systemctl status arctic') and that their ports are open.`,
   );
 }
 
@@ -138,7 +138,7 @@ async function fromUrl(context: Context, given: Asked, request: CoordinatorReque
   if (contact.kind === 'unreachable') {
     // An internal peer tells nobody who it is, but its recovery token opens it.
     if (!request.explicitAuthority)
-      throw connectionFailure(`cannot ask the agent at ${base}: ${contact.reason}.`);
+      throw connectionFailure(`cannot query the agent at ${base}: ${contact.reason}.`);
     const client = await context.clientFor(base);
     return { kind: 'member', base, peerId: await localPeerId(client), client };
   }
@@ -147,7 +147,7 @@ async function fromUrl(context: Context, given: Asked, request: CoordinatorReque
   if (peer === undefined)
     throw new Failure(
       EXIT.configuration,
-      `the agent at ${base} is not bootstrapped, and ${host} is not the address of one of the peers of the file.`,
+      `the agent at ${base} is not bootstrapped, and ${host} is not the address of any peer in the file.`,
     );
   return { kind: 'bare', base, peer };
 }

@@ -74,7 +74,7 @@ function readTop(reader: Reader, root: YamlNode): ParsedFile | undefined {
   if (top === undefined) return undefined;
   const start: Range = { start: top.at.start, end: top.at.start + 1 };
   const version = reader.text(top, 'version', 'the file');
-  if (!top.entries.has('version')) reader.refuse(start, "version is missing; this is 'version: v1'");
+  if (!top.entries.has('version')) reader.refuse(start, "version is missing; add 'version: v1'");
   else if (version !== undefined && version.value !== 'v1')
     reader.refuse(version.at, `version '${version.value}' is not known to this CLI, which reads v1`);
   if (!top.entries.has('peers')) reader.refuse(start, 'peers is missing');

@@ -73,7 +73,7 @@ function requireUnique(
     if (other !== undefined)
       throw new Failure(
         EXIT.general,
-        `the ${kind}s ${other} and ${id} both have the name '${name}', and a file tells them apart by name; ` +
+        `the ${kind}s ${other} and ${id} both have the name '${name}', and names in a compose file must be unique; ` +
           `rename one with: arctic ${kind}s update ${id} --name NAME`,
       );
     seen.set(name, id);

@@ -231,7 +231,7 @@ async function breakOwn({ client, note }: LeaseDeps, record: ReturnType<typeof r
   const lock = await lockAt(client, undefined);
   const left = lock && record.read().find((one) => isOurs(lock, one.run) && !isAlive(one));
   if (lock === undefined || left === undefined) return false;
-  note(`Note: the lock of your earlier run (pid ${left.pid}, which ended early) is taken over.`);
+  note(`Note: taking over the lock of your earlier run (pid ${left.pid}), which ended early.`);
   await client.delete('/v1/cluster/lock');
   return true;
 }

@@ -27,7 +27,7 @@ export class InvalidFile extends Failure {
     const told = new Map(faults.map((fault) => [JSON.stringify(locate(source, fault)), fault]));
     const shown = [...told.values()].slice(0, MOST_SHOWN).map((fault) => renderFault(source, fault));
     const more = told.size - shown.length;
-    super(EXIT.configuration, [...shown, ...(more > 0 ? [`... and ${more} more faults.`] : [])].join('\n'));
+    super(EXIT.configuration, [...shown, ...(more > 0 ? [`... and ${more} more errors.`] : [])].join('\n'));
     this.name = 'InvalidFile';
     this.diagnostics = [...told.values()].map((fault) => locate(source, fault));
   }
@@ -51,14 +51,14 @@ export async function readText(context: Context, path: string): Promise<string> 
   } catch (error) {
     const hint =
       path === DEFAULT_FILE && errorCode(error) === 'ENOENT'
-        ? " 'arctic compose init' writes one to start from."
+        ? " Run 'arctic compose init' to create one."
         : '';
     throw configurationFailure(`cannot read ${path}: ${systemReason(error)}.${hint}`);
   }
   try {
     return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
   } catch {
-    throw configurationFailure(`${path} is not text in UTF-8.`);
+    throw configurationFailure(`${path} is not UTF-8 text.`);
   }
 }
 

@@ -28,7 +28,7 @@ export function runSurroundings(context: Context): Pick<
   const onSignal = () => {
     if (asked) process.exit(130);
     asked = true;
-    terminal.note('Stopping after this step; press Ctrl-C again to stop at once.');
+    terminal.note('Stopping after this step; press Ctrl-C again to stop immediately.');
   };
   process.on('SIGINT', onSignal);
   const shown = new Set<string>();
@@ -115,8 +115,8 @@ export async function reportRun(context: Context, report: Report): Promise<numbe
     const rest = open.length === 0 ? '' : ` Not tried: ${listed}.`;
     throw new Failure(
       EXIT.partial,
-      `done in part: ${done} of ${outcome.steps.length} steps were made, then it failed: ${failure.message.replace(/\.$/, '')}.${rest} ` +
-        `Nothing has to be undone: '${report.again}' continues from here.`,
+      `partly applied: ${done} of ${outcome.steps.length} steps succeeded, then one failed: ${failure.message.replace(/\.$/, '')}.${rest} ` +
+        `You do not need to undo anything: '${report.again}' continues from here.`,
     );
   }
   const faults = bad.map(({ peer, note }) => `'${peer}': ${note.replace(/\.$/, '')}`).join('; ');

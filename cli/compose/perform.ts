@@ -98,7 +98,7 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
     const base = options.bases.get(peer.name) ?? `http://${peer.address}`;
     const answer = await contacts.bootstrap(base, await options.license(), peer.name, runId);
     // An answer that was lost, or somebody else was faster; whether it fits shows when it joins.
-    if (answer === undefined) deps.note(`Note: '${peer.name}' was bootstrapped already.`);
+    if (answer === undefined) deps.note(`Note: '${peer.name}' was already bootstrapped.`);
   }
 
   async function join(peer: PeerSpec): Promise<void> {

@@ -354,8 +354,8 @@ function mergeWarnings(changes: readonly Change[], { state }: PlanRequest): read
   return changes.flatMap((change) =>
     change.kind === 'peer' && change.action === 'add' && change.contact.kind === 'bootstrapped'
       ? [
-          `peer '${change.name}' (${change.peer.address}) is bootstrapped already, in ${change.contact.clusterId}; ` +
-            'joining it merges everything that cluster has into this one',
+          `peer '${change.name}' (${change.peer.address}) is already bootstrapped, in ${change.contact.clusterId}; ` +
+            "joining it merges all of that cluster's configuration into this one",
         ]
       : [],
   );
@@ -373,9 +373,9 @@ function replacedWarnings(
     if (member === undefined || member.isHidden || contact === undefined || contact.kind === 'unreachable')
       return [];
     if (contact.kind === 'bootstrapped' && contact.peerId === member.id) return [];
-    const found = contact.kind === 'bare' ? 'one that is not bootstrapped' : contact.peerId;
+    const found = contact.kind === 'bare' ? 'an agent that is not bootstrapped' : contact.peerId;
     return [
-      `the agent at ${address} is not the peer '${member.name}' of the cluster but ${found}. If its host was reinstalled, replace the ` +
+      `the agent at ${address} is ${found}, not the cluster's peer '${member.name}'. If its host was reinstalled, replace the ` +
         `old peer ('arctic peers invite --replace ${member.id}') and apply the file again`,
     ];
   });

@@ -159,7 +159,7 @@ export async function prepare(
       license() {
         if (file === undefined)
           throw configurationFailure(
-            `peers have to be bootstrapped, and there is no license for it: name one with 'license:' in ${path} or with --license-file.`,
+            `some peers must be bootstrapped, but no license is given: set 'license:' in ${path} or use --license-file.`,
           );
         license ??= readLicenseFile(context, file);
         return license;

@@ -71,7 +71,7 @@ async function membershipStays(client: Client, event: NonNullable<Group['kept']>
         ];
   return new Failure(
     EXIT.general,
-    `the last change is that peer ${what} (position ${show(event, 'position')}), and a rollback changes no membership. ` +
+    `the last change is that peer ${what} (position ${show(event, 'position')}), and a rollback does not change membership. ` +
       `Nothing was changed. --to POSITION rolls back earlier changes; to undo it: ${undo}`,
   );
 }
@@ -113,7 +113,7 @@ export const rollback: Run = async (context, input) => {
   const peer = input.text('peer');
   if (peer !== undefined && given === undefined)
     throw usageFailure(
-      '--peer only names the log that --to refers to. Add --to, or name the agent with --url.',
+      '--peer only selects the log that --to refers to. Add --to, or name the agent with --url.',
     );
   const to = given === undefined ? undefined : readMoment(context, given, 'to');
   const client = await pinned(context, input);
@@ -152,7 +152,7 @@ export const rollback: Run = async (context, input) => {
   context.terminal.note(`Back to ${what}${peer === undefined ? '' : ` on ${printable(peer)}`}.`);
   const dryRun = input.flag('dry-run');
   if (dryRun || plan.changes.length === 0) {
-    await reportPlan(context, plan, 'No changes: everything is as it was then.\n', {
+    await reportPlan(context, plan, 'No changes: the cluster is already in that state.\n', {
       clusterId: await clusterIdOf(client),
       dryRun,
     });
@@ -192,7 +192,7 @@ async function run(
       host: local,
       bases: new Map(),
       license: async () => {
-        throw new Failure(EXIT.general, 'a rollback bootstraps no peers.');
+        throw new Failure(EXIT.general, 'a rollback does not bootstrap peers.');
       },
     },
     { client, contacts },

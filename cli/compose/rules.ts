@@ -59,7 +59,7 @@ function checkPeers(peers: readonly ParsedPeer[], refuse: Refuse): readonly Peer
       name.value,
       `peers[${index}]`,
       name.at,
-      (first) => `the name '${name.value}' is that of ${first} already; names are unique`,
+      (first) => `the name '${name.value}' is already used by ${first}; names must be unique`,
       refuse,
     );
     const stated = PEER_SETTINGS.flatMap(({ field }) =>
@@ -80,7 +80,7 @@ function checkPeers(peers: readonly ParsedPeer[], refuse: Refuse): readonly Peer
       address.value.toLowerCase(),
       name.value,
       address.at,
-      (first) => `${address.value} is the address of peer '${first}' already`,
+      (first) => `${address.value} is already the address of peer '${first}'`,
       refuse,
     );
     return peer;
@@ -101,7 +101,8 @@ function checkUplinks(peer: Pick<ParsedPeer, keyof Declared>, refuse: Refuse) {
 
 function checkReach({ role, reach }: ParsedPeer, refuse: Refuse) {
   if (reach === undefined) return undefined;
-  if (role?.value !== 'limited') refuse(reach.at, "only a limited member has a reach; add 'role: limited'");
+  if (role?.value !== 'limited')
+    refuse(reach.at, "reach applies only to a limited member; add 'role: limited'");
   return { reach: checkNetworks(reach, 'a reach', refuse) };
 }
 
@@ -135,7 +136,7 @@ function checkServices(
       name.value,
       `services[${index}]`,
       name.at,
-      (first) => `the name '${name.value}' is that of ${first} already; names are unique`,
+      (first) => `the name '${name.value}' is already used by ${first}; names must be unique`,
       refuse,
     );
     checkEnds(service, peers, refuse);
@@ -151,7 +152,7 @@ function checkServices(
         `${service.source_peer.value}\n${address}`,
         name.value,
         placed.at,
-        (first) => `${address} is the address of service '${first}' on the same peer already`,
+        (first) => `${address} is already the address of service '${first}' on the same peer`,
         refuse,
       );
     }
@@ -173,7 +174,7 @@ function checkEnds(service: ParsedService, peers: ReadonlySet<string>, refuse: R
     if (fallback_peers.value.includes(service[end].value))
       refuse(fallback_peers.at, `fallback_peers names the ${end}; a fallback exit must be another peer`);
   if (source_peer.value === target_peer.value && peers.has(source_peer.value))
-    refuse(target_peer.at, 'target_peer is the source peer itself; a service leads to another peer');
+    refuse(target_peer.at, 'target_peer is the same as source_peer; a service needs two different peers');
 }
 
 function checkSettings(service: ParsedService, refuse: Refuse): ServiceSpec {
@@ -183,7 +184,7 @@ function checkSettings(service: ParsedService, refuse: Refuse): ServiceSpec {
   const address = ({ value, at }: Placed<string | null>, family: 'ipv4' | 'ipv6'): Cidr | null => {
     if (value === null) return null;
     if (lacksInterface) {
-      refuse(at, `interface.${family} is the address of the interface, so it needs 'enabled: true'`);
+      refuse(at, `interface.${family} sets the interface's address, so it needs 'enabled: true'`);
       return null;
     }
     return canonical({ value, at }, (text) => checkInterface(text, family), refuse);
@@ -233,7 +234,7 @@ function checkRoutes(routes: readonly ParsedRoute[], refuse: Refuse): readonly R
         routeKey(rule),
         `routes[${index}]`,
         route.at,
-        (first) => `this route says the same as ${first} of the service`,
+        (first) => `this route duplicates ${first} of the service`,
         refuse,
       );
     return rule;

@@ -8,18 +8,18 @@ version: v1
 license: license.json
 
 peers:
-  # The name is what services refer to; the address is that by which the other peers reach the API.
+  # The name is what services refer to; the other peers reach the API at the address.
   - name: london
     address: 10.0.0.1:8080
   - name: paris
     address: 10.0.0.2:8080
-    # api_access: internal   # its API answers only its own recovery token
+    # api_access: internal   # its API accepts only its own recovery token
 
 services:
   - name: london-paris
     source_peer: london
     target_peer: paris
-    transport_type: tcp # or kcp, or auto, which chooses by the line
+    transport_type: tcp # or kcp, or auto, which chooses based on the link
     # keep_source: true         # servers see the client's address; needs client_networks on the source peer
     # interface:
     #   enabled: true

@@ -8,5 +8,5 @@ export function showWarnings(context: Context, input: Input, warnings: readonly 
   for (const warning of warnings) context.terminal.note(`Warning: ${warning}.`);
   if (!input.flag('strict') || warnings.length === 0) return;
   const count = warnings.length === 1 ? '1 warning' : `${warnings.length} warnings`;
-  throw new Failure(EXIT.general, `${count}, and --strict allows none; nothing was changed.`);
+  throw new Failure(EXIT.general, `${count}, and --strict treats warnings as errors; nothing was changed.`);
 }

@@ -36,7 +36,7 @@ class Reader {
   optionalText(node: Node | null | undefined, field: string): string | undefined {
     if (node === undefined || node === null || (isScalar(node) && node.value === null)) return undefined;
     if (!isScalar(node) || typeof node.value === 'object')
-      return this.refuse(node, `${field} must be a text`);
+      return this.refuse(node, `${field} must be a string`);
     return String(node.value);
   }
 
@@ -152,7 +152,7 @@ export function parseConfig(text: string, path: string): Config {
   if (current !== undefined && !Object.hasOwn(clusters, current))
     reader.refuse(
       map.get('current_cluster'),
-      `current_cluster names '${current}', which clusters does not have`,
+      `current_cluster names '${current}', which is not listed under clusters`,
     );
   return {
     ...(current === undefined ? {} : { current_cluster: current }),

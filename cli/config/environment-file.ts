@@ -66,7 +66,7 @@ const isText = (bytes: string): boolean =>
 
 export function parseEnvironmentFile(content: Buffer, version: SystemdVersion): EnvironmentFile {
   const unusable = (fault: string) => ({ values: {}, ignored: [], fault });
-  if (content.includes(0)) return unusable('it holds zero bytes, as UTF-16 does');
+  if (content.includes(0)) return unusable('it contains NUL bytes, so it may be UTF-16');
   const whole = content.toString('latin1');
   const line = (at: number, after = 0) => `line ${whole.slice(0, at).split(/\r\n?|\n/).length + after}`;
   const values = new Map<string, string>();

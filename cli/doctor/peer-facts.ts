@@ -127,10 +127,10 @@ export async function tryPeers(
       const answer = await exchange.send({ method: 'GET', base, path: '/livez', headers: {} });
       const body: unknown = JSON.parse(answer.text);
       const theirs = isRow(body) ? Date.parse(textOf(body, 'timestamp') ?? '') : Number.NaN;
-      if (answer.status !== 200 || Number.isNaN(theirs)) api = 'it does not answer as an Arctic agent';
+      if (answer.status !== 200 || Number.isNaN(theirs)) api = 'it does not respond as an Arctic agent';
       else clockSkewMs = theirs - (asked + clock.now()) / 2;
     } catch (error) {
-      api = error instanceof Unreachable ? error.reason : 'it does not answer as an Arctic agent';
+      api = error instanceof Unreachable ? error.reason : 'it does not respond as an Arctic agent';
       apiCode = error instanceof Unreachable ? API_FAULTS[errorCode(error.cause) ?? ''] : undefined;
     }
     return {

@@ -18,12 +18,12 @@ export async function askWaysBack(
   const names = await peerNames(client);
   const answers = exits.map(async ({ id, isFallback }) => {
     const exit = names.get(id) ?? id;
-    const gap = (why: string) => gaps.push(`the way back of service ${service.name} at ${exit}: ${why}`);
+    const gap = (why: string) => gaps.push(`the return route of service ${service.name} at ${exit}: ${why}`);
     try {
       const { checks } = await client.get(`/v1/services/${service.id}/way-back`, {
         headers: { 'x-arctic-peer': id },
       });
-      if (checks.length === 0) gap('that host knows no server yet');
+      if (checks.length === 0) gap('that host has not seen a server yet');
       return [{ service: service.name, exit, isFallback, checks }];
     } catch (error) {
       gap(toFailure(error).message);
@@ -41,7 +41,7 @@ export async function wayBackFacts(
   if (services === undefined) return {};
   const keeping = services.filter(({ keepingExits }) => keepingExits?.length);
   if (keeping.length > MAX_SERVICES)
-    gaps.push(`ways back: only the first ${MAX_SERVICES} services were checked`);
+    gaps.push(`return routes: only the first ${MAX_SERVICES} services were checked`);
   const answers = keeping
     .slice(0, MAX_SERVICES)
     .map((one) => askWaysBack(client, one, one.keepingExits ?? [], gaps));

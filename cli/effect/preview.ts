@@ -35,7 +35,7 @@ const dryRun = (client: Client, entries: Entries, change: Change & Pick<CallOpti
     const { body } = await client.call(change.method, dryRunPath(change.path), { ...change, query });
     if (isRow(body) && isRow(body['effect'])) return body as DryRun;
     throw connectionFailure(
-      "the answer to a dry run has no effect in it. Compare 'arctic version' on both hosts.",
+      "the agent's response to the dry run does not include the effect on traffic. Compare 'arctic version' on both hosts.",
     );
   });
 

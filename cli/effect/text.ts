@@ -87,7 +87,7 @@ export function effectText(effect: Effect, style: Style, now: number, notesNetwo
   const hosts = unknown.length > 3 ? `${unknown.length} hosts` : unknown.join(', ');
   const notes = [
     ...restLines(effect, shown),
-    ...(hosts === '' ? [] : [`The own networks of ${hosts} are unknown, and were left out of account.`]),
+    ...(hosts === '' ? [] : [`The local networks of ${hosts} are unknown and were not considered.`]),
   ];
   const head = lines.length === 0 && effect.complete ? 'Effect on traffic: none.' : 'Effect on traffic:';
   return [head, ...lines, ...notes.map((note) => `  ${printable(note)}`)].join('\n');
@@ -95,17 +95,18 @@ export function effectText(effect: Effect, style: Style, now: number, notesNetwo
 
 /** One sentence if traffic loses its encryption, or may. */
 export function exposureText(effect: Effect): string | undefined {
-  if (effect.counts.unencrypted > 0) return 'Traffic will go unencrypted.';
-  if (exposes(effect)) return 'Traffic will go unencrypted while its exit is down.';
-  return effect.complete ? undefined : 'Traffic may go unencrypted.';
+  if (effect.counts.unencrypted > 0) return 'Traffic will be bypassed, NOT encrypted.';
+  if (exposes(effect)) return 'Traffic will be bypassed, NOT encrypted, while its exit is down.';
+  return effect.complete ? undefined : 'Traffic may be bypassed, NOT encrypted.';
 }
 
 /** The same in a line for a script's stderr, with the busiest such traffic. */
 export function exposureNote(effect: Effect, now: number): string | undefined {
   const [text, [first]] = [exposureText(effect), exposes(effect) ? shownOf(effect) : []];
   if (text === undefined) return undefined;
-  if (first === undefined) return `Note: ${text.toLowerCase()} Too many routes overlap to tell.`;
+  if (first === undefined)
+    return `Note: ${text.replace('Traffic', 'traffic')} Too many routes overlap to tell.`;
   const more = effect.counts.unencrypted + effect.counts.unguarded - 1;
   const parts = [subjectText(first), ...usageText(first, now), ...(more > 0 ? [`and ${more} more`] : [])];
-  return printable(`Note: ${text.toLowerCase().slice(0, -1)}: ${parts.join('; ')}.`);
+  return printable(`Note: ${text.replace('Traffic', 'traffic').slice(0, -1)}: ${parts.join('; ')}.`);
 }

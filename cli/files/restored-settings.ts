@@ -54,7 +54,7 @@ function adapted(old: Values, host: AgentSettings, given: Values, notes: string[
     !isThisHost(`http://${formatAddress({ host: bind, port: 80 })}`)
   )
     refuse(
-      `the backup has API_BIND=${bind}, which is no address of this host. Add the address, or run the command with API_BIND=ADDRESS before it.`,
+      `the backup has API_BIND=${bind}, which is not an address of this host. Add the address, or run the command with API_BIND=ADDRESS in its environment.`,
     );
   return changes;
 }
@@ -121,7 +121,7 @@ export function planRestoration(
   const source = takesAll ? 'the settings of the backup' : host.file;
   const fault = base && parseEnvironmentFile(base, systemdVersion).fault;
   if (fault !== undefined || (text === undefined && base !== undefined))
-    refuse(`cannot use ${source}: ${fault ?? 'a quote is not closed on its line'}.`);
+    refuse(`cannot use ${source}: ${fault ?? 'a value has no closing quote'}.`);
   try {
     readSettings(
       { ...valuesOf(text), ...Object.fromEntries(Object.entries(given).filter(([, value]) => value)) },
@@ -129,7 +129,7 @@ export function planRestoration(
     );
   } catch (error) {
     if (!(error instanceof ArcticError)) throw error;
-    refuse(`${error.message} The agent would not start with that in ${source}.`);
+    refuse(`${error.message} The agent would not start with that setting in ${source}.`);
   }
   if (text !== undefined && !own?.equals(text)) files.push({ path: host.file, content: text, mode: 0o600 });
 

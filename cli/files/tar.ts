@@ -93,7 +93,7 @@ export async function* readTar(source: AsyncIterable<Uint8Array>): AsyncGenerato
     const parts: Buffer[] = [];
     for (let left = size; left > 0; ) {
       const part = await take(left);
-      if (part.length === 0) throw new RangeError('the archive ends in the middle');
+      if (part.length === 0) throw new RangeError('the archive is truncated');
       parts.push(part);
       left -= part.length;
     }
@@ -111,7 +111,7 @@ export async function* readTar(source: AsyncIterable<Uint8Array>): AsyncGenerato
     async function* content(): AsyncGenerator<Uint8Array> {
       while (left > 0) {
         const part = await take(left);
-        if (part.length === 0) throw new RangeError('the archive ends in the middle');
+        if (part.length === 0) throw new RangeError('the archive is truncated');
         left -= part.length;
         yield part;
       }

@@ -97,7 +97,7 @@ export function groupHelp(group: Group, style: Style, width: number): string {
     pairs(rows, width),
     '',
     ...(first === undefined ? [] : [style.bold('Example'), `  ${first.line}`, '']),
-    `'arctic ${group.commands[0]?.name ?? group.name} --help' shows the flags of one of them.`,
+    `'arctic ${group.commands[0]?.name ?? group.name} --help' shows the flags of one subcommand.`,
     '',
   ].join('\n');
 }
@@ -122,7 +122,7 @@ export function overview(groups: readonly Group[], style: Style, width: number):
     style.bold('More commands'),
     fold(others.map(({ name }) => name).join(', '), width, '  '),
     '',
-    "'arctic --help' describes them all, 'arctic COMMAND --help' one in full.",
+    "'arctic --help' describes all commands; 'arctic COMMAND --help' gives details.",
     '',
   ].join('\n');
 }

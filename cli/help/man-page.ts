@@ -6,22 +6,22 @@ import { descriptionOf, flagText, flagUsage, usageLine } from './help.ts';
 export const EXIT_MEANINGS: Readonly<Record<keyof typeof EXIT, string>> = {
   success: 'Success.',
   general: 'General failure.',
-  usage: 'The command line or the request is wrong.',
-  configuration: 'The configuration, the license or the state of the agent does not allow it.',
-  connection: 'The agent, or a peer it had to reach, does not answer.',
+  usage: 'The command line or the request is invalid.',
+  configuration: 'The configuration, the license or the state of the agent does not allow the operation.',
+  connection: 'The agent, or a peer it had to reach, does not respond.',
   authentication: 'The credentials are invalid or lack the required scope.',
   partial: 'Some steps succeeded and others failed.',
   different: 'There are differences (drift, diff).',
 };
 
 export const ENVIRONMENT: readonly (readonly [string, string])[] = [
-  ['ARCTIC_CONFIG', 'Configuration file; --config wins.'],
-  ['ARCTIC_URL', 'Agent to ask; --url wins.'],
-  ['ARCTIC_TOKEN', 'Access token; --token wins.'],
-  ['ARCTIC_RECOVERY_TOKEN', 'Recovery token; --recovery-token wins.'],
-  ['ARCTIC_REASON', 'Reason for the changes of a command; --reason wins.'],
+  ['ARCTIC_CONFIG', 'Configuration file; --config takes precedence.'],
+  ['ARCTIC_URL', 'Agent to query; --url takes precedence.'],
+  ['ARCTIC_TOKEN', 'Access token; --token takes precedence.'],
+  ['ARCTIC_RECOVERY_TOKEN', 'Recovery token; --recovery-token takes precedence.'],
+  ['ARCTIC_REASON', 'Reason for the changes of a command; --reason takes precedence.'],
   ['XDG_CONFIG_HOME', 'Directory of the configuration (default ~/.config).'],
-  ['NO_COLOR', 'When set, no colours.'],
+  ['NO_COLOR', 'When set, no colors.'],
 ];
 
 /** Text safe for roff: backslashes and hyphens escaped, no line that starts with a control character. */
@@ -62,7 +62,7 @@ export function manPage(groups: readonly Group[], version: string, date: string)
     '.SH SYNOPSIS',
     '.B arctic\n.I command\n[\\fIsubcommand\\fR] [\\fIflags\\fR]',
     '.SH DESCRIPTION',
-    roff('Data goes to stdout; progress, questions and errors go to stderr.'),
+    roff('Data goes to stdout; progress, prompts and errors go to stderr.'),
     '.SH COMMANDS',
     ...commands,
     '.SH GLOBAL FLAGS',
@@ -73,7 +73,7 @@ export function manPage(groups: readonly Group[], version: string, date: string)
     term('~/.config/arctic/config.yaml', 'Clusters, their endpoints and credentials (mode 0600).'),
     term(
       '~/.config/arctic/cache.json',
-      'Access tokens until they expire, and the endpoint that answered last.',
+      'Access tokens until they expire, and the endpoint that responded last.',
     ),
     term('~/.config/arctic/names', 'Names for completion.'),
     '.SH EXIT STATUS',

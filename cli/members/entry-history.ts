@@ -21,8 +21,8 @@ type Query = Range & { readonly of: string; readonly limit: number | undefined }
 
 /** The agent's default. */
 const LIMIT = 200;
-const TOO_OLD = 'its agent is older than 1.6 and lists no periods';
-const COUNTS_NOTHING = 'its agent is older than 1.7 and counts no traffic';
+const TOO_OLD = 'its agent is older than 1.6 and does not report incidents';
+const COUNTS_NOTHING = 'its agent is older than 1.7 and does not count traffic';
 
 const newest = <T>(all: readonly T[], timeOf: (one: T) => string, limit = LIMIT): readonly T[] =>
   all.toSorted((a, b) => timeOf(a).localeCompare(timeOf(b))).slice(-limit);
@@ -36,7 +36,7 @@ export async function withEntries(
   if (own.entries === undefined) {
     if (own.network !== null || own.matches.some(({ kind }) => kind === 'service'))
       context.terminal.note(
-        "Note: this agent is older than 1.6 and lists no periods. Ask the service's entry with --peer.",
+        "Note: this agent is older than 1.6 and does not report incidents. Query the service's entry with --peer.",
       );
     return { ...own, periods: [], period_count: 0, entries: [], exits: [], incidents: [] };
   }
@@ -47,7 +47,8 @@ export async function withEntries(
   );
   const all = await askMembers(client, [...own.entries, ...pureExits], async (far, { is_local }) => {
     if (is_local) return own;
-    if (hasPosition) throw new Failure(EXIT.usage, 'a position belongs to one log; give a time');
+    if (hasPosition)
+      throw new Failure(EXIT.usage, 'a log position is specific to one host; give a time instead');
     const { status, body } = await far.call('GET', '/v1/history', { query: { ...query }, accept: [404] });
     if (status === 404) throw new Failure(EXIT.general, TOO_OLD);
     return body;
@@ -75,7 +76,7 @@ export async function withEntries(
       ({ id }) => !entries.some(({ events }) => events.some((one) => one.id === id)),
     ),
   }));
-  noteSilent(context, entries, 'the fate of the traffic that entered at');
+  noteSilent(context, entries, 'the state of the traffic that entered at');
 
   const answers = [own, ...far.map(({ answer }) => answer)];
   const sides = [
@@ -87,11 +88,11 @@ export async function withEntries(
     ...far.flatMap(({ name, answer }) => answer.access.filter(({ source_peer }) => source_peer === name)),
   ];
   const hubs = await hubsOf(client, query, own, replies, exitReplies);
-  noteSilent(context, hubs.replies, 'the way through hubs of the traffic that entered at');
+  noteSilent(context, hubs.replies, 'the path through hubs of the traffic that entered at');
   noteSilent(
     context,
     [...new Map(hubs.unknown.map(({ entry: name, detail }) => [name, { name, error: detail }])).values()],
-    'the fate of the traffic at the hub',
+    'the state of the traffic at the hub',
   );
   const periods = newest(
     [...sides.flatMap((one) => one.periods ?? []), ...hubs.periods],
@@ -182,7 +183,7 @@ export function incidentSection(
   if (incidents.length === 0 && answered.length > 0) lines.push(`None at ${answered.join(', ')}.`);
   for (const { name, error } of entries) if (error !== null) lines.push(`Unknown at ${name}: ${error}.`);
   for (const { name, error } of exits)
-    if (error !== null) lines.push(`The side of the exit ${name} is unknown: ${error}.`);
+    if (error !== null) lines.push(`The state at the exit ${name} is unknown: ${error}.`);
   return [
     '',
     output.style.bold('Incidents'),

@@ -58,7 +58,7 @@ export async function askHubs(
   ]);
   const ask = (far: Client) => {
     if (isPosition(since ?? '') || isPosition(until))
-      throw new Failure(EXIT.usage, 'a position belongs to one log; give a time');
+      throw new Failure(EXIT.usage, 'a log position is specific to one host; give a time instead');
     return hubsOf(far, query);
   };
   for (const [id, hub] of hubs) if (!known.has(id)) known.set(id, askMembers(client, [hub], ask));

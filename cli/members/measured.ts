@@ -10,7 +10,10 @@ import { Failure, Refusal } from '../failure.ts';
 export const measured = <T>(asked: Promise<T>): Promise<T> =>
   asked.catch((error: unknown) => {
     if (!(error instanceof Refusal) || !isUnknownOperation(error.message)) throw error;
-    throw new Failure(EXIT.general, 'the agent is older than 1.7 and keeps no measurements. Upgrade it.');
+    throw new Failure(
+      EXIT.general,
+      'the agent is older than 1.7 and does not store measurements. Upgrade it.',
+    );
   });
 
 type ClientsKept = Answer<'GET /v1/measurements'>['clients_kept'];
@@ -20,7 +23,7 @@ export const WITHOUT_CLIENTS: Readonly<Record<ClientsKept, string | undefined>> 
   kept: undefined,
   partly_expired: 'the addresses of the older part of this period have expired',
   expired: 'the addresses of this period have expired',
-  off: 'the host is set to keep no addresses',
+  off: 'the host is configured not to store addresses',
   not_allowed: 'addresses need the scope history.read',
 };
 
@@ -30,5 +33,5 @@ type Covered = Pick<Answer<'GET /v1/usage'>, 'since' | 'until' | 'measured_ms'>;
 export function unmeasuredText({ since, until, measured_ms }: Covered, what = 'figures'): string | undefined {
   const length = Date.parse(until) - Date.parse(since);
   if (measured_ms >= length) return undefined;
-  return `the ${what} miss ${lengthText(length - measured_ms)} of this period`;
+  return `the ${what} are missing for ${lengthText(length - measured_ms)} of this period`;
 }

@@ -54,7 +54,7 @@ export async function askMembers<T>(
       if (error instanceof Failure) return { ...member, answer: null, error: reasonOf(error) };
       if (member.is_local) throw error;
       // An agent before 1.8 forwards answers unchecked.
-      return { ...member, answer: null, error: 'its answer cannot be read' };
+      return { ...member, answer: null, error: 'its response cannot be read' };
     }
   }
   const replies: Reply<T>[] = [];

@@ -78,7 +78,7 @@ export async function findSuccessions(
         isAlive(old) && successors.some(({ name, address }) => name === old.name && address === old.address),
     );
     if (twin !== undefined && clock.monotonic() < end) {
-      terminal.status(printable(`checking whether the other ${twin.name} still answers ...`));
+      terminal.status(printable(`checking whether the other ${twin.name} still responds ...`));
       continue;
     }
     terminal.status('');
@@ -92,7 +92,7 @@ export async function findSuccessions(
 
 export function successionText({ old, successor, services }: Succession): string {
   const host = successor.is_local ? 'This host' : `Peer ${successor.name}`;
-  const state = hasDeparted(old) ? 'is no longer a member' : 'does not answer';
+  const state = hasDeparted(old) ? 'is no longer a member' : 'does not respond';
   const owned = services.length === 0 ? '' : ` That peer is part of ${serviceNames(services)}.`;
   return `${host} has the ${likenessOf(old, successor)} of the old peer ${old.name} (${old.address}), which ${state}.${owned}`;
 }

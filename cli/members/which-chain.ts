@@ -21,13 +21,13 @@ function wayText({ onward, now, service }: Which, before: string): string {
     case 'leads_back':
       return `delivered there; ${own} leads back to ${before}`;
     case 'kept':
-      return `delivered there, NOT carried on: ${wide}`;
+      return `delivered there, NOT forwarded: ${wide}`;
     case 'bypassed':
       return `delivered there; ${own} is ${way}`;
     case 'refused':
       return service?.keep_source
-        ? `refused: ${own} has keep_source, and takes only the client networks of services that have it too`
-        : `refused: ${own} has on_failure reject, and is stopped or covers the hub's own networks`;
+        ? `rejected: ${own} has keep_source, and takes only the client networks of services that have it too`
+        : `rejected: ${own} has on_failure reject, and is stopped or covers the hub's own networks`;
     default:
       return 'delivered there';
   }
@@ -49,7 +49,7 @@ export async function followChain(
     try {
       answer = await client.member(hub_id).get('/v1/which', { query: { ...query, via } });
     } catch (error) {
-      add('unknown', `it has a route of its own, but cannot be asked: ${(error as Error).message}`);
+      add('unknown', `it has a route of its own, but cannot be queried: ${(error as Error).message}`);
       break;
     }
     const service = answer.now.route?.service ?? null;
@@ -59,7 +59,7 @@ export async function followChain(
       const fault = isRepeated ? 'a loop' : `more than ${MOST_HUBS} hubs`;
       add(
         'loop',
-        `refused: ${fault} (${visited.join(' -> ')}); remove or narrow one of these routes`,
+        `rejected: ${fault} (${visited.join(' -> ')}); remove or narrow one of these routes`,
         service,
       );
       break;

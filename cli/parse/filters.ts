@@ -64,7 +64,7 @@ export async function readName(
     ...(first?.former_name === undefined
       ? []
       : [`'${name}' is a former name of ${first.kind} ${first.name}.`]),
-    ...(others.length === 0 ? [] : [`'${name}' is taken as ${first?.id}.`]),
+    ...(others.length === 0 ? [] : [`'${name}' is interpreted as ${first?.id}.`]),
     ...others.map(({ id, name: now, former_name }) =>
       former_name === undefined
         ? `It is also the name of ${id}.`

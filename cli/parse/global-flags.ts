@@ -2,7 +2,7 @@ import type { Command, Flag } from '../command.ts';
 
 /** Every command parses these flags (SPEC section 6). */
 export const GLOBAL_FLAGS: readonly Flag[] = [
-  { name: 'url', type: 'text', value: 'URL', summary: 'Agent to ask, e.g. http://10.0.0.1:8080.' },
+  { name: 'url', type: 'text', value: 'URL', summary: 'Agent to query, e.g. http://10.0.0.1:8080.' },
   {
     name: 'config',
     type: 'text',
@@ -31,11 +31,15 @@ export const GLOBAL_FLAGS: readonly Flag[] = [
     name: 'timeout',
     type: 'text',
     value: 'TIME',
-    summary: 'Longest wait for one request, e.g. 500ms, 30s, 2m (default 30s).',
+    summary: 'Timeout for each request, e.g. 500ms, 30s, 2m (default 30s).',
   },
-  { name: 'debug', type: 'boolean', summary: 'One line on stderr for each request.' },
-  { name: 'trace', type: 'boolean', summary: 'Each HTTP exchange in full on stderr, secrets masked.' },
-  { name: 'yes', short: 'y', type: 'boolean', summary: 'Do not ask before a destructive step.' },
+  { name: 'debug', type: 'boolean', summary: 'Log each request to stderr.' },
+  {
+    name: 'trace',
+    type: 'boolean',
+    summary: 'Log each HTTP exchange in full to stderr, with secrets masked.',
+  },
+  { name: 'yes', short: 'y', type: 'boolean', summary: 'Skip confirmation prompts.' },
   {
     name: 'recovery-token',
     type: 'text',
@@ -46,10 +50,10 @@ export const GLOBAL_FLAGS: readonly Flag[] = [
     name: 'recovery-token-file',
     type: 'text',
     value: 'FILE',
-    summary: 'The same, read from a file (usually /etc/arctic/recovery.token).',
+    summary: 'Read the recovery token from a file (usually /etc/arctic/recovery.token).',
     completes: 'file',
   },
-  { name: 'color', negated: true, type: 'boolean', summary: 'No colours.' },
+  { name: 'color', negated: true, type: 'boolean', summary: 'Disable colors.' },
 ];
 
 const FOR_AN_AGENT = ['url', 'peer', 'token', 'timeout', 'trace', 'recovery-token', 'recovery-token-file'];

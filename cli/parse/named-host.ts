@@ -75,7 +75,7 @@ export async function requireThisHost(command: string, context: Context, input: 
         : undefined;
   if (other !== undefined)
     throw usageFailure(
-      `'arctic ${command}' acts only on this machine, ${await thisHostText(context)}, and ${other} does not name it. ` +
+      `'arctic ${command}' acts only on this machine, ${await thisHostText(context)}, but ${other} names a different host. ` +
         'Nothing was done. Run the command on the other host, or leave out the flag.',
     );
 }

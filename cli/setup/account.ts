@@ -43,7 +43,7 @@ export function obstacleToUser(options: UnitOptions, root: string): string | und
   const closed = [...directories, program[0] ?? '/', ...PARTS.map(installedPath)]
     .map((path) => closedPart(path, programMounts(options), directories))
     .find((path) => path !== undefined);
-  return closed && `${closed} is closed to other users`;
+  return closed && `${closed} is not accessible to other users`;
 }
 
 /** Creates the user unless it exists. An image creates it at its first boot at the latest. @throws Failure */

@@ -68,7 +68,7 @@ export async function untilTrue(
     if (waited > limitMs)
       throw new Failure(
         EXIT.general,
-        `${what}: not within ${limitMs / 1000} s. 'arctic doctor' looks for the cause.`,
+        `${what}: timed out after ${limitMs / 1000} s. 'arctic doctor' can help find the cause.`,
       );
     await sleep(200);
   }

@@ -2,9 +2,12 @@
 import { currentMembers, type PeerRow, readState, type ServiceRow } from '../compose/cluster-state.ts';
 import { renderFile } from '../compose/export.ts';
 import { shellWord } from '../output/shell-word.ts';
+import { printable } from '../output/terminal.ts';
 import { uplinksCommand } from '../text/paths.ts';
 import { type Plan, pathOfLicense, type ServiceAnswer, settingsOf, type Work } from './answers.ts';
 import { isRootKey } from './checks.ts';
+
+const ADD_BY_INVITATION = 'arctic peers add INVITATION';
 
 /** The same by hand, one command a line. */
 export function equivalentCommands(
@@ -42,7 +45,7 @@ export function equivalentCommands(
       `arctic bootstrap --url ${url} --license-file ${shellWord(pathOfLicense(license, configDir))} --name ${shellWord(name)}`,
     );
   if (joining)
-    commands.push(`arctic peers add ${joining.secret === undefined ? joining.address : 'INVITATION'}`);
+    commands.push(joining.secret === undefined ? `arctic peers add ${joining.address}` : ADD_BY_INVITATION);
   if (plan.closed) commands.push('arctic cluster close');
   if (plan.uplinks?.uplinks?.length) commands.push(uplinksCommand(name, plan.uplinks));
   if (service) {
@@ -72,6 +75,17 @@ export function foldCommand(command: string, columns = Number.POSITIVE_INFINITY)
     else lines.push(isComment ? `  # ${word}` : indent + word);
   }
   return lines.join(isComment ? '\n' : `${continuation}\n`).trimStart();
+}
+
+/** The commands under their heading. An invitation is a secret and works only once, so a note explains its placeholder. */
+export function commandsText(commands: readonly string[], columns?: number): string {
+  const lines = commands.flatMap((command) =>
+    command === ADD_BY_INVITATION
+      ? ["# replace INVITATION with a new one from 'arctic peers invite'", command]
+      : [command],
+  );
+  const title = "Equivalent commands ('arctic compose export' prints a compose file):";
+  return `${[title, ...lines.map((line) => foldCommand(printable(line), columns))].join('\n  ')}\n`;
 }
 
 /** The cluster as a compose file (SPEC section 7), which has no place for a service that carries nothing. All rows are the agent's own. */

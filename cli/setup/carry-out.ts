@@ -37,7 +37,7 @@ export async function installHost(work: Work, plan: Plan): Promise<void> {
   if (plan.tls === 'self-signed') {
     const files = tlsFiles(plan.tls, work.configDir);
     if (selfSign(files, parseMember(work.env['ADVERTISE_ADDRESS'] ?? '')?.host))
-      did(`made the certificate ${files.cert}`);
+      did(`created the certificate ${files.cert}`);
   }
   const options = { root: '', settings: { ...settings, ...settingsOf(plan, work.configDir) } };
   const steps = work.unit
@@ -99,7 +99,7 @@ export async function makeMember(work: Work, plan: Plan): Promise<Client> {
   }
   await recoverCredentials(work, client, identity, name);
   client = await context.clientFor(url);
-  did('made new client credentials with the recovery token');
+  did('created new client credentials with the recovery token');
   return client;
 }
 
@@ -204,7 +204,7 @@ export async function nameApart(work: Work, client: Client): Promise<void> {
   );
   if (free === name) return;
   await client.put(`/v1/peers/${show(self, 'id')}`, { body: { name: free } });
-  work.did(`called this peer ${free}, because the cluster has another ${name}`);
+  work.did(`named this peer ${free}, because the cluster already has a peer named ${name}`);
 }
 
 /** What a running agent says of its own place; undefined before its bootstrap. */
@@ -254,7 +254,7 @@ export async function makeService(work: Work, client: Client, service: ServiceAn
         keep_source: service.keepSource,
       },
     });
-    did(`made service ${name} to ${targetName}`);
+    did(`created service ${name} to ${targetName}`);
   }
   const { id, routes } = row;
   const networks = service.destination

@@ -16,15 +16,15 @@ export type Fault = string | undefined;
 
 export const nameFault = (name: string): Fault =>
   name === '' || name.length > 63
-    ? 'A name has 1 to 63 characters.'
+    ? 'A name must have 1 to 63 characters.'
     : /\p{Cc}/u.test(name)
-      ? 'A name has no control characters.'
+      ? 'A name must not contain control characters.'
       : undefined;
 
 export const customerFault = (customer: string): Fault =>
   /^(cust_)?[A-Za-z0-9_-]{1,58}$/.test(customer)
     ? undefined
-    : 'A customer id has letters, digits, - and _, e.g. acme.';
+    : 'A customer id may contain only letters, digits, - and _, e.g. acme.';
 
 export const customerId = (customer: string): string =>
   customer.startsWith('cust_') ? customer : `cust_${customer}`;
@@ -38,7 +38,7 @@ export function cidrFault(text: string): Fault {
 export function insideFault(text: string, cidrs: string): Fault {
   const address = parseTyped(text);
   if (address === undefined || isIP(address.host) === 0)
-    return 'An IP address and a port, such as 192.168.100.10:443.';
+    return 'Enter an IP address and a port, such as 192.168.100.10:443.';
   const networks = cidrs.split(',').map((cidr) => ipaddr.parseCIDR(cidr));
   const ip = ipaddr.parse(address.host);
   return networks.some(([network, bits]) => ip.kind() === network.kind() && ip.match(network, bits))

@@ -36,7 +36,7 @@ export async function requireFitVersion(
   if (supports(version, 'serviceLocks') || env[OVERRIDE] === '1') return;
   if (await askLog(hostEnforcesLocks))
     throw configurationFailure(
-      `cannot downgrade to ${version}: it ignores ${FEATURES.serviceLocks.title}, and would change them for their sites. ` +
+      `cannot downgrade to ${version}: it ignores ${FEATURES.serviceLocks.title}, so sites could change those services. ` +
         `Nothing was changed. Unlock them with 'arctic services update SERVICE --no-locked', or set ${OVERRIDE}=1.`,
     );
   if (supports(version, 'roles')) return;

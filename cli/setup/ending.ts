@@ -37,8 +37,8 @@ async function askPlacement({ input, asker }: World, guess: Placement): Promise<
     input.text('placement') ??
     (await asker?.choose({
       flag: 'placement',
-      message: 'Where does this host stand?',
-      help: 'A client is carried only if its packets reach this host.',
+      message: 'Where is this host in the network?',
+      help: "Arctic carries a client's traffic only if its packets reach this host.",
       choices: Object.entries(PLACEMENTS).map(([value, name]) => ({ name, value })),
       fallback: guess,
     }));
@@ -56,8 +56,8 @@ async function askLineTest(
   if (!supports(peers.find(({ id }) => id === exitId)?.agent_version, 'lineTests')) return false;
   return asker.confirm({
     flag: 'line-test',
-    message: printable(`Measure the line to ${exit} now?`),
-    help: 'The test compares ordinary TCP with Arctic. It fills the line for 40 s.',
+    message: printable(`Run a link test to ${exit} now?`),
+    help: 'The test compares ordinary TCP with Arctic. It saturates the link for 40 s.',
     fallback: true,
   });
 }
@@ -68,7 +68,7 @@ async function measure(context: Context, client: Client, { id }: Made): Promise<
     const carried = !('error' in result.download.arctic && 'error' in result.upload.arctic);
     return { carried, text: lineTestSummary(result) };
   } catch (error) {
-    return { text: `The line was not measured: ${toFailure(error).message}` };
+    return { text: `The link test failed: ${toFailure(error).message}` };
   }
 }
 
@@ -85,8 +85,8 @@ async function askReverse({ input, asker }: World, service: Made, placement: Pla
     return false;
   return asker.confirm({
     flag: 'reverse',
-    message: printable(`Also carry the traffic that ${service.exit}'s site begins?`),
-    help: "Without a second service, a call or connection from there to a client is not encrypted, also with 'reject'.",
+    message: printable(`Also carry connections that start at ${service.exit}'s site?`),
+    help: "Without a reverse service, connections and VoIP from that site to your clients are not encrypted, even with 'reject'.",
     fallback: true,
   });
 }
@@ -122,7 +122,7 @@ async function tryOut(work: Work, world: World, client: Client, service: Made) {
 function licenseNotice({ license }: Plan, { now }: World): readonly string[] {
   if (license?.kind !== 'issue') return [];
   return [
-    `The license lasts until ${expiryDate(license, now)}. Only the root key can renew it; keep it secret, and a copy offline: ${join(license.directory, 'root.key')}`,
+    `The license is valid until ${expiryDate(license, now)}. Only the root key can renew it. Keep the key secret, and store a copy offline: ${join(license.directory, 'root.key')}`,
   ];
 }
 
@@ -146,18 +146,19 @@ async function reportFirstClient(context: Context, client: Client, { id, name }:
   const address = await awaitFirstClient(context, client, id);
   const text = address
     ? `Service ${name} has carried its first client, ${address}.`
-    : "No client has been carried yet. 'arctic doctor' looks for the cause.";
+    : "No client has been carried yet. 'arctic doctor' can help find the cause.";
   say(context, paragraphs(context, [text]));
   return address !== undefined;
 }
 
-/** Gives the exit code. */
+/** Gives the exit code. `recap` is printed after the last prompt, so that it does not come between two prompts. */
 export async function finish(
   work: Work,
   world: World,
   plan: Plan,
   client: Client,
   outcome: Outcome,
+  recap: string,
 ): Promise<number> {
   const { context } = work;
   const { asker, input } = world;
@@ -171,6 +172,7 @@ export async function finish(
   });
 
   const sections = [
+    recap,
     works
       ? paragraphs(
           context,

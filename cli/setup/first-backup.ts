@@ -34,7 +34,7 @@ export async function writeFirstBackup(
       label: '',
       steps: [
         asRoot(
-          `Warning: the first backup failed: ${toFailure(error).message} Make one, and keep it offline.`,
+          `Warning: the first backup failed: ${toFailure(error).message} Run 'arctic backup FILE', and store the file offline.`,
           'arctic backup FILE',
         ),
       ],
@@ -42,6 +42,6 @@ export async function writeFirstBackup(
   }
   did(`wrote the backup ${file}`);
   return issued
-    ? `The backup beside it restores this host if it is lost. Keep both secret, and a copy of both offline: ${file}`
-    : `This backup restores this host if it is lost. Keep it secret, and a copy offline: ${file}`;
+    ? `The backup in the same directory restores this host if it is lost. Keep both files secret, and store copies offline: ${file}`
+    : `This backup restores this host if it is lost. Keep it secret, and store a copy offline: ${file}`;
 }

@@ -27,7 +27,7 @@ export async function awaitFirstClient(
       const traffic = await client.get('/v1/traffic').catch(() => undefined);
       const entry = traffic?.services.find((one) => one.service_id === serviceId && one.side === 'entry');
       if (entry?.first_client) return entry.first_client;
-      terminal.status(`Waiting for the first client's connection.${keys ? ' Enter ends the wait.' : ''}`);
+      terminal.status(`Waiting for the first client's connection.${keys ? ' Press Enter to skip.' : ''}`);
       await sleep(POLL_MS);
     }
     return undefined;

@@ -48,7 +48,7 @@ export async function checkHost(context: Context, running: boolean) {
       );
   if (findings.some(({ severity }) => severity === 'critical'))
     throw configurationFailure(
-      "this host is not ready for an agent; fix the above and run 'arctic setup' again.",
+      "this host is not ready for an agent; fix the problems above and run 'arctic setup' again.",
     );
   return { interfaces: inspected.interfaces, lines: inspected.lines, settings };
 }

@@ -53,7 +53,7 @@ export interface InstallOptions {
 export const RESTART_NOTE =
   "The running agent still uses its old settings. 'systemctl restart arctic' applies the change. A restart interrupts traffic for a few seconds, and resets connections to peers older than 1.6.0.";
 
-const ENV_HEADER = `# Settings of the Arctic agent: NAME=value, one a line. 'systemctl restart arctic' applies them.
+const ENV_HEADER = `# Settings of the Arctic agent: NAME=value, one per line. 'systemctl restart arctic' applies them.
 ${fold(`Names: ${SETTING_NAMES.join(' ')}`, 120, '# ')}
 `;
 
@@ -94,7 +94,7 @@ function placesUnder(root: string, settings: Readonly<Record<string, string>>, f
   const { values: environment, fault } = parseEnvironmentFile(environmentText ?? before, systemdVersion);
   if (environmentText === undefined)
     throw configurationFailure(
-      `${fault === undefined ? `cannot change ${source}: a quote is not closed on its line. Close it.` : ignoredFile(source, fault)} Nothing was changed.`,
+      `${fault === undefined ? `cannot change ${source}: a value has no closing quote. Close it.` : ignoredFile(source, fault)} Nothing was changed.`,
     );
   return {
     configDir: environment['CONFIG_DIR'] || DEFAULT_CONFIG_DIR,
@@ -124,7 +124,7 @@ function requireUsable({ environment, environmentFile: file, fault }: Places, ro
   } catch (error) {
     if (!(error instanceof ArcticError)) throw error;
     throw configurationFailure(
-      `${error.message} The agent would not start with that in ${join(root, file)}, so nothing was changed.`,
+      `${error.message} The agent would not start with that setting in ${join(root, file)}, so nothing was changed.`,
     );
   }
 }
@@ -138,7 +138,7 @@ function requireReadable(program: readonly string[]): void {
   for (const path of program.filter(isAbsolute))
     if (spawnSync('setpriv', [...asAgent, path], { stdio: 'ignore' }).status === 1)
       throw configurationFailure(
-        `the agent could not read its program ${path}, since root does not own the directories above it. Nothing was changed. ` +
+        `the agent would not be able to read its program ${path}, since root does not own the directories above it. Nothing was changed. ` +
           'Move this installation, or Node.js, to a directory that root owns, such as /opt, and run it from there.',
       );
 }

@@ -25,7 +25,7 @@ import { checkedFlag, pathOf, refuseFlag, type World } from './world.ts';
 const addressFault = (text: string): Fault =>
   parseMember(text)
     ? undefined
-    : 'An IP address or a name, with or without a port, such as 203.0.113.5:8080.';
+    : 'Enter an IP address or a host name, with or without a port, such as 203.0.113.5:8080.';
 
 function withPort({ settings }: World, text: string): string {
   const address = parseMember(text, settings.apiPort);
@@ -65,7 +65,8 @@ function flaggedReach(world: World, parent: string): Answers['reach'] {
   const flag = reach ? 'next-reach' : clients ? 'next-client-networks' : 'next-role';
   if (join !== undefined || standing?.others)
     refuseFlag(flag, "it applies to a new cluster; run 'arctic peers invite' on a full member.");
-  if (role === 'full') return reach === undefined ? null : refuseFlag(flag, 'a full member has no reach.');
+  if (role === 'full')
+    return reach === undefined ? null : refuseFlag(flag, 'a reach applies only to a limited member.');
   if (!(input.toggle('closed') ?? chooser)) refuseFlag(flag, 'a limited member needs --closed.');
   const fault = [...(reach ?? []), ...(clients ?? [])].map(cidrFault).find(Boolean);
   return fault === undefined ? (reach ?? ownNetworks(world, parent)) : refuseFlag(flag, fault);
@@ -79,10 +80,10 @@ function flagged(world: World, saved: Answers): Answers {
   if (parent !== undefined && !names.includes(parent))
     refuseFlag(
       'parent-interface',
-      `there is no interface ${parent} that is up, only ${names.join(', ') || 'none'}.`,
+      `interface ${parent} is missing or down; available interfaces: ${names.join(', ') || 'none'}.`,
     );
   if (names.length === 0)
-    throw usageFailure('this host has no interface that is up besides loopback; set one up first.');
+    throw usageFailure('this host has no interface that is up besides loopback; bring one up first.');
   const address = checkedFlag(world, 'advertise-address', addressFault);
   const all = {
     name: checkedFlag(world, 'name', nameFault),
@@ -104,7 +105,7 @@ async function askTls({ canSelfSign }: World, asker: Asker): Promise<TlsAnswer |
   const choice = await asker.choose({
     flag: 'tls',
     message: 'TLS for the API',
-    help: "Traffic between peers is encrypted anyway. TLS protects operators' secrets on their way to this agent.",
+    help: "Traffic between peers is always encrypted. TLS protects operators' secrets on their way to this agent.",
     choices: [
       ...(canSelfSign ? [{ name: 'a self-signed certificate', value: 'self-signed' }] : []),
       { name: 'a certificate and key on this host', value: 'files' },
@@ -126,7 +127,7 @@ async function askAddress(world: World, asker: Asker, fallback: string): Promise
   const answer = await asker.text({
     flag: 'advertise-address',
     message: 'Address of this host',
-    help: 'Other peers connect to it, and invitations name it. Behind NAT, give the public address that is forwarded to this host.',
+    help: 'Other peers connect to this address, and invitations include it. Behind NAT, give the public address that is forwarded to this host.',
     fallback,
     check: addressFault,
   });
@@ -140,9 +141,9 @@ async function askPublicAddress(world: World, asker: Asker, plan: Plan): Promise
   const choice = await asker.choose({
     flag: 'advertise-address',
     message: 'Address of this host',
-    help: `This host is behind NAT: ${name} sees it as ${seen}. If unsure, take the first: the agent finds forwarded ports by itself.`,
+    help: `This host is behind NAT: ${name} sees it as ${seen}. If unsure, choose the first option: the agent detects forwarded ports.`,
     choices: [
-      { name: `${own}  nothing is forwarded: this host dials out`, value: 'own' },
+      { name: `${own}  no forwarded ports: outbound connections only`, value: 'own' },
       { name: `${outside}  the ports are forwarded, as in a cloud`, value: outside },
       { name: 'another address', value: 'other' },
     ],
@@ -156,7 +157,7 @@ async function askReach(asker: Asker, proposed: readonly string[]): Promise<read
   const role = await asker.choose({
     flag: 'next-role',
     message: 'Role of the next host',
-    help: 'Root on a full member can change the whole cluster. Choose limited if strangers have access to the host.',
+    help: 'Root on a full member can change the whole cluster. Choose limited if untrusted people have access to the host.',
     choices: [
       { name: 'limited: it may change only its own services', value: 'limited' },
       { name: 'full: it may change everything', value: 'full' },
@@ -165,7 +166,7 @@ async function askReach(asker: Asker, proposed: readonly string[]): Promise<read
   if (role === 'full') return null;
   return askNetworks(asker, {
     flag: 'next-reach',
-    message: 'Networks to which it may route',
+    message: 'Networks that the next host may route to',
     fallback: proposed.join(','),
   });
 }
@@ -203,7 +204,7 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
         parent: await asker.choose({
           flag: 'parent-interface',
           message: 'Interface',
-          help: 'Other peers reach this host at the address of this interface. A service with an interface of its own attaches it here.',
+          help: 'Other peers reach this host at the address of this interface. A service with its own interface uses this one as the parent.',
           choices: world.interfaces.map(({ name, addresses: [first = ''] }) => ({
             name: `${name}  ${first}`.trimEnd(),
             value: name,
@@ -231,7 +232,7 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
         nextClients: await askNetworks(asker, {
           flag: 'next-client-networks',
           message: "Networks of the next host's site, such as 10.1.0.0/24",
-          help: 'A limited host can show servers the addresses of these networks, and no others.',
+          help: 'A limited host can keep client addresses (--keep-source) only for these networks.',
           fallback: plan.nextClients?.join(',') ?? '',
         }),
       };
@@ -246,8 +247,8 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
     }
     case 'onFailure': {
       const choices = [
-        { name: 'send the traffic directly, NOT encrypted', value: 'direct' },
-        { name: 'refuse the traffic', value: 'reject' },
+        { name: 'bypass Arctic: send the traffic NOT encrypted', value: 'direct' },
+        { name: 'reject the traffic', value: 'reject' },
       ];
       const chosen = await asker.choose({
         flag: 'on-failure',
@@ -260,7 +261,7 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
       const chosen = await asker.choose({
         flag: 'transport',
         message: 'Transport between the hosts',
-        help: `UDP (KCP) keeps delay lower on a full line, but takes more CPU time and needs UDP port ${world.settings.tproxyPort} open; without it, TCP is used.`,
+        help: `UDP (KCP) keeps latency lower on a saturated link, but takes more CPU time and needs UDP port ${world.settings.tproxyPort} open; if the port is closed, TCP is used.`,
         choices: Object.entries(TRANSPORTS).map(([value, name]) => ({ name, value })),
         fallback: plan.transport,
       });
@@ -268,11 +269,11 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
     }
     case 'expires': {
       const help =
-        'A date such as 2040-12-31, or a time from now such as 3650d. Services stop 44 days after it.';
+        'A date such as 2040-12-31, or a time from now such as 3650d. Services stop 44 days after the license expires.';
       const check = (text: string) => expiryFault(world, text);
       const expires = await asker.text({
         flag: 'license-expires',
-        message: 'The license ends',
+        message: 'License expiration',
         help,
         fallback: issued.expires,
         check,
@@ -283,7 +284,7 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
       const directory = await asker.text({
         flag: 'license-root',
         message: 'Directory of the root key',
-        help: 'The root key signs licenses. One that is in the directory already is used.',
+        help: 'The root key signs licenses. If the directory already has a root key, setup uses it.',
         fallback: issued.directory,
         check: () => undefined,
       });
@@ -320,7 +321,7 @@ export function agreeOnHost(
       const { name, seen } = joining?.welcome ?? {};
       note(
         `Note: ${name} sees this host as ${seen}, not as ${splitAddress(addressOf(world, plan)).host}. ` +
-          'The agent adopts that address if a member reaches it there; --advertise-address sets it for good.',
+          'The agent adopts that address if a member reaches it there; --advertise-address sets it permanently.',
       );
       return plan;
     };
@@ -339,7 +340,7 @@ export function agreeOnHost(
       const lines = summaryOf(world, plan);
       const key = await asker.choose({
         flag: 'unattended',
-        message: 'Go ahead, or choose a line to change it',
+        message: 'Go ahead, or choose a setting to change',
         help: fixedFacts(world),
         choices: [
           { name: 'Go ahead', value: 'go' },

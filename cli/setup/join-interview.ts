@@ -10,7 +10,9 @@ import { missing, refuseFlag, type World } from './world.ts';
 const joinFlag = ({ input }: World): string => (input.text('join-file') === undefined ? 'join' : 'join-file');
 
 const formFault = (text: string): string =>
-  looksLikeInvitation(text) ? INCOMPLETE_INVITATION : 'HOST:PORT, such as 10.0.0.2:8080, or an invitation.';
+  looksLikeInvitation(text)
+    ? INCOMPLETE_INVITATION
+    : 'Enter HOST:PORT, such as 10.0.0.2:8080, or an invitation.';
 
 async function meet(world: World, target: Target, again = false): Promise<Meeting> {
   const { standing } = world;

@@ -39,7 +39,7 @@ export function expiryFault({ now }: World, text: string): Fault {
     const end = parseExpiry(text, now);
     if (end > now && end < Date.UTC(10_000)) return undefined;
   } catch {}
-  return 'A future date such as 2040-12-31, or a time from now such as 3650d.';
+  return 'Enter a future date such as 2040-12-31, or a time from now such as 3650d.';
 }
 
 /** A license to issue here, with the terms of the flags. */
@@ -132,8 +132,8 @@ async function askPasted(world: World, asker: Asker): Promise<string> {
 const helpFor = (joining: Joining | null): string =>
   joining === null
     ? 'All hosts of a cluster share one license. You can issue it yourself, with a new signing key: the root key.'
-    : `${joining.secret === undefined ? 'Only an invitation brings the license' : 'That member is older than v1.6.0 and cannot send the license'}. ` +
-      "This host needs the cluster's own: 'sudo cat /etc/arctic/license.json' on the first host shows it.";
+    : `${joining.secret === undefined ? 'Only an invitation includes the license' : 'That member is older than v1.6.0 and cannot send the license'}. ` +
+      "This host needs the cluster's license: 'sudo cat /etc/arctic/license.json' on the first host shows it.";
 
 /** A host that joins is not offered a new license: no member would trust it. */
 export async function askLicense(
@@ -156,7 +156,7 @@ export async function askLicense(
   const customer = await asker.text({
     flag: 'customer',
     message: 'Customer id',
-    help: 'A short name of your organisation, without spaces, such as acme.',
+    help: 'A short name for your organization, without spaces, such as acme.',
     fallback: 'self',
     check: customerFault,
   });
@@ -191,7 +191,7 @@ export async function findLicense(
     if (given === undefined || fits(world, given, welcome)) return given ?? brought;
     refuseFlag(
       flag,
-      `${welcome.name} would refuse this license. Leave the flag out: the invitation brings the right one.`,
+      `${welcome.name} would refuse this license. Remove the flag: the invitation provides the right license.`,
     );
   }
   if (joining !== null && given?.kind === 'issue' && !existsSync(join(given.directory, 'root.key')))

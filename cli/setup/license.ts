@@ -35,7 +35,7 @@ function issue(work: Work, { customer, directory, expires, maxNodes, maxServices
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   if (!existsSync(keyPath)) {
     writePrivateFile(keyPath, formatRootKey(createLicenseRoot(systemRandom)), { replace: false });
-    work.did(`made the license root ${keyPath}`);
+    work.did(`created the license root ${keyPath}`);
   }
   const root = parseRootKey(readFileSync(keyPath, 'utf8'), keyPath);
   if (!existsSync(publicPath)) writeFileSync(publicPath, formatPublicRoot(root.publicKey), { mode: 0o644 });

@@ -54,9 +54,9 @@ const wrongAddress = (text: string): Meeting => ({ fault: { kind: 'address', tex
 function refusal(address: string, body: Row): Meeting {
   const [code, error] = [textOf(body, 'code'), textOf(body, 'error')];
   if (code === 'NOT_BOOTSTRAPPED')
-    return wrongAddress(`the agent at ${address} is in no cluster yet: run 'arctic setup' there first.`);
+    return wrongAddress(`the agent at ${address} is not in a cluster yet: run 'arctic setup' there first.`);
   if (code === undefined || error === undefined)
-    return wrongAddress(`${address} does not answer as an Arctic agent.`);
+    return wrongAddress(`${address} does not respond as an Arctic agent.`);
   return { fault: { kind: code === 'CONFLICT' ? 'used' : 'refused', text: printable(error.slice(0, 300)) } };
 }
 
@@ -105,6 +105,6 @@ export async function meetMember(exchange: Exchange, target: Target): Promise<Me
     });
   } catch (error) {
     if (!(error instanceof Unreachable)) throw error;
-    return wrongAddress(`no peer answers at ${target.address}: ${printable(error.reason)}.`);
+    return wrongAddress(`no peer responds at ${target.address}: ${printable(error.reason)}.`);
   }
 }

@@ -33,7 +33,7 @@ async function diagnose(
   hasFailed = false,
 ): Promise<readonly Finding[]> {
   const look = async () => {
-    context.terminal.status('checking the way to the other host ...');
+    context.terminal.status('checking the path to the other host ...');
     // Setup concerns this host, whatever --url names.
     const { findings } = await examine({ ...context, url: undefined }, { full: false, forwarded: false });
     context.terminal.status('');

@@ -10,7 +10,7 @@ export type Placement = 'gateway' | 'beside' | 'self';
 
 export const PLACEMENTS: Record<Placement, string> = {
   gateway: "it is the clients' gateway",
-  beside: "it stands beside the clients' router",
+  beside: "it is on the clients' LAN, next to their router",
   self: 'it serves only its own programs',
 };
 
@@ -63,20 +63,20 @@ export function clientStep(
   { destinations }: { readonly destinations: readonly string[] },
 ): readonly string[] {
   if (placement === 'self')
-    return sentences(`Only programs on this host are carried. For other hosts, see ${PAGE}.`);
+    return sentences(`Only traffic from this host's own programs is carried. For other hosts, see ${PAGE}.`);
   const hops = nextHops(site, destinations);
   const [first] = hops;
   const stranded = destinations.find((one) => !hops.some(({ destination }) => destination === one));
   const warning = stranded
     ? sentences(
-        `Clients have no next hop here: this host has no local network of the same IP version as ${stranded}.`,
+        `Clients cannot use this host as their next hop: this host has no local network of the same IP version as ${stranded}.`,
       )
     : [];
   if (first === undefined) return warning;
   const { address, cidr } = first.own;
   if (placement === 'gateway')
     return [
-      ...sentences(`Clients need no change if this prints "via ${address}" there:`),
+      ...sentences(`Clients need no change if this prints "via ${address}" on a client:`),
       `  ip route get ${site.ways.find(({ network }) => network === first.destination)?.address}`,
       ...warning,
     ];
@@ -87,8 +87,8 @@ export function clientStep(
       .slice(0, MOST_ROUTES)
       .map(({ destination, own }) => `  ip route replace ${destination} via ${own.address}`),
     ...sentences(
-      `${more > 0 ? `Add the other ${more} networks likewise. ` : ''}On the router, this route makes a loop. ` +
-        `To make it permanent, or to use DHCP or the router instead, see ${PAGE}.`,
+      `${more > 0 ? `Add the other ${more} networks the same way. ` : ''}Do not add this route on the router: it would cause a loop. ` +
+        `To make the route permanent, or to use DHCP or the router instead, see ${PAGE}.`,
     ),
     ...warning,
   ];

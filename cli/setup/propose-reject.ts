@@ -42,8 +42,8 @@ export async function proposeReject(
     return 'direct';
   const refuses = await asker.confirm({
     flag: 'on-failure',
-    message: printable(`Refuse this traffic while ${exit.name} is unreachable?`),
-    help: 'The servers have private addresses, and the exit is reached over the internet. Direct traffic would reach no server, and would leave unencrypted.',
+    message: printable(`Reject this traffic while ${exit.name} is unreachable?`),
+    help: 'The servers have private addresses, and the exit is reached over the internet. Bypassed traffic would reach no server, and would leave unencrypted.',
     fallback: true,
   });
   return refuses ? 'reject' : 'direct';

@@ -84,18 +84,18 @@ export function judge(
   if (!captured)
     return {
       proved: false,
-      text: `the connection to ${address} did not go through service ${service}: the kernel did not capture it. 'arctic doctor' looks for the cause.`,
+      text: `the connection to ${address} did not go through service ${service}: the kernel did not capture it. 'arctic doctor' can help find the cause.`,
     };
   if (spoken.refusal !== undefined || after.failed > before.failed)
     return {
       proved: false,
-      text: `service ${service} took the connection to ${address}, but it failed behind the exit (${spoken.refusal ?? 'no route'}). Check that something listens there and that the exit reaches it.`,
+      text: `service ${service} captured the connection to ${address}, but it failed behind the exit (${spoken.refusal ?? 'no route'}). Check that a server is listening there and that the exit can reach it.`,
     };
   // The entry itself accepts a connection to a known destination.
   if (spoken.bytes === 0 && after.opened === before.opened)
     return {
       proved: false,
-      text: `service ${service} took the connection to ${address}, but its exit did not answer. 'arctic doctor' looks for the cause.`,
+      text: `service ${service} captured the connection to ${address}, but its exit did not respond. 'arctic doctor' can help find the cause.`,
     };
   return {
     proved: true,

@@ -42,7 +42,7 @@ export async function signInAfterRestore(
   const client = await context.clientFor(url);
   const identity = await client.get('/v1/cluster/identity', { open: true });
   if ((await context.config()).clusters[identity.cluster_id] !== undefined)
-    return 'The command line has a credential for this cluster already.';
+    return 'The command line already has a credential for this cluster.';
   for (const end = clock.monotonic() + CATCH_UP_MS; ; await sleep(RETRY_MS)) {
     try {
       await recoverCredentials(work, client, identity, hostname());
@@ -51,7 +51,7 @@ export async function signInAfterRestore(
     } catch (error) {
       const isWaiting = error instanceof Refusal && error.code === 'UNAVAILABLE' && clock.monotonic() < end;
       terminal.status(
-        isWaiting ? 'waiting for the members to dial in (Ctrl-C leaves the agent running) ...' : '',
+        isWaiting ? 'waiting for the members to connect (Ctrl-C leaves the agent running) ...' : '',
       );
       if (!isWaiting) return `${toFailure(error).message} ${byHand}`;
     }

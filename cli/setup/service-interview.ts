@@ -24,7 +24,7 @@ export interface Surroundings {
   networksOf(peerId?: string): Promise<readonly LocalNetwork[]>;
 }
 
-const NONE = { name: 'none: this host makes no service now', value: 'none' };
+const NONE = { name: 'none: do not create a service now', value: 'none' };
 const HELP =
   "A service carries this site's traffic for a network to another peer, its exit, which delivers it.";
 
@@ -74,19 +74,19 @@ async function askTarget(
     given ??
     (await asker?.choose({
       flag: 'target-peer',
-      message: 'The service goes to',
+      message: 'Exit of the service',
       help: HELP,
       choices: [...choices, NONE],
       fallback: likelyExit(around, others),
     })) ??
-    missing('the peer the service goes to', '--target-peer PEER');
+    missing('the exit of the service', '--target-peer PEER');
   const named = others.filter(({ name }) => name === given);
   const target =
     others.find(({ id }) => id === wanted) ?? named.find(({ state }) => state === 'active') ?? named.at(-1);
   if (target !== undefined || given === undefined) return target;
   return refuseFlag(
     'target-peer',
-    `there is no peer ${wanted}, only ${others.map(({ name }) => name).join(', ')}.`,
+    `there is no peer ${wanted}; available peers: ${others.map(({ name }) => name).join(', ')}.`,
   );
 }
 
@@ -221,7 +221,10 @@ export async function askService(
     };
   }
   if (keepSource && !existing.keep_source)
-    refuseFlag('keep-source', `service ${name} exists without it; 'arctic services update' changes it.`);
+    refuseFlag(
+      'keep-source',
+      `service ${name} already exists without this setting; 'arctic services update' changes it.`,
+    );
   if ((onFailure ?? existing.on_failure) !== existing.on_failure)
     refuseFlag(
       'on-failure',

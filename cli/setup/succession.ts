@@ -78,7 +78,7 @@ export async function replacePredecessors(
     kept.push(one);
     if (asking === undefined)
       context.terminal.note(
-        `${fold(printable(`Note: ${successionText(one)} If both are one host, run${isLimited ? ' on a full member' : ''}:`), context.output.width)}\n  ${replaceCommand(one)}`,
+        `${fold(printable(`Note: ${successionText(one)} If both are the same host, run${isLimited ? ' on a full member' : ''}:`), context.output.width)}\n  ${replaceCommand(one)}`,
       );
   }
   return { commands, kept };

@@ -129,9 +129,9 @@ function licenseLines({ now, standing }: World, { license, joining }: Plan): rea
 }
 
 export const TRANSPORTS: Readonly<Record<Transport, string>> = {
-  auto: 'auto: UDP on long or slow lines, else TCP',
+  auto: 'auto: UDP on long or slow links, else TCP',
   tcp: 'tcp: always TCP, with the least CPU time',
-  kcp: 'kcp: UDP wherever it passes',
+  kcp: 'kcp: UDP unless it is blocked',
 };
 
 export const SOURCES = {
@@ -168,20 +168,19 @@ export function summaryOf(world: World, plan: Plan): readonly Line[] {
   const api =
     tls === 'self-signed' ? 'HTTPS, with a self-signed certificate' : tls && `HTTPS, with ${tls.cert}`;
   const address = addressOf(world, plan);
-  const exitDown =
-    plan.onFailure === 'reject' ? 'traffic is refused' : 'traffic goes directly, NOT encrypted';
+  const exitDown = plan.onFailure === 'reject' ? 'traffic is rejected' : 'traffic is bypassed, NOT encrypted';
   const isFirst = alone && joining === null;
   const offersService = !isFirst && !joining?.welcome?.replaces && input.toggle('service') !== false;
   const forService = (text: string): string => (alone ? text : `${text} (for a new service)`);
   return [
     (alone || joining) &&
-      line('join', 'Cluster', joining ? `join ${member}` : 'a new one, with this host as its first'),
+      line('join', 'Cluster', joining ? `join ${member}` : 'new, with this host as its first member'),
     ...(joining && alone ? termsLines(joining) : []),
     standing === undefined && line('name', 'Name', plan.name),
     line('parent', 'Interface', plan.parent),
     line('address', 'Address', isFirst ? `${address}  (behind NAT, give the public one)` : address),
     (world.asker ? world.lines.length > 1 : plan.uplinks) &&
-      line('uplinks', 'Uplinks', plan.uplinks ? uplinksText(plan.uplinks) : 'as they are'),
+      line('uplinks', 'Uplinks', plan.uplinks ? uplinksText(plan.uplinks) : 'unchanged'),
     mayChooseTls(world) && line('tls', 'API', api ?? 'plain HTTP'),
     isFirst && line('closed', 'New hosts', plan.closed ? 'need an invitation' : 'need only the license'),
     isFirst && plan.closed && world.asker && line('reach', 'Next host', roleLine(plan.reach)),
@@ -209,7 +208,7 @@ export function fixedFacts({ running, unit, settings, input }: World): string {
     ? 'The agent then runs in the foreground.'
     : 'The agent starts in the background, and not at boot.';
   const agent = running
-    ? 'The agent runs already.'
+    ? 'The agent is already running.'
     : unit
       ? 'The agent starts now and at every boot (arctic.service).'
       : withoutUnit;

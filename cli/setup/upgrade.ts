@@ -116,7 +116,7 @@ export async function switchAgent(context: Context, events: number): Promise<rea
   if (inPlace && context.env['DPKG_MAINTSCRIPT_PACKAGE'] === undefined)
     throw failure(
       EXIT.general,
-      'The unit already named this installation, so there is no previous program to restore.',
+      'The unit already pointed to this installation, so there is no previous program to restore.',
     );
   await killAgent();
   for (const { path, text } of before.units) {
@@ -126,7 +126,7 @@ export async function switchAgent(context: Context, events: number): Promise<rea
   await dropStaleBootGuard();
   await systemctl('daemon-reload');
   if (inPlace) throw failure(EXIT.general, 'dpkg now restores the previous version.');
-  if (!before.active) throw failure(EXIT.general, 'The unit is as before, and no agent is running.');
+  if (!before.active) throw failure(EXIT.general, 'The unit is unchanged, and no agent is running.');
   const again = await restart(context, before.health, limitMs);
   if (again === undefined)
     throw failure(EXIT.configuration, `The previous agent is running again (${before.program}).`);

@@ -19,13 +19,13 @@ export function flaggedUplinks({ input }: World): Declared | undefined {
 export async function askUplinks({ lines }: World, asker: Asker): Promise<Declared> {
   const choice = await asker.choose({
     flag: 'uplinks',
-    message: 'Is one of the lines metered?',
-    help: `This host has ${lines.length} lines: ${lines.join(', ')}. Arctic can add them up, and continue on one when another fails. A metered line stays in reserve.`,
+    message: 'Is one of the uplinks metered?',
+    help: `This host has ${lines.length} uplinks: ${lines.join(', ')}. Arctic can combine their bandwidth and fail over between them. A metered uplink is kept as a standby.`,
     choices: [
       { name: 'no: use them together', value: '*' },
       ...lines
         .toReversed()
-        .map((name) => ({ name: `${name} is: use it only while no other works`, value: name })),
+        .map((name) => ({ name: `${name} is metered: use it only when the others fail`, value: name })),
       { name: "use only the host's default route", value: '' },
     ],
   });

@@ -91,7 +91,7 @@ export const causesIn = (findings: readonly Finding[]): readonly Finding[] =>
 const MOST_CAUSES = 2;
 
 const whileDown = (onFailure: OnFailure): string =>
-  onFailure === 'reject' ? 'is refused' : 'goes directly, NOT encrypted';
+  onFailure === 'reject' ? 'is rejected' : 'is bypassed, NOT encrypted';
 
 /** At most three, so that a headline stays short. */
 const networksOf = ({ destinations: all }: Made): string =>
@@ -108,7 +108,7 @@ function failureOf({ name, service, findings, obstacle, proof, fault, line }: Ou
     const cause = fault ?? (line?.carried === false ? line.text : undefined);
     if (cause !== undefined) return { works: false, headline, details: [`Cause: ${cause}`] };
     return proof?.proved === false
-      ? { works: false, headline: `Not proved: ${proof.text}`, details: [] }
+      ? { works: false, headline: `Not verified: ${proof.text}`, details: [] }
       : undefined;
   }
   // A bypassed service is a consequence of whatever else was found.
@@ -122,7 +122,7 @@ function failureOf({ name, service, findings, obstacle, proof, fault, line }: Ou
         .slice(0, MOST_CAUSES)
         .flatMap(({ text, steps }) => [`Cause: ${text}`, fix(steps)]),
       ...(isCutOff ? [`Until then, this traffic ${whileDown(service.onFailure)}.`] : []),
-      "Then run 'arctic setup' again; it keeps what it has made.",
+      "Then run 'arctic setup' again; it keeps the completed steps.",
     ],
   };
 }
@@ -143,14 +143,14 @@ function gapsOf({
     leftOut.length > 0 &&
       change(
         mayNotRoute,
-        `Traffic to ${leftOut.join(', ')} behind ${exit} goes directly, NOT encrypted. To carry it`,
+        `Traffic to ${leftOut.join(', ')} behind ${exit} is bypassed, NOT encrypted. To carry it`,
         `arctic routes add --service ${service} --priority 100 --dest-cidr ${leftOut.join()}`,
       ),
     (onFailure === 'reject' || keepsSource === true) &&
       hasReverse === false &&
       change(
         isLimited,
-        `Traffic that ${exit}'s site begins is NOT encrypted. To carry it`,
+        `Traffic that starts at ${exit}'s site is NOT encrypted. To carry it`,
         `arctic services reverse ${service}`,
       ),
   ].flatMap((one) => (one ? { label: '', steps: [one] } : []));
@@ -164,7 +164,7 @@ export function verdictOf(outcome: Outcome): Verdict {
   const warned =
     count === 0
       ? []
-      : [`Mind the ${count === 1 ? 'warning' : `${count} warnings`} above, or in 'arctic doctor'.`];
+      : [`Review the ${count === 1 ? 'warning' : `${count} warnings`} above, or run 'arctic doctor'.`];
   if (service === undefined) {
     const place = peers === 1 ? 'the first host of its cluster' : `one of ${peers} hosts in the cluster`;
     return { works: true, headline: `Ready: ${name} is ${place}.`, details: warned };

@@ -39,7 +39,7 @@ export const refuseFlag = (flag: string, fault: string): never => {
 };
 
 export const missing = (what: string, flags: string): never => {
-  throw usageFailure(`setup needs ${what}: give ${flags}, or answer its questions on a terminal.`);
+  throw usageFailure(`setup needs ${what}: give ${flags}, or run setup in a terminal.`);
 };
 
 /** The value of a flag that passes the check of its question. */

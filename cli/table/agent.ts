@@ -5,7 +5,7 @@ const ROOT: Flag = {
   name: 'root',
   type: 'text',
   value: 'DIR',
-  summary: 'Write below this directory, for an image. Does not call systemd.',
+  summary: 'Install under this directory, to build an image. Does not call systemd.',
   completes: 'directory',
 };
 
@@ -29,7 +29,8 @@ export const AGENT: Group = {
         {
           name: 'release-rules',
           type: 'boolean',
-          summary: 'Let an older version manage the routing rules of a killed agent, then exit.',
+          summary:
+            "Release a killed agent's routing rules so that an older version can manage them, then exit.",
         },
         {
           name: 'load-guard',
@@ -134,10 +135,10 @@ export const AGENT: Group = {
         },
       ],
       examples: [
-        { line: 'arctic agent uninstall --yes', says: 'the event log, keys and settings stay' },
+        { line: 'arctic agent uninstall --yes', says: 'keep the event log, keys and settings' },
         {
           line: 'arctic agent uninstall --purge --yes',
-          says: "delete Arctic's files; other files in its directories stay",
+          says: "delete Arctic's files; keep other files in its directories",
         },
       ],
       standalone: true,
@@ -149,15 +150,15 @@ export const AGENT: Group = {
 
 export const BOOTSTRAP: Group = {
   name: 'bootstrap',
-  summary: 'Make a fresh agent the first peer of a cluster.',
+  summary: 'Make a new agent the first peer of a cluster.',
   commands: [
     {
       name: 'bootstrap',
       changes: true,
       refuses: ['peer'],
-      summary: 'Make a fresh agent the first peer of a cluster.',
+      summary: 'Make a new agent the first peer of a cluster.',
       description:
-        'Installs the license on a fresh agent, which becomes the only peer of a new cluster. The command saves ' +
+        'Installs the license on a new agent, which becomes the only peer of a new cluster. The command saves ' +
         'the first credential to the configuration, and makes this cluster the current one.',
       flags: [
         {

@@ -2,26 +2,28 @@ import type { Group } from '../command.ts';
 
 export const CLUSTER: Group = {
   name: 'cluster',
-  summary: 'The cluster as a whole.',
+  summary: 'Inspect and manage the cluster.',
   commands: [
     {
       name: 'cluster identity',
       summary: 'Show which cluster an agent belongs to (needs no credentials).',
-      examples: [{ line: 'arctic cluster identity --url http://10.0.0.2:8080', says: 'of another agent' }],
+      examples: [{ line: 'arctic cluster identity --url http://10.0.0.2:8080', says: 'query another agent' }],
       json: { api: 'ClusterIdentity' },
       load: async () => (await import('../commands/cluster.ts')).identity,
     },
     {
       name: 'cluster status',
       summary: 'Show the replication state of each peer.',
-      examples: [{ line: 'arctic cluster status', says: 'state, lag, log head and digest of every peer' }],
+      examples: [
+        { line: 'arctic cluster status', says: 'show the state, lag, log head and digest of every peer' },
+      ],
       json: { api: 'ClusterStatus' },
       load: async () => (await import('../commands/cluster.ts')).status,
     },
     {
       name: 'cluster sync',
       summary: 'Run a gossip round and a full pass of every reconciler now.',
-      examples: [{ line: 'arctic cluster sync', says: 'instead of waiting for the next heartbeat' }],
+      examples: [{ line: 'arctic cluster sync', says: 'sync without waiting for the next heartbeat' }],
       json: { api: 'Triggered' },
       load: async () => (await import('../commands/cluster.ts')).sync,
     },
@@ -32,7 +34,9 @@ export const CLUSTER: Group = {
       description:
         "A new host then needs a token from 'arctic peers invite', or an operator must add it on a member. " +
         'Members and traffic are not affected. All members must run v1.5.0 or later.',
-      examples: [{ line: 'arctic cluster close', says: 'before you hand out an audit export' }],
+      examples: [
+        { line: 'arctic cluster close', says: 'close the cluster before you share an audit export' },
+      ],
       json: { api: 'Admission' },
       load: async () => (await import('../commands/invitations.ts')).close,
     },
@@ -47,7 +51,7 @@ export const CLUSTER: Group = {
     {
       name: 'cluster lock',
       summary: 'Show who holds the cluster lock.',
-      examples: [{ line: 'arctic cluster lock', says: "the lease that 'compose apply' holds, if any" }],
+      examples: [{ line: 'arctic cluster lock', says: "show the lock that 'compose apply' holds, if any" }],
       json: { api: 'LockAnswer' },
       load: async () => (await import('../commands/cluster.ts')).lock,
     },
@@ -65,28 +69,29 @@ export const CLUSTER: Group = {
     {
       name: 'cluster resume',
       changes: true,
-      summary: 'Let a restored host accept changes without the members that are gone.',
+      summary: 'Let a restored host accept changes without waiting for lost members.',
       description:
-        "A restored host refuses changes until its members have answered, and 'arctic status' names the silent ones. Use this " +
-        'command only if those are permanently lost. If one returns with newer events of this host, the history forks.',
-      examples: [{ line: 'arctic cluster resume', says: 'a branch is gone for good' }],
+        "A restored host is read-only until the other members have responded; 'arctic status' lists those that have not. Use this " +
+        'command only if those members are permanently lost. If one returns with newer events from this host, the history forks.',
+      examples: [{ line: 'arctic cluster resume', says: 'after a branch is permanently lost' }],
       json: { api: 'Resumed' },
       load: async () => (await import('../commands/cluster.ts')).resume,
     },
     {
       name: 'cluster rewind',
       changes: true,
-      summary: "End a fork of this host's own history.",
+      summary: "Resolve a fork in this host's history.",
       description:
-        'A host that was changed after its return to a snapshot has two histories. This command lists the changes made since ' +
-        'that return, drops them, and restarts the agent, which then fetches the history that the members hold. Dropped removals, ' +
-        'limits and revocations are made again. All members keep a record of the rewind, and the former log stays in DATA_DIR. ' +
-        'Limited members that hold the dropped changes rewind by themselves. A rewind resets open connections.',
+        'If a host is reverted to a snapshot and then changed, its history forks. This command lists the changes made since ' +
+        'the revert, drops them, and restarts the agent, which then fetches the history that the members hold. Dropped removals, ' +
+        'limits and revocations are applied again. All members keep a record of the rewind, and the former log stays in DATA_DIR. ' +
+        'Limited members that hold the dropped changes rewind automatically. A rewind resets open connections.',
       flags: [
         {
           name: 'members',
           type: 'boolean',
-          summary: "Keep this host's history, and drop that of the members. Only on the only full member.",
+          summary:
+            "Keep this host's history, and drop the members' copy. This host must be the only full member.",
         },
         {
           name: 'dry-run',
@@ -97,12 +102,15 @@ export const CLUSTER: Group = {
           name: 'repeat',
           negated: true,
           type: 'boolean',
-          summary: 'Do not make the dropped removals, limits and revocations again.',
+          summary: 'Do not reapply the dropped removals, limits and revocations.',
         },
       ],
       examples: [
-        { line: 'arctic cluster rewind', says: "when 'arctic doctor' reports own-history-forked" },
-        { line: 'arctic cluster rewind --members --dry-run', says: 'see the changes of the other history' },
+        { line: 'arctic cluster rewind', says: 'resolve the condition own-history-forked' },
+        {
+          line: 'arctic cluster rewind --members --dry-run',
+          says: 'list the changes that the members would lose',
+        },
       ],
       json: { anyOf: [{ api: 'Rewound' }, { api: 'RewindPlan' }] },
       load: async () => (await import('../commands/rewind.ts')).rewind,
@@ -110,9 +118,9 @@ export const CLUSTER: Group = {
     {
       name: 'cluster init',
       changes: true,
-      summary: 'Initialise the cluster record.',
-      flags: [{ name: 'force', type: 'boolean', summary: 'Initialise it even if it exists.' }],
-      examples: [{ line: 'arctic cluster init --force', says: 'initialise it again' }],
+      summary: 'Initialize the cluster record.',
+      flags: [{ name: 'force', type: 'boolean', summary: 'Initialize it even if it exists.' }],
+      examples: [{ line: 'arctic cluster init --force', says: 'initialize it again' }],
       json: { api: 'InitAnswer' },
       load: async () => (await import('../commands/cluster.ts')).init,
     },

@@ -12,7 +12,7 @@ const FILE_FLAG: Flag = {
   short: 'f',
   type: 'text',
   value: 'FILE',
-  summary: 'The same as the argument FILE.',
+  summary: 'Compose file, as an alternative to the FILE argument.',
   completes: 'file',
 };
 const ENV_FILE: Flag = {
@@ -20,13 +20,13 @@ const ENV_FILE: Flag = {
   type: 'text',
   value: 'FILE',
   // biome-ignore lint/suspicious/noTemplateCurlyInString: the notation of the file
-  summary: 'NAME=value lines for ${NAME} in the file; the environment takes precedence.',
+  summary: 'File of NAME=value pairs for ${NAME} in the compose file; the environment takes precedence.',
   completes: 'file',
 };
 const PRUNE: Flag = {
   name: 'prune',
   type: 'boolean',
-  summary: 'Delete services that the file does not have; peers are never deleted.',
+  summary: 'Delete services that are not in the file; peers are never deleted.',
 };
 const IGNORE: Flag = {
   name: 'ignore-unreachable',
@@ -45,12 +45,12 @@ const DRY_RUN: Flag = { name: 'dry-run', type: 'boolean', summary: 'Show the pla
 
 export const COMPOSE: Group = {
   name: 'compose',
-  summary: 'A cluster as a file: plan, apply and roll back.',
+  summary: 'Manage the cluster from a file: plan, apply and roll back.',
   commands: [
     {
       name: 'compose init',
       actsOn: 'files',
-      summary: 'Write a cluster.yaml to start from.',
+      summary: 'Write an example cluster.yaml.',
       description: 'Writes a compose file with an example of every key. An existing file is kept.',
       args: [FILE],
       flags: [FILE_FLAG],
@@ -70,13 +70,13 @@ export const COMPOSE: Group = {
           short: 'f',
           type: 'text',
           value: 'FILE',
-          summary: 'Write it there instead of to stdout.',
+          summary: 'Write to this file instead of stdout.',
           completes: 'file',
         },
       ],
       examples: [
-        { line: 'arctic compose export > cluster.yaml', says: 'the cluster as it is, as a file' },
-        { line: 'arctic compose export --json', says: 'the same for a script' },
+        { line: 'arctic compose export > cluster.yaml', says: 'save the current cluster as a file' },
+        { line: 'arctic compose export --json', says: 'export for a script' },
       ],
       json: { schema: 'EXPORTED' },
       load: async () => (await import('../commands/compose.ts')).exportCluster,
@@ -86,7 +86,7 @@ export const COMPOSE: Group = {
       actsOn: 'files',
       summary: 'Reformat a compose file.',
       description:
-        'Reformats a compose file with two spaces of indentation and no folded lines. It keeps comments and blank lines.',
+        'Reformats a compose file with two spaces of indentation and no wrapping. It keeps comments and vertical spacing.',
       args: [FILE],
       flags: [
         FILE_FLAG,
@@ -97,8 +97,8 @@ export const COMPOSE: Group = {
         },
       ],
       examples: [
-        { line: 'arctic compose fmt', says: 'cluster.yaml in place' },
-        { line: 'arctic compose fmt --check', says: 'in a pipeline' },
+        { line: 'arctic compose fmt', says: 'reformat cluster.yaml in place' },
+        { line: 'arctic compose fmt --check', says: 'for CI or a script' },
       ],
       standalone: true,
       json: { schema: 'FORMATTED' },
@@ -107,17 +107,17 @@ export const COMPOSE: Group = {
     {
       name: 'compose validate',
       actsOn: 'files',
-      summary: 'Check a compose file without asking any agent.',
+      summary: 'Check a compose file without contacting an agent.',
       description:
-        'Checks the structure, names, references and CIDRs of a compose file. Shows each error with its line and ' +
-        'column. Exit code 3 if the file has an error.',
+        'Checks the structure, names, references and CIDRs of a compose file. Shows each error with its ' +
+        'position. Exit code 3 if the file has an error.',
       args: [FILE],
       flags: [FILE_FLAG, ENV_FILE],
       examples: [
         { line: 'arctic compose validate', says: 'check cluster.yaml' },
         {
           line: 'arctic compose validate prod.yaml --env-file prod.env --json',
-          says: 'the errors as JSON, for an editor',
+          says: 'print errors as JSON, for an editor',
         },
       ],
       standalone: true,
@@ -135,7 +135,7 @@ export const COMPOSE: Group = {
       flags: [FILE_FLAG, PRUNE, IGNORE, CREDENTIALS, ENV_FILE, STRICT],
       examples: [
         { line: 'arctic compose diff', says: 'show the plan' },
-        { line: 'arctic compose diff --prune', says: 'with the services that would be deleted' },
+        { line: 'arctic compose diff --prune', says: 'include the services that would be deleted' },
       ],
       json: { schema: 'PLAN' },
       load: async () => (await import('../commands/compose.ts')).diff,
@@ -173,12 +173,12 @@ export const COMPOSE: Group = {
         STRICT,
       ],
       examples: [
-        { line: 'arctic compose apply', says: 'show the plan, ask, apply' },
-        { line: 'arctic compose apply --dry-run', says: 'only the plan' },
-        { line: 'arctic compose apply prod.yaml --yes --json', says: 'in a pipeline' },
+        { line: 'arctic compose apply', says: 'show the plan, confirm, and apply' },
+        { line: 'arctic compose apply --dry-run', says: 'show only the plan' },
+        { line: 'arctic compose apply prod.yaml --yes --json', says: 'for CI or a script' },
         {
           line: 'arctic compose apply --credentials-file ci.json --env-file prod.env --prune --yes',
-          says: 'with separate credentials, deleting services that the file lacks',
+          says: 'use separate credentials, and delete services that are not in the file',
         },
       ],
       json: { schema: 'RUN' },

@@ -5,13 +5,15 @@ const CREDENTIAL: Argument = { name: 'CREDENTIAL', required: true, summary: 'Nam
 export const CREDENTIALS: Group = {
   name: 'credentials',
   aliases: ['credential'],
-  summary: 'OAuth2 clients of the API.',
+  summary: 'Manage API credentials (OAuth2 clients).',
   commands: [
     {
       name: 'credentials list',
       aliases: ['credentials ls'],
       summary: 'List the credentials.',
-      examples: [{ line: 'arctic credentials list', says: 'names, scopes and the last use on this host' }],
+      examples: [
+        { line: 'arctic credentials list', says: 'show names, scopes and the last use on this host' },
+      ],
       json: { api: 'Credential', list: true },
       load: async () => (await import('../commands/credentials.ts')).list,
     },
@@ -44,7 +46,7 @@ export const CREDENTIALS: Group = {
       examples: [
         {
           line: 'arctic credentials create --name monitoring --scopes peers.read,services.read',
-          says: 'a client that only reads',
+          says: 'a read-only client',
         },
         {
           line: 'arctic credentials create --name auditor --scopes audit.read',
@@ -52,7 +54,7 @@ export const CREDENTIALS: Group = {
         },
         {
           line: 'arctic credentials create --update-config --recovery-token-file /etc/arctic/recovery.token',
-          says: 'on the host of an agent, when its credentials are lost or revoked',
+          says: "on an agent's host, recover from lost or revoked credentials",
         },
       ],
       json: { anyOf: [{ api: 'NewCredential' }, { api: 'NewCredential', without: ['client_secret'] }] },
@@ -61,7 +63,7 @@ export const CREDENTIALS: Group = {
     {
       name: 'credentials rename',
       changes: true,
-      summary: 'Name or rename a credential; its past events show the name too.',
+      summary: 'Name or rename a credential; past events also show the new name.',
       args: [CREDENTIAL, { name: 'NAME', required: true, summary: 'The new name.' }],
       examples: [
         {
@@ -81,7 +83,7 @@ export const CREDENTIALS: Group = {
       examples: [
         {
           line: 'arctic credentials revoke monitoring --yes',
-          says: 'its tokens are refused from now on',
+          says: 'its access tokens stop working immediately',
         },
       ],
       json: { schema: 'REVOKED' },
@@ -92,7 +94,7 @@ export const CREDENTIALS: Group = {
       changes: true,
       summary: 'Give the shared credential of the cluster a new secret.',
       description:
-        'Gives the shared credential of the cluster a new secret, which is shown once. The old secret stays ' +
+        "Gives the cluster's shared credential a new secret, which is shown once. The old secret stays " +
         'valid for 24 hours.',
       flags: [
         {

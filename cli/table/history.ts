@@ -34,7 +34,7 @@ export const EFFECTIVE: Flag = {
 export const ALL_MEMBERS: Flag = {
   name: 'all',
   type: 'boolean',
-  summary: 'Ask every member. Exit code 4 if one gives no answer.',
+  summary: 'Query every member. Exit code 4 if one does not respond.',
 };
 
 export const RECENT: Flag = { ...SINCE, summary: 'Look back to this position or time (default 1h).' };
@@ -67,7 +67,7 @@ const FILTERS: readonly Flag[] = [
 export const EVENTS: Group = {
   name: 'events',
   aliases: ['event'],
-  summary: 'The event log of a host.',
+  summary: "Read a host's event log.",
   commands: [
     {
       name: 'events list',
@@ -156,7 +156,7 @@ export const EVENTS: Group = {
       ],
       examples: [
         { line: 'arctic events tail -f', says: 'watch what happens' },
-        { line: 'arctic events tail -f --after 4711', says: 'resume after the last line shown' },
+        { line: 'arctic events tail -f --after 4711', says: 'resume after the last event shown' },
         { line: 'arctic events tail -n 5 --type reconcile.failed', says: 'the last five failures' },
         {
           line: 'arctic events tail -f --json --without-license --cursor-file cursor',
@@ -171,7 +171,7 @@ export const EVENTS: Group = {
 
 export const REPLAY: Group = {
   name: 'replay',
-  summary: 'The desired state at any time in the past.',
+  summary: 'Show the desired state at any time in the past.',
   commands: [
     {
       name: 'replay',
@@ -218,7 +218,7 @@ export const REPLAY: Group = {
           says: 'the routes at that time',
         },
         { line: 'arctic replay --diff-with 10m', says: 'the changes of the last ten minutes' },
-        { line: 'arctic replay --until 08:30 --effective', says: 'the state that this host had then' },
+        { line: 'arctic replay --until 08:30 --effective', says: 'the state of this host at that time' },
         {
           line: 'arctic replay --db arctic.db --verify',
           says: 'check a copy of a database, without an agent',
@@ -239,7 +239,7 @@ export const REPLAY: Group = {
 
 export const DRIFT: Group = {
   name: 'drift',
-  summary: 'Differences between the kernel and the desired state.',
+  summary: 'Compare the kernel with the desired state.',
   commands: [
     {
       name: 'drift',
@@ -267,7 +267,7 @@ export const DRIFT: Group = {
         },
         {
           line: 'arctic drift --at 2026-03-01T12:00:00Z',
-          says: 'the differences at that time, and their authors',
+          says: 'the differences at that time, and what caused them',
         },
         { line: 'arctic drift --json', says: 'for a monitoring script' },
       ],
@@ -313,7 +313,7 @@ export const AUDIT: Group = {
           name: 'format',
           type: 'text',
           value: 'FORMAT',
-          summary: 'jsonl (default) and csv carry the proof; report is a CSV in sentences, for people.',
+          summary: 'jsonl (default) and csv include the proof; report is a human-readable CSV.',
           choices: ['jsonl', 'csv', 'report'],
         },
         {
@@ -329,13 +329,13 @@ export const AUDIT: Group = {
         {
           name: 'without-license',
           type: 'boolean',
-          summary: 'Replace the events that contain the license by their hashes. The file still verifies.',
+          summary: 'Replace the events that contain the license with their hashes. The file still verifies.',
         },
         {
           name: 'with-witnesses',
           type: 'boolean',
           summary:
-            "Add the other hosts' signatures over this host's history, for 'audit verify --witnesses'.",
+            "Add the other hosts' countersignatures of this host's history, for 'audit verify --witnesses'.",
         },
         {
           name: 'file',
@@ -378,9 +378,9 @@ export const AUDIT: Group = {
     {
       name: 'audit verify',
       actsOn: 'files',
-      summary: 'Check a bundle, an export or a series, without an agent; names every fault.',
+      summary: 'Check a bundle, an export or a series, without an agent; lists each error.',
       description:
-        'Exit code 1 if a line is missing, added, moved, altered or forged, or if the host lost local events of the period without a restore. With --root-key, the export must be ' +
+        'Exit code 1 if a record is missing, added, moved, altered or forged, or if the host lost local events of the period without a restore. With --root-key, the export must be ' +
         "sealed. Without it, the command trusts the key in the file: compare that key with 'arctic cluster " +
         "identity' on the exporting host. The files of one host must form a series without gaps or overlaps, in any " +
         'order. To check a report, give a full export of the same host with --against.',
@@ -411,13 +411,13 @@ export const AUDIT: Group = {
           name: 'witnesses',
           type: 'integer',
           value: 'N',
-          summary: 'So many other hosts of --root-key must have signed this history up to its end.',
+          summary: 'Number of other hosts in --root-key that must have countersigned the whole history.',
         },
         { ...SINCE, summary: 'With --against: every event from this position or time on must have a row.' },
         {
           ...UNTIL,
           summary:
-            'With --against: every event up to this position or time must have a row. With --witnesses: the history must be fixed up to this time.',
+            'With --against: every event up to this position or time must have a row. With --witnesses: the history must be countersigned up to this time.',
         },
       ],
       examples: [
@@ -431,7 +431,7 @@ export const AUDIT: Group = {
         },
         {
           line: 'arctic audit verify march.jsonl --root-key hq.json,paris.json,rome.json --witnesses 2',
-          says: 'two other hosts have fixed this history',
+          says: 'require countersignatures from two other hosts',
         },
       ],
       standalone: true,

@@ -21,9 +21,9 @@ export const LICENSE: Group = {
     {
       name: 'license install',
       changes: true,
-      summary: 'Install a newer license of the same customer.',
+      summary: 'Install a newer license for the same customer.',
       description:
-        'Installs a newer license of the same customer. If it allows fewer nodes than the cluster has, the ' +
+        'Installs a newer license for the same customer. If it allows fewer nodes than the cluster has, the ' +
         'services of the newest members stop. The command then names these members and asks first.',
       args: [
         {
@@ -40,9 +40,9 @@ export const LICENSE: Group = {
     {
       name: 'license root create',
       actsOn: 'files',
-      summary: 'Make a license root: the key pair that signs licenses.',
+      summary: 'Create a license root: the key pair that signs licenses.',
       description:
-        'Makes a license root, so that you can issue your own licenses. Keep root.key secret: it signs them. ' +
+        'Creates a license root, so that you can issue your own licenses. Keep root.key secret: it signs them. ' +
         'Copy root.pub to trust-roots/ in the configuration directory of every host. Needs no agent.',
       flags: [
         {

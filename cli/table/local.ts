@@ -3,7 +3,7 @@ import type { Argument, Group } from '../command.ts';
 const CLUSTER: Argument = {
   name: 'CLUSTER',
   required: true,
-  summary: 'Cluster of the configuration, by id or name.',
+  summary: 'Id or name of a cluster in the configuration.',
   completes: 'cluster',
 };
 
@@ -19,11 +19,11 @@ export const HEALTH: Group = {
         {
           name: 'exits',
           type: 'boolean',
-          summary: 'Like --readyz, but also fail if a service of this entry has no exit or bypasses it.',
+          summary: 'Like --readyz, but also fail if a service that enters here has no exit or is bypassed.',
         },
       ],
       examples: [
-        { line: 'arctic health', says: 'check that the agent answers' },
+        { line: 'arctic health', says: 'check that the agent responds' },
         {
           line: 'arctic health --readyz --url http://10.0.0.2:8080',
           says: 'check that another agent is ready',
@@ -37,13 +37,13 @@ export const HEALTH: Group = {
 
 export const DOCTOR: Group = {
   name: 'doctor',
-  summary: 'Find problems and their remedies.',
+  summary: 'Find problems and suggest fixes.',
   commands: [
     {
       name: 'doctor',
       summary: 'Check host, kernel, ports, clock, peers, license, database and drift.',
       description:
-        'Checks this host, queries its agent and gives a remedy for each problem. Works while the agent is ' +
+        'Checks this host, queries its agent and suggests a fix for each problem. Works while the agent is ' +
         "down. With the --url of another host it shows that agent's own findings. Exit code 1 for a critical " +
         'problem, otherwise 0.',
       flags: [
@@ -62,7 +62,7 @@ export const DOCTOR: Group = {
 
 export const CONFIG: Group = {
   name: 'config',
-  summary: 'The configuration of this command line.',
+  summary: "Manage the command line's configuration.",
   commands: [
     {
       name: 'config view',
@@ -84,12 +84,12 @@ export const CONFIG: Group = {
     {
       name: 'config rename',
       actsOn: 'files',
-      summary: 'Give a cluster another name here.',
+      summary: 'Rename a cluster in this configuration.',
       args: [CLUSTER, { name: 'NAME', required: true, summary: 'New name.' }],
       examples: [
         {
           line: 'arctic config rename clu_01JD0000000000000000000000 production',
-          says: 'a name to remember',
+          says: 'use a memorable name',
         },
       ],
       json: { schema: 'RENAMED' },
@@ -108,7 +108,7 @@ export const CONFIG: Group = {
         },
       ],
       examples: [
-        { line: 'arctic config delete-peer paris --yes', says: 'commands no longer try its addresses' },
+        { line: 'arctic config delete-peer paris --yes', says: "stop trying this peer's addresses" },
       ],
       json: { schema: 'DELETED_PEER' },
       load: async () => (await import('../commands/config.ts')).deletePeer,

@@ -2,7 +2,7 @@ import type { Group } from '../command.ts';
 
 export const LOG: Group = {
   name: 'log',
-  summary: 'The database of the event log on this host.',
+  summary: "Check this host's event log database.",
   commands: [
     {
       name: 'log verify',
@@ -11,8 +11,8 @@ export const LOG: Group = {
       description:
         "Reads the agent's database on this host, or another with --db. The agent may be running or stopped. By " +
         'default it checks the newest thousand events, the end of every chain and the signed checkpoints. --full ' +
-        'checks every event, every signature and the file itself. Exit code 3 for a fault; the message gives its ' +
-        'position and remedy.',
+        'checks every event, every signature and the file itself. Exit code 3 for an error; the message gives its ' +
+        'position and a fix.',
       flags: [
         {
           name: 'db',
@@ -24,8 +24,11 @@ export const LOG: Group = {
         { name: 'full', type: 'boolean', summary: 'Every event, not only the newest.' },
       ],
       examples: [
-        { line: 'arctic log verify', says: "the agent's start-up checks" },
-        { line: 'arctic log verify --full --db /backup/arctic.db', says: 'every event of a copy' },
+        { line: 'arctic log verify', says: 'run the checks that the agent runs at startup' },
+        {
+          line: 'arctic log verify --full --db /backup/arctic.db',
+          says: 'check every event in a copy of the database',
+        },
       ],
       standalone: true,
       json: { schema: 'LOG_VERIFIED' },

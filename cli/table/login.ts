@@ -34,13 +34,13 @@ export const LOGIN: Group = {
           name: 'fingerprint',
           type: 'text',
           value: 'SHA256',
-          summary: 'Accept only this certificate, without a question. --yes does not replace this flag.',
+          summary: 'Accept only this certificate, without a prompt. --yes does not replace this flag.',
         },
       ],
       examples: [
         {
           line: 'arctic login 10.2.0.10',
-          says: 'asks about the certificate, then for the ID and the secret',
+          says: 'confirm the certificate, then enter the ID and the secret',
         },
         {
           line: 'arctic login 10.2.0.10 --credentials-file ci.json --fingerprint "$FINGERPRINT"',

@@ -28,8 +28,8 @@ export const PEERS: Group = {
       aliases: ['peers ls'],
       summary: 'List the peers.',
       flags: [
-        { name: 'local', type: 'boolean', summary: "Only the queried agent's own peer." },
-        { name: 'remote', type: 'boolean', summary: 'Only the other peers.' },
+        { name: 'local', type: 'boolean', summary: 'Show only the queried agent.' },
+        { name: 'remote', type: 'boolean', summary: 'Show only the other peers.' },
       ],
       examples: [
         { line: 'arctic peers list', says: 'all members with their state' },
@@ -43,19 +43,19 @@ export const PEERS: Group = {
       aliases: ['peers show'],
       summary: 'Show one peer.',
       description:
-        'Shows a peer and the measured line to it. It also shows its uplinks, the paths over them, and the current limit of each active service.',
+        "Shows a peer and the measurements of the link to it. It also shows the peer's uplinks, their paths, and the current bottleneck of each active service.",
       args: [PEER],
-      examples: [{ line: 'arctic peers get london', says: 'everything known about one member' }],
+      examples: [{ line: 'arctic peers get london', says: 'show all details of one member' }],
       json: { api: 'PeerWithServices' },
       load: async () => (await import('../commands/peers.ts')).get,
     },
     {
       name: 'peers add',
       changes: true,
-      summary: 'Handshake with another agent and admit it.',
+      summary: 'Add another agent to the cluster.',
       description:
         'Makes the agent handshake with another agent and admit it to the cluster. Both must be bootstrapped ' +
-        "with licenses of one customer. This agent must reach the other's API port. Traffic needs TCP and UDP " +
+        "with licenses for the same customer. This agent must reach the other's API port. Traffic needs TCP and UDP " +
         '61000 and UDP 51840, open on at least one of the two hosts. The output names closed ports under Reason. ' +
         'If the other agent already has peers, credentials, services or invitations, the command lists them ' +
         'first and asks at a terminal.',
@@ -66,12 +66,12 @@ export const PEERS: Group = {
         { name: 'name', type: 'text', value: 'NAME', summary: 'Name for the peer (default: its own).' },
         ...ROLE_FLAGS,
         REPLACE,
-        { ...DRY_RUN, summary: 'List what the other agent would bring, and do not add it.' },
+        { ...DRY_RUN, summary: 'List what would be merged from the other agent, and do not add it.' },
       ],
       examples: [
         { line: 'arctic peers add 10.0.0.2:8080', says: 'admit the agent on 10.0.0.2' },
         { line: 'arctic peers add [2001:db8::2]:8080 --name paris', says: 'by IPv6, with a name' },
-        { line: 'arctic peers add 10.0.0.2:8080 --role limited', says: 'as a branch' },
+        { line: 'arctic peers add 10.0.0.2:8080 --role limited', says: 'add it as a limited member' },
         { line: 'arctic peers add 10.0.0.2:8080 --trace', says: 'see the HTTP exchange when it fails' },
       ],
       json: { anyOf: [{ api: 'Peer' }, { api: 'MergePreview' }] },
@@ -83,7 +83,7 @@ export const PEERS: Group = {
       summary: 'Create an invitation that lets one host join.',
       description:
         "Prints a token for 'arctic setup --join', or for 'arctic peers add' on a host that is already bootstrapped. The token " +
-        'works once and is shown once. The new host needs the license, and must reach the member that issued the token. It becomes a full member unless --role or --replace says otherwise.',
+        'works once and is shown once. The new host needs the license, and must reach the member that issued the token. It becomes a full member unless --role or --replace sets a different role.',
       flags: [
         { name: 'expires', type: 'text', value: 'TIME', summary: 'Lifetime (default 24h, at most 30d).' },
         ...ROLE_FLAGS,
@@ -91,8 +91,11 @@ export const PEERS: Group = {
       ],
       examples: [
         { line: 'arctic peers invite --expires 1h', says: 'print the command for the next host' },
-        { line: 'arctic peers invite --role limited --reach 10.2.0.0/16', says: 'the same for a branch' },
-        { line: 'arctic peers invite --replace paris', says: 'for the new host of a dead branch' },
+        { line: 'arctic peers invite --role limited --reach 10.2.0.0/16', says: 'invite a branch' },
+        {
+          line: 'arctic peers invite --replace paris',
+          says: 'invite a replacement for a failed branch host',
+        },
       ],
       json: { api: 'NewInvitation' },
       load: async () => (await import('../commands/invitations.ts')).invite,
@@ -110,7 +113,7 @@ export const PEERS: Group = {
       summary: 'Revoke an unused invitation.',
       args: [{ name: 'INVITATION', required: true, summary: "Id from 'arctic peers invitations'." }],
       examples: [
-        { line: 'arctic peers uninvite inv_01JD0000000000000000000000', says: 'its token has leaked' },
+        { line: 'arctic peers uninvite inv_01JD0000000000000000000000', says: 'revoke a leaked token' },
       ],
       json: { api: 'Invitation' },
       load: async () => (await import('../commands/invitations.ts')).revoke,
@@ -123,17 +126,20 @@ export const PEERS: Group = {
       flags: [...PEER_SETTINGS.map(flagOf), DRY_RUN],
       examples: [
         { line: 'arctic peers update paris --name paris-1', says: 'rename' },
-        { line: 'arctic peers update paris --address 203.0.113.9:8080', says: 'it has moved' },
-        { line: 'arctic peers update paris --tproxy-port 62000', says: 'its router forwards 62000' },
-        { line: 'arctic peers update paris --uplinks wan1,wan2', says: 'use both of its lines' },
+        { line: 'arctic peers update paris --address 203.0.113.9:8080', says: 'the peer has a new address' },
+        {
+          line: 'arctic peers update paris --tproxy-port 62000',
+          says: "the peer's router forwards port 62000",
+        },
+        { line: 'arctic peers update paris --uplinks wan1,wan2', says: 'use both uplinks' },
         {
           line: 'arctic peers update paris --uplinks wan1 --standby-uplinks lte0',
-          says: 'keep a metered line in reserve',
+          says: 'keep a metered uplink as a standby',
         },
         { line: 'arctic peers update paris --api-access internal', says: 'close its API to clients' },
         {
           line: 'arctic peers update paris --role limited --reach 10.2.0.0/16',
-          says: 'take its rights over the cluster',
+          says: 'make the peer a limited member',
         },
       ],
       json: orDryRun({ api: 'PeerWithLine' }),
@@ -149,7 +155,7 @@ export const PEERS: Group = {
         'credentials created on that host, except the one that you are using.',
       args: [PEER],
       flags: [DRY_RUN],
-      examples: [{ line: 'arctic peers delete paris --yes', says: 'remove it without being asked' }],
+      examples: [{ line: 'arctic peers delete paris --yes', says: 'remove the peer without a prompt' }],
       json: orDryRun({ api: 'RemovedPeer' }),
       load: async () => (await import('../commands/peers.ts')).remove,
     },
@@ -160,7 +166,7 @@ export const PEERS: Group = {
       description:
         'A host that was reinstalled or bootstrapped again is a new peer. This command puts the new peer in ' +
         'place of the old one in every service. It also removes the old peer, if that is still a member. A new ' +
-        "peer at the old address gets the old peer's name. The successor of a limited peer is limited, with its reach. It also takes the old uplinks, unless it has its own.",
+        "peer at the old address gets the old peer's name. A peer that replaces a limited member gets the same role and reach. It also gets the old uplinks, unless it has its own.",
       args: [
         { ...PEER, name: 'OLD', summary: 'Id or name of the old peer.' },
         {
@@ -186,7 +192,7 @@ export const PEERS: Group = {
       examples: [
         {
           line: 'arctic peers remove-self --url http://10.0.0.2:8080',
-          says: 'let 10.0.0.2 leave the cluster',
+          says: 'remove 10.0.0.2 from the cluster',
         },
       ],
       json: orDryRun({ schema: 'LEFT' }),

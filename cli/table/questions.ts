@@ -3,7 +3,7 @@ import { ALL_MEMBERS, DB, RECENT, SINCE, TIMES, UNTIL } from './history.ts';
 
 export const STATUS: Group = {
   name: 'status',
-  summary: 'The problems and the last hour, on one screen.',
+  summary: "Show current problems and the last hour's changes.",
   commands: [
     {
       name: 'status',
@@ -12,12 +12,12 @@ export const STATUS: Group = {
         'Run this first in an incident. It shows each fault once, with its site and the affected services, and then the peers, ' +
         'the services, and the changes and repairs of the last hour. A full member reports on the whole cluster, and a limited ' +
         "member on itself. At a terminal the output is cut to one screen. 'arctic doctor' adds checks of the host and " +
-        `the remedies. ${TIMES}`,
+        `suggests fixes. ${TIMES}`,
       flags: [
         {
           ...ALL_MEMBERS,
           summary:
-            'Also show the paths, repairs and version of every member. Exit code 4 if one gives no answer.',
+            'Also show the paths, repairs and version of every member. Exit code 4 if one does not respond.',
         },
         {
           name: 'details',
@@ -29,16 +29,18 @@ export const STATUS: Group = {
           name: 'at',
           type: 'text',
           value: 'WHEN',
-          summary:
-            'Show the problems that the hosts recorded for this position, or within this day, minute or second.',
+          summary: 'Show the problems recorded at this log position, or during this day, minute or second.',
         },
         DB,
       ],
       examples: [
-        { line: 'arctic status', says: 'the cluster, or on a limited member that host' },
-        { line: 'arctic status --details', says: 'the report of each host' },
-        { line: 'arctic status --peer london --since yesterday', says: 'another host, further back' },
-        { line: 'arctic status --at 08:30', says: 'the problems of this morning' },
+        { line: 'arctic status', says: "show the cluster's status (on a limited member, that host's)" },
+        { line: 'arctic status --details', says: "show each host's report" },
+        {
+          line: 'arctic status --peer london --since yesterday',
+          says: 'query another host, over a longer period',
+        },
+        { line: 'arctic status --at 08:30', says: "show this morning's problems" },
       ],
       json: {
         anyOf: [{ api: 'Status' }, { api: 'StatusOfAll' }, { api: 'Problems' }, { api: 'StatusThen' }],
@@ -50,13 +52,13 @@ export const STATUS: Group = {
 
 export const WHICH: Group = {
   name: 'which',
-  summary: 'The service and route for an address.',
+  summary: 'Find the service and route for an address.',
   commands: [
     {
       name: 'which',
-      summary: 'Show the route for an address, its authors, and where the traffic goes now.',
+      summary: 'Show the route for an address, who changed it, and where the traffic goes now.',
       description:
-        'Shows the service and route that match an address on this host, and their authors. It also shows where ' +
+        'Shows the service and route that match an address on this host, and who changed them. It also shows where ' +
         `the traffic goes now, including hubs. Nothing is sent to the address. ${TIMES}`,
       args: [{ name: 'ADDRESS', required: true, summary: 'Destination, IPv4 or IPv6.' }],
       flags: [
@@ -84,7 +86,10 @@ export const WHICH: Group = {
       ],
       examples: [
         { line: 'arctic which 10.2.0.10', says: 'where this traffic goes' },
-        { line: 'arctic which 10.2.0.10 --protocol udp --port 53', says: 'where DNS to it goes' },
+        {
+          line: 'arctic which 10.2.0.10 --protocol udp --port 53',
+          says: 'where DNS queries to this address go',
+        },
         { line: 'arctic which 10.2.0.10 --from 10.1.0.7 --at 08:30', says: 'where it went this morning' },
       ],
       json: { api: 'WhichThroughHubs' },
@@ -95,7 +100,7 @@ export const WHICH: Group = {
 
 export const HISTORY: Group = {
   name: 'history',
-  summary: 'The changes of a service, route, peer or network, and why it was slow.',
+  summary: 'Show past changes, incidents and performance.',
   commands: [
     {
       name: 'history',
@@ -103,7 +108,7 @@ export const HISTORY: Group = {
       description:
         'Lists the changes of one object, even a deleted one. For a network it first lists the clients that ' +
         'could reach it, and who allowed that. For a service or network it also queries the entry and exit ' +
-        `hosts. They report when traffic was unencrypted, failed, refused or not observed. With a time in --at ` +
+        `hosts. They report when traffic was bypassed, rejected, failed or unknown. With a time in --at ` +
         `or --since, it also shows a service's past speed, its bottleneck and its largest clients. ${TIMES}`,
       args: [
         {
@@ -117,7 +122,12 @@ export const HISTORY: Group = {
       flags: [
         SINCE,
         UNTIL,
-        { name: 'at', type: 'text', value: 'WHEN', summary: 'Only this day, minute, second or position.' },
+        {
+          name: 'at',
+          type: 'text',
+          value: 'WHEN',
+          summary: 'Show only this day, minute, second or log position.',
+        },
         {
           name: 'limit',
           short: 'n',
@@ -128,8 +138,11 @@ export const HISTORY: Group = {
         DB,
       ],
       examples: [
-        { line: 'arctic history web', says: 'a service, its routes, and when it was not carried' },
-        { line: 'arctic history web --at "yesterday 14:00"', says: 'why it was slow then' },
+        { line: 'arctic history web', says: "show a service's changes, routes and incidents" },
+        {
+          line: 'arctic history web --at "yesterday 14:00"',
+          says: 'see why the service was slow at that time',
+        },
         {
           line: 'arctic history 10.1.0.0/16 --at 2026-12-03',
           says: 'who could reach a network that day, and who allowed it',

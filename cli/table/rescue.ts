@@ -29,10 +29,12 @@ export const RESTORE: Group = {
       summary: 'Replace the event log of this host with a backup.',
       description:
         'Verifies the whole backup, then moves the existing files aside. It stops and restarts the systemd unit; ' +
-        'stop any other agent yourself. On a new machine it also brings back the settings and the certificate, starts ' +
-        'the unit, and creates a credential for you. The agent refuses changes until it has fetched its newer events ' +
-        "from its members. If some are gone for good, run 'arctic cluster resume'.",
-      args: [{ name: 'FILE', required: true, summary: "Archive of 'arctic backup'.", completes: 'file' }],
+        'stop any other agent yourself. On a new machine it also restores the settings and the certificate, starts ' +
+        'the unit, and creates a credential for you. The agent is read-only until it has fetched its missing events ' +
+        "from the other members. If some are permanently gone, run 'arctic cluster resume'.",
+      args: [
+        { name: 'FILE', required: true, summary: "Archive written by 'arctic backup'.", completes: 'file' },
+      ],
       flags: [
         {
           name: 'unit',
@@ -44,7 +46,7 @@ export const RESTORE: Group = {
       examples: [
         {
           line: 'arctic restore /var/backups/arctic.tar.gz',
-          says: 'after a damaged database, or on a new machine',
+          says: 'recover from a damaged database, or move to a new machine',
         },
       ],
       json: { schema: 'RESTORED' },

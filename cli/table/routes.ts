@@ -20,7 +20,7 @@ const ROUTE: Argument = {
 export const RESET_FLOWS: Flag = {
   name: 'reset-flows',
   type: 'boolean',
-  summary: 'Reset its established connections; by default they continue.',
+  summary: "Reset the route's established connections; by default they continue.",
 };
 
 export const ROUTES: Group = {
@@ -34,7 +34,7 @@ export const ROUTES: Group = {
       summary: 'List the routes of all services, or of one.',
       description:
         "Lists routes. With --usage or --unused, it asks each service's entry for its measurements. A route's use is " +
-        'unknown if its entry does not answer or is older than v1.8.0. Such a route is never listed as unused.',
+        'unknown if its entry does not respond or is older than v1.8.0. Such a route is never listed as unused.',
       flags: [
         { ...SERVICE, required: false },
         { name: 'usage', type: 'boolean', summary: 'Show the bytes of the last week, and the last use.' },
@@ -42,7 +42,7 @@ export const ROUTES: Group = {
           name: 'unused',
           type: 'text',
           value: 'TIME',
-          summary: 'Only the routes that have carried nothing for so long, such as 90d.',
+          summary: 'Only the routes that have carried nothing for this long, such as 90d.',
         },
       ],
       examples: [
@@ -61,7 +61,7 @@ export const ROUTES: Group = {
       description:
         'Adds a route with a source network, a destination network, or both. Repeat a flag, or use commas, to ' +
         'add several routes. --protocol, --ports and --except narrow the route: other traffic takes the next ' +
-        "route, or goes directly. A route excludes the entry's directly connected networks that lie inside its " +
+        "route, or is bypassed, NOT encrypted. A route excludes the entry's directly connected networks that lie inside its " +
         'destination. The command names them; --include-local captures them too.',
       flags: [
         SERVICE,
@@ -99,7 +99,9 @@ export const ROUTES: Group = {
         'whole list. The route gets a new number if it changes between plain and narrowed.',
       args: [ROUTE],
       flags: [SERVICE, ...ROUTE_SETTINGS.map(flagOf), RESET_FLOWS, DRY_RUN],
-      examples: [{ line: 'arctic routes update 1 --service web --priority 300', says: 'a new priority' }],
+      examples: [
+        { line: 'arctic routes update 1 --service web --priority 300', says: 'change the priority' },
+      ],
       json: orDryRun({ api: 'Route' }),
       load: async () => (await import('../commands/routes.ts')).update,
     },
@@ -111,7 +113,7 @@ export const ROUTES: Group = {
       args: [ROUTE],
       flags: [SERVICE, RESET_FLOWS, DRY_RUN],
       examples: [
-        { line: 'arctic routes delete 1 --service web --yes', says: 'delete without being asked' },
+        { line: 'arctic routes delete 1 --service web --yes', says: 'delete without a prompt' },
         { line: 'arctic routes delete 1 --service web --dry-run', says: 'show where its traffic would go' },
       ],
       json: orDryRun({ schema: 'DELETED_ROUTE' }),

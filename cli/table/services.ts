@@ -20,7 +20,7 @@ const rangeText = ({ minimum, maximum, default: usual }: (typeof BOUNDS)[keyof t
 export const SERVICES: Group = {
   name: 'services',
   aliases: ['service'],
-  summary: 'Carry traffic from a source peer to a target peer.',
+  summary: 'Manage services, which carry traffic between two peers.',
   commands: [
     {
       name: 'services list',
@@ -30,9 +30,9 @@ export const SERVICES: Group = {
         'Lists the services. FLAGS: F fallback exits, I own interface, L locked, T fully transparent, Q bandwidth limit. ' +
         "The service's entry reports STATUS: applied, pending or failed. It shows fallback while a fallback exit " +
         'is in use, and tcp-only while the tunnel is down. While the service is stopped or reaches no exit, it shows ' +
-        'direct (not encrypted) or refused. Faults in the traffic appear as unencrypted, dropped or failing. ' +
-        'A word that begins with hub- is the status of a service that carries the traffic on. STATUS is ' +
-        "unknown if the entry does not answer. 'services get' gives the reason.",
+        'direct (bypassed, NOT encrypted) or refused (rejected). Traffic problems appear as unencrypted, dropped or failing. ' +
+        'A status that begins with hub- belongs to the service that forwards the traffic at a hub. STATUS is ' +
+        "unknown if the entry does not respond. 'services get' gives the reason.",
       flags: [
         {
           name: 'source-peer',
@@ -112,7 +112,10 @@ export const SERVICES: Group = {
       examples: [
         { line: 'arctic services update web --bandwidth-limit 0', says: 'remove the bandwidth limit' },
         { line: 'arctic services update web --transport kcp', says: 'switch to KCP' },
-        { line: 'arctic services update web --locked', says: 'its site can no longer change it' },
+        {
+          line: 'arctic services update web --locked',
+          says: 'lock the service so that its site cannot change it',
+        },
       ],
       json: orDryRun({ api: 'Service' }),
       load: async () => (await import('../commands/services.ts')).update,
@@ -120,10 +123,10 @@ export const SERVICES: Group = {
     {
       name: 'services reverse',
       changes: true,
-      summary: 'Make the service for the other direction.',
+      summary: 'Create the service for the other direction.',
       description:
-        'A service carries the traffic that its clients begin. The reverse service carries the traffic that the ' +
-        'far site begins, such as a call. It copies the transport, limit, keep_source, transparency and ' +
+        "A service carries connections that start at its entry's site. The reverse service carries connections that start " +
+        "at the exit's site, such as incoming VoIP. It copies the transport, limit, keep_source, transparency and " +
         'on_failure. It also copies each route without its ports, and swaps source and destination. Run the ' +
         'command again after adding routes: it adds only the missing ones.',
       args: [SERVICE],
@@ -144,10 +147,13 @@ export const SERVICES: Group = {
         DRY_RUN,
       ],
       examples: [
-        { line: 'arctic services reverse voice', says: 'also carry the calls that the far site begins' },
+        {
+          line: 'arctic services reverse voice',
+          says: 'also carry connections that start at the other site',
+        },
         {
           line: 'arctic services reverse voice --client-cidr 10.1.0.0/16,fd01::/48',
-          says: 'for clients behind a router',
+          says: "name the clients' networks if they are behind a router",
         },
       ],
       json: orDryRun({ api: 'ReversedService' }),
@@ -155,7 +161,7 @@ export const SERVICES: Group = {
     },
     {
       name: 'services top',
-      summary: 'Show the services and clients that fill the line now.',
+      summary: 'Show the services and clients that use the most bandwidth now.',
       description:
         'Shows connections, rates and limits of the services on the queried agent, busiest first. Below them it ' +
         "lists the largest clients at each service's entry. Rates count all protocols. CONNECT TIME is the mean time until a " +
@@ -174,7 +180,7 @@ export const SERVICES: Group = {
       examples: [
         { line: 'arctic services top', says: 'watch until interrupted' },
         { line: 'arctic services top web', says: 'one service and its clients' },
-        { line: 'arctic services top --once --json', says: 'rates of two seconds, for a script' },
+        { line: 'arctic services top --once --json', says: 'one two-second sample, for a script' },
       ],
       json: { api: 'TrafficByClient' },
       load: async () => (await import('../commands/top.ts')).top,
@@ -187,7 +193,7 @@ export const SERVICES: Group = {
         'carry the service ' +
         "asks the entry. OPEN is the time to connect to the destination. RTT and LOSS describe this agent's " +
         'sending direction. Over KCP they are measured per peer, not per connection. STATE shows whether a ' +
-        "connection waits for a new link, or has resumed. RETAINED is the data kept for resuming; '-' means that " +
+        "connection is waiting for a new carrier connection, or has resumed. RETAINED is the data kept for resuming; '-' means that " +
         'the connection cannot resume.',
       args: [SERVICE],
       examples: [
@@ -199,9 +205,9 @@ export const SERVICES: Group = {
     },
     {
       name: 'services test',
-      summary: 'Measure the line of a service, with and without Arctic.',
+      summary: "Run a link test: a service's speed with and without Arctic.",
       description:
-        'Measures round trip and loss between the entry and the exit in use. Then it runs a download and an ' +
+        'Measures RTT and packet loss between the entry and the exit in use. Then it runs a download and an ' +
         'upload, each with ordinary TCP and through the service. Ordinary TCP is one direct connection with ' +
         "cubic and default buffers. The two agents need no other program or port. 'arctic history SERVICE' lists " +
         'the results. The exit code is 6 if a transfer failed.',
@@ -211,21 +217,21 @@ export const SERVICES: Group = {
           name: 'seconds',
           type: 'integer',
           value: 'N',
-          summary: `Time of each transfer, ${rangeText(BOUNDS.seconds)}.`,
+          summary: `Duration of each transfer, ${rangeText(BOUNDS.seconds)}.`,
         },
         {
           name: 'megabytes',
           type: 'integer',
           value: 'N',
-          summary: `Data of all transfers together, ${rangeText(BOUNDS.megabytes)}.`,
+          summary: `Total data limit for all transfers, ${rangeText(BOUNDS.megabytes)}.`,
         },
       ],
       examples: [
         { line: 'arctic services test web', says: 'about 45 s and at most 500 MB' },
-        { line: 'arctic services test web --megabytes 5000', says: 'for a line of 1 Gbit/s' },
+        { line: 'arctic services test web --megabytes 5000', says: 'for a 1 Gbit/s link' },
         {
           line: 'arctic services test web --seconds 3 --megabytes 20 --json',
-          says: 'a short test of a metered line',
+          says: 'a short test of a metered link',
         },
       ],
       json: { api: 'LineTest' },
@@ -247,7 +253,7 @@ export const SERVICES: Group = {
         },
         DRY_RUN,
       ],
-      examples: [{ line: 'arctic services delete web --yes', says: 'delete without being asked' }],
+      examples: [{ line: 'arctic services delete web --yes', says: 'delete without a prompt' }],
       json: orDryRun({ schema: 'DELETED_SERVICE' }),
       load: async () => (await import('../commands/services.ts')).remove,
     },

@@ -4,7 +4,7 @@ export const SETUP_FLAGS = [
   {
     name: 'unattended',
     type: 'boolean',
-    summary: 'Ask nothing, and take the defaults that a person is offered.',
+    summary: 'Run without prompts, using the interactive defaults. Recommended for scripts.',
   },
   {
     name: 'license-file',
@@ -18,7 +18,7 @@ export const SETUP_FLAGS = [
     type: 'text',
     value: 'FILE',
     summary:
-      "Public key of the license's issuer, to trust on this host (default: root.pub beside the license).",
+      "Public key of the license's issuer, to trust on this host (default: root.pub in the license's directory).",
     completes: 'file',
   },
   {
@@ -45,13 +45,13 @@ export const SETUP_FLAGS = [
     name: 'max-nodes',
     type: 'integer',
     value: 'N',
-    summary: 'Peers of a license that setup issues (default 1000; 10 with --yes).',
+    summary: 'Maximum peers in a license that setup issues (default 1000; 10 with --yes).',
   },
   {
     name: 'max-services',
     type: 'integer',
     value: 'N',
-    summary: 'Services of a license that setup issues (default 2000; 100 with --yes).',
+    summary: 'Maximum services in a license that setup issues (default 2000; 100 with --yes).',
   },
   {
     name: 'advertise-address',
@@ -70,13 +70,13 @@ export const SETUP_FLAGS = [
     name: 'uplinks',
     type: 'list',
     value: 'UPLINK,...',
-    summary: 'Lines to use together, each INTERFACE or INTERFACE@GATEWAY.',
+    summary: 'Uplinks to use together, each INTERFACE or INTERFACE@GATEWAY.',
   },
   {
     name: 'standby-uplinks',
     type: 'list',
     value: 'UPLINK,...',
-    summary: 'Metered lines to use only while none of --uplinks works.',
+    summary: 'Metered uplinks to use only when all of --uplinks have failed.',
   },
   {
     name: 'tls-self-signed',
@@ -115,13 +115,14 @@ export const SETUP_FLAGS = [
     name: 'next-reach',
     type: 'networks',
     value: 'CIDR',
-    summary: "The same for a limited host that may route to these networks (default: this host's).",
+    summary:
+      "On the first host: invite a limited host that may route to these networks (default: this host's).",
   },
   {
     name: 'next-client-networks',
     type: 'networks',
     value: 'CIDR',
-    summary: "The networks of that limited host's site, which it needs for --keep-source.",
+    summary: "The invited limited host's client networks, which it needs for --keep-source.",
   },
   {
     name: 'join',
@@ -174,7 +175,8 @@ export const SETUP_FLAGS = [
     type: 'text',
     value: 'ACTION',
     choices: ['direct', 'reject'],
-    summary: 'While the exit is unreachable: send traffic unencrypted (default), or refuse it.',
+    summary:
+      'While the exit is unreachable: direct (default) bypasses Arctic, NOT encrypted; reject blocks the traffic.',
   },
   {
     name: 'keep-source',
@@ -185,7 +187,7 @@ export const SETUP_FLAGS = [
     name: 'reverse',
     type: 'boolean',
     summary:
-      "Also make the service for the other direction, as 'arctic services reverse' does; --no-reverse skips the question.",
+      "Also create the service for the other direction, as 'arctic services reverse' does; --no-reverse skips the question.",
   },
   { name: 'service', negated: true, type: 'boolean', summary: 'Do not offer a service.' },
   {
@@ -200,12 +202,12 @@ export const SETUP_FLAGS = [
     value: 'PLACE',
     choices: ['gateway', 'beside', 'self'],
     summary:
-      "gateway: the clients' gateway; beside: next to their router; self: no other clients (default: detected).",
+      "This host's place in the network: 'gateway' of the clients, 'beside' their router, or 'self' for no other clients (default: detected).",
   },
   {
     name: 'line-test',
     type: 'boolean',
-    summary: "Measure the line, as 'arctic services test' does; --no-line-test skips the question.",
+    summary: "Run a link test, as 'arctic services test' does; --no-line-test skips the question.",
   },
   {
     name: 'wait-for-client',
@@ -216,7 +218,7 @@ export const SETUP_FLAGS = [
     name: 'foreground',
     type: 'boolean',
     summary:
-      'Then run the agent in the foreground, as in a container. A host that is set up only runs the agent.',
+      'After setup, run the agent in the foreground, as in a container. If the host is already set up, only run the agent.',
   },
   {
     name: 'unit',
@@ -228,7 +230,7 @@ export const SETUP_FLAGS = [
     name: 'restart',
     type: 'boolean',
     summary:
-      'Discard the answers of an interrupted setup. A host without peers also starts over if the cluster refuses its license.',
+      'Discard the choices saved by an interrupted setup. A host without peers also starts over if the cluster refuses its license.',
   },
 ] as const satisfies readonly Flag[];
 

@@ -13,14 +13,14 @@ export const SETUP: Group = {
       description:
         'Checks the host, and asks whether it starts a cluster or joins one. You can change each default in a ' +
         'summary. Setup then starts the agent, creates a service and checks it. Esc returns to the previous ' +
-        'question, and an interrupted setup resumes. Every question has a flag. --unattended asks nothing and ' +
-        'takes the defaults, but it replaces no peer, prints no invitation and runs no test without a flag. Exit ' +
-        'code 6 if the host is set up but the service does not work. --yes alone asks nothing either, but its ' +
-        'defaults are plain HTTP, an open cluster and tcp, and only a test that you requested gives that code.',
+        'question, and an interrupted setup resumes. Every question has a flag. In scripts, use --unattended: it ' +
+        'takes the same defaults without prompts. It replaces a peer, prints an invitation or runs a test only if a flag asks for that. Exit ' +
+        'code 6 means that the host is set up but the service does not work. --yes without --unattended is for existing scripts: it keeps the older ' +
+        'defaults (plain HTTP, an open cluster and tcp), and exits with code 6 only if a requested test fails.',
       flags: SETUP_FLAGS,
       examples: [
         { line: 'arctic setup', says: 'the first host' },
-        { line: 'arctic setup --join TOKEN', says: 'every further host' },
+        { line: 'arctic setup --join TOKEN', says: 'each additional host' },
         { line: 'arctic setup --unattended', says: 'the first host, from a script' },
         {
           line: 'arctic setup --unattended --join-file token --dest-cidr 10.2.0.0/16',

@@ -3,14 +3,14 @@ import { ALL_MEMBERS, SINCE, UNTIL } from './history.ts';
 
 export const USAGE: Group = {
   name: 'usage',
-  summary: 'The bytes of a period, by service, peer, client, day or uplink.',
+  summary: 'Show traffic totals by service, peer, client, day or uplink.',
   commands: [
     {
       name: 'usage',
       summary: 'Sum the traffic of a period by service, peer, client, day or uplink.',
       description:
         'Shows the bytes that a host sent to its peers and received from them, by default in the last 30 days. ' +
-        "Payload is the data of clients and servers. The bytes on the line include Arctic's overhead, so compare " +
+        "Payload is the data of clients and servers. The bytes on the link include Arctic's overhead, so compare " +
         "those with a provider's bill. Both ends count the same bytes, so --all lists each host separately. WHEN is a " +
         'time such as 7d, yesterday, 2026-03-01 or 2026-03-01T12:00:00+01:00. A range includes the whole day ' +
         'that you name.',
@@ -20,11 +20,11 @@ export const USAGE: Group = {
           type: 'text',
           value: 'WHAT',
           choices: ['service', 'peer', 'client', 'day', 'uplink'],
-          summary: 'Group the bytes by this column (default service).',
+          summary: 'Group the totals by this column (default service).',
         },
         { name: 'month', type: 'text', value: 'MONTH', summary: 'A calendar month: this, last or 2026-03.' },
-        { ...SINCE, summary: 'From this time on.' },
-        { ...UNTIL, summary: 'Up to this time.' },
+        { ...SINCE, summary: 'Start of the period.' },
+        { ...UNTIL, summary: 'End of the period.' },
         {
           name: 'zone',
           type: 'text',
@@ -63,8 +63,8 @@ export const USAGE: Group = {
         },
       ],
       examples: [
-        { line: 'arctic usage --month last --by peer', says: "last month's bytes on each line" },
-        { line: 'arctic usage --month this --by uplink', says: 'the cost of a metered line' },
+        { line: 'arctic usage --month last --by peer', says: "last month's bytes on each uplink" },
+        { line: 'arctic usage --month this --by uplink', says: 'the cost of a metered uplink' },
         { line: 'arctic usage --since 7d --by client --service web', says: 'the largest clients of a week' },
         { line: 'arctic usage --all --month 2026-03 --by day -o csv', says: 'every host, for a spreadsheet' },
       ],

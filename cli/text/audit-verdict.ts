@@ -104,16 +104,18 @@ function witnessLines({ witnesses: verdict, witnessed, names, keys }: Verdict): 
       (one) =>
         `  witness ${name(one.id)}: first signed ${utcText(one.since)}, covers the events up to ${utcText(one.fixedUntil)}`,
     ),
-    ...untrusted.map((id) => `  witness ${name(id)}: not counted, because its key is no --root-key`),
+    ...untrusted.map(
+      (id) => `  witness ${name(id)}: not counted, because its key is not given with --root-key`,
+    ),
     ...(witnessed === undefined ? [] : absent).map(
-      (key) => `Warning: the file has no signature of ${holderOf(key)} over this history.`,
+      (key) => `Warning: the file has no countersignature from ${holderOf(key)}.`,
     ),
     ...(witnessed?.isSelectionChecked === false
       ? ["Only the exporter's seal proves that the events outside its filter do not match it."]
       : []),
     ...(fixedUntil === undefined
       ? []
-      : [`The history is fixed by other hosts up to ${utcText(fixedUntil)}.`]),
+      : [`Other hosts have countersigned the history up to ${utcText(fixedUntil)}.`]),
   ].map(printable);
 }
 
@@ -174,11 +176,11 @@ export function verdictText(report: Verdict, pinned: boolean, context: Context):
   const { header } = report;
   if (header === undefined && report.lines > 0 && report.events + report.context + report.signatures === 0)
     return (
-      style.red(`${path} is no audit export, or not as it was written.\n`) +
+      style.red(`${path} is not an audit export, or it was modified.\n`) +
       (report.faultCount >= MOST_FOREIGN_FAULTS
-        ? `The check ends after ${MOST_FOREIGN_FAULTS} faults without a header or an event.\n`
+        ? `The check stopped after ${MOST_FOREIGN_FAULTS} faults without a header or an event.\n`
         : '') +
-      'A file that a spreadsheet or an editor has saved again proves nothing. Give the original file, ' +
+      'A file that was saved again by a spreadsheet or an editor cannot be verified. Give the original file, ' +
       'and unpack it first if it is compressed.\n'
     );
   const lines: string[] = [];
@@ -204,7 +206,7 @@ export function verdictText(report: Verdict, pinned: boolean, context: Context):
     lines.push(printable(`  key of ${origin}: ${publicKey} (${why})`));
     if (contradictedBy.length > 0)
       lines.push(
-        style.yellow(printable(`    another key was stated for it by ${contradictedBy.join(', ')}`)),
+        style.yellow(printable(`    a different key was stated for it by ${contradictedBy.join(', ')}`)),
       );
   }
   if (report.report !== undefined) lines.push(...reportLines(report.report, report, style.yellow));
@@ -242,7 +244,7 @@ export function verdictText(report: Verdict, pinned: boolean, context: Context):
     lines.push(
       doubted
         ? style.yellow(
-            `Members state another key for the exporter: all of it may be forged. First c${compare}`,
+            `Members report a different key for the exporter: all of it may be forged. First c${compare}`,
           )
         : `C${compare}`,
     );

@@ -67,7 +67,7 @@ export function storyEntries(
       ]),
     ...[...silent].map(
       ([error, all]) =>
-        `no answer from ${listText(
+        `no response from ${listText(
           all.map(({ host }) => host),
           maxNames,
         )}: ${error}`,

@@ -19,6 +19,6 @@ export function ipv6Notes(
   return isRouted
     ? []
     : [
-        `Note: service ${name} has a route to all of IPv4, but IPv6 goes directly and unencrypted. To carry it too, ${remedy}.`,
+        `Note: service ${name} has a route to all of IPv4, but IPv6 is bypassed, NOT encrypted. To carry it too, ${remedy}.`,
       ];
 }

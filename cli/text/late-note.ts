@@ -28,14 +28,14 @@ export function explainOlderAgent(error: unknown): never {
 export function noteUndated(context: Context, answer: object, moment: string | undefined): void {
   if (moment !== undefined && !isPosition(moment) && !('late' in answer))
     context.terminal.note(
-      'Note: an agent before 1.6 answers by when changes were made, even if they reached it later.',
+      'Note: agents older than 1.6 select changes by when they were made, even if they arrived later.',
     );
 }
 
 export function noteLate(context: Context, late: LateChanges | undefined, effective: true | undefined): void {
   if (late === undefined) return;
   const head = effective
-    ? `times select by when a change took effect on ${late.host}. Without --effective the answer differs in:`
-    : `times select by when a change was made. With --effective, by when it took effect on ${late.host}, the answer differs in:`;
+    ? `changes are selected by when they took effect on ${late.host}. Without --effective the result differs in:`
+    : `changes are selected by when they were made. With --effective (when they took effect on ${late.host}), the result differs in:`;
   context.terminal.note([`Note: ${head}`, ...lateLines(late)].map(printable).join('\n  '));
 }

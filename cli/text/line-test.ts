@@ -36,7 +36,7 @@ export const WAY_NAMES = { ordinary: 'ordinary TCP', arctic: 'Arctic' } as const
 const USUAL_EXTRA_SECONDS = 5;
 
 const boundsText = (bounds: Bounds): string =>
-  `The test fills the line in four transfers of ${bounds.seconds} s, with at most ${bounds.megabytes} MB in all. ` +
+  `The test saturates the link with four transfers of ${bounds.seconds} s, with at most ${bounds.megabytes} MB in all. ` +
   `It takes about ${4 * bounds.seconds + USUAL_EXTRA_SECONDS} s, ${testLimitMs(bounds) / 1_000} s at most. Ctrl-C stops it.`;
 
 async function follow(client: Client, serviceId: string, body: Bounds, report: Report): Promise<LineTest> {
@@ -53,7 +53,7 @@ async function follow(client: Client, serviceId: string, body: Bounds, report: R
     const step = 2 * WAYS.indexOf(way) + DIRECTIONS.indexOf(direction) + 1;
     report(printable(`${step} of 4: ${direction}, ${WAY_NAMES[way]}, ${figureText(mbps)} Mbit/s`));
   }
-  throw connectionFailure("the line test ended without a result. See the entry's journal.");
+  throw connectionFailure("the link test ended without a result. See the entry's journal.");
 }
 
 /** An agent before 1.6 does not know the operation. */
@@ -63,7 +63,7 @@ async function explainRefusal(client: Client, error: unknown): Promise<unknown> 
   const name = (await peerNames(client)).get(peer_id) ?? peer_id;
   return usageFailure(
     printable(
-      `cannot use line tests: peer ${name} runs ${version}, and v${FEATURES.lineTests.since} or later is needed. Run 'arctic agent upgrade' there first.`,
+      `cannot run a link test: peer ${name} runs ${version}, and v${FEATURES.lineTests.since} or later is needed. Run 'arctic agent upgrade' there first.`,
     ),
   );
 }
@@ -80,7 +80,9 @@ export async function runLineTest(
   // The line under test may be the one that the answer takes.
   const overdue = new Promise<never>((_, reject) => {
     cancel = context.clock.after(testLimitMs(bounds) + PATIENCE_MS, () =>
-      reject(connectionFailure("the entry's answer did not arrive in time. 'arctic history' may have it.")),
+      reject(
+        connectionFailure("the entry's result did not arrive in time. Look for it in 'arctic history'."),
+      ),
     );
   });
   try {
@@ -123,13 +125,13 @@ function comparison(result: LineTest, direction: Direction): readonly string[] {
 function verdictText(result: LineTest): string {
   const compared = DIRECTIONS.flatMap((direction) => comparison(result, direction)).join(', and ');
   if (compared === '') return 'The gain is unknown.';
-  return `${result.verdict === 'no_gain' ? 'Arctic gains nothing here:' : 'Through Arctic,'} ${compared}.`;
+  return `${result.verdict === 'no_gain' ? 'Arctic is not faster here:' : 'Through Arctic,'} ${compared}.`;
 }
 
 const LIMITS = {
-  bandwidth_limit: "The service's bandwidth limit held Arctic back.",
-  cpu: 'The CPU of entry or exit, not the line, limited a transfer.',
-  bytes: "The byte bound ended a transfer early; raise it with 'arctic services test --megabytes N'.",
+  bandwidth_limit: "The service's bandwidth limit was the bottleneck.",
+  cpu: 'The bottleneck of a transfer was the CPU of the entry or exit, not the link.',
+  bytes: "The data limit ended a transfer early; raise it with 'arctic services test --megabytes N'.",
 } as const;
 
 function limitsOf(result: LineTest): readonly string[] {

@@ -44,7 +44,7 @@ export async function localNotes(
   const [networks, known] = await Promise.all([askNetworks(client, entry.id), knowsLocalNetworks(client)]);
   if (networks === 'old')
     return [
-      `Note: ${entry.name} runs v1.4, so its routes also capture any of its own networks that they cover.`,
+      `Note: ${entry.name} runs v1.4, so its routes also capture any of its local networks that they cover.`,
     ];
   const coverage = coverageOf(networks ?? []);
   const notes = routes.flatMap(({ include_local = known ? false : null, exits, ...route }) => {

@@ -22,7 +22,7 @@ export async function lockNotes(client: Client, locked: Service): Promise<readon
       return route === undefined
         ? []
         : printable(
-            `Note: route ${route.id} of service ${name} can take traffic from ${locked.name}, and ${name} is not locked. Delete that route, or lock ${name} too.`,
+            `Note: route ${route.id} of service ${name} can capture traffic of ${locked.name}, and ${name} is not locked. Delete that route, or lock ${name} too.`,
           );
     })
     .slice(0, MAX_NOTES);

@@ -9,7 +9,7 @@ const thirdOf = ({ reached_through: [third] = [] }: Reached, peers: readonly Rea
 
 export function reachedText(row: Reached, peers: readonly Reached[]): string | undefined {
   if (row.reached_by === 'member') return `through ${thirdOf(row, peers)}`;
-  return row.reached_by === 'held' ? 'by the connection it holds' : (row.reached_by ?? undefined);
+  return row.reached_by === 'held' ? 'over a connection that the peer opened' : (row.reached_by ?? undefined);
 }
 
 /** No column while every peer is dialed. */

@@ -58,8 +58,8 @@ function clientLines({ clients, clients_kept }: Measurement): readonly string[] 
 }
 
 function measuredFields({ measurement, entry: { name, error } }: Speed): readonly Field[] {
-  if (measurement === null) return [['Unknown', [`${name} gave no figures: ${error}`]]];
-  if (measurement.measured_ms === 0) return [['Unknown', [`${name} has no measurements of this time`]]];
+  if (measurement === null) return [['Unknown', [`${name} returned no measurements: ${error}`]]];
+  if (measurement.measured_ms === 0) return [['Unknown', [`${name} has no measurements for this time`]]];
   const { download, upload, connections, failures, other_services } = measurement;
   const unmeasured = unmeasuredText(measurement);
   const calls = measurement.call_loss && callLossText(measurement.call_loss);
@@ -68,10 +68,10 @@ function measuredFields({ measurement, entry: { name, error } }: Speed): readonl
     ['Upload', paceLines(upload)],
     ['Incomplete', unmeasured === undefined ? [] : [unmeasured]],
     ['Connections', connections || failures ? [`${connections ?? 0} new, ${failures ?? 0} failed`] : []],
-    ['Line', lineLines(measurement)],
-    ['Call loss', calls === undefined ? [] : [calls]],
+    ['Link', lineLines(measurement)],
+    ['VoIP loss', calls === undefined ? [] : [calls]],
     ['Clients', clientLines(measurement)],
-    ['Same line', other_services.slice(0, MOST).map((one) => userLine(`service ${one.name}`, one))],
+    ['Same link', other_services.slice(0, MOST).map((one) => userLine(`service ${one.name}`, one))],
   ];
 }
 

@@ -81,7 +81,7 @@ function describeGroup(group: Group): string {
 function commandLine(): string {
   return page(
     '# Command line',
-    'Data goes to stdout; progress, questions and errors go to stderr. `-o table|json|yaml`, `--json` for short. Destructive commands ask; without a terminal they need `--yes`.',
+    'Data goes to stdout; progress, prompts and errors go to stderr. `-o table|json|yaml`, `--json` for short. Destructive commands ask; without a terminal they need `--yes`.',
     'The CLI asks the default peer of the current cluster, or the next member when that peer is down. Data of one host (log positions, drift, connections, health) comes only from the default peer; `--peer` or `--url` names another. A command that acts only on its own host refuses a flag that names another, and ignores `ARCTIC_URL`.',
     '## Global flags',
     table(

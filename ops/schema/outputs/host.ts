@@ -71,7 +71,7 @@ export const INSTALLATION = Type.Object(
 export const SETUP = Type.Object(
   {
     did: Texts,
-    commands: Type.Array(Type.String(), { description: 'The same by hand.' }),
+    commands: Type.Array(Type.String(), { description: 'Equivalent commands.' }),
     cluster_yaml: Type.String({ description: 'The same as a compose file.' }),
     proof: Nullable(Type.Object({ proved: Type.Boolean(), text: Type.String() }, strict)),
   },

@@ -68,9 +68,9 @@ async function runWizard(t: Test, lab: Lab, program: readonly string[], site: Si
   const person = operate(host.setup('--name', site, ...(token ? ['--join', token, '--no-service'] : [])));
   if (site === 'hq') await person.accept(/\? This host\n/, /^is the first/);
   if (site === 'shop' || site === 'depot')
-    await person.accept(/\? Address of this host/, /nothing is forwarded/);
-  if (site === 'hq') await person.accept(/\? Is one of the lines metered/, /^no: use them together/);
-  if (site === 'shop') await person.choose(/\? Is one of the lines metered/, /^wan1 is/);
+    await person.accept(/\? Address of this host/, /no forwarded ports/);
+  if (site === 'hq') await person.accept(/\? Is one of the uplinks metered/, /^no: use them together/);
+  if (site === 'shop') await person.choose(/\? Is one of the uplinks metered/, /^wan1 is/);
   await person.accept(SUMMARY, /^Go ahead/);
   if ((await person.leaves(120_000)) !== 0) throw new Error(`setup failed on ${site}:\n${person.screen()}`);
   return host;

@@ -67,7 +67,7 @@ t.test('from three bare agents to applied by one command, and what follows', LON
     const before = await configEvents(scene);
     const again = await arctic('entry', 'compose', 'apply', '--yes');
     t.equal(again.code, 0, again.stderr);
-    t.equal(again.stdout, 'No changes: the cluster is as cluster.yaml says.\n');
+    t.equal(again.stdout, 'No changes: the cluster matches cluster.yaml.\n');
     t.same(await configEvents(scene), before);
     t.equal((await arctic('entry', 'compose', 'diff')).code, 0);
   });
@@ -116,7 +116,7 @@ t.test('from three bare agents to applied by one command, and what follows', LON
     await good('entry', 'compose', 'rollback', '--to', String(third), '--yes');
     t.same(await shape(scene), first, 'a position of the log stands again');
     const nothing = await arctic('entry', 'compose', 'rollback', '--to', String(third), '--yes');
-    t.match(nothing.stdout, 'No changes: everything is as it was then.');
+    t.match(nothing.stdout, 'No changes: the cluster is already in that state.');
   });
 
   await t.test('a peer that does not answer', async (t) => {

@@ -73,7 +73,7 @@ t.test('any host answers for the cluster', { timeout: 300_000 }, async (t) => {
   t.notMatch(agents.sydney.process.output(), 'recovery token was refused', 'the token stays on its host');
   t.match(await paris('history web --since 1'), {
     code: 0,
-    stdout: 'Unknown at sydney: a position belongs to one log',
+    stdout: 'Unknown at sydney: a log position is specific to one host',
   });
 
   agents.sydney.kill();
@@ -86,7 +86,7 @@ t.test('any host answers for the cluster', { timeout: 300_000 }, async (t) => {
   t.match((await paris('history sydney --peer sydney')).stdout, 'ended uncleanly; last known alive at');
 
   await filter('drop');
-  const silent = /sydney.*(no answer within|not reachable)/;
+  const silent = /sydney.*(no response within|not reachable)/;
   const [list, history, drift] = await Promise.all(
     ['services list --json', 'history 10.91.3.2', 'drift --all --json'].map(paris),
   );

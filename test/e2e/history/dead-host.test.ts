@@ -45,7 +45,7 @@ const QUESTIONS = [
 const answers = async (source: string) => {
   const texts = [];
   for (const line of QUESTIONS) texts.push((await arctic(`${line} ${source}`)).stdout);
-  return texts.map((text) => text.replaceAll(/^(Now:| {2}until| {2}The side of the exit) .*\n/gm, ''));
+  return texts.map((text) => text.replaceAll(/^(Now:| {2}until| {2}The state at the exit) .*\n/gm, ''));
 };
 const live = await answers(`--url http://127.0.0.1:8080 --token ${token}`);
 const [backup, database] = [join(lab.directory, 'sydney.tar.gz'), join(agent.dataDir, 'arctic.db')];

@@ -12,7 +12,7 @@ const [ONSET, COUNTED] = [11, 6];
 const LIMIT_MS = 120_000;
 
 t.test(
-  'flapping is summarised, traffic fails over each time, and a crash loses no outage',
+  'flapping is summarized, traffic fails over each time, and a crash loses no outage',
   { timeout: 1_500_000 },
   async (t) => {
     let shared: Promise<MovableClock> | undefined;
@@ -87,7 +87,7 @@ t.test(
     const told = new RegExp(`${lastOutage} target of service s1 unreachable.*and 49 more`);
     const { stdout } = await run('events', 'list', '--entity', 'flapping');
     t.match(stdout, told);
-    t.match((await run('events', 'list', '--entity', 's50')).stderr, /Recurring events were summarised/);
+    t.match((await run('events', 'list', '--entity', 's50')).stderr, /Recurring events were summarized/);
     for (const path of ['/v1/audit?format=report', '/v1/timeline/export'])
       t.match(await call('GET', path), told);
   },

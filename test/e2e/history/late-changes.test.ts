@@ -76,12 +76,12 @@ const DELETION = 'route 1 of payroll deleted (made TIME by rome-admin on rome, t
 t.test('questions about traffic use the state that was in force', async (t) => {
   const which = await arctic(SYDNEY, 'which', '10.20.0.10', '--at', during);
   t.match(which, '10.20.0.10 on sydney at TIME: route 1 of payroll');
-  t.match(which, `the answer differs in:\n  ${DELETION}\nNow: not through Arctic`);
+  t.match(which, `the result differs in:\n  ${DELETION}\nNow: not through Arctic`);
   t.match(await arctic(ROME, 'which', '10.20.0.10', '--at', during), /: no route\nNow/);
   const access = await arctic(SYDNEY, 'history', '10.20.0.0/24', '--at', during);
   t.match(access, 'as in force on sydney\n  Any client at sydney could reach 10.20.0.0/24');
   t.match(access, '    ended TIME by rome-admin on rome (made TIME)\n');
-  t.match(access, `the answer differs in:\n  ${DELETION}\n`);
+  t.match(access, `the result differs in:\n  ${DELETION}\n`);
   for (const at of [before, after])
     for (const path of [
       `which?address=10.20.0.10&at=${at}`,
@@ -93,7 +93,7 @@ t.test('questions about traffic use the state that was in force', async (t) => {
 t.test('replay and events list select by either time, and name the difference', async (t) => {
   const diff = ['replay', '--diff-with', during, '--until', after, '--projection', 'routes'];
   const byMaking = await arctic(SYDNEY, ...diff);
-  t.match(byMaking, 'No difference.\nNote: times select by when a change was made. With --effective');
+  t.match(byMaking, 'No difference.\nNote: changes are selected by when they were made. With --effective');
   t.match(byMaking, DELETION);
   const byEffect = await arctic(SYDNEY, ...diff, '--effective');
   t.match(byEffect, '  - route 1 of payroll');

@@ -131,7 +131,7 @@ t.test('why it was slow yesterday', { timeout: 300_000 }, async (t) => {
       'the entry answers',
       async () => {
         const { stdout } = await lab.cli(agent.host.name, argv, { env });
-        if (stdout.includes('gave no figures')) throw new Error(stdout);
+        if (stdout.includes('returned no measurements')) throw new Error(stdout);
         return stdout;
       },
       60_000,
@@ -152,6 +152,6 @@ t.test('why it was slow yesterday', { timeout: 300_000 }, async (t) => {
   t.match(lossy, /Download: .* limited by packet loss/);
   t.match(lossy, /loss [\d.]+ % \(usually [\d.]+ %\)/);
   t.match(full, new RegExp(`Clients: +${lab.host('client').address.ipv4}: download`));
-  t.match(capped, /Same line: +service full: download/);
-  t.match(gap, /Unknown: +entry has no measurements of this time/);
+  t.match(capped, /Same link: +service full: download/);
+  t.match(gap, /Unknown: +entry has no measurements for this time/);
 });

@@ -91,7 +91,7 @@ async function partialFailure(t: Test, world: World): Promise<void> {
   t.equal(code, EXIT.partial, stderr);
   t.match(
     stderr,
-    /^ {2}done {2}join exit [\s\S]*^ {2}FAILED {2}bootstrap third [\s\S]*^Error: done in part: 3 of 5 steps were made, then it failed: .*trust.* Not tried: join third .* Nothing has to be undone: 'arctic compose apply .*' continues from here\.$/m,
+    /^ {2}done {2}join exit [\s\S]*^ {2}FAILED {2}bootstrap third [\s\S]*^Error: partly applied: 3 of 5 steps succeeded, then one failed: .*trust.* Not tried: join third .* You do not need to undo anything: 'arctic compose apply .*' continues from here\.$/m,
   );
   t.notMatch(stdout, 'Applied in');
   plain(t, stderr);

@@ -145,7 +145,7 @@ t.test('what takes over a second says what it waits for, on stderr, and takes it
   delay = 60_000;
   const late = await at.run(['peers', 'list', '--token', 'x', '--timeout', '300ms']);
   t.equal(late.code, 4);
-  t.match(late.stderr, /^Error: .*no answer within 300 ms/);
+  t.match(late.stderr, /^Error: .*no response within 300 ms/);
 
   const stopped = at.person(['peers', 'list', '--token', 'x']);
   await stopped.sees(/waiting for/);

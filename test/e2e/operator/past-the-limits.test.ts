@@ -56,7 +56,7 @@ t.test('endless input ends at a limit', async (t) => {
   });
   t.match(capped('yes a,b,c | "$@" audit verify -'), {
     status: 1,
-    said: /no audit export[^$]*after 1000 faults/,
+    said: /not an audit export[^$]*after 1000 faults/,
   });
 });
 

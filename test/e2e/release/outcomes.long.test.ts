@@ -53,11 +53,11 @@ for (const release of ['1.5.0', '1.6.0'] as const)
       t.match(await run('released', 'compose', 'apply', yaml, '--yes'), { code: 0 });
       t.match(
         (await run('current', 'history', 'web')).stdout,
-        /side of the exit exit is unknown: its agent is older/,
+        /state at the exit exit is unknown: its agent is older/,
       );
       t.match(await run('current', 'status', '--all', '--at', at), {
         code: 4,
-        stdout: /failing: web.*no answer from exit: .*older than 1.7/s,
+        stdout: /failing: web.*no response from exit: .*older than 1.7/s,
       });
       isFailing = false;
       await clients;

@@ -42,7 +42,7 @@ for (const release of RELEASES)
     t.notMatch(configOf('server'), 'http://');
     const status = release === '1.4.0' ? 'cluster status' : 'status';
     // From 1.6.0 on, the command line has noted that the cluster speaks TLS, and tries no plain HTTP.
-    const stderr = RELEASES_BEFORE_1_6.includes(release) ? /speaks TLS now/ : /^$/;
+    const stderr = RELEASES_BEFORE_1_6.includes(release) ? /now uses TLS/ : /^$/;
     t.match(await old('server', `${status} --url http://${far}`), { code: 0, stderr });
 
     await start('entry', { plain: true, program });

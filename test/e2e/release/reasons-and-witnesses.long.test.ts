@@ -94,7 +94,7 @@ t.test('a branch and its head office, which is upgraded from 1.7.0', { timeout: 
     );
   t.match(await witnessed(), {
     code: 0,
-    stdout: /witness exit: first signed .*\nThe history is fixed by other hosts up to/,
+    stdout: /witness exit: first signed .*\nOther hosts have countersigned the history up to/,
   });
 
   await start('info', () => {

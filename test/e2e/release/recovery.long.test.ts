@@ -128,10 +128,10 @@ t.test('after the loss of a head office of 1.7.0', { timeout: 1_800_000 }, async
     const invited = await run('hq', 'peers invite --replace shop');
     t.match(invited.replace(/\s+/g, ' '), /limited member that reaches .* takes over the services of shop/);
     const person = operate(host('shop').setup('--join', /sec_\S+/.exec(invited)?.[0] ?? ''));
-    await person.accept(/\? Address of this host/, /nothing is forwarded/);
+    await person.accept(/\? Address of this host/, /no forwarded ports/);
     t.match(await person.sees(SUMMARY), /Role +limited, reaches.*\n +Replaces +shop.*\n +Name +shop/);
     await person.accept(SUMMARY, /^Go ahead/);
-    await person.accept(/\? (The service goes to|Network behind)/, /^hq/);
+    await person.accept(/\? (Exit of the service|Network behind)/, /^hq/);
     await person.accept(/\? Network behind hq\n/, /check service shop-hq/);
     const screen = await placeAndTest(person, 'self');
     t.equal(await person.leaves(), 0, screen);

@@ -90,7 +90,7 @@ t.test('a route chooses its traffic', { timeout: 400_000 }, async (t) => {
   });
   t.match(
     (await arctic(`which ${PHONES}`)).stdout.replace(/\s+/g, ' '),
-    /no route.*\(except 10.91.3.64\/27\).*excepts this address/,
+    /no route.*\(except 10.91.3.64\/27\).*lists this address as an exception/,
   );
 
   const both = '--dest-cidr 10.91.3.0/24,fd91:3::/64';

@@ -73,7 +73,7 @@ for (const threads of ['1', '4'])
 
     const id = service.split('/').at(-1) ?? '';
     const history = await arctic('history', id, '--since', '2m');
-    t.match(history.stdout, /Call loss: +[234][.\d]* % down \(0[.\d]* % after FEC\), [234][.\d]* % up/);
+    t.match(history.stdout, /VoIP loss: +[234][.\d]* % down \(0[.\d]* % after FEC\), [234][.\d]* % up/);
     const tested = JSON.parse((await arctic('services', 'test', id, '--seconds', '1', '--json')).stdout);
     for (const loss of [tested.call_loss.download, tested.call_loss.upload])
       t.ok(loss.before_percent > 0.5 && loss.after_percent < loss.before_percent / 2, 'a line test', loss);

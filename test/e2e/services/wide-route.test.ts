@@ -12,7 +12,7 @@ t.test(
   { timeout: 240_000 },
   async (t) => {
     const { lab, run, add, gives, reaches } = await internetThroughExit(t, arcticCommand());
-    const note = /service internet has a route to all of IPv4, but IPv6 goes directly and unencrypted/;
+    const note = /service internet has a route to all of IPv4, but IPv6 is bypassed, NOT encrypted/;
     const { stderr } = await add('0.0.0.0/0');
     t.match(oneLine(stderr), note);
     for (const protocol of ['tcp', 'udp'] as const) await gives('10.91.3.1', protocol);

@@ -89,7 +89,7 @@ t.test('as the gateway', { timeout: 400_000 }, async (t) => {
 t.test('for itself', { timeout: 400_000 }, async (t) => {
   const { at, person, step, seenAs, loseExit, settlesOn } = await throughWizard(t, 'self');
   t.equal(await person.leaves(), 0, 'it waits for no client');
-  t.match(step, 'Only programs on this host are carried');
+  t.match(step, 'own programs is carried');
   t.same([await seenAs('entry'), await seenAs('client')], [at.exit, at.client]);
   t.match(await loseExit(), 'bypassed and NOT encrypted');
   await settlesOn('entry', NEAR.entry);

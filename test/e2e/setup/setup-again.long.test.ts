@@ -84,7 +84,7 @@ t.test(
     const onExit = operate(exit.setup('--name', 'exit', '--join', await rebuild('exit', 'entry')));
     await onExit.accept(SUMMARY, /^Go ahead/);
     await onExit.answer(/part\sof\sservice\sentry-exit\.[\s\S]*\? Replace the old exit\? \(Y\/n\)/);
-    await onExit.accept(/\? The service goes to\n/, /^none/);
+    await onExit.accept(/\? Exit of the service\n/, /^none/);
     t.equal(await onExit.leaves(), 0, onExit.screen());
     t.match(onExit.screen(), /^Ready: exit is one of 3 hosts/m);
     await isWhole();
@@ -94,7 +94,7 @@ t.test(
     );
     await onEntry.accept(SUMMARY, /^Go ahead/);
     await onEntry.answer(/\? Replace the old entry\?/);
-    await onEntry.accept(/\? The service goes to\n/, /^exit$/);
+    await onEntry.accept(/\? Exit of the service\n/, /^exit$/);
     await onEntry.accept(/\? Network behind exit\n/, /check service entry-exit$/);
     t.match(await placeAndTest(onEntry, 'gateway'), /^Ready: service entry-exit carries/m);
     await isWhole();
@@ -143,7 +143,7 @@ for (const [name, script, address] of [
       const person = operate(exit.setup());
       await person.accept(/\? This host\n/, /^is the first/);
       if (script.includes('nexthop'))
-        await person.accept(/\? Is one of the lines metered\?\n/, /^no: use them/);
+        await person.accept(/\? Is one of the uplinks metered\?\n/, /^no: use them/);
       t.match(await person.sees(SUMMARY), `Address    ${address}`);
       await person.accept(SUMMARY, /^Go ahead/);
       await person.leaves();

@@ -72,11 +72,11 @@ t.test(
     await compare(t, '02-summary-first', before, place);
     await before.choose(SUMMARY, /^Name/);
     await before.answer(/\? Name of this peer/, 'x'.repeat(64));
-    await before.sees(/! A name has 1 to 63 characters/);
+    await before.sees(/! A name must have 1 to 63 characters/);
     before.press('erase');
     await before.answer(/\? Name of this peer/, 'entry');
     await before.choose(SUMMARY, /^Expires/);
-    await before.answer(/\? The license ends/, '2099-01-31');
+    await before.answer(/\? License expiration/, '2099-01-31');
     await before.choose(SUMMARY, /^API/);
     await before.choose(/\? TLS for the API\n/, /^none/);
     await before.sees(SUMMARY);
@@ -86,7 +86,7 @@ t.test(
     t.match(await resumed.sees(SUMMARY), /Name +entry\n.*API +plain HTTP\n.*Expires +2099-01-31\n/s);
     await resumed.choose(SUMMARY, /^Go ahead/);
     t.equal(await resumed.leaves(), 0, resumed.screen());
-    t.match(resumed.screen(), /lasts until 2099-01-31/);
+    t.match(resumed.screen(), /valid until 2099-01-31/);
 
     // Both hosts now have a license for the same customer, each from its own root.
     const { token } = await setUpFirst(exit);

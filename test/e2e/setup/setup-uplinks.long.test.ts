@@ -19,7 +19,7 @@ t.test('setup asks a person which of two lines is metered, and a script nothing'
   await lab.exec('entry', ['ip', 'route', 'add', 'default', ...hops]);
 
   const person = entry.setup('--first', '--customer', 'acme', '--name', 'paris');
-  await person.sees(/2 lines: wan0, wan1\..*Is one of the lines metered\?.*wan1 is:/s);
+  await person.sees(/2 uplinks: wan0, wan1\..*Is one of the uplinks metered\?.*wan1 is metered:/s);
   person.press('down', 'enter');
   t.match(await person.sees(SUMMARY), /Uplinks +wan0, wan1 \(standby\)/);
   person.press('enter');

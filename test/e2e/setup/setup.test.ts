@@ -22,7 +22,7 @@ t.test('two bare hosts, by hand at 80x24, with one pasted line', async (t) => {
   const rootKey = join(exit.directory, 'home', 'arctic-root', 'root.key');
   const license = JSON.parse(readFileSync(join(exit.configDir, 'license.json'), 'utf8'));
   t.ok(Date.parse(license.expires_at) - Date.now() > 19 * 365 * 86_400_000, 'the license lasts');
-  for (const said of ['Ready: exit is the first', `lasts until ${license.expires_at.slice(0, 10)}`])
+  for (const said of ['Ready: exit is the first', `valid until ${license.expires_at.slice(0, 10)}`])
     t.match(oneLine(first.screen()), said);
   // The terminal breaks a path that is longer than a line.
   t.match(first.screen().replace(/\s/g, ''), `offline:${rootKey}`);
@@ -89,7 +89,7 @@ t.test('two bare hosts, by hand at 80x24, with one pasted line', async (t) => {
     t.equal(await person.leaves(120_000), 6);
     t.match(
       oneLine(person.screen()),
-      /Failed: service entry-exit does not carry .* Cause: TCP 61000 of exit .* Fix: Open TCP 61000 .* is refused\. Then run 'arctic setup' again[^.]*\.$/,
+      /Failed: service entry-exit does not carry .* Cause: TCP 61000 of exit .* Fix: Open TCP 61000 .* is rejected\. Then run 'arctic setup' again[^.]*\.$/,
     );
     t.notMatch(person.raw(), /Done|Ready|behind the exit/);
     await lab.exec('exit', ['nft', 'delete table inet site']);
@@ -118,7 +118,7 @@ t.test('two bare hosts, by hand at 80x24, with one pasted line', async (t) => {
     timeout: 60_000,
   });
   t.equal(later.code, 0, later.stderr);
-  const did = [/^started the agent/, /^made new client credentials/];
+  const did = [/^started the agent/, /^created new client credentials/];
   t.match(JSON.parse(later.stdout).did, did, 'a member whose agent is down needs no license for it');
 });
 
@@ -127,19 +127,25 @@ t.test('unattended: what is missing or wrong is named, with exit code 2, and not
   const run = (...flags: string[]) =>
     lab.cli('entry', ['setup', '--no-unit', ...flags], { env: entry.env, check: false, timeout: 60_000 });
   for (const [flags, says] of [
-    [[], /setup asks on a terminal; without one, add --unattended/],
+    [[], /interactive setup needs a terminal; without one, add --unattended/],
     [['--yes'], /setup needs a license: give --license-file FILE or --customer ID/],
     [['--yes', '--license-file', '/nowhere'], /--license-file: cannot read \/nowhere/],
-    [['--yes', '--customer', 'a b'], /--customer: A customer id has/],
-    [['--yes', '--customer', 'acme', '--name', ''], /--name: A name has/],
+    [['--yes', '--customer', 'a b'], /--customer: A customer id may contain/],
+    [['--yes', '--customer', 'acme', '--name', ''], /--name: A name must/],
     [
       ['--yes', '--customer', 'acme', '--parent-interface', 'nope0'],
-      /--parent-interface: there is no interface nope0/,
+      /--parent-interface: interface nope0 is missing or down/,
     ],
     [['--yes', '--customer', 'acme', '--tls-cert', '/nowhere', '--tls-key', 'x'], /--tls-cert: cannot read/],
     [['--yes', '--customer', 'acme', '--join', 'x:y'], /--join: HOST:PORT/],
-    [['--yes', '--customer', 'acme', '--license-expires', '2001-01-01'], /--license-expires: A future date/],
-    [['--yes', '--customer', 'acme', '--advertise-address', 'a b'], /--advertise-address: An IP address/],
+    [
+      ['--yes', '--customer', 'acme', '--license-expires', '2001-01-01'],
+      /--license-expires: Enter a future date/,
+    ],
+    [
+      ['--yes', '--customer', 'acme', '--advertise-address', 'a b'],
+      /--advertise-address: Enter an IP address/,
+    ],
     [['--yes', '--join', `sec_${'a'.repeat(43)}@10.91.21.1:1`], /refused\. If that host has another address/],
     [['--yes', '--customer', 'acme', '--license-file', 'x'], /contradict each other/],
   ] as const) {
@@ -164,7 +170,7 @@ t.test('unattended: the token alone joins, also with an agent that runs already'
   t.match(stdout, /^Ready: service entry-exit/m, stderr);
   t.match(
     stdout,
-    /^Traffic to fd91:3::\/64 behind exit goes directly, NOT encrypted.*\n {2}arctic routes add /m,
+    /^Traffic to fd91:3::\/64 behind exit is bypassed, NOT encrypted.*\n {2}arctic routes add /m,
   );
   t.notMatch(stdout + stderr, 'sec_');
   const peers: { address: string }[] = JSON.parse((await run('exit', 'peers list --json')).stdout);

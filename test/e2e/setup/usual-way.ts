@@ -3,7 +3,7 @@ import { PLACEMENTS, type Placement } from '../../../cli/setup/placement.ts';
 import type { Host } from '../scenes/bare-hosts.ts';
 import type { Person } from '../scenes/terminal.ts';
 
-export const SUMMARY = /\? Go ahead, or choose a line to change it\n[\s\S]*\(arrow keys/;
+export const SUMMARY = /\? Go ahead, or choose a setting to change it\n[\s\S]*\(arrow keys/;
 
 /** A person whose answers are counted. */
 export interface Operator extends Person {
@@ -95,9 +95,9 @@ export async function placeAndTest(
   placement: Placement,
   lineTest = false,
 ): Promise<string> {
-  await person.choose(/\? Where does this host stand\?\n/, new RegExp(`^${PLACEMENTS[placement]}`));
-  if (/\? Also carry/.test(await person.sees(/\? (Also carry|Measure the line)/)))
+  await person.choose(/\? Where is this host in the network\?\n/, new RegExp(`^${PLACEMENTS[placement]}`));
+  if (/\? Also carry/.test(await person.sees(/\? (Also carry|Run a link test)/)))
     await person.answer(/\? Also carry/);
-  await person.answer(/\? Measure the line/, lineTest ? 'y' : 'n');
+  await person.answer(/\? Run a link test/, lineTest ? 'y' : 'n');
   return person.sees(/^While .* is unreachable, this traffic/m, 180_000);
 }

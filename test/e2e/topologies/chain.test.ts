@@ -178,7 +178,7 @@ t.test('through a hub', { timeout: 300_000 }, async (t) => {
     await s.carries('hub', 'west', 'udp');
     await seenFrom('west', 'hub');
     await seenFrom('hub', 'hub');
-    t.match(await which(west.address), /Then at hub: delivered there, NOT carried on/);
+    t.match(await which(west.address), /Then at hub: delivered there, NOT forwarded/);
     await addRoute('hub', second, west.network);
     await t.resolves(seenFrom('west', 'west'), 'a narrower route carries it on');
   });

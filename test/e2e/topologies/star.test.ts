@@ -22,7 +22,10 @@ t.test('a star of sites that only dial out', { timeout: 300_000 }, async (t) => 
       for (const peer of sites.names)
         t.equal(await answerer(sites, by, peer), idOf(peer), `${by} asks ${peer}`);
     t.match((await arctic('east', 'peers', 'list')).stdout, /hub .* direct[\s\S]*west .* active +via hub/);
-    t.match((await arctic('hub', 'peers', 'get', 'east')).stdout, /Reached: +by the connection it holds/);
+    t.match(
+      (await arctic('hub', 'peers', 'get', 'east')).stdout,
+      /Reached: +over a connection that the peer opened/,
+    );
   });
 
   await t.test('many requests at once, and large bodies', async (t) => {

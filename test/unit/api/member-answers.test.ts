@@ -96,7 +96,7 @@ t.test('the answers of a limited member', async (t) => {
     rule = (path, honest) => (path === '/v1/services' ? { services: [], next_cursor: `${page++}` } : honest);
     t.match(
       await arctic('services list'),
-      /branch is unknown: the member's list of services does not end.*/s,
+      /branch is unknown: the member returned an endless list of services.*/s,
     );
   });
 

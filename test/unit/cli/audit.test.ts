@@ -73,7 +73,7 @@ t.test('history is exported, verified, replayed and compared, live and offline',
         back.changes,
         exactly([{ kind: 'changed', fields: [{ field: 'bandwidth_limit_mbps', before: 50, after: 0 }] }]),
       );
-      t.match(await good('replay', ...source, '--verify'), /folded from the first/);
+      t.match(await good('replay', ...source, '--verify'), /replayed from the start/);
     }
     const beyond = await run('replay', '--until', String(agent.log.head + 5), '--projection', 'cluster');
     t.match(beyond.stdout, new RegExp(`^position: ${agent.log.head}\\n`));
@@ -125,7 +125,7 @@ t.test('history is exported, verified, replayed and compared, live and offline',
     );
     t.match(verified, /\nThe log ended at position \d+; nothing was filtered out\.\n/);
     const other = await home.run(['audit', 'verify', at('copy.db')]);
-    t.match(other, { code: 1, stdout: `${at('copy.db')} is no audit export, or not as it was written.\n` });
+    t.match(other, { code: 1, stdout: `${at('copy.db')} is not an audit export, or it was modified.\n` });
     t.match(other.stdout, /a spreadsheet.*unpack it/);
     const offline = await home.run(['audit', 'export', '--db', at('copy.db'), '--since', String(before)]);
     t.match(offline.stderr, /not sealed/);

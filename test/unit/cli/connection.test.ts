@@ -58,12 +58,12 @@ t.test('a silent server and a foreign one are exit code 4', async (t) => {
   t.teardown(() => silent.close());
   const waited = await home.run(['health', '--url', `http://127.0.0.1:${port}`, '--timeout', '200ms']);
   t.equal(waited.code, 4);
-  t.match(waited.stderr, 'no answer within 200 ms');
+  t.match(waited.stderr, 'no response within 200 ms');
   const foreign = await home.run(['health', '--url', api.url, '--debug']);
   t.equal(foreign.code, 4);
   t.match(
     foreign.stderr,
-    /\nError: .* does not answer as an Arctic agent \(HTTP 200, text\/html\)\. Check the address\.\n$/,
+    /\nError: .* does not respond as an Arctic agent \(HTTP 200, text\/html\)\. Check the address\.\n$/,
   );
 });
 
@@ -97,7 +97,7 @@ t.test('an agent that was given a certificate is asked over TLS from then on', a
   const plain = api.url.replace('https:', 'http:');
   writeConfig(home, [plain]);
   const sync = () => home.run(['cluster', 'sync']);
-  t.match(await sync(), { code: 0, stderr: `Note: ${plain} speaks TLS now` });
+  t.match(await sync(), { code: 0, stderr: `Note: ${plain} now uses TLS` });
   t.match(await sync(), { code: 0, stderr: '' });
   const config = readFileSync(join(home.directory, 'arctic', 'config.yaml'), 'utf8');
   t.match(config, api.url);
@@ -168,8 +168,11 @@ t.test('the default peer is asked again as soon as it answers', async (t) => {
   t.teardown(() => silent.close());
   writeConfig(home, [`http://127.0.0.1:${(silent.address() as AddressInfo).port}`], '', [paris.url]);
   const waited = await home.run(['services', 'list', '--timeout', '1200ms']);
-  t.match(waited, { code: 0, stderr: /no answer within 1200 ms; asked paris instead/ });
-  t.match(await list(), { code: 0, stderr: /Note: london did not answer a moment ago; asked paris instead/ });
+  t.match(waited, { code: 0, stderr: /no response within 1200 ms; asked paris instead/ });
+  t.match(await list(), {
+    code: 0,
+    stderr: /Note: london did not respond a moment ago; asked paris instead/,
+  });
 });
 
 t.test('who has no credentials for an agent is told where to get them', async (t) => {
@@ -177,7 +180,7 @@ t.test('who has no credentials for an agent is told where to get them', async (t
     'GET /v1/services': { status: 401, body: { error: 'this needs a token.', code: 'UNAUTHORIZED' } },
   });
   const refused = await home.run(['services', 'list', '--url', api.url]);
-  t.match(refused, { code: 5, stderr: /asks for credentials.* --recovery-token-file.*arctic login/ });
+  t.match(refused, { code: 5, stderr: /requires credentials.* --recovery-token-file.*arctic login/ });
 });
 
 t.test('a remembered token that is refused is replaced once', async (t) => {

@@ -130,7 +130,7 @@ t.test('a person is asked before traffic loses its encryption, and a script gets
   t.match(await run(move, { answers: ['n'] }), {
     code: 1,
     stderr:
-      /route web\/1: 40 GB in 2 minutes, last used .*\n[\s\S]*Traffic will go unencrypted\. Make this change\? \[y\/N\]/,
+      /route web\/1: 40 GB in 2 minutes, last used .*\n[\s\S]*Traffic will be bypassed, NOT encrypted\. Make this change\? \[y\/N\]/,
   });
   t.equal(agent.log.head, head);
   t.match(await run('routes update 1 --service web --priority 5', { answers: [] }), {
@@ -140,11 +140,11 @@ t.test('a person is asked before traffic loses its encryption, and a script gets
   t.match(await run('routes delete 2 --service web', { answers: ['y'] }), {
     code: 0,
     stderr:
-      /^Effect on traffic:[^?]*Traffic will go unencrypted\. Delete route 2 of service web\? \[y\/N\] $/,
+      /^Effect on traffic:[^?]*Traffic will be bypassed, NOT encrypted\. Delete route 2 of service web\? \[y\/N\] $/,
   });
   t.match(await run(move), {
     code: 0,
-    stderr: /^Note: traffic will go unencrypted: any -> 10\.2\.0\.0\/16 at .*40 GB.*\n$/,
+    stderr: /^Note: traffic will be bypassed, NOT encrypted: any -> 10\.2\.0\.0\/16 at .*40 GB.*\n$/,
   });
   t.match(
     (await run(`replay --diff-with ${head}`)).stdout,

@@ -95,7 +95,7 @@ t.test('a followed tail asks for what comes after the last line it has shown, ea
       .map((line) => JSON.parse(line).position),
     [4, 5, 6, 7],
   );
-  t.match(tail, { code: 5, stderr: /the agent ended the stream; asking it again/ });
+  t.match(tail, { code: 5, stderr: /the agent ended the stream; reconnecting/ });
 });
 
 t.test('a followed tail outlives its recovery token where a file has the next one', async (t) => {

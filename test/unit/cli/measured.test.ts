@@ -92,11 +92,11 @@ t.test('history says why a service was slow', async (t) => {
   Upload:      idle
   Incomplete:  the figures miss 20 s of this period
   Connections: 12 new, 1 failed
-  Line:        round trip 52 ms (usually 48 ms)
+  Link:        round trip 52 ms (usually 48 ms)
                loss 25 % (usually 0.1 %)
   Clients:     10.1.0.7: download 2.9 Mbit/s
                others: download 0.2 Mbit/s
-  Same line:   service logs: upload 1 Mbit/s
+  Same link:   service logs: upload 1 Mbit/s
   Problems:    on london: The disk is nearly full.
   Changes:     13:52:10 service web changed (by ann on london)`,
   );
@@ -104,16 +104,16 @@ t.test('history says why a service was slow', async (t) => {
 
   await ask('--at', 'yesterday 14:00');
   t.match(query('/v1/measurements'), { since: /T14:00:00.000Z$/, until: /T14:00:59.999Z$/ });
-  t.match((await ask('--since', '2025-03-01')).stdout, /^Speed of web.*Same line:[^\n]*\n\nHistory/s);
+  t.match((await ask('--since', '2025-03-01')).stdout, /^Speed of web.*Same link:[^\n]*\n\nHistory/s);
   for (const argv of [[], ['--since', '5'], ['--until', '2025-03-01'], ['--at', '2999-01-01']])
     t.match(await ask(...argv), { code: 0, stdout: /^History of/ }, argv.join(' '));
 
   for (const [reply, says] of [
-    [OLD, /Unknown: +paris gave no figures: the agent is older than 1\.7/],
-    [SILENT, /Unknown: +paris gave no figures: it timed out/],
+    [OLD, /Unknown: +paris returned no measurements: the agent is older than 1\.7/],
+    [SILENT, /Unknown: +paris returned no measurements: it timed out/],
     [
       { body: { ...measurement, measured_ms: 0 } },
-      /Unknown: +paris has no measurements of this time\n +Problems/,
+      /Unknown: +paris has no measurements for this time\n +Problems/,
     ],
     [{ body: { ...measurement, clients: [], clients_kept: 'expired' } }, /Clients: +unknown: .* expired/],
   ] as const) {
@@ -152,12 +152,12 @@ t.test('usage', async (t) => {
   t.equal(
     (await run('usage', '--by', 'day')).stdout,
     `Usage of london, 2025-03-01 00:00 to 2025-03-03 00:00 UTC
-DAY            SENT  RECEIVED  LINE SENT  LINE RECEIVED  FAILED  MEASURED
+DAY            SENT  RECEIVED  LINK SENT  LINK RECEIVED  FAILED  MEASURED
 2025-03-01  1.23 GB   40.0 GB    2.00 GB        42.3 GB       0  1 d 0 h
 2025-03-02        -         -          -              -       -  no
 
 Payload:      41.2 GB (sent 1.23 GB, received 40.0 GB)
-On the line:  44.3 GB (sent 2.00 GB, received 42.3 GB), with overhead
+On the link:  44.3 GB (sent 2.00 GB, received 42.3 GB), with overhead
 Incomplete:   the figures miss 1 d 0 h of this period
 `,
   );

@@ -101,7 +101,10 @@ t.test('a local command runs only if the flags name this host', async (t) => {
         await run(command, words),
         command.actsOn === 'files'
           ? { code: 42, stderr: 'has no effect' }
-          : { code: 2, stderr: `host ${hostname()}, and ${words.slice(-2).join(' ')} does not name it` },
+          : {
+              code: 2,
+              stderr: `host ${hostname()}, but ${words.slice(-2).join(' ')} names a different host`,
+            },
         `${command.name} ${words.join(' ')}`,
       );
     for (const words of [

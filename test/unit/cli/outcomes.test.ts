@@ -150,7 +150,7 @@ t.test('a minute has the problems that lay inside it, each once', async (t) => {
     /by system on sydney/,
     'no event repeats the incident',
   );
-  t.match((await run(`which 10.2.0.9 --at ${minute}`)).stderr, /earlier in that time.*dropped packets/);
+  t.match((await run(`which 10.2.0.9 --at ${minute}`)).stderr, /earlier in that period.*dropped packets/);
   t.notMatch(await says(`status --at ${minute}:59`), /service web/);
 });
 

@@ -165,9 +165,12 @@ t.test('a license that would stop members asks first, and names them', async (t)
   t.equal(asked.code, 2);
   t.match(asked.stderr, /services of paris would stop at once.*--yes/);
   const meant = await home.run(['license', 'install', file, '--yes']);
-  t.match(meant, { code: 0, stdout: /Max Nodes: +1 allowed, 2 members: the last is set aside/ });
+  t.match(meant, { code: 0, stdout: /Max Nodes: +1 allowed, 2 members: the last is over the limit/ });
   agent.clock.advance(1_000);
   writeFileSync(file, JSON.stringify(agent.license({ days: 7 })));
   const shorter = await home.run(['license', 'install', file]);
-  t.match(shorter, { code: 2, stderr: /ends on .*, the one in force on .*cannot be reinstalled/ });
+  t.match(shorter, {
+    code: 2,
+    stderr: /expires on .* The current license expires on .*cannot be reinstalled/,
+  });
 });

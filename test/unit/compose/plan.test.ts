@@ -86,7 +86,7 @@ peers:
       .warnings;
   t.match(warningsFor({ kind: 'bare' }), [
     new RegExp(
-      `10.0.0.2:8080 is not the peer 'paris'.*not bootstrapped.*'arctic peers invite --replace ${paris}'`,
+      `10.0.0.2:8080 is an agent that is not bootstrapped, not the cluster's peer 'paris'.*'arctic peers invite --replace ${paris}'`,
     ),
   ]);
   t.match(warningsFor({ kind: 'bootstrapped', peerId: 'peer_other', clusterId: 'clu_other' }), [

@@ -91,7 +91,7 @@ services:
     error: null,
   });
   const after = head();
-  t.match(await good('apply', file, '--yes'), 'No changes: the cluster is as');
+  t.match(await good('apply', file, '--yes'), 'No changes: the cluster matches');
   t.equal(head(), after, 'applied twice, it appends nothing');
 
   writeFileSync(at('exported.yaml'), await good('export'));
@@ -108,11 +108,11 @@ services:
   ]);
   t.match(await home.run(['compose', 'apply', file, '--no-color'], { answers: ['n'] }), {
     stdout: /! unencrypted: any -> 10\.1\.0\.0\/16 at london\n +to paris \(web\) -> bypassed/,
-    stderr: /Traffic will go unencrypted\. Make this change\?/,
+    stderr: /Traffic will be bypassed, NOT encrypted\. Make this change\?/,
   });
   t.match(await run('apply', file, '--yes', '--strict'), {
     code: 0,
-    stderr: /^Note: traffic will go unencrypted: any -> 10\.1\./m,
+    stderr: /^Note: traffic will be bypassed, NOT encrypted: any -> 10\.1\./m,
   });
   t.match(await good('rollback', '--yes'), /! unencrypted: any -> 10\.10\.0\.0\/16/);
 
@@ -194,7 +194,7 @@ t.test('init, fmt and validate ask nobody', async (t) => {
   t.equal((await home.run(['compose', 'init', file])).code, 0);
   const again = await home.run(['compose', 'init', file]);
   t.equal(again.code, 3);
-  t.match(again.stderr, 'it exists already, and is left as it is');
+  t.match(again.stderr, 'the file already exists and was not changed');
   t.match(
     (await home.run(['compose', 'validate', '-f', file])).stdout,
     'is valid: 2 peers, 1 service, 1 route.',

@@ -153,7 +153,7 @@ t.test('an archive gives back what went in, however it is cut into chunks', asyn
         for await (const { content } of readTar(cut())) yield* content;
       })(),
     ),
-    /ends in the middle/,
+    /is truncated/,
   );
 });
 

@@ -98,13 +98,13 @@ t.test('the verdict', async (t) => {
     judged([at(1.8), at(39.4)], [at(9.5), at(9.4)]),
     'faster: Through Arctic, downloads are 22 times as fast (39 Mbit/s against 1.8), and uploads are about as fast (9.4 Mbit/s against 9.5).',
   );
-  t.match(judged([at(47), at(52)]), /^no_gain: Arctic gains nothing here: downloads are about as fast/);
+  t.match(judged([at(47), at(52)]), /^no_gain: Arctic is not faster here: downloads are about as fast/);
   t.match(
     judged([at(900, 'bytes'), at(10, 'bandwidth_limit')]),
-    /^no_gain: .* uploads are slower \(10 Mbit\/s against 900\)\. The service's bandwidth limit held Arctic back\.$/,
+    /^no_gain: .* uploads are slower \(10 Mbit\/s against 900\)\. The service's bandwidth limit was the bottleneck\.$/,
   );
-  t.match(judged([at(4_000, 'cpu'), at(3_900, 'bytes')]), /The CPU of entry or exit, not the line/);
-  t.match(judged([at(2), at(400, 'bytes')]), /^faster: .*The byte bound ended a transfer early/);
+  t.match(judged([at(4_000, 'cpu'), at(3_900, 'bytes')]), /the CPU of the entry or exit, not the link/);
+  t.match(judged([at(2), at(400, 'bytes')]), /^faster: .*The data limit ended a transfer early/);
   t.equal(
     judged([at(2), { error: 'the port \u001b[2Jis closed' }]),
     'unknown: The gain is unknown. Both transfers with Arctic failed: the port ?[2Jis closed.',

@@ -246,7 +246,7 @@ t.test('directories that cannot be divided keep the agent as root', ROOT_ONLY, a
   t.match(obstacle({ configDir: dataDir }), /data is inside DATA_DIR/);
   t.match(obstacle({ environment: { API_TLS_KEY: join(dataDir, 'tls') } }), /tls is inside DATA_DIR/);
   t.match(obstacle({ dataDir: base, configDir: '/etc/arctic' }), /DATA_DIR also holds/);
-  t.equal(obstacle({ dataDir: join(closed, 'data') }), `${closed} is closed to other users`);
+  t.equal(obstacle({ dataDir: join(closed, 'data') }), `${closed} is not accessible to other users`);
   t.match(prepare({ CONFIG_DIR: join(dataDir, 'etc') }), { status: 3, stderr: /arctic agent install/ });
 
   prepare();

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { parse } from 'yaml';
 import { parseMember, parseTyped } from '../../../cli/parse/address.ts';
-import { clusterYaml, equivalentCommands } from '../../../cli/setup/by-hand.ts';
+import { clusterYaml, commandsText, equivalentCommands } from '../../../cli/setup/by-hand.ts';
 import { cidrFault, customerFault, insideFault, nameFault } from '../../../cli/setup/checks.ts';
 import { flowCounts, judge } from '../../../cli/setup/prove.ts';
 import { forgetState, readState, writeState } from '../../../cli/setup/state.ts';
@@ -29,7 +29,7 @@ t.test('answers are checked, and the fault says what would do', async (t) => {
   );
   t.equal(insideFault('10.1.2.3:22', '10.0.0.0/8'), undefined);
   t.match(insideFault('11.1.2.3:22', '10.0.0.0/8'), /not in 10\.0\.0\.0\/8/);
-  t.match(insideFault('example.com:22', '10.0.0.0/8'), /An IP address/);
+  t.match(insideFault('example.com:22', '10.0.0.0/8'), /Enter an IP address/);
 });
 
 t.test('a host with the name of another gets the next one', async (t) => {
@@ -51,6 +51,11 @@ t.test('the state file is private and goes on where it was', async (t) => {
   t.equal(readState(path), undefined, 'a half-written one is none');
   forgetState(path);
   forgetState(path);
+});
+
+t.test('the equivalent commands explain the placeholder of an invitation', async (t) => {
+  t.match(commandsText(['arctic peers add INVITATION']), /# replace INVITATION .*\n {2}arctic peers add/);
+  t.notMatch(commandsText(['arctic peers add 10.0.0.2:8080']), /#/);
 });
 
 t.test('the same by hand, and as a file', async (t) => {

@@ -261,7 +261,7 @@ t.test(
       encoding: 'utf8',
     });
     t.equal(status, 3, stderr);
-    t.match(stderr, `could not read its program ${node}`);
+    t.match(stderr, `would not be able to read its program ${node}`);
     t.notOk(existsSync(join(home.directory, 'data')));
   },
 );

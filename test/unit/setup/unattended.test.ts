@@ -108,7 +108,7 @@ t.test('each answer in the summary has flags that give the same plan', async (t)
 t.test('flags that contradict each other are refused', async (t) => {
   for (const [flags, fault] of [
     [{ tls: false, 'tls-self-signed': true }, /--no-tls and --tls-self-signed contradict/],
-    [{ 'next-role': 'full', 'next-reach': '10.0.0.0/8' }, /a full member has no reach/],
+    [{ 'next-role': 'full', 'next-reach': '10.0.0.0/8' }, /a reach applies only to a limited member/],
     [{ 'next-role': 'limited', closed: false }, /needs --closed/],
     [{ 'next-reach': '10.0.0.1/8' }, /--next-reach: .* host bits/],
     [{ 'max-nodes': '0' }, /--max-nodes: it must be 1 or more/],
