@@ -1,6 +1,6 @@
 /** Compares the audit bundle with the plan, the model, and the histories that the running agents gave. */
 import type { Case, Rules } from './case.ts';
-import { servicesOf } from './plan.ts';
+import { endsOf, servicesOf } from './plan.ts';
 import type { Bundle, Period } from './record.ts';
 import { touches, union, without } from './spans.ts';
 
@@ -32,9 +32,14 @@ export const BUNDLE_RULES: Rules = {
 
   'the bundle answers offline as the agents did': ofBundle(
     ({ plan, past, model, within, when }, { periods }) =>
-      servicesOf(plan).flatMap(({ name, entry }) => {
-        // The history of a network has the periods of a service only while that had a route to it, of one IP version.
-        const unrouted = model.had(`unrouted ${name}`, `rebuilt ${entry}`).may;
+      servicesOf(plan).flatMap((service) => {
+        const { name, entry } = service;
+        // The history of a network has the periods of a service only while that had a route to it, and all its members.
+        const unrouted = model.had(
+          `unrouted ${name}`,
+          `rebuilt ${entry}`,
+          ...endsOf(service).map((site) => `replaced ${site}` as const),
+        ).may;
         const isOwn = (one: Period) => one.site === entry && one.service === name && !one.isCounted;
         const [live, offline] = [past.periods.filter(isOwn), periods.filter(isOwn)];
         const spans = (all: readonly Period[], cause: string) =>

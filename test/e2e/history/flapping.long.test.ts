@@ -1,4 +1,5 @@
 /** The exit of 50 services goes down again and again. The agents' clock skips the waits between the outages. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { groupBy } from '../../../events/group-by.ts';
 import { createMovableClock, type MovableClock } from '../../../ops/lab/movable-clock.ts';
@@ -48,6 +49,8 @@ t.test(
       await becomes('down');
       exit = await lab.startAgent('exit', { env });
       await becomes('up');
+      // The agent takes the skipped time for a pause, which it dates from its last tick.
+      await sleep(2_000);
       pass(50_000);
     }
     // A condition is recorded only if it lasts, so its damping may begin later than that of the outages.
@@ -61,7 +64,9 @@ t.test(
     );
     t.ok(most <= 20, `at most ${most} events for one condition`);
     const [from = 0, to = 0] = [seen[2 * ONSET - 1]?.position, seen.at(-1)?.position];
-    const written = to - from - conditions.filter(({ position }) => position > from && position <= to).length;
+    const { events: pauses } = await get('/events?type=agent.paused&limit=500');
+    const others = [...conditions, ...pauses].filter(({ position }) => position > from && position <= to);
+    const written = to - from - others.length;
     t.ok(written <= 2.2 * COUNTED, `${written} events for ${COUNTED} outages`);
 
     async function expectHistory() {
