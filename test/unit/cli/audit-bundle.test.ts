@@ -5,10 +5,14 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import t from 'tap';
+import { checkHistory, importHistory, isSound } from '../../../cli/audit/bundle.ts';
+import { reportLines } from '../../../cli/audit/report.ts';
 import { writeTar } from '../../../cli/files/tar.ts';
 import { createSigner } from '../../../events/proof/ed25519.ts';
 import { EMPTY_FRONTIER, extend, rootOf } from '../../../events/proof/merkle.ts';
 import { peerIdOf } from '../../../events/proof/peer-id.ts';
+import { releasedFiles } from '../../../fixtures/audit/make.ts';
+import { RELEASES } from '../../../ops/lab/release.ts';
 import { createHome } from './run-cli.ts';
 
 t.setTimeout(180_000);
@@ -81,6 +85,21 @@ t.test('the sample bundle verifies, and answers questions', async (t) => {
     code: 2,
     stderr: /no member named 'paris'/,
   });
+});
+
+t.test('the export of every release gets its rows in the merged report', async (t) => {
+  for (const release of RELEASES) {
+    const history = await checkHistory(
+      write(release, releasedFiles(release)['calm-all.jsonl'] ?? ''),
+      undefined,
+      { rootKeys: [] },
+    );
+    if (!isSound(history)) throw new Error(`${release}: ${history.faults}`);
+    const log = { ...(await importHistory(history)), report: history.report };
+    const record = { peer_id: history.report.header.exporter, name: 'old', log, usage: 'too old' };
+    const report = (await reportLines([record], { since: null, until: null })).join('');
+    t.match(report, /report on 1 of 1 members.*"agent\.started".*"traffic\..*"route\.added"/s, release);
+  }
 });
 
 type Files = readonly (readonly [name: string, text: string])[];
