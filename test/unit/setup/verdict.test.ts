@@ -71,6 +71,6 @@ t.test('a failed test fails the verdict; a warning or a test that did not run do
   t.match(said({ line: { text: 'Not measured.' } }), { works: true, text: /^Ready: .*\nNot measured\./ });
   t.match(said({ findings: [finding('peers', 'warning', 'london')] }), {
     works: true,
-    text: /Mind the warning/,
+    text: /Review the warning/,
   });
 });
