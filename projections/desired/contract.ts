@@ -150,8 +150,6 @@ export interface InnerNetwork {
   readonly routed: readonly Cidr[];
   /** Absent if the host is directly connected to it. `router`: a static route leads there. `assumed`: no route does, but its uplink is public. */
   readonly behind?: 'router' | 'assumed';
-  /** With `behind`: a peer may have an address in it, so the agent's own connections there must pass. */
-  readonly has_peer?: true;
 }
 
 export interface DesiredFirewall {
@@ -245,6 +243,10 @@ export const MARK = {
   divert: 0x4140_0000,
   /** The agent's own sockets: never captured. */
   own: 0x41f0_0000,
+  /** Those of them that an exit has dialed to a server (`kDialBit` of the relay). No service has this number. */
+  dial: 0x41f0_2000,
+  /** Under this mask `dial` is `own` too, and no mark with another number is. */
+  dialMask: 0xfff0_1fff,
   /** Those of them that were accepted from clients on the interface of a service: replies leave by it. */
   arrived: 0x41e0_0000,
   /** Under this mask `own` is `arrived` too. */

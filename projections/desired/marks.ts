@@ -16,6 +16,7 @@ const BEFORE_UPLINKS = 0x3ff0;
 export function assignNumbers<Id extends string>(ids: Iterable<Id>): ReadonlyMap<Id, number> {
   const numbers = new Map<Id, number>();
   const taken = new Set(Array.from({ length: MOST_UPLINKS }, (_, at) => BEFORE_UPLINKS + at));
+  taken.add((MARK.dial & SPACE) - 1);
   for (const id of [...ids].sort()) {
     let slot = Number.parseInt(hash('sha256', id, 'hex').slice(0, 8), 16) % SPACE;
     while (taken.has(slot)) slot = (slot + 1) % SPACE;

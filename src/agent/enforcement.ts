@@ -88,7 +88,6 @@ export function wireEnforcement(
       set: (text) => log.writes.run(calling(() => log.meta.set(INNER_NETWORKS, text))),
     },
     uplinks: () => uplinksOf(views.peers.get(identity.peerId) ?? {}).map(({ device }) => device),
-    peers: () => views.peers.list().filter(({ id }) => id !== identity.peerId),
     logger,
   });
   const inner = innerWatch.networks;

@@ -1,8 +1,6 @@
 /** Follows the host's inner networks (desired-state/inner-networks.ts), and remembers them across a boot. */
 import type { Cidr } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
-import { splitAddress } from '../../events/net/address.ts';
-import type { PeerView } from '../../projections/views.ts';
 import { type Hop, innerNetworks, type KnownNetwork } from '../desired-state/inner-networks.ts';
 import { observed } from '../desired-state/observed.ts';
 import type { Kernel } from '../kernel/contract.ts';
@@ -13,7 +11,6 @@ export interface InnerNetworkDeps {
   readonly memory: { get(): string | undefined; set(text: string): Promise<unknown> };
   /** The interfaces of the declared uplinks. */
   readonly uplinks: () => readonly string[];
-  readonly peers: () => readonly PeerView[];
   readonly logger: { warn(fields: object, text: string): void };
 }
 
@@ -28,14 +25,6 @@ const SETTLE_MS = 250;
 const REST_FACTOR = 50;
 const MAX_REST_MS = 30_000;
 const RETRY_MS = 10_000;
-
-const hostsOf = ({ address, endpoints, uplink_addresses = {} }: PeerView): string[] => [
-  splitAddress(address).host,
-  ...endpoints.flatMap((url) =>
-    /^https?:/.test(url) && URL.canParse(url) ? new URL(url).hostname.replace(/^\[|\]$/g, '') : [],
-  ),
-  ...Object.values(uplink_addresses).flat(),
-];
 
 async function readHops({ rt }: InnerNetworkDeps['kernel']): Promise<Hop[]> {
   const names = new Map((await rt.links()).map(({ index, name }) => [index, name]));
@@ -53,7 +42,7 @@ async function readHops({ rt }: InnerNetworkDeps['kernel']): Promise<Hop[]> {
     );
 }
 
-export function createInnerNetworkWatch({ kernel, clock, memory, uplinks, peers, logger }: InnerNetworkDeps) {
+export function createInnerNetworkWatch({ kernel, clock, memory, uplinks, logger }: InnerNetworkDeps) {
   const networks = observed<readonly KnownNetwork[]>(JSON.parse(memory.get() ?? '[]'));
   let unwatch: (() => void) | undefined;
   let cancel: (() => void) | undefined;
@@ -65,7 +54,7 @@ export function createInnerNetworkWatch({ kernel, clock, memory, uplinks, peers,
     try {
       const hops = await readHops(kernel);
       restsUntil = begun + Math.min(MAX_REST_MS, REST_FACTOR * (clock.monotonic() - begun));
-      networks.set(innerNetworks(networks.current(), hops, uplinks(), peers().flatMap(hostsOf)));
+      networks.set(innerNetworks(networks.current(), hops, uplinks()));
       const text = JSON.stringify(networks.current());
       if (text !== (memory.get() ?? '[]')) await memory.set(text);
     } catch (error) {

@@ -42,13 +42,7 @@ function exitInUse(entry: DesiredTproxyService, plane: 'tcp' | 'tunnel', detours
 function withInner(firewall: DesiredServices['firewall'], inner: readonly InnerNetwork[]) {
   const inner_networks = inner
     .filter(({ behind }) => behind !== 'assumed' || firewall.guarded_exit)
-    .map(({ cidr, outer, routed, behind, has_peer }) => ({
-      cidr,
-      outer,
-      routed,
-      ...(behind && { behind }),
-      ...(has_peer && { has_peer }),
-    }));
+    .map(({ cidr, outer, routed, behind }) => ({ cidr, outer, routed, ...(behind && { behind }) }));
   return firewall.guarded_peers === undefined || inner_networks.length === 0
     ? firewall
     : { ...firewall, inner_networks };

@@ -2,7 +2,6 @@
  * Finds the private networks that this host reaches by another interface than its default route. When such a port goes down, the kernel
  * sends their traffic towards the internet. So they are remembered, and the guard keeps decrypted packets to them off that way. Pure.
  */
-import { isIP } from 'node:net';
 import type { Cidr } from '../../events/brand.ts';
 import { familyOf, prefixLength } from '../../events/net/cidr.ts';
 import { isWithin } from '../../events/net/route-choice.ts';
@@ -28,12 +27,11 @@ const MAX_STATIC_ROUTES = 200;
 
 const sorted = <T extends string>(all: readonly T[]): T[] => [...new Set(all)].sort();
 
-/** `uplinks`: the declared ones, which lead outside also while they have no route. `peers`: their addresses and host names. */
+/** `uplinks`: the declared ones, which lead outside also while they have no route. */
 export function innerNetworks(
   before: readonly KnownNetwork[],
   hops: readonly Hop[],
   uplinks: readonly string[],
-  peers: readonly string[] = [],
 ): KnownNetwork[] {
   const known = before.filter(({ behind }) => behind !== 'assumed');
   const connected = hops.filter(({ cidr, kind }) => kind === 'connected' && !/^fe[89ab]/.test(cidr));
@@ -83,13 +81,5 @@ export function innerNetworks(
       ? []
       : [{ cidr, outer, routed: routedOut(cidr, outer), interface: '', isLost: false, behind: 'assumed' }];
   });
-  const hasName = peers.some((host) => isIP(host) === 0);
-  const far = (hasName ? [] : peers)
-    .map((ip) => `${ip.toLowerCase()}/${ip.includes(':') ? 128 : 32}`)
-    .filter((peer) => !connected.some(({ cidr }) => isWithin(peer, cidr)));
-  return [...found, ...assumed].map((one) =>
-    one.behind && (hasName || far.some((peer) => isWithin(peer, one.cidr)))
-      ? { ...one, has_peer: true }
-      : one,
-  );
+  return [...found, ...assumed];
 }

@@ -55,7 +55,7 @@ import {
   noteSyn,
 } from './direct-answers.ts';
 import { BEFORE_GUARD, base } from './hooks.ts';
-import { checkInner, compileInner } from './inner-networks.ts';
+import { checkInner, compileInner, labelDial } from './inner-networks.ts';
 import {
   checkClients,
   knownClientChains,
@@ -230,6 +230,7 @@ const evidenceChains = ({ hasLabels, isExit }: Shape): readonly NftChain[] => [
     name: 'sent',
     base: base('filter', 'output', BEHIND_CONNTRACK),
     rules: [
+      ...(hasLabels && isExit ? [labelDial] : []),
       {
         comment: 'the TCP engine speaks for another host',
         expressions: [...tcp, ...fromAgent, ...matchLocalSource('!='), goTo('from_engine')],
@@ -333,7 +334,7 @@ export function compileGuard(
     chains: [
       ...evidenceChains(shape),
       ...verdictChains(shape),
-      ...inner.chains,
+      ...forKernel(inner.chains, hasLabels),
       ...directAnswerChains(hasLabels),
       ...classifyChains(classes, notToSelf, routeExceptions),
     ],

@@ -8,6 +8,7 @@ import {
   lookupSet,
   maskBytes,
   maskRegister,
+  matchCtLabel,
   matchCtState,
   matchFamily,
   matchInputInterface,
@@ -15,20 +16,30 @@ import {
   matchLocalSource,
   matchMark,
   matchOutputInterface,
+  setCtLabel,
   verdict,
 } from '../../kernel/nft/expressions.ts';
 import { DEVICES } from '../iptun/desired.ts';
+import { LABEL } from './labels.ts';
 import { fromAgent, isOriginal, sentByThisHost } from './packets.ts';
 import { ADDRESSES, loadAddress, matchDestination } from './select.ts';
 
 const drop = verdict('drop');
 
+const isDial = [...matchMark(MARK.dial, (MARK.kindMask | MARK.numberMask) >>> 0), ...sentByThisHost];
+
+/** For output, before the chains of other programs can change the mark. */
+export const labelDial: NftRule = {
+  comment: 'a dial to a server',
+  expressions: [...isDial, ...isOriginal, ...setCtLabel(LABEL.dial)],
+};
+
 /** For a packet that leaves by no tunnel. */
 export const checkInner: NftRule = { comment: 'to an inner network', expressions: [jumpTo('inner')] };
 
 /** One set for each family and prefix length, because a gateway may have hundreds of VLANs. */
-const setOf = ({ cidr, behind, has_peer }: InnerNetwork): string =>
-  `${behind ?? 'inner'}_${familyOf(cidr)}_${prefixLength(cidr)}${has_peer ? '_peer' : ''}`;
+const setOf = ({ cidr, behind }: InnerNetwork): string =>
+  `${behind ?? 'inner'}_${familyOf(cidr)}_${prefixLength(cidr)}`;
 
 /** A key has its network twice, so that one set also tells whether a packet stays within a network. */
 const inSetOf = (
@@ -55,9 +66,12 @@ export function compileInner(networks: readonly InnerNetwork[]): { sets: NftSet[
   }));
   const connected = samples.filter(({ behind }) => behind === undefined);
   const ofRelay = [...fromAgent, ...matchL4Protocol(IPPROTO_TCP)];
-  // A link on a declared uplink has a number in its mark.
-  const dialed = [...ofRelay, ...matchMark(MARK.own, (MARK.kindMask | MARK.numberMask) >>> 0), ...isOriginal];
   const decrypted = [
+    { comment: 'a dial to a server', expressions: [...isDial, drop] },
+    {
+      comment: 'the same, with the mark of another program',
+      expressions: [...matchCtLabel(LABEL.dial), ...isOriginal, drop],
+    },
     { comment: 'out of a tunnel', expressions: [...matchInputInterface(DEVICES), drop] },
     {
       comment: 'an error of this host quotes a packet',
@@ -96,7 +110,6 @@ export function compileInner(networks: readonly InnerNetwork[]): { sets: NftSet[
         rules: [
           ...routedOut,
           ...decrypted,
-          // The relay's dials have the same mark as its links.
           { comment: 'TCP of the agent', expressions: [...ofRelay, drop] },
           ...connected.map((one) => ({
             comment: `it may answer an address that this host has lost, ${setOf(one)}`,
@@ -114,12 +127,6 @@ export function compileInner(networks: readonly InnerNetwork[]): { sets: NftSet[
             comment: `the relay speaks from ${setOf(one)}`,
             expressions: [...ofRelay, ...inSetOf(one, 'source', 'source'), drop],
           })),
-          ...samples
-            .filter(({ behind, has_peer }) => behind && !has_peer)
-            .map((one) => ({
-              comment: `a dial to ${setOf(one)}, where no peer is`,
-              expressions: [...dialed, ...inSetOf(one, 'dest'), drop],
-            })),
         ],
       },
     ],

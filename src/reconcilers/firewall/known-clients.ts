@@ -132,11 +132,11 @@ export const noteHelped: NftRule = {
 
 /** For TCP that the agent sends from another's address. Only a dial has no service in its mark. */
 export const noteDial: readonly NftRule[] = [
-  { comment: 'a transparent dial', expressions: [...matchMark(MARK.own), note] },
+  { comment: 'a transparent dial', expressions: [...matchMark(MARK.own, MARK.dialMask), note] },
   {
     comment: 'dialed with the address of a client',
     expressions: [
-      ...matchMark(MARK.own),
+      ...matchMark(MARK.own, MARK.dialMask),
       ...isOriginal,
       loadCt('mark'),
       compare('==', hostWord(0)),

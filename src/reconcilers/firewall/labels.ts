@@ -6,6 +6,8 @@ import type { NftChain } from '../../kernel/contract.ts';
 import { usesCtLabels } from '../../kernel/nft/expressions.ts';
 
 export const LABEL = {
+  /** The relay has dialed it to a server. */
+  dial: 120,
   /** It came out of a tunnel, for a service with `keep_source`. */
   kept: 121,
   /** Its first packet was taken for the answer to a question that did not pass this host. */

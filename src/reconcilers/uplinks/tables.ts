@@ -35,9 +35,9 @@ const REVERSE_PATH_PRIORITY = 32_765;
  * Every rule here has the kind `tunnel`, in bits that its mask ignores, as those of 1.7 have. No other kind uses an uplink's number.
  */
 const ANY_MARK = { fwmark: MARK.tunnel, fwmask: 0 } as const;
-const ownMark = (mark: number) => ({
+const ownMark = (mark: number, numberMask: number = MARK.numberMask) => ({
   fwmark: markOf(MARK.tunnel, mark & MARK.numberMask),
-  fwmask: markOf(MARK.kindMask & ~(MARK.own ^ MARK.tunnel), MARK.numberMask),
+  fwmask: markOf(MARK.kindMask & ~(MARK.own ^ MARK.tunnel), numberMask),
 });
 
 export interface Answering {
@@ -135,7 +135,7 @@ function rulesOf(uplinks: readonly FoundUplink[], family: IpFamily, host: HostRo
       if (owned.has(from.source)) continue;
       owned.add(from.source);
       rules.push(
-        { ...from, priority: priority + 1, ...ownMark(MARK.own) },
+        { ...from, priority: priority + 1, ...ownMark(MARK.own, MARK.dialMask & MARK.numberMask) },
         { ...from, priority: priority + 1, sourcePort: answering.apiPort, iif: 'lo' },
       );
       // The filter looks up the way back without a mark. Other traffic from this address could not get answers on any other way.

@@ -63,13 +63,3 @@ t.test('a public uplink beside a LAN leads to no private network without a route
   ]);
   t.same(after([wan]), [], 'a host with one interface');
 });
-
-t.test('the agent may dial a routed network in which a peer may be', async (t) => {
-  const table = ['0.0.0.0/0 wan0 static', '203.0.113.0/24 wan0', LAN, '10.20.0.0/16 lan0 static'].map(hop);
-  const open = (...peers) =>
-    innerNetworks([], table, [], peers).flatMap(({ cidr, has_peer }) => (has_peer ? cidr : []));
-  t.same(open('198.51.100.7', '10.2.0.9', '2001:db8::1'), []);
-  t.same(open('10.20.0.9'), ['10.20.0.0/16', '10.0.0.0/8']);
-  t.same(open('192.168.4.4'), ['192.168.0.0/16']);
-  t.equal(open('paris.example').length, 4, 'a name may lead anywhere');
-});

@@ -12,6 +12,8 @@ constexpr size_t kMostEarly = 256;
 constexpr int64_t kOpenedUs = 2000, kOpenedCrowdedUs = 10 * 1000;
 // For TypeScript to read the host's firewall.
 constexpr int64_t kOwnVerdictUs = 5000 * 1000;
+// Lets the guard tell a dial to a server from a link to a peer (`MARK.dial` of projections/desired/contract.ts).
+constexpr uint32_t kDialBit = 0x2000;
 
 // A dial that may be led back to the entry loses so much of its TTL in each round. It ends in the fourth.
 constexpr int kUsualTtl = 64, kTtlOfRound = 12, kLeastTtl = 25;
@@ -144,7 +146,7 @@ bool Exit::ServeOpen(Link* link, Open* given) {
     fd = junction_.Dial(std::move(onward), thread_.limits().own_mark, &junction);
   } else {
     const int ttl = open.way.ttl == 0 ? 0 : std::min<int>(open.way.ttl, kUsualTtl) - kTtlOfRound;
-    fd = dialer_.Dial({open, state->config->transparent, data_follows, thread_.limits().own_mark, ttl}, thread_.now());
+    fd = dialer_.Dial({open, state->config->transparent, data_follows, thread_.limits().own_mark | kDialBit, ttl}, thread_.now());
   }
   if (fd < 0) {
     link->peer->roster->Remove(Side::kExit, open.id);
