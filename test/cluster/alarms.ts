@@ -87,6 +87,8 @@ function ofService(model: Model, host: Site, service: Service): Alarms {
       must: host === entry ? unrouted.must : [],
       may: union(host === entry ? unrouted.may : lagging, had(`rebuilt ${host}`).may),
     },
+    // A host that catches up may know a service before the client networks of its entry.
+    [`service-source-not-kept ${name}`]: maybe(had(`rebuilt ${host}`).may),
     [`service-without-peer ${name}`]: maybe(...endsOf(service).map((site) => had(`replaced ${site}`).may)),
   };
   if (!endsOf(service).includes(host)) return everywhere;

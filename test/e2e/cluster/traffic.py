@@ -44,8 +44,14 @@ def opened(port, data):
     note(port, 'wrong', 'message', data.hex())
 
 
-def way(seen):
-    return PLAN['exits'].get(seen, 'direct')
+def way(port, seen):
+    """A kept address looks as on a direct path, which only the capture can tell apart."""
+    kept = PLAN['kept'].get(str(port))
+    if kept is None:
+        return PLAN['exits'].get(seen, 'direct')
+    if seen not in kept['clients']:
+        note(port, 'wrong', 'client', seen)
+    return kept['exit']
 
 
 def abort(writer):
@@ -116,8 +122,8 @@ async def calls(port, sources, servers):
         family = int(number == 0)
 
         def receive(text, peer, size):
-            heard[number] = way(text)
-            least[port] += size * (way(text) != 'direct')
+            heard[number] = way(port, text)
+            least[port] += size * (heard[number] != 'direct')
             if peer[:2] != (servers[family], port):
                 note(port, 'wrong', 'sender', *peer[:2])
         send = datagrams(sources[family], 0, port, receive)
@@ -135,7 +141,7 @@ async def connect(port, source, server):
     async def greeted():
         reader, writer = await asyncio.open_connection(server, port, local_addr=(source, 0))
         try:
-            return reader, writer, way(opened(port, (await reader.readuntil())[:-1]))
+            return reader, writer, way(port, opened(port, (await reader.readuntil())[:-1]))
         except BaseException:
             abort(writer)
             raise

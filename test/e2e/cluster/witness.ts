@@ -15,6 +15,9 @@ interface Note {
   readonly words: readonly string[];
 }
 
+/** Their services keep the source. No direct packet passes the shop's NAT, so their servers hear only carried ones. */
+export const KEEPING = ['tills', 'stock'];
+
 const python = (name: string) => ['python3', '-S', join(ROOT, 'test/e2e/cluster', name)];
 
 /** The clients name the exit in place of `carried`. */
@@ -67,12 +70,17 @@ export async function startWitness(lab: Lab, plan: Plan): Promise<(workload: Wor
   const exits = Object.fromEntries(
     sites.flatMap((site) => addressesAt(plan, site, 1).map((one) => [one, site])),
   );
+  const kept = Object.fromEntries(
+    workloads
+      .filter(({ name }) => KEEPING.includes(name))
+      .map(({ port, from, servers }) => [port, { clients: from, exit: servers[0] }]),
+  );
   const run = (site: string) => {
     const clients = workloads.filter(({ services }) => services[0].entry === site);
     const servers = workloads.filter((one) => one.servers.includes(site));
     return lab.spawn(lanHostOf(sites, site), [
       ...python('traffic.py'),
-      JSON.stringify({ exits, clients, servers }),
+      JSON.stringify({ exits, kept, clients, servers }),
     ]);
   };
   const sources = [capture, ...sites.map(run)].map((program) => ({ program, read: 0 }));

@@ -20,8 +20,10 @@ import { READ_ONLY_SYSCTLS } from '../scenes/contained.ts';
 import type { Person } from '../scenes/terminal.ts';
 import { operate, SUMMARY } from '../setup/usual-way.ts';
 import { type Copy, copyState } from './copies.ts';
+import { KEEPING } from './witness.ts';
 
 const { sites: SITES, lan: LAN } = plan;
+const networksOf = (site: Site) => [`10.91.${LAN[site]}.0/24`, `fd91:${LAN[site]}::/64`];
 
 /** An emulated line is a TUN device, which the wizard does not offer as an uplink. So only a site with one line has it. */
 const LONG_LINE = { rateMbit: 50, delayMs: 20 };
@@ -96,7 +98,7 @@ export async function createWizardHosts(t: Test, program: readonly string[]) {
     });
     return { ...ended, code: ended.code ?? 1 };
   };
-  const reach = SITES.flatMap((site) => [`10.91.${LAN[site]}.0/24`, `fd91:${LAN[site]}::/64`]).join();
+  const reach = SITES.flatMap(networksOf).join();
   await Promise.all(
     SITES.filter((site) => site !== 'hq').map(async (site) => {
       const { stdout } = await arctic(
@@ -179,11 +181,15 @@ export async function createWizardHosts(t: Test, program: readonly string[]) {
   const firstBackup = join(hostAt('hq').env['HOME'] ?? '', 'arctic-root/first-backup.tar.gz');
   copies['hq'] = (copies['hq'] ?? []).flatMap((copy) => [{ ...copy, backup: firstBackup }, copy]);
 
+  await call({ request }, 'hq', 'PUT', `/v1/peers/${peers['depot']}`, {
+    client_networks: networksOf('depot'),
+  });
   const ids: Record<string, string> = {};
   for (const { name, entry, exits, policy } of servicesOf(plan)) {
     const [target_peer_id, ...fallback_peer_ids] = exits.map((exit) => peers[exit]);
     const ends = { source_peer_id: peers[entry], target_peer_id, fallback_peer_ids };
-    const settings = { name, ...ends, on_failure: policy, transport_type: 'auto' };
+    const keep_source = KEEPING.includes(workloadOf(plan, name).name);
+    const settings = { name, ...ends, on_failure: policy, transport_type: 'auto', keep_source };
     ids[name] = (await call<{ id: string }>({ request }, 'hq', 'POST', '/v1/services', settings)).id;
     await call({ request }, 'hq', 'POST', `/v1/services/${ids[name]}/routes`, {
       routes: routesOf(workloadOf(plan, name)),
