@@ -24,6 +24,8 @@ export interface WayBackOrder {
   readonly clients: readonly string[];
   /** Of the service's routes. */
   readonly destinations: readonly string[];
+  /** Of the routes of all services from that entry to this host. */
+  readonly served: readonly string[];
   /** The destination of the last dial that timed out. */
   readonly suspect: Server | undefined;
   readonly local: readonly LocalNetwork[];
@@ -60,9 +62,13 @@ function serversOf(
 }
 
 export async function checkWayBack(host: WayBackHost, order: WayBackOrder) {
+  // The reverse of a service through a hub makes this site's own servers clients of that hub.
+  const clients = order.clients.filter(
+    (cidr) => !order.served.includes(cidr) && !order.local.some((own) => isWithin(cidr, own.cidr)),
+  );
   const checks = serversOf(order, await host.neighbours()).map(async (server) => {
     const { address } = server;
-    const networks = order.clients.filter(
+    const networks = clients.filter(
       (cidr) => cidr.includes(':') === isIPv6(address) && !isWithin(hostCidr(address), cidr),
     );
     if (networks.length === 0 || !(await host.answers(server))) return [];

@@ -24,13 +24,22 @@ export function wayBackEndpoints(
     return address === undefined ? undefined : { address, port: Number(port) };
   }
 
-  async function check({ id, source_peer_id }: ServiceView): ReturnType<typeof checkWayBack> {
+  function destinationsOf({ id }: Pick<ServiceView, 'id'>): string[] {
     const destinations: string[] = [];
     for (const { dest_cidr } of views.routes.eachOf(id))
       if (dest_cidr !== null && destinations.push(dest_cidr) >= MAX_ROUTES) break;
+    return destinations;
+  }
+
+  async function check({ id, source_peer_id }: ServiceView): ReturnType<typeof checkWayBack> {
+    const destinations = destinationsOf({ id });
+    const served = views.services
+      .list()
+      .filter((one) => one.source_peer_id === source_peer_id && namedExits(one).includes(identity.peerId))
+      .flatMap(destinationsOf);
     const clients = keptSourcesAt(views, identity.peerId).sources.get(source_peer_id) ?? [];
     return wayBack
-      ? checkWayBack(wayBack, { clients, destinations, suspect: suspectOf(id), local: networks() })
+      ? checkWayBack(wayBack, { clients, destinations, served, suspect: suspectOf(id), local: networks() })
       : [];
   }
 
