@@ -72,14 +72,20 @@ async function measure(context: Context, client: Client, { id }: Made): Promise<
   }
 }
 
-/** `reject` means that nothing may be readable on the line, and servers that see a client may call it. A host that serves only itself has no clients to lead back to. */
-async function askReverse({ input, asker }: World, service: Made, placement: Placement): Promise<boolean> {
+/** `reject` means that nothing may be readable on the line, and servers that see a client may call it. A host that serves only itself has no clients to lead back to, and a replacement keeps the services of the old host. */
+async function askReverse(
+  { input, asker }: World,
+  service: Made,
+  placement: Placement,
+  isReplacement: boolean,
+): Promise<boolean> {
   const given = input.toggle('reverse');
   if (given !== undefined || asker === undefined) return given === true;
   if (
     (service.onFailure !== 'reject' && !service.keepsSource) ||
     service.hasReverse ||
     service.isLimited ||
+    isReplacement ||
     placement === 'self'
   )
     return false;
@@ -105,12 +111,12 @@ async function makeReverse({ context, did }: Work, client: Client, { id }: Made)
 }
 
 /** For a service that works: where its clients are, the way back, and what it gains. */
-async function tryOut(work: Work, world: World, client: Client, service: Made) {
+async function tryOut(work: Work, world: World, client: Client, service: Made, { joining }: Plan) {
   const site = await readSite(service.destinations);
   const { placement, reverse, test } = await withWayBack(world.chooser, async (asker) => {
     const asking = { ...world, asker };
     const placement = await askPlacement(asking, guessPlacement(site));
-    const reverse = await askReverse(asking, service, placement);
+    const reverse = await askReverse(asking, service, placement, Boolean(joining?.welcome?.replaces));
     // The test fills the exit's line, so a script must ask for it.
     return { placement, reverse, test: await askLineTest(world.asker ? asking : world, client, service) };
   });
@@ -164,7 +170,8 @@ export async function finish(
   const { asker, input } = world;
   const { service, findings } = outcome;
   const { green, red } = context.output.style;
-  const tried = service && verdictOf(outcome).works ? await tryOut(work, world, client, service) : undefined;
+  const tried =
+    service && verdictOf(outcome).works ? await tryOut(work, world, client, service, plan) : undefined;
   const { works, headline, details } = verdictOf({
     ...outcome,
     line: tried?.line,
