@@ -367,6 +367,7 @@ export function createMembership(
     if (credentials.members.length === 0) link.inboundAt = undefined;
     if (initiator) dropStale(link);
     link.tries = 0;
+    if (link.reason?.code === 'unknown_peer') link.reason = null;
     noteEndpoint(link, endpoint);
     link.nextPingAt = now + jitter(heartbeat);
     // The initiator is about to use the session; a second handshake from this side would be one too many.
