@@ -34,6 +34,7 @@ export const FEATURES = {
   tunnelLinks: { since: '1.8.0', title: 'the tunnel over TCP' },
   finalRemovals: { since: '1.9.0', title: "the pinned end of a former member's history" },
   rewindRecords: { since: '1.9.0', title: 'the record of a rewind' },
+  standbyResults: { since: '1.9.0', title: 'one verdict on a standby at both ends' },
   keptSources: { since: '1.9.0', title: "services that keep the clients' addresses" },
   silenceLimit: { since: '1.9.0', title: 'probes of an unresponsive peer while idle' },
 } as const satisfies Record<string, { readonly since: string; readonly title: string }>;

@@ -14,7 +14,7 @@ import type { Peering } from './peering.ts';
 
 export function wirePaths(
   core: Core,
-  { uplinks, addresses, gossip, enginePaths }: Peering,
+  { uplinks, addresses, gossip, enginePaths, standbys }: Peering,
   { counts, pathReports }: Engines,
   record: Core['record'],
 ) {
@@ -36,6 +36,10 @@ export function wirePaths(
     reports: pathReports,
     isBeside: (peer) =>
       uplinks.state().length > 0 && uplinks.pathsTo(peer, addresses.inUse(peer)?.ip)?.[0]?.mark === MARK.own,
+    standbys,
+    isSilent: gossip.isSilent,
+    dialable: (peer) =>
+      enginePaths.to(peer)?.flatMap(({ number, ip }) => (ip === undefined ? [] : number)) ?? [],
     hasStopped: (peer) => gossip.observed(peer).reason_code === 'stopped',
     isUnresolved(peer) {
       const host = gossip.dataEndpoints(peer)[0]?.host ?? '';

@@ -16,6 +16,7 @@ import {
   dialMarked,
   type MarkedConnectorOptions,
 } from '../kernel/marked-connector.ts';
+import { createStandbyExchange } from '../paths/standby-exchange.ts';
 import { watchBusyPeers } from './busy-peers.ts';
 import type { Core } from './core.ts';
 import { wireEnginePaths } from './engine-paths.ts';
@@ -64,6 +65,7 @@ export async function wirePeering(
     const { host } = splitAddress(views.peers.get(peer)?.address ?? '');
     return uplinks.hostsOf(peer, resolver.known(host)[0]);
   };
+  const standbys = createStandbyExchange(clock, (peer) => gossip.wake(peer as PeerId));
   const tunnelPort = platform.createTunnelPort(
     { port: settings.tunnelPort, mark: MARK.own },
     {
@@ -85,6 +87,7 @@ export async function wirePeering(
             onCurrent: (listener) => gossip.keys.onCurrent(listener),
             onRetired: (listener) => gossip.keys.onRetired(listener),
           },
+          answersOnly: standbys.answersOnly,
           doubt: (peer) => addresses.doubt(peer as PeerId),
           clock,
           logger: logger.child({ engine: 'iptun' }),
@@ -147,6 +150,7 @@ export async function wirePeering(
         judge: uplinks.race.judge,
       },
       uplinkHosts,
+      standbys,
       rewind,
       ...(protocols === undefined ? {} : { protocols }),
       dataPlane: { ...tries.plane, inUse: addresses.inUse, isWithoutUdp: tunnel.isOverLink },
@@ -172,6 +176,7 @@ export async function wirePeering(
     uplinks,
     enginePaths: wireEnginePaths(core, { uplinks, addresses, gossip, probe: tries.probe }),
     location,
+    standbys,
     tunnel,
     advertise,
     scheme,

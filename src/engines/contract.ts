@@ -83,6 +83,8 @@ export interface PathEvidence {
   /** While the phase is `suspect` or `down`: since the first try that has failed, and the last cause. */
   readonly failingFor?: number;
   readonly cause?: PathCause;
+  /** Since the last try that has failed. Absent: the tries are continuous. */
+  readonly triedAgo?: number;
   /** The longest IP packet that passes, if that is less than the route's MTU. */
   readonly narrowedTo?: number;
 }
@@ -104,6 +106,17 @@ export interface PathReport extends PathEvidence {
   readonly sentBytes: number;
   readonly receivedBytes: number;
 }
+
+/** A `PathReport` on a standby at rest, as it travels to the peer. */
+export type StandbyResult = [
+  number: number,
+  transport: string,
+  phase: Phase,
+  heardAgo: number | null,
+  failingFor: number | null,
+  triedAgo: number | null,
+  passesOnlySmallPackets: boolean,
+];
 
 /** The key of a path in the atlas of lines and in the engines' statistics (`NameOf` of src/native/path/number.h). */
 export const pathKey = (peerId: string, number: number): string =>

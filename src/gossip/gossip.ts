@@ -70,6 +70,7 @@ export interface GossipDeps {
     readonly judge?: HeldDeps['judge'];
   };
   readonly uplinkHosts?: MachineDeps['uplinkHosts'];
+  readonly standbys?: MachineDeps['standbys'];
   readonly rewind?: MachineDeps['rewind'];
   /** Another way to the peers than HTTP, in tests. */
   readonly transport?: HttpTransport;
@@ -187,6 +188,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
       ...(deps.protocols === undefined ? {} : { protocols: deps.protocols }),
       ...(deps.dataPlane === undefined ? {} : { dataPlane: deps.dataPlane }),
       ...(deps.uplinkHosts && { uplinkHosts: deps.uplinkHosts }),
+      ...(deps.standbys && { standbys: deps.standbys }),
       ...(deps.rewind && { rewind: deps.rewind }),
       ...(deps.witness === undefined ? {} : { witness: deps.witness }),
       ...(deps.damp === undefined ? {} : { damp: deps.damp }),

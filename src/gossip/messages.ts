@@ -112,6 +112,18 @@ export type Credentials = Static<typeof Credentials>;
 const Vector = Type.Array(Type.Tuple([PeerIdField, Seq, Hash]), { maxItems: 100_000 });
 export type Vector = Static<typeof Vector>;
 
+const Age = Type.Union([Time, Type.Null()]);
+/** `StandbyResult` of src/engines/contract.ts. */
+const StandbyResult = Type.Tuple([
+  Type.Integer({ minimum: 0, maximum: 255 }),
+  Type.String({ maxLength: 16 }),
+  Type.Enum(['probing', 'up', 'suspect', 'down']),
+  Age,
+  Age,
+  Age,
+  Type.Boolean(),
+]);
+
 /** What every heartbeat says about its sender. */
 const State = Type.Object({
   /** SHA-256 over the sender's vector: equal means both hold the same history. */
@@ -124,6 +136,8 @@ const State = Type.Object({
   forked: Type.Optional(Type.Boolean()),
   /** The first events of the sender's histories that were given up, by number and hash (machine/rewind.ts). */
   abandoned: Type.Optional(Type.Array(Type.Tuple([Seq, Hash]), { maxItems: 64 })),
+  /** The sender's probes of the standby paths to the receiver (src/paths/standby.ts). */
+  standbys: Type.Optional(Type.Array(StandbyResult, { maxItems: 64 })),
   /** The sender cannot dial the receiver, and asks it to hold connections. */
   hold: Type.Optional(Type.Boolean()),
   /** Peers that the sender cannot reach, not even through a member. Even an empty list asks for `passes`. */

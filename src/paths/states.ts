@@ -37,12 +37,10 @@ export interface Tracked extends Path {
   readonly reports: readonly Report[];
   /** Monotonic: the first look that showed its present fault, or the last one at which no path worked. */
   readonly faultyAt: number | undefined;
-  /** Of a standby: the reports of the transports that have sent nothing since the whole path was down. They are tried seldom. */
-  readonly untried: readonly Report[];
   /** The ends that are at fault. They stay so until a path through them returns, even if the peer dies meanwhile. */
   readonly blamed: readonly Side[];
-  /** `sentBytes` when such a path returned. The failure is out of date until the next try, which takes minutes on a standby. */
-  readonly outdatedAt: number | undefined;
+  /** Monotonic: when such a path last returned. An earlier try is out of date, and the next one takes minutes on a standby. */
+  readonly returnedAt: number | undefined;
 }
 
 const works = ({ state }: Pick<Path, 'state'>): boolean => state === 'carrying' || state === 'ready';
@@ -133,27 +131,19 @@ function stateOf({ path, verdict, last }: Look, looks: readonly Look[]): State {
   return carrying.some(counts) ? 'carrying' : 'ready';
 }
 
-/** A transport also sends when it answers the peer, which is no try of its own. */
-const untriedOf = ({ path, last }: Look): readonly Report[] =>
-  path.reports.filter(
-    (one) =>
-      isDown(one) &&
-      last?.untried.some(
-        ({ transport, sentBytes, receivedBytes }) =>
-          transport === one.transport && (sentBytes === one.sentBytes || receivedBytes < one.receivedBytes),
-      ),
-  );
-
 /** The transports that are down on a path that works, although another path has them. A port that is closed on all has its own condition. */
-function lackOf(look: Look, looks: readonly Look[]): Reason<FaultCode> | undefined {
-  const { path, last } = look;
+function lackOf(
+  { path, last }: Look,
+  looks: readonly Look[],
+  isOutdated: (report: Report) => boolean,
+): Reason<FaultCode> | undefined {
   const hadLack = last !== undefined && works(last) && last.reason !== null;
   const worksElsewhere = ({ transport, failingFor = Infinity }: Report): boolean =>
     looks.some((one) =>
       one.path.reports.some((other) => other.transport === transport && isHeardWithin(failingFor)(other)),
     );
   const lost = path.reports.filter(
-    (one) => isDown(one) && !untriedOf(look).includes(one) && (hadLack || worksElsewhere(one)),
+    (one) => isDown(one) && (hadLack || (!isOutdated(one) && worksElsewhere(one))),
   );
   if (lost.length === 0) return undefined;
   const seen = ownCauseOf(lost.map(({ cause }) => cause));
@@ -173,20 +163,21 @@ export function track(
     const { path, last } = look;
     const state = stateOf(look, looks);
     const failed = path.reports.filter(isDown);
+    const isBack = (side: Side): boolean => returned.some((one) => one.path[side] === path[side]);
+    const returnedAt = SIDES.some(isBack) ? time.monotonic : last?.returnedAt;
+    const isOutdated = ({ triedAgo = 0 }: Report): boolean =>
+      time.monotonic - triedAgo <= (returnedAt ?? -Infinity);
     const evidence = { ...sight, isReached, visit: sight.visitOf(path.number) };
     const fault =
       state !== 'down'
-        ? lackOf(look, looks)
+        ? lackOf(look, looks, isOutdated)
         : (look.fault ?? pathFault(causeOf({ ...evidence, causes: path.reports.map(({ cause }) => cause) })));
     const age = state === 'down' && Number.isFinite(failingFor(failed)) ? Math.round(failingFor(failed)) : 0;
     const isSame = fault !== undefined && last?.reason != null && works(last) === works({ state });
-    const figures = figuresOf(path.reports);
-    const isBack = (side: Side): boolean => returned.some((one) => one.path[side] === path[side]);
-    const isOutdated =
-      isSame && failed.length > 0 && (SIDES.some(isBack) || last.outdatedAt === figures.sentBytes);
+    const isCurrent = failed.length === 0 || !failed.every(isOutdated);
     return {
       ...path,
-      ...figures,
+      ...figuresOf(path.reports),
       ...(state === 'down' && { rttMs: null, line: undefined }),
       peerId: sight.peerId,
       state,
@@ -194,10 +185,9 @@ export function track(
       ...(fault && { reason_code: fault.code }),
       since: state === last?.state ? last.since : Math.max(time.now - age, last?.since ?? 0),
       hasWorked: works({ state }) || last?.hasWorked === true,
-      faultyAt: fault && (isSame && isReached && !isOutdated ? last.faultyAt : time.monotonic),
-      untried: path.standby && state === 'down' ? failed : untriedOf(look),
+      faultyAt: fault && (isSame && isReached && isCurrent ? last.faultyAt : time.monotonic),
       blamed: isSame ? last.blamed.filter((side) => !isBack(side)) : [],
-      outdatedAt: isOutdated ? figures.sentBytes : undefined,
+      returnedAt,
     };
   });
   return paths.map((path) => ({ ...path, blamed: blamedBy(path, paths, time.monotonic) }));

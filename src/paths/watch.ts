@@ -4,11 +4,12 @@ import type { Clock } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { supports } from '../../events/features.ts';
 import { groupBy } from '../../events/group-by.ts';
-import { uplinksOf } from '../../events/net/uplinks.ts';
+import { endsOfPath, uplinksOf } from '../../events/net/uplinks.ts';
 import { recurring } from '../../events/recurring.ts';
 import type { Views } from '../../projections/views.ts';
 import { isFailing } from '../engines/contract.ts';
 import type { Path, Paths, Report } from './contract.ts';
+import type { StandbyExchange } from './standby-exchange.ts';
 import { type End, healthOf, switchesBetween, type Tracked, track } from './states.ts';
 import { createVisits, type VisitDeps } from './visits.ts';
 
@@ -22,6 +23,10 @@ export interface PathWatchDeps {
   readonly reports: () => readonly Report[];
   /** The host reaches this peer without an uplink, as on its LAN. That path says nothing about any uplink. */
   readonly isBeside: (peer: PeerId) => boolean;
+  readonly standbys: Pick<StandbyExchange, 'judge' | 'keep'>;
+  readonly isSilent: (peer: PeerId) => boolean;
+  /** The paths on which this host has an address of the peer. */
+  readonly dialable: (peer: PeerId) => readonly number[];
   readonly hasStopped: (peer: PeerId) => boolean;
   readonly isUnresolved: (peer: PeerId) => boolean;
   readonly visit: VisitDeps['visit'];
@@ -45,6 +50,9 @@ export function createPathWatch({
   own,
   reports,
   isBeside,
+  standbys,
+  isSilent,
+  dialable,
   hasStopped,
   isUnresolved,
   visit,
@@ -57,15 +65,33 @@ export function createPathWatch({
   const to = (id: string) => known.get(id) ?? [];
   const visits = createVisits({ clock, visit });
 
+  function evidenceOn(
+    peer: PeerId,
+    reports: readonly Report[],
+    ends: Record<'own' | 'theirs', readonly End[]>,
+  ) {
+    const paths = [...new Set(reports.map(({ number }) => number))].flatMap((number) => {
+      const [isNear, isFar] = (['own', 'theirs'] as const).map((side) =>
+        ends[side].some((end) => end.standby && end.number === endsOfPath(number)[side]),
+      );
+      return isNear || isFar ? { number, isOwn: isNear === true && (!isFar || localPeer < peer) } : [];
+    });
+    const open = paths.length === 0 ? [] : dialable(peer);
+    const sight = { reports, standbys: paths.map((one) => ({ ...one, canDial: open.includes(one.number) })) };
+    const isOlder = !supports(views.peers.get(peer)?.agent_version, 'standbyResults');
+    return standbys.judge(peer, sight, isOlder ? 'older' : isSilent(peer) ? 'silent' : 'heard');
+  }
+
   const looks = recurring(clock, LOOK_MS, () => {
     const time = { now: clock.now(), monotonic: clock.monotonic() };
     const before = known;
     known = new Map();
-    const events = [...groupBy(reports(), ({ peerId }) => peerId)].flatMap(([peerId, reports]) => {
+    const events = [...groupBy(reports(), ({ peerId }) => peerId)].flatMap(([peerId, seen]) => {
       const peer = peerId as PeerId;
       if (isBeside(peer)) return [];
       const last = before.get(peerId) ?? [];
       const ends = { peerId, own: own(), theirs: declaredBy(peerId) };
+      const reports = evidenceOn(peer, seen, ends);
       const ofPeer = { hasStopped: hasStopped(peer), isUnresolved: isUnresolved(peer) };
       const visitOf = (number: number) => visits.of(peerId, number);
       known.set(peerId, track(last, { ...ends, ...ofPeer, reports, visitOf }, time));
@@ -73,6 +99,7 @@ export function createPathWatch({
         review(peer, path.number, Object.values(path.transports).some(isFailing));
       return switchesBetween(last, to(peerId));
     });
+    standbys.keep(known);
     visits.follow([...known.values()].flat().filter(({ state }) => state === 'down'));
     if (events.length > 0) record(events);
   });
@@ -80,6 +107,7 @@ export function createPathWatch({
   function stop(): void {
     looks.stop();
     known.clear();
+    standbys.keep(known);
   }
 
   return {

@@ -45,6 +45,28 @@ t.test('one of many paths finds a dead standby within two minutes', async (t) =>
   t.ok(foundAfter.includes('down'), foundAfter.join());
 });
 
+t.test('one end probes, and both report the same', async (t) => {
+  for (const options of [{}, { announced: true }, { announced: true, exitOwns: true }]) {
+    const draw = draws(2);
+    const standby = draw.line({ standby: true, loss: 0 });
+    const site = draw.site({ lines: [draw.line({ loss: 0 }), standby], sharers: 3, ...options });
+    const phases = () => site.reportsOn(standby).map(({ phase }) => phase);
+    const name = JSON.stringify(options);
+    site.run(500_000);
+    const before = BOTH.map((side) => site.sentOn(standby, side));
+    const seen = new Set<string>();
+    site.run(500_000, [], () => seen.add(phases().join()));
+    const sent = BOTH.map((side, at) => site.sentOn(standby, side) - (before[at] ?? 0));
+    t.same([...seen], ['up,up'], name);
+    t.ok(sent[0] === sent[1] && (sent[0] ?? 0) <= 7, `${name}: one request and one reply in 100 s: ${sent}`);
+    standby.deadUntil = site.now() + 150_000;
+    site.run(120_000);
+    t.same(phases(), ['down', 'down'], `${name}: within two minutes`);
+    site.run(270_000);
+    t.same(phases(), ['up', 'up'], `${name}: within four minutes of the repair`);
+  }
+});
+
 t.test('a standby opens although the exit has learned the paths later than the site', async (t) => {
   const draw = draws(1);
   const standby = draw.line({ standby: true });
@@ -73,27 +95,25 @@ t.test('a standby behind NAT is not down after its use, whichever end probes fir
   t.same(blamed, []);
 });
 
-t.test(
-  'a site that has spent its credit in a short outage still sends the echo that the exit awaits',
-  async (t) => {
-    for (const announced of [false, true]) {
-      const draw = draws(1);
-      const standby = draw.line({ standby: true });
-      const site = draw.site({ lines: [draw.line(), standby], sharers: 3, announced });
-      site.run(10_000);
-      standby.deadUntil = site.now() + 25_000;
-      site.renew('site');
-      site.run(30_000);
-      t.equal(site.reportsOn(standby, ['site'])[0]?.phase, 'down');
-      const phases = new Set<string | undefined>();
-      site.run(110_000, [], () => phases.add(site.reportsOn(standby, ['exit'])[0]?.phase));
-      t.notOk(phases.has('down'), 'the exit does not blame the repaired line');
-      t.equal(site.reportsOn(standby, ['site'])[0]?.phase, 'up');
-    }
-  },
-);
+t.test('a site that has spent its credit in a short outage still sends its regular probe', async (t) => {
+  for (const announced of [false, true]) {
+    const draw = draws(1);
+    const standby = draw.line({ standby: true });
+    const site = draw.site({ lines: [draw.line(), standby], sharers: 3, announced });
+    site.run(10_000);
+    standby.deadUntil = site.now() + 25_000;
+    site.renew('site');
+    site.run(30_000);
+    t.equal(site.reportsOn(standby, ['site'])[0]?.phase, 'down');
+    site.run(110_000);
+    t.same(
+      site.reportsOn(standby).map(({ phase }) => phase),
+      ['up', 'up'],
+    );
+  }
+});
 
-t.test('an exit that has spent its credit in short outages follows the next echo of the site', async (t) => {
+t.test('an exit that has spent its credit in short outages reports the result of the site', async (t) => {
   const draw = draws(1);
   const standby = draw.line({ standby: true });
   const site = draw.site({ lines: [draw.line(), standby], sharers: 3, announced: true });
@@ -113,7 +133,12 @@ onEveryPair(
   'after any outages and restarts, no end newly blames a sound standby',
   (draw) => {
     const [active, standby] = [draw.line({ loss: 0 }), draw.line({ standby: true, loss: 0 })];
-    const site = draw.site({ lines: [active, standby], sharers: 3, announced: draw.between(0, 3) > 1 });
+    const site = draw.site({
+      lines: [active, standby],
+      sharers: 3,
+      announced: draw.between(0, 3) > 1,
+      exitOwns: draw.between(0, 3) > 2,
+    });
     site.run(10_000);
     for (let faults = 8; faults > 0; faults -= 1) {
       const ms = 100 * Math.round(draw.between(30, 250));

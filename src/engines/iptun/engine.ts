@@ -48,6 +48,8 @@ export interface TunnelDeps {
   };
   /** The tunnel to a peer has become suspect. */
   readonly doubt?: (peerId: string) => void;
+  /** The peer probes this standby path for both ends. */
+  readonly answersOnly?: (peerId: string, path: number) => boolean;
 }
 
 /** The limit of AES-GCM for packets of up to 2 KiB (RFC 9001 appendix B.1). */
@@ -194,7 +196,11 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
         dirty = true;
       }
       if (state.config === undefined) continue;
-      const { changed, probes, links: orders } = steer(state, now, keys.current(peerId));
+      const {
+        changed,
+        probes,
+        links: orders,
+      } = steer(state, now, keys.current(peerId), (path) => deps.answersOnly?.(peerId, path) === true);
       for (const { path, order } of orders)
         if (order === 'dial') links?.dial(peerId, path);
         else addon.tunnelAttach(slot, state.number, path, -1, 0);

@@ -27,8 +27,6 @@ const DOWN_MS = 3_500;
 /** The other paths wait so long for one that is tried again, or that only the peer can open. That one is down when the peer's echo is late by the second time. */
 const OPENING_MS = 2_000;
 const UNOPENED_MS = 30_000;
-/** A NAT may have forgotten a path after this silence. Only the echo of the end behind it opens the path again. */
-export const FORGOTTEN_MS = 25_000;
 /** A path that was dead must work so long before it is trusted. Each death within the third time doubles that. */
 const PROOF_MS = 3_000;
 const MAX_PROOF_MS = 24_000;
@@ -59,8 +57,6 @@ export interface Sight {
   readonly fits: boolean | undefined;
   /** Only without an endpoint: the time between the peer's echoes, or infinity if it may leave the path untried. */
   readonly opensWithin: number | undefined;
-  /** Only of a standby at rest: the longest time between the peer's echoes. */
-  readonly reopensWithin: number | undefined;
   /** The peer answers on the path of the echo. */
   readonly numbered: boolean;
 }
@@ -97,10 +93,6 @@ export class Judge {
   #maxProof = MAX_PROOF_MS;
   #provenAt = NEVER;
   #failedAt: number | undefined;
-  /** Until then the peer's next echo may still open a path that a NAT has forgotten. */
-  #reopensBy = NEVER;
-  /** An unanswered echo has left so soon after the peer was heard that no NAT explains its loss. */
-  #wasTriedOpen = false;
   /** Its death is older than the peer's return. */
   #excused = false;
 
@@ -122,7 +114,6 @@ export class Judge {
   /** The ticket of an echo that leaves now. */
   echo(now: number): number {
     this.#ticket += 1;
-    this.#wasTriedOpen ||= now - this.heardAt < FORGOTTEN_MS;
     if (this.#waiting.push({ ticket: this.#ticket, at: now }) > MAX_WAITING) this.#waiting.shift();
     return this.#ticket;
   }
@@ -134,7 +125,7 @@ export class Judge {
     this.failing = 0;
   }
 
-  observe(now: number, { totals, step, fits, opensWithin, reopensWithin, numbered }: Sight): void {
+  observe(now: number, { totals, step, fits, opensWithin, numbered }: Sight): void {
     const before = this.#totals;
     this.#totals = totals;
     this.#age += step;
@@ -149,15 +140,8 @@ export class Judge {
       ? this.#excused && this.#age < OPENING_MS
       : opensWithin === undefined || this.#age < OPENING_MS;
     this.pending = this.answers > 0 ? fits === undefined : isNew;
-    if (reopensWithin === undefined) this.#reopensBy = NEVER;
-    else if (this.#waiting.length > 0 && !this.#wasTriedOpen)
-      this.#reopensBy = this.heardAt + reopensWithin + OPENING_MS;
     if (this.answers > 0) this.phase = fits === undefined ? 'probing' : fits ? 'up' : 'down';
-    else if (
-      this.dead
-        ? this.failing >= DOWN_MS && now >= this.#reopensBy
-        : this.#age >= (opensWithin ?? Infinity) + UNOPENED_MS
-    )
+    else if (this.dead ? this.failing >= DOWN_MS : this.#age >= (opensWithin ?? Infinity) + UNOPENED_MS)
       this.phase = 'down';
     else this.phase = this.delay === undefined || this.#excused ? 'probing' : 'suspect';
     const since = this.#waiting[0]?.at ?? (opensWithin === undefined ? now : now - this.#age);
@@ -166,9 +150,11 @@ export class Judge {
 
   evidence(now: number): PathEvidence {
     const cause = this.answers > 0 ? 'size' : (CAUSES[this.#totals.sendError] ?? 'no_route');
+    const triedAt = this.#waiting[this.overdue - 1]?.at;
     return {
       heardAgo: this.heardAt === NEVER ? null : now - this.heardAt,
       ...(this.#failedAt !== undefined && { failingFor: now - this.#failedAt, cause }),
+      ...(this.dead && triedAt !== undefined && { triedAgo: now - triedAt }),
     };
   }
 
@@ -176,8 +162,6 @@ export class Judge {
     const settled = this.#waiting.findIndex(({ ticket }) => ticket === echoed) + 1;
     if (settled === 0) return;
     this.#waiting.splice(0, settled);
-    this.#wasTriedOpen = this.#waiting.length > 0;
-    this.#reopensBy = NEVER;
     this.answers += answers;
     this.failing = 0;
     const rtt = rttUs / 1_000;

@@ -78,11 +78,18 @@ export function steer(
   state: PeerState,
   now: number,
   session: ReturnType<TunnelKeySource['current']>,
+  answersOnly: (path: number) => boolean,
 ): Steered {
   if (session !== undefined) state.numbered = session.paths === true;
   if (session !== undefined) state.takesLinks = session.tunnelLinks === true;
   const { numbered, takesLinks, role } = state;
-  return state.paths.steer(now, { numbered, takesLinks, answers: state.totals?.answersProbes === 1, role });
+  return state.paths.steer(now, {
+    numbered,
+    takesLinks,
+    answers: state.totals?.answersProbes === 1,
+    role,
+    answersOnly,
+  });
 }
 
 /** When time alone gives `look` or `steer` work again. */

@@ -9,13 +9,15 @@
  * its own at once, and then waits a little longer than the other.
  */
 import type { Budget } from './budget.ts';
-import { FORGOTTEN_MS, type Judge } from './judge.ts';
+import type { Judge } from './judge.ts';
 import type { PathTotals } from './totals.ts';
 
 /** In the order of `Target` in native/tunnel/loop.h. */
 export const TARGETS = ['current', 'configured', 'fresh', 'udp'] as const;
 export type Target = (typeof TARGETS)[number];
 
+/** A NAT may have forgotten a path after this silence. */
+const FORGOTTEN_MS = 25_000;
 /** From this period on, an end follows the other's echoes. It then waits a tenth longer, but at most this much. */
 const FOLLOWS_FROM_MS = 10_000;
 /** The least time between echoes that answer a sign of life, and between those of a standby. */
@@ -30,8 +32,6 @@ const TURNS_FROM_MS = 100_000;
 
 const NEVER = Number.NEGATIVE_INFINITY;
 
-export const followerPeriod = (period: number): number => period + Math.min(period / 10, FOLLOWS_FROM_MS);
-
 export interface Duty {
   /** Between echoes while all is well, and the most between those of a dead path. */
   readonly period: number;
@@ -40,6 +40,8 @@ export interface Duty {
   readonly budget: Budget | undefined;
   /** This host has no address of the peer for the path, and only knows where the peer was heard. */
   readonly waits: boolean;
+  /** The peer probes for both ends. This end only makes sure that its own judge has had an answer, to be ready for a failover. */
+  readonly answersOnly: boolean;
   /** The peer answers on the path of the echo. */
   readonly numbered: boolean;
 }
@@ -49,7 +51,6 @@ export class Prober {
   dueAt = NEVER;
   readonly #judge: Judge;
   #probedAt = NEVER;
-  #calledAt = NEVER;
   #heardAt = NEVER;
   #echoes: number;
   #greets = false;
@@ -78,28 +79,26 @@ export class Prober {
   due(now: number, totals: PathTotals, duty: Duty): { ticket: number; targets: Target[] } | undefined {
     const judge = this.#judge;
     this.#listen(now, totals, duty);
-    const { period, budget } = duty;
+    const { period, budget, answersOnly } = duty;
     const since = now - this.#probedAt;
     const affords = budget?.lends !== false;
-    // Without credit, a path that has failed may still follow the peer's regular echo: only then is a NAT open.
-    const isTurn = judge.heardAt === now && now - this.#calledAt >= 0.9 * period;
     const called =
       this.#heard !== false &&
       now - judge.heardAt < FORGOTTEN_MS &&
       (judge.answers === 0
-        ? (affords || isTurn) && since >= SPACING_MS
-        : period >= FOLLOWS_FROM_MS &&
+        ? affords && since >= SPACING_MS
+        : !answersOnly &&
+          period >= FOLLOWS_FROM_MS &&
           judge.heardAt === now &&
           since >= (this.#heard === 'woken' && affords ? FOLLOWS_FROM_MS : 0.9 * period));
     const returns = totals.onFreshPort > 0 && judge.works && now >= this.#returnAt;
-    const isAsked = called || (affords && (this.#greets || returns));
+    const isAsked = called || (affords && !answersOnly && (this.#greets || returns));
     const spacing = budget && !isAsked ? SPACING_MS : 0;
     this.dueAt = Math.max(isAsked ? now : this.#nextAt(now, duty), this.#probedAt + spacing);
     if (now < this.dueAt)
       return this.#takesTurn(now, totals, duty) ? { ticket: 0, targets: ['current'] } : undefined;
     this.#follows = duty.waits || (called && judge.works);
     this.#probedAt = now;
-    if (called) this.#calledAt = now;
     this.#greets = this.#heard = false;
     if (returns) this.#returnAt = now + RETURN_MS;
     return { ticket: judge.echo(now), targets: returns ? ['configured'] : this.#targets(now, totals, duty) };
@@ -119,24 +118,23 @@ export class Prober {
     if (onFreshPort === 0) this.#returnAt = NEVER;
   }
 
-  #nextAt(now: number, { period, retry, budget }: Duty): number {
+  #nextAt(now: number, { period, retry, budget, answersOnly }: Duty): number {
     const judge = this.#judge;
     if (judge.overdue > 0 && judge.awaits && !(judge.dead && budget?.lends === false)) return now;
+    if (answersOnly) return Number.POSITIVE_INFINITY;
     if (judge.dead) {
       if (budget?.spares !== false) return this.#probedAt + Math.min(retry, judge.failing / 4);
-      // The peer still awaits the regular echo, and would blame a line that has long been repaired.
-      const regularAt = judge.heardAt + period;
-      return Math.min(this.#probedAt < regularAt ? regularAt : Infinity, this.#probedAt + 2 * period);
+      return this.#probedAt + Math.min(Math.max(period, judge.failing / 2), 2 * period);
     }
     if (this.#unknownSince !== undefined && budget?.lends !== false)
       return this.#probedAt + Math.min(period, 1_000 + (now - this.#unknownSince) / 4);
     if (!this.#follows || period < FOLLOWS_FROM_MS) return this.#probedAt + period;
-    return Math.max(this.#probedAt, this.#heardAt) + followerPeriod(period);
+    return Math.max(this.#probedAt, this.#heardAt) + period + Math.min(period / 10, FOLLOWS_FROM_MS);
   }
 
   /** All paths begin together. Once, at a random point of the period, each of them begins again. */
-  #takesTurn(now: number, { rttUs }: PathTotals, { period, budget, waits }: Duty): boolean {
-    if (period <= TURNS_FROM_MS || waits || !this.#judge.works || !budget?.lends) return false;
+  #takesTurn(now: number, { rttUs }: PathTotals, { period, budget, waits, answersOnly }: Duty): boolean {
+    if (period <= TURNS_FROM_MS || waits || answersOnly || !this.#judge.works || !budget?.lends) return false;
     // The last digits of a round trip are noise, and the golden ratio spreads them.
     this.#turnAt ??= now + period * ((rttUs * 0.618_033_988_75) % 1);
     if (now < this.#turnAt) return false;

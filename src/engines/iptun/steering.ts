@@ -13,7 +13,7 @@ import { Budget, standbyPeriod } from './budget.ts';
 import { Judge } from './judge.ts';
 import { type PathSize, SMALLEST_PROBE } from './path-size.ts';
 import { PeerPhase, type Role } from './peer-phase.ts';
-import { type Duty, followerPeriod, Prober, type Target } from './prober.ts';
+import { type Duty, Prober, type Target } from './prober.ts';
 import { Scout } from './scout.ts';
 import { LINK, type PathTotals, packetsOf } from './totals.ts';
 
@@ -79,6 +79,8 @@ export interface SteeredPeer {
   readonly role: Role;
   /** It takes a TCP link in place of UDP. */
   readonly takesLinks?: boolean;
+  /** It probes this standby path for both ends (src/paths/standby.ts). */
+  readonly answersOnly?: (path: number) => boolean;
 }
 
 export interface Probe {
@@ -99,13 +101,25 @@ interface Way {
   /** It is a standby that lives on its budget. */
   saves: boolean;
   savedAt: number;
+  /** Such a standby gets no probes from this end. */
+  answersOnly: boolean;
 }
 
-function wayOf(path: SteeredPath): Way {
+function wayOf(path: SteeredPath, budget = new Budget()): Way {
   const judge = new Judge(path.totals);
   const prober = new Prober(judge, path.totals);
-  const [budget, scout] = [new Budget(), new Scout()];
-  return { path, judge, prober, budget, scout, carriedAt: NEVER, saves: false, savedAt: NEVER };
+  const scout = new Scout();
+  return {
+    path,
+    judge,
+    prober,
+    budget,
+    scout,
+    carriedAt: NEVER,
+    saves: false,
+    savedAt: NEVER,
+    answersOnly: false,
+  };
 }
 
 const costOf = ({ judge, scout }: Way): number =>
@@ -151,7 +165,7 @@ export class Steering {
     if (way === undefined) return { phase: 'probing', carries, rttMs: null };
     const { judge, path, savedAt } = way;
     return {
-      phase: judge.phase,
+      phase: way.answersOnly ? 'probing' : judge.phase,
       // A standby also gets the packets for a peer that has stopped. It has taken over only once the peer is heard on it.
       carries: carries && (!path.standby || judge.heardAt > savedAt),
       rttMs: judge.works ? (judge.delay ?? null) : null,
@@ -229,11 +243,13 @@ export class Steering {
     }
   }
 
-  #observe(now: number, step: number, path: SteeredPath, { numbered }: SteeredPeer): Way {
+  #observe(now: number, step: number, path: SteeredPath, { numbered, answersOnly }: SteeredPeer): Way {
     const known = this.#find(path.number);
     // The last resort gets no echoes while it is not needed, so an older verdict on it is void.
     const isVoid = path.number === 0 && this.#rank < RANK.spare && known?.prober.dueAt !== NEVER;
-    const way = known === undefined || isVoid ? wayOf(path) : known;
+    // The verdict on a standby is void too when this end begins to probe it again.
+    const isStale = known?.answersOnly && !answersOnly?.(path.number) && this.#rank <= RANK.shaky;
+    const way = known === undefined || isVoid || isStale ? wayOf(path, known?.budget) : known;
     const { totals, size, standby, sharers } = path;
     const before = way.path.totals;
     if (packetsOf(totals) !== packetsOf(before)) way.carriedAt = now;
@@ -245,8 +261,7 @@ export class Steering {
     const fits = size.passes && (size.passes === 'all' || (size.passes === 'most' && isOnlyOne()));
     const period = standby ? standbyPeriod(sharers) : PERIOD.rest;
     const opensWithin = path.hasEndpoint ? undefined : numbered ? period : Infinity;
-    const reopensWithin = way.saves ? followerPeriod(period) : undefined;
-    way.judge.observe(now, { totals, step, fits, opensWithin, reopensWithin, numbered });
+    way.judge.observe(now, { totals, step, fits, opensWithin, numbered });
     if (isVoid || (way.judge.phase === 'down' && way.judge.dead)) size.doubt();
     return way;
   }
@@ -331,6 +346,7 @@ export class Steering {
     const isUseless = !judge.works && (this.#rank < RANK.narrow || this.#peer.lost);
     way.saves = path.standby && !carrying(way) && (isSpared || isUseless);
     if (way.saves) way.savedAt = now;
+    way.answersOnly = way.saves && peer.answersOnly?.(path.number) === true;
     const periodOf = (): number => {
       if (way.saves) return standbyPeriod(path.sharers);
       if (way === calls && this.#insists(calls, peer)) return 0;
@@ -353,6 +369,7 @@ export class Steering {
       retry: Math.min(period, retry),
       budget: way.saves ? way.budget : undefined,
       waits: path.waits,
+      answersOnly: way.answersOnly,
       numbered: peer.numbered,
     };
   }

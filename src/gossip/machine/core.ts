@@ -8,6 +8,7 @@ import type { Witness } from '../../../events/proof/witness.ts';
 import type { Work } from '../../../events/slices.ts';
 import type { LicenseDocumentView, Views } from '../../../projections/views.ts';
 import type { AdmissionTerms } from '../../commands/contract.ts';
+import type { StandbyResult } from '../../engines/contract.ts';
 import type { DataPlane } from '../../engines/reach/contract.ts';
 import type { Identity, Verify } from '../../identity/contract.ts';
 import type { answerHybrid, offerHybrid } from '../../identity/hybrid.ts';
@@ -50,6 +51,11 @@ export interface MachineDeps {
   readonly dataPlane?: DataPlane;
   /** The IP address of each uplink of a peer that this host may dial. */
   readonly uplinkHosts?: (peer: PeerId) => readonly { readonly ip: string; readonly standby: boolean }[];
+  /** Heartbeats carry the results of standby probes in both directions. */
+  readonly standbys?: {
+    resultsFor(peer: PeerId): readonly StandbyResult[];
+    receive(peer: PeerId, results: readonly StandbyResult[]): void;
+  };
   /** A sighting of this host, or the `dialed_at` of a peer, may have changed. */
   readonly pathsChanged?: () => void;
   /** Protocol versions spoken; PROTOCOLS, unless a test stands for another release. */

@@ -97,6 +97,10 @@ export function createExchange(deps: ExchangeDeps): Exchange {
     return projection.digest;
   };
   let unwritable = false;
+  const standbysFor = ({ peer }: Link): Pick<State, 'standbys'> => {
+    const standbys = [...(deps.machine.standbys?.resultsFor(peer) ?? [])];
+    return standbys.length === 0 ? {} : { standbys };
+  };
   const state = (link: Link): State => ({
     digest: history.digest(),
     head: log.head,
@@ -104,6 +108,7 @@ export function createExchange(deps: ExchangeDeps): Exchange {
     ...(unwritable ? { unwritable } : {}),
     ...deps.hearsay.stateFor(link),
     ...deps.rewinds.stateFor(link),
+    ...standbysFor(link),
   });
 
   const noteState = (link: Link, remote: State): void => {
@@ -111,6 +116,7 @@ export function createExchange(deps: ExchangeDeps): Exchange {
     link.remote = remote;
     deps.hearsay.told(link, remote);
     deps.rewinds.told(link, remote);
+    deps.machine.standbys?.receive(link.peer, remote.standbys ?? []);
     if (remote.digest === history.digest()) {
       copies.same(link);
       link.compared = true;

@@ -52,6 +52,8 @@ struct Finding {
   Phase phase = Phase::kProbing;
   int64_t failing_since = 0;
   Cause cause = Cause::kSilent;
+  // When the last failed try began, or 0.
+  int64_t tried_at = 0;
 };
 
 // The better of two paths' phases is that of their peer.
@@ -103,7 +105,7 @@ class Transport {
     if (phase == Phase::kUp) return {phase};
     if (since == 0 || tried_at_ < renewed_at) return {};
     const bool confirmed = phase == Phase::kDown || now - std::max(since, proven_at) >= kConfirmedUs;
-    return {confirmed ? Phase::kDown : Phase::kSuspect, since, cause_};
+    return {confirmed ? Phase::kDown : Phase::kSuspect, since, cause_, tried_at_};
   }
 
  private:

@@ -3,6 +3,7 @@ import { endsOfPath, pathNumber } from '../../../events/net/uplinks.ts';
 import { PeerPaths } from '../../../src/engines/iptun/peer-paths.ts';
 import type { Target } from '../../../src/engines/iptun/prober.ts';
 import { ECHO, NO_TOTALS, type PathTotals, TRAIN } from '../../../src/engines/iptun/totals.ts';
+import { createStandbyExchange } from '../../../src/paths/standby-exchange.ts';
 
 export interface Line {
   rttMs: number;
@@ -37,6 +38,8 @@ interface Datagram {
 
 const STEP_MS = 10;
 const NAT_MS = 30_000;
+/** Between the heartbeats of an idle pair, and from a change to the next one. */
+const HEARTBEAT_MS = { rest: 25_000, woken: 1_000 };
 /** IPv6 and UDP. */
 const HEADERS = 48;
 const HEARD_AT = { address: '2001:db8::1', port: 1 };
@@ -53,6 +56,8 @@ export interface SiteOptions {
   readonly announced?: boolean;
   /** The exit learns the paths at this time, and answers on path 0 until then. */
   readonly learnsAt?: number;
+  /** The exit has the metered line, and does not know of the site's NAT. */
+  readonly exitOwns?: boolean;
 }
 
 /** The site is behind NAT, so only it has addresses for its paths. */
@@ -74,6 +79,7 @@ export function createSite(options: SiteOptions, fraction: () => number) {
   const wire = new Map<Line, number>();
   const returnPath = { number: 0, counter: 0 };
   let counter = 0;
+  let heartbeatAt = 0;
 
   // Both ends use the site's numbers here.
   const makeEnd = (side: Side) => {
@@ -96,6 +102,9 @@ export function createSite(options: SiteOptions, fraction: () => number) {
       paths,
       counts,
       tickAt,
+      standbys: createStandbyExchange({ monotonic: () => now }, () => {
+        heartbeatAt = Math.min(heartbeatAt, now + HEARTBEAT_MS.woken);
+      }),
       calls: 0,
       moves: 0,
       isHeard: false,
@@ -176,7 +185,8 @@ export function createSite(options: SiteOptions, fraction: () => number) {
     if (end.counted) end.paths.count([...end.counts.values()].map((counts) => ({ ...counts })));
     end.counted = false;
     const role = side === 'site' ? 'exit' : 'other';
-    const { probes } = end.paths.steer(now, { numbered: !older, answers: end.isHeard, role });
+    const answersOnly = (path: number) => end.standbys.answersOnly('peer', path);
+    const { probes } = end.paths.steer(now, { numbered: !older, answers: end.isHeard, role, answersOnly });
     const { calls } = end.paths.snapshot();
     if (calls !== end.calls) end.moves += 1;
     end.calls = calls;
@@ -187,7 +197,32 @@ export function createSite(options: SiteOptions, fraction: () => number) {
   }
 
   const callsOf = (side: Side): number => (side === 'exit' && older ? returnPath.number : ends[side].calls);
-  const reportsOf = (side: Side) => ends[side].paths.reports('peer', now) ?? [];
+  const isStandby = (number: number) => linesOf(number).some(({ standby }) => standby);
+  /** As operators see them. */
+  function reportsOf(side: Side) {
+    const standbys = numbers.filter(isStandby).map((number) => ({
+      number,
+      canDial: side === 'site' || announced,
+      isOwn: (side === 'exit') === (options.exitOwns === true),
+    }));
+    const reports = ends[side].paths.reports('peer', now) ?? [];
+    return ends[side].standbys.judge('peer', { reports, standbys }, older ? 'older' : 'heard');
+  }
+  function heartbeat(): void {
+    const passes = (number: number) => linesOf(number).every((line) => now >= (line.deadUntil ?? 0));
+    if (!numbers.some(passes)) return;
+    heartbeatAt = now + HEARTBEAT_MS.rest;
+    for (const [from, to] of [
+      [ends.site, ends.exit],
+      [ends.exit, ends.site],
+    ] as const)
+      to.standbys.receive(
+        'peer',
+        from.standbys
+          .resultsFor('peer')
+          .map(([number, ...rest]) => [((number & 15) << 4) | (number >> 4), ...rest]),
+      );
+  }
   const sides = older ? (['site'] as const) : (['site', 'exit'] as const);
 
   return {
@@ -202,6 +237,12 @@ export function createSite(options: SiteOptions, fraction: () => number) {
     },
     /** The site's line that carries the calls of that end. */
     lineOf: (side: Side): Line | undefined => linesOf(callsOf(side))[0],
+    /** The datagrams that an end has sent on this line. */
+    sentOn: (line: Line, side: Side) =>
+      numbers.reduce(
+        (sum, one) => sum + (linesOf(one).includes(line) ? countsOf(side, one).sentDatagrams : 0),
+        0,
+      ),
     /** Of all paths on this line, at both ends. */
     reportsOn: (line: Line, at: readonly Side[] = sides) =>
       at.flatMap(reportsOf).filter(({ number }) => linesOf(number).includes(line)),
@@ -216,6 +257,8 @@ export function createSite(options: SiteOptions, fraction: () => number) {
         arrivals.delete(now);
         for (const side of sides)
           if (now % 100 === ends[side].tickAt && (side === 'site' || now >= learnsAt)) tick(side);
+        if (now % 1_000 === 0 && numbers.some(isStandby)) sides.forEach(reportsOf);
+        if (now >= heartbeatAt && !older) heartbeat();
         if (now % 100 === 0) each();
         for (const side of now % 20 === 0 ? talkers : []) {
           const [line] = linesOf(callsOf(side));

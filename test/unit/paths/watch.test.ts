@@ -46,14 +46,20 @@ function scene(agent_version = '1.7.0', own: object = {}, theirs: object = {}) {
     visits: 0,
   };
   const judges = new Map<string, { phase?: Phase; heardAt?: number; failedAt?: number | undefined }>();
+  const tries = new Map<string, { sent: number; at: number }>();
   function withEvidence(one: Report): Report {
     const [key, now] = [`${one.number} ${one.transport}`, clock.monotonic()];
     const judge = judges.get(key) ?? {};
     if (one.phase === 'up' && (one.receivedBytes > 0 || judge.phase !== 'up')) judge.heardAt = now;
     judge.failedAt = isFailing(one.phase) ? (judge.failedAt ?? now) : undefined;
     judges.set(key, { ...judge, phase: one.phase });
+    // A transport tries whenever its count grows.
+    const before = tries.get(key);
+    const triedAt = before?.sent === one.sentBytes && judge.phase === one.phase ? before.at : now;
+    tries.set(key, { sent: one.sentBytes, at: triedAt });
     return {
       ...one,
+      ...(one.number >> 4 === 2 && self.standby_uplinks.length > 0 && { triedAgo: now - triedAt }),
       heardAgo: judge.heardAt === undefined ? null : now - judge.heardAt,
       ...(judge.failedAt !== undefined && { failingFor: now - judge.failedAt + 1 }),
     };
@@ -71,6 +77,9 @@ function scene(agent_version = '1.7.0', own: object = {}, theirs: object = {}) {
       return world.reports.map(withEvidence);
     },
     isBeside: () => false,
+    standbys: { judge: (_, sight) => [...sight.reports], keep() {} },
+    isSilent: () => false,
+    dialable: () => [],
     hasStopped: () => world.hasStopped,
     isUnresolved: () => world.isUnresolved,
     async visit() {
@@ -283,12 +292,10 @@ t.test('a standby lacks a protocol only after a try since its return', async (t)
     [
       await lack('down', 'down', 0),
       await lack('up', 'down', 0),
-      // It has only answered a probe of the peer.
-      await lack('up', 'down', 40, 40),
       await lack('up', 'down', 80, 40),
       await lack('up', 'up', 160, 80),
     ],
-    ['silent', undefined, undefined, 'no_udp', undefined],
+    ['silent', undefined, 'no_udp', undefined],
   );
 });
 

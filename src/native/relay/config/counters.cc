@@ -53,6 +53,7 @@ Json Judgement(const path::Finding& found, int64_t proven_at, int64_t now_us) {
   Json json{{"phase", NameOf(found.phase)}, {"heardAgo", proven_at == 0 ? nullptr : age(proven_at)}};
   if (found.failing_since == 0) return json;
   json.Set("failingFor", age(found.failing_since));
+  if (found.tried_at != 0) json.Set("triedAgo", age(found.tried_at));
   json.Set("cause", kCauses[static_cast<size_t>(found.cause)]);
   return json;
 }
@@ -85,7 +86,9 @@ Json PathActivity(const PathCounters& of, int64_t now_us) {
 
 Json KcpStats(const LineCounters& of, path::Phase phase) {
   // The relay itself leads flows past a suspect association, so the choice of the transport stays.
-  return {{"state", phase == path::Phase::kProbing ? "trying" : phase == path::Phase::kDown ? "unreachable" : "up"},
+  return {{"state", phase == path::Phase::kProbing ? "trying"
+                    : phase == path::Phase::kDown  ? "unreachable"
+                                                   : "up"},
           {"roundTripMs", Millis(of.rtt_us)},
           // What this host misses itself is known before the peer has reported on enough.
           {"loss", of.loss_ppm == 0 && of.samples == 0 ? Json(nullptr) : static_cast<double>(of.loss_ppm) / 1e6},
