@@ -199,6 +199,24 @@ t.test(
   },
 );
 
+t.test('a refusal by a reverted member ends with the next handshake', async (t) => {
+  const world = new World(1);
+  const [a, b, c] = world.cluster(3) as [Node, Node, Node];
+  const reason = () => c.running.observed(b.peerId).reason;
+  world.until(() => false, 20_000);
+  // Each of the two hears a full member, and so waits for that member to name c.
+  for (const node of [a, b]) {
+    const admission = node.log.events.find(({ entity }) => entity === c.peerId)?.position ?? 0;
+    node.revert({ events: node.log.before(admission - 1), meta: new Map(), marked: undefined });
+    node.start();
+  }
+  t.ok(world.until(() => /does not know/.test(reason() ?? ''), 60_000));
+  t.ok(
+    world.until(() => world.converged() && reason() === null, 240_000),
+    reason() ?? '',
+  );
+});
+
 t.test(
   'what nobody holds is given up once every peer was asked; what a lone host had, at once',
   async (t) => {
