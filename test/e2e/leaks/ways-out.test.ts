@@ -131,5 +131,13 @@ t.test('the exit loses the way to an inner router', async (t) => {
     'packets 0 ',
     'nor does a dial leave',
   );
+  const unmark = await DISTURBANCES['packet marks replaced'](site, 'exit');
+  await sleep(4_000);
+  const counts = async () => (await site.sh('entry', 'nft list table ip provider')).stdout;
+  t.match(await counts(), 'packets 0 ', 'nor with the mark of another program');
+  await unmark?.();
   await Promise.all([client.stop(), server.stop()]);
+  const token = site.members[1]?.token ?? '';
+  await site.agents.exit.request('POST', '/v1/peers', { token, body: { address: '10.20.0.9:8080' } });
+  t.notMatch(await counts(), 'packets 0 ', 'the agent may still look for a peer there');
 });
