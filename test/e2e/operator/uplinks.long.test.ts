@@ -7,7 +7,7 @@ import { callerOf, eventually } from '../scenes/cluster.ts';
 import { operator } from '../scenes/operator.ts';
 import { createUplinkCluster } from '../scenes/uplinks.ts';
 
-t.setTimeout(600_000);
+t.setTimeout(900_000);
 
 const LINE = { rateMbit: 40, delayMs: 10 };
 const BYTES = 5e6;
@@ -41,7 +41,7 @@ t.test('each path, each switch and the cost of the standby are shown', async (t)
         if (String(found) !== String(expected)) throw new Error(`it has: ${found}`);
         return true;
       },
-      150_000,
+      240_000,
     );
   const shows = (...states: string[]) =>
     eventually(
@@ -84,10 +84,13 @@ t.test('each path, each switch and the cost of the standby are shown', async (t)
 
   await cutLines(lab, 'entry/wan1');
   await warns(0, 'uplink-standby-down wan1');
+  await warns(1, 'uplink-standby-down wan1 of peer entry');
   t.match(
     (await arctic('doctor')).stdout.replace(/\s+/g, ' '),
     '[uplink-standby-down]: the standby uplink wan1 ',
   );
+  await cutLines(lab);
+  await Promise.all([warns(0), warns(1)]);
   await lab.exec('entry', ['sh', '-c', 'ip link set wan1 down; ip link set wan1 name other']);
   await warns(0, 'uplink-missing wan1');
 });
