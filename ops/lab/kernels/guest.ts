@@ -18,7 +18,20 @@ import { KERNELS } from './suites.ts';
 
 const QEMU = 'qemu-system-x86_64';
 /** Taken from this host; busybox provides the rest. */
-const PROGRAMS = ['ip', 'ss', 'tc', 'nft', 'ethtool', 'nsenter', 'env', 'bash', 'curl', 'python3', 'ping'];
+const PROGRAMS = [
+  'ip',
+  'ss',
+  'tc',
+  'nft',
+  'ethtool',
+  'nsenter',
+  'env',
+  'bash',
+  'curl',
+  'python3',
+  'ping',
+  'conntrack',
+];
 /** Packages that stay outside the bundles: SQLite's, and those that tap requires at run time. */
 const UNBUNDLED = [
   'better-sqlite3',

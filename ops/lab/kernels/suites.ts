@@ -20,6 +20,7 @@ export const KERNEL_SUITES: readonly string[] = [
   'test/kernel/firewalls/invented.test.ts',
   'test/kernel/tproxy.test.ts',
   'test/e2e/services/admission.test.ts',
+  'test/e2e/services/keep-source.test.ts',
   'test/e2e/firewalls/gateway.test.ts',
   'test/e2e/uplinks/death.test.ts',
 ];
