@@ -26,6 +26,7 @@ export interface DetectionDeps {
   readonly call: (link: Link, request: Request, done: (result: CallResult) => void) => void;
   /** A way through a third member is known, and is enough. */
   readonly isIndirect: (link: Link) => boolean;
+  readonly isExcused: (link: Link) => boolean;
   readonly giveUp: (link: Link, reason: PeerReason) => void;
 }
 
@@ -56,6 +57,8 @@ export function createDetection(
   deps: DetectionDeps,
   { heartbeat }: { readonly heartbeat: number },
 ): Detection {
+  /** The members that have suspected a peer since this host does. */
+  const confirmedBy = new WeakMap<Link, Set<PeerId>>();
   const { links } = deps;
   const { clock, random } = deps.machine;
   /** Lifeguard: 0 when our own probes come back; grows when they do not, for then the fault may be ours. */
@@ -66,8 +69,7 @@ export function createDetection(
   const mayConfirm = (peer: PeerId): boolean => !isLimited(deps.machine.views, peer);
   const confirm = (link: Link, by: PeerId): void => {
     if (!mayConfirm(by)) return;
-    link.confirmedBy ??= new Set();
-    link.confirmedBy.add(by);
+    confirmedBy.set(link, (confirmedBy.get(link) ?? new Set<PeerId>()).add(by));
   };
 
   /** SWIM: others may reach the peer although we do not. Their answer comes as `probed`. */
@@ -82,7 +84,7 @@ export function createDetection(
   };
 
   const beginSuspicion = (link: Link): number => {
-    if (link.suspectSince === undefined) link.confirmedBy = undefined;
+    if (link.suspectSince === undefined) confirmedBy.delete(link);
     link.state = 'suspect';
     link.suspectSince ??= clock.monotonic();
     return link.suspectSince;
@@ -99,7 +101,7 @@ export function createDetection(
     silent(link, fault) {
       const now = clock.monotonic();
       // Whatever was under way while this host stood still says nothing about the peer.
-      if (now < slowUntil || now < link.excusedUntil) return;
+      if (now < slowUntil || deps.isExcused(link)) return;
       // The silence of a star's other spokes says nothing about this host.
       if (link.state === 'unreachable' && !link.lost) return;
       health = Math.min(MAX_HEALTH_SCORE, health + 1);
@@ -110,7 +112,7 @@ export function createDetection(
       const possible = [...links.keys()].filter((peer) => peer !== link.peer && mayConfirm(peer)).length;
       const limit = suspicionTimeout(heartbeat, links.size + 1, {
         possible,
-        given: link.confirmedBy?.size ?? 0,
+        given: confirmedBy.get(link)?.size ?? 0,
       });
       if (now - since < limit) {
         probeIndirectly(link);
@@ -137,7 +139,7 @@ export function createDetection(
       for (const link of links.values()) {
         if (link.suspectSince === undefined) continue;
         link.suspectSince = clock.monotonic();
-        link.confirmedBy = undefined;
+        confirmedBy.delete(link);
       }
       return true;
     },

@@ -39,7 +39,7 @@ export interface ExchangeDeps extends Omit<TransferDeps, 'withholds'> {
   readonly rewinds: Pick<Rewinds, 'stateFor' | 'told'>;
   /** A peer has returned events of this host that its log lacked. */
   readonly onReturned: () => void;
-  readonly rest: Pick<Rest, 'proposes' | 'pinged' | 'ponged'>;
+  readonly rest: Pick<Rest, 'proposes' | 'pinged' | 'ponged' | 'unanswered'>;
   readonly intake: Intake;
   /** An origin's events come from a clock this far ahead, ms. */
   readonly onAhead: (origin: PeerId, ms: number) => void;
@@ -193,24 +193,29 @@ export function createExchange(deps: ExchangeDeps): Exchange {
     }
   }
 
+  /** The links with a push or a pull under way, and those whose pull is followed by another. */
+  const [pushing, pulling, pullsAgain] = [new WeakSet<Link>(), new WeakSet<Link>(), new WeakSet<Link>()];
+  /** The origins to push to a peer, each from a sequence number. */
+  const dirty = new WeakMap<Link, Map<PeerId, number>>();
+
   /** Fetches range after range until nothing is wanted or nothing moves. */
   const pull = (link: Link, done: () => void): void => {
-    const wants = link.pulling
+    const wants = pulling.has(link)
       ? []
       : deps.intake.wants(link, history.wants(link.peer, link.known, claimed())).slice(0, PULL_ORIGINS);
-    link.pullAgain ||= link.pulling;
+    if (pulling.has(link)) pullsAgain.add(link);
     if (wants.length === 0) {
       done();
       return;
     }
-    link.pulling = true;
+    pulling.add(link);
     let claimedAt = 0;
     const claim = (): void => {
       claimedAt = deps.machine.clock.monotonic();
       for (const [origin] of wants) claims.set(origin, claimedAt);
     };
     function* storing(batches: readonly Batch[] | undefined): Work {
-      link.pulling = false;
+      pulling.delete(link);
       for (const [origin] of wants) if (claims.get(origin) === claimedAt) claims.delete(origin);
       if (batches === undefined) return done();
       let progress = false;
@@ -227,8 +232,7 @@ export function createExchange(deps: ExchangeDeps): Exchange {
       }
       // A claim to hold more of our own history that is not made good must not keep this host from writing.
       if (stuck.has(identity.peerId)) link.known.forget(identity.peerId);
-      const again = progress || link.pullAgain;
-      link.pullAgain = false;
+      const again = pullsAgain.delete(link) || progress;
       if (!again) return done();
       // Let other work in between two ranges.
       deps.machine.clock.after(0, () => pull(link, done));
@@ -238,24 +242,24 @@ export function createExchange(deps: ExchangeDeps): Exchange {
 
   const pushes = (link: Link): [PeerId, number][] => {
     const wants: [PeerId, number][] = [];
-    for (const [origin, from] of link.dirty ?? []) {
+    for (const [origin, from] of dirty.get(link) ?? []) {
       const theirs = link.known.get(origin)?.seq ?? 0;
       const after = Math.max(theirs, from - 1);
       if (origin !== link.peer && history.held(origin) > after && !copies.withholds(link, origin))
         wants.push([origin, after]);
     }
-    link.dirty = undefined;
+    dirty.delete(link);
     return wants;
   };
 
   const push = (link: Link): void => {
-    if (link.pushing || link.dirty === undefined || link.state === 'unreachable') return;
+    if (!dirty.has(link) || pushing.has(link) || link.state === 'unreachable') return;
     const wants = pushes(link);
     if (wants.length === 0) return;
     const lacking = wants.reduce((sum, [origin, after]) => sum + history.held(origin) - after, 0);
-    link.pushing = true;
+    pushing.add(link);
     const finished = (): void => {
-      link.pushing = false;
+      pushing.delete(link);
       push(link);
     };
     if (lacking > PUSH_EVENTS) {
@@ -275,9 +279,8 @@ export function createExchange(deps: ExchangeDeps): Exchange {
   };
 
   const markDirty = (link: Link, origin: PeerId, seq: number): void => {
-    link.dirty ??= new Map();
-    const from = link.dirty.get(origin);
-    if (from === undefined || seq < from) link.dirty.set(origin, seq);
+    const origins = dirty.get(link) ?? new Map<PeerId, number>();
+    dirty.set(link, origins.set(origin, Math.min(seq, origins.get(origin) ?? seq)));
   };
 
   /** Only the number: whoever lacks the events pulls them. */
@@ -371,8 +374,8 @@ export function createExchange(deps: ExchangeDeps): Exchange {
     const recent = history.recent();
     const more = { ...(recent.length > 0 && { recent }), ...(deps.rest.proposes(link) && { rest: true }) };
     deps.call(link, { kind: 'ping', state: state(link), ...more }, (result) => {
-      link.dialable = result.ok;
-      if (result.ok && result.reply.kind === 'pong') deps.rest.ponged(link, result.reply.rest === true);
+      if (!result.ok) deps.rest.unanswered(link);
+      else if (result.reply.kind === 'pong') deps.rest.ponged(link, result.reply.rest === true);
       done(result);
     });
   };
@@ -481,8 +484,7 @@ export function createExchange(deps: ExchangeDeps): Exchange {
           const same = own.digest === request.state.digest;
           if (same) {
             link.known.agree(history.tips());
-            link.pushed = undefined;
-            link.pulled = undefined;
+            transfer.discard(link);
           }
           if (deps.rest.pinged(link, same && request.rest === true))
             return { kind: 'pong', state: own, rest: true };

@@ -44,6 +44,8 @@ export function createHearsay(
   },
   heartbeat: number,
 ): Hearsay {
+  /** The peers that a third member has reached for this host in this run. */
+  const wasVouched = new WeakSet<Link>();
   const { links, ways, history } = deps;
   let misses: PeerId[] = [];
   /** The links without a way of their own. */
@@ -109,7 +111,7 @@ export function createHearsay(
         // The members' next word must come before their last one expires.
         if (link.isVouched && !isOpen && through.length === 0) deps.rest.wakeAll();
         link.isVouched = through.length > 0;
-        link.wasVouched ||= link.isVouched;
+        if (link.isVouched) wasVouched.add(link);
         if (link.isVouched) link.vouchedUntil = now + wayLifetime(heartbeat);
         // This host heard the peer itself until it fell silent, and now the members have lost it too.
         else if (deps.isSuspect(link) && isHeard(link)) link.vouchedUntil = 0;
@@ -170,6 +172,6 @@ export function createHearsay(
     isUnrelated: (link) =>
       (isLimited(views, identity.peerId)
         ? isLimited(views, link.peer)
-        : link.wasVouched && link.recorded === undefined) && !servedPeers().has(link.peer),
+        : wasVouched.has(link) && link.recorded === undefined) && !servedPeers().has(link.peer),
   };
 }

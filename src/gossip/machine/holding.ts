@@ -1,8 +1,9 @@
 import type { PeerId } from '../../../events/brand.ts';
 import type { SpareEnd } from '../held/contract.ts';
-import { awakeAfterChange, HOLD_AFTER, HURRY_EVERY, retryUnreachable, SPARES } from '../parameters.ts';
+import { HOLD_AFTER, HURRY_EVERY, retryUnreachable, SPARES } from '../parameters.ts';
 import type { MachineDeps } from './core.ts';
 import type { Link } from './links.ts';
+import type { Rest } from './rest.ts';
 
 /** Keeps spare connections with each peer whose heartbeats say that it cannot dial this host. */
 export interface Holding {
@@ -15,6 +16,7 @@ export interface Holding {
 export interface HoldingDeps {
   readonly machine: Pick<MachineDeps, 'clock' | 'random' | 'held' | 'report'>;
   readonly links: ReadonlyMap<PeerId, Link>;
+  readonly rest: Pick<Rest, 'keepAwake'>;
   readonly hurry: (link: Link) => void;
 }
 
@@ -88,7 +90,7 @@ export function createHolding(deps: HoldingDeps, { heartbeat }: { readonly heart
     onDirect(link) {
       if (held === undefined) return;
       // Either host may have changed its line, and only heartbeats in both directions tell which.
-      if (!link.direct) link.awakeUntil = clock.monotonic() + awakeAfterChange(heartbeat);
+      if (!link.direct) deps.rest.keepAwake(link);
       const hold = holds.get(link);
       if (hold === undefined || !link.direct) return;
       renew(hold);

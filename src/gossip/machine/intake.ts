@@ -10,7 +10,7 @@ import { type Forks, isExact } from './forks.ts';
 import type { Applied, History } from './history.ts';
 import type { Link } from './links.ts';
 import type { OtherHistories } from './other-histories.ts';
-import { isTooLarge, joinPinned } from './pinned-chain.ts';
+import { isTooLarge, joinPinned, type Unproven } from './pinned-chain.ts';
 import type { Rewinds } from './rewind.ts';
 
 type Wants = [PeerId, number][];
@@ -26,6 +26,10 @@ export function createIntake(deps: {
   const { history, forks, others } = deps;
   const { identity, log, views } = deps.machine;
   const self = identity.peerId;
+  /** The events of a former member that a peer has sent so far (pinned-chain.ts). */
+  const kept = new WeakMap<Link, Unproven>();
+  const keptFrom = (link: Link, origin: PeerId) =>
+    kept.get(link)?.origin === origin ? kept.get(link) : undefined;
   /** The link of a recall is in no table. */
   const isStranger = (link: Link): boolean => deps.links.get(link.peer) !== link;
 
@@ -44,16 +48,16 @@ export function createIntake(deps: {
   }
 
   function* takingPinned(link: Link, origin: PeerId, offered: readonly AnyEvent[], end: End): Work<Applied> {
-    const earlier = link.unproven?.origin === origin ? link.unproven : undefined;
+    const earlier = keptFrom(link, origin);
     const within = offered.filter(({ seq }) => seq <= end.seq);
     const batch = joinPinned(origin, within, { end, head: history.head(origin), earlier });
-    if (earlier !== undefined) link.unproven = undefined;
+    if (earlier !== undefined) kept.delete(link);
     if (batch.kind === 'false') return { kind: 'closed' };
     if (batch.kind === 'waiting' && (isStranger(link) || isLimited(views, link.peer))) {
       if (!isTooLarge(batch.unproven)) {
         // One origin at a time bounds the memory of a link.
-        link.unproven ??= batch.unproven;
-        return link.unproven === batch.unproven
+        if (!kept.has(link)) kept.set(link, batch.unproven);
+        return kept.get(link) === batch.unproven
           ? { kind: 'kept', last: within.at(-1)?.seq ?? 0 }
           : { kind: 'unknown' };
       }
@@ -77,7 +81,7 @@ export function createIntake(deps: {
   /** The last event of an origin that this peer has sent and that is kept outside the log. */
   const keptOf = (link: Link, origin: PeerId): number | undefined => {
     if (origin === self) return others.sentBy(link.peer);
-    return link.unproven?.origin === origin ? link.unproven.events.at(-1)?.seq : undefined;
+    return keptFrom(link, origin)?.events.at(-1)?.seq;
   };
 
   return {
@@ -91,9 +95,9 @@ export function createIntake(deps: {
     },
     /** Continues after the kept events, and asks for the rest of this host's other history. */
     wants(link: Link, wanted: Wants): Wants {
-      const { unproven } = link;
+      const unproven = kept.get(link);
       if (unproven && history.head(unproven.origin).seq >= (keptOf(link, unproven.origin) ?? 0))
-        link.unproven = undefined;
+        kept.delete(link);
       const wants = wanted.map(([origin, after]): Wants[number] => [
         origin,
         origin === self ? after : (keptOf(link, origin) ?? after),

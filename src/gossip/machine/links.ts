@@ -2,17 +2,14 @@ import type { PeerId } from '../../../events/brand.ts';
 import type { PeerReason } from '../../../events/reasons/peer.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import type { PeerView } from '../../../projections/views.ts';
-import type { ClosedPort } from '../contract.ts';
 import type { State } from '../messages.ts';
 import type { MachineDeps } from './core.ts';
 import type { Gap } from './gap.ts';
 import { Known } from './known.ts';
-import type { Parts } from './parts.ts';
-import type { Unproven } from './pinned-chain.ts';
 import type { Skew } from './skew.ts';
 import type { Tip } from './tips.ts';
 
-/** What this host knows of its relation with one peer. Only the machine's own parts change it. */
+/** What this host knows of its relation with one peer. It has the facts that several parts share; each part keeps its own state itself. */
 export interface Link {
   readonly peer: PeerId;
   /** `suspect` is still `active` for everybody else: silence that is being looked into. */
@@ -44,21 +41,13 @@ export interface Link {
   lost: boolean;
   /** The log's last word on the peer in this run. */
   recorded: 'contact' | 'loss' | undefined;
-  /** A third member has reached the peer for this host in this run. */
-  wasVouched: boolean;
   /** The join found that the peer cannot open connections to this host. */
   oneWay: boolean;
-  /** Ports of the data planes that were found closed. */
-  closed: readonly ClosedPort[];
   suspectSince: number | undefined;
-  /** Members that suspect it too, since this host does; undefined: none. */
-  confirmedBy: Set<PeerId> | undefined;
   /** When another member last vouched for it. */
   vouchedAt: number | undefined;
-  /** The estimate of skew.ts, and its late requests. */
+  /** The estimate of skew.ts. */
   skew: Skew['ms'];
-  late: Skew['late'];
-  skewReported: boolean;
   /** Session the peer said it no longer knows; replaced as soon as a handshake gives another. */
   stale: string | undefined;
   /** The key that the peer proved in the handshake of its sessions. */
@@ -83,21 +72,10 @@ export interface Link {
   /** Whether those events are a beginning of this host's own history (copies.ts), and else the first that is not. */
   copy: 'unchecked' | 'same' | 'other';
   partsAt: Tip | undefined;
-  /** An event of this host that the peer lacks, and since when (monotonic ms). */
-  lacks: { readonly seq: number; readonly since: number } | undefined;
   /** Monotonic time since which the peer's tips show a fork of this host's own history. */
   disputesSince: number | undefined;
   pinging: boolean;
   nextPingAt: number;
-  /** The last ping of this host was answered. */
-  dialable: boolean;
-  /** Monotonic times of rest.ts: no rest before the first, no ping before the second, no suspicion before the third. */
-  awakeUntil: number;
-  restsUntil: number;
-  excusedUntil: number;
-  /** Monotonic time of the last try for the sake of waiting connections, and how many such pings are under way. */
-  hurriedAt: number;
-  hurriedPings: number;
   /** The peer refused the last handshake for a reason that a repetition does not change. */
   refused: boolean;
   /** Endpoint that answered last: tried first. */
@@ -116,18 +94,6 @@ export interface Link {
   differsSince: number | undefined;
   /** Former members of which the peer counts other events than this host, and since when that is seen (monotonic ms). */
   disputes: ReadonlyMap<PeerId, number>;
-  /** Events of a former member that the peer has sent so far (pinned-chain.ts). */
-  unproven: Unproven | undefined;
-  /** The beginning of a transaction that the peer is pushing. */
-  pushed: Parts | undefined;
-  /** The beginning of a transaction whose pull failed; the next pull continues it. */
-  pulled: Parts | undefined;
-  pushing: boolean;
-  pulling: boolean;
-  /** Another pull is due when this one ends. */
-  pullAgain: boolean;
-  /** Origins to push, from which sequence number; undefined: nothing. */
-  dirty: Map<PeerId, number> | undefined;
 }
 
 /** A thousand links are a thousand times all this, so what is mostly empty is shared. */
@@ -154,15 +120,10 @@ export const createLink = (peer: PeerId): Link => ({
   undecidedUntil: 0,
   lost: false,
   recorded: undefined,
-  wasVouched: false,
   oneWay: false,
-  closed: [],
   suspectSince: undefined,
-  confirmedBy: undefined,
   vouchedAt: undefined,
   skew: undefined,
-  late: undefined,
-  skewReported: false,
   stale: undefined,
   provenKey: undefined,
   certificate: undefined,
@@ -176,16 +137,9 @@ export const createLink = (peer: PeerId): Link => ({
   claimsUntil: undefined,
   copy: 'unchecked',
   partsAt: undefined,
-  lacks: undefined,
   disputesSince: undefined,
   pinging: false,
   nextPingAt: 0,
-  dialable: false,
-  awakeUntil: 0,
-  restsUntil: 0,
-  excusedUntil: 0,
-  hurriedAt: Number.NEGATIVE_INFINITY,
-  hurriedPings: 0,
   refused: false,
   lastEndpoint: undefined,
   formerEndpoint: undefined,
@@ -196,13 +150,6 @@ export const createLink = (peer: PeerId): Link => ({
   gap: undefined,
   differsSince: undefined,
   disputes: NONE,
-  unproven: undefined,
-  pushed: undefined,
-  pulled: undefined,
-  pushing: false,
-  pulling: false,
-  pullAgain: false,
-  dirty: undefined,
 });
 
 /** URLs of a peer in the order to try: the last good one, its configured ones, then its address. */

@@ -25,7 +25,7 @@ import { acceptanceOf } from './acceptance.ts';
 import { type CallResult, createChannel } from './channel.ts';
 import { type Clones, createClones } from './clones.ts';
 import { cannotChange, type JoinCommand, type MachineDeps, once, SYSTEM } from './core.ts';
-import { cutOffOf, followDelivery } from './delivery.ts';
+import { createDelivery } from './delivery.ts';
 import { createExchange } from './exchange.ts';
 import { createForks } from './forks.ts';
 import { createFormerMembers } from './former-members.ts';
@@ -194,8 +194,9 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
     isCatchingUp: () => ownHistory.isCatchingUp(),
   });
 
+  const rest = createRest(deps, links, { heartbeat, rests: options.rests === true });
   const holding = createHolding(
-    { machine: deps, links, hurry: (link) => membership.hurry(link) },
+    { machine: deps, links, rest, hurry: (link) => membership.hurry(link) },
     { heartbeat },
   );
   const ways = createWays(
@@ -229,7 +230,6 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
     if (running) yield* job;
   }
 
-  const rest = createRest(deps, links, { heartbeat, rests: options.rests === true });
   const hearsay: Hearsay = createHearsay(
     deps,
     { links, ways, rest, history, isSuspect: (link) => membership.isSuspect(link) },
@@ -330,6 +330,7 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
   );
   const reach = createReach({ machine: deps, links, call }, { heartbeat });
   const sightings = createSightings({ machine: deps, sessions, channel, links, call }, { heartbeat });
+  const delivery = createDelivery();
   const joinHold = createJoinHold(deps, links);
   const reception = createReception({
     joinHold,
@@ -410,8 +411,7 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
     hearsay.tick();
     membership.tick();
     const own = { origin: identity.peerId, seq: history.held(identity.peerId) };
-    for (const link of links.values())
-      link.lacks = link.lost ? undefined : followDelivery(link, own, clock.monotonic());
+    for (const link of links.values()) delivery.follow(link, own, clock.monotonic());
     holding.tick();
     joinHold.review();
     ownHistory.review();
@@ -559,7 +559,7 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
         unrelated: hearsay.isUnrelated(link),
         proved_at: link.lastEndpoint,
         last_seen_at: link.lastSeenAt === undefined ? null : new Date(link.lastSeenAt).toISOString(),
-        closed_ports: link.closed,
+        closed_ports: reach.closedOf(link),
         dialed_at: reach.endpointOf(peer),
         lag: lagOf(history.tips(), link.known),
         log_head: link.remote?.head ?? null,
@@ -570,7 +570,7 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
         unwritable: link.remote?.unwritable === true,
         forked: link.remote?.forked === true,
         disputes: [...link.disputes].flatMap(([origin, since]) => (since <= overdue ? origin : [])),
-        cut_off: cutOffOf(link, overdue),
+        cut_off: delivery.cutOffOf(link, overdue),
         heard_by: hearsay.heardBy(link),
         ...(gap &&
           lasted >= contactLifetime(heartbeat, links.size) && {

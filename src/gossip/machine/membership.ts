@@ -42,7 +42,7 @@ import type { History } from './history.ts';
 import { createLink, endpointsOf, isPartner, joinedAt, type Link, partners } from './links.ts';
 import type { Rest } from './rest.ts';
 import { createSilence, type Silence } from './silence.ts';
-import { nextSkew, type SkewBounds } from './skew.ts';
+import { nextSkew, type Skew, type SkewBounds } from './skew.ts';
 import type { Ways } from './ways.ts';
 
 export interface MembershipDeps {
@@ -51,7 +51,7 @@ export interface MembershipDeps {
   readonly links: Map<PeerId, Link>;
   readonly exchange: Pick<Exchange, 'compare'>;
   readonly history: Pick<History, 'held'>;
-  readonly rest: Pick<Rest, 'wake' | 'wakeAll'>;
+  readonly rest: Pick<Rest, 'wake' | 'wakeAll' | 'isResting' | 'isExcused'>;
   readonly ways: Pick<Ways, 'attempt' | 'canHold'>;
   readonly hearsay: Pick<Hearsay, 'mayBeIndirect' | 'isUnrelated' | 'stopped'>;
   readonly call: (link: Link, request: Request, done: (result: CallResult) => void) => void;
@@ -240,17 +240,21 @@ export function createMembership(
     noteSkew(link, skew);
   };
 
+  /** The late requests of skew.ts, and the peers whose skew has been reported. */
+  const [lateRequests, skewReported] = [new WeakMap<Link, Skew['late']>(), new WeakSet<Link>()];
   const noteSkew = (link: Link, bounds: SkewBounds): void => {
-    const { ms, late } = nextSkew({ ms: link.skew, late: link.late }, bounds, clock.monotonic());
-    if (late !== undefined && link.late === undefined) {
+    const { ms, late } = nextSkew({ ms: link.skew, late: lateRequests.get(link) }, bounds, clock.monotonic());
+    if (late !== undefined && !lateRequests.has(link)) {
       deps.rest.wake(link);
       link.nextPingAt = 0;
     }
-    [link.skew, link.late] = [ms, late];
+    link.skew = ms;
+    if (late === undefined) lateRequests.delete(link);
+    else lateRequests.set(link, late);
     const skew = ms ?? 0;
     const excessive = Math.abs(skew) > SKEW_LIMIT;
-    if (excessive && !link.skewReported) reportSkew(link.peer, skew);
-    link.skewReported = excessive;
+    if (excessive && !skewReported.has(link)) reportSkew(link.peer, skew);
+    skewReported[excessive ? 'add' : 'delete'](link);
   };
 
   const reportSkew: Membership['reportSkew'] = (peer, ms) => {
@@ -268,6 +272,7 @@ export function createMembership(
       connected: (link) => live(link) !== undefined,
       call: deps.call,
       isIndirect,
+      isExcused: deps.rest.isExcused,
       giveUp: setUnreachable,
     },
     { heartbeat },
@@ -281,7 +286,7 @@ export function createMembership(
       // An older peer that cannot be dialed sends no ping before the end of its rest.
       isWatched: (link) =>
         !deps.hearsay.isUnrelated(link) &&
-        (clock.monotonic() >= link.excusedUntil || supports(live(link)?.version, 'silenceLimit')),
+        (!deps.rest.isExcused(link) || supports(live(link)?.version, 'silenceLimit')),
       probe: (link, isFirst) => (isFirst && live(link) ? deps.exchange.compare(link, () => {}) : hurry(link)),
       suspect(link) {
         detection.suspect(link);
@@ -481,18 +486,24 @@ export function createMembership(
       );
   };
 
+  /** The monotonic time of the last try for the sake of waiting connections, and the number of such pings under way. */
+  const hurried = new WeakMap<Link, { at: number; pings: number }>();
+  const isHurried = (link: Link): boolean =>
+    clock.monotonic() - (hurried.get(link)?.at ?? -Infinity) < HURRY_EVERY;
+
   const hurry: Membership['hurry'] = (link) => {
     const now = clock.monotonic();
     if (link.heardAt !== undefined && now - link.heardAt < HURRY_EVERY) return true;
-    if (now - link.hurriedAt < HURRY_EVERY || link.shaking || link.refused) return false;
-    link.hurriedAt = now;
+    if (isHurried(link) || link.shaking || link.refused) return false;
+    const tries = Object.assign(hurried.get(link) ?? { pings: 0 }, { at: now });
+    hurried.set(link, tries);
     if (live(link) === undefined) shake(link, () => {});
-    else if (link.hurriedPings < HURRIED_PINGS) {
-      link.hurriedPings += 1;
+    else if (tries.pings < HURRIED_PINGS) {
+      tries.pings += 1;
       // Only the regular pings judge the peer.
       deps.exchange.compare(link, (_, call) => {
-        link.hurriedPings -= 1;
-        if (!call.ok && call.fault === 'no_session') link.hurriedAt = Number.NEGATIVE_INFINITY;
+        tries.pings -= 1;
+        if (!call.ok && call.fault === 'no_session') tries.at = Number.NEGATIVE_INFINITY;
       });
     }
     return false;
@@ -536,9 +547,7 @@ export function createMembership(
     isSuspect: silence.isSuspect,
     // A hurried ping that hangs must soon make room for the next.
     patience: (link) =>
-      clock.monotonic() - link.hurriedAt < HURRY_EVERY
-        ? 1
-        : Math.max(detection.patience(), silence.isProbing(link) ? PROBING_TIMEOUTS : 1),
+      isHurried(link) ? 1 : Math.max(detection.patience(), silence.isProbing(link) ? PROBING_TIMEOUTS : 1),
     vouched: detection.vouched,
     resume(link) {
       link.state = 'active';
@@ -611,7 +620,8 @@ export function createMembership(
         } else if (
           session !== undefined &&
           !link.pinging &&
-          now >= Math.max(link.nextPingAt, link.restsUntil) &&
+          now >= link.nextPingAt &&
+          !deps.rest.isResting(link) &&
           (room || !first)
         ) {
           if (first) greetings += 1;

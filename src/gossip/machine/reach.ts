@@ -20,8 +20,9 @@ export interface Reach {
   apiPort(peer: PeerId, host: string): number | undefined;
   /** Where the data planes dial a peer. */
   endpointOf(peer: PeerId): DataEndpoint | undefined;
-  /** Tries both ways, and notes what is closed in the link; `done` when that is known, or cannot be. */
+  /** Tries both ways, and notes the closed ports; `done` when that is known, or cannot be. */
   test(link: Link, done: () => void): void;
+  closedOf(link: Link): readonly ClosedPort[];
   /** The peer tests; this side tries its own way to it meanwhile. */
   answer(link: Link, request: Extract<Request, { kind: 'reach' }>): Reply;
   /** What was closed is tried again now and then. */
@@ -79,6 +80,8 @@ export function createReach(deps: ReachDeps, options: { readonly heartbeat: numb
   const answering = new Map<PeerId, { readonly token: string; readonly attempt: DataPlaneTry; at: number }>();
   /** When what is closed is tried again, monotonic ms. */
   const due = new Map<PeerId, number>();
+  const closedPorts = new WeakMap<Link, readonly ClosedPort[]>();
+  const closedOf: Reach['closedOf'] = (link) => closedPorts.get(link) ?? [];
 
   /** Older peers that were tested for the sake of this host's announced ports. */
   const checked = new WeakSet<Link>();
@@ -112,21 +115,20 @@ export function createReach(deps: ReachDeps, options: { readonly heartbeat: numb
     const needsBoth = !isWhole || isOlder(link.peer);
     const out = needsBoth ? found.out : missed(found.out, found.in, isTunnel);
     const into = needsBoth ? found.in : missed(found.in, found.out, isTunnel);
-    const before = link.closed;
-    link.closed = [
+    const before = closedOf(link);
+    const closed = [
       ...out.map((port) => ({ ...port, direction: 'out' as const, host: there.host })),
       ...into.map((port) => ({ ...port, direction: 'in' as const, host: here.host })),
     ];
-    if (link.closed.length > 0)
-      due.set(link.peer, clock.monotonic() + again * (0.9 + 0.2 * random.fraction()));
+    closedPorts.set(link, closed);
+    if (closed.length > 0) due.set(link.peer, clock.monotonic() + again * (0.9 + 0.2 * random.fraction()));
     else due.delete(link.peer);
-    if (isDeepStrictEqual(link.closed, before)) return;
-    if (link.closed.length === 0)
-      report('info', 'the ports that the traffic needs are open', { peer: link.peer });
+    if (isDeepStrictEqual(closed, before)) return;
+    if (closed.length === 0) report('info', 'the ports that the traffic needs are open', { peer: link.peer });
     else
       report('warn', 'ports that the traffic needs are closed', {
         peer: link.peer,
-        ...named(link.closed),
+        ...named(closed),
       });
   };
 
@@ -185,6 +187,7 @@ export function createReach(deps: ReachDeps, options: { readonly heartbeat: numb
   };
 
   return {
+    closedOf,
     listed,
     apiPort,
     endpointOf,
@@ -231,7 +234,7 @@ export function createReach(deps: ReachDeps, options: { readonly heartbeat: numb
         if (now < at) continue;
         const link = links.get(peer);
         due.delete(peer);
-        if (link === undefined || link.closed.length === 0) continue;
+        if (link === undefined || closedOf(link).length === 0) continue;
         // A tunnel over TCP tries UDP itself, for far fewer bytes.
         if (link.state === 'active' && plane?.isWithoutUdp?.(peer) !== true) test(link, () => {});
         else due.set(peer, now + retryUnreachable(options.heartbeat));

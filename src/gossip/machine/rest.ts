@@ -12,6 +12,14 @@ export interface Rest {
   pinged(link: Link, proposed: boolean): boolean;
   /** A pong has come. */
   ponged(link: Link, agreed: boolean): void;
+  /** A ping has had no answer. */
+  unanswered(link: Link): void;
+  /** No ping is due now. */
+  isResting(link: Link): boolean;
+  /** The peer rests and cannot be dialed, so its silence is no reason for suspicion. */
+  isExcused(link: Link): boolean;
+  /** The way to the peer has changed, so no new rest begins for a while. */
+  keepAwake(link: Link): void;
   /** The pair's services have traffic. */
   wake(link: Link): void;
   /** The log has changed, or a peer is lost. */
@@ -24,34 +32,53 @@ export function createRest(
   { heartbeat, rests }: { readonly heartbeat: number; readonly rests: boolean },
 ): Rest {
   let allAwakeUntil = clock.monotonic() + awakeAfterChange(heartbeat);
+  /** Monotonic times: no rest begins before the first, no ping leaves before the second, no suspicion begins before the third. */
+  const times = new WeakMap<
+    Link,
+    { awakeUntil: number; restsUntil: number; excusedUntil: number; dialable: boolean }
+  >();
+  function of(link: Link) {
+    const own = times.get(link) ?? { awakeUntil: 0, restsUntil: 0, excusedUntil: 0, dialable: false };
+    times.set(link, own);
+    return own;
+  }
   const proposes = (link: Link): boolean =>
-    rests && clock.monotonic() >= Math.max(allAwakeUntil, link.awakeUntil);
+    rests && clock.monotonic() >= Math.max(allAwakeUntil, of(link).awakeUntil);
 
   return {
     proposes,
     pinged(link, proposed) {
       const agrees = proposed && proposes(link);
-      link.restsUntil = agrees ? clock.monotonic() + restPatience(heartbeat) : 0;
+      of(link).restsUntil = agrees ? clock.monotonic() + restPatience(heartbeat) : 0;
       // The pings of a peer that cannot be dialed are its only sign of life, and this host cannot ask for an earlier one.
-      link.excusedUntil = link.dialable ? 0 : link.restsUntil;
+      of(link).excusedUntil = of(link).dialable ? 0 : of(link).restsUntil;
       return agrees;
     },
     ponged(link, agreed) {
+      of(link).dialable = true;
       const rested = agreed && proposes(link);
-      link.restsUntil = rested
+      of(link).restsUntil = rested
         ? clock.monotonic() + restPause(heartbeat) * (0.9 + 0.2 * random.fraction())
         : 0;
     },
+    unanswered(link) {
+      of(link).dialable = false;
+    },
+    isResting: (link) => clock.monotonic() < (times.get(link)?.restsUntil ?? 0),
+    isExcused: (link) => clock.monotonic() < (times.get(link)?.excusedUntil ?? 0),
+    keepAwake(link) {
+      of(link).awakeUntil = clock.monotonic() + awakeAfterChange(heartbeat);
+    },
     wake(link) {
-      link.awakeUntil = clock.monotonic() + awakeAfterTraffic(heartbeat);
-      link.restsUntil = 0;
+      of(link).awakeUntil = clock.monotonic() + awakeAfterTraffic(heartbeat);
+      of(link).restsUntil = 0;
     },
     wakeAll() {
       const now = clock.monotonic();
       // Spread over a heartbeat: a large cluster must not ping everybody at once.
       if (rests && now >= allAwakeUntil)
         for (const link of links.values())
-          link.restsUntil = Math.min(link.restsUntil, now + random.fraction() * heartbeat);
+          of(link).restsUntil = Math.min(of(link).restsUntil, now + random.fraction() * heartbeat);
       allAwakeUntil = now + awakeAfterChange(heartbeat);
     },
   };

@@ -18,6 +18,9 @@ export interface TransferDeps {
 
 /** Moves whole transactions between two peers, in as many messages as they need. */
 export function createTransfer({ history, call, takesParts, withholds }: TransferDeps) {
+  /** The beginning of a transaction that a peer is pushing, and of one whose pull failed. The next pull continues that. */
+  const [pushed, pulled] = [new WeakMap<Link, Parts | undefined>(), new WeakMap<Link, Parts | undefined>()];
+
   function pack(link: Link, wants: Wants): Parcel {
     const inParts = takesParts(link.peer);
     const batches = history.batches(
@@ -38,11 +41,11 @@ export function createTransfer({ history, call, takesParts, withholds }: Transfe
   ): void {
     const ask = (parts: Parts | undefined): void => {
       const end = parts && endOf(parts.batches);
-      link.pulled = parts;
+      pulled.set(link, parts);
       onRequest();
       call(link, { kind: 'pull', wants: end ? [end] : wants }, (result) => {
         if (!result.ok || result.reply.kind !== 'events') return done();
-        link.pulled = undefined;
+        pulled.delete(link);
         const { reply } = result;
         if (parts !== undefined && !continues(end, reply)) return done(parts.batches);
         const joined = joinParts(parts, reply);
@@ -50,7 +53,8 @@ export function createTransfer({ history, call, takesParts, withholds }: Transfe
         else done(joined?.batches);
       });
     };
-    ask(continues(wants[0], { batches: link.pulled?.batches.slice(0, 1) ?? [] }) ? link.pulled : undefined);
+    const begun = pulled.get(link);
+    ask(continues(wants[0], { batches: begun?.batches.slice(0, 1) ?? [] }) ? begun : undefined);
   }
 
   /** `done` gets the last answer and the batches of the first and the last message. */
@@ -69,13 +73,19 @@ export function createTransfer({ history, call, takesParts, withholds }: Transfe
 
   /** The batches that a push completes. */
   function accept(link: Link, parcel: Parcel): readonly Batch[] {
-    const parts = continues(link.pushed && endOf(link.pushed.batches), parcel) ? link.pushed : undefined;
+    const begun = pushed.get(link);
+    const parts = continues(begun && endOf(begun.batches), parcel) ? begun : undefined;
     // An ordinary push may come between two parts.
     if (parts === undefined && !parcel.more) return parcel.batches;
     const joined = joinParts(parts, parcel);
-    link.pushed = parcel.more ? joined : undefined;
+    pushed.set(link, parcel.more ? joined : undefined);
     return parcel.more ? [] : (joined?.batches ?? []);
   }
 
-  return { pack, fetch, send, accept };
+  function discard(link: Link): void {
+    pushed.delete(link);
+    pulled.delete(link);
+  }
+
+  return { pack, fetch, send, accept, discard };
 }
