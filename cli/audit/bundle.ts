@@ -12,10 +12,8 @@ import {
   sumFaults,
 } from '../../events/audit/bundle.ts';
 import { type HeaderLine, isWhole } from '../../events/audit/format.ts';
-import { importExport } from '../../events/audit/import.ts';
 import { createAuditKeys } from '../../events/audit/keys.ts';
 import type { AuditReport } from '../../events/audit/verify.ts';
-import { openLogReader } from '../../events/log/log.ts';
 import { signatureBytes } from '../../events/proof/ed25519.ts';
 import { Fold } from '../../projections/fold.ts';
 import type { PeerView } from '../../projections/views.ts';
@@ -71,6 +69,7 @@ export async function checkHistory(
 
 /** Makes a database beside a history. */
 export async function importHistory({ path, report }: SoundHistory) {
+  const { importExport } = await import('../../events/audit/import.ts');
   const database = `${path}.db`;
   return { database, ...(await importExport(report.header, linesOf(path), database, true)) };
 }
@@ -78,7 +77,8 @@ export async function importHistory({ path, report }: SoundHistory) {
 export type ImportedHistory = Awaited<ReturnType<typeof importHistory>>;
 
 /** The members at the end of a log, and the key of each peer. */
-export function membersIn(database: string) {
+export async function membersIn(database: string) {
+  const { openLogReader } = await import('../../events/log/log.ts');
   const log = openLogReader({ path: database });
   try {
     const fold = new Fold(log.claims());
@@ -175,7 +175,7 @@ export async function openBundle(
   const collector = index?.members.find(({ peer_id }) => peer_id === index.collector);
   const own = collector && (await historyOf(collector));
   if (own !== undefined && isSound(own) && index !== undefined) {
-    const known = membersIn((await importOf(own)).database);
+    const known = await membersIn((await importOf(own)).database);
     keys = known.keys;
     const differing = (all: readonly Pick<BundleMember, 'peer_id' | 'name'>[], others: typeof all) =>
       all.filter(({ peer_id, name }) => !others.some((one) => one.peer_id === peer_id && one.name === name));

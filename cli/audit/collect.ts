@@ -89,7 +89,7 @@ async function gather(job: Job): Promise<readonly [Gathered, ...Gathered[]]> {
       EXIT.general,
       `this agent cannot collect a bundle, because ${log}. Run 'arctic log verify --full' on its host.`,
     );
-  const { members, keys } = membersIn(log.database);
+  const { members, keys } = await membersIn(log.database);
   const others = members.filter(({ is_local }) => !is_local);
   const gathered: Gathered[] = [];
   async function gatherFrom(member: Member, at: number): Promise<Gathered> {

@@ -1,7 +1,6 @@
 /** `--db` with an export or a bundle. Each history that a command needs is verified, and then made into a database. */
 import { join } from 'node:path';
 import type { BundleMember } from '../../events/audit/bundle.ts';
-import { importExport } from '../../events/audit/import.ts';
 import { EXIT } from '../../events/errors.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import { linesOf, verifyFile } from '../files/audit-files.ts';
@@ -20,6 +19,7 @@ export async function databaseOfExport(path: string, directory: string): Promise
   const report = await verifyFile(path, [], () => {});
   if (report?.header === undefined || !report.sound) throw unsound(path);
   const database = join(directory, 'arctic.db');
+  const { importExport } = await import('../../events/audit/import.ts');
   await importExport(report.header, linesOf(path), database, false);
   return database;
 }

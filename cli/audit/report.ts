@@ -18,7 +18,6 @@ import type { Position } from '../../events/brand.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import { isExplanation, reasonOf } from '../../events/explanation.ts';
 import type { LogReader } from '../../events/log/contract.ts';
-import { openLogReader } from '../../events/log/log.ts';
 import { choiceSuffix } from '../../events/net/route-choice.ts';
 import { lossText } from '../../events/text/describe.ts';
 import { narrate, tellEvent } from '../../events/text/narration.ts';
@@ -69,6 +68,7 @@ async function withLog<Result>(
   { database }: MemberLog,
   use: (log: LogReader) => Promise<Result>,
 ): Promise<Result> {
+  const { openLogReader } = await import('../../events/log/log.ts');
   const log = openLogReader({ path: database });
   try {
     return await use(log);
