@@ -90,7 +90,7 @@ t.test('history says why a service was slow', async (t) => {
     `Speed of web from paris to london, 2025-03-01 14:00 to 14:01 UTC
   Download:    3.1 Mbit/s, limited by packet loss (peak 4 Mbit/s)
   Upload:      idle
-  Incomplete:  the figures miss 20 s of this period
+  Incomplete:  the figures are missing for 20 s of this period
   Connections: 12 new, 1 failed
   Link:        round trip 52 ms (usually 48 ms)
                loss 25 % (usually 0.1 %)
@@ -158,14 +158,14 @@ DAY            SENT  RECEIVED  LINK SENT  LINK RECEIVED  FAILED  MEASURED
 
 Payload:      41.2 GB (sent 1.23 GB, received 40.0 GB)
 On the link:  44.3 GB (sent 2.00 GB, received 42.3 GB), with overhead
-Incomplete:   the figures miss 1 d 0 h of this period
+Incomplete:   the figures are missing for 1 d 0 h of this period
 `,
   );
   t.match(await run('usage', '--all'), { code: 4, stdout: 'Usage of paris is unknown: the agent is older' });
   t.match(await run('usage', '--peer', 'paris'), { code: 1, stderr: 'older than 1.7' });
   t.match(await run('usage', '--by', 'day', '-o', 'csv'), {
     stdout: /"2025-03-02","","","","","","","","0"\r\n$/,
-    stderr: 'on london, the figures miss',
+    stderr: 'on london, the figures are missing',
   });
 
   for (const [argv, since, until] of [
