@@ -21,15 +21,15 @@ const TABLE = {
     kind: 'address',
     required: true,
     placeholder: 'HOST:PORT',
-    help: 'Address at which other members reach the peer. Applies until ADVERTISE_ADDRESS changes on its host.',
+    help: 'Address at which other members reach the peer. A later change to ADVERTISE_ADDRESS on the peer overrides this value.',
   },
   tproxy_port: {
     ...PORT,
-    help: "Public port (TCP and UDP) for the peer's TPROXY_PORT. Applies until its port settings change.",
+    help: "Public port (TCP and UDP) for the peer's TPROXY_PORT. A later change to the port settings on the peer overrides this value.",
   },
   tunnel_port: {
     ...PORT,
-    help: "Public UDP port for the peer's TUNNEL_PORT. Applies until its port settings change.",
+    help: "Public UDP port for the peer's TUNNEL_PORT. A later change to the port settings on the peer overrides this value.",
   },
   uplinks: {
     ...LINES,
@@ -44,7 +44,7 @@ const TABLE = {
     default: [],
     placeholder: 'CIDR,...',
     title: 'Client Networks',
-    help: "The site's client networks. With keep_source, servers see these addresses; '' for none.",
+    help: "The site's client networks; '' for none. With keep_source, servers see the original addresses of these clients.",
     added: { event: 'peer.client_networks_set', feature: 'keptSources' },
   },
   api_access: {
@@ -53,7 +53,7 @@ const TABLE = {
     default: 'open',
     placeholder: 'ACCESS',
     title: 'API Access',
-    help: 'open accepts all clients; internal accepts only the recovery token.',
+    help: "Who can use the peer's API: all clients ('open'), or only requests with the recovery token ('internal').",
   },
   // These two have events and a fold of their own (roles/).
   role: {

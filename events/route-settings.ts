@@ -10,7 +10,7 @@ const MATCH = {
     max: 65_535,
     required: true,
     placeholder: 'N',
-    help: '0 to 65535. Among routes with equal prefixes, the higher priority wins.',
+    help: '0 to 65535. Among routes with equal prefixes, the higher number wins.',
   },
   source_cidr: { kind: 'cidr', default: null, placeholder: 'CIDR', help: 'Source network.' },
   dest_cidr: { kind: 'cidr', default: null, placeholder: 'CIDR', help: 'Destination network.' },

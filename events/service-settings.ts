@@ -67,7 +67,7 @@ const TABLE = {
     placeholder: 'TYPE',
     key: 'transport_type',
     title: 'Transport',
-    help: 'Transport between the peers. auto uses kcp (UDP) on high-latency or slow links, otherwise tcp.',
+    help: "Transport between the peers. 'auto' uses KCP (UDP) on high-latency or slow links, and TCP otherwise.",
   },
   fully_transparent: {
     kind: 'boolean',
@@ -76,7 +76,7 @@ const TABLE = {
     key: 'fully_transparent',
     title: 'Transparent',
     letter: 'T',
-    help: "Let the destination see the client's address, for TCP only (needs transport tcp and an interface).",
+    help: "Let the destination see the client's address, for TCP only (requires the 'tcp' transport and a service interface).",
   },
   keep_source: {
     kind: 'boolean',
@@ -85,7 +85,7 @@ const TABLE = {
     key: 'keep_source',
     title: 'Keep Source',
     letter: 'K',
-    help: "Let servers see each client's own address, for all protocols. Only the source peer's client networks are carried.",
+    help: "Let servers see each client's own address, for all protocols. The service then carries only traffic from the source peer's client networks.",
     added: {
       event: 'service.keep_source_set',
       feature: 'keptSources',
@@ -140,7 +140,7 @@ const TABLE = {
     placeholder: 'ACTION',
     key: 'on_failure',
     title: 'On Failure',
-    help: 'What happens to traffic while the entry is stopped or no exit is reachable: direct (bypassed, NOT encrypted) or reject.',
+    help: "What happens to traffic while the entry is stopped or no exit is reachable: 'direct' (bypassed, NOT encrypted) or 'reject' (blocked).",
   },
   locked: {
     kind: 'boolean',

@@ -37,7 +37,7 @@ export function usageLine(command: Command): string {
 }
 
 export const descriptionOf = ({ description, summary, actsOn }: Command): string =>
-  `${description ?? summary}${actsOn === 'this host' ? ' It acts only on the host where it runs.' : ''}`;
+  `${description ?? summary}${actsOn === 'this host' ? ' This command acts only on the host where you run it.' : ''}`;
 
 /** Help for one command: what it does, how it is typed, its flags, and lines to copy. */
 export function commandHelp(command: Command, style: Style, width: number): string {

@@ -16,7 +16,7 @@ export const EXIT_MEANINGS: Readonly<Record<keyof typeof EXIT, string>> = {
 
 export const ENVIRONMENT: readonly (readonly [string, string])[] = [
   ['ARCTIC_CONFIG', 'Configuration file; --config takes precedence.'],
-  ['ARCTIC_URL', 'Agent to query; --url takes precedence.'],
+  ['ARCTIC_URL', 'URL of the agent to connect to; --url takes precedence.'],
   ['ARCTIC_TOKEN', 'Access token; --token takes precedence.'],
   ['ARCTIC_RECOVERY_TOKEN', 'Recovery token; --recovery-token takes precedence.'],
   ['ARCTIC_REASON', 'Reason for the changes of a command; --reason takes precedence.'],

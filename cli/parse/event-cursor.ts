@@ -52,7 +52,7 @@ export function openCursor(path: string, client: Client, terminal: Terminal) {
       const found = await markAt(mark.position);
       if (found.id === mark.id && found.position === mark.position) return mark.position;
       terminal.note(
-        `Note: the cursor in ${path} does not match this log: it was restored, or is another host's. Printing from the first event.`,
+        `Note: the cursor in ${path} does not match this log. Either the log was restored, or the cursor is from another host. Printing from the first event.`,
       );
       await passed(START);
       return 0;

@@ -108,11 +108,11 @@ export function emptyHint({
   actor,
 }: Partial<Range> & { readonly actor?: string | undefined }): string {
   if (since !== undefined && /^\d{10}$/.test(since))
-    return ` Digits are a position in the log; for seconds since 1970 write @${since}.`;
+    return ` A plain number is a log position. For a Unix timestamp, write @${since}.`;
   if (since !== undefined && until !== undefined && isPosition(since) === isPosition(until))
     if (isPosition(since) ? Number(since) > Number(until) : since > until)
       return ' --since is later than --until.';
   if (actor?.startsWith('peer_'))
-    return " The actor of a change is its credential; 'arctic events list --origin PEER' selects by host.";
+    return " The actor of a change is its credential; to filter by host, use 'arctic events list --origin PEER'.";
   return '';
 }

@@ -29,19 +29,19 @@ export const AGENT: Group = {
         {
           name: 'release-rules',
           type: 'boolean',
-          summary:
-            "Release a killed agent's routing rules so that an older version can manage them, then exit.",
+          summary: 'Release the routing rules left by a killed agent, then exit. Use before a downgrade.',
         },
         {
           name: 'load-guard',
           type: 'boolean',
-          summary: 'Load the saved guard of services with on_failure reject, then exit.',
+          summary:
+            "Load the guard (the saved firewall rules for services with on_failure set to 'reject'), then exit.",
         },
         {
           name: 'lift-guard',
           type: 'boolean',
           summary:
-            'Remove the guard of on_failure reject until the agent starts again. Stop the agent first.',
+            "Remove the guard (the firewall rules for services with on_failure set to 'reject') until the agent starts again. Stop the agent first.",
         },
         {
           name: 'observe-only',
@@ -68,10 +68,10 @@ export const AGENT: Group = {
       actsOn: 'this host',
       summary: 'Install the systemd unit and start the agent.',
       description:
-        'Installs the unit, the settings file arctic.env, the manual page and the command in /usr/local/bin. ' +
-        'Then it enables and starts the unit. A second run changes nothing. A running agent keeps its old ' +
-        'settings until it restarts. Without systemd the command writes the files, lists the skipped steps and ' +
-        'exits with code 6.',
+        'Installs the systemd unit, the settings file arctic.env, and the manual page, and puts the ' +
+        'arctic command in /usr/local/bin. Then it enables and starts the unit. A second run changes ' +
+        'nothing. A running agent keeps its old settings until it restarts. Without systemd the command ' +
+        'writes the files, lists the skipped steps and exits with code 6.',
       flags: [
         ROOT,
         {
@@ -93,11 +93,12 @@ export const AGENT: Group = {
     {
       name: 'agent upgrade',
       actsOn: 'this host',
-      summary: 'Upgrade the agent to a release file, or to this installation.',
+      summary: 'Upgrade the agent from a release file, or to the version of this CLI.',
       description:
-        "The new program first loads its binaries and reads this host's settings and event log. Only then does it replace " +
-        'the running agent. If the new agent does not become ready, the previous one is started again. Exit code 3: the ' +
-        'upgrade was refused or undone. Exit code 1: it failed and was not undone. Downgrades work the same way.',
+        "Checks that the new version can load its binaries and read this host's settings and event log, " +
+        'then replaces the running agent. If the new agent does not become ready, the previous one is ' +
+        'started again. Exit code 3 means that the upgrade was refused or rolled back. Exit code 1 means ' +
+        'that it failed and was not rolled back. Downgrades work the same way.',
       args: [{ name: 'FILE', required: false, summary: 'A .deb or .tar.gz release.', completes: 'file' }],
       flags: [
         ROOT,
@@ -105,13 +106,14 @@ export const AGENT: Group = {
           name: 'restart',
           negated: true,
           type: 'boolean',
-          summary: 'Check the program and update the unit only.',
+          summary: 'Check the new version and update the systemd unit, but do not restart the agent.',
         },
         {
           name: 'check-version',
           type: 'text',
           value: 'VERSION',
-          summary: "Only check that this version supports the cluster's roles and this host's routes.",
+          summary:
+            "Check that VERSION supports the cluster's roles and this host's routes, and change nothing.",
         },
       ],
       examples: [

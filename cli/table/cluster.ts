@@ -22,7 +22,7 @@ export const CLUSTER: Group = {
     },
     {
       name: 'cluster sync',
-      summary: 'Run a gossip round and a full pass of every reconciler now.',
+      summary: 'Sync with the other peers and reapply the desired state now.',
       examples: [{ line: 'arctic cluster sync', says: 'sync without waiting for the next heartbeat' }],
       json: { api: 'Triggered' },
       load: async () => (await import('../commands/cluster.ts')).sync,
@@ -30,10 +30,11 @@ export const CLUSTER: Group = {
     {
       name: 'cluster close',
       changes: true,
-      summary: 'Require an invitation from new hosts.',
+      summary: 'Require new hosts to have an invitation.',
       description:
-        "A new host then needs a token from 'arctic peers invite', or an operator must add it on a member. " +
-        'Members and traffic are not affected. All members must run v1.5.0 or later.',
+        "A new host then needs a token from 'arctic peers invite', unless an operator adds it by running " +
+        "'arctic peers add' on a member. Members and traffic are not affected. All members must run " +
+        'v1.5.0 or later.',
       examples: [
         { line: 'arctic cluster close', says: 'close the cluster before you share an audit export' },
       ],
@@ -60,8 +61,9 @@ export const CLUSTER: Group = {
       changes: true,
       summary: 'Break the cluster lock.',
       description:
-        'Breaks the cluster lock. Use it only when the holder has stopped. If the holder still runs, its further ' +
-        'changes are refused. The lock also expires by itself.',
+        'Breaks the cluster lock. Use this command only if the process that holds the lock has stopped. ' +
+        'If that process is still running, its remaining changes are refused. The lock also expires by ' +
+        'itself.',
       examples: [{ line: 'arctic cluster unlock --yes', says: 'break a stuck lock' }],
       json: { schema: 'UNLOCKED' },
       load: async () => (await import('../commands/cluster.ts')).unlock,
@@ -71,8 +73,10 @@ export const CLUSTER: Group = {
       changes: true,
       summary: 'Let a restored host accept changes without waiting for lost members.',
       description:
-        "A restored host is read-only until the other members have responded; 'arctic status' lists those that have not. Use this " +
-        'command only if those members are permanently lost. If one returns with newer events from this host, the history forks.',
+        "A restored host is read-only until the other members have responded; 'arctic status' lists those " +
+        'that have not. Use this command only if those members are permanently lost. If one of them ' +
+        "returns with events that this host wrote after the backup, this host's history forks into two " +
+        'conflicting versions.',
       examples: [{ line: 'arctic cluster resume', says: 'after a branch is permanently lost' }],
       json: { api: 'Resumed' },
       load: async () => (await import('../commands/cluster.ts')).resume,
@@ -82,27 +86,30 @@ export const CLUSTER: Group = {
       changes: true,
       summary: "Resolve a fork in this host's history.",
       description:
-        'If a host is reverted to a snapshot and then changed, its history forks. This command lists the changes made since ' +
-        'the revert, drops them, and restarts the agent, which then fetches the history that the members hold. Dropped removals, ' +
-        'limits and revocations are applied again. All members keep a record of the rewind, and the former log stays in DATA_DIR. ' +
-        'Limited members that hold the dropped changes rewind automatically. A rewind resets open connections.',
+        'If a host is reverted to a snapshot and then changed, its history forks. This command lists the ' +
+        'changes made since the revert, discards them, and restarts the agent. The agent then fetches its ' +
+        'history from the other members. Discarded peer removals, role restrictions and credential ' +
+        'revocations are applied again. All members keep a record of the rewind, and the old event log ' +
+        'stays in DATA_DIR. Limited members that received the discarded changes rewind automatically. A ' +
+        'rewind resets open connections.',
       flags: [
         {
           name: 'members',
           type: 'boolean',
           summary:
-            "Keep this host's history, and drop the members' copy. This host must be the only full member.",
+            "Keep this host's version of the history, and discard the other members' version. This host must be the only full member.",
         },
         {
           name: 'dry-run',
           type: 'boolean',
-          summary: 'List the changes that would be dropped, and change nothing.',
+          summary: 'List the changes that would be discarded, and change nothing.',
         },
         {
           name: 'repeat',
           negated: true,
           type: 'boolean',
-          summary: 'Do not reapply the dropped removals, limits and revocations.',
+          summary:
+            'Do not repeat the peer removals, role restrictions and credential revocations from the discarded history.',
         },
       ],
       examples: [

@@ -31,14 +31,15 @@ const PRUNE: Flag = {
 const IGNORE: Flag = {
   name: 'ignore-unreachable',
   type: 'boolean',
-  summary: 'Skip unreachable peers. Services to an unreachable new peer are skipped too.',
+  summary: 'Skip unreachable peers. If a skipped peer is new, also skip the services to it.',
 };
 const STRICT: Flag = { name: 'strict', type: 'boolean', summary: 'Treat warnings as errors.' };
 const CREDENTIALS: Flag = {
   name: 'credentials-file',
   type: 'text',
   value: 'FILE',
-  summary: 'Use the client_id and client_secret in this JSON file. For a new cluster, the file is written.',
+  summary:
+    'Use the client_id and client_secret in this JSON file. For a new cluster, save the new credential to this file.',
   completes: 'file',
 };
 const DRY_RUN: Flag = { name: 'dry-run', type: 'boolean', summary: 'Show the plan and change nothing.' };
@@ -63,7 +64,7 @@ export const COMPOSE: Group = {
       name: 'compose export',
       summary: 'Print the cluster as a compose file.',
       description:
-        'Prints the cluster as a compose file. It omits services that carry nothing, with a warning.',
+        'Prints the cluster as a compose file. Services with neither a route nor an interface are omitted, with a warning.',
       flags: [
         {
           name: 'file',
@@ -189,10 +190,11 @@ export const COMPOSE: Group = {
       changes: true,
       summary: 'Undo the last change, or return to a position of the log.',
       description:
-        'Restores earlier services, routes and peer settings. Without --to it undoes the newest change by an ' +
-        'operator. A second run undoes the rollback. A rollback never adds or removes a peer. Positions refer to ' +
-        "the log of the queried agent ('arctic events list'), or of --peer. With a time, it keeps the changes " +
-        'made up to that time.',
+        'Restores earlier services, routes and peer settings. Without --to it undoes the newest change by ' +
+        'an operator. A second run undoes the rollback. A rollback never adds or removes a peer. ' +
+        'Positions refer to the event log of the agent that the CLI connects to, or of the member given ' +
+        "with --peer (see 'arctic events list'). If you give --to a time, the changes made up to that " +
+        'time are kept.',
       flags: [
         {
           name: 'to',
@@ -214,7 +216,7 @@ export const COMPOSE: Group = {
         },
         {
           line: 'arctic compose rollback --to 08:30 --effective --peer sydney',
-          says: 'restore the state that sydney had then',
+          says: 'restore the state that sydney had at 08:30',
         },
       ],
       json: { schema: 'RUN' },

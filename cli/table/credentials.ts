@@ -27,7 +27,8 @@ export const CREDENTIALS: Group = {
           name: 'name',
           type: 'text',
           value: 'NAME',
-          summary: 'The person, team or program that uses it; shown with its changes.',
+          summary:
+            'Name of the person, team or program that uses the credential. The history shows it as the author of changes.',
         },
         {
           name: 'scopes',
@@ -40,7 +41,8 @@ export const CREDENTIALS: Group = {
         {
           name: 'update-config',
           type: 'boolean',
-          summary: 'Save it to the configuration as the current credential. The secret is not shown.',
+          summary:
+            'Save the new credential to the CLI configuration and use it from now on. The secret is not shown.',
         },
       ],
       examples: [

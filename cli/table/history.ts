@@ -6,7 +6,7 @@ export const DB: Flag = {
   type: 'text',
   value: 'FILE',
   summary:
-    'Read an audit bundle or export, a backup, or a copy of arctic.db (with its -wal). Needs no agent.',
+    'Read from a file instead of an agent: an audit bundle, an audit export, a backup, or a copy of arctic.db with its -wal file.',
   completes: 'file',
 };
 
@@ -18,18 +18,19 @@ export const SINCE: Flag = {
   name: 'since',
   type: 'text',
   value: 'WHEN',
-  summary: 'Only from this position or time on.',
+  summary: 'Start at this log position or time.',
 };
 export const UNTIL: Flag = {
   name: 'until',
   type: 'text',
   value: 'WHEN',
-  summary: 'Only up to this position or time.',
+  summary: 'End at this log position or time.',
 };
 export const EFFECTIVE: Flag = {
   name: 'effective',
   type: 'boolean',
-  summary: 'Use the time when a change took effect on the queried host, not when it was made.',
+  summary:
+    'Use the time when a change took effect on the host that you query, instead of the time when it was made.',
 };
 export const ALL_MEMBERS: Flag = {
   name: 'all',
@@ -42,7 +43,7 @@ const ACTOR: Flag = {
   name: 'actor',
   type: 'text',
   value: 'NAME',
-  summary: 'Only events by this credential or peer (name or id), or by system or recovery.',
+  summary: "Only events by this author: the name or ID of a credential or peer, 'system', or 'recovery'.",
 };
 
 const FILTERS: readonly Flag[] = [
@@ -60,7 +61,7 @@ const FILTERS: readonly Flag[] = [
     type: 'text',
     value: 'NAME',
     summary:
-      'Only events about this service, route (SERVICE/NUMBER), peer or credential; name or id. A service includes its routes.',
+      "Only events about this service, peer, credential (name or ID) or route (SERVICE/NUMBER). A service's events include those of its routes.",
   },
 ];
 
@@ -74,8 +75,8 @@ export const EVENTS: Group = {
       aliases: ['events ls'],
       summary: 'List events, oldest first.',
       description:
-        'Lists the events in the log of one host, in the order of their arrival. --since and --until use the ' +
-        `time when a change was made. ${TIMES}`,
+        'Lists the events in the log of one host, in the order of their arrival. Times in --since and ' +
+        `--until refer to when a change was made. ${TIMES}`,
       flags: [
         { name: 'after', type: 'integer', value: 'POSITION', summary: 'Only events after this position.' },
         SINCE,
@@ -144,8 +145,8 @@ export const EVENTS: Group = {
           value: 'FILE',
           completes: 'file',
           summary:
-            'Continue after the event recorded in FILE, and record the progress there. A recorded event overrides ' +
-            '--after and --lines.',
+            'Save the last printed event in FILE, and resume after it on the next run. When resuming, --after ' +
+            'and --lines are ignored.',
         },
         {
           name: 'without-license',
@@ -177,8 +178,9 @@ export const REPLAY: Group = {
       name: 'replay',
       summary: 'Show the desired state as it was at a position or time.',
       description:
-        'Asks a running agent, or reads a copy of its database with --db. With a time, it shows the result of ' +
-        `all changes made up to that time. Positions refer to that host's log. ${TIMES}`,
+        'Shows a past desired state from a running agent, or from a copy of its database with --db. If ' +
+        'you give a time, the state includes all changes made up to that time. Positions refer to that ' +
+        `agent's event log. ${TIMES}`,
       flags: [
         {
           name: 'until',
@@ -197,14 +199,15 @@ export const REPLAY: Group = {
           name: 'diff-with',
           type: 'text',
           value: 'WHEN',
-          summary: 'Show the changes between this moment and --until, each with its event.',
+          summary: 'Show the changes between WHEN and --until, and the event that caused each one.',
         },
         EFFECTIVE,
         DB,
         {
           name: 'verify',
           type: 'boolean',
-          summary: 'Replay the whole log and compare the digests; exit code 7 when they differ.',
+          summary:
+            'Replay the whole log and check that it produces the same state digests. Exit code 7 if it does not.',
         },
         {
           name: 'rebuild',
@@ -281,17 +284,19 @@ export const DRIFT: Group = {
 
 export const AUDIT: Group = {
   name: 'audit',
-  summary: 'Export the history with its proof, and verify it.',
+  summary: 'Export the signed history, and verify exports.',
   commands: [
     {
       name: 'audit export',
-      summary: 'Write the history with actor, address, before, after and proof.',
+      summary: 'Export each change with its author, address, old and new values, and signature.',
       description:
-        'Asks a running agent, which seals the export with its key. Filtered events appear as hashes. The ' +
-        'formats jsonl and csv contain the license, unless you give --without-license or lack the scope admin. A ' +
-        'report never contains it. --since also includes older changes that arrived late. Use --after for a ' +
-        'series that contains each change exactly once. --all writes one bundle for the whole cluster; --since ' +
-        `and --until then limit its report, but not its histories. ${TIMES}`,
+        'Exports the history from a running agent, which seals (signs) the export with its key. Events ' +
+        "that a filter excludes appear only as hashes. The 'jsonl' and 'csv' formats contain the license, " +
+        "unless you use --without-license or lack the 'admin' scope. The 'report' format never contains " +
+        'the license. With --since, the export also includes older changes that reached the host late. To ' +
+        'get each change exactly once across consecutive exports, use --after. With --all, the command ' +
+        "writes one bundle for the whole cluster. A bundle always contains each member's full history, so " +
+        `--since and --until apply only to its report. ${TIMES}`,
       flags: [
         {
           ...ALL_MEMBERS,
@@ -303,7 +308,8 @@ export const AUDIT: Group = {
           name: 'after',
           type: 'text',
           value: 'FILE',
-          summary: 'Begin where this export or annotated report ended, and keep its filter.',
+          summary:
+            'Continue from the end of FILE, with the same filter. FILE is an earlier export, or a report written with --annotate.',
           completes: 'file',
         },
         UNTIL,
@@ -313,18 +319,21 @@ export const AUDIT: Group = {
           name: 'format',
           type: 'text',
           value: 'FORMAT',
-          summary: 'jsonl (default) and csv include the proof; report is a human-readable CSV.',
+          summary:
+            "'jsonl' (default) and 'csv' include hashes and signatures. 'report' is a human-readable CSV.",
           choices: ['jsonl', 'csv', 'report'],
         },
         {
           name: 'annotate',
           type: 'boolean',
-          summary: 'Write a report that also lists its period, traffic that was not carried, and conflicts.',
+          summary:
+            'Write a report that also shows the time range covered, traffic that Arctic did not carry, and conflicting changes.',
         },
         {
           name: 'concise',
           type: 'boolean',
-          summary: 'Like --annotate, without routine events. Verifying it needs Arctic 1.9 or later.',
+          summary:
+            'Like --annotate, but omit routine events. Verifying this report requires Arctic 1.9 or later.',
         },
         {
           name: 'without-license',
@@ -349,7 +358,7 @@ export const AUDIT: Group = {
           name: 'key',
           type: 'text',
           value: 'FILE',
-          summary: 'With --db: seal with this peer.key. A backup contains the key.',
+          summary: 'With --db, sign the export with this peer.key file. A backup already contains the key.',
           completes: 'file',
         },
       ],
@@ -378,12 +387,15 @@ export const AUDIT: Group = {
     {
       name: 'audit verify',
       actsOn: 'files',
-      summary: 'Check a bundle, an export or a series, without an agent; lists each error.',
+      summary: 'Verify a bundle or exports without an agent, and list each error.',
       description:
-        'Exit code 1 if a record is missing, added, moved, altered or forged, or if the host lost local events of the period without a restore. With --root-key, the export must be ' +
-        "sealed. Without it, the command trusts the key in the file: compare that key with 'arctic cluster " +
-        "identity' on the exporting host. The files of one host must form a series without gaps or overlaps, in any " +
-        'order. To check a report, give a full export of the same host with --against.',
+        'Verifies audit files. The exit code is 1 if a record is missing, added, moved, altered or ' +
+        'forged. It is also 1 if the host lost local events in the exported time range and no restore ' +
+        'explains the loss. With --root-key, the export must be sealed (signed by the exporting host). ' +
+        'Without --root-key, the command trusts the key in the file, so compare that key with the output ' +
+        "of 'arctic cluster identity' on the exporting host. Several exports from one host must be " +
+        'consecutive, without gaps or overlaps. You can list them in any order. To check a report, give a ' +
+        'full export of the same host with --against.',
       args: [
         {
           name: 'FILE',
@@ -398,26 +410,31 @@ export const AUDIT: Group = {
           name: 'root-key',
           type: 'list',
           value: 'KEY',
-          summary: 'Public key (base64) of a trusted peer, or a file with it; may be repeated.',
+          summary: 'Public key (base64) of a trusted peer, or a file that contains the key; may be repeated.',
         },
         {
           name: 'against',
           type: 'text',
           value: 'EXPORT',
-          summary: 'FILE is a report: check it against this full export, which may lack the license.',
+          summary:
+            'Check the report in FILE against this full export. An export made with --without-license also works.',
           completes: 'file',
         },
         {
           name: 'witnesses',
           type: 'integer',
           value: 'N',
-          summary: 'Number of other hosts in --root-key that must have countersigned the whole history.',
+          summary:
+            'Require countersignatures of the whole history from N other hosts. Give their keys with --root-key.',
         },
-        { ...SINCE, summary: 'With --against: every event from this position or time on must have a row.' },
+        {
+          ...SINCE,
+          summary: 'With --against, require the report to list every event since this position or time.',
+        },
         {
           ...UNTIL,
           summary:
-            'With --against: every event up to this position or time must have a row. With --witnesses: the history must be countersigned up to this time.',
+            'With --against, require the report to list every event up to this position or time. With --witnesses, require countersignatures up to this time.',
         },
       ],
       examples: [
@@ -427,7 +444,7 @@ export const AUDIT: Group = {
         { line: 'arctic audit verify changes.csv --against all.jsonl', says: 'check a report' },
         {
           line: 'arctic audit verify march.jsonl --root-key identity.json',
-          says: "against a key kept from 'arctic cluster identity --json'",
+          says: "check an export against a key saved from 'arctic cluster identity --json'",
         },
         {
           line: 'arctic audit verify march.jsonl --root-key hq.json,paris.json,rome.json --witnesses 2',

@@ -23,8 +23,9 @@ export const LICENSE: Group = {
       changes: true,
       summary: 'Install a newer license for the same customer.',
       description:
-        'Installs a newer license for the same customer. If it allows fewer nodes than the cluster has, the ' +
-        'services of the newest members stop. The command then names these members and asks first.',
+        'Installs a newer license for the same customer. If it allows fewer nodes than the cluster has, ' +
+        'the services of the newest members stop. In that case, the command lists those members and asks ' +
+        'for confirmation first.',
       args: [
         {
           name: 'FILE',
@@ -42,8 +43,9 @@ export const LICENSE: Group = {
       actsOn: 'files',
       summary: 'Create a license root: the key pair that signs licenses.',
       description:
-        'Creates a license root, so that you can issue your own licenses. Keep root.key secret: it signs them. ' +
-        'Copy root.pub to trust-roots/ in the configuration directory of every host. Needs no agent.',
+        'Creates a license root, so that you can issue your own licenses. Keep root.key secret, because ' +
+        'it signs the licenses. Copy root.pub to trust-roots/ in the configuration directory of every ' +
+        'host. Needs no agent.',
       flags: [
         {
           name: 'out',

@@ -19,7 +19,8 @@ export const HEALTH: Group = {
         {
           name: 'exits',
           type: 'boolean',
-          summary: 'Like --readyz, but also fail if a service that enters here has no exit or is bypassed.',
+          summary:
+            'Like --readyz, but also fail if this agent is the entry of a service that is bypassed or cannot reach an exit.',
         },
       ],
       examples: [
@@ -43,9 +44,9 @@ export const DOCTOR: Group = {
       name: 'doctor',
       summary: 'Check host, kernel, ports, clock, peers, license, database and drift.',
       description:
-        'Checks this host, queries its agent and suggests a fix for each problem. Works while the agent is ' +
-        "down. With the --url of another host it shows that agent's own findings. Exit code 1 for a critical " +
-        'problem, otherwise 0.',
+        'Checks this host, queries its agent and suggests a fix for each problem. Works while the agent ' +
+        'is down. If --url names another host, the command shows the problems that the agent on that host ' +
+        'reports. Exit code 1 for a critical problem, otherwise 0.',
       flags: [
         { name: 'full', type: 'boolean', summary: 'Verify every event of the log, not only the newest.' },
       ],
@@ -84,7 +85,7 @@ export const CONFIG: Group = {
     {
       name: 'config rename',
       actsOn: 'files',
-      summary: 'Rename a cluster in this configuration.',
+      summary: 'Change the name that the CLI on this machine uses for a cluster.',
       args: [CLUSTER, { name: 'NAME', required: true, summary: 'New name.' }],
       examples: [
         {
@@ -98,7 +99,7 @@ export const CONFIG: Group = {
     {
       name: 'config delete-peer',
       actsOn: 'this host',
-      summary: 'Remove a peer from this configuration, but not from the cluster.',
+      summary: 'Remove a peer from the CLI configuration, but not from the cluster.',
       args: [
         {
           name: 'PEER',

@@ -9,10 +9,10 @@ export const LOG: Group = {
       actsOn: 'this host',
       summary: 'Check that the event log is complete and unaltered.',
       description:
-        "Reads the agent's database on this host, or another with --db. The agent may be running or stopped. By " +
-        'default it checks the newest thousand events, the end of every chain and the signed checkpoints. --full ' +
-        'checks every event, every signature and the file itself. Exit code 3 for an error; the message gives its ' +
-        'position and a fix.',
+        "Reads the agent's database on this host, or another with --db. The agent may be running or " +
+        'stopped. By default it checks the newest thousand events, the end of every chain and the signed ' +
+        'checkpoints. --full checks every event, every signature and the file itself. If it finds an ' +
+        'error, it prints the log position and a fix, and exits with code 3.',
       flags: [
         {
           name: 'db',
@@ -21,7 +21,7 @@ export const LOG: Group = {
           summary: "Database to check instead of this host's.",
           completes: 'file',
         },
-        { name: 'full', type: 'boolean', summary: 'Every event, not only the newest.' },
+        { name: 'full', type: 'boolean', summary: 'Check every event, not only the newest.' },
       ],
       examples: [
         { line: 'arctic log verify', says: 'run the checks that the agent runs at startup' },

@@ -7,12 +7,13 @@ export const LOGIN: Group = {
     {
       name: 'login',
       refuses: ['url', 'peer', 'token', 'recovery-token', 'recovery-token-file'],
-      summary: 'Check a credential with an agent, and save it here.',
+      summary: 'Verify a credential with an agent, and save it on this machine.',
       description:
-        "Needs no root and no agent on this machine. 'arctic credentials create' on a member prints the whole " +
-        "command. If the system does not trust the agent's certificate, you must confirm it before the secret is " +
-        'sent. The command then pins it. It reads the secret from a hidden prompt, stdin or a file. Without ' +
-        '--client-id it keeps the saved credential.',
+        'Saves a credential on this machine. You do not need root or a local agent. To get a complete ' +
+        "login command, run 'arctic credentials create' on a member. If the system does not trust the " +
+        "agent's certificate, you must confirm the certificate before the secret is sent. The CLI then " +
+        'pins that certificate. The secret is read from a hidden prompt, stdin or a file. Without ' +
+        '--client-id, the credential that is already saved is kept.',
       args: [{ name: 'URL', required: true, summary: 'The agent: HOST, HOST:PORT or a URL.' }],
       flags: [
         { name: 'client-id', type: 'text', value: 'ID', summary: 'The credential (cli_...).' },
@@ -34,7 +35,8 @@ export const LOGIN: Group = {
           name: 'fingerprint',
           type: 'text',
           value: 'SHA256',
-          summary: 'Accept only this certificate, without a prompt. --yes does not replace this flag.',
+          summary:
+            'Accept only the certificate with this fingerprint, without a prompt. Using --yes does not accept a certificate.',
         },
       ],
       examples: [
@@ -62,8 +64,9 @@ export const LOGOUT: Group = {
       actsOn: 'this host',
       summary: 'Forget a cluster and its credential on this machine.',
       description:
-        'Deletes the secret, its token and the pinned certificates. It also deletes backups of the configuration ' +
-        "that contain the credential. The credential stays valid until 'arctic credentials revoke'.",
+        'Deletes the secret, its token and the pinned certificates. It also deletes backups of the ' +
+        "configuration that contain the credential. The credential stays valid until you run 'arctic " +
+        "credentials revoke'.",
       args: [
         {
           name: 'CLUSTER',

@@ -14,7 +14,7 @@ const REPLACE: Flag = {
   type: 'text',
   value: 'PEER',
   summary:
-    "The new host takes this peer's services, role, reach, client networks and uplinks, and the peer is removed.",
+    'Replace PEER with the new host, which takes over its services, role, reach, client networks and uplinks. PEER is removed.',
   completes: 'peer',
 };
 
@@ -28,7 +28,7 @@ export const PEERS: Group = {
       aliases: ['peers ls'],
       summary: 'List the peers.',
       flags: [
-        { name: 'local', type: 'boolean', summary: 'Show only the queried agent.' },
+        { name: 'local', type: 'boolean', summary: 'Show only the agent that the CLI connects to.' },
         { name: 'remote', type: 'boolean', summary: 'Show only the other peers.' },
       ],
       examples: [
@@ -54,16 +54,21 @@ export const PEERS: Group = {
       changes: true,
       summary: 'Add another agent to the cluster.',
       description:
-        'Makes the agent handshake with another agent and admit it to the cluster. Both must be bootstrapped ' +
-        "with licenses for the same customer. This agent must reach the other's API port. Traffic needs TCP and UDP " +
-        '61000 and UDP 51840, open on at least one of the two hosts. The output names closed ports under Reason. ' +
-        'If the other agent already has peers, credentials, services or invitations, the command lists them ' +
-        'first and asks at a terminal.',
+        'Adds another agent to the cluster. Both agents must be bootstrapped with licenses for the same ' +
+        "customer. This agent must reach the other's API port. Traffic needs TCP and UDP 61000 and UDP " +
+        '51840, open on at least one of the two hosts. The output lists any closed ports in its Reason ' +
+        'field. If the other agent already has peers, credentials, services or invitations, the command ' +
+        'lists them first and, in a terminal, asks for confirmation.',
       args: [
         { name: 'HOST:PORT', required: true, summary: 'API address of the other agent, or its invitation.' },
       ],
       flags: [
-        { name: 'name', type: 'text', value: 'NAME', summary: 'Name for the peer (default: its own).' },
+        {
+          name: 'name',
+          type: 'text',
+          value: 'NAME',
+          summary: 'Name for the new peer (default: the name that it already has).',
+        },
         ...ROLE_FLAGS,
         REPLACE,
         { ...DRY_RUN, summary: 'List what would be merged from the other agent, and do not add it.' },
@@ -136,7 +141,10 @@ export const PEERS: Group = {
           line: 'arctic peers update paris --uplinks wan1 --standby-uplinks lte0',
           says: 'keep a metered uplink as a standby',
         },
-        { line: 'arctic peers update paris --api-access internal', says: 'close its API to clients' },
+        {
+          line: 'arctic peers update paris --api-access internal',
+          says: "accept only the recovery token on paris's API",
+        },
         {
           line: 'arctic peers update paris --role limited --reach 10.2.0.0/16',
           says: 'make the peer a limited member',
@@ -164,9 +172,11 @@ export const PEERS: Group = {
       changes: true,
       summary: 'Move the services of an old peer to a new one, and remove the old peer.',
       description:
-        'A host that was reinstalled or bootstrapped again is a new peer. This command puts the new peer in ' +
-        'place of the old one in every service. It also removes the old peer, if that is still a member. A new ' +
-        "peer at the old address gets the old peer's name. A peer that replaces a limited member gets the same role and reach. It also gets the old uplinks, unless it has its own.",
+        'A host that was reinstalled or bootstrapped again is a new peer. This command puts the new peer ' +
+        'in place of the old one in every service. It also removes the old peer, if that is still a ' +
+        "member. A new peer at the old address gets the old peer's name. A peer that replaces a limited " +
+        "member gets the same role and reach. The new peer also gets the old peer's uplinks, unless it " +
+        'already has uplinks.',
       args: [
         { ...PEER, name: 'OLD', summary: 'Id or name of the old peer.' },
         {
@@ -187,7 +197,7 @@ export const PEERS: Group = {
     {
       name: 'peers remove-self',
       changes: true,
-      summary: 'Remove the queried agent from its cluster.',
+      summary: 'Remove the agent that the CLI connects to from its cluster.',
       flags: [DRY_RUN],
       examples: [
         {

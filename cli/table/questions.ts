@@ -22,14 +22,16 @@ export const STATUS: Group = {
         {
           name: 'details',
           type: 'boolean',
-          summary: 'Show the report of each host, the full reasons and all changes, on more than one screen.',
+          summary:
+            "Show each host's report, the full reasons and all changes, even if they exceed one screen.",
         },
         RECENT,
         {
           name: 'at',
           type: 'text',
           value: 'WHEN',
-          summary: 'Show the problems recorded at this log position, or during this day, minute or second.',
+          summary:
+            'Show the problems at a log position or time. A date covers the whole day, and HH:MM the whole minute.',
         },
         DB,
       ],
@@ -66,14 +68,14 @@ export const WHICH: Group = {
           name: 'from',
           type: 'text',
           value: 'ADDRESS',
-          summary: 'Address of the client, for routes with a source.',
+          summary: 'Client address, to match routes that have a source network.',
         },
         {
           name: 'protocol',
           type: 'text',
           value: 'NAME',
           choices: ['tcp', 'udp', 'icmp'],
-          summary: 'Protocol, for narrowed routes (default with --port: tcp).',
+          summary: 'Protocol of the traffic (default: tcp if you give --port).',
         },
         { name: 'port', type: 'integer', value: 'N', summary: 'Destination port, for routes with ports.' },
         {
@@ -106,10 +108,11 @@ export const HISTORY: Group = {
       name: 'history',
       summary: 'Show who changed a service, route, peer, credential or network, and when.',
       description:
-        'Lists the changes of one object, even a deleted one. For a network it first lists the clients that ' +
-        'could reach it, and who allowed that. For a service or network it also queries the entry and exit ' +
-        `hosts. They report when traffic was bypassed, rejected, failed or unknown. With a time in --at ` +
-        `or --since, it also shows a service's past speed, its bottleneck and its largest clients. ${TIMES}`,
+        'Lists the changes of one object, even a deleted one. For a network, the output starts with the ' +
+        'clients that could reach the network and who gave them access. For a service or network, the ' +
+        'entry and exit hosts also report when traffic was bypassed, was rejected or failed, and when its ' +
+        "state is unknown. If you give a time with --at or --since, the output includes a service's past " +
+        `speed, bottleneck and busiest clients. ${TIMES}`,
       args: [
         {
           name: 'THING',
@@ -126,7 +129,8 @@ export const HISTORY: Group = {
           name: 'at',
           type: 'text',
           value: 'WHEN',
-          summary: 'Show only this day, minute, second or log position.',
+          summary:
+            'Show only one log position or time. A date covers the whole day, and HH:MM the whole minute.',
         },
         {
           name: 'limit',

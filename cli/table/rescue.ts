@@ -28,10 +28,11 @@ export const RESTORE: Group = {
       actsOn: 'this host',
       summary: 'Replace the event log of this host with a backup.',
       description:
-        'Verifies the whole backup, then moves the existing files aside. It stops and restarts the systemd unit; ' +
-        'stop any other agent yourself. On a new machine it also restores the settings and the certificate, starts ' +
-        'the unit, and creates a credential for you. The agent is read-only until it has fetched its missing events ' +
-        "from the other members. If some are permanently gone, run 'arctic cluster resume'.",
+        'Verifies the whole backup, then moves the existing files aside. The command stops and restarts ' +
+        'the systemd unit. If the agent runs outside systemd, stop it first. On a new machine it also ' +
+        'restores the settings and the certificate, starts the unit, and creates a credential for you. ' +
+        'The agent is read-only until it has fetched its missing events from the other members. If some ' +
+        "members are permanently lost, run 'arctic cluster resume'.",
       args: [
         { name: 'FILE', required: true, summary: "Archive written by 'arctic backup'.", completes: 'file' },
       ],
@@ -63,8 +64,9 @@ export const DEBUG: Group = {
       name: 'debug bundle',
       summary: 'Write an archive of diagnostics for a support ticket, without secrets.',
       description:
-        'Collects versions, unit, log, addresses, kernel routes, tables, peers, services, routes, events, ' +
-        'metrics and the findings of doctor. Works while the agent is down.',
+        "Collects versions, the systemd unit, the agent's log, addresses, kernel routes and tables, " +
+        "peers, services, routes, events, metrics and the output of 'arctic doctor'. Works while the " +
+        'agent is down.',
       flags: [
         {
           name: 'file',
@@ -77,7 +79,8 @@ export const DEBUG: Group = {
           name: 'for',
           type: 'text',
           value: 'TIME',
-          summary: 'First raise the log level for this long, e.g. 5m, while you reproduce the problem.',
+          summary:
+            'Log in more detail for this long (e.g. 5m) before collecting, so that you can reproduce the problem.',
         },
       ],
       examples: [

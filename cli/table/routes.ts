@@ -33,11 +33,16 @@ export const ROUTES: Group = {
       aliases: ['routes ls'],
       summary: 'List the routes of all services, or of one.',
       description:
-        "Lists routes. With --usage or --unused, it asks each service's entry for its measurements. A route's use is " +
-        'unknown if its entry does not respond or is older than v1.8.0. Such a route is never listed as unused.',
+        "Lists routes. With --usage or --unused, the command gets traffic statistics from each service's " +
+        "entry. A route's usage is unknown if the entry does not respond or is older than v1.8.0. Such a " +
+        'route is never listed as unused.',
       flags: [
         { ...SERVICE, required: false },
-        { name: 'usage', type: 'boolean', summary: 'Show the bytes of the last week, and the last use.' },
+        {
+          name: 'usage',
+          type: 'boolean',
+          summary: "Show each route's traffic in the last week, and when the route was last used.",
+        },
         {
           name: 'unused',
           type: 'text',
@@ -59,10 +64,12 @@ export const ROUTES: Group = {
       aliases: ['routes create'],
       summary: 'Add a route to a service.',
       description:
-        'Adds a route with a source network, a destination network, or both. Repeat a flag, or use commas, to ' +
-        'add several routes. --protocol, --ports and --except narrow the route: other traffic takes the next ' +
-        "route, or is bypassed, NOT encrypted. A route excludes the entry's directly connected networks that lie inside its " +
-        'destination. The command names them; --include-local captures them too.',
+        'Adds a route with a source network, a destination network, or both. Repeat a flag, or use ' +
+        'commas, to add several routes. To narrow a route, use --protocol, --ports or --except. Traffic ' +
+        'that the route does not match takes the next matching route. If there is none, the traffic is ' +
+        'bypassed, NOT encrypted. By default, a route excludes networks that are directly connected to ' +
+        'the entry, even inside the destination network. The command lists the excluded networks. To ' +
+        'include them, use --include-local.',
       flags: [
         SERVICE,
         ...ROUTE_SETTINGS.map((row) => ({ ...flagOf(row), ...(row.required && { required: true }) })),
@@ -94,9 +101,11 @@ export const ROUTES: Group = {
       changes: true,
       summary: 'Change a route.',
       description:
-        "Changes only the given fields. An empty value removes a CIDR (--source-cidr ''), the ports or the " +
-        "exceptions. --no-include-local excludes the entry's own networks. --ports and --except replace the " +
-        'whole list. The route gets a new number if it changes between plain and narrowed.',
+        'Changes only the given fields. To remove a CIDR, the ports or the exceptions, give an empty ' +
+        "value, as in --source-cidr ''. To exclude the entry's directly connected networks, use " +
+        '--no-include-local. A value for --ports or --except replaces the whole list. A route with a ' +
+        'protocol, ports or exceptions is called narrowed. A route gets a new number when it becomes ' +
+        'narrowed or stops being narrowed.',
       args: [ROUTE],
       flags: [SERVICE, ...ROUTE_SETTINGS.map(flagOf), RESET_FLOWS, DRY_RUN],
       examples: [

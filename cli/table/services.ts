@@ -27,12 +27,15 @@ export const SERVICES: Group = {
       aliases: ['services ls'],
       summary: 'List the services.',
       description:
-        'Lists the services. FLAGS: F fallback exits, I own interface, L locked, T fully transparent, Q bandwidth limit. ' +
-        "The service's entry reports STATUS: applied, pending or failed. It shows fallback while a fallback exit " +
-        'is in use, and tcp-only while the tunnel is down. While the service is stopped or reaches no exit, it shows ' +
-        'direct (bypassed, NOT encrypted) or refused (rejected). Traffic problems appear as unencrypted, dropped or failing. ' +
-        'A status that begins with hub- belongs to the service that forwards the traffic at a hub. STATUS is ' +
-        "unknown if the entry does not respond. 'services get' gives the reason.",
+        'Lists the services. The FLAGS column shows F (fallback exits), I (own interface), K (keep ' +
+        'source), L (locked), T (fully transparent) and Q (bandwidth limit). The STATUS column comes from ' +
+        "the service's entry. 'applied', 'pending' and 'failed' show whether the configuration is in " +
+        "effect. 'fallback' means that a fallback exit is in use. 'tcp-only' means that the tunnel is " +
+        "down. 'direct' (bypassed, NOT encrypted) and 'refused' (rejected) mean that the service is " +
+        "stopped or cannot reach an exit. 'unencrypted', 'dropped' and 'failing' indicate traffic " +
+        "problems. The prefix 'hub-' marks the status of the next service, which forwards the traffic at " +
+        "a hub. 'unknown' means that the entry does not respond. To see the reason for a status, run " +
+        "'arctic services get'.",
       flags: [
         {
           name: 'source-peer',
@@ -67,7 +70,7 @@ export const SERVICES: Group = {
     {
       name: 'services get',
       aliases: ['services show'],
-      summary: 'Show one service, its routes and its state at its entry.',
+      summary: 'Show a service, its routes and the status that its entry reports.',
       args: [SERVICE],
       examples: [{ line: 'arctic services get web', says: 'settings, routes and status of one service' }],
       json: { api: 'CheckedService' },
@@ -79,8 +82,8 @@ export const SERVICES: Group = {
       aliases: ['services add'],
       summary: 'Create a service.',
       description:
-        'Creates a service. It carries traffic once it has a route (see arctic routes add). ' +
-        'Without --source-peer it starts at the queried agent.',
+        'Creates a service. It carries traffic once it has a route (see arctic routes add). Without ' +
+        '--source-peer, the entry is the agent that the CLI connects to.',
       flags: [
         ...SETTING_FLAGS.map((flag) => (flag.name === 'target-peer' ? { ...flag, required: true } : flag)),
         DRY_RUN,
@@ -104,9 +107,10 @@ export const SERVICES: Group = {
       changes: true,
       summary: 'Change settings of a service.',
       description:
-        "Changes only the given settings. '--no-NAME' switches a boolean off, and an empty value removes an " +
-        "address (--desired-ipv4 ''). Established connections continue by default. A new source or target peer " +
-        'resets them, and so does switching transparency off.',
+        'Changes only the given settings. To turn a setting off, use --no-NAME, as in --no-locked. To ' +
+        "remove an address, give an empty value, as in --desired-ipv4 ''. Established connections " +
+        'continue by default. They are reset if you change the source or target peer, or turn ' +
+        'transparency off.',
       args: [SERVICE],
       flags: [...SETTING_FLAGS, RESET_FLOWS, DRY_RUN],
       examples: [
@@ -114,7 +118,7 @@ export const SERVICES: Group = {
         { line: 'arctic services update web --transport kcp', says: 'switch to KCP' },
         {
           line: 'arctic services update web --locked',
-          says: 'lock the service so that its site cannot change it',
+          says: 'let only full members change the service',
         },
       ],
       json: orDryRun({ api: 'Service' }),
@@ -125,10 +129,11 @@ export const SERVICES: Group = {
       changes: true,
       summary: 'Create the service for the other direction.',
       description:
-        "A service carries connections that start at its entry's site. The reverse service carries connections that start " +
-        "at the exit's site, such as incoming VoIP. It copies the transport, limit, keep_source, transparency and " +
-        'on_failure. It also copies each route without its ports, and swaps source and destination. Run the ' +
-        'command again after adding routes: it adds only the missing ones.',
+        "A service carries connections that start at its entry's site. The reverse service carries " +
+        "connections that start at the exit's site, such as incoming VoIP. The command copies the " +
+        'transport, bandwidth limit, transparency, keep_source and on_failure settings. It also copies ' +
+        'each route without its ports, and swaps source and destination. Run the command again after ' +
+        'adding routes: it adds only the missing ones.',
       args: [SERVICE],
       flags: [
         {
@@ -136,7 +141,7 @@ export const SERVICES: Group = {
           type: 'networks',
           value: 'CIDR',
           summary:
-            "The clients' networks (default: the source of each route, else the entry's local networks).",
+            "The clients' networks (default: each route's source network, or the entry's local networks if the route has none).",
         },
         {
           name: 'name',
@@ -163,10 +168,11 @@ export const SERVICES: Group = {
       name: 'services top',
       summary: 'Show the services and clients that use the most bandwidth now.',
       description:
-        'Shows connections, rates and limits of the services on the queried agent, busiest first. Below them it ' +
-        "lists the largest clients at each service's entry. Rates count all protocols. CONNECT TIME is the mean time until a " +
-        'new connection reached its server. HELD BY LIMIT counts the waits for the bandwidth limit. The display ' +
-        'refreshes on a terminal and prints once otherwise.',
+        "Shows the connections, rates and bandwidth limits of an agent's services, busiest first. Below " +
+        "them it lists the busiest clients at each service's entry. Rates count all protocols. CONNECT " +
+        'TIME is the mean time until a new connection reached its server. HELD BY LIMIT counts how often ' +
+        'the bandwidth limit delayed traffic. The display refreshes on a terminal and prints once ' +
+        'otherwise.',
       args: [{ ...SERVICE, required: false }],
       flags: [
         {
@@ -189,12 +195,12 @@ export const SERVICES: Group = {
       name: 'services flows',
       summary: 'List the connections of a service.',
       description:
-        'Lists the 1,000 largest TCP connections of a service, the largest client first. An agent that does not ' +
-        'carry the service ' +
-        "asks the entry. OPEN is the time to connect to the destination. RTT and LOSS describe this agent's " +
-        'sending direction. Over KCP they are measured per peer, not per connection. STATE shows whether a ' +
-        "connection is waiting for a new carrier connection, or has resumed. RETAINED is the data kept for resuming; '-' means that " +
-        'the connection cannot resume.',
+        "Lists a service's 1,000 largest TCP connections, starting with the client that has the most " +
+        "traffic. If the agent does not carry the service, it gets the list from the service's entry. " +
+        'OPEN is the time to connect to the destination. RTT and LOSS apply to the data that this agent ' +
+        'sends. Over KCP they are measured per peer, not per connection. STATE shows whether a connection ' +
+        'is waiting for a new carrier connection, or has resumed. RETAINED is the amount of data buffered ' +
+        "so that the connection can resume, or '-' if it cannot resume.",
       args: [SERVICE],
       examples: [
         { line: 'arctic services flows web', says: 'clients, destinations and link quality' },
@@ -207,10 +213,10 @@ export const SERVICES: Group = {
       name: 'services test',
       summary: "Run a link test: a service's speed with and without Arctic.",
       description:
-        'Measures RTT and packet loss between the entry and the exit in use. Then it runs a download and an ' +
-        'upload, each with ordinary TCP and through the service. Ordinary TCP is one direct connection with ' +
-        "cubic and default buffers. The two agents need no other program or port. 'arctic history SERVICE' lists " +
-        'the results. The exit code is 6 if a transfer failed.',
+        'Measures RTT and packet loss between the entry and the exit in use. Then it runs a download and ' +
+        'an upload, each with ordinary TCP and through the service. Ordinary TCP is one direct connection ' +
+        "with cubic and default buffers. The test needs no additional software or open port. 'arctic " +
+        "history SERVICE' lists the results. The exit code is 6 if a transfer failed.",
       args: [SERVICE],
       flags: [
         {

@@ -25,7 +25,7 @@ export const SETUP_FLAGS = [
     name: 'customer',
     type: 'text',
     value: 'ID',
-    summary: 'Instead of a license file: issue a license for this customer.',
+    summary: 'Issue a license for this customer instead of using a license file.',
   },
   {
     name: 'license-root',
@@ -64,7 +64,7 @@ export const SETUP_FLAGS = [
     name: 'parent-interface',
     type: 'text',
     value: 'NAME',
-    summary: 'Parent of service interfaces (default: that of the default route).',
+    summary: 'Parent interface for service interfaces (default: the interface of the default route).',
   },
   {
     name: 'uplinks',
@@ -76,7 +76,7 @@ export const SETUP_FLAGS = [
     name: 'standby-uplinks',
     type: 'list',
     value: 'UPLINK,...',
-    summary: 'Metered uplinks to use only when all of --uplinks have failed.',
+    summary: 'Metered uplinks to use only when all active uplinks have failed.',
   },
   {
     name: 'tls-self-signed',
@@ -94,7 +94,7 @@ export const SETUP_FLAGS = [
     name: 'tls-key',
     type: 'text',
     value: 'FILE',
-    summary: 'The key of --tls-cert (PEM).',
+    summary: 'Private key (PEM) for the certificate in --tls-cert.',
     completes: 'file',
   },
   { name: 'tls', negated: true, type: 'boolean', summary: 'Serve the API as plain HTTP.' },
@@ -102,7 +102,8 @@ export const SETUP_FLAGS = [
   {
     name: 'closed',
     type: 'boolean',
-    summary: 'Require invitations in the new cluster; with --no-closed the license is enough.',
+    summary:
+      'Require an invitation to join the new cluster. With --no-closed, any host that has the license can join.',
   },
   {
     name: 'next-role',
@@ -116,13 +117,14 @@ export const SETUP_FLAGS = [
     type: 'networks',
     value: 'CIDR',
     summary:
-      "On the first host: invite a limited host that may route to these networks (default: this host's).",
+      "On the first host, invite a limited member that may add routes to these networks (default: this host's networks).",
   },
   {
     name: 'next-client-networks',
     type: 'networks',
     value: 'CIDR',
-    summary: "The invited limited host's client networks, which it needs for --keep-source.",
+    summary:
+      'Client networks of the limited member that you invite. Required if that member will use --keep-source.',
   },
   {
     name: 'join',
@@ -161,7 +163,7 @@ export const SETUP_FLAGS = [
     name: 'service-name',
     type: 'text',
     value: 'NAME',
-    summary: 'Name of the service (default NAME-PEER).',
+    summary: 'Name of the service (default: ENTRY-EXIT, from the names of the two peers).',
   },
   {
     name: 'transport',
@@ -176,12 +178,13 @@ export const SETUP_FLAGS = [
     value: 'ACTION',
     choices: ['direct', 'reject'],
     summary:
-      'While the exit is unreachable: direct (default) bypasses Arctic, NOT encrypted; reject blocks the traffic.',
+      "What happens to traffic while the exit is unreachable. With 'direct' (default), it bypasses Arctic, NOT encrypted. With 'reject', it is blocked.",
   },
   {
     name: 'keep-source',
     type: 'boolean',
-    summary: "Let servers see each client's own address. With --reverse the two sites behave as if routed.",
+    summary:
+      "Let servers see each client's own address. Add --reverse to connect the two sites as a router would, without NAT.",
   },
   {
     name: 'reverse',
@@ -189,7 +192,7 @@ export const SETUP_FLAGS = [
     summary:
       "Also create the service for the other direction, as 'arctic services reverse' does; --no-reverse skips the question.",
   },
-  { name: 'service', negated: true, type: 'boolean', summary: 'Do not offer a service.' },
+  { name: 'service', negated: true, type: 'boolean', summary: 'Do not offer to create a service.' },
   {
     name: 'prove',
     type: 'text',
@@ -202,7 +205,9 @@ export const SETUP_FLAGS = [
     value: 'PLACE',
     choices: ['gateway', 'beside', 'self'],
     summary:
-      "This host's place in the network: 'gateway' of the clients, 'beside' their router, or 'self' for no other clients (default: detected).",
+      "This host's place in the network (default: detected). Use 'gateway' if it is the clients' " +
+      "router, 'beside' if the clients use another router, or 'self' if it carries only its own " +
+      'traffic.',
   },
   {
     name: 'line-test',
@@ -212,7 +217,8 @@ export const SETUP_FLAGS = [
   {
     name: 'wait-for-client',
     type: 'boolean',
-    summary: "Wait up to ten minutes for another host's first connection; --no-wait-for-client never waits.",
+    summary:
+      'Wait up to ten minutes for the first connection from a client on another host. To skip the wait, use --no-wait-for-client.',
   },
   {
     name: 'foreground',
@@ -224,13 +230,14 @@ export const SETUP_FLAGS = [
     name: 'unit',
     negated: true,
     type: 'boolean',
-    summary: 'Start the agent in the background, without a unit (default on a host without systemd).',
+    summary: 'Start the agent in the background, without a systemd unit (default on a host without systemd).',
   },
   {
     name: 'restart',
     type: 'boolean',
     summary:
-      'Discard the choices saved by an interrupted setup. A host without peers also starts over if the cluster refuses its license.',
+      "Discard the choices saved by an interrupted setup. If the cluster rejects this host's license " +
+      "and the host has no peers, also move its event log aside and join with the cluster's license.",
   },
 ] as const satisfies readonly Flag[];
 

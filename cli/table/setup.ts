@@ -11,12 +11,15 @@ export const SETUP: Group = {
       actsOn: 'this host',
       summary: 'Set up this host as a peer, step by step.',
       description:
-        'Checks the host, and asks whether it starts a cluster or joins one. You can change each default in a ' +
-        'summary. Setup then starts the agent, creates a service and checks it. Esc returns to the previous ' +
-        'question, and an interrupted setup resumes. Every question has a flag. In scripts, use --unattended: it ' +
-        'takes the same defaults without prompts. It replaces a peer, prints an invitation or runs a test only if a flag asks for that. Exit ' +
-        'code 6 means that the host is set up but the service does not work. --yes without --unattended is for existing scripts: it keeps the older ' +
-        'defaults (plain HTTP, an open cluster and tcp), and exits with code 6 only if a requested test fails.',
+        'Checks the host, and asks whether to create a cluster or join one. Setup shows a summary in ' +
+        'which you can change each default. Setup then starts the agent, creates a service and checks it. ' +
+        'Esc returns to the previous question, and an interrupted setup resumes when you run it again. ' +
+        'Every question has a flag. In scripts, use --unattended to accept the same defaults without ' +
+        'prompts. An unattended setup replaces a peer, prints an invitation or runs a test only if you ' +
+        'give the corresponding flag. Exit code 6 means that the host is set up but the service does not ' +
+        'work. Use --yes without --unattended only in existing scripts. That mode keeps the older ' +
+        "defaults (plain HTTP, an open cluster and the 'tcp' transport), and exits with code 6 only if a " +
+        'requested test fails.',
       flags: SETUP_FLAGS,
       examples: [
         { line: 'arctic setup', says: 'the first host' },

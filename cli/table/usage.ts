@@ -9,11 +9,11 @@ export const USAGE: Group = {
       name: 'usage',
       summary: 'Sum the traffic of a period by service, peer, client, day or uplink.',
       description:
-        'Shows the bytes that a host sent to its peers and received from them, by default in the last 30 days. ' +
-        "Payload is the data of clients and servers. The bytes on the link include Arctic's overhead, so compare " +
-        "those with a provider's bill. Both ends count the same bytes, so --all lists each host separately. WHEN is a " +
-        'time such as 7d, yesterday, 2026-03-01 or 2026-03-01T12:00:00+01:00. A range includes the whole day ' +
-        'that you name.',
+        'Shows the bytes that a host sent to its peers and received from them, by default in the last 30 ' +
+        "days. Payload is the data of clients and servers. The bytes on the link also include Arctic's " +
+        "overhead, so use them to check a provider's bill. With --all, each host is listed separately, " +
+        'because both ends of a link count the same bytes. WHEN is a time such as 7d, yesterday, ' +
+        '2026-03-01 or 2026-03-01T12:00:00+01:00. A range includes the whole day that you name.',
       flags: [
         {
           name: 'by',
@@ -63,7 +63,7 @@ export const USAGE: Group = {
         },
       ],
       examples: [
-        { line: 'arctic usage --month last --by peer', says: "last month's bytes on each uplink" },
+        { line: 'arctic usage --month last --by peer', says: "last month's traffic with each peer" },
         { line: 'arctic usage --month this --by uplink', says: 'the cost of a metered uplink' },
         { line: 'arctic usage --since 7d --by client --service web', says: 'the largest clients of a week' },
         { line: 'arctic usage --all --month 2026-03 --by day -o csv', says: 'every host, for a spreadsheet' },
