@@ -28,7 +28,7 @@ async function start(): Promise<number> {
   if (ordinal(process.versions.node) < ordinal(oldest))
     return refuse(
       `Arctic needs Node.js ${oldest} or newer, but ${process.execPath} is ${process.version}: install a newer one, or ` +
-        "Arctic's .deb or release archive, which bring their own.",
+        "Arctic's .deb or release archive, both of which include Node.js.",
     );
   return import('./program.ts').then(
     ({ main }) => main(process.argv.slice(2), process.env),

@@ -61,7 +61,7 @@ export async function checkHistory(
       ...(isWhole(header.filter) && header.filter.until === null ? [] : ['it is filtered']),
       ...Object.entries(header.keys)
         .filter(isOtherKey)
-        .map(([origin]) => `its key of ${origin} is not the one in the collector's history`),
+        .map(([origin]) => `its key for ${origin} differs from the key in the collector's history`),
     ];
   };
   return { path, report, faults: report === undefined ? ['it is not an export'] : faultsOf(report) };
@@ -203,6 +203,6 @@ export async function openBundle(
   if (seal !== undefined && parts.has(FILES.sums) && seal.sha256 !== hash('sha256', sums))
     faults.push(`${FILES.sums} is not the list that was sealed`);
   if (faults.length === 0 && seal !== undefined && !(await archive.isExact(seal.sealed_at)))
-    faults.push('the archive was packed again, or has further data');
+    faults.push('the archive was packed again, or contains extra data');
   return { faults: [...new Set(faults)], index, seal, keys, historyOf, importOf };
 }

@@ -187,7 +187,9 @@ export async function exportBundle(context: Context, input: Input): Promise<numb
     (flag) => (flag === 'type' ? input.list(flag) : input.text(flag)) !== undefined,
   );
   if (other !== undefined)
-    throw usageFailure(`--all writes the whole history of every member, so it takes no --${other}.`);
+    throw usageFailure(
+      `--all writes the whole history of every member, so it cannot be combined with --${other}.`,
+    );
   const target = input.text('file');
   if (target === undefined)
     throw usageFailure('--all writes an archive. Name it with --file, for example --file audit.tar.gz.');
@@ -216,7 +218,7 @@ export async function exportBundle(context: Context, input: Input): Promise<numb
           : !log.report.header.filter.without_license),
     )
       ? [
-          "Warning: this bundle contains the license. With it any host can join, unless 'arctic cluster close' was run. --without-license leaves it out.",
+          "Warning: this bundle contains the license, which lets any host join unless you have run 'arctic cluster close'. To omit the license, use --without-license.",
         ]
       : []),
   ];

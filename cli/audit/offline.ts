@@ -12,7 +12,7 @@ export type MemberDatabases = (peerId: string) => Promise<string>;
 const unsound = (path: string): Failure =>
   new Failure(
     EXIT.general,
-    `${path} does not verify, so it cannot be queried. 'arctic audit verify ${path}' names the faults.`,
+    `${path} does not verify, so it cannot be queried. To list the faults, run 'arctic audit verify ${path}'.`,
   );
 
 export async function databaseOfExport(path: string, directory: string): Promise<string> {

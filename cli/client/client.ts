@@ -371,7 +371,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
     const remedy = isThisHost(answered.base)
       ? `As root, repeat the command with ${flag}. Once the host accepts changes, create a credential: ` +
         `'arctic credentials create --update-config ${flag}', or log in with one: 'arctic login ${answered.base} --client-id ID'.`
-      : `Run 'arctic credentials create --name NAME' on a member, then here: 'arctic login ${answered.base} --client-id ID'.`;
+      : `Run 'arctic credentials create --name NAME' on a member. Then, on this machine, run 'arctic login ${answered.base} --client-id ID'.`;
     return new Refusal(status, code, `${why} ${remedy}`, details);
   };
 

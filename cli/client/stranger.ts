@@ -61,7 +61,7 @@ export async function meetAgent(
     if (!(error instanceof Unreachable)) throw error;
     if (otherwise !== undefined && error.lacksTls) return await meetAgent(context, input, otherwise);
     throw connectionFailure(
-      `cannot reach the agent at ${base}: ${error.reason}. Check the address, and on that host: systemctl status arctic`,
+      `cannot reach the agent at ${base}: ${error.reason}. Check the address, and run this on that host: systemctl status arctic`,
     );
   } finally {
     await exchange.close();

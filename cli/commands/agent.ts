@@ -258,7 +258,7 @@ export const upgrade: Run = async (context, input) => {
     : upgradeToFile(context, file));
   const code = await show(context, outcome);
   if (outcome.steps.some(({ what, done }) => what === LAUNCHER && done === 'removed'))
-    context.terminal.note("The command is /usr/bin/arctic now. Run 'hash -r' in shells that are open.");
+    context.terminal.note("The arctic command is now at /usr/bin/arctic. Run 'hash -r' in any open shells.");
   if (outcome.notDone.length === 0 || root !== '' || !restart) return code;
   context.terminal.note(
     "Restart the agent yourself to run the new version. 'arctic doctor' compares the versions.",

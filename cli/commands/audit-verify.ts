@@ -84,8 +84,8 @@ function readDemand(input: Input, rootKeys: readonly string[], until: string | n
   if (count < 1) throw usageFailure('--witnesses must be 1 or more.');
   if (new Set(rootKeys).size <= count)
     throw usageFailure(
-      `--witnesses ${count} needs ${count + 1} keys in --root-key: the exporter's and those of its witnesses. The exporter could invent ` +
-        "members, so the keys in its file do not count. Run 'arctic cluster identity --json' on each of these hosts.",
+      `--witnesses ${count} needs ${count + 1} keys in --root-key: the exporter's and those of its witnesses. ` +
+        "Run 'arctic cluster identity --json' on each of these hosts. The keys in the export do not count, because the exporter could invent members.",
     );
   if (until !== null && boundMs(until) === undefined && input.text('against') === undefined)
     throw usageFailure('--until must be a time for --witnesses, not a position.');
@@ -116,7 +116,7 @@ function partOf({ path: file, report, header, covers }: Verdict): Part {
   if (stated !== undefined) return { file, ...stated };
   throw new Failure(
     EXIT.general,
-    `${file} verifies, but it states no period, so it cannot be part of a series. Write reports with --annotate or --after.`,
+    `${file} verifies, but it states no period (start and end), so it cannot be checked for gaps against the other files. To record the period in a report, export it with --annotate or --after.`,
   );
 }
 
@@ -164,12 +164,14 @@ export const verifyExport: Run = async (context, input) => {
   const demand = readDemand(input, rootKeys, until);
   if ((since ?? (demand ? null : until)) !== null && (against === undefined || paths.length > 1))
     throw usageFailure(
-      '--since and --until give the period of one report, so they need --against and a single FILE.',
+      '--since and --until set the time range of one report, so they need --against and a single FILE.',
     );
   const bundle = [...paths, against].find((path) => path !== undefined && isBundle(path));
   if (bundle !== undefined) {
     if (paths.length > 1 || against !== undefined)
-      throw usageFailure(`${bundle} is a bundle, which is checked alone: arctic audit verify ${bundle}`);
+      throw usageFailure(
+        `${bundle} is a bundle and cannot be verified together with other files. Run: arctic audit verify ${bundle}`,
+      );
     return (await import('../audit/verify-bundle.ts')).verifyBundle(context, bundle, rootKeys, demand);
   }
   const period = paths.length > 1 ? { since: null, until: null } : { since, until };

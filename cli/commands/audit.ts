@@ -71,7 +71,7 @@ async function agentSource(context: Context): Promise<Source> {
         if (unknown === undefined) throw error;
         throw new Failure(
           EXIT.general,
-          `this agent is too old for --${unknown.replace('_', '-')}. Upgrade it, ask a newer member, or read its database with --db.`,
+          `this agent is too old for --${unknown.replace('_', '-')}. Upgrade it, connect to a newer member, or read its database with --db.`,
         );
       }
     },
@@ -261,12 +261,12 @@ function readFormat(context: Context, input: Input): Format {
     throw usageFailure(`--${annotating} writes a report, so it cannot be used with --format ${given}.`);
   if (input.flag('with-witnesses') && given === 'report')
     throw usageFailure(
-      "a report has no proof, so it takes no --with-witnesses. Use that option on the export for 'audit verify REPORT --against EXPORT'.",
+      "a report has no proof, so --with-witnesses does not apply. Use that option on a full export, then run 'arctic audit verify REPORT --against EXPORT'.",
     );
   const file = input.text('file') ?? '';
   if (given === undefined && /\.csv$/i.test(file))
     context.terminal.note(
-      `Warning: ${file} gets JSON Lines, the default format. For a spreadsheet, add --format report or --format csv.`,
+      `Warning: ${file} is written as JSON Lines, the default format. For a spreadsheet, add --format report or --format csv.`,
     );
   return given === 'csv' || given === 'report' ? given : 'jsonl';
 }
@@ -279,7 +279,7 @@ async function continuing(context: Context, file: string, asked: Wanted): Promis
   const subset = { types: asked.types ?? types, actor: asked.actor ?? actor };
   if (isFiltered && !sameSubset(subset, previous.filter))
     throw usageFailure(
-      `--after: ${file} has another --type or --actor, so the series would have gaps. Leave both out to keep its filter.`,
+      `--after: ${file} was exported with a different --type or --actor, so the series of exports would have gaps. Omit both flags to reuse that file's filter.`,
     );
   if (isFiltered || without_license)
     context.terminal.note(
@@ -330,7 +330,9 @@ export const exportHistory: Run = async (context, input) => {
   );
   const replaces = existing?.isFile() === true;
   if (replaces && existing.ino === previous?.ino && existing.dev === previous.dev)
-    throw usageFailure(`--file would replace ${after}, which the series needs. Give another name.`);
+    throw usageFailure(
+      `--file would replace ${after}, the previous export in the series. Give another name.`,
+    );
   if (replaces && terminal.canAsk) await context.confirm(`${target} exists. Replace it?`);
   const source =
     path === undefined ? await agentSource(context) : await fileSource(path, key, context.clock.now());
@@ -364,15 +366,15 @@ export const exportHistory: Run = async (context, input) => {
     for (const line of lossLines(stated?.losses ?? [], 'this host')) terminal.note(line);
     if (isPlain)
       terminal.note(
-        'Note: with --annotate a report also has bypassed and rejected traffic and conflicting changes, and can be proven complete.',
+        'Note: with --annotate, a report also lists bypassed traffic, rejected traffic and conflicting changes, and you can verify that it is complete.',
       );
     else if (extent === undefined && range.since !== undefined && !isPosition(range.since))
       terminal.note(
-        'Warning: this agent is too old to add the changes that arrived late. Upgrade it, or read its database with --db.',
+        'Warning: this agent is too old to include the changes that arrived late from other members. Upgrade it, or read its database with --db.',
       );
     if (license)
       terminal.note(
-        'Warning: this export contains the license. With it any host can join, unless `arctic cluster close` was run. --without-license leaves it out.',
+        'Warning: this export contains the license, which lets any host join unless you have run `arctic cluster close`. To omit the license, use --without-license.',
       );
   } finally {
     source.close();

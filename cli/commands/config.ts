@@ -71,7 +71,7 @@ export const deletePeer: Run = async (context, input) => {
   const cluster = currentCluster(config);
   const key = config.current_cluster;
   if (cluster === undefined || key === undefined)
-    throw configurationFailure("there is no current cluster; 'arctic config use' chooses one.");
+    throw configurationFailure("there is no current cluster; choose one with 'arctic config use'.");
   const wanted = input.arg(0);
   const matching = cluster.peers.filter((peer) => peer.peer_id === wanted || peer.name === wanted);
   if (matching.length > 1)

@@ -65,7 +65,9 @@ export const create: Run = async (context, input) => {
       ['Name', show(row, 'name')],
       ['Scopes', show(row, 'scopes')],
     ]);
-    context.terminal.note(`It is saved in ${context.configPath}; its cluster is the current one.`);
+    context.terminal.note(
+      `It is saved in ${context.configPath}, and its cluster is now the current cluster.`,
+    );
     return EXIT.success;
   }
   await context.output.fields(row, [
@@ -105,7 +107,8 @@ function withRotated(config: Config, rotated: Credentials, known: readonly Crede
       one.client_id === rotated.client_id && known.some((was) => was.client_secret === one.client_secret),
   );
   // The other command's secret may be the newer one.
-  if (entries.length === 0) throw configurationFailure('another command saved a different secret meanwhile.');
+  if (entries.length === 0)
+    throw configurationFailure('another command saved a different secret in the meantime.');
   const updated = entries.map(([id, cluster]) => [id, { ...cluster, ...rotated }] as const);
   return { ...config, clusters: { ...config.clusters, ...Object.fromEntries(updated) } };
 }
@@ -139,7 +142,7 @@ export const rotate: Run = async (context, input) => {
       return EXIT.success;
     }
     context.terminal.note(
-      `Warning: ${context.configPath} does not hold ${clientId}; the secret is shown instead.`,
+      `Warning: ${context.configPath} does not contain the credential ${clientId}, so the new secret is printed and not saved.`,
     );
   }
   await context.output.fields(row, [

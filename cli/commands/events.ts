@@ -209,7 +209,7 @@ export const tail: Run = async (context, input) => {
         first || cursor || last === undefined ? position : ((await whereIs(last, client)) ?? position);
       if (now !== position)
         context.terminal.note(
-          `Note: the log was restored, and the last event shown is at position ${now} there; continuing after it.`,
+          `Note: the log was restored, and the last event shown is now at position ${now}. Continuing from that position.`,
         );
       position = now;
       const bytes = await client.open('/v1/events', {
@@ -222,7 +222,7 @@ export const tail: Run = async (context, input) => {
         if (typeof row?.hlc !== 'string') continue;
         if (row.position <= position)
           context.terminal.note(
-            `Note: the log ended before position ${position}, as after a restore; showing the events written since.`,
+            `Note: the log ended before position ${position}, which can happen after a restore. Showing the events written since then.`,
           );
         await print(row);
       }

@@ -46,8 +46,8 @@ function lateLines(
   const named = late.count + late.unexamined === 0 ? null : { ...late, joined_at: null };
   const title =
     network === null
-      ? `This list selects changes by when they were made. By when they took effect on ${late.host}, the list differs in:`
-      : `This is the access that was in effect on ${late.host}. By when changes were made, the result differs in:`;
+      ? `This list selects changes by when they were made. Selecting by when they took effect on ${late.host} would differ in:`
+      : `This is the access that was in effect on ${late.host}. If changes are dated by when they were made, the result differs in:`;
   const joined =
     late.joined_at &&
     `${late.host} joined the cluster ${utcText(late.joined_at)}. Earlier changes are dated by when they were made.`;

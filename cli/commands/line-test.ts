@@ -44,7 +44,7 @@ function describe(result: LineTest, { output }: Context): string {
     ({ transfer }: (typeof rows)[number]) =>
       'error' in transfer ? failed : show(transfer);
   const paragraphs = [
-    'Ordinary TCP is one direct connection with default buffers, as a client has without Arctic. A download runs from the exit to the entry.',
+    "Ordinary TCP is one direct connection with default buffers, like a client's connection without Arctic. A download runs from the exit to the entry.",
     ...(result.event_id === null ? ["The entry's log could not record this result; see its journal."] : []),
     ...caveatsOf(result).slice(1),
   ];

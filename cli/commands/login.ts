@@ -42,7 +42,7 @@ async function accept(
   const say = (text: string) => terminal.note(fold(text, output.width, ''));
   if (shown === undefined) {
     if (!isExposed(base)) return undefined;
-    say(`Warning: ${base} has no TLS, so the network can read the secret and every token.`);
+    say(`Warning: ${base} has no TLS, so anyone on the network path can read the secret and every token.`);
     await context.confirm('Log in without encryption?');
     return undefined;
   }
@@ -137,7 +137,7 @@ async function check(client: Client, clientId: string): Promise<string> {
       error.status,
       error.code,
       `${client.endpoint().base} refused the credential ${printable(clientId)}: the ID or the secret is wrong, or it was revoked. ` +
-        "Nothing was saved. 'arctic credentials create' on a member creates another, and prints its login command.",
+        "Nothing was saved. To get a new credential and its login command, run 'arctic credentials create' on a member.",
     );
   }
 }

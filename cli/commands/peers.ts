@@ -197,7 +197,7 @@ export const update: Run = async (context, input) => {
   if (role === 'limited')
     context.terminal.note(
       printable(
-        `Note: credentials created on ${row.name} now work only there. Revoke all other credentials that were stored or used on that host. Run 'arctic peers list' on each operator's machine, so that it learns the new role.`,
+        `Note: credentials created on ${row.name} now work only there. Revoke all other credentials that were stored or used on ${row.name}. Run 'arctic peers list' on each operator's machine, so that the CLI on that machine learns the new role.`,
       ),
     );
   await context.output.fields(row, fieldsOf(row));

@@ -36,8 +36,8 @@ export const revokedLine = ({ revoked_credentials: ids }: Removed): string =>
 export function warnOfKept({ terminal }: Context, { kept_credential: kept }: Removed): void {
   if (kept !== null)
     terminal.note(
-      `Warning: ${kept}, which this command used, was also created on that host and still works there. ` +
-        `Create another one with 'arctic credentials create', use it, and then: arctic credentials revoke ${kept}`,
+      `Warning: ${kept}, which this command used, was also created on the removed peer's host and still works there. ` +
+        `Create a new credential with 'arctic credentials create', switch to it, and then run: arctic credentials revoke ${kept}`,
     );
 }
 

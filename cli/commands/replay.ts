@@ -103,7 +103,7 @@ export const replay: Run = async (context, input) => {
   const asked = question.until ?? question.diffWith ?? question.projection;
   if ((verify || rebuild) && asked !== undefined)
     throw usageFailure(
-      `--${verify ? 'verify' : 'rebuild'} is about the whole log: leave out --until, --projection and --diff-with.`,
+      `--${verify ? 'verify' : 'rebuild'} applies to the whole log; leave out --until, --projection and --diff-with.`,
     );
   if (verify && rebuild) throw usageFailure('--rebuild verifies too; leave out --verify.');
   if (rebuild && path !== undefined)

@@ -24,7 +24,7 @@ const planText = (plan: Plan, members: boolean): string =>
   [
     printable(
       members
-        ? `Rewinding the members drops these changes, held by ${plan.holders.join(', ')}:`
+        ? `Rewinding the members drops these changes, which are stored on ${plan.holders.join(', ')}:`
         : `A rewind adopts the history held by ${plan.holders.join(', ') || 'a member'}, and drops these changes:`,
     ),
     ...changesText(plan),
@@ -43,9 +43,9 @@ function outcomeText(answer: AnswerTo<'POST /v1/cluster/rewind'>, isShown: boole
   return [
     ...(isShown || list.length === 0 ? [] : ['Dropped these changes:', ...list]),
     aside === null
-      ? `This host keeps its history. When members connect, they drop their copies of its events from number ${from_seq} on.`
-      : `The agent restarts and fetches the members' history. Its former log: arctic events list --db ${printable(aside)}/arctic.db`,
-    "Repeat any other changes that you need after 'arctic status' no longer reports changes-refused.",
+      ? `This host keeps its history. When members connect, they drop their copies of this host's events from number ${from_seq} on.`
+      : `The agent restarts and fetches the members' history. To read its former log, run: arctic events list --db ${printable(aside)}/arctic.db`,
+    "Wait until 'arctic status' no longer reports 'changes-refused', then repeat any other changes that you need.",
     '',
   ].join('\n');
 }
@@ -72,13 +72,13 @@ export const rewind: Run = async (context, input) => {
   if (isShown) context.terminal.note(planText(plan, members));
   if (plan === undefined)
     context.terminal.note(
-      'Note: this agent is older than 1.9. It does not list the changes first, and does not reapply removals, limits or revocations.',
+      'Note: this agent is older than 1.9. It does not list the changes first, and does not repeat the discarded peer removals, role restrictions or credential revocations.',
     );
   const host = await askedHostText(client);
   if (!asks || plan?.from_seq !== null)
     await context.confirm(
       members
-        ? `Keep the history of ${host}, and drop the other one on all members?`
+        ? `Keep the history of ${host}, and drop the conflicting history on all members?`
         : `Drop the changes that ${host} has made since its history forked, and restart its agent? Open connections are reset.`,
     );
   const body = plan === undefined ? { members } : { ...choice, ...(asks && { approved: plan.digest }) };

@@ -61,7 +61,7 @@ function chooseUnit(input: Input): boolean {
   const wanted = input.toggle('unit');
   if (wanted === true && !systemdRuns())
     throw usageFailure(
-      '--unit: systemd does not run here; without it the agent is started in the background.',
+      '--unit: systemd does not run here. Omit --unit to start the agent in the background.',
     );
   return wanted ?? systemdRuns();
 }

@@ -72,7 +72,7 @@ function describe(
     ...((past?.route && period !== undefined) || period ? [heading(`Then: ${then}`)] : []),
     ...lateSection(
       late,
-      `This is the state of ${host} at that time. By when changes were made, the result differs in:`,
+      `This is the state of ${host} at that time. If changes are dated by when they were made, the result differs in:`,
       columns,
     ),
     ...(isLive ? [heading(`Now: ${way}`)] : []),

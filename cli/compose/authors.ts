@@ -143,7 +143,7 @@ function summarise(
     const text = [
       event.text,
       ...(losers.get(event.id) ?? []).map(
-        (one) => `a concurrent change by ${one.actor_name} on ${one.origin_name} lost: ${one.text}`,
+        (one) => `a concurrent change by ${one.actor_name} on ${one.origin_name} was overridden: ${one.text}`,
       ),
     ].join('; ');
     // An agent before 1.5.0 knows no names.

@@ -109,7 +109,7 @@ export async function findCoordinator(context: Context, request: CoordinatorRequ
     throw new Failure(
       EXIT.authentication,
       `there are no credentials for cluster ${stranger.clusterId}, to which '${stranger.peer.name}' (${stranger.peer.address}) belongs; ` +
-        'give --credentials-file, or its recovery token with --url and --recovery-token-file.',
+        "give --credentials-file, or give that peer's recovery token with --url and --recovery-token-file.",
     );
   throw connectionFailure(
     `none of the ${peers.length} peers in the file responds: ${reasons(peers, asked)}. Check that their agents run ('systemctl status arctic') and that their ports are open.`,

@@ -69,7 +69,8 @@ export function parseFile(
 type YamlNode = Parameters<Reader['mapping']>[0];
 
 function readTop(reader: Reader, root: YamlNode): ParsedFile | undefined {
-  if (root === undefined) return reader.refuse(WHOLE_START, 'the file is empty; it begins with version: v1');
+  if (root === undefined)
+    return reader.refuse(WHOLE_START, 'the file is empty; it must begin with version: v1');
   const top = reader.mapping(root, 'the file', WHOLE_START, TOP_KEYS);
   if (top === undefined) return undefined;
   const start: Range = { start: top.at.start, end: top.at.start + 1 };

@@ -179,7 +179,7 @@ function matchMembers(request: PlanRequest): ReadonlyMap<string, MemberState> {
     if (peer.shared_address && named.length === 0)
       throw new Failure(
         EXIT.configuration,
-        `peer '${peer.name}' has a shared address, and no member has that name; join it from its own host first: arctic setup --join`,
+        `peer '${peer.name}' has a shared address, and no member has that name. First run this on that peer's host: arctic setup --join`,
       );
     const member =
       members.find(({ id }) => id === (peer.id ?? answering)) ??

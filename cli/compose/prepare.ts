@@ -214,7 +214,7 @@ export async function checkFeasible(prepared: Prepared): Promise<void> {
   if (unreachable.length > 0)
     throw connectionFailure(
       `nothing was changed, because not every peer can be reached: ${unreachable.join('; ')}. ` +
-        '--ignore-unreachable continues without those peers.',
+        'To continue without those peers, add --ignore-unreachable.',
     );
   const added = plan.changes.filter(({ kind, action }) => kind === 'peer' && action === 'add').length;
   const more = plan.changes.filter(({ kind, action }) => kind === 'service' && action === 'add').length;

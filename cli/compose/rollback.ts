@@ -72,7 +72,7 @@ async function membershipStays(client: Client, event: NonNullable<Group['kept']>
   return new Failure(
     EXIT.general,
     `the last change is that peer ${what} (position ${show(event, 'position')}), and a rollback does not change membership. ` +
-      `Nothing was changed. --to POSITION rolls back earlier changes; to undo it: ${undo}`,
+      `Nothing was changed. To roll back earlier changes, use --to POSITION. To undo the membership change, run: ${undo}`,
   );
 }
 
@@ -163,7 +163,7 @@ export const rollback: Run = async (context, input) => {
   const silent = state.members.filter(({ unreachable }) => unreachable).map(({ name }) => `'${name}'`);
   if (silent.length > 0 && !input.flag('ignore-unreachable'))
     throw connectionFailure(
-      `nothing was changed, because the cluster has no contact with ${silent.join(', ')}. --ignore-unreachable continues without those peers.`,
+      `nothing was changed, because the cluster has no contact with ${silent.join(', ')}. To continue without those peers, add --ignore-unreachable.`,
     );
   await agree(context, plan);
   const again = `--to ${moment.until}${effective ? ' --effective' : ''}${peer === undefined ? '' : ` --peer ${shellWord(peer)}`}`;

@@ -105,7 +105,7 @@ export function exposureNote(effect: Effect, now: number): string | undefined {
   const [text, [first]] = [exposureText(effect), exposes(effect) ? shownOf(effect) : []];
   if (text === undefined) return undefined;
   if (first === undefined)
-    return `Note: ${text.replace('Traffic', 'traffic')} Too many routes overlap to tell.`;
+    return `Note: ${text.replace('Traffic', 'traffic')} Too many routes overlap to tell for certain.`;
   const more = effect.counts.unencrypted + effect.counts.unguarded - 1;
   const parts = [subjectText(first), ...usageText(first, now), ...(more > 0 ? [`and ${more} more`] : [])];
   return printable(`Note: ${text.replace('Traffic', 'traffic').slice(0, -1)}: ${parts.join('; ')}.`);

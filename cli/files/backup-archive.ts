@@ -201,7 +201,7 @@ function parseManifest(file: string, text: string): Manifest {
     return refuse(file, 'its manifest is not JSON', error);
   }
   if (!isRow(found) || found['format'] !== FORMAT || !Array.isArray(found['files']))
-    return refuse(file, `its manifest is not one of ${FORMAT}`);
+    return refuse(file, `its manifest is not in the format ${FORMAT}`);
   return found as unknown as Manifest;
 }
 

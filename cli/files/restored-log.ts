@@ -60,6 +60,6 @@ export async function addressWarning(
     return undefined;
   const remedy = advertised
     ? `correct ADVERTISE_ADDRESS in ${file} and restart the agent.`
-    : `check that 'arctic peers list' shows the new address after the start; otherwise set ADVERTISE_ADDRESS in ${file}.`;
+    : `check that 'arctic peers list' shows this host's new address after the agent starts. If it does not, set ADVERTISE_ADDRESS in ${file}.`;
   return `Warning: the advertised address ${formatAddress(target)} is not an address of this host. Unless a NAT forwards it here, ${remedy}`;
 }

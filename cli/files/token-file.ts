@@ -18,6 +18,6 @@ export async function readTokenFile(terminal: Pick<Terminal, 'readAll'>, path: s
   }
   const { secret, address } = parseJoin(/"token": *"([^"]*)"/.exec(text)?.[1] ?? text) ?? {};
   if (secret !== undefined) return `${secret}@${address}`;
-  const fault = text.trim() === '' ? 'is empty' : 'does not hold exactly one whole invitation';
+  const fault = text.trim() === '' ? 'is empty' : 'does not contain exactly one complete invitation';
   throw usageFailure(`${name} ${fault}; 'arctic peers invite' on a member prints one (sec_...@HOST:PORT).`);
 }

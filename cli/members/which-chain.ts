@@ -26,7 +26,7 @@ function wayText({ onward, now, service }: Which, before: string): string {
       return `delivered there; ${own} is ${way}`;
     case 'refused':
       return service?.keep_source
-        ? `rejected: ${own} has keep_source, and takes only the client networks of services that have it too`
+        ? `rejected: ${own} has keep_source, and accepts only the client networks of services that also have keep_source`
         : `rejected: ${own} has on_failure reject, and is stopped or covers the hub's own networks`;
     default:
       return 'delivered there';

@@ -158,7 +158,7 @@ export async function joinCluster(work: Work, client: Client, { address, secret 
       .catch((error: unknown) => {
         if (error instanceof Refusal && error.code === 'LICENSE_MISMATCH') throw error;
         const { exit, message, details } = toFailure(error);
-        const again = "'arctic setup' tries again, and --join takes another address or an invitation";
+        const again = "run 'arctic setup' to try again, or add --join with another address or an invitation";
         throw new Failure(exit, `${message}; ${again}.`, details);
       });
     did(`joined the cluster of ${member.name} (${address})`);

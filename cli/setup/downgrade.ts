@@ -42,13 +42,13 @@ export async function requireFitVersion(
   if (supports(version, 'roles')) return;
   if (await askLog(logUsesRoles))
     throw configurationFailure(
-      `cannot downgrade to ${version}: this cluster has or had ${FEATURES.roles.title}, and that version would apply their refused events. ` +
+      `cannot downgrade to ${version}: this cluster has or had ${FEATURES.roles.title}, and that version would apply changes that the cluster refused from them. ` +
         `Nothing was changed. To downgrade anyway, set ${OVERRIDE}=1.`,
     );
   const routes = supports(version, 'narrowedRoutes') ? undefined : await askLog(narrowedRoutesOfHost);
   if (routes === undefined) return;
   throw configurationFailure(
     `cannot downgrade to ${version}: it ignores ${FEATURES.narrowedRoutes.title}, and this host carries ${routes}. ` +
-      `Nothing was changed. Delete these routes or make them plain. To downgrade without them, set ${OVERRIDE}=1.`,
+      `Nothing was changed. Delete these routes, or remove their protocol, ports and exceptions. To downgrade without these routes, set ${OVERRIDE}=1.`,
   );
 }

@@ -204,7 +204,7 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
         parent: await asker.choose({
           flag: 'parent-interface',
           message: 'Interface',
-          help: 'Other peers reach this host at the address of this interface. A service with its own interface uses this one as the parent.',
+          help: 'Other peers reach this host at the address of this interface. It is also the parent of any interface that a service creates.',
           choices: world.interfaces.map(({ name, addresses: [first = ''] }) => ({
             name: `${name}  ${first}`.trimEnd(),
             value: name,
@@ -321,7 +321,7 @@ export function agreeOnHost(
       const { name, seen } = joining?.welcome ?? {};
       note(
         `Note: ${name} sees this host as ${seen}, not as ${splitAddress(addressOf(world, plan)).host}. ` +
-          'The agent adopts that address if a member reaches it there; --advertise-address sets it permanently.',
+          'The agent adopts the address that the member sees if a member can connect to it. To set an address permanently, use --advertise-address.',
       );
       return plan;
     };
@@ -351,7 +351,7 @@ export function agreeOnHost(
       if (line === undefined) return plan;
       if (line.key === 'role')
         note(
-          "The invitation decides this. For another role or a replacement, run 'arctic peers invite' again on a full member.",
+          "The invitation decides this. To change the role or replace a peer, run 'arctic peers invite' again on a full member.",
         );
       plan =
         line.key === 'join'

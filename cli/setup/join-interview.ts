@@ -59,7 +59,10 @@ async function reach(world: World, text: string): Promise<Joining> {
   if (fault !== undefined)
     target = world.asker
       ? await askAddress(world, world.asker, target, fault.text)
-      : refuseFlag(joinFlag(world), `${fault.text} If that host has another address, put it after the @.`);
+      : refuseFlag(
+          joinFlag(world),
+          `${fault.text} If that host has another address, put it after the @ in the invitation.`,
+        );
   return { ...target, welcome: (await meet(world, target)).welcome };
 }
 

@@ -25,8 +25,7 @@ export interface Surroundings {
 }
 
 const NONE = { name: 'none: do not create a service now', value: 'none' };
-const HELP =
-  "A service carries this site's traffic for a network to another peer, its exit, which delivers it.";
+const HELP = "A service carries this site's traffic for a remote network to another peer, called the exit.";
 
 /** More would not fit a line. */
 const MOST_CHECKED = 2;

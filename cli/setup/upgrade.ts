@@ -77,7 +77,7 @@ async function restart(context: Context, wanted: number, limitMs: number): Promi
   const pid = await unitProperty('MainPID');
   for (;;) {
     await sleep(POLL_MS);
-    if (pid === '0' || (await unitProperty('MainPID')) !== pid) return 'it exited just after its start';
+    if (pid === '0' || (await unitProperty('MainPID')) !== pid) return 'it exited just after it started';
     if (performance.now() < settled) continue;
     if ((await askHealth(context)) >= wanted) return undefined;
     if (performance.now() > deadline) return late;
@@ -116,7 +116,7 @@ export async function switchAgent(context: Context, events: number): Promise<rea
   if (inPlace && context.env['DPKG_MAINTSCRIPT_PACKAGE'] === undefined)
     throw failure(
       EXIT.general,
-      'The unit already pointed to this installation, so there is no previous program to restore.',
+      'There is no earlier version to restore: the systemd unit already used this installation before the upgrade.',
     );
   await killAgent();
   for (const { path, text } of before.units) {
@@ -126,7 +126,7 @@ export async function switchAgent(context: Context, events: number): Promise<rea
   await dropStaleBootGuard();
   await systemctl('daemon-reload');
   if (inPlace) throw failure(EXIT.general, 'dpkg now restores the previous version.');
-  if (!before.active) throw failure(EXIT.general, 'The unit is unchanged, and no agent is running.');
+  if (!before.active) throw failure(EXIT.general, 'The systemd unit is unchanged, and no agent is running.');
   const again = await restart(context, before.health, limitMs);
   if (again === undefined)
     throw failure(EXIT.configuration, `The previous agent is running again (${before.program}).`);

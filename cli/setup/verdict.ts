@@ -108,7 +108,7 @@ function failureOf({ name, service, findings, obstacle, proof, fault, line }: Ou
     const cause = fault ?? (line?.carried === false ? line.text : undefined);
     if (cause !== undefined) return { works: false, headline, details: [`Cause: ${cause}`] };
     return proof?.proved === false
-      ? { works: false, headline: `Not verified: ${proof.text}`, details: [] }
+      ? { works: false, headline: `Not proved: ${proof.text}`, details: [] }
       : undefined;
   }
   // A bypassed service is a consequence of whatever else was found.

@@ -111,7 +111,7 @@ function witnessLines({ witnesses: verdict, witnessed, names, keys }: Verdict): 
       (key) => `Warning: the file has no countersignature from ${holderOf(key)}.`,
     ),
     ...(witnessed?.isSelectionChecked === false
-      ? ["Only the exporter's seal proves that the events outside its filter do not match it."]
+      ? ["Only the exporter's seal proves that the filter omitted no matching event."]
       : []),
     ...(fixedUntil === undefined
       ? []
@@ -156,14 +156,14 @@ function reportLines(
   if (summary !== undefined && !sealed)
     lines.push(
       warn(
-        'The report is not sealed: its stated period, its periods of traffic and its remarks are not proven.',
+        'The report is not sealed: its time range, its traffic periods and its remarks cannot be verified.',
       ),
     );
   lines.push(
     complete
       ? 'No row of its period is missing.'
       : warn(
-          'The report states no period, so it is not proven complete. Give its period with --since and --until.',
+          'The report states no period, so it is not proven complete. Give its start and end with --since and --until.',
         ),
   );
   return lines;
@@ -227,24 +227,27 @@ export function verdictText(report: Verdict, pinned: boolean, context: Context):
   if (!report.sealed)
     lines.push(
       style.yellow(
-        'Not sealed: each event is proven, but completeness, positions and times of arrival are not.',
+        'Not sealed: each event is verified, but log positions and arrival times are not, and events could be missing.',
       ),
     );
   if (!report.changesRecomputed)
     lines.push(
       report.sealed
-        ? "Only the exporter's seal proves the before and after values. They cannot be recomputed from this file."
-        : style.yellow('The before and after values are not proven.'),
+        ? "The old and new values shown for each change cannot be recomputed from this file. Only the exporter's seal vouches for them."
+        : style.yellow(
+            'The old and new values shown for each change are not proven, because the file is not sealed.',
+          ),
     );
   if (!pinned) {
     const doubted = report.keys.some(
       ({ origin, contradictedBy }) => origin === header?.exporter && contradictedBy.length > 0,
     );
-    const compare = "ompare the exporter's key with the key that host shows, or give it as --root-key.";
+    const compare =
+      "ompare the exporter's key with the key shown on the exporting host, or give it as --root-key.";
     lines.push(
       doubted
         ? style.yellow(
-            `Members report a different key for the exporter: all of it may be forged. First c${compare}`,
+            `Members report a different key for the exporter: the whole file may be forged. First c${compare}`,
           )
         : `C${compare}`,
     );

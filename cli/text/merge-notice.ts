@@ -15,7 +15,7 @@ export function mergeNotice(address: string, { brings }: Preview): string | unde
   if (brings === null)
     return (
       `Note: adding ${address} merges its peers, credentials and services.\n` +
-      'Listing them needs v1.6.0 on both agents; check them on that host.'
+      'Listing them here needs v1.6.0 or later on both agents. Review them on the host that you are adding.'
     );
   if (brings.every(({ from_bootstrap }) => from_bootstrap)) return undefined;
   const lines = brings.map(({ kind, id, name, detail }) =>

@@ -125,7 +125,7 @@ t.test('the write in force is named, and the loser is marked', async (t) => {
   for (const host of [SYDNEY, ROME])
     t.match(
       await arctic(host, 'compose', 'rollback', '--to', before, '--dry-run'),
-      'undoes a change by sydney-admin at TIME: service web updated: bandwidth_limit_mbps=50; a concurrent change by rome-admin on rome lost: service web updated: bandwidth_limit_mbps=10\n',
+      'undoes a change by sydney-admin at TIME: service web updated: bandwidth_limit_mbps=50; a concurrent change by rome-admin on rome was overridden: service web updated: bandwidth_limit_mbps=10\n',
     );
 });
 

@@ -187,7 +187,7 @@ t.test('both verifiers find every altered, dropped, swapped or added part', asyn
     [
       'a second archive appended',
       Buffer.concat([sample, await packed([['report.csv', '']])]),
-      /has further data/,
+      /contains extra data/,
     ],
     ['a cut archive', sample.subarray(0, sample.length - 2_000), /the archive is damaged/],
   ];

@@ -175,8 +175,8 @@ t.test('exports and reports across a partition', async (t) => {
       ['--after ./absent', 1, 'cannot read'],
       ['--after ./plain.csv', 2, 'written with --annotate'],
       ['--after ./1.jsonl --since 1', 2, 'Leave one out'],
-      ['--after ./1.jsonl --file ./1.jsonl', 2, 'the series needs'],
-      ['--after ./deletions.csv --type route.added', 2, 'another --type'],
+      ['--after ./1.jsonl --file ./1.jsonl', 2, 'the previous export in the series'],
+      ['--after ./deletions.csv --type route.added', 2, 'a different --type'],
       ['--after ./1.jsonl --db ./other.db', 2, 'another cluster'],
       ['--annotate --format csv', 2, 'writes a report'],
     ] as const) {

@@ -333,7 +333,10 @@ t.test('removing a peer names the credentials that go with it, and the one that 
   writeConfig(home, [api.url]);
   const done = await home.run(['peers', 'delete', OTHER, '--yes']);
   t.equal(done.stdout, `Peer ${OTHER} removed.\nRevoked the credentials created on its host: ${first}\n`);
-  t.match(done.stderr, `Warning: ${second}, which this command used, was also created on that host`);
+  t.match(
+    done.stderr,
+    `Warning: ${second}, which this command used, was also created on the removed peer's host`,
+  );
   t.same(JSON.parse((await home.run(['peers', 'delete', OTHER, '--yes', '--json'])).stdout), body);
 });
 

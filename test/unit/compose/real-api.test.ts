@@ -151,7 +151,10 @@ services:
   const then = head();
   const kept = await run('rollback', '--yes');
   t.equal(kept.code, 1);
-  t.match(kept.stderr, /peer 'lyon' was removed .* to undo it: arctic peers add lyon\.example:8080\n/);
+  t.match(
+    kept.stderr,
+    /peer 'lyon' was removed .* To undo the membership change, run: arctic peers add lyon\.example:8080\n/,
+  );
   t.equal(head(), then, 'and no change before it is undone in its stead');
 
   const usage = await home.run(['compose', 'diff', file, '--peer', 'london']);

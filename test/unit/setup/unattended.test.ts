@@ -128,7 +128,7 @@ t.test('a token comes from a file or stdin, and a refusal shows none of the text
   await t.rejects(fromStdin('\n'), /^stdin is empty/);
   for (const text of ['hunter2', token.slice(4), token.replace('aa', 'a'), `${token}\n${token}\n`])
     await t.rejects(fromStdin(text), {
-      message: /^stdin does not hold exactly one whole invitation; 'arctic/,
+      message: /^stdin does not contain exactly one complete invitation; 'arctic/,
     });
   const path = join(directory, 'token');
   const fromFile = () => readTokenFile({ readAll: async () => '' }, path);

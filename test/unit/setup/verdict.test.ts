@@ -64,7 +64,7 @@ t.test("doctor's cause outweighs its consequences", async (t) => {
 t.test('a failed test fails the verdict; a warning or a test that did not run does not', async (t) => {
   t.same(said({ proof: { proved: false, text: 'refused.' } }), {
     works: false,
-    text: 'Not verified: refused.',
+    text: 'Not proved: refused.',
   });
   t.match(said({ fault: 'not applied.' }), { works: false, text: /Cause: not applied\.$/ });
   t.match(said({ line: { carried: false, text: 'reset.' } }), { works: false, text: /Cause: reset\.$/ });
