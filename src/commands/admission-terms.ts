@@ -33,7 +33,7 @@ export function requireTerms(
   if (old?.id === context.localPeer)
     throw new ArcticError(
       'INVALID_REQUEST',
-      `cannot replace peer ${old.name}: it is this agent itself. Run the command on another full member, or restore its backup on the new host.`,
+      `cannot replace peer ${old.name}: an agent cannot replace itself. Run the command on another full member, or restore a backup of ${old.name} on the new host.`,
     );
   const role = command.role ?? old?.role ?? 'full';
   const reach = requireReach({ ...command, role });

@@ -55,7 +55,7 @@ function refuseConflicts(
     if (added !== undefined)
       throw invalid(
         pointer,
-        `${views.peers.get(exit)?.name} could not tell two sites apart: ${added}. Correct one with 'arctic peers update PEER --client-networks', or use a service without keep_source.`,
+        `${views.peers.get(exit)?.name} would be unable to tell two sites apart: ${added}. Correct the client networks of one site with 'arctic peers update PEER --client-networks', or use a service without keep_source.`,
       );
   }
 }

@@ -89,7 +89,7 @@ export function decideReleaseLock(
     throw new ArcticError(
       'NOT_FOUND',
       `lease ${context.fence} of the cluster lock has ended, so it cannot be released; ${live.holder} (${live.purpose}) ` +
-        'holds the lock now. To break it, send no X-Arctic-Fence, or use: arctic cluster unlock',
+        'holds the lock now. To force the release, omit the X-Arctic-Fence header, or run: arctic cluster unlock',
     );
   }
   return {

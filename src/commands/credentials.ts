@@ -34,7 +34,7 @@ export function decideCreateCredential(
     const message = `cannot be given by a caller without ${wider.join(', ')}`;
     throw new ArcticError(
       'FORBIDDEN',
-      `a credential cannot be wider than the one that creates it: yours lacks ${wider.join(', ')}.`,
+      `a credential cannot have more scopes than the credential that creates it: yours lacks ${wider.join(', ')}.`,
       [{ pointer: '/scopes', message }],
     );
   }
@@ -132,7 +132,7 @@ export function decideRevokeCredential(
   if (clientId === callerClientId) {
     throw new ArcticError(
       'CANNOT_REVOKE_CURRENT',
-      `${clientId} is the credential of this request; revoke it with another one, or with the recovery token.`,
+      `cannot revoke ${clientId}: you are using it for this request. Use another credential, or the recovery token.`,
     );
   }
   const invitations = revokeInvitations(views, context.now, (one) => one.credential === clientId);

@@ -99,7 +99,7 @@ export function refuseLockedOut(
   if (!rewind.locksOut(client_id) && !rewind.locksOut(made_by)) return;
   throw new ArcticError(
     'UNAUTHORIZED',
-    `credential ${client_id} was revoked, rotated or limited in the history that this host has rewound, and the rewind applies that change again. Use another credential, or the recovery token.`,
+    `credential ${client_id} was revoked, rotated or restricted in the history that 'arctic cluster rewind' discarded on this host. That change still applies. Use another credential, or the recovery token.`,
   );
 }
 
@@ -145,7 +145,7 @@ export function misplacedCredential(
   return new ArcticError(
     'UNAUTHORIZED',
     site === undefined
-      ? `${name} is a limited member and accepts only its own credentials. Ask a full member, with --peer ${name}. If you do not trust this host, revoke ${client_id}.`
+      ? `${name} is a limited member and accepts only its own credentials. Send the request through a full member, with --peer ${name}. If you do not trust this host, revoke ${client_id}.`
       : `credential ${client_id} was created on the limited member ${name}, and works only there.`,
   );
 }

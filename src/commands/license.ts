@@ -24,7 +24,7 @@ export function decideReplaceLicense(
   if (license.customer_id !== current.customer_id) {
     throw new ArcticError(
       'LICENSE_MISMATCH',
-      `license ${license.license_id} belongs to ${license.customer_id}, but this cluster to ${current.customer_id}.`,
+      `license ${license.license_id} belongs to ${license.customer_id}, but this cluster belongs to ${current.customer_id}.`,
     );
   }
   if (license.license_id === current.license_id && license.signature === current.signature) {
@@ -63,7 +63,7 @@ function refuseTooFewNodes(views: Views, license: LicenseDocumentView): void {
     'NODE_LIMIT_EXCEEDED',
     `license ${license.license_id} allows ${license.max_nodes} node${license.max_nodes === 1 ? '' : 's'}, and this cluster has ` +
       `${members.length} members: the services of ${shown.join(', ')} would stop at once, and the current license cannot be put ` +
-      'back. Ask the issuer for one with more nodes, or remove peers that are not used first.',
+      'back. Ask the issuer for a license with more nodes, or first remove unused peers.',
   );
 }
 

@@ -56,7 +56,7 @@ export function* requiringUnlocked(views: Views, site: PeerId, events: readonly 
     throw limitedRefusal(
       views,
       site,
-      `may change at most ${most} routes at once in addition to its locked services`,
+      `may change at most ${most} routes at once while it has locked services`,
     );
   const guarded: { readonly service: ServiceView; readonly traffic: ReturnType<typeof trafficOf> }[] = [];
   for (const service of locked)
@@ -71,7 +71,7 @@ export function* requiringUnlocked(views: Views, site: PeerId, events: readonly 
       throw limitedRefusal(
         views,
         site,
-        `may not route ${destinationOf(route)} past the locked service ${taken.service.name}`,
+        `may not divert traffic for ${destinationOf(route)} away from the locked service ${taken.service.name}`,
       );
     yield;
   }

@@ -76,7 +76,7 @@ export function decideInvitePeer(
   const known = memberAt(views, command.address, command.silent);
   if (known !== undefined) throw addressTaken(known, context.localPeer);
   if (memberCount(views) >= license.max_nodes) {
-    const message = `if that host has a new identity, free its node first: arctic peers delete ${command.silent}`;
+    const message = `if that host has a new identity, first remove its old peer to free a licensed node: arctic peers delete ${command.silent}`;
     throw nodeLimit(command.silent === undefined ? [] : [{ pointer: '/address', message }]);
   }
   if (command.name !== undefined) refuseTakenName(views, command.name, command.silent);

@@ -35,7 +35,7 @@ export function* decideReplacePeer(
   if (old.role === 'limited' && successor.id === context.localPeer && successor.role === undefined)
     throw refusal(
       old,
-      `its successor ${successor.name} would become a limited member, and cannot limit itself. ` +
+      `its successor ${successor.name} would become a limited member, and an agent cannot give itself that role. ` +
         "Run the command on another full member, or move the services with 'arctic services update'.",
     );
   const { events, result } = yield* decideHandOver(views, old, successor, lastSeq, context);
@@ -106,7 +106,7 @@ function endsAfter(views: Views, service: ServiceView, old: PeerView, successor:
   if (source_peer_id === target_peer_id)
     throw refusal(
       old,
-      `service ${service.name} would lead from ${successor.name} to itself. Delete or change it first.`,
+      `service ${service.name} would have ${successor.name} as both its entry and its exit. Delete or change the service first.`,
     );
   const before = service.fallback_peer_ids ?? [];
   const after = [...new Set(before.map(swap))].filter(

@@ -155,7 +155,7 @@ function* mirroredRoutes(
       mirrored.set(`${one.source_cidr} ${one.dest_cidr} ${one.protocol}`, one);
     if (mirrored.size > MOST_ROUTES)
       throw refusal(
-        `it would need more than ${MOST_ROUTES} routes. Make the service with wider routes by hand.`,
+        `it would need more than ${MOST_ROUTES} routes. Create the reverse service manually, with broader routes.`,
       );
     yield;
   }

@@ -77,8 +77,8 @@ export function roleEvents(
     throw invalid(
       '/role',
       fullMembers(views).length > 1
-        ? `cannot limit ${peer.name}: it is this agent itself. Run the command on another full member.`
-        : `cannot limit ${peer.name}: it is the last full member. Make another member full first.`,
+        ? `cannot make ${peer.name} a limited member: an agent cannot give itself that role. Run the command on another full member.`
+        : `cannot make ${peer.name} a limited member: it is the last full member. Give another member the full role first.`,
     );
   requireRolesPossible(views, context);
   refuseLockOut(views, peer, context);
@@ -90,7 +90,7 @@ function refuseLockOut(views: Views, { id, name }: PeerView, { actor }: Decision
   if (own?.made_by !== id) return;
   throw invalid(
     '/role',
-    `cannot limit ${name}: the credential of this request was created there, and would then work only there. ` +
+    `cannot make ${name} a limited member: your credential was created on ${name} and would stop working on all other members. ` +
       "Run 'arctic credentials create --update-config' on another full member, and use that credential.",
   );
 }
@@ -104,6 +104,6 @@ export function refuseLastFull(views: Views, peer: PeerId): void {
   if (only?.id !== peer || another !== undefined || limited === undefined) return;
   throw new ArcticError(
     'INVALID_REQUEST',
-    `${only.name} cannot leave: it is the last full member. Make another member full first: arctic peers update ${limited.id} --role full`,
+    `${only.name} cannot leave: it is the last full member. Give another member the full role first: arctic peers update ${limited.id} --role full`,
   );
 }

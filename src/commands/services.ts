@@ -141,7 +141,7 @@ function checkRules(views: Views, id: ServiceId, settings: Settings, changed: Re
   if (settings.source_peer_id === settings.target_peer_id) {
     fault(
       'target_peer_id',
-      `is the source peer itself (${settings.source_peer_id}); a service leads to another peer`,
+      `is the source peer itself (${settings.source_peer_id}); the target must be a different peer`,
     );
   }
   for (const end of ['source', 'target'] as const) {

@@ -26,7 +26,7 @@ export function requireOwnFacts(views: Views, local: PeerId, events: readonly An
     throw limitedRefusal(
       views,
       local,
-      'has used up its share of the log',
+      'has used up its quota of events',
       `arctic peers update ${local} --role limited`,
     );
   const refused = shared.find((event) => roles.ignores({ ...event, origin: local, seq }));
@@ -70,7 +70,7 @@ function requireShare(views: Views, site: PeerId): void {
     throw limitedRefusal(
       views,
       site,
-      `has used its share of the license: services that begin there: ${own}, free: ${free}`,
+      `has used its share of the license: it may add a service only while it has fewer services (${own}) than the license has left (${free})`,
     );
 }
 
@@ -113,7 +113,9 @@ export function* requiringSiteRights(views: Views, site: PeerId, events: readonl
   const requireOwn = (id: string): void => {
     const service = views.services.get(id as ServiceId);
     if (created.has(id) || service?.source_peer_id === site) return;
-    throw refuse(`may change only the services that begin at ${name}, and ${service?.name ?? id} does not`);
+    throw refuse(
+      `may change only the services whose entry is ${name}, which excludes ${service?.name ?? id}`,
+    );
   };
 
   /** The server of a transparent service sees the source that the entry states. */
@@ -126,7 +128,7 @@ export function* requiringSiteRights(views: Views, site: PeerId, events: readonl
     });
     if (!isNamed)
       throw refuse(
-        `may use only the sources that the routes of the transparent service ${service.name} name`,
+        `may use only source networks that the routes of the transparent service ${service.name} already cover`,
       );
   }
 
@@ -151,7 +153,7 @@ export function* requiringSiteRights(views: Views, site: PeerId, events: readonl
         requireOwn(event.entity);
         const data: Readonly<Record<string, unknown>> = event.data;
         if ((data['source_peer_id'] ?? site) !== site)
-          throw refuse(`may have only services that begin at ${name}`);
+          throw refuse(`may have only services whose entry is ${name}`);
         if (event.type === 'service.created') requireShare(views, site);
         if (typeof data['name'] === 'string') requireOwnName(views, site, event.entity, data['name']);
         const service = views.services.get(event.entity as ServiceId);
@@ -160,7 +162,9 @@ export function* requiringSiteRights(views: Views, site: PeerId, events: readonl
         const opens =
           moves || 'fully_transparent' in data || 'desired_ipv4_cidr' in data || 'desired_ipv6_cidr' in data;
         if (data['requires_interface'] ?? (opens && service?.requires_interface))
-          throw refuse('may not set up an interface, which leads to any destination');
+          throw refuse(
+            'may not set up an interface for a service, because an interface gives access to any destination',
+          );
         if (moves && service !== undefined) yield* forEachOf(views.routes.eachOf(service.id), requireReached);
         break;
       }

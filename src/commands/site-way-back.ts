@@ -37,7 +37,10 @@ export function* wayBackEvents(
     yield* forEachOf(views.routes.eachOf(other.id), ({ dest_cidr }) => {
       isRival ||= overlaps(dest_cidr);
     });
-    if (isRival) throw refuse(`may not add a route to its networks in addition to service ${other.name}`);
+    if (isRival)
+      throw refuse(
+        `may not add a route to its own networks, because service ${other.name} already leads to that site or its networks`,
+      );
   }
   const covers = (networks: readonly string[], cidr: string | null): boolean =>
     cidr !== null && networks.some((network) => isWithin(cidr, network));

@@ -86,6 +86,6 @@ export function requireSoundLicense(
   verifyLicense(latest, roots);
   throw new ArcticError(
     'LICENSE_MISMATCH',
-    `license ${latest.license_id} belongs to ${latest.customer_id}, for whom this host was not bootstrapped, and no other one is trusted here.`,
+    `license ${latest.license_id} belongs to ${latest.customer_id}, but this host was not bootstrapped for that customer. This host has no other license that it trusts.`,
   );
 }

@@ -65,8 +65,8 @@ function readGuarded(path: string): string | undefined {
     if ((mode & 0o077) !== 0) {
       throw new ArcticError(
         'FORBIDDEN',
-        `the peer key ${path} has mode 0${mode.toString(8)}, so others on this host can use it; ` +
-          `if nobody has, run: chmod 600 ${path}. Otherwise delete it and bootstrap this agent again.`,
+        `the peer key ${path} has mode 0${mode.toString(8)}, so other users of this host can access it; ` +
+          `if you are sure that nobody has copied the key, run: chmod 600 ${path}. Otherwise delete the key and bootstrap this agent again.`,
       );
     }
     return readFileSync(file, 'utf8');

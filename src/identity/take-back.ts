@@ -52,7 +52,7 @@ function takeTree(directory: Buffer, uid: number, group = -1): void {
     else if (found.nlink > 1)
       throw new ArcticError(
         'UNAVAILABLE',
-        `cannot take ${directory} back from the user ${uid}: ${JSON.stringify(`${name}`)} is a hard link, which may lead to a file of ` +
+        `cannot take back ownership of ${directory} from the user ${uid}: ${JSON.stringify(`${name}`)} is a hard link, which may lead to a file of ` +
           'another program. Delete it, or replace it with a copy if it is your own, and try again.',
       );
     else if (found.uid === uid) {

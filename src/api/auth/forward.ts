@@ -36,7 +36,7 @@ const NOT_FORWARDED = new Set([
   ...PROXY_HEADERS,
 ]);
 const WAY_TEXT: Partial<Record<Way['by'], string>> = {
-  held: 'over the connection that it holds',
+  held: 'over the connection that it opened to this host',
   member: 'through another member',
 };
 

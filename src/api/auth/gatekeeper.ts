@@ -79,7 +79,7 @@ export function createGatekeeper(context: ApiContext) {
     request.caller = anonymous(address);
     if (access.scope === 'peer') return undefined;
     if (hop === undefined && context.isHeld?.(request.socket))
-      throw new ArcticError('FORBIDDEN', 'a connection between members takes only forwarded requests.');
+      throw new ArcticError('FORBIDDEN', 'a connection between members accepts only forwarded requests.');
 
     const target = otherMember(named);
     const recovery = single(request, 'x-arctic-recovery');
@@ -116,7 +116,7 @@ export function createGatekeeper(context: ApiContext) {
     }
     if (signed !== undefined && site !== undefined) {
       if (isLimited(views, localPeer))
-        throw limitedRefusal(views, localPeer, 'decides nothing for other members');
+        throw limitedRefusal(views, localPeer, 'may not handle requests on behalf of other members');
       request.caller = await siteCaller(signed, request, access, address);
       return undefined;
     }
@@ -133,7 +133,7 @@ export function createGatekeeper(context: ApiContext) {
     if (id === undefined || id === localPeer) return;
     throw new ArcticError(
       'UNAVAILABLE',
-      `the request did not reach peer ${id}: from the forwarding member, its address leads to another agent. ` +
+      `the request did not reach peer ${id}: the forwarding member reached another agent at that peer's address. ` +
         `Run the command on that peer's host, or set an address that members reach: arctic peers update ${id} --address HOST:PORT`,
     );
   }

@@ -77,7 +77,7 @@ export function readHop(
   if (!valid) {
     throw new ArcticError(
       'UNAUTHORIZED',
-      `the header X-Arctic-Hop is not a member's signature of this request; clocks more than ${MAX_SKEW_MS / 1_000} s apart cause this too.`,
+      `cannot verify the forwarded request: the header X-Arctic-Hop has no valid signature from a member. Check that the clocks of the two hosts differ by no more than ${MAX_SKEW_MS / 1_000} s.`,
     );
   }
   const id = hash('sha256', Buffer.from(signature, 'base64url'), 'base64url');

@@ -70,7 +70,7 @@ export function* checkMetrics(
   peer: PeerId,
   { views, seriesLimit }: { readonly views: Views; readonly seriesLimit: SeriesLimit },
 ): Work<{ readonly text: string } | { readonly fault: string }> {
-  const tooMany = { fault: `brings the site to more than ${MAX_SERIES} series within three hours` };
+  const tooMany = { fault: `would exceed the site's limit of ${MAX_SERIES} series within three hours` };
   const lines: string[] = [];
   let count = 0;
   for (const [line] of text.matchAll(/[^\n]+/g)) {

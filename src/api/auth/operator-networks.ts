@@ -20,7 +20,7 @@ export function createOperatorCheck(networks: readonly string[] = []): (request:
       throw new ArcticError(
         'FORBIDDEN',
         `this agent serves only operators in its API_OPERATOR_NETWORKS, and cannot verify the address of ${address}, a client of a service. ` +
-          "Ask the agent of your own site, or have a full member lock that service with a route that names the client's source.",
+          "Connect to the agent at your own site instead. Or, on a full member, give that service a route with the client's source network and lock the service.",
       );
     // Behind a proxy that the agent does not trust, the client's address is unknown.
     const isKnown = !isRelayed(request) || (request.ips?.length ?? 0) > 1;
@@ -28,7 +28,7 @@ export function createOperatorCheck(networks: readonly string[] = []): (request:
     throw new ArcticError(
       'FORBIDDEN',
       isKnown
-        ? `this agent serves no operator at ${address}. Ask from its own host or through another member, or add the address to its API_OPERATOR_NETWORKS.`
+        ? `this agent does not accept operator requests from ${address}. Run the command on the agent's host or through another member, or add the address to the agent's API_OPERATOR_NETWORKS.`
         : `this agent serves only operators in its API_OPERATOR_NETWORKS, and does not trust the proxy at ${address}. Add the proxy to its API_TRUSTED_PROXIES.`,
     );
   };

@@ -53,7 +53,7 @@ function decidingMember({ views, peerSide, identity }: ApiContext, request: Fast
   if (chosen !== undefined) return chosen.peer;
   throw new ArcticError(
     'UNAVAILABLE',
-    `${views.peers.get(identity.peerId)?.name} is a limited member and reaches no full member, which has to make the change. ` +
+    `${views.peers.get(identity.peerId)?.name} is a limited member and cannot reach a full member. Only a full member can make this change. ` +
       "Nothing was changed. See 'arctic cluster status', and try again.",
   );
 }
@@ -99,7 +99,7 @@ export function createSiteDesk({ views, clock, log }: ApiContext) {
   ): Promise<Caller> => {
     const site = hop.from;
     if (access.forSites === undefined)
-      throw limitedRefusal(views, site, 'may ask other members only about services');
+      throw limitedRefusal(views, site, 'may send other members only requests about services');
     const { name, public_key, agent_version } = requirePeer(views, site);
     // Only the site itself can state an older version. That gains it nothing, because it may sign any body.
     if (supports(agent_version, 'siteProofs') || request.headers[PROOF_HEADER] !== undefined) {

@@ -122,7 +122,7 @@ export function auditEndpoints(app: App, context: ApiContext): void {
     if (!isAdmin && query.without_license === false)
       throw new ArcticError(
         'FORBIDDEN',
-        'an export with the license needs the scope admin; leave without_license out.',
+        'an export with the license needs the scope admin. To export without the license, omit the without_license parameter.',
       );
     const types = query.type?.split(',') ?? null;
     // In full, for it stands in the export and is read there without this API.
@@ -147,7 +147,7 @@ export function auditEndpoints(app: App, context: ApiContext): void {
     if (query.with_witnesses && format === 'report')
       throw new ArcticError(
         'INVALID_REQUEST',
-        'with_witnesses applies to jsonl and csv, because a report has no proof.',
+        'with_witnesses applies only to the formats jsonl and csv, because a report contains no cryptographic proof.',
       );
     const annotates = query.annotate ?? (!isAdmin || after !== undefined);
     const annotator = annotates

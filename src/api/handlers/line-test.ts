@@ -62,7 +62,7 @@ export function lineTestEndpoints(app: App, context: ApiContext): void {
     if (request.caller.kind !== 'client' || request.headers[HOP_HEADER] !== undefined)
       throw new ArcticError(
         'INVALID_REQUEST',
-        `a link test runs at the service's entry, ${entry.name}. Use a credential without --peer, or run it on that host.`,
+        `a link test must run on the service's entry, ${entry.name}, and this request cannot be forwarded there. Run the command on ${entry.name}, or omit --peer and use a credential instead of the recovery token.`,
       );
     request.headers['x-arctic-peer'] = entry.id;
     return forwardTo(context, entry, request, reply, request.caller.address);

@@ -34,7 +34,7 @@ export function* refuseLostChoices(
     const { title, since } = FEATURES.narrowedRoutes;
     throw new ArcticError(
       'INVALID_REQUEST',
-      `cannot add the route ${pair}: it was narrowed, and the command line ${version} does not know ${title}. ` +
+      `cannot add the route ${pair}: it has a protocol, ports or exceptions, and the command line ${version} does not support ${title}. ` +
         `Nothing was changed. Use the command line of v${since} or later.`,
     );
   }

@@ -84,7 +84,7 @@ export function peerEndpoints(app: App, context: ApiContext): void {
     if (body.invitation_secret !== undefined && (role ?? reach ?? client_networks ?? replaces) !== undefined)
       throw new ArcticError(
         'INVALID_REQUEST',
-        "with an invitation this host is the new one, and the invitation states its role. Give the role to 'arctic peers invite'.",
+        "cannot set a role, networks or a peer to replace when joining with an invitation, because the invitation sets them. Pass them to 'arctic peers invite' instead.",
       );
     const { peerId } = context.identity;
     const known = memberAt(views, address, replaces as PeerId | undefined);

@@ -30,7 +30,7 @@ export function clockHoldReason(
   const more = behind.length > names.length ? ` and ${behind.length - names.length} more` : '';
   const seconds = Math.round(Math.min(...behind.map(({ ahead }) => ahead)) / 1_000);
   return (
-    `its clock is ${seconds} s ahead of that of ${names.join(', ')}${more}, so a change made now would be dated in the future, ` +
+    `its clock is ${seconds} s ahead of the clock of ${names.join(', ')}${more}, so a change made now would be dated in the future, ` +
     "and held back by the others until then. Set the clock that is wrong ('timedatectl', 'chronyc tracking') and make the change " +
     'again; the clocks of stopped agents are ignored'
   );

@@ -95,7 +95,7 @@ export function createOwnHistory(deps: OwnHistoryDeps): OwnHistory {
 
   const slowClock = (): string =>
     deps.isBehindItself()
-      ? "; they are dated in the future of its clock, which is behind, so set it ('timedatectl', 'chronyc tracking')"
+      ? ". This host's clock is behind, so the events appear to be in the future. Set the clock ('timedatectl', 'chronyc tracking')"
       : '';
 
   const missingReason = (): string | undefined => {
@@ -115,14 +115,14 @@ export function createOwnHistory(deps: OwnHistoryDeps): OwnHistory {
       `this database is older than this host's history: ${seq - own} of its own events are missing (restored from a ` +
       'backup?) and must first be fetched from its peers';
     if (views.cluster().cluster_id === undefined)
-      return `${what}; this copy is from before its bootstrap: stop the agent, delete the database and bootstrap again, which gives this host a new identity`;
+      return `${what}. The database dates from before this host was bootstrapped. Stop the agent, delete the database and bootstrap again, which gives this host a new identity`;
     // One that is just being added again has been asked, too: it may have been put back itself and hold none of them.
     const strangers = missing.peers.filter(
       ({ id }) => views.peers.get(id) === undefined && links.get(id)?.compared !== true,
     );
     if (strangers.length > 0)
       return (
-        `${what}; the database does not list the peers at ${listNames(strangers.map(({ address }) => address))}, and waits for them to connect. ` +
+        `${what}. The database does not list the peers at ${listNames(strangers.map(({ address }) => address))}, so the agent waits for them to connect. ` +
         `If they cannot connect to this host, run 'arctic peers add ${strangers[0]?.address}'; ${GIVE_UP}`
       );
     const silent = missing.peers.filter(({ id }) => links.get(id)?.compared === false);
@@ -152,7 +152,7 @@ export function createOwnHistory(deps: OwnHistoryDeps): OwnHistory {
     const since = clock.monotonic() - deps.disputeLimit;
     const disputing = [...links.values()].find(({ disputesSince = since }) => disputesSince > since);
     if (disputing !== undefined)
-      return `peer ${views.peers.get(disputing.peer)?.name ?? disputing.peer} seems to hold another history of this host, and this host waits for its report`;
+      return `peer ${views.peers.get(disputing.peer)?.name ?? disputing.peer} seems to have a conflicting copy of this host's history, and this host is waiting for details from that peer`;
     const starting = phase === 'new' && knownAtStart.size > 0;
     if (!starting && (phase === 'new' || clock.monotonic() - startedAt > SETTLE_LIMIT)) return undefined;
     // Peers that joined since then have met this host as it is now.

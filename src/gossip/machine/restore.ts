@@ -85,13 +85,13 @@ export function createRestore(machine: MachineDeps, links: ReadonlyMap<PeerId, L
     /** `own`: the events of this host in its log. `startedAt`: monotonic ms. */
     holdReason(own: number, startedAt: number): string | undefined {
       if (!isPending()) return undefined;
-      const what = `this host ${PAST[began ?? ''] ?? 'went back to an older state'}, and members may hold newer events of it`;
+      const what = `this host ${PAST[began ?? ''] ?? 'went back to an older state'}, and other members may have events that this host has lost`;
       const all = partners(machine);
       const full = all.filter(({ id }) => !isLimited(views, id));
       if (all.length === 0)
         return (
-          `${what}; it knows no member yet, and waits for one to connect. If no member can connect to this host, run ` +
-          `'arctic peers add HOST:PORT' with the address of one; ${GIVE_UP}`
+          `${what}; this host knows no member yet, and waits for one to connect. If no member can connect to this host, run ` +
+          `'arctic peers add HOST:PORT' with the address of a member; ${GIVE_UP}`
         );
       // Branches do not reach each other, and the events of a limited host travel through full members.
       const silent = (isLimited(views, identity.peerId) ? full : all).filter((one) => !isHeard(one, own));
@@ -102,7 +102,7 @@ export function createRestore(machine: MachineDeps, links: ReadonlyMap<PeerId, L
         );
       const left = full.length > 0 ? 0 : Math.ceil((startedAt + dialIn - clock.monotonic()) / 1_000);
       return left > 0
-        ? `${what}; it waits ${left} s more for members that are missing from its log to connect`
+        ? `${what}; it waits ${left} s more, in case a member that is missing from its log connects`
         : undefined;
     },
   };

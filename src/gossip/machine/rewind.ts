@@ -104,7 +104,7 @@ export function createRewinds(deps: {
     if (views.peers.get(self)?.forked_at !== undefined)
       throw new ArcticError(
         'CONFLICT',
-        "a full member has published the fork of this host, so no rewind can end it; 'arctic doctor' names the steps.",
+        "cannot rewind: a full member has already announced to the cluster that this host signed two conflicting histories. Run 'arctic doctor' for the recovery steps.",
       );
     const [fork, held] = [forks.own(), others.held()];
     if (fork?.exact === false)
@@ -119,9 +119,9 @@ export function createRewinds(deps: {
     if (fork !== undefined && !isOnlyFull(self))
       throw new ArcticError(
         'CONFLICT',
-        "members rewind only for the only full member of their cluster. Run 'arctic cluster rewind' without --members.",
+        "cannot rewind the members, because this host is not the only full member of the cluster. Run 'arctic cluster rewind' without --members.",
       );
-    if (other === undefined) throw notYet('has not fetched the changes that the members would drop');
+    if (other === undefined) throw notYet('has not fetched the changes that the members would discard');
     return { seq, dropped: held.map(({ events }) => events), kept: [] };
   }
 
@@ -178,7 +178,7 @@ export function createRewinds(deps: {
       if (command.approved !== undefined && command.approved !== plan.digest)
         throw new ArcticError(
           'CONFLICT',
-          'the list of dropped changes has changed since it was shown, so nothing was changed. Run the command again.',
+          'the list of changes to discard is no longer the one that was shown, so nothing was changed. Run the command again.',
         );
       const { changes } = plan;
       const weightOf = ({ repeated, type }: (typeof changes)[number]) =>

@@ -78,7 +78,7 @@ export function handshakeSteps(
           "Compare it with the peer's license.",
           `arctic license status --url ${shellWord(`${scheme}://${address}`)}`,
         ),
-        step('Bootstrap the host with the wrong license again, using the correct one.'),
+        step('On the host that has the wrong license, bootstrap again with the correct license.'),
       ];
     // Its agent may be well, and the peer a name of the past: nothing is to be bootstrapped before that is known.
     case 'invalid_signature':

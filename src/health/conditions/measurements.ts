@@ -24,7 +24,7 @@ function explain({ path, cause, detail }: StorageFault): Instance {
       return because(
         'a newer agent wrote that file',
         asRoot(
-          'Upgrade this agent, or delete the file and its measurements. Until then, the client addresses in the file do not expire.',
+          'Upgrade this agent, or delete the file, which erases its measurements. Until you do, the agent cannot remove expired client IP addresses from the file.',
         ),
       );
     case 'clock':

@@ -8,7 +8,7 @@ export const OWN_PORT_CONDITIONS: readonly Condition[] = [
     ...COMMON,
     code: 'host-firewall-undecided',
     summary:
-      "Arctic cannot evaluate a rule of the exit's firewall. To be safe, it keeps clients away from the exit's own ports that the rule may close.",
+      "Arctic cannot evaluate a rule of the exit's firewall. To be safe, it blocks clients from any port on the exit that the rule might close.",
     symptoms: ['Traffic is not being routed'],
     detect: ({ ownPorts }) =>
       ownPorts?.undecided.map(({ rule, ports, listing }) => ({

@@ -254,11 +254,11 @@ export const PEER_CONDITIONS: readonly Condition[] = [
           steps: [
             FIND_COPY,
             asFullMember(
-              `Remove the peer now. Until you do, the removals, role limits and revocations that ${name} made since the conflict have no effect.`,
+              `Remove the peer now. Until you do, the peer removals, role restrictions and credential revocations that ${name} made since the conflict have no effect.`,
               `arctic peers delete ${id}`,
             ),
             asFullMember(
-              'Bootstrap that host again, then add it and repeat its other changes.',
+              'Bootstrap that host again and add it. Then repeat any other changes that were made on it since the conflict.',
               `arctic peers add HOST:PORT --replace ${id}`,
             ),
           ],

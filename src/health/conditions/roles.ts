@@ -51,7 +51,7 @@ export const ROLE_CONDITIONS: readonly Condition[] = [
         .filter(({ eventsLeft }) => eventsLeft < FEW_LEFT)
         .map(({ id, name, eventsLeft }) => ({
           subject: name,
-          text: `the limited member ${name} has only ${eventsLeft} events left in its quota. After that it cannot announce a new address.`,
+          text: `the limited member ${name} has only ${eventsLeft} events left in its quota. When the quota is used up, it cannot announce a new address.`,
           steps: [
             listEvents(id),
             asFullMember('Renew its quota.', `arctic peers update ${id} --role limited`),

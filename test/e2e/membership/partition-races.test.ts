@@ -181,7 +181,7 @@ t.test('races, clocks and removals', { timeout: 280_000 }, async (t) => {
     t.equal(answer.status, 503, answer.text);
     t.match(answer.json(), {
       code: 'UNAVAILABLE',
-      error: /its clock is 864\d\d s ahead of that of .*timedatectl/,
+      error: /its clock is 864\d\d s ahead of the clock of .*timedatectl/,
     });
     t.equal((await agent.request('GET', '/v1/services', { headers })).status, 200, 'it can be looked at');
     clockOf(south).shiftWall(0);

@@ -70,7 +70,7 @@ export const ERROR_SCENARIOS: Readonly<Record<ErrorCode, Scenario>> = {
   },
   INVALID_REQUEST: {
     refused: (world) => entry(world, 'services', 'create', '--target-peer', 'entry', '--trace'),
-    says: /a service leads to another peer/,
+    says: /the target must be a different peer/,
   },
   UNAUTHORIZED: {
     refused: (world) => entry(world, 'peers', 'list', '--token', 'nonsense', '--trace'),

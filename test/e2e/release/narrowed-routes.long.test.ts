@@ -69,7 +69,7 @@ for (const release of RELEASES_BEFORE_1_6)
     const rollback = await run('compose rollback --yes', released);
     t.match(
       (rollback.stdout + rollback.stderr).replace(/\s+/g, ' '),
-      'it was narrowed',
+      'it has a protocol, ports or exceptions',
       'its rollback would add a plain route',
     );
     await agree();

@@ -134,7 +134,7 @@ t.test('services that keep the addresses of their clients', { timeout: 550_000 }
     await t.resolves(sees('fd91:3::2', hq.host, 'fd91:1::2'));
     t.match(
       (await run('shop', 'services delete voice-reverse --yes')).text,
-      'only the services that begin at shop',
+      'only the services whose entry is shop',
     );
   });
 

@@ -84,7 +84,10 @@ t.test('a refusal changes nothing', async (t) => {
   const token = await harness.token(body.client_id, body.client_secret);
   const configured = () => harness.log.read({}).filter(({ type }) => /^(peer|service)\./.test(type)).length;
   const before = configured();
-  t.match((await replace(old, third)).body.error, 'service from would lead from rome to itself');
+  t.match(
+    (await replace(old, third)).body.error,
+    'service from would have rome as both its entry and its exit',
+  );
   t.match((await replace(old, old)).body.error, 'must be another peer');
   t.match((await replace(self)).body.error, 'this agent itself');
   t.match(await harness.send('POST', `/v1/peers/${old}/replace`, { token, body: { successor_id: next } }), {

@@ -54,7 +54,7 @@ t.test("the widest reach does not include the exit's loopback or link-local addr
   t.match(await add('169.254.7.2/32'), { status: 201 }, 'a reach that names it');
 });
 
-t.test('in a transparent service it uses only the sources that a full member has named', async (t) => {
+t.test('in a transparent service it uses only source networks that a full member has named', async (t) => {
   const { send, token, identity, branch, asBranch } = await withBranch(t);
   const ends = { source_peer_id: branch, target_peer_id: identity.peerId };
   const body = { ...ends, transport_type: 'tcp', requires_interface: true, fully_transparent: true };
@@ -68,7 +68,7 @@ t.test('in a transparent service it uses only the sources that a full member has
     );
   await send('POST', path, { token, body: route('10.1.0.0/16') });
   t.match(await asBranch('POST', path, { body: route('10.1.7.0/24') }), { status: 201 });
-  const refusal = { status: 403, body: { error: /only the sources/ } };
+  const refusal = { status: 403, body: { error: /only source networks/ } };
   for (const source of ['10.3.0.0/24', '10.0.0.0/8', undefined])
     t.match(await asBranch('POST', path, { body: route(source) }), refusal, source ?? 'no source');
   t.match(await asBranch('PUT', `${path}/1`, { body: { source_cidr: '10.3.0.0/24' } }), refusal);

@@ -62,7 +62,11 @@ t.test('a rewind locks a credential out by its id, or by the peer that made it',
   const credentials = viewsOfSites((sites) => sites.credential(SECOND, 1, 'a')).credentials.list();
   const answerWith = (out: string) =>
     answerTo(() => credentials.map((one) => refuseLockedOut({ locksOut: (id) => id === out }, one)));
-  t.match([id('cli', 1), SECOND, HQ].map(answerWith), [/has rewound/, /has rewound/, ALLOWED]);
+  t.match([id('cli', 1), SECOND, HQ].map(answerWith), [
+    /cluster rewind' discarded/,
+    /cluster rewind' discarded/,
+    ALLOWED,
+  ]);
 });
 
 t.test('a scope covers only itself, apart from admin and history.read', async (t) => {

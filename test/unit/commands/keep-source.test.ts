@@ -111,10 +111,13 @@ t.test('a site makes the reverse of its service, and nothing beyond', async (t) 
       reverse(withVoice((sites) => sites.route(HQ, 2, VOICE, null, '10.9.0.0/16'))),
     ],
     [
-      /in addition to service service-2/,
+      /because service service-2 already leads/,
       reverse(withVoice((sites) => sites.route(HQ, 2, sites.service(HQ, 2, HQ, SECOND), null, '10.0.0.0/8'))),
     ],
-    [/in addition to service service-2/, reverse(withVoice((sites) => sites.service(HQ, 2, HQ, SHOP)))],
+    [
+      /because service service-2 already leads/,
+      reverse(withVoice((sites) => sites.service(HQ, 2, HQ, SHOP))),
+    ],
     [
       /begin at host-3/,
       reverse(withVoice((sites) => sites.add(HQ, 'service.lock_set', VOICE, { locked: true }))),

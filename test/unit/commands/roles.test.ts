@@ -34,13 +34,13 @@ t.test('a limit needs another full member, and asks only the versions of those',
     'an old limited member': [(sites) => sites.runs(SHOP, '1.4.0'), SECOND, ALLOWED],
     'an old former member': [(sites) => leaving(fourth(sites))(sites), SECOND, ALLOWED],
     'an outdated version of this agent': [(sites) => sites.runs(HQ, '1.4.0'), SECOND, ALLOWED],
-    'this agent': [asIs, HQ, /it is this agent itself/],
+    'this agent': [asIs, HQ, /an agent cannot give itself that role/],
     'the last full member': [(sites) => sites.limit(SECOND), HQ, /it is the last full member/],
     "a credential of this agent's": [(sites) => sites.credential(HQ, 1, 'a'), SECOND, ALLOWED],
     "a credential of that member's": [
       (sites) => [sites.credential(HQ, 0, 'a'), sites.credential(SECOND, 1, 'b')],
       SECOND,
-      /the credential of this request was created there/,
+      /your credential was created on .* and would stop working/,
     ],
   };
   for (const [what, [setup, member, answer]] of Object.entries(cases))
@@ -124,7 +124,7 @@ t.test('a successor has the terms of the old peer, unless the command states oth
     const terms = requireTerms(views, command, AT_HQ);
     t.strictSame([terms.replaces, terms.reach], [command.replaces, reach], JSON.stringify(command));
   }
-  t.throws(() => requireTerms(views, { replaces: HQ }, AT_HQ), /it is this agent itself/);
+  t.throws(() => requireTerms(views, { replaces: HQ }, AT_HQ), /an agent cannot replace itself/);
 });
 
 const NEWCOMER = {

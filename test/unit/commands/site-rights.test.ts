@@ -54,7 +54,7 @@ t.test('a site changes only its own services, within its reach, and without an i
       event('service.deleted', OWN),
     ],
     [
-      /only the services that begin at host-3, and service-2 does not/,
+      /only the services whose entry is host-3, which excludes service-2/,
       added(2, '10.2.1.0/24'),
       updated(FOREIGN, { source_peer_id: SHOP }),
       event('service.fallbacks_set', FOREIGN, { fallback_peer_ids: [] }),
@@ -68,7 +68,7 @@ t.test('a site changes only its own services, within its reach, and without an i
     ],
     [/and svc_0+9 does not/, event('service.deleted', NEW)],
     [
-      /may have only services that begin at host-3/,
+      /may have only services whose entry is host-3/,
       created({ source_peer_id: SECOND }),
       updated(OWN, { source_peer_id: SECOND }),
     ],
@@ -89,7 +89,11 @@ t.test('a site changes only its own services, within its reach, and without an i
       updated(TRANSPARENT, { desired_ipv4_cidr: '10.2.7.1/24' }),
       updated(TRANSPARENT, { desired_ipv6_cidr: 'fd00::1/64' }),
     ],
-    [/only the sources/, added(4, '10.3.1.0/24'), onRoute('route.updated', 4, { source_cidr: '10.0.0.0/8' })],
+    [
+      /only source networks/,
+      added(4, '10.3.1.0/24'),
+      onRoute('route.updated', 4, { source_cidr: '10.0.0.0/8' }),
+    ],
     [/looks like that of service service-2/, updated(OWN, { name: 'Service-2' })],
     [/looks like that of service service-5/, updated(OWN, { name: 'Service-5' })],
     [/may neither lock nor unlock/, event('service.lock_set', OWN, { locked: true })],
@@ -107,7 +111,7 @@ t.test('a site that has used its share of the license can still change its servi
     for (let n = 10; n < 61; n += 1) sites.service(HQ, n, n < 59 ? SHOP : SECOND, HQ);
   });
   const judge = (one: AnyNewEvent) => answerTo(() => atOnce(requiringSiteRights(views, SHOP, [one])));
-  t.match(judge(created({})), /services that begin there: 49, free: 49/);
+  t.match(judge(created({})), /fewer services \(49\) than the license has left \(49\)/);
   t.match(judge(updated(id('svc', 10), { bandwidth_limit_mbps: 5 })), ALLOWED);
 });
 
@@ -117,7 +121,7 @@ t.test('a limited member signs only its own facts, and the refusal names the com
   const started = event('agent.started', 'agent');
   const judge = (...events: AnyNewEvent[]) => answerTo(() => requireOwnFacts(views, SHOP, events));
   t.match(judge(started, ...Array(LIMITED_EVENTS).fill(moved)), ALLOWED);
-  t.match(judge(...Array(LIMITED_EVENTS + 1).fill(moved)), /used up its share of the log/);
+  t.match(judge(...Array(LIMITED_EVENTS + 1).fill(moved)), /used up its quota of events/);
   for (const [one, remedy] of [
     [event('peer.removed', HQ), `arctic peers delete ${HQ}`],
     [event('peer.raised', SHOP), `arctic peers update ${SHOP} --role full`],

@@ -125,7 +125,7 @@ t.test(
           ),
         ),
       );
-    t.throws(() => replace(next, shop, next), { message: /cannot limit itself/ });
+    t.throws(() => replace(next, shop, next), { message: /cannot give itself that role/ });
     replace(hq, shop, next);
     t.match(hq.views.peers.get(next.peerId), { ...LIMITED, uplinks: ['wan0'] });
     replace(hq, full, next);

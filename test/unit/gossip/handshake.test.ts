@@ -210,7 +210,7 @@ t.test('nobody is admitted with a clock that is ahead of the others', async (t) 
     "handshake failed: the clock of the remote agent is ahead of its peers'; set it, and add the peer again",
   );
   const refused = world.tryJoin(b, c.address);
-  t.match(refused, { code: 'UNAVAILABLE', message: /its clock is 600 s ahead of that of / });
+  t.match(refused, { code: 'UNAVAILABLE', message: /its clock is 600 s ahead of the clock of / });
   t.same([a, b, c].map(configOf), before, 'nothing was admitted anywhere');
   b.skew = 0;
   world.time.advance(5_000);

@@ -171,7 +171,7 @@ t.test('clocks more than 60 s apart are reported on both sides, once', async (t)
   t.ok(seen > 85_000 && seen < 95_000, `${seen} ms`);
   t.match(
     b.running.holdReason(),
-    /^its clock is 90 s ahead of that of /,
+    /^its clock is 90 s ahead of the clock of /,
     'the one ahead should change nothing',
   );
   t.equal(a.running.holdReason(), undefined, 'the other may');

@@ -98,7 +98,7 @@ t.test('events that cannot be taken back yet are waited for, not given up', asyn
   world.time.advance(60_000);
   t.match(
     b.running.holdReason(),
-    /3 of its own events are missing.*its clock, which is behind, so set it/,
+    /3 of its own events are missing.*clock is behind.*Set the clock/,
     'a host that came back with a slow clock',
   );
   t.notOk(

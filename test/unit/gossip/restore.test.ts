@@ -46,7 +46,7 @@ t.test('a restored host refuses changes until a member has answered, across rest
 t.test('a backup from before the first join waits too', async (t) => {
   const { world, a, b } = restoredAlone(() => 3);
   restart(world, b);
-  t.match(b.running.holdReason(), /it knows no member yet.*arctic peers add/);
+  t.match(b.running.holdReason(), /this host knows no member yet.*arctic peers add/);
   world.groups = undefined;
   t.equal(world.tryJoin(b, a.address), a.peerId);
   t.ok(world.until(() => world.converged() && b.running.holdReason() === undefined, 10_000));

@@ -78,7 +78,10 @@ for (const who of ['host', 'members'] as const)
       ['credential.revoked', 'peer.removed', 'peer.limited', 'invitation.revoked'],
     );
     t.match(hq.running.holdReason(), /do not reach host-2;/);
-    t.throws(() => hq.running.rewind({ ...command, approved: 'another' }, OPERATOR), /has changed since/);
+    t.throws(
+      () => hq.running.rewind({ ...command, approved: 'another' }, OPERATOR),
+      /no longer the one that was shown/,
+    );
     hq.kill();
     shop.kill();
     hq.start();

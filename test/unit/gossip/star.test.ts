@@ -161,7 +161,7 @@ t.test('a limited member cannot make others drop its history', async (t) => {
   world.time.advance(20_000);
   t.throws(
     () => shop.running.rewind({ who: 'members', repeat: true }, SYSTEM_CONTEXT),
-    /only for the only full member/,
+    /is not the only full member/,
   );
 });
 
