@@ -48,7 +48,7 @@ export async function databasesOfBundle(path: string, directory: string, peer: s
   const members: MemberDatabases = (id) => databaseOf(index.members.find(({ peer_id }) => peer_id === id));
   const database = await databaseOf(first).catch((error: unknown) => {
     throw error instanceof Failure
-      ? new Failure(error.exit, `${first.name} cannot answer: ${error.message}.`)
+      ? new Failure(error.exit, `${first.name} cannot be queried: ${error.message}.`)
       : error;
   });
   return { database, members };

@@ -176,9 +176,7 @@ export const bootstrap: Run = async (context, input) => {
   const endpoint = cluster.peers[0]?.endpoints.at(-1);
   if (former !== undefined && endpoint !== undefined)
     context.terminal.note(
-      printable(
-        `This host used to be the peer ${former.name}. To rejoin with its services, run on a member:`,
-      ) + `\n  arctic peers add ${shellWord(authorityOf(endpoint))} --replace ${shellWord(former.peer_id)}`,
+      `This host used to be the peer ${printable(former.name)}. To rejoin with its services, run on a member:\n  arctic peers add ${shellWord(authorityOf(endpoint))} --replace ${shellWord(former.peer_id)}`,
     );
   return EXIT.success;
 };

@@ -98,7 +98,7 @@ async function withRoot(world: World, asker: Asker, path: string): Promise<Licen
   const rootOf = (text: string) => (isRootKey(text) ? text : pathOf(text));
   const answer = await asker.text({
     flag: 'trust-root',
-    message: 'Public key of its issuer, or its file',
+    message: "Public key of the license's issuer, or the key file",
     help: "This host does not trust the issuer of the license yet. 'sudo cat /etc/arctic/trust-roots/*.pub' on a member shows the key.",
     fallback: 'root.pub',
     check: (text) => check(world, path, rootOf(text)).fault,

@@ -136,7 +136,7 @@ t.test('after the loss of a head office of 1.7.0', { timeout: 1_800_000 }, async
     const screen = await placeAndTest(person, 'self');
     t.equal(await person.leaves(), 0, screen);
     t.match(screen, /Ready: service shop-hq carries/);
-    t.match(screen.replace(/\s+/g, ' '), 'on a full member: arctic routes add');
+    t.match(screen.replace(/\s+/g, ' '), '(on a full member): arctic routes add');
     const { id, role } = await json('hq', 'peers get shop');
     t.equal(role, 'limited');
     t.match(await json('hq', 'services list'), { length: 1, 0: { source_peer_id: id, locked: true } });

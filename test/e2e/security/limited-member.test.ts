@@ -116,7 +116,7 @@ t.test('a limited member', { timeout: 300_000 }, async (t) => {
       ],
       [
         ['services', 'create', '--name', 'grab', '--source-peer', 'shop', '--target-peer', 'entry'],
-        /begin at entry/,
+        /whose entry is entry/,
       ],
       [
         ['routes', 'add', '--service', 'till', '--priority', '1', '--dest-cidr', '0.0.0.0/0'],

@@ -134,7 +134,7 @@ t.test('both hosts behind 1:1 NAT, a broken token, and Ctrl-C before the join', 
   t.match(token, /@10\.91\.2\.2:8080$/);
 
   const reach = async (person: Operator) => {
-    await person.sees(/No peer answers at 10\.91\.2\.2:8080/);
+    await person.sees(/No peer responds at 10\.91\.2\.2:8080/);
     await person.answer(/\? Address of the inviting host/, '203.0.113.2');
   };
   const before = operate(entry.setup());
@@ -212,7 +212,7 @@ t.test(
       license.replaceAll('\n', '\r'),
     );
     const [, key] = readFileSync(join(exit.configDir, 'trust-roots', 'root.pub'), 'utf8').split('\n');
-    await person.answer(/\? Public key of its issuer, or its file \(root\.pub\)$/, key);
+    await person.answer(/\? Public key of the license's issuer, or the key file \(root\.pub\)$/, key);
     await person.choose(SUMMARY, /^Go ahead/);
     await person.choose(/\? Network behind exit\n/, /^none/);
     t.equal(await person.leaves(), 0, person.screen());

@@ -3,7 +3,7 @@ import { PLACEMENTS, type Placement } from '../../../cli/setup/placement.ts';
 import type { Host } from '../scenes/bare-hosts.ts';
 import type { Person } from '../scenes/terminal.ts';
 
-export const SUMMARY = /\? Go ahead, or choose a setting to change it\n[\s\S]*\(arrow keys/;
+export const SUMMARY = /\? Go ahead, or choose a setting to change\n[\s\S]*\(arrow keys/;
 
 /** A person whose answers are counted. */
 export interface Operator extends Person {

@@ -188,7 +188,7 @@ t.test('history, which and replay answer from the bundle as the agents did', asy
   );
   t.same(json(said.replay.offline).state, json(said.replay.live).state);
   t.match(said.replay.offline.stdout, '10.99.0.0/24');
-  t.match(said.ofMissing, { code: 1, stderr: /branch-3 cannot answer: the bundle lacks its history/ });
+  t.match(said.ofMissing, { code: 1, stderr: /branch-3 cannot be queried: the bundle lacks its history/ });
   t.match(said.ofExport, { code: 0, stdout: /NOT encrypted/ });
 });
 

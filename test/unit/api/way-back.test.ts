@@ -1,6 +1,6 @@
 import t from 'tap';
-import { checkWayBack } from '../../../src/api/way-back.ts';
 import type { LocalNetwork } from '../../../projections/desired/local-networks.ts';
+import { checkWayBack } from '../../../src/api/way-back.ts';
 
 t.test("this site's own servers are no clients, although a hub may show them", async (t) => {
   const checks = await checkWayBack(

@@ -119,15 +119,21 @@ t.test('a site makes the reverse of its service, and nothing beyond', async (t) 
       reverse(withVoice((sites) => sites.service(HQ, 2, HQ, SHOP))),
     ],
     [
-      /begin at host-3/,
+      /whose entry is host-3/,
       reverse(withVoice((sites) => sites.add(HQ, 'service.lock_set', VOICE, { locked: true }))),
     ],
     [
-      /begin at host-3/,
+      /whose entry is host-3/,
       reverse(withVoice((sites) => sites.add(HQ, 'service.keep_source_set', VOICE, { keep_source: false }))),
     ],
-    [/begin at host-3/, reverse(withVoice(), {}, changed('service.created', { source_peer_id: SECOND }))],
-    [/begin at host-3/, reverse(withVoice(), {}, changed('service.created', { requires_interface: true }))],
+    [
+      /whose entry is host-3/,
+      reverse(withVoice(), {}, changed('service.created', { source_peer_id: SECOND })),
+    ],
+    [
+      /whose entry is host-3/,
+      reverse(withVoice(), {}, changed('service.created', { requires_interface: true })),
+    ],
     [
       /only its own services/,
       reverse(withVoice(), {}, changed('peer.client_networks_set', { client_networks: ['10.9.0.0/16'] })),
