@@ -94,7 +94,7 @@ t.test('an unfinished rewind locks a credential out, and its tokens too', async 
   const { send, job, signIn } = await scene(t, { locksOut: (id) => locked.has(id) });
   const token = (await signIn()).body.access_token;
   locked.add(job.client_id);
-  t.match(await signIn(), { status: 401, text: /rewound/ });
+  t.match(await signIn(), { status: 401, text: /arctic cluster rewind/ });
   t.equal((await send('GET', '/v1/peers', { token })).status, 401);
 });
 

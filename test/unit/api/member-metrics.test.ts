@@ -108,7 +108,7 @@ t.test('the metrics of members', async (t) => {
     const series = (round: number) =>
       Array.from({ length: 11_000 }, (_, at) => `arctic_x{a="${round}-${at}"} 1\n`).join('');
     t.equal((await scrape(series(1))).status, 200);
-    t.match(await scrape(series(2)), { status: 503, body: { error: /more than 20000 series/ } });
+    t.match(await scrape(series(2)), { status: 503, body: { error: /limit of 20000 series/ } });
     t.equal((await scrape('arctic_members 3\n')).status, 200, 'known series still pass');
     const later = hq.clock.monotonic() + 4 * 3_600_000;
     hq.clock.monotonic = () => later;
