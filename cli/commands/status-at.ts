@@ -4,6 +4,7 @@ import { EXIT } from '../../events/errors.ts';
 import { isPosition, utcText } from '../../events/time/moment.ts';
 import { plansOf } from '../../projections/verdict/accounts.ts';
 import { storyOf } from '../../projections/verdict/merge.ts';
+import { storyFromOnset } from '../../projections/verdict/onset.ts';
 import type { ServicePlan } from '../../projections/verdict/story.ts';
 import type { StatusThen } from '../../src/api/schemas/members.ts';
 import type { Immutable } from '../answers.ts';
@@ -63,12 +64,24 @@ export async function statusAt(
       answer && !is_local ? { ...answer, host: name } : [],
     ),
   ];
-  const story = storyOf({
+  const evidence = {
     members: membersAmong(peers).map(({ name }) => name),
     services: await plansThen(client, own, accounts),
     accounts,
     missing: missingIn(members),
-  });
+  };
+  async function accountsSince(onset: string) {
+    const known: HubReplies = new Map();
+    const others = members.filter(({ is_local, answer }) => answer && !is_local);
+    const replies = await askMembers(client, others, (far) => problemsIn(client, far, onset, at, known));
+    return [
+      await problemsIn(client, client, onset, at, known),
+      ...replies.flatMap(({ name, answer }) => (answer ? { ...answer, host: name } : [])),
+    ];
+  }
+  const story = isPosition(at)
+    ? storyOf(evidence)
+    : await storyFromOnset(evidence, own.since ?? own.at, accountsSince);
 
   function describe(): string {
     const { columns, style } = context.output;

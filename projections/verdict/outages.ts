@@ -31,7 +31,7 @@ interface Outage {
 }
 
 /** All hosts notice and record one fault within this time. */
-const MAX_ONSET_MS = 60_000;
+export const MAX_ONSET_MS = 60_000;
 /** The causes of a time in which a host had no working agent. */
 export const AGENT_ENDS = ['agent_stopped', 'agent_crashed', 'agent_paused'];
 

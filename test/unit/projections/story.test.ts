@@ -2,6 +2,7 @@
 import t from 'tap';
 import type { Cause, Lapse } from '../../../events/time/period.ts';
 import { storyOf } from '../../../projections/verdict/merge.ts';
+import { storyFromOnset } from '../../../projections/verdict/onset.ts';
 import type { Account, ServicePlan } from '../../../projections/verdict/story.ts';
 import { fateLines, headlineOf } from '../../../projections/verdict/story-text.ts';
 
@@ -163,4 +164,20 @@ t.test('a dead LAN and a dead uplink are one incident each, and other faults sta
       'on depot since 70: service stock: rejected: a reconciler failed; 1 service is affected',
     ],
   );
+});
+
+t.test('an incident at one moment has the start that it has in the report', async (t) => {
+  const tcp = period('web', 'exit_down', 118, 140);
+  const tunnel = period('web', 'tunnel_blocked', 100, 118, { protocols: 'non_tcp' });
+  const other = period('mail', 'agent_crashed', 60, 70, { traffic: 'unknown' });
+  const accounts = (shop: Account['periods'], depot: Account['periods']) => [
+    { host: 'shop', conditions: [], periods: shop },
+    { host: 'depot', conditions: [], periods: depot },
+  ];
+  const evidence = { members, services, accounts: accounts([tcp], []), missing: [] };
+  t.match(storyOf(evidence).incidents, { length: 1, 0: { from: time(118) } });
+  const whole = await storyFromOnset(evidence, time(125), async () => accounts([tunnel, tcp], [other]));
+  t.match(whole.incidents, { length: 1, 0: { from: time(100), until: time(140) } });
+  const unanswered = await storyFromOnset(evidence, time(125), async () => []);
+  t.strictSame(unanswered, storyOf(evidence), 'a host that no longer replies keeps its incident');
 });
