@@ -152,7 +152,7 @@ async function reportFirstClient(context: Context, client: Client, { id, name }:
   const address = await awaitFirstClient(context, client, id);
   const text = address
     ? `Service ${name} has carried its first client, ${address}.`
-    : "No client has been carried yet. 'arctic doctor' can help find the cause.";
+    : "No client has used the service yet. 'arctic doctor' can help find the cause.";
   say(context, paragraphs(context, [text]));
   return address !== undefined;
 }

@@ -43,7 +43,7 @@ export async function proposeReject(
   const refuses = await asker.confirm({
     flag: 'on-failure',
     message: printable(`Reject this traffic while ${exit.name} is unreachable?`),
-    help: 'The servers have private addresses, and the exit is reached over the internet. Bypassed traffic would reach no server, and would leave unencrypted.',
+    help: 'The servers have private addresses, and the exit is reached over the internet. With bypass, the traffic would be sent unencrypted and still could not reach the servers.',
     fallback: true,
   });
   return refuses ? 'reject' : 'direct';

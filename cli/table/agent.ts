@@ -68,8 +68,8 @@ export const AGENT: Group = {
       actsOn: 'this host',
       summary: 'Install the systemd unit and start the agent.',
       description:
-        'Installs the systemd unit, the settings file arctic.env, and the manual page, and puts the ' +
-        'arctic command in /usr/local/bin. Then it enables and starts the unit. A second run changes ' +
+        'Installs the systemd unit, the settings file arctic.env, the manual page, and ' +
+        '/usr/local/bin/arctic. Then it enables and starts the unit. A second run changes ' +
         'nothing. A running agent keeps its old settings until it restarts. Without systemd the command ' +
         'writes the files, lists the skipped steps and exits with code 6.',
       flags: [

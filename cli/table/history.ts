@@ -425,7 +425,7 @@ export const AUDIT: Group = {
           type: 'integer',
           value: 'N',
           summary:
-            'Require countersignatures of the whole history from N other hosts. Give their keys with --root-key.',
+            'Require countersignatures of the whole history from N other hosts. Pass the public key of each of these hosts with --root-key.',
         },
         {
           ...SINCE,

@@ -88,7 +88,7 @@ export const PEERS: Group = {
       summary: 'Create an invitation that lets one host join.',
       description:
         "Prints a token for 'arctic setup --join', or for 'arctic peers add' on a host that is already bootstrapped. The token " +
-        'works once and is shown once. The new host needs the license, and must reach the member that issued the token. It becomes a full member unless --role or --replace sets a different role.',
+        "works once and is shown once. Copy the cluster's license file to the new host, and make sure that the host can reach the member that issued the token. The host becomes a full member unless --role or --replace sets a different role.",
       flags: [
         { name: 'expires', type: 'text', value: 'TIME', summary: 'Lifetime (default 24h, at most 30d).' },
         ...ROLE_FLAGS,

@@ -17,7 +17,7 @@ export const STATUS: Group = {
         {
           ...ALL_MEMBERS,
           summary:
-            'Also show the paths, repairs and version of every member. Exit code 4 if one does not respond.',
+            'Show the paths, repaired drift and version of every member. Exits with code 4 if a member does not respond.',
         },
         {
           name: 'details',

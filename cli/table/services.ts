@@ -195,8 +195,8 @@ export const SERVICES: Group = {
       name: 'services flows',
       summary: 'List the connections of a service.',
       description:
-        "Lists a service's 1,000 largest TCP connections, starting with the client that has the most " +
-        "traffic. If the agent does not carry the service, it gets the list from the service's entry. " +
+        "Lists a service's TCP connections, starting with the client that has the most traffic. The list " +
+        "is limited to the 1,000 connections that have transferred the most bytes. If the agent does not carry the service, it gets the list from the service's entry. " +
         'OPEN is the time to connect to the destination. RTT and LOSS apply to the data that this agent ' +
         'sends. Over KCP they are measured per peer, not per connection. STATE shows whether a connection ' +
         'is waiting for a new carrier connection, or has resumed. RETAINED is the amount of data buffered ' +

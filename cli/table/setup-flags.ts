@@ -236,8 +236,8 @@ export const SETUP_FLAGS = [
     name: 'restart',
     type: 'boolean',
     summary:
-      "Discard the choices saved by an interrupted setup. If the cluster rejects this host's license " +
-      "and the host has no peers, also move its event log aside and join with the cluster's license.",
+      'Discard the choices saved by an interrupted setup. Use it also on a host that has no peers and ' +
+      "was set up with the wrong license. Setup then moves the host's event log aside and joins as a new host.",
   },
 ] as const satisfies readonly Flag[];
 

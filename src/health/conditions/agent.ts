@@ -318,7 +318,7 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
     code: 'unit-of-other-program',
     severity: 'warning',
     area: 'installation',
-    summary: 'Arctic is installed twice, and the systemd unit starts the other copy.',
+    summary: 'Arctic is installed twice. The systemd unit and this command use different installations.',
     dependsOn: ['unit-missing'],
     detect: of(
       'install',

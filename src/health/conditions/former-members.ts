@@ -68,7 +68,7 @@ export const FORMER_MEMBER_CONDITIONS: readonly Condition[] = [
       ({ all, olderFullMembers: older }) =>
         older.length > 0 &&
         all.some(({ wasFull }) => wasFull) && {
-          text: `the agents on ${older.join(', ')} are older than 1.9. Anyone with the key of a former full member can still undo that member's past changes there.`,
+          text: `the agents on ${older.join(', ')} are older than 1.9. On those hosts, anyone who has the key of a former full member can still undo the changes that the member made.`,
           steps: [upgradeOn(older.join(', '))],
         },
     ),

@@ -16,7 +16,7 @@ export const GUARD_CONDITIONS: readonly Condition[] = [
       'guard',
       ({ kept }) =>
         kept && {
-          text: `the event log is older than ${GUARD}, so changes to services do not update the guard.`,
+          text: `the event log is older than ${GUARD}. Until the log catches up, the agent keeps those rules as they are.`,
           steps: [
             step('Wait until this host has fetched its missing events from another member.'),
             asOperator(
@@ -74,7 +74,7 @@ export const GUARD_CONDITIONS: readonly Condition[] = [
         steps: [
           asRoot(`Bring ${name} up again.`, `ip link set ${shellWord(name)} up`),
           asRoot(
-            'If the network has moved or is gone, add a route to it once. The agent then stops dropping that traffic.',
+            'If the network has moved or no longer exists, add a temporary route to it. The agent then stops dropping traffic for that network.',
             `ip route add ${cidr} via GATEWAY`,
           ),
         ],

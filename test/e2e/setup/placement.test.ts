@@ -80,7 +80,7 @@ t.test('as the gateway', { timeout: 400_000 }, async (t) => {
   await way.person.sees(/Waiting for the first client/);
   way.person.press('enter');
   t.equal(await way.person.leaves(), 0);
-  t.match(way.person.screen(), 'No client has been carried yet');
+  t.match(way.person.screen(), 'No client has used the service yet');
   t.equal(await way.seenAs('client'), way.at.exit);
   t.match(await way.loseExit(), 'rejected since');
   await way.settlesOn('client', 'ECONNREFUSED');

@@ -171,7 +171,7 @@ t.test('both hosts behind 1:1 NAT, a broken token, and Ctrl-C before the join', 
   await placeAndTest(person, 'beside');
   await person.answer(/Waiting for the first client/);
   t.equal(await person.leaves(), 0, person.screen());
-  t.match(person.screen(), /\nNo client has been carried yet[^\n]*$/);
+  t.match(person.screen(), /\nNo client has used the service yet[^\n]*$/);
   t.match(person.screen(), /^Ready: service entry-exit carries/m);
   for (const [name, { env }] of [
     ['entry', entry],

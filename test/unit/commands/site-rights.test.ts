@@ -66,7 +66,7 @@ t.test('a site changes only its own services, within its reach, and without an i
       event('service.chosen_flows_reset', FOREIGN),
       event('service.deleted', FOREIGN),
     ],
-    [/and svc_0+9 does not/, event('service.deleted', NEW)],
+    [/which excludes svc_0+9\./, event('service.deleted', NEW)],
     [
       /may have only services whose entry is host-3/,
       created({ source_peer_id: SECOND }),
