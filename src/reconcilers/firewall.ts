@@ -170,7 +170,7 @@ export function createFirewallReconciler(
     async plan(desired, observed) {
       const planned = await inSlices(tables.plan(compile(desired), observed.tables));
       const wanted = captures(planned.ruleset.frames);
-      const routing = planRouting(wanted ? observed.families : [], observed.routing);
+      const routing = planRouting(observed.families, wanted, observed.routing);
       const differences = [
         ...planSysctls(wanted, observed.sysctls),
         ...routing.differences,
@@ -237,7 +237,7 @@ export function createFirewallReconciler(
       }
       for (const { family, name } of [...TABLES, GAP_TABLE]) await kernel.nft.deleteTable(family, name);
       const { known } = await look();
-      await applyRouting(kernel, planRouting([], await observeRouting(kernel, known)));
+      await applyRouting(kernel, planRouting([], false, await observeRouting(kernel, known)));
       await restoreSysctls(kernel, memory, 'uninstall');
     },
   };

@@ -64,8 +64,16 @@ export async function observeRouting(
   return { rules, advance, skips, routes, loopback };
 }
 
-/** Pure. `families` are those to deliver, none when this host has nothing to classify: what is ours besides goes. */
-export function planRouting(families: readonly IpFamily[], observed: ObservedRouting): RoutingPlan {
+/**
+ * Pure. What is ours besides goes. A host that captures nothing still needs the skips, because its dials have a mark.
+ * @param enabled none on uninstall
+ */
+export function planRouting(
+  enabled: readonly IpFamily[],
+  captures: boolean,
+  observed: ObservedRouting,
+): RoutingPlan {
+  const families = captures ? enabled : [];
   const differences: Difference[] = [];
   const addRoutes: RouteRequest[] = [];
   const deleteRoutes: RouteRequest[] = [];
@@ -88,7 +96,7 @@ export function planRouting(families: readonly IpFamily[], observed: ObservedRou
   const rules = planRules(
     [
       ...families.flatMap((family) => rulesOf(family, observed.advance.get(family))),
-      ...observed.skips.filter(({ family }) => families.includes(family)),
+      ...observed.skips.filter(({ family }) => enabled.includes(family)),
     ],
     observed.rules,
   );

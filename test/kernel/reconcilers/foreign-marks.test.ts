@@ -1,5 +1,6 @@
 /** The capture and its counts beside programs that set marks and route by them. */
 import t from 'tap';
+import { MARK } from '../../../projections/desired/contract.ts';
 import { createClearReader } from '../../../src/outcomes/clear.ts';
 import { clearMap } from '../../../src/reconcilers/firewall/clear-counts.ts';
 import { TABLE } from '../../../src/reconcilers/firewall/ruleset.ts';
@@ -29,6 +30,15 @@ t.test('no bit of a service number meets the routing rule of another program', a
   await sh('ip rule delete priority 1000; ip rule delete priority 1001');
   await pass();
   t.notMatch(await sh('ip rule'), /goto 3000/);
+});
+
+t.test("an exit's dials pass such a rule too, although the exit captures nothing", async (t) => {
+  const lab = await makeLab(t);
+  const sh = (script: string) => lab.router.exec('sh', '-ec', script);
+  await sh('ip rule add priority 1000 fwmark 0x2000/0x2000 blackhole');
+  await firewallOf(lab).pass(desiredOf([]));
+  t.match(await sh(`ip route get 10.2.0.2 mark ${MARK.dial}`), /^10\.2\.0\.2 .*dev /);
+  await t.rejects(sh('ip route get 10.2.0.2 mark 0x2000'), 'their own marks still meet the rule');
 });
 
 t.test('a bypassed connection keeps the marks of another program', async (t) => {
