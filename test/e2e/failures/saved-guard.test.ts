@@ -64,7 +64,7 @@ t.test('the saved guard', { timeout: 200_000 }, async (t) => {
   await t.resolves(gives('10.91.3.2', 'tcp', '10.91.2.1', 'server'), 'also without conntrack');
   await lab.exec('entry', ['nft', 'delete table inet host']);
 
-  t.match(await arctic('agent', '--lift-guard'), { code: 0, stderr: 'unencrypted' });
+  t.match(await arctic('agent', '--lift-guard'), { code: 0, stderr: 'NOT encrypted' });
   t.notOk(existsSync(file));
   await t.resolves(gives('10.91.1.2', 'tcp'), 'lifted');
   agent = await lab.startAgent('entry');

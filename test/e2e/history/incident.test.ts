@@ -61,7 +61,7 @@ t.test('who changed what, and when', async (t) => {
   );
   t.match(
     status,
-    '\nChanges since TIME UTC:\n  TIME night-shift: service web changed: target peer from london to paris\n',
+    /\nChanges since TIME UTC: \d+ more in .*\n {2}TIME night-shift: service web changed: target peer from london to paris\n/,
   );
   t.match(status, /\nDrift repaired since TIME UTC:\n {2}TIME ip rule 92.* removed by an unknown program\n/);
   t.match(

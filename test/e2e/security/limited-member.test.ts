@@ -120,9 +120,9 @@ t.test('a limited member', { timeout: 300_000 }, async (t) => {
       ],
       [
         ['routes', 'add', '--service', 'till', '--priority', '1', '--dest-cidr', '0.0.0.0/0'],
-        /till does not/,
+        /which excludes till\./,
       ],
-      [['services', 'update', 'till', '--target-peer', 'entry'], /till does not/],
+      [['services', 'update', 'till', '--target-peer', 'entry'], /which excludes till\./],
       [['credentials', 'revoke', hq.identity.client_id, '--yes'], /arctic credentials revoke cli_/],
       [['peers', 'delete', 'exit', '--yes'], /arctic peers delete peer_/],
     ];

@@ -28,7 +28,7 @@ async function throughWizard(t: Test, placement: Placement, ...flags: string[]) 
 
   const person = await joinAndRoute(entry, (await setUpFirst(exit)).token, at.network, ...flags);
   const offered = /^> (.*)/m.exec(
-    (await person.sees(/stand\?\n[\s\S]*arrow keys/, 90_000)).split('stand?')[1] ?? '',
+    (await person.sees(/in the network\?\n[\s\S]*arrow keys/, 90_000)).split('in the network?')[1] ?? '',
   );
   const screen = await placeAndTest(person, placement);
   const [, step = ''] = /\n\n((?:.+\n)+)\nReady: /.exec(screen) ?? [];
@@ -61,7 +61,7 @@ async function throughWizard(t: Test, placement: Placement, ...flags: string[]) 
 
 t.test('beside the router', { timeout: 400_000 }, async (t) => {
   const { at, person, offered, seenAs, runStep, loseExit, settlesOn } = await throughWizard(t, 'beside');
-  t.match(offered, 'beside');
+  t.match(offered, 'next to their router');
   t.equal(await seenAs('client'), at.client, 'before the step, the client goes directly');
   t.equal(await seenAs('entry'), at.exit);
   await person.sees(/Waiting for the first client/);

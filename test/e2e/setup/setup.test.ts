@@ -137,7 +137,7 @@ t.test('unattended: what is missing or wrong is named, with exit code 2, and not
       /--parent-interface: interface nope0 is missing or down/,
     ],
     [['--yes', '--customer', 'acme', '--tls-cert', '/nowhere', '--tls-key', 'x'], /--tls-cert: cannot read/],
-    [['--yes', '--customer', 'acme', '--join', 'x:y'], /--join: HOST:PORT/],
+    [['--yes', '--customer', 'acme', '--join', 'x:y'], /--join: Enter HOST:PORT/],
     [
       ['--yes', '--customer', 'acme', '--license-expires', '2001-01-01'],
       /--license-expires: Enter a future date/,
