@@ -39,13 +39,13 @@ import { ADDRESSES, FAMILIES } from './select.ts';
 const REFUSAL_MS = 10_000;
 type Family = (typeof FAMILIES)[number];
 
-/** Matches the mark of an accepted socket. The agent's other sockets have no service number. */
+/** Matches the mark of an accepted socket. The agent's other sockets have no service number, and a dial's bit is none. */
 export const matchAccepted = (...load: readonly NftExpression[]): readonly NftExpression[] => [
   ...load,
   maskRegister(hostWord(MARK.ownMask)),
   compare('==', hostWord(MARK.arrived)),
   ...load,
-  maskRegister(hostWord(MARK.numberMask)),
+  maskRegister(hostWord(MARK.numberMask & MARK.dialMask)),
   compare('!=', hostWord(0)),
 ];
 const captured = matchAccepted(loadMeta('mark'));
