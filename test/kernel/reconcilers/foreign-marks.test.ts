@@ -38,7 +38,11 @@ t.test("an exit's dials pass such a rule too, although the exit captures nothing
   await sh('ip rule add priority 1000 fwmark 0x2000/0x2000 blackhole');
   await firewallOf(lab).pass(desiredOf([]));
   t.match(await sh(`ip route get 10.2.0.2 mark ${MARK.dial}`), /^10\.2\.0\.2 .*dev /);
-  await t.rejects(sh('ip route get 10.2.0.2 mark 0x2000'), 'their own marks still meet the rule');
+  t.match(
+    await sh('ip route get 10.2.0.2 mark 0x2000 2>&1 || true'),
+    /Invalid argument/,
+    'their marks meet it',
+  );
 });
 
 t.test('a bypassed connection keeps the marks of another program', async (t) => {
