@@ -65,7 +65,7 @@ export async function observeRouting(
 }
 
 /**
- * Pure. What is ours besides goes. A host that captures nothing still needs the skips, because its dials have a mark.
+ * Pure. Any other rule or route of ours is deleted. A host that captures nothing still needs the skips, because its dials have a mark.
  * @param enabled none on uninstall
  */
 export function planRouting(
