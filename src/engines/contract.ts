@@ -14,6 +14,14 @@ export interface EngineRoute extends Addressed {
 /** Immutable classes in order of evaluation. Of routes with equal addresses the first that takes a packet counts. */
 export type EngineRoutes = readonly Omit<SortedClass<EngineRoute>, 'sum'>[];
 
+/** How both engines treat the traffic of a service, in both directions. */
+export interface Treatment {
+  /** Its class on a saturated link (src/native/line/claims.h). Absent: normal. */
+  readonly trafficClass?: 'high' | 'low';
+  /** Its payload never takes a standby path. */
+  readonly avoidsStandby?: true;
+}
+
 /** Payload that an engine has carried (src/native/base/usage.h). Several rows may name the same account or client. */
 export type UsageRow<Id = string> = readonly [
   serviceId: Id,

@@ -3,7 +3,15 @@
  * enter JavaScript.
  */
 
-import type { EnginePath, EngineRoutes, PathReport, Phase, TunnelLink, UsageRow } from '../contract.ts';
+import type {
+  EnginePath,
+  EngineRoutes,
+  PathReport,
+  Phase,
+  Treatment,
+  TunnelLink,
+  UsageRow,
+} from '../contract.ts';
 
 export interface TunnelSide {
   /** The service that takes what no route names (one with an interface of its own), or null. */
@@ -30,6 +38,8 @@ export interface TunnelPeer {
   readonly policy: TunnelPolicy;
   /** Bits a second this host may send for a service; absent means unlimited. */
   readonly limits: readonly { readonly serviceId: string; readonly bitsPerSecond: number }[];
+  /** Of the services that are not treated as usual. Absent: none. */
+  readonly treatments?: readonly (Treatment & { readonly serviceId: string })[];
 }
 
 export interface TunnelConfig {

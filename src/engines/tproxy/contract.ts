@@ -1,4 +1,12 @@
-import type { EnginePath, EngineRoutes, PathReport, Phase, TunnelLink, UsageRow } from '../contract.ts';
+import type {
+  EnginePath,
+  EngineRoutes,
+  PathReport,
+  Phase,
+  Treatment,
+  TunnelLink,
+  UsageRow,
+} from '../contract.ts';
 import type { Carriage, TransportSetting } from '../kcp/carriage.ts';
 import type { KcpStats } from '../kcp/stats.ts';
 import type { Line } from '../line/contract.ts';
@@ -6,7 +14,7 @@ import type { Line } from '../line/contract.ts';
 /**
  * The TCP engine as the rest of Arctic sees it. What crosses this boundary is configuration in and counters out; bytes never do.
  */
-export interface TproxyService {
+export interface TproxyService extends Treatment {
   readonly serviceId: string;
   readonly name: string;
   /**
