@@ -90,6 +90,7 @@ import {
   ServiceChosenFlowsReset,
 } from './catalogue/route.ts';
 import {
+  ServiceClassSet,
   ServiceCreated,
   ServiceDeleted,
   ServiceExitChanged,
@@ -98,6 +99,7 @@ import {
   ServiceKeepSourceSet,
   ServiceLockSet,
   ServiceReachable,
+  ServiceStandbyUseSet,
   ServiceUnreachable,
   ServiceUpdated,
 } from './catalogue/service.ts';
@@ -247,6 +249,13 @@ export const CATALOGUE = {
     1,
     ServiceKeepSourceSet,
     "A service's `keep_source` setting was turned on or off.",
+  ),
+  'service.class_set': row('config', 1, ServiceClassSet, 'The traffic class of a service was set.'),
+  'service.standby_use_set': row(
+    'config',
+    1,
+    ServiceStandbyUseSet,
+    'A service was allowed or forbidden to use standby uplinks.',
   ),
   'service.flows_reset': row(
     'config',

@@ -37,6 +37,8 @@ export const FEATURES = {
   standbyResults: { since: '1.9.0', title: 'one verdict on a standby at both ends' },
   keptSources: { since: '1.9.0', title: "services that keep the clients' addresses" },
   silenceLimit: { since: '1.9.0', title: 'probes of an unresponsive peer while idle' },
+  trafficClasses: { since: '1.9.0', title: 'traffic classes' },
+  standbyUse: { since: '1.9.0', title: 'services that avoid standby uplinks' },
 } as const satisfies Record<string, { readonly since: string; readonly title: string }>;
 
 export type Feature = keyof typeof FEATURES;

@@ -17,6 +17,8 @@ type Description = Common & {
   readonly added?: { readonly actedOnBy: readonly string[] };
 };
 
+const ENDS = ['source_peer_id', 'target_peer_id', 'fallback_peer_ids'] as const;
+
 /** By field of the events and the API, in the order of cluster.yaml. */
 const TABLE = {
   name: {
@@ -86,11 +88,7 @@ const TABLE = {
     title: 'Keep Source',
     letter: 'K',
     help: "Let servers see each client's own address, for all protocols. The service then carries only traffic from the source peer's client networks.",
-    added: {
-      event: 'service.keep_source_set',
-      feature: 'keptSources',
-      actedOnBy: ['source_peer_id', 'target_peer_id', 'fallback_peer_ids'],
-    },
+    added: { event: 'service.keep_source_set', feature: 'keptSources', actedOnBy: ENDS },
   },
   requires_interface: {
     kind: 'boolean',
@@ -131,6 +129,28 @@ const TABLE = {
     title: 'Bandwidth',
     letter: 'Q',
     help: 'Limit in Mbit/s in each direction; 0 is unlimited.',
+  },
+  traffic_class: {
+    kind: 'choice',
+    choices: ['high', 'normal', 'low'],
+    default: 'normal',
+    flag: 'class',
+    placeholder: 'CLASS',
+    key: 'qos.class',
+    title: 'Class',
+    letter: 'C',
+    help: "Share of a saturated link between two peers. The classes 'high', 'normal' and 'low' have the weights 100, 10 and 1.",
+    added: { event: 'service.class_set', feature: 'trafficClasses', actedOnBy: ENDS },
+  },
+  use_standby: {
+    kind: 'boolean',
+    default: true,
+    flag: 'standby',
+    key: 'use_standby',
+    title: 'Use Standby',
+    letter: 'N',
+    help: "Standby uplinks carry the service unless this is off (--no-standby), which also sets on_failure to 'reject'. --standby turns it on again.",
+    added: { event: 'service.standby_use_set', feature: 'standbyUse', actedOnBy: ENDS },
   },
   on_failure: {
     kind: 'choice',
@@ -196,6 +216,15 @@ export const SERVICE_FIELDS = [...RELEASED_FIELDS, ...ADDED_SETTINGS.map(({ fiel
 /** The added settings that differ from their defaults. */
 export const addedValues = (values: Partial<Record<SettingField, unknown>>) =>
   changedIn(ADDED_SETTINGS, values) as Omit<ServiceSettings, ReleasedField>;
+
+/**
+ * The action that is in force. A bypass could take a standby uplink, so a service without standbys always rejects. Its stored
+ * `on_failure` can still be `direct` after concurrent changes on two members.
+ */
+export const failureActionOf = (
+  service: Partial<Pick<ServiceSettings, 'on_failure' | 'use_standby'>>,
+): ServiceSettings['on_failure'] =>
+  service.use_standby === false ? 'reject' : (service.on_failure ?? 'direct');
 
 /** The settings that an event of this type may write. */
 export const fieldsWrittenBy = (type: string): readonly SettingField[] =>

@@ -187,6 +187,17 @@ async function showChanged(context: Context, client: Client, answer: Service): P
   await context.output.either(row, () => describe(row, names, context));
 }
 
+/** Tells of the `on_failure` that comes with a change of `use_standby`, unless the command names one. */
+function noteFailureAction({ terminal }: Context, body: Record<string, unknown>, row: Service): void {
+  if (body['on_failure'] !== undefined || row.on_failure !== 'reject') return;
+  if (body['use_standby'] === false)
+    terminal.note(
+      "Note: --no-standby also sets on_failure to 'reject', so that no bypassed traffic takes a standby uplink.",
+    );
+  if (body['use_standby'] === true)
+    terminal.note("Note: on_failure is still 'reject'. To change it, use --on-failure direct.");
+}
+
 export const create: Run = async (context, input) => {
   // Without a source it starts at the default peer, not at whoever answers in its place.
   const client = await (input.text('source-peer') === undefined ? context.hostClient() : context.client());
@@ -195,6 +206,7 @@ export const create: Run = async (context, input) => {
   if (!(await mayChange(context, input, client, change))) return EXIT.success;
   const row = await client.post(change.path, change);
   if (input.text('name') !== undefined) await noteLookalike(context, client, row);
+  noteFailureAction(context, body, row);
   await showChanged(context, client, row);
   return EXIT.success;
 };
@@ -215,6 +227,7 @@ export const update: Run = async (context, input) => {
   const row = await client.put(change.path, change);
   if (input.text('name') !== undefined) await noteLookalike(context, client, row);
   if (input.toggle('locked')) for (const note of await lockNotes(client, row)) context.terminal.note(note);
+  noteFailureAction(context, body, row);
   await showChanged(context, client, row);
   return EXIT.success;
 };

@@ -63,6 +63,8 @@ export const configOf = (row: Partial<Service>): string => {
     locked: _locked,
     // A member before v1.9 may be in the cluster, though at neither end.
     keep_source: _keepSource,
+    traffic_class: _class,
+    use_standby: _useStandby,
     ...config
   } = row;
   return JSON.stringify(config);

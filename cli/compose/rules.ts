@@ -5,7 +5,7 @@ import { checkChoice, destinationOf, isNarrowed } from '../../events/net/route-c
 import { canonicalUplink, type Declared, faultOfUplinks } from '../../events/net/uplinks.ts';
 import { PEER_SETTINGS } from '../../events/peer-settings.ts';
 import { addedOfRoute } from '../../events/route-settings.ts';
-import { peersIn } from '../../events/service-settings.ts';
+import { failureActionOf, peersIn } from '../../events/service-settings.ts';
 import { didYouMean } from '../../events/text/suggest.ts';
 import type { Fault, Range } from './diagnostic.ts';
 import type { ParsedFile, ParsedPeer, ParsedRoute, ParsedService } from './document.ts';
@@ -197,8 +197,16 @@ function checkSettings(service: ParsedService, refuse: Refuse): ServiceSpec {
     refuse(fully_transparent.at, 'fully_transparent needs an enabled interface');
   if (service.complete && lacksInterface && service.routes.length === 0)
     refuse(name.at, `service '${name.value}' carries nothing: it needs an enabled interface or a route`);
+  const { use_standby, on_failure } = service;
+  if (!use_standby.value && on_failure.value === 'direct' && on_failure.at !== service.at)
+    refuse(
+      on_failure.at,
+      "on_failure cannot be 'direct' with 'use_standby: false', because bypassed traffic could take a standby uplink unencrypted; write 'reject', or remove one of the two keys",
+    );
+  const settings = settingsFrom(({ field }) => service[field].value);
   return {
-    ...settingsFrom(({ field }) => service[field].value),
+    ...settings,
+    on_failure: failureActionOf(settings),
     ...(!service.locked.value && service.locked.at !== service.at && { unlocks: true }),
     interface_ipv4: ipv4,
     interface_ipv6: ipv6,

@@ -26,6 +26,8 @@ services:
     #   ipv4: 10.1.0.5/24
     # qos:
     #   bandwidth_limit_mbps: 100   # each direction; 0 is unlimited
+    #   class: low                  # or normal or high: the share of a saturated link
+    # use_standby: false            # never use a standby uplink; implies on_failure: reject
     routes:
       - priority: 100
         dest_cidr: 192.168.100.0/24

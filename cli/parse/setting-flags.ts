@@ -14,6 +14,7 @@ export const flagOf = (row: Row): Flag => ({
   name: row.flag,
   type: typeOf(row),
   summary: row.help,
+  ...(row.default === true && { negated: true }),
   ...(row.placeholder === undefined ? {} : { value: row.placeholder }),
   ...(row.kind === 'choice' && { choices: row.default === null ? [...row.choices, 'any'] : row.choices }),
   ...((row.kind === 'peer' || row.kind === 'peers') && { completes: 'peer' }),

@@ -83,6 +83,12 @@ export const ServiceLockSet = Type.Object(settingSchemas(['locked']), { addition
 export const ServiceKeepSourceSet = Type.Object(settingSchemas(['keep_source']), {
   additionalProperties: false,
 });
+export const ServiceClassSet = Type.Object(settingSchemas(['traffic_class']), {
+  additionalProperties: false,
+});
+export const ServiceStandbyUseSet = Type.Object(settingSchemas(['use_standby']), {
+  additionalProperties: false,
+});
 /** `reason`: the fault of the preferred exits; null on the return to the first. */
 export const ServiceExitChanged = Type.Object(
   {

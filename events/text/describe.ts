@@ -177,6 +177,9 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'service.lock_set': (d, entity, name) => `service ${name(entity)} ${d.locked ? 'locked' : 'unlocked'}`,
   'service.keep_source_set': (d, entity, name) =>
     `service ${name(entity)} shows ${d.keep_source ? "the clients' own addresses" : "the exit's address"}`,
+  'service.class_set': (d, entity, name) => `class of service ${name(entity)} set to ${d.traffic_class}`,
+  'service.standby_use_set': (d, entity, name) =>
+    `service ${name(entity)} ${d.use_standby ? 'may use' : 'never uses'} standby uplinks`,
   'service.flows_reset': (_, entity, name) => `connections of service ${name(entity)} reset`,
   'service.chosen_flows_reset': (d, entity, name) =>
     `connections of service ${name(entity)} reset: ${cidrs(d.source_cidr, d.dest_cidr)}${choiceSuffix(d)}`,

@@ -188,7 +188,13 @@ export interface DesiredFirewall {
   readonly guard_only?: true;
 }
 
-export interface DesiredTproxyService {
+/** The settings that both engines apply to a service's traffic. Each is absent while it has its default. */
+export interface DesiredTreatment {
+  readonly traffic_class?: 'high' | 'low';
+  readonly avoids_standby?: true;
+}
+
+export interface DesiredTproxyService extends DesiredTreatment {
   readonly service_id: ServiceId;
   readonly name: string;
   readonly mark: number;
@@ -214,12 +220,12 @@ export interface DesiredIptun {
   readonly peers: readonly {
     readonly peer_id: PeerId;
     readonly mark: number;
-    readonly services: readonly {
+    readonly services: readonly (DesiredTreatment & {
       readonly service_id: ServiceId;
       readonly bandwidth_limit_mbps: number;
       /** The service uses another exit now. */
       readonly standby?: true;
-    }[];
+    })[];
     /** What its services would bring into the tunnel goes directly now; laid over the views as the same of a service is. */
     readonly rests?: true;
   }[];

@@ -3,14 +3,21 @@ import type { ServiceView, Views } from '../views.ts';
 import { type DesiredIptun, MARK } from './contract.ts';
 import { assignNumbers, markOf } from './marks.ts';
 import { exitsOf, type Relevant } from './relevant.ts';
+import { treatmentOf } from './treatment.ts';
 
 /** One tunnel for each peer at the other end of a service, whichever end is this host. */
 export function deriveIptun(views: Views, { entries, exits }: Relevant): DesiredIptun {
   const byPeer = new Map<PeerId, DesiredIptun['peers'][number]['services'][number][]>();
-  const add = (peer: PeerId, { id, bandwidth_limit_mbps }: ServiceView, standby = false): void => {
+  const add = (peer: PeerId, service: ServiceView, standby = false): void => {
+    const { id, bandwidth_limit_mbps } = service;
     const services = byPeer.get(peer) ?? [];
     byPeer.set(peer, services);
-    services.push({ service_id: id, bandwidth_limit_mbps, ...(standby ? { standby } : {}) });
+    services.push({
+      service_id: id,
+      bandwidth_limit_mbps,
+      ...treatmentOf(service),
+      ...(standby ? { standby } : {}),
+    });
   };
   for (const service of entries)
     for (const [rank, exit] of exitsOf(views, service).entries()) add(exit, service, rank > 0);

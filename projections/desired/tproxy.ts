@@ -8,6 +8,7 @@ import { claimsBehind, keptSourcesAt } from './kept-sources.ts';
 import type { ServiceMarks } from './marks.ts';
 import { matchesTraffic } from './precedence.ts';
 import { exitsOf, type Relevant } from './relevant.ts';
+import { treatmentOf } from './treatment.ts';
 
 /** The services that the TCP engine carries. */
 export function tproxyServices(
@@ -30,6 +31,7 @@ export function tproxyServices(
       kept_sources: service.source_peer_id === local ? shown : (granted?.get(service.source_peer_id) ?? []),
     }),
     bandwidth_limit_mbps: service.bandwidth_limit_mbps,
+    ...treatmentOf(service),
   });
   return {
     entries: relevant.entries.map((service) => {

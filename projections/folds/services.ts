@@ -2,6 +2,7 @@ import type { ServiceId } from '../../events/brand.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import {
   addedValues,
+  failureActionOf,
   fieldsWrittenBy,
   RELEASED_FIELDS,
   SERVICE_FIELDS,
@@ -86,9 +87,11 @@ export class Services implements Collection<ServiceId, ServiceView> {
     return listDigest(
       this.#live.entries.map((entry) => {
         const r = row(entry);
+        // Older peers do not know `use_standby`, so the digest has the stored action.
+        const stored = entry.registers.values.on_failure ?? 'direct';
         entry.digest ??= rowDigest([
           r.id,
-          ...RELEASED_FIELDS.map((field) => r[field]),
+          ...RELEASED_FIELDS.map((field) => (field === 'on_failure' ? stored : r[field])),
           r.created_hlc,
           r.updated_at,
           r.version,
@@ -161,7 +164,7 @@ function row(entry: Entry): ServiceView {
     desired_ipv6_cidr: values.desired_ipv6_cidr,
     fully_transparent: values.fully_transparent,
     bandwidth_limit_mbps: values.bandwidth_limit_mbps,
-    on_failure: values.on_failure ?? 'direct',
+    on_failure: failureActionOf(values),
     ...addedValues(values),
     created_at: timeOf(created.hlc),
     updated_at: timeOf((entry.latest ?? created).hlc),

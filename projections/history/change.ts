@@ -69,6 +69,8 @@ const ADDED_SINCE_1_8 = [
   'history.rewound',
   'history.change_dropped',
   'service.keep_source_set',
+  'service.class_set',
+  'service.standby_use_set',
   'peer.client_networks_set',
   'invitation.client_networks_set',
 ];

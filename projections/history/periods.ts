@@ -64,7 +64,13 @@ const MEMBERSHIP = [
   ...['cluster.created', 'cluster.initialised', 'license.installed'],
   ...['peer.registered', 'peer.admitted', 'peer.left', 'peer.removed'],
 ];
-const SETTINGS = ['service.created', 'service.updated', 'service.fallbacks_set', 'service.deleted'];
+const SETTINGS = [
+  'service.created',
+  'service.updated',
+  'service.fallbacks_set',
+  'service.standby_use_set',
+  'service.deleted',
+];
 /** Each list is one state, which its last event sets. */
 const OUTAGES = [
   ['service.unreachable', 'service.reachable'],

@@ -19,7 +19,7 @@ const MAX_COMPARISONS = 5_000_000;
 /** These events end connections, and change no setting. */
 const RESETS = ['service.flows_reset', 'service.chosen_flows_reset'];
 
-const serviceOf = ({ entity, data }: AnyNewEvent): string =>
+export const serviceOf = ({ entity, data }: AnyNewEvent): string =>
   'service_id' in data ? String(data.service_id) : entity;
 
 /** The routes that the events add or change, as they will be. */

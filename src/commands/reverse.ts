@@ -5,6 +5,7 @@ import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { prefixLength, widerNetworks, withoutNetworks } from '../../events/net/cidr.ts';
 import { choiceText, destinationOf, isNarrowed, isWithin } from '../../events/net/route-choice.ts';
+import { addedValues } from '../../events/service-settings.ts';
 import { isPause, type Work } from '../../events/slices.ts';
 import { matchesTraffic } from '../../projections/desired/precedence.ts';
 import { clientNetworks } from '../../projections/desired/site-networks.ts';
@@ -63,15 +64,15 @@ export function* decideReverseService(
     return { events: [...(added ? added.events : []), ...granted], result: reverse.id };
   }
 
-  const { transport_type, bandwidth_limit_mbps, on_failure, fully_transparent, keep_source, locked } =
-    service;
+  const { transport_type, bandwidth_limit_mbps, on_failure, fully_transparent, keep_source } = service;
+  // The fallback exits belong to one direction.
+  const { fallback_peer_ids: _, ...inherited } = addedValues(service);
   const settings = {
     transport_type,
     bandwidth_limit_mbps,
     on_failure,
     fully_transparent,
-    ...(keep_source && { keep_source }),
-    ...(locked && { locked }),
+    ...inherited,
   };
   const ends = { source_peer_id: service.target_peer_id, target_peer_id: service.source_peer_id };
   const staged = stageViews(views);

@@ -54,7 +54,7 @@ export function decideCreateService(
     ...defaults,
     name: id,
     source_peer_id: context.localPeer,
-    ...canonical(command),
+    ...withImplied(canonical(command)),
   } as Settings;
   checkRules(views, id, settings, new Set(Object.keys(settings)));
   if (settings.locked) requireLocksPossible(views, context);
@@ -78,12 +78,14 @@ export function decideUpdateService(
 ): Decision<ServiceId> {
   requireChangeable(views, context);
   const service = requireService(views, id);
-  const settings = { ...service, ...canonical(command) };
+  const settings = { ...service, ...withImplied(canonical(command)) };
   const changed = new Set(
     SETTINGS.filter(
       ({ field, default: unset }) => !sameValue(settings[field] ?? unset, service[field] ?? unset),
     ).map(({ field }) => field),
   );
+  // The stored action may differ from the one in force (`failureActionOf`), and must not reappear with the standbys.
+  if (changed.has('use_standby')) changed.add('on_failure');
   if (changed.size > 0) checkRules(views, id, settings, changed);
   if (settings.locked && changed.has('locked')) requireLocksPossible(views, context);
   requireNarrowingAtNewEnds(views, service, settings);
@@ -170,6 +172,12 @@ function checkRules(views: Views, id: ServiceId, settings: Settings, changed: Re
   if (settings.fully_transparent && !settings.requires_interface) {
     fault('fully_transparent', 'needs requires_interface');
   }
+  if (settings.use_standby === false && settings.on_failure === 'direct') {
+    fault(
+      'on_failure',
+      "cannot be 'direct' with --no-standby, because bypassed traffic could take a standby uplink unencrypted. Use 'reject', or allow standby uplinks with --standby",
+    );
+  }
   const [first] = faults;
   if (first !== undefined) {
     throw new ArcticError('INVALID_REQUEST', `${first.pointer.slice(1)} ${first.message}.`, faults);
@@ -224,6 +232,9 @@ function requireSupport(views: Views, settings: Settings, changed: ReadonlySet<s
     requireFeature(peers, added.feature);
   }
 }
+
+const withImplied = (command: ServiceChange): ServiceChange =>
+  command.use_standby === false ? { on_failure: 'reject', ...command } : command;
 
 /** The settings that a command gives, with addresses in canonical form. */
 const canonical = (command: ServiceChange): ServiceChange =>

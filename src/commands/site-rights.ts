@@ -10,6 +10,7 @@ import type { Views } from '../../projections/views.ts';
 import { limitedRefusal, requireLicense } from './gate.ts';
 import { requiringUnlocked } from './locks.ts';
 import { requirePeer } from './peers.ts';
+import { requiringFairUse } from './site-fair-use.ts';
 import { wayBackEvents } from './site-way-back.ts';
 
 /** Linux connects these addresses to its own loopback. An exit dials them only for a route that names them. */
@@ -180,6 +181,8 @@ export function* requiringSiteRights(views: Views, site: PeerId, events: readonl
         requireOwn(event.data.service_id);
         break;
       case 'service.keep_source_set':
+      case 'service.class_set':
+      case 'service.standby_use_set':
       case 'service.deleted':
       case 'service.flows_reset':
       case 'service.chosen_flows_reset':
@@ -192,4 +195,5 @@ export function* requiringSiteRights(views: Views, site: PeerId, events: readonl
     }
   }
   yield* requiringUnlocked(views, site, events);
+  yield* requiringFairUse(views, site, events);
 }

@@ -12,6 +12,11 @@ import type { Views } from '../../projections/views.ts';
 import { limitedRefusal } from './gate.ts';
 import { requirePeer } from './peers.ts';
 
+const mayInherit = (event: AnyNewEvent): boolean =>
+  event.type === 'service.class_set'
+    ? event.data.traffic_class !== 'high'
+    : event.type === 'service.keep_source_set' || event.type === 'service.standby_use_set';
+
 /** The events of a site's request that make such a service. Throws if they go beyond the site's networks or its reach. */
 export function* wayBackEvents(
   views: Views,
@@ -56,9 +61,7 @@ export function* wayBackEvents(
       if (event.type === 'route.include_local_set')
         return event.data.service_id === created.entity && !event.data.include_local;
       if (!addsRoute(event))
-        return (
-          event === created || (event.type === 'service.keep_source_set' && event.entity === created.entity)
-        );
+        return event === created || (event.entity === created.entity && mayInherit(event));
       if (event.data.service_id !== created.entity) return false;
       if (covers(own, destinationOf(event.data)) && covers(reach, event.data.source_cidr)) return true;
       throw refuse('may create a service only from networks in its reach to its own client networks');

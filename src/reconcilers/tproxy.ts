@@ -15,6 +15,7 @@ import type {
 import { compareItems, describePaths, isSameRoutes } from './compare-items.ts';
 import type { Reconciler } from './contract.ts';
 import type { PlanWithProblems } from './pass.ts';
+import { describeTreatment, toTreatment } from './treatment.ts';
 
 export interface TproxyDeps {
   readonly engine: Pick<TproxyEngine, 'configure' | 'configured'>;
@@ -147,6 +148,7 @@ const toService = (service: DesiredTproxyService): TproxyService => ({
   fullyTransparent: service.fully_transparent || service.kept_sources !== undefined,
   ...(service.kept_sources && { keptSources: service.kept_sources }),
   limitBitsPerSecond: Math.round(service.bandwidth_limit_mbps * 1e6),
+  ...toTreatment(service),
 });
 
 const named = (side: 'entry' | 'exit') => (one: TproxyService) => ({
@@ -163,6 +165,7 @@ const describeService = (one: TproxyService): string =>
     one.fullyTransparent ? 'transparent' : '',
     one.keptSources ? `sources ${one.keptSources.join(' ') || 'none'}` : '',
     one.limitBitsPerSecond > 0 ? `limit ${one.limitBitsPerSecond} bit/s` : '',
+    describeTreatment(one),
   ]
     .filter((part) => part !== '')
     .join(', ');

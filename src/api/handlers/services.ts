@@ -5,7 +5,7 @@ import type { ServiceId } from '../../../events/brand.ts';
 import { PeerIdField } from '../../../events/catalogue/fields.ts';
 import { ArcticError } from '../../../events/errors.ts';
 import { addsRoute } from '../../../events/log/outline.ts';
-import { routeWithoutAdded, withoutAdded } from '../../../events/service-settings.ts';
+import { addedValues, routeWithoutAdded, withoutAdded } from '../../../events/service-settings.ts';
 import type { ServiceView } from '../../../projections/views.ts';
 import type { DecisionContext } from '../../commands/decision.ts';
 import type { FlowEffect } from '../../commands/flows.ts';
@@ -59,20 +59,15 @@ function presenter(
   const minor = Number(/^arctic-cli\/v1\.(\d+)\./.exec(headers['user-agent'] ?? '')?.[1]);
   return (service) => {
     const routes = query.routes === false ? [] : context.views.routes.ofService(service.id);
-    const { deviations, verdict, locked, keep_source, ...released } = serviceResource(
-      context,
-      service,
-      tunnels,
-      routes,
-      nowOf,
-    );
+    const { deviations, verdict, locked, keep_source, traffic_class, use_standby, ...released } =
+      serviceResource(context, service, tunnels, routes, nowOf);
     // An older `compose apply` would take the fields that it does not know for a difference between hosts, and wait.
     const resource = {
       ...released,
       ...(deviations && !(minor < 7) && { deviations }),
       ...(!(minor < 8) && { verdict }),
       ...(locked && !(minor < 8) && { locked }),
-      ...(keep_source && !(minor < 9) && { keep_source }),
+      ...(!(minor < 9) && addedValues({ keep_source, traffic_class, use_standby })),
     };
     if (minor !== 4) return resource;
     // `compose apply` of v1.4 waits until all peers give the same answer, older peers included.

@@ -7,6 +7,7 @@ import type { EnginePath, EngineRoutes } from '../../engines/contract.ts';
 import type { TunnelConfig } from '../../engines/iptun/contract.ts';
 import { hostWord } from '../../kernel/nft/expressions.ts';
 import { agree, type MapValues } from '../firewall/route-maps.ts';
+import { toTreatment } from '../treatment.ts';
 import { type DesiredTunnels, deviceName } from './desired.ts';
 
 export type EndpointOf = (peer: PeerId) => { readonly host: string; readonly port: number } | undefined;
@@ -34,6 +35,9 @@ function peersOf(
           serviceId: one.service_id,
           bitsPerSecond: Math.round(one.bandwidth_limit_mbps * 1e6),
         })),
+      treatments: services
+        .filter((one) => one.traffic_class || one.avoids_standby)
+        .map((one) => ({ serviceId: one.service_id, ...toTreatment(one) })),
     };
   });
 }
@@ -89,17 +93,20 @@ export function createTunnelConfig(endpointOf: EndpointOf, pathsOf?: PathsOf) {
     tunnels = values;
     const entering = yield* routesByTunnel(firewall.classes);
     return {
-      peers: peers(iptun, firewall.services, tproxy.exits).map(({ peerId, mark, entry, exit, limits }) => ({
-        peerId,
-        device: deviceName(mark),
-        endpoint: endpointOf(peerId),
-        ...pathsField(peerId),
-        policy: {
-          entries: { fallback: entry, classes: entering.get(hostWord(mark)) ?? [] },
-          exits: { fallback: exit, classes: tproxy.routes.get(peerId) ?? [] },
-        },
-        limits,
-      })),
+      peers: peers(iptun, firewall.services, tproxy.exits).map(
+        ({ peerId, mark, entry, exit, limits, treatments }) => ({
+          peerId,
+          device: deviceName(mark),
+          endpoint: endpointOf(peerId),
+          ...pathsField(peerId),
+          policy: {
+            entries: { fallback: entry, classes: entering.get(hostWord(mark)) ?? [] },
+            exits: { fallback: exit, classes: tproxy.routes.get(peerId) ?? [] },
+          },
+          limits,
+          ...(treatments.length > 0 && { treatments }),
+        }),
+      ),
     };
   };
 }

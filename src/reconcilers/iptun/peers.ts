@@ -3,6 +3,7 @@ import { sizeOf } from '../../../projections/desired/route-table.ts';
 import type { TunnelConfig, TunnelPeer, TunnelPeerStats, TunnelSide } from '../../engines/iptun/contract.ts';
 import { compareItems, describePaths, isSameRoutes } from '../compare-items.ts';
 import type { ServiceReconcileStatus } from '../contract.ts';
+import { describeTreatment } from '../treatment.ts';
 
 /** Applied, with how the tunnel stands: `handshake 12 s ago, 10.0.0.2:51840, 120 B out, 240 B in, 0 lost`. */
 export function appliedStatus(stats: TunnelPeerStats): ServiceReconcileStatus {
@@ -65,7 +66,7 @@ export function planPeers(desired: TunnelConfig, observed: TunnelConfig) {
   return { differences, config, meanwhile };
 }
 
-function describePeer({ device, endpoint, paths, policy, limits }: TunnelPeer): string {
+function describePeer({ device, endpoint, paths, policy, limits, treatments = [] }: TunnelPeer): string {
   const routes = sizeOf(policy.entries.classes) + sizeOf(policy.exits.classes);
   const where = endpoint === undefined ? 'address not known' : `${endpoint.host} port ${endpoint.port}`;
   return [
@@ -73,5 +74,6 @@ function describePeer({ device, endpoint, paths, policy, limits }: TunnelPeer): 
     ...describePaths(paths),
     `${routes} routes`,
     ...limits.map(({ serviceId, bitsPerSecond }) => `${serviceId} limited to ${bitsPerSecond} bit/s`),
+    ...treatments.map((one) => `${one.serviceId} with ${describeTreatment(one)}`),
   ].join(', ');
 }

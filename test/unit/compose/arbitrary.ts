@@ -111,6 +111,8 @@ const servicesOf = (
         fallback_peers: target % 2 === 0 ? [] : peers.filter((_, at) => at !== from && at !== to),
         locked: false,
         keep_source: false,
+        qos_class: (['normal', 'high', 'low'] as const)[source % 3] ?? 'normal',
+        use_standby: body.on_failure === 'direct' || target % 3 > 0,
         fully_transparent: transparent && interface_enabled && body.transport_type === 'tcp',
         interface_enabled,
         interface_ipv4: interface_enabled ? free(source_peer, ipv4) : null,
