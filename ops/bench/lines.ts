@@ -16,6 +16,7 @@ import { parseArgs } from 'node:util';
 import type { LinkOptions } from '../lab/lab.ts';
 import { requirePrograms } from '../lab/packages.ts';
 import { parseCapacity } from './lines/capacity.ts';
+import { CLASS_LOADS } from './lines/classes.ts';
 import { LINES, playing, runsAlone, vehicle } from './lines/kinds.ts';
 import { installPrograms, PROGRAMS } from './lines/programs.ts';
 import { choose, createSlots, measureRound, wholeNumber } from './lines/rounds.ts';
@@ -74,7 +75,7 @@ function knownLines(): Readonly<Record<string, LinkOptions>> {
 
 const [seconds, rounds, sideBySide] = [count('seconds'), count('rounds'), count('side-by-side')];
 const ways = choose('ways', options, Object.fromEntries(WAYS.map((way) => [way, way]))).map(([way]) => way);
-const works = choose('works', options, { ...LOADS, ...PROGRAMS });
+const works = choose('works', options, { ...LOADS, ...CLASS_LOADS, ...PROGRAMS });
 const worksOn = (line: string) => works.filter(([work]) => work in PROGRAMS === (line === 'programs'));
 const lines = choose('lines', options, knownLines()).filter(([line]) => worksOn(line).length > 0);
 if (options.list) process.exit();
@@ -90,12 +91,15 @@ async function play(group: typeof lines, width: number): Promise<void> {
   const labs = await Promise.all(
     group.flatMap(([line, link]) =>
       ways.map(async (way) => {
-        const rows = worksOn(line).map(([work, { run }]) => ({
-          run,
-          result: { line, way, work, rounds: [] } as Result,
-        }));
+        const rows = worksOn(line)
+          .filter(([, { skips }]) => !skips?.includes(way))
+          .map(([name, work]) => ({ work, result: { line, way, work: name, rounds: [] } as Result }));
         results.push(...rows.map(({ result }) => result));
-        return { rows, sites: await setUp(() => createSites(way, link, program)) };
+        return setUp(async () => {
+          const sites = await createSites(way, link, program);
+          for (const prepare of new Set(rows.map(({ work }) => work.prepare))) await prepare?.(sites);
+          return { rows, sites };
+        });
       }),
     ),
   );
@@ -103,16 +107,15 @@ async function play(group: typeof lines, width: number): Promise<void> {
   await Promise.all(
     labs.map(async ({ rows, sites }) => {
       for (let round = 0; round < rounds; round += 1) {
-        for (const { run, result } of rows) {
+        for (const { work, result } of rows) {
           if (result.work === 'idle' && round > 0) continue;
           await sites.drain();
           const job = async (): Promise<void> => {
             sites.lab.rewindLink();
-            await measureRound(result, () => run(sites, seconds));
+            await measureRound(result, () => work.run(sites, seconds));
             if (options.json !== undefined) writeFileSync(options.json, JSON.stringify({ seconds, results }));
           };
-          // An idle line costs no CPU, and needs no slot.
-          await (result.work === 'idle' ? job() : measure(job));
+          await measure(job, work.weight?.(sites));
         }
       }
     }),

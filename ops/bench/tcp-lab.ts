@@ -66,7 +66,8 @@ const PEERS = {
 
 export type PeerName = keyof typeof PEERS;
 
-function cpuSeconds(roots: readonly number[]): number {
+/** The CPU time of these processes and their children. */
+export function cpuSeconds(roots: readonly number[]): number {
   const parents = new Map<number, { readonly parent: number; readonly ticks: number }>();
   for (const entry of readdirSync('/proc')) {
     if (!/^\d+$/.test(entry)) continue;
@@ -89,17 +90,28 @@ function cpuSeconds(roots: readonly number[]): number {
 
 export type Transport = keyof typeof TARGETS;
 
-export async function addService(cluster: TestCluster, transport: string, target: string): Promise<void> {
+/** `target`: an IPv4 address or network. `settings`: more fields of the service. */
+export async function addService(
+  cluster: TestCluster,
+  transport: string,
+  target: string,
+  settings: object = {},
+): Promise<void> {
   const [entry, exit] = [cluster.member(0), cluster.member(1)];
   const created = await entry.agent.request('POST', '/v1/services', {
     token: entry.token,
-    body: { name: `bench-${transport}`, target_peer_id: exit.identity.peer_id, transport_type: transport },
+    body: {
+      name: `bench-${transport}`,
+      target_peer_id: exit.identity.peer_id,
+      transport_type: transport,
+      ...settings,
+    },
   });
   if (created.status !== 201) throw new Error(`service: ${created.status} ${created.text}`);
   const { id } = created.json<{ id: string }>();
   const routed = await entry.agent.request('POST', `/v1/services/${id}/routes`, {
     token: entry.token,
-    body: { routes: [{ priority: 100, dest_cidr: `${target}/32` }] },
+    body: { routes: [{ priority: 100, dest_cidr: target.includes('/') ? target : `${target}/32` }] },
   });
   if (routed.status !== 201) throw new Error(`route: ${routed.status} ${routed.text}`);
   await untilApplied(cluster, id);

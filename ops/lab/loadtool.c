@@ -4,7 +4,7 @@
 //   loadtool down ADDRESS PORT FLOWS SECONDS [WARMUP]            bulk from the server
 //   loadtool drain ADDRESS PORT FLOWS SECONDS [WARMUP]           the same, but neither end copies the bytes
 //   loadtool up   ADDRESS PORT FLOWS SECONDS [WARMUP]            bulk to the server, counted as the client's writes
-//   loadtool rr   ADDRESS PORT FLOWS SECONDS REQUEST RESPONSE    ping-pong on open connections
+//   loadtool rr   ADDRESS PORT FLOWS SECONDS REQUEST RESPONSE    ping-pong on open connections; a further COUNT limits the exchanges
 //   loadtool crr  ADDRESS PORT FLOWS SECONDS REQUEST RESPONSE    connect, request, response, close
 //   loadtool get  ADDRESS PORT BYTES COUNT                       fetches of BYTES, each on a new connection
 //
@@ -182,7 +182,7 @@ static void serve(int port) {
 static struct addrinfo* target;
 static struct demand demand;
 static int reconnects;
-static uint64_t *samples, sample_count, errors, total;
+static uint64_t *samples, sample_count, errors, total, max_exchanges = UINT64_MAX;
 
 static void add_sample(uint64_t nanoseconds) {
   if (sample_count < MAX_SAMPLES) samples[sample_count++] = nanoseconds;
@@ -201,8 +201,8 @@ static double sample_at(double share) {
 static void print_latencies(const char* mode, double seconds) {
   qsort(samples, sample_count, sizeof *samples, by_size);
   printf("{\"mode\":\"%s\",\"ops\":%" PRIu64 ",\"ops_s\":%.1f,\"p50_us\":%.1f,\"p99_us\":%.1f,\"max_us\":%.1f,"
-         "\"errors\":%" PRIu64 "}\n",
-         mode, sample_count, (double)sample_count / seconds, sample_at(0.5), sample_at(0.99), sample_at(1), errors);
+         "\"errors\":%" PRIu64 ",\"seconds\":%.3f}\n",
+         mode, sample_count, (double)sample_count / seconds, sample_at(0.5), sample_at(0.99), sample_at(1), errors, seconds);
 }
 
 static void open_connection(struct connection* c) {
@@ -249,6 +249,7 @@ static void client_input(struct connection* c) {
   if (c->pending < demand.response) return;
   c->pending = 0;
   add_sample(now() - c->begun);
+  if (sample_count >= max_exchanges) return;
   if (reconnects) {
     drop(c);
     open_connection(c);
@@ -291,7 +292,7 @@ static void load(const char* mode, int flows, double seconds, double warmup) {
   uint64_t counted_from = begun, base = 0;
   int warmed = warmup <= 0;
   for (int i = 0; i < flows; i++) open_connection(&all[i]);
-  for (uint64_t t = now(); t < end; t = now()) {
+  for (uint64_t t = now(); t < end && sample_count < max_exchanges; t = now()) {
     if (!warmed && t >= warm) {
       warmed = 1;
       base = total;
@@ -338,7 +339,7 @@ static void get(uint64_t bytes, int count) {
 static int usage(void) {
   fprintf(stderr, "usage: loadtool serve PORT\n"
                   "       loadtool down|drain|up ADDRESS PORT FLOWS SECONDS [WARMUP]\n"
-                  "       loadtool rr|crr ADDRESS PORT FLOWS SECONDS REQUEST RESPONSE\n"
+                  "       loadtool rr|crr ADDRESS PORT FLOWS SECONDS REQUEST RESPONSE [COUNT]\n"
                   "       loadtool get ADDRESS PORT BYTES COUNT\n");
   return 2;
 }
@@ -369,7 +370,8 @@ int main(int argc, char** argv) {
     demand.mode = !strcmp(mode, "up") ? UP : !strcmp(mode, "down") ? DOWN : DRAIN;
     warmup = argc > 6 ? atof(argv[6]) : 0;
   } else {
-    if (argc != 8) return usage();
+    if (argc != 8 && argc != 9) return usage();
+    if (argc == 9) max_exchanges = strtoull(argv[8], NULL, 10);
     demand.mode = REQUESTS;
     demand.request = (uint32_t)atoi(argv[6]);
     demand.response = (uint32_t)atoi(argv[7]);

@@ -3,6 +3,8 @@ import type { LinkOptions } from '../../lab/lab.ts';
 import { drawVehicle, meanMbit } from './capacity.ts';
 
 export const LINES: Readonly<Record<string, LinkOptions>> = {
+  clean: { rateMbit: 100, delayMs: 15, queueMs: 50 },
+  long: { rateMbit: 50, delayMs: 75, lossPercent: 1, queueMs: 100 },
   dsl: { rateMbit: 30, upMbit: 6, delayMs: 15, queueMs: 300 },
   shallow: { rateMbit: 50, delayMs: 40, queueMs: 10 },
   policed: { rateMbit: 30, delayMs: 30, policerKb: 200 },
@@ -38,6 +40,7 @@ export const LINES: Readonly<Record<string, LinkOptions>> = {
   geo: { rateMbit: 30, upMbit: 3, delayMs: 300, jitterMs: 10, lossPercent: 0.3, queueMs: 400 },
   thin: { rateMbit: 2, upMbit: 0.5, delayMs: 125, lossPercent: 1, queueMs: 500 },
   ocean: { rateMbit: 300, delayMs: 140, lossPercent: 0.1, queueMs: 50 },
+  fast: { rateMbit: 500, delayMs: 75, lossPercent: 0.01, queueMs: 50 },
   programs: { rateMbit: 100, delayMs: 75, lossPercent: 0.5, queueMs: 50 },
 };
 

@@ -22,17 +22,33 @@ export function choose<Option extends string, T>(
   return Object.entries(all).filter(([name]) => wanted.includes(name));
 }
 
-/** Runs at most `size` jobs at once, in the order of their arrival. */
-export function createSlots(size: number): <T>(job: () => Promise<T>) => Promise<T> {
-  const waiting: (() => void)[] = [];
-  let free = size;
-  return async (job) => {
-    if (free > 0) free -= 1;
-    else await new Promise<void>((wake) => waiting.push(wake));
+interface Ticket {
+  readonly weight: number;
+  start(own: Ticket): void;
+}
+
+/** Starts jobs in the order of their arrival, while their weights add up to at most `size`. A job of weight 0 never waits. */
+export function createSlots(size: number): <T>(job: () => Promise<T>, weight?: number) => Promise<T> {
+  const waiting: Ticket[] = [];
+  const running = new Set<Ticket>();
+  function admit(): void {
+    for (let next = waiting[0]; next !== undefined; next = waiting[0]) {
+      const used = [...running].reduce((sum, { weight }) => sum + weight, 0);
+      if (used > 0 && used + next.weight > size) return;
+      waiting.shift();
+      running.add(next);
+      next.start(next);
+    }
+  }
+  return async (job, weight = 1) => {
+    if (weight === 0) return job();
+    const ticket = await new Promise<Ticket>((start) => {
+      waiting.push({ weight, start });
+      admit();
+    });
     return job().finally(() => {
-      const next = waiting.shift();
-      if (next === undefined) free += 1;
-      else next();
+      running.delete(ticket);
+      admit();
     });
   };
 }

@@ -1,29 +1,39 @@
 /** Two sites on one emulated line, with one way between them. No two ways share a line or an agent. */
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { createCluster, eventually } from '../../../test/e2e/scenes/cluster.ts';
+import { createCluster, eventually, type TestCluster } from '../../../test/e2e/scenes/cluster.ts';
 import { compileTool, preloadTool } from '../../lab/build-tools.ts';
-import { createLab, type ExecResult, type Lab, type LabProcess, type LinkOptions } from '../../lab/lab.ts';
+import {
+  createLab,
+  type ExecResult,
+  type Lab,
+  type LabProcess,
+  type LinkOptions,
+  SERVER_NETWORK,
+} from '../../lab/lab.ts';
 import { watchLine } from '../../lab/line-counters.ts';
 import { writeSysctls } from '../../lab/namespaces.ts';
 import { addSecondClient } from '../../lab/second-client.ts';
 import { addService } from '../tcp-lab.ts';
 import { kcptun } from '../tcp-peers.ts';
 
-const TRANSPORTS = ['tcp', 'kcp', 'auto'];
+export const TRANSPORTS = ['tcp', 'kcp', 'auto'];
 export const WAYS = ['cubic', 'bbr', 'bbr-tuned', 'kcptun', ...TRANSPORTS];
 
 export const SERVER = '10.91.3.2';
 /** The server's second address, which no service routes. */
 const BYPASS = '10.91.3.3';
-const ENTRY = '10.91.1.1';
-const LOAD_PORT = 9_000;
+export const ENTRY = '10.91.1.1';
+export const LOAD_PORT = 9_000;
 const NEIGHBOUR_PORT = 9_001;
 const SECOND_PORT = 9_002;
 const TUNED_BUFFERS = {
   'net.ipv4.tcp_rmem': '4096 131072 67108864',
   'net.ipv4.tcp_wmem': '4096 16384 67108864',
 };
+/** On the exit, drops client packets that bypass the way under test. */
+const NO_BYPASS = `table ip no_bypass { chain in { type filter hook prerouting priority -500;
+  iifname wan0 ip daddr ${SERVER_NETWORK.ipv4} ip daddr != ${BYPASS} drop; }; }`;
 /** Bytes a millisecond. The slowest line carries 62 under load. */
 const QUIET_RATE = 20;
 
@@ -36,22 +46,30 @@ export interface Load {
   readonly ops: number;
   readonly p50_us: number;
   readonly errors: number;
+  readonly seconds: number;
 }
 
 export interface Sites {
   readonly lab: Lab;
+  readonly way: string;
   readonly link: LinkOptions;
+  /** Only for Arctic's ways. */
+  readonly cluster?: TestCluster;
   /** Starts a program on the server. Returns the endpoint at which the client reaches its port by this way. */
   serve(port: number, argv: readonly string[]): Promise<Endpoint>;
   /** Runs a program on the client. A failure is a result. */
   run(argv: readonly string[], seconds: number): Promise<ExecResult>;
   load(mode: string, ...what: readonly number[]): Promise<Load>;
+  /** The same to another endpoint. */
+  loadAt(to: Endpoint, mode: string, ...what: readonly number[]): Promise<Load>;
   /** The same from another address. */
   secondLoad(mode: string, ...what: readonly number[]): Promise<Load>;
   /** One direct cubic download. */
   neighbour(seconds: number): Promise<Load>;
   /** Bytes that the exit has put on the line, with IP headers and with those that the line dropped. */
   sent(): number;
+  /** The same for the entry. */
+  sentByEntry(): number;
   /** Bytes that the load server has read. */
   uploaded(): number;
   /** Waits for the line to be quiet, for a minute at most. */
@@ -64,19 +82,16 @@ function kcptunWindows({ rateMbit, upMbit = rateMbit, delayMs }: LinkOptions): {
   return { down: packets(rateMbit), up: packets(upMbit) };
 }
 
-async function createHosts(way: string, link: LinkOptions, program: string | undefined): Promise<Lab> {
-  if (!TRANSPORTS.includes(way)) return createLab({ link });
+/** `program`: another `arctic` than that of this tree. A lab that fails here is removed when the process ends. */
+export async function createSites(way: string, link: LinkOptions, program?: string): Promise<Sites> {
+  if (!TRANSPORTS.includes(way)) return equipSites(await createLab({ link }), way, link);
   const cluster = await createCluster({
     link,
     ...(program === undefined ? {} : { programOf: async () => [program] }),
   });
   await addService(cluster, way, SERVER);
-  return cluster.lab;
-}
-
-/** `program`: another `arctic` than that of this tree. A lab that fails here is removed when the process ends. */
-export async function createSites(way: string, link: LinkOptions, program?: string): Promise<Sites> {
-  return equipSites(await createHosts(way, link, program), way, link);
+  await cluster.lab.exec('exit', ['nft', NO_BYPASS]);
+  return { ...(await equipSites(cluster.lab, way, link)), cluster };
 }
 
 /** Starts the servers of the loads. */
@@ -90,6 +105,7 @@ export async function equipSites(lab: Lab, way: string, link: LinkOptions): Prom
     ...(way.endsWith('mptcp') && { TCP_MULTIPATH: '1' }),
   };
   const counters = await watchLine(lab, 'exit');
+  const entryCounters = await watchLine(lab, 'entry');
   await lab.exec('server', ['ip', 'address', 'add', `${BYPASS}/24`, 'dev', 'eth0']);
   for (const host of ['client', 'server']) {
     await writeSysctls(lab.host(host).namespace, {
@@ -151,14 +167,17 @@ export async function equipSites(lab: Lab, way: string, link: LinkOptions): Prom
   const secondTarget = await reach(SECOND_PORT);
   return {
     lab,
+    way,
     link,
     run,
     drain,
     serve: (port, argv) => listen(port, argv).then(() => reach(port)),
     load: (mode, ...what) => load(target, mode, what),
+    loadAt: (to, mode, ...what) => load(to, mode, what),
     secondLoad: (mode, ...what) => load(secondTarget, mode, what),
     neighbour: (seconds) => load([BYPASS, NEIGHBOUR_PORT], 'down', [1, seconds], cubic),
     sent: () => counters().sent,
+    sentByEntry: () => entryCounters().sent,
     uploaded: () => Number(/rchar: (\d+)/.exec(readFileSync(`/proc/${server.pid}/io`, 'utf8'))?.[1]),
   };
 }

@@ -17,9 +17,15 @@ export interface Reference {
   readonly of: (...figures: number[]) => number;
 }
 
-const beside = (way: string): readonly Reference[] => [{ name: way, ways: [way], of: Math.max }];
+const beside = (...ways: string[]): readonly Reference[] =>
+  ways.map((way) => ({ name: way, ways: [way], of: Math.max }));
+/** These columns also show each round. */
 const REFERENCES: Readonly<Record<string, readonly Reference[]>> = {
-  'down, Mbit/s': beside('bbr'),
+  'down, Mbit/s': beside('bbr', 'bbr-tuned'),
+  'CPU, s/GB': beside('bbr-tuned'),
+  'both directions, kB': beside('bbr'),
+  'share of the one': [],
+  'added p50, ms': [],
   'up, Mbit/s': beside('bbr'),
   'time, s': beside('bbr'),
   'neighbour, Mbit/s': beside('cubic'),
@@ -37,11 +43,11 @@ function cells(
   result: Result,
   column: string,
   all: readonly Result[],
-  references: readonly Reference[] = [],
+  references: readonly Reference[] | undefined,
 ): string[] {
   const values = valuesOf(result, column);
   if (column === 'errors') return [String(values.reduce((sum, value) => sum + value, 0))];
-  if (references.length === 0) return [show(median(values))];
+  if (references === undefined) return [show(median(values))];
   const ratioTo = ({ ways, of }: Reference): string => {
     const theirs = ways.map((name) =>
       valuesOf(
@@ -61,14 +67,18 @@ function cells(
 export function table(results: readonly Result[], references = REFERENCES): string {
   const names = Object.keys(results[0]?.rounds[0] ?? {});
   const columns = names.sort((a, b) => Number(a === 'errors') - Number(b === 'errors'));
-  const head = columns.flatMap((name) => [name, ...(references[name] ?? []).map((one) => `to ${one.name}`)]);
+  const referencesOf = (column: string): Reference[] =>
+    (references[column] ?? []).filter(({ ways }) =>
+      ways.every((name) => results.some(({ way }) => way === name)),
+    );
+  const head = columns.flatMap((name) => [name, ...referencesOf(name).map((one) => `to ${one.name}`)]);
   return [
     ['line', 'way', ...head],
     ['---', '---', ...head.map(() => '---')],
     ...results.map((one) => [
       one.line,
       one.way,
-      ...columns.flatMap((name) => cells(one, name, results, references[name])),
+      ...columns.flatMap((name) => cells(one, name, results, references[name] && referencesOf(name))),
     ]),
   ]
     .map((row) => `| ${row.join(' | ')} |`)
