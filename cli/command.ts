@@ -13,6 +13,11 @@ export interface Example {
 /** Runs one command and answers its exit code; a refusal is thrown. */
 export type Run = (context: Context, input: Input) => Promise<number>;
 
+interface Legend {
+  readonly title: string;
+  readonly rows: readonly (readonly [term: string, meaning: string])[];
+}
+
 /**
  * One command as data. The program, its help, the completion scripts and the man page all come from the same table,
  * and `load` brings in the code only when the command runs, so that `arctic version` does not pay for the rest.
@@ -23,6 +28,8 @@ export interface Command {
   readonly aliases?: readonly string[];
   readonly summary: string;
   readonly description?: string;
+  /** Explains the columns or values of the output. */
+  readonly legends?: readonly Legend[];
   readonly args?: readonly Argument[];
   readonly flags?: readonly Flag[];
   readonly examples: readonly Example[];

@@ -140,7 +140,12 @@ export const CATALOGUE = {
     'The first peer was bootstrapped, which created the cluster.',
     'joining',
   ),
-  'cluster.initialised': row('config', 1, ClusterInitialised, 'The cluster record was initialized again.'),
+  'cluster.initialised': row(
+    'config',
+    1,
+    ClusterInitialised,
+    'An operator ran `cluster init --force`. The event changes nothing.',
+  ),
   'cluster.lock_acquired': row(
     'config',
     1,

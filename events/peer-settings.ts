@@ -21,7 +21,7 @@ const TABLE = {
     kind: 'address',
     required: true,
     placeholder: 'HOST:PORT',
-    help: 'Address at which other members reach the peer. A later change to ADVERTISE_ADDRESS on the peer overrides this value.',
+    help: 'Address at which other members reach the peer. If you later change ADVERTISE_ADDRESS on the peer, that setting replaces this value.',
   },
   tproxy_port: {
     ...PORT,

@@ -113,12 +113,15 @@ export const unlock: Run = async (context) => {
 export const init: Run = async (context, input) => {
   const force = input.flag('force');
   const client = await context.client();
-  if (force) await context.confirm(`Initialize the cluster record again on ${await askedHostText(client)}?`);
+  if (force)
+    await context.confirm(
+      `Add a 'cluster.initialised' event to the log of ${await askedHostText(client)}? The cluster's ID, members, services and credentials do not change.`,
+    );
   const answer = await client.post('/v1/cluster/init', { body: { force } });
   await context.output.either(answer, () =>
     answer.initialised === false
-      ? `Cluster ${show(answer, 'cluster_id')} is initialized already; use --force to initialize it again.\n`
-      : `Cluster ${show(answer, 'cluster_id')} initialized.\n`,
+      ? `Cluster ${show(answer, 'cluster_id')} is already initialized. Nothing was changed.\n`
+      : `Cluster ${show(answer, 'cluster_id')} initialized. The event was added to the log, and nothing else changed.\n`,
   );
   return EXIT.success;
 };

@@ -1,5 +1,6 @@
 import { EXIT } from '../../events/errors.ts';
 import { paceText } from '../../events/text/throughput.ts';
+import { statusText } from '../../projections/verdict/words.ts';
 import type { BriefService, Service } from '../answers.ts';
 import { briefServices } from '../client/brief-services.ts';
 import type { Client } from '../client/client.ts';
@@ -31,7 +32,7 @@ const columns = (rows: readonly BriefService[], names: Names): readonly Column<C
   { title: 'TARGET', value: (row) => nameOf(names, row, 'target_peer_id'), shrinkTo: 6 },
   { title: 'TRANSPORT', value: (row) => show(row, 'transport_type') },
   { title: 'FLAGS', value: flagLetters },
-  { title: 'STATUS', value: (row) => row.verdict.status, paint: paintStatus },
+  { title: 'STATUS', value: (row) => statusText(row.verdict.status), paint: paintStatus },
 ];
 
 export const list: Run = async (context, input) => {

@@ -47,6 +47,8 @@ export function commandHelp(command: Command, style: Style, width: number): stri
     fold(descriptionOf(command), width),
     `${style.bold('Usage')}\n${fold(usageLine(command), width, '  ')}`,
   ];
+  for (const { title, rows } of command.legends ?? [])
+    sections.push(`${style.bold(title)}\n${pairs(rows, width)}`);
   if (command.aliases !== undefined && command.aliases.length > 0)
     sections.push(`${style.bold('Aliases')}\n  ${command.aliases.map((one) => `arctic ${one}`).join(', ')}`);
   if (command.args !== undefined && command.args.length > 0)
@@ -87,7 +89,7 @@ export function groupHelp(group: Group, style: Style, width: number): string {
   // A noun that is also a command (`arctic agent`) has no other help page.
   const own = group.commands.find(({ name }) => name === group.name);
   if (own !== undefined) {
-    const more = `'arctic ${group.name} SUBCOMMAND --help' shows the flags of a subcommand.`;
+    const more = `To see the flags of a subcommand, run 'arctic ${group.name} SUBCOMMAND --help'.`;
     return `${commandHelp(own, style, width)}\n${style.bold('Commands')}\n${pairs(rows, width)}\n\n${more}\n`;
   }
   return [

@@ -7,8 +7,8 @@ export const EXIT_MEANINGS: Readonly<Record<keyof typeof EXIT, string>> = {
   success: 'Success.',
   general: 'General failure.',
   usage: 'The command line or the request is invalid.',
-  configuration: 'The configuration, the license or the state of the agent does not allow the operation.',
-  connection: 'The agent, or a peer it had to reach, does not respond.',
+  configuration: "The operation was refused because of the configuration, the license, or the agent's state.",
+  connection: 'The agent does not respond, or it cannot reach a peer that the command needs.',
   authentication: 'The credentials are invalid or lack the required scope.',
   partial: 'Some steps succeeded and others failed.',
   different: 'There are differences (drift, diff).',
@@ -19,7 +19,10 @@ export const ENVIRONMENT: readonly (readonly [string, string])[] = [
   ['ARCTIC_URL', 'URL of the agent to connect to; --url takes precedence.'],
   ['ARCTIC_TOKEN', 'Access token; --token takes precedence.'],
   ['ARCTIC_RECOVERY_TOKEN', 'Recovery token; --recovery-token takes precedence.'],
-  ['ARCTIC_REASON', 'Reason for the changes of a command; --reason takes precedence.'],
+  [
+    'ARCTIC_REASON',
+    'Reason to record in the history for each change. The --reason flag overrides this variable.',
+  ],
   ['XDG_CONFIG_HOME', 'Directory of the configuration (default ~/.config).'],
   ['NO_COLOR', 'When set, no colors.'],
 ];
@@ -47,6 +50,10 @@ export function manPage(groups: readonly Group[], version: string, date: string)
         roff(descriptionOf(command)),
         ...(command.args ?? []).map((arg) => term(arg.name, arg.summary)),
         ...flagTerms(command.flags ?? []),
+        ...(command.legends ?? []).flatMap(({ title, rows }) => [
+          `.PP\n${roff(title)}:`,
+          ...rows.map((row) => term(...row)),
+        ]),
         '.PP',
         command.examples.length === 1 ? 'Example:' : 'Examples:',
         '.PP\n.RS 4\n.nf',
@@ -73,7 +80,7 @@ export function manPage(groups: readonly Group[], version: string, date: string)
     term('~/.config/arctic/config.yaml', 'Clusters, their endpoints and credentials (mode 0600).'),
     term(
       '~/.config/arctic/cache.json',
-      'Access tokens until they expire, and the endpoint that responded last.',
+      'Cache of access tokens, and of the agent address that responded most recently.',
     ),
     term('~/.config/arctic/names', 'Names for completion.'),
     '.SH EXIT STATUS',

@@ -44,7 +44,7 @@ export const GLOBAL_FLAGS: readonly Flag[] = [
     name: 'recovery-token',
     type: 'text',
     value: 'TOKEN',
-    summary: 'Emergency access with the recovery token of the agent.',
+    summary: "Authenticate with the agent's recovery token, for emergency access without a credential.",
   },
   {
     name: 'recovery-token-file',

@@ -5,7 +5,8 @@ const ROOT: Flag = {
   name: 'root',
   type: 'text',
   value: 'DIR',
-  summary: 'Install under this directory, to build an image. Does not call systemd.',
+  summary:
+    'Use this directory as the root of the file system, for example to build a machine image. No systemd commands are run.',
   completes: 'directory',
 };
 
@@ -29,24 +30,26 @@ export const AGENT: Group = {
         {
           name: 'release-rules',
           type: 'boolean',
-          summary: 'Release the routing rules left by a killed agent, then exit. Use before a downgrade.',
+          summary:
+            'Mark the routing rules that a killed agent left behind, so that an older version of Arctic can clean them up. Run this before a downgrade.',
         },
         {
           name: 'load-guard',
           type: 'boolean',
           summary:
-            "Load the guard (the saved firewall rules for services with on_failure set to 'reject'), then exit.",
+            "Load the guard, then exit. The guard is the set of firewall rules that blocks unencrypted traffic for services that are set to 'reject'.",
         },
         {
           name: 'lift-guard',
           type: 'boolean',
           summary:
-            "Remove the guard (the firewall rules for services with on_failure set to 'reject') until the agent starts again. Stop the agent first.",
+            "Remove the guard, so that services that are set to 'reject' no longer block unencrypted traffic. Stop the agent first. The agent restores the guard when it starts.",
         },
         {
           name: 'observe-only',
           type: 'boolean',
-          summary: 'Report differences from the desired state and change nothing (OBSERVE_ONLY=1).',
+          summary:
+            'Only report where the host differs from the configuration, and change nothing. This is the same as setting OBSERVE_ONLY=1.',
         },
         {
           name: 'verify-full',
@@ -69,9 +72,9 @@ export const AGENT: Group = {
       summary: 'Install the systemd unit and start the agent.',
       description:
         'Installs the systemd unit, the settings file arctic.env, the manual page, and ' +
-        '/usr/local/bin/arctic. Then it enables and starts the unit. A second run changes ' +
-        'nothing. A running agent keeps its old settings until it restarts. Without systemd the command ' +
-        'writes the files, lists the skipped steps and exits with code 6.',
+        '/usr/local/bin/arctic. The command then enables and starts the unit. It is safe to run the ' +
+        'command again. A running agent keeps its old settings until it restarts. On a host without ' +
+        'systemd, the command only writes the files, lists the skipped steps and exits with code 6.',
       flags: [
         ROOT,
         {
@@ -93,7 +96,7 @@ export const AGENT: Group = {
     {
       name: 'agent upgrade',
       actsOn: 'this host',
-      summary: 'Upgrade the agent from a release file, or to the version of this CLI.',
+      summary: 'Upgrade the agent to a release file, or to the version of this CLI if you give no file.',
       description:
         "Checks that the new version can load its binaries and read this host's settings and event log, " +
         'then replaces the running agent. If the new agent does not become ready, the previous one is ' +
@@ -113,7 +116,7 @@ export const AGENT: Group = {
           type: 'text',
           value: 'VERSION',
           summary:
-            "Check that VERSION supports the cluster's roles and this host's routes, and change nothing.",
+            'Only check whether this host can be downgraded to VERSION. An older version may not support the member roles or routes that you use.',
         },
       ],
       examples: [
@@ -160,8 +163,9 @@ export const BOOTSTRAP: Group = {
       refuses: ['peer'],
       summary: 'Make a new agent the first peer of a cluster.',
       description:
-        'Installs the license on a new agent, which becomes the only peer of a new cluster. The command saves ' +
-        'the first credential to the configuration, and makes this cluster the current one.',
+        'Installs the license on a new agent, which becomes the only peer of a new cluster. The command ' +
+        "saves the cluster's first credential in the CLI configuration, and later commands use this " +
+        'cluster by default.',
       flags: [
         {
           name: 'license-file',

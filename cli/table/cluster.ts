@@ -22,7 +22,7 @@ export const CLUSTER: Group = {
     },
     {
       name: 'cluster sync',
-      summary: 'Sync with the other peers and reapply the desired state now.',
+      summary: 'Exchange changes with the other peers now, and reapply the configuration.',
       examples: [{ line: 'arctic cluster sync', says: 'sync without waiting for the next heartbeat' }],
       json: { api: 'Triggered' },
       load: async () => (await import('../commands/cluster.ts')).sync,
@@ -32,9 +32,9 @@ export const CLUSTER: Group = {
       changes: true,
       summary: 'Require new hosts to have an invitation.',
       description:
-        "A new host then needs a token from 'arctic peers invite', unless an operator adds it by running " +
-        "'arctic peers add' on a member. Members and traffic are not affected. All members must run " +
-        'v1.5.0 or later.',
+        'Closes the cluster, so that the license alone no longer lets a host join. A new host needs a ' +
+        "token from 'arctic peers invite', or an operator must add the host with 'arctic peers add'. " +
+        'Existing members and their traffic are not affected. All members must run v1.5.0 or later.',
       examples: [
         { line: 'arctic cluster close', says: 'close the cluster before you share an audit export' },
       ],
@@ -61,9 +61,9 @@ export const CLUSTER: Group = {
       changes: true,
       summary: 'Break the cluster lock.',
       description:
-        'Breaks the cluster lock. Use this command only if the process that holds the lock has stopped. ' +
-        'If that process is still running, its remaining changes are refused. The lock also expires by ' +
-        'itself.',
+        "Releases the lock that 'arctic compose apply' holds while it changes the cluster. Use this " +
+        'command only if the apply was interrupted. If the apply is still running, its remaining changes ' +
+        'are refused. An abandoned lock also expires automatically.',
       examples: [{ line: 'arctic cluster unlock --yes', says: 'break a stuck lock' }],
       json: { schema: 'UNLOCKED' },
       load: async () => (await import('../commands/cluster.ts')).unlock,
@@ -71,12 +71,13 @@ export const CLUSTER: Group = {
     {
       name: 'cluster resume',
       changes: true,
-      summary: 'Let a restored host accept changes without waiting for lost members.',
+      summary: 'After a restore from a backup, stop waiting for members that are permanently offline.',
       description:
-        "A restored host is read-only until the other members have responded; 'arctic status' lists those " +
-        'that have not. Use this command only if those members are permanently lost. If one of them ' +
-        "returns with events that this host wrote after the backup, this host's history forks into two " +
-        'conflicting versions.',
+        'After you restore a host from a backup, the host is read-only until every other member has ' +
+        'reconnected. This command ends the wait, so that the host accepts changes again. Use it only if ' +
+        "the missing members are permanently gone ('arctic status' lists them). If a missing member " +
+        'returns later with changes that are newer than the backup, the host ends up with two ' +
+        'conflicting histories, called a fork.',
       examples: [{ line: 'arctic cluster resume', says: 'after a branch is permanently lost' }],
       json: { api: 'Resumed' },
       load: async () => (await import('../commands/cluster.ts')).resume,
@@ -84,14 +85,15 @@ export const CLUSTER: Group = {
     {
       name: 'cluster rewind',
       changes: true,
-      summary: "Resolve a fork in this host's history.",
+      summary: "Resolve two conflicting versions of this host's history (a fork).",
       description:
-        'If a host is reverted to a snapshot and then changed, its history forks. This command lists the ' +
-        'changes made since the revert, discards them, and restarts the agent. The agent then fetches its ' +
-        'history from the other members. Discarded peer removals, role restrictions and credential ' +
-        'revocations are applied again. All members keep a record of the rewind, and the old event log ' +
-        'stays in DATA_DIR. Limited members that received the discarded changes rewind automatically. A ' +
-        'rewind resets open connections.',
+        "Resolves a fork: two conflicting versions of one host's history. A fork happens when you revert " +
+        'a host to a snapshot and then change the configuration on that host. The command lists the ' +
+        'changes that you made after the revert, and discards them. The agent then restarts, which ' +
+        'resets open connections, and fetches its history from the other members. If a discarded change ' +
+        'removed a peer, restricted a role or revoked a credential, that change is applied again. ' +
+        'Limited members that received the discarded changes also discard them. Every member records the ' +
+        'rewind, and the old event log stays in DATA_DIR.',
       flags: [
         {
           name: 'members',
@@ -109,7 +111,7 @@ export const CLUSTER: Group = {
           negated: true,
           type: 'boolean',
           summary:
-            'Do not repeat the peer removals, role restrictions and credential revocations from the discarded history.',
+            'Also discard the changes that removed a peer, restricted a role or revoked a credential. By default, the rewind applies those changes again.',
         },
       ],
       examples: [
@@ -125,9 +127,19 @@ export const CLUSTER: Group = {
     {
       name: 'cluster init',
       changes: true,
-      summary: 'Initialize the cluster record.',
-      flags: [{ name: 'force', type: 'boolean', summary: 'Initialize it even if it exists.' }],
-      examples: [{ line: 'arctic cluster init --force', says: 'initialize it again' }],
+      summary: "Add a 'cluster.initialised' event to the log (does not create or reset a cluster).",
+      description:
+        "Adds a 'cluster.initialised' event to the log, and changes nothing else. The cluster keeps its ID, " +
+        "members, services and credentials. You do not normally need this command. To create a cluster, run 'arctic setup'.",
+      flags: [
+        {
+          name: 'force',
+          type: 'boolean',
+          summary:
+            'Add the event. Without this flag, the command only reports that the cluster is already initialized.',
+        },
+      ],
+      examples: [{ line: 'arctic cluster init --force', says: 'add the event to the log' }],
       json: { api: 'InitAnswer' },
       load: async () => (await import('../commands/cluster.ts')).init,
     },

@@ -19,8 +19,8 @@ const ENV_FILE: Flag = {
   name: 'env-file',
   type: 'text',
   value: 'FILE',
-  // biome-ignore lint/suspicious/noTemplateCurlyInString: the notation of the file
-  summary: 'File of NAME=value pairs for ${NAME} in the compose file; the environment takes precedence.',
+  summary:
+    'Read values for the variables in the compose file from this file of NAME=value pairs. Environment variables override these values.',
   completes: 'file',
 };
 const PRUNE: Flag = {
@@ -31,7 +31,8 @@ const PRUNE: Flag = {
 const IGNORE: Flag = {
   name: 'ignore-unreachable',
   type: 'boolean',
-  summary: 'Skip unreachable peers. If a skipped peer is new, also skip the services to it.',
+  summary:
+    'Continue without the peers that are unreachable. If such a peer has not joined the cluster yet, its services are skipped too.',
 };
 const STRICT: Flag = { name: 'strict', type: 'boolean', summary: 'Treat warnings as errors.' };
 const CREDENTIALS: Flag = {
@@ -39,7 +40,7 @@ const CREDENTIALS: Flag = {
   type: 'text',
   value: 'FILE',
   summary:
-    'Use the client_id and client_secret in this JSON file. For a new cluster, save the new credential to this file.',
+    "Use the client_id and client_secret in this JSON file. If the command creates a new cluster, it writes the cluster's first credential to this file instead.",
   completes: 'file',
 };
 const DRY_RUN: Flag = { name: 'dry-run', type: 'boolean', summary: 'Show the plan and change nothing.' };
@@ -52,7 +53,8 @@ export const COMPOSE: Group = {
       name: 'compose init',
       actsOn: 'files',
       summary: 'Write an example cluster.yaml.',
-      description: 'Writes a compose file with an example of every key. An existing file is kept.',
+      description:
+        'Writes a compose file with an example of every key. The command never overwrites an existing file.',
       args: [FILE],
       flags: [FILE_FLAG],
       examples: [{ line: 'arctic compose init', says: 'write cluster.yaml here' }],
@@ -87,7 +89,7 @@ export const COMPOSE: Group = {
       actsOn: 'files',
       summary: 'Reformat a compose file.',
       description:
-        'Reformats a compose file with two spaces of indentation and no wrapping. It keeps comments and vertical spacing.',
+        'Reformats a compose file with an indentation of two spaces. Comments and vertical spacing are preserved, and long values are not wrapped.',
       args: [FILE],
       flags: [
         FILE_FLAG,
@@ -129,9 +131,11 @@ export const COMPOSE: Group = {
       name: 'compose diff',
       refuses: ['peer'],
       aliases: ['compose plan'],
-      summary: 'Show what apply would change.',
+      summary: "Show what 'arctic compose apply' would change.",
       description:
-        'Compares a compose file with its cluster and shows the plan: + is added, ~ changed, - removed. Exit code 7 when there is a difference, 0 when there is none.',
+        "Shows what 'arctic compose apply' would change. In the output, '+' marks an addition, '~' a " +
+        "change, and '-' a removal. The exit code is 7 if the file differs from the cluster, and 0 if it " +
+        'matches.',
       args: [FILE],
       flags: [FILE_FLAG, PRUNE, IGNORE, CREDENTIALS, ENV_FILE, STRICT],
       examples: [
@@ -148,9 +152,10 @@ export const COMPOSE: Group = {
       aliases: ['compose up'],
       summary: 'Make the cluster match a compose file.',
       description:
-        'Shows the plan and asks for confirmation. Then it takes the cluster lock, adds new peers, and changes ' +
-        'services and routes. It waits until every affected peer has applied the change. After an interruption, ' +
-        'run it again to continue. A second apply changes nothing.',
+        'Shows the planned changes and asks for confirmation. The command then locks the cluster, adds ' +
+        'new peers, and changes services and routes. It waits until every affected peer has applied the ' +
+        'changes. If the command is interrupted, run it again to finish. Applying the same file twice ' +
+        'changes nothing.',
       args: [FILE],
       flags: [
         FILE_FLAG,
@@ -169,7 +174,8 @@ export const COMPOSE: Group = {
         {
           name: 'save-config',
           type: 'boolean',
-          summary: 'Save the cluster and its credentials to the configuration and make it current.',
+          summary:
+            'Save the cluster and its credentials in the CLI configuration, and use this cluster by default.',
         },
         STRICT,
       ],
@@ -188,13 +194,14 @@ export const COMPOSE: Group = {
     {
       name: 'compose rollback',
       changes: true,
-      summary: 'Undo the last change, or return to a position of the log.',
+      summary: 'Undo the last change, or restore the configuration of an earlier time.',
       description:
-        'Restores earlier services, routes and peer settings. Without --to it undoes the newest change by ' +
-        'an operator. A second run undoes the rollback. A rollback never adds or removes a peer. ' +
-        'Positions refer to the event log of the agent that the CLI connects to, or of the member given ' +
-        "with --peer (see 'arctic events list'). If you give --to a time, the changes made up to that " +
-        'time are kept.',
+        'Restores an earlier state of the services, routes and peer settings. By default, the command ' +
+        'undoes the most recent change by an operator, so a second rollback undoes the first. To go back ' +
+        "further, use --to with a time or a log position from 'arctic events list'. Each host numbers " +
+        'its log positions differently. The command uses the positions of the agent that the CLI ' +
+        'connects to, unless you select another member with --peer. A rollback never adds or removes a ' +
+        'peer.',
       flags: [
         {
           name: 'to',

@@ -8,8 +8,10 @@ export const CONSOLE: Group = {
       name: 'console',
       summary: 'Print a link that signs a browser in to the console.',
       description:
-        'The link works once, within five minutes. The browser gets the read scopes of your credential for one ' +
-        "hour, or until you revoke the credential. With --peer the console shows that host's log.",
+        'Prints a link that signs a browser in to the read-only web console. The link works once, and ' +
+        'expires after five minutes. The browser stays signed in for one hour, or until your credential ' +
+        "is revoked, and can read whatever your credential can read. To see another member's log in the " +
+        'console, add --peer.',
       examples: [
         { line: 'arctic console', says: "open the default peer's console" },
         { line: 'arctic console --url https://10.0.0.2:8080', says: "open another agent's console" },

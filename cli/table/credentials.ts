@@ -35,8 +35,9 @@ export const CREDENTIALS: Group = {
           type: 'list',
           value: 'A,B',
           summary:
-            'admin, peers.read, peers.write, services.read, services.write, credentials.read, credentials.write, ' +
-            'audit.read, history.read (default: those of the credential in use).',
+            'Permissions of the new credential (default: the same as your own). The scopes are admin, ' +
+            'peers.read, peers.write, services.read, services.write, credentials.read, credentials.write, ' +
+            'audit.read and history.read.',
         },
         {
           name: 'update-config',
@@ -94,15 +95,16 @@ export const CREDENTIALS: Group = {
     {
       name: 'credentials rotate',
       changes: true,
-      summary: 'Give the shared credential of the cluster a new secret.',
+      summary: "Replace the secret of the cluster's first (shared) credential.",
       description:
-        "Gives the cluster's shared credential a new secret, which is shown once. The old secret stays " +
-        'valid for 24 hours.',
+        'Replaces the secret of the shared credential, which is the admin credential that was created ' +
+        'along with the cluster. The new secret is shown only once. The old secret stays valid for 24 ' +
+        'hours.',
       flags: [
         {
           name: 'update-config',
           type: 'boolean',
-          summary: 'Save the new secret to the configuration instead of showing it.',
+          summary: 'Save the new secret in the CLI configuration instead of showing it.',
         },
       ],
       examples: [

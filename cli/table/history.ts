@@ -6,14 +6,14 @@ export const DB: Flag = {
   type: 'text',
   value: 'FILE',
   summary:
-    'Read from a file instead of an agent: an audit bundle, an audit export, a backup, or a copy of arctic.db with its -wal file.',
+    'Read from a file instead of a running agent. The file can be an audit bundle, an audit export, a backup, or a copy of arctic.db (copy arctic.db-wal too).',
   completes: 'file',
 };
 
 export const TIMES =
   'WHEN is a position in the log, or a time: 10m, 2h, yesterday, 08:31, 2026-03-01, ' +
-  '2026-03-01T12:00:00+01:00. A time without a zone is UTC. A range includes the whole day or minute that ' +
-  'you name.';
+  '2026-03-01T12:00:00+01:00. A time without a zone is UTC. If a range ends at a date, it includes ' +
+  'that whole day. If it ends at HH:MM, it includes that whole minute.';
 export const SINCE: Flag = {
   name: 'since',
   type: 'text',
@@ -30,20 +30,25 @@ export const EFFECTIVE: Flag = {
   name: 'effective',
   type: 'boolean',
   summary:
-    'Use the time when a change took effect on the host that you query, instead of the time when it was made.',
+    'Select changes by the time when they reached the host that you query. By default, changes are selected by the time when they were made.',
 };
 export const ALL_MEMBERS: Flag = {
   name: 'all',
   type: 'boolean',
-  summary: 'Query every member. Exit code 4 if one does not respond.',
+  summary: 'Query every member. The exit code is 4 if any member does not respond.',
 };
 
-export const RECENT: Flag = { ...SINCE, summary: 'Look back to this position or time (default 1h).' };
+export const RECENT: Flag = {
+  ...SINCE,
+  summary: 'Show changes since this time or log position (default: the last hour).',
+};
 const ACTOR: Flag = {
   name: 'actor',
   type: 'text',
   value: 'NAME',
-  summary: "Only events by this author: the name or ID of a credential or peer, 'system', or 'recovery'.",
+  summary:
+    "Show only the events of one author. Give the name or ID of a credential or peer. Use 'system' " +
+    "for Arctic's automatic actions, or 'recovery' for changes made with the recovery token.",
 };
 
 const FILTERS: readonly Flag[] = [
@@ -61,7 +66,8 @@ const FILTERS: readonly Flag[] = [
     type: 'text',
     value: 'NAME',
     summary:
-      "Only events about this service, peer, credential (name or ID) or route (SERVICE/NUMBER). A service's events include those of its routes.",
+      'Show only the events about one object. Give the name or ID of a service, peer or credential, or ' +
+      'give a route as SERVICE/NUMBER. For a service, the events of its routes are included.',
   },
 ];
 
@@ -136,7 +142,7 @@ export const EVENTS: Group = {
           name: 'after',
           type: 'integer',
           value: 'POSITION',
-          summary: 'Start after this position, to resume an earlier tail.',
+          summary: 'Start after this log position, for example to continue where an earlier run stopped.',
         },
         SINCE,
         {
@@ -145,8 +151,8 @@ export const EVENTS: Group = {
           value: 'FILE',
           completes: 'file',
           summary:
-            'Save the last printed event in FILE, and resume after it on the next run. When resuming, --after ' +
-            'and --lines are ignored.',
+            'Record the position of the last printed event in FILE, so that the next run continues from that ' +
+            'position. If FILE already has a position, the flags --after and --lines are ignored.',
         },
         {
           name: 'without-license',
@@ -172,15 +178,15 @@ export const EVENTS: Group = {
 
 export const REPLAY: Group = {
   name: 'replay',
-  summary: 'Show the desired state at any time in the past.',
+  summary: 'Show the configuration at any time in the past.',
   commands: [
     {
       name: 'replay',
-      summary: 'Show the desired state as it was at a position or time.',
+      summary: 'Show the configuration as it was at an earlier time or log position.',
       description:
-        'Shows a past desired state from a running agent, or from a copy of its database with --db. If ' +
-        'you give a time, the state includes all changes made up to that time. Positions refer to that ' +
-        `agent's event log. ${TIMES}`,
+        'Shows the configuration as it was at an earlier time or log position. The command reads the ' +
+        'event log of a running agent, or a copy of the log that you give with --db. The result includes ' +
+        `all changes that were made up to that point. ${TIMES}`,
       flags: [
         {
           name: 'until',
@@ -192,14 +198,15 @@ export const REPLAY: Group = {
           name: 'projection',
           type: 'text',
           value: 'NAME',
-          summary: 'Only this view or part of the desired state.',
+          summary: 'Show only this part of the configuration.',
           choices: PROJECTION_NAMES,
         },
         {
           name: 'diff-with',
           type: 'text',
           value: 'WHEN',
-          summary: 'Show the changes between WHEN and --until, and the event that caused each one.',
+          summary:
+            'Show what has changed since WHEN, and the event that caused each change. The comparison ends now, or at the time given with --until.',
         },
         EFFECTIVE,
         DB,
@@ -207,12 +214,13 @@ export const REPLAY: Group = {
           name: 'verify',
           type: 'boolean',
           summary:
-            'Replay the whole log and check that it produces the same state digests. Exit code 7 if it does not.',
+            'Recompute the configuration from the whole event log, and check that the result matches the stored state. The exit code is 7 if they differ.',
         },
         {
           name: 'rebuild',
           type: 'boolean',
-          summary: 'Replace the live state with a full replay, while the agent keeps serving.',
+          summary:
+            'Recompute the configuration from the whole event log, and make the running agent use the result. The agent does not restart.',
         },
       ],
       examples: [
@@ -242,14 +250,16 @@ export const REPLAY: Group = {
 
 export const DRIFT: Group = {
   name: 'drift',
-  summary: 'Compare the kernel with the desired state.',
+  summary: "Check whether the host's actual state matches the configuration.",
   commands: [
     {
       name: 'drift',
-      summary: 'Compare kernel and engines with the desired state; exit code 7 when they differ.',
+      summary: "Check whether the host's actual state matches the configuration (exit code 7 if not).",
       description:
-        'Shows each difference, when it began, and which program caused it, if known. Then it lists the repairs ' +
-        `of the last hour. With --at it reads the differences at a past time from the log. ${TIMES}`,
+        "Shows drift: each difference between the configuration and the host's actual state, such as a " +
+        'deleted firewall rule. The output says when each difference began and, if known, which program ' +
+        'caused it. It also lists the differences that the agent corrected in the last hour. To see the ' +
+        `drift at an earlier time, use --at. ${TIMES}`,
       flags: [
         ALL_MEMBERS,
         RECENT,
@@ -290,18 +300,19 @@ export const AUDIT: Group = {
       name: 'audit export',
       summary: 'Export each change with its author, address, old and new values, and signature.',
       description:
-        'Exports the history from a running agent, which seals (signs) the export with its key. Events ' +
-        "that a filter excludes appear only as hashes. The 'jsonl' and 'csv' formats contain the license, " +
-        "unless you use --without-license or lack the 'admin' scope. The 'report' format never contains " +
-        'the license. With --since, the export also includes older changes that reached the host late. To ' +
-        'get each change exactly once across consecutive exports, use --after. With --all, the command ' +
-        "writes one bundle for the whole cluster. A bundle always contains each member's full history, so " +
-        `--since and --until apply only to its report. ${TIMES}`,
+        'Exports the history from a running agent. The agent seals the export by signing it. If you ' +
+        'filter the export, each omitted event is replaced with its hash, so that the file can still be ' +
+        "verified. An export in the 'jsonl' or 'csv' format contains the license if your credential has " +
+        "the 'admin' scope. To omit the license, use --without-license. An export with --since also " +
+        'includes older changes that reached the host late, so two exports can overlap. To get each ' +
+        'change exactly once, use --after instead. To export the whole cluster as one archive, called a ' +
+        "bundle, use --all. A bundle always contains every member's full history, and the flags --since " +
+        `and --until limit only the report inside the bundle. ${TIMES}`,
       flags: [
         {
           ...ALL_MEMBERS,
           summary:
-            "Write a .tar.gz with every member's history and a merged report. Exit code 4 if one is missing.",
+            "Write a .tar.gz bundle that contains every member's history and a report on the whole cluster. The exit code is 4 if any member's history is missing.",
         },
         SINCE,
         {
@@ -309,7 +320,7 @@ export const AUDIT: Group = {
           type: 'text',
           value: 'FILE',
           summary:
-            'Continue from the end of FILE, with the same filter. FILE is an earlier export, or a report written with --annotate.',
+            'Start where an earlier export ended, and use the same filter. FILE is the earlier export. It can also be a report that was exported with --annotate.',
           completes: 'file',
         },
         UNTIL,
@@ -327,7 +338,7 @@ export const AUDIT: Group = {
           name: 'annotate',
           type: 'boolean',
           summary:
-            'Write a report that also shows the time range covered, traffic that Arctic did not carry, and conflicting changes.',
+            'Write a CSV report with extra information: the time range that the report covers, the periods in which Arctic did not carry traffic, and any conflicting changes.',
         },
         {
           name: 'concise',
@@ -344,7 +355,7 @@ export const AUDIT: Group = {
           name: 'with-witnesses',
           type: 'boolean',
           summary:
-            "Add the other hosts' countersignatures of this host's history, for 'audit verify --witnesses'.",
+            "Include the signatures with which other members have confirmed this host's history. You can check these countersignatures with 'arctic audit verify --witnesses'.",
         },
         {
           name: 'file',
@@ -358,7 +369,9 @@ export const AUDIT: Group = {
           name: 'key',
           type: 'text',
           value: 'FILE',
-          summary: 'With --db, sign the export with this peer.key file. A backup already contains the key.',
+          summary:
+            "Private key (the host's peer.key file) for signing an export that is made with --db. You do not " +
+            'need this flag if the --db file is a backup, because a backup contains the key.',
           completes: 'file',
         },
       ],
@@ -389,13 +402,14 @@ export const AUDIT: Group = {
       actsOn: 'files',
       summary: 'Verify a bundle or exports without an agent, and list each error.',
       description:
-        'Verifies audit files. The exit code is 1 if a record is missing, added, moved, altered or ' +
-        'forged. It is also 1 if the host lost local events in the exported time range and no restore ' +
-        'explains the loss. With --root-key, the export must be sealed (signed by the exporting host). ' +
-        'Without --root-key, the command trusts the key in the file, so compare that key with the output ' +
-        "of 'arctic cluster identity' on the exporting host. Several exports from one host must be " +
-        'consecutive, without gaps or overlaps. You can list them in any order. To check a report, give a ' +
-        'full export of the same host with --against.',
+        'Verifies audit files, and exits with code 1 if a record is missing, added, moved, altered or ' +
+        'forged. Verification also fails if the exporting host lost some of its own events in the ' +
+        'exported period, unless a restore from a backup explains the loss. To prove who made the ' +
+        "export, pass the exporting host's public key with --root-key. Otherwise, the command trusts the " +
+        "key inside the file, and you should compare that key with the output of 'arctic cluster " +
+        "identity' on the exporting host. If you give several exports from one host, in any order, they " +
+        'must have no gaps or overlaps. To verify a CSV report, also pass a full export from the same ' +
+        'host with --against.',
       args: [
         {
           name: 'FILE',
@@ -417,7 +431,7 @@ export const AUDIT: Group = {
           type: 'text',
           value: 'EXPORT',
           summary:
-            'Check the report in FILE against this full export. An export made with --without-license also works.',
+            'Verify a CSV report by comparing it with this unfiltered export from the same host. The export does not need to contain the license.',
           completes: 'file',
         },
         {
@@ -425,16 +439,19 @@ export const AUDIT: Group = {
           type: 'integer',
           value: 'N',
           summary:
-            'Require countersignatures of the whole history from N other hosts. Pass the public key of each of these hosts with --root-key.',
+            'Fail unless N other members have countersigned the exported history. You must also pass the public keys of those members, using --root-key.',
         },
         {
           ...SINCE,
-          summary: 'With --against, require the report to list every event since this position or time.',
+          summary:
+            'When you verify a report with --against, fail if the report omits any event after this time or log position.',
         },
         {
           ...UNTIL,
           summary:
-            'With --against, require the report to list every event up to this position or time. With --witnesses, require countersignatures up to this time.',
+            'End of the period to verify, as a time or log position. If you use --against, the report must ' +
+            'list every event up to this point. If you use --witnesses, the countersignatures must cover the ' +
+            'history up to this time.',
         },
       ],
       examples: [

@@ -23,9 +23,9 @@ export const LICENSE: Group = {
       changes: true,
       summary: 'Install a newer license for the same customer.',
       description:
-        'Installs a newer license for the same customer. If it allows fewer nodes than the cluster has, ' +
-        'the services of the newest members stop. In that case, the command lists those members and asks ' +
-        'for confirmation first.',
+        'Installs a newer license for the same customer. If the new license allows fewer peers than the ' +
+        'cluster has, the services of the newest members stop. In that case, the command lists those ' +
+        'members and asks for confirmation first.',
       args: [
         {
           name: 'FILE',
@@ -43,9 +43,9 @@ export const LICENSE: Group = {
       actsOn: 'files',
       summary: 'Create a license root: the key pair that signs licenses.',
       description:
-        'Creates a license root, so that you can issue your own licenses. Keep root.key secret, because ' +
-        'it signs the licenses. Copy root.pub to trust-roots/ in the configuration directory of every ' +
-        'host. Needs no agent.',
+        'Creates the key pair that you need to issue your own licenses. Keep the private key, root.key, ' +
+        'secret, because it signs the licenses. Copy the public key, root.pub, into ' +
+        '/etc/arctic/trust-roots/ on every host. This command works without an agent.',
       flags: [
         {
           name: 'out',
@@ -81,7 +81,7 @@ export const LICENSE: Group = {
           type: 'text',
           value: 'ID',
           required: true,
-          summary: "Customer id; 'acme' and 'cust_acme' are the same.",
+          summary: "Customer ID, such as 'acme'. The prefix 'cust_' is added if you omit it.",
         },
         { name: 'max-nodes', type: 'integer', value: 'N', summary: 'Maximum number of peers (default 10).' },
         {
@@ -95,7 +95,8 @@ export const LICENSE: Group = {
           name: 'expires',
           type: 'text',
           value: 'WHEN',
-          summary: 'Date (2027-12-31) or time from now (90d); default 365d.',
+          summary:
+            'When the license expires: a date such as 2027-12-31, or a duration such as 90d (default 365d).',
         },
       ],
       examples: [

@@ -3,7 +3,7 @@ import type { Argument, Group } from '../command.ts';
 const CLUSTER: Argument = {
   name: 'CLUSTER',
   required: true,
-  summary: 'Id or name of a cluster in the configuration.',
+  summary: 'ID or name of a cluster in the CLI configuration.',
   completes: 'cluster',
 };
 
@@ -20,7 +20,7 @@ export const HEALTH: Group = {
           name: 'exits',
           type: 'boolean',
           summary:
-            'Like --readyz, but also fail if this agent is the entry of a service that is bypassed or cannot reach an exit.',
+            'Run the readiness checks, and also check the services whose entry is this agent. The command fails if any of those services is bypassed or cannot reach an exit.',
         },
       ],
       examples: [
@@ -44,9 +44,9 @@ export const DOCTOR: Group = {
       name: 'doctor',
       summary: 'Check host, kernel, ports, clock, peers, license, database and drift.',
       description:
-        'Checks this host, queries its agent and suggests a fix for each problem. Works while the agent ' +
-        'is down. If --url names another host, the command shows the problems that the agent on that host ' +
-        'reports. Exit code 1 for a critical problem, otherwise 0.',
+        'Checks this host and its agent, and suggests a fix for each problem. The command also works ' +
+        "while the agent is down. To see the problems that another host's agent reports, use --url. The " +
+        'exit code is 1 if there is a critical problem, and 0 otherwise.',
       flags: [
         { name: 'full', type: 'boolean', summary: 'Verify every event of the log, not only the newest.' },
       ],
@@ -76,7 +76,7 @@ export const CONFIG: Group = {
     {
       name: 'config use',
       actsOn: 'files',
-      summary: 'Make a cluster the current one.',
+      summary: 'Select the cluster that later commands use by default.',
       args: [CLUSTER],
       examples: [{ line: 'arctic config use production', says: 'later commands use this cluster' }],
       json: { schema: 'CURRENT' },

@@ -9,10 +9,11 @@ export const LOG: Group = {
       actsOn: 'this host',
       summary: 'Check that the event log is complete and unaltered.',
       description:
-        "Reads the agent's database on this host, or another with --db. The agent may be running or " +
-        'stopped. By default it checks the newest thousand events, the end of every chain and the signed ' +
-        'checkpoints. --full checks every event, every signature and the file itself. If it finds an ' +
-        'error, it prints the log position and a fix, and exits with code 3.',
+        "Checks the event log in this host's database, whether or not the agent is running. To check a " +
+        'different database, use --db. By default, the command checks the newest 1,000 events, the ' +
+        'latest signature of each peer, and the signed checkpoints. To check every event, every ' +
+        'signature and the database file itself, use --full. If the command finds an error, it prints ' +
+        'the log position and a fix, and exits with code 3.',
       flags: [
         {
           name: 'db',

@@ -12,8 +12,8 @@ export const LOGIN: Group = {
         'Saves a credential on this machine. You do not need root or a local agent. To get a complete ' +
         "login command, run 'arctic credentials create' on a member. If the system does not trust the " +
         "agent's certificate, you must confirm the certificate before the secret is sent. The CLI then " +
-        'pins that certificate. The secret is read from a hidden prompt, stdin or a file. Without ' +
-        '--client-id, the credential that is already saved is kept.',
+        'pins that certificate. The secret is read from a hidden prompt, stdin or a file. If you omit ' +
+        '--client-id, the CLI keeps using the credential that it has already saved.',
       args: [{ name: 'URL', required: true, summary: 'The agent: HOST, HOST:PORT or a URL.' }],
       flags: [
         { name: 'client-id', type: 'text', value: 'ID', summary: 'The credential (cli_...).' },
@@ -36,7 +36,8 @@ export const LOGIN: Group = {
           type: 'text',
           value: 'SHA256',
           summary:
-            'Accept only the certificate with this fingerprint, without a prompt. Using --yes does not accept a certificate.',
+            "Accept the agent's certificate without a prompt if it has this fingerprint, and refuse any " +
+            'other certificate. Scripts need this flag, because --yes does not skip the certificate prompt.',
         },
       ],
       examples: [
@@ -64,9 +65,9 @@ export const LOGOUT: Group = {
       actsOn: 'this host',
       summary: 'Forget a cluster and its credential on this machine.',
       description:
-        'Deletes the secret, its token and the pinned certificates. It also deletes backups of the ' +
-        "configuration that contain the credential. The credential stays valid until you run 'arctic " +
-        "credentials revoke'.",
+        "Deletes a cluster's saved secret, access token and pinned certificates from this machine. The " +
+        'command also deletes any backup copies of the CLI configuration that contain the credential. ' +
+        "The credential stays valid until you run 'arctic credentials revoke'.",
       args: [
         {
           name: 'CLUSTER',

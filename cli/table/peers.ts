@@ -14,7 +14,7 @@ const REPLACE: Flag = {
   type: 'text',
   value: 'PEER',
   summary:
-    'Replace PEER with the new host, which takes over its services, role, reach, client networks and uplinks. PEER is removed.',
+    "Remove the existing peer PEER, and put the new host in its place. The new host takes over the old peer's services, role, networks and uplinks.",
   completes: 'peer',
 };
 
@@ -43,7 +43,9 @@ export const PEERS: Group = {
       aliases: ['peers show'],
       summary: 'Show one peer.',
       description:
-        "Shows a peer and the measurements of the link to it. It also shows the peer's uplinks, their paths, and the current bottleneck of each active service.",
+        "Shows a peer's settings, and the measurements of the link to that peer. The output also lists " +
+        "the peer's uplinks, the network paths over them, and the current bottleneck of each active " +
+        'service.',
       args: [PEER],
       examples: [{ line: 'arctic peers get london', says: 'show all details of one member' }],
       json: { api: 'PeerWithServices' },
@@ -54,13 +56,18 @@ export const PEERS: Group = {
       changes: true,
       summary: 'Add another agent to the cluster.',
       description:
-        'Adds another agent to the cluster. Both agents must be bootstrapped with licenses for the same ' +
-        "customer. This agent must reach the other's API port. Traffic needs TCP and UDP 61000 and UDP " +
-        '51840, open on at least one of the two hosts. The output lists any closed ports in its Reason ' +
-        'field. If the other agent already has peers, credentials, services or invitations, the command ' +
-        'lists them first and, in a terminal, asks for confirmation.',
+        'Adds another agent to the cluster. Both agents must already have licenses for the same ' +
+        "customer, and this agent must be able to reach the other agent's API port. To carry traffic, " +
+        'open TCP and UDP port 61000 and UDP port 51840 on at least one of the two hosts. The output ' +
+        'lists any closed ports. If the other agent already has peers, credentials, services or ' +
+        'invitations, they are merged into this cluster. The command lists them first, and asks for ' +
+        'confirmation if it runs in a terminal.',
       args: [
-        { name: 'HOST:PORT', required: true, summary: 'API address of the other agent, or its invitation.' },
+        {
+          name: 'HOST:PORT',
+          required: true,
+          summary: 'API address of the other agent, or an invitation token that the other agent issued.',
+        },
       ],
       flags: [
         {
@@ -71,7 +78,11 @@ export const PEERS: Group = {
         },
         ...ROLE_FLAGS,
         REPLACE,
-        { ...DRY_RUN, summary: 'List what would be merged from the other agent, and do not add it.' },
+        {
+          ...DRY_RUN,
+          summary:
+            'Only list the peers, credentials and services that the other agent would bring into this cluster.',
+        },
       ],
       examples: [
         { line: 'arctic peers add 10.0.0.2:8080', says: 'admit the agent on 10.0.0.2' },
@@ -87,8 +98,11 @@ export const PEERS: Group = {
       changes: true,
       summary: 'Create an invitation that lets one host join.',
       description:
-        "Prints a token for 'arctic setup --join', or for 'arctic peers add' on a host that is already bootstrapped. The token " +
-        "works once and is shown once. Copy the cluster's license file to the new host, and make sure that the host can reach the member that issued the token. The host becomes a full member unless --role or --replace sets a different role.",
+        "Prints an invitation token. On the new host, pass the token to 'arctic setup --join'. Setup " +
+        'then fetches the license from this member, so the new host must be able to reach this member. ' +
+        "If the new host is already bootstrapped, pass the token to 'arctic peers add' instead. The " +
+        'token works once, and is shown only once. The new host becomes a full member, unless you set a ' +
+        'role with --role or it inherits a role through --replace.',
       flags: [
         { name: 'expires', type: 'text', value: 'TIME', summary: 'Lifetime (default 24h, at most 30d).' },
         ...ROLE_FLAGS,
@@ -159,8 +173,9 @@ export const PEERS: Group = {
       aliases: ['peers rm', 'peers remove'],
       summary: 'Remove a peer from the cluster.',
       description:
-        'Removes a peer from the cluster. The peer cannot rejoin until a member adds it. The command revokes the ' +
-        'credentials created on that host, except the one that you are using.',
+        'Removes a peer from the cluster. The peer cannot rejoin until a member adds it again. The ' +
+        'command also revokes the credentials that were created on the removed peer, except the ' +
+        'credential that you are using.',
       args: [PEER],
       flags: [DRY_RUN],
       examples: [{ line: 'arctic peers delete paris --yes', says: 'remove the peer without a prompt' }],
@@ -172,18 +187,19 @@ export const PEERS: Group = {
       changes: true,
       summary: 'Move the services of an old peer to a new one, and remove the old peer.',
       description:
-        'A host that was reinstalled or bootstrapped again is a new peer. This command puts the new peer ' +
-        'in place of the old one in every service. It also removes the old peer, if that is still a ' +
-        "member. A new peer at the old address gets the old peer's name. A peer that replaces a limited " +
-        "member gets the same role and reach. The new peer also gets the old peer's uplinks, unless it " +
-        'already has uplinks.',
+        'Moves every service of an old peer to a new peer, and removes the old peer from the cluster. ' +
+        'Use this command after you reinstall or replace a host, because the host then joins as a new ' +
+        'peer. If the old peer was a limited member, the new peer gets the same restrictions. If both ' +
+        "peers have the same address, the new peer takes the old peer's name. The new peer also takes " +
+        "the old peer's uplinks, unless it has uplinks of its own.",
       args: [
         { ...PEER, name: 'OLD', summary: 'Id or name of the old peer.' },
         {
           ...PEER,
           name: 'NEW',
           required: false,
-          summary: 'The new peer (default: the member with the address or name of OLD).',
+          summary:
+            'The new peer. By default, this is the member that has the same address or name as the old peer.',
         },
       ],
       flags: [DRY_RUN],

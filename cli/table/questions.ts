@@ -7,23 +7,25 @@ export const STATUS: Group = {
   commands: [
     {
       name: 'status',
-      summary: 'Show problems, peers, services, recent changes and repaired drift.',
+      summary: 'Show problems, peers, services and recent changes.',
       description:
-        'Run this first in an incident. It shows each fault once, with its site and the affected services, and then the peers, ' +
-        'the services, and the changes and repairs of the last hour. A full member reports on the whole cluster, and a limited ' +
-        "member on itself. At a terminal the output is cut to one screen. 'arctic doctor' adds checks of the host and " +
-        `suggests fixes. ${TIMES}`,
+        'Run this command first when something is wrong. It shows each problem with its site and the ' +
+        'affected services. It then lists the peers, the services, and what changed in the last hour. On ' +
+        'a full member, the output covers the whole cluster. On a limited member, it covers only that ' +
+        'member. In a terminal, the output is shortened to fit one screen. For checks of the host and ' +
+        `suggested fixes, run 'arctic doctor'. ${TIMES}`,
       flags: [
         {
           ...ALL_MEMBERS,
           summary:
-            'Show the paths, repaired drift and version of every member. Exits with code 4 if a member does not respond.',
+            "Show every member's version, network paths, and the drift (outside changes to Arctic's rules) " +
+            'that its agent has corrected. The exit code is 4 if any member does not respond.',
         },
         {
           name: 'details',
           type: 'boolean',
           summary:
-            "Show each host's report, the full reasons and all changes, even if they exceed one screen.",
+            "Show everything, even if it exceeds one screen: each host's own report, the full reason for each problem, and all recent changes.",
         },
         RECENT,
         {
@@ -31,7 +33,7 @@ export const STATUS: Group = {
           type: 'text',
           value: 'WHEN',
           summary:
-            'Show the problems at a log position or time. A date covers the whole day, and HH:MM the whole minute.',
+            'Show the problems at an earlier time or log position. If you give only a date, the output covers that whole day.',
         },
         DB,
       ],
@@ -60,15 +62,16 @@ export const WHICH: Group = {
       name: 'which',
       summary: 'Show the route for an address, who changed it, and where the traffic goes now.',
       description:
-        'Shows the service and route that match an address on this host, and who changed them. It also shows where ' +
-        `the traffic goes now, including hubs. Nothing is sent to the address. ${TIMES}`,
+        'Shows which service and route this host uses for traffic to an address, and who last changed ' +
+        'them. The output also shows where that traffic goes now, including any hubs on the way. The ' +
+        `command sends no packets to the address. ${TIMES}`,
       args: [{ name: 'ADDRESS', required: true, summary: 'Destination, IPv4 or IPv6.' }],
       flags: [
         {
           name: 'from',
           type: 'text',
           value: 'ADDRESS',
-          summary: 'Client address, to match routes that have a source network.',
+          summary: 'Source address of the traffic. Use this flag if your routes match on a source network.',
         },
         {
           name: 'protocol',
@@ -82,7 +85,7 @@ export const WHICH: Group = {
           name: 'at',
           type: 'text',
           value: 'WHEN',
-          summary: 'Use the routes that the host had at this position or time.',
+          summary: 'Use the routes that the host had at this earlier time or log position.',
         },
         DB,
       ],
@@ -108,17 +111,17 @@ export const HISTORY: Group = {
       name: 'history',
       summary: 'Show who changed a service, route, peer, credential or network, and when.',
       description:
-        'Lists the changes of one object, even a deleted one. For a network, the output starts with the ' +
-        'clients that could reach the network and who gave them access. For a service or network, the ' +
-        'entry and exit hosts also report when traffic was bypassed, was rejected or failed, and when its ' +
-        "state is unknown. If you give a time with --at or --since, the output includes a service's past " +
-        `speed, bottleneck and busiest clients. ${TIMES}`,
+        'Lists the changes to one object, even if the object was deleted. For a network, the output ' +
+        'first shows which clients could reach the network, and who gave them access. For a service or ' +
+        'network, the output also lists incidents: periods in which traffic was bypassed, rejected, ' +
+        "failed or in an unknown state. To also see a service's past speed, bottleneck and busiest " +
+        `clients, give a time with --at or --since. ${TIMES}`,
       args: [
         {
           name: 'THING',
           required: true,
           summary:
-            'Name or id of a service, peer or credential; a route as SERVICE/NUMBER; a network or an address.',
+            'The object to look up. Give the name or ID of a service, peer or credential. You can also give a network, an IP address, or a route as SERVICE/NUMBER.',
           completes: 'service',
         },
       ],
@@ -130,7 +133,7 @@ export const HISTORY: Group = {
           type: 'text',
           value: 'WHEN',
           summary:
-            'Show only one log position or time. A date covers the whole day, and HH:MM the whole minute.',
+            'Show only what happened at this time or log position. If you give only a date, the output covers that whole day.',
         },
         {
           name: 'limit',

@@ -9,8 +9,9 @@ export const BACKUP: Group = {
       actsOn: 'this host',
       summary: 'Copy the event log and key of this host into a file.',
       description:
-        'Writes a consistent copy of the event log, the signing key, the trust roots, the settings and the certificate into ' +
-        "one compressed archive (mode 0600). The agent may keep running. Run it as root on the agent's host.",
+        'Writes a compressed archive that only its owner can read. The archive contains the event log, ' +
+        "the host's private key, the trusted license keys, the settings and the API certificate. You do " +
+        "not need to stop the agent. Run it as root on the agent's host.",
       args: [{ name: 'FILE', required: true, summary: 'Archive to write.', completes: 'file' }],
       examples: [{ line: 'arctic backup /var/backups/arctic.tar.gz --yes', says: 'replace the last backup' }],
       json: { schema: 'BACKUP' },
@@ -28,11 +29,12 @@ export const RESTORE: Group = {
       actsOn: 'this host',
       summary: 'Replace the event log of this host with a backup.',
       description:
-        'Verifies the whole backup, then moves the existing files aside. The command stops and restarts ' +
-        'the systemd unit. If the agent runs outside systemd, stop it first. On a new machine it also ' +
-        'restores the settings and the certificate, starts the unit, and creates a credential for you. ' +
-        'The agent is read-only until it has fetched its missing events from the other members. If some ' +
-        "members are permanently lost, run 'arctic cluster resume'.",
+        "Verifies a backup and restores it. The host's current event log and key are kept in a separate " +
+        'directory. The command stops and restarts the agent with systemd. If the agent runs outside ' +
+        'systemd, stop it first. On a new machine, the command also restores the settings and the API ' +
+        'certificate, and creates a credential for you. After the restore, the agent is read-only until ' +
+        'it has fetched its missing events from the other members. If some members are permanently lost, ' +
+        "run 'arctic cluster resume'.",
       args: [
         { name: 'FILE', required: true, summary: "Archive written by 'arctic backup'.", completes: 'file' },
       ],
@@ -80,7 +82,7 @@ export const DEBUG: Group = {
           type: 'text',
           value: 'TIME',
           summary:
-            'Log in more detail for this long (e.g. 5m) before collecting, so that you can reproduce the problem.',
+            'Turn on detailed logging for this long, such as 5m, before the archive is written. Reproduce the problem during that time.',
         },
       ],
       examples: [

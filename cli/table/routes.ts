@@ -20,7 +20,7 @@ const ROUTE: Argument = {
 export const RESET_FLOWS: Flag = {
   name: 'reset-flows',
   type: 'boolean',
-  summary: "Reset the route's established connections; by default they continue.",
+  summary: 'Also reset the open connections that use the route. By default, they continue.',
 };
 
 export const ROUTES: Group = {
@@ -33,9 +33,9 @@ export const ROUTES: Group = {
       aliases: ['routes ls'],
       summary: 'List the routes of all services, or of one.',
       description:
-        "Lists routes. With --usage or --unused, the command gets traffic statistics from each service's " +
-        "entry. A route's usage is unknown if the entry does not respond or is older than v1.8.0. Such a " +
-        'route is never listed as unused.',
+        'Lists routes. To see how much each route is used, add --usage or --unused. The usage data comes ' +
+        "from each service's entry. If an entry does not respond or is older than v1.8.0, the usage of " +
+        'its routes is shown as unknown, and those routes are not counted as unused.',
       flags: [
         { ...SERVICE, required: false },
         {
@@ -64,12 +64,11 @@ export const ROUTES: Group = {
       aliases: ['routes create'],
       summary: 'Add a route to a service.',
       description:
-        'Adds a route with a source network, a destination network, or both. Repeat a flag, or use ' +
-        'commas, to add several routes. To narrow a route, use --protocol, --ports or --except. Traffic ' +
-        'that the route does not match takes the next matching route. If there is none, the traffic is ' +
-        'bypassed, NOT encrypted. By default, a route excludes networks that are directly connected to ' +
-        'the entry, even inside the destination network. The command lists the excluded networks. To ' +
-        'include them, use --include-local.',
+        'Adds a route with a source network, a destination network, or both. To add several routes at ' +
+        'once, separate the networks with commas. To match only part of the traffic, use --protocol, ' +
+        '--ports or --except. Traffic that matches no route is bypassed, NOT encrypted. By default, a ' +
+        "route does not apply to the networks that are directly connected to the service's entry. The " +
+        'command lists any such networks. To carry traffic to them too, use --include-local.',
       flags: [
         SERVICE,
         ...ROUTE_SETTINGS.map((row) => ({ ...flagOf(row), ...(row.required && { required: true }) })),
@@ -103,9 +102,9 @@ export const ROUTES: Group = {
       description:
         'Changes only the given fields. To remove a CIDR, the ports or the exceptions, give an empty ' +
         "value, as in --source-cidr ''. To exclude the entry's directly connected networks, use " +
-        '--no-include-local. A value for --ports or --except replaces the whole list. A route with a ' +
-        'protocol, ports or exceptions is called narrowed. A route gets a new number when it becomes ' +
-        'narrowed or stops being narrowed.',
+        '--no-include-local. A new value for --ports or --except replaces the whole existing list. The ' +
+        'route gets a new number if you add its first filter (a protocol, ports or exceptions) or remove ' +
+        'its last filter.',
       args: [ROUTE],
       flags: [SERVICE, ...ROUTE_SETTINGS.map(flagOf), RESET_FLOWS, DRY_RUN],
       examples: [

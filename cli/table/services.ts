@@ -27,15 +27,49 @@ export const SERVICES: Group = {
       aliases: ['services ls'],
       summary: 'List the services.',
       description:
-        'Lists the services. The FLAGS column shows F (fallback exits), I (own interface), K (keep ' +
-        'source), L (locked), T (fully transparent) and Q (bandwidth limit). The STATUS column comes from ' +
-        "the service's entry. 'applied', 'pending' and 'failed' show whether the configuration is in " +
-        "effect. 'fallback' means that a fallback exit is in use. 'tcp-only' means that the tunnel is " +
-        "down. 'direct' (bypassed, NOT encrypted) and 'refused' (rejected) mean that the service is " +
-        "stopped or cannot reach an exit. 'unencrypted', 'dropped' and 'failing' indicate traffic " +
-        "problems. The prefix 'hub-' marks the status of the next service, which forwards the traffic at " +
-        "a hub. 'unknown' means that the entry does not respond. To see the reason for a status, run " +
-        "'arctic services get'.",
+        "Lists the services, each with the status that its entry reports. To see the reason for a status, run 'arctic services get SERVICE'.",
+      legends: [
+        {
+          title: 'STATUS column',
+          rows: [
+            ['applied', 'The configuration is in effect, and traffic is carried.'],
+            ['fallback', 'Traffic is carried through a fallback exit.'],
+            ['pending', 'The agent is starting or applying a change.'],
+            [
+              'bypassed',
+              'The service is stopped or has no reachable exit, so its traffic is sent outside Arctic, NOT encrypted.',
+            ],
+            [
+              'rejected',
+              'The service is stopped or has no reachable exit, and it is set to block its traffic in that case.',
+            ],
+            ['tcp-only', 'TCP is carried, but the tunnel for other protocols is down.'],
+            [
+              'unencrypted',
+              "Some traffic leaves the host NOT encrypted, usually because of another program's firewall or routing rule.",
+            ],
+            ['dropped', 'A firewall on the entry or the exit drops the traffic.'],
+            ['failing', 'Carried connections fail to open, or are reset.'],
+            ['failed', 'The agent could not apply the configuration.'],
+            ['unknown', "The service's entry has not reported a status."],
+            [
+              'hub-STATUS',
+              "The service's exit is a hub, and the hub's service to the next site has this status.",
+            ],
+          ],
+        },
+        {
+          title: 'FLAGS column',
+          rows: [
+            ['F', 'The service has fallback exits.'],
+            ['I', 'The service has its own network interface.'],
+            ['K', "Servers see each client's own address (--keep-source)."],
+            ['L', 'The service is locked, so only full members can change it.'],
+            ['T', "Servers see each client's own address, for TCP only (--fully-transparent)."],
+            ['Q', 'The service has a bandwidth limit.'],
+          ],
+        },
+      ],
       flags: [
         {
           name: 'source-peer',
@@ -82,8 +116,9 @@ export const SERVICES: Group = {
       aliases: ['services add'],
       summary: 'Create a service.',
       description:
-        'Creates a service. It carries traffic once it has a route (see arctic routes add). Without ' +
-        '--source-peer, the entry is the agent that the CLI connects to.',
+        "Creates a service. The service carries no traffic until you add a route with 'arctic routes " +
+        "add'. By default, traffic enters the service at the agent that the CLI connects to. To choose a " +
+        'different entry, use --source-peer.',
       flags: [
         ...SETTING_FLAGS.map((flag) => (flag.name === 'target-peer' ? { ...flag, required: true } : flag)),
         DRY_RUN,
@@ -107,10 +142,10 @@ export const SERVICES: Group = {
       changes: true,
       summary: 'Change settings of a service.',
       description:
-        'Changes only the given settings. To turn a setting off, use --no-NAME, as in --no-locked. To ' +
-        "remove an address, give an empty value, as in --desired-ipv4 ''. Established connections " +
-        'continue by default. They are reset if you change the source or target peer, or turn ' +
-        'transparency off.',
+        "Changes only the given settings. To turn off a setting, put 'no-' before its name, as in " +
+        "--no-locked. To remove an address, give an empty value, as in --desired-ipv4 ''. Open " +
+        "connections normally continue. They are reset if you change the service's entry or exit, or if " +
+        'you turn off --keep-source or --fully-transparent.',
       args: [SERVICE],
       flags: [...SETTING_FLAGS, RESET_FLOWS, DRY_RUN],
       examples: [
@@ -130,10 +165,10 @@ export const SERVICES: Group = {
       summary: 'Create the service for the other direction.',
       description:
         "A service carries connections that start at its entry's site. The reverse service carries " +
-        "connections that start at the exit's site, such as incoming VoIP. The command copies the " +
-        'transport, bandwidth limit, transparency, keep_source and on_failure settings. It also copies ' +
-        'each route without its ports, and swaps source and destination. Run the command again after ' +
-        'adding routes: it adds only the missing ones.',
+        "connections that start at the exit's site, such as incoming VoIP. The reverse service gets the " +
+        'same transport, bandwidth limit, client address settings and failure policy as the original ' +
+        'service. Each route is copied with its source and destination swapped, and without its port ' +
+        'filter. If you add routes to the original service later, run the command again to copy them.',
       args: [SERVICE],
       flags: [
         {
@@ -141,13 +176,16 @@ export const SERVICES: Group = {
           type: 'networks',
           value: 'CIDR',
           summary:
-            "The clients' networks (default: each route's source network, or the entry's local networks if the route has none).",
+            "Networks of the clients at the original service's entry. By default, the command uses the " +
+            "source network of each route. For a route without a source network, it uses the entry's local " +
+            'networks.',
         },
         {
           name: 'name',
           type: 'text',
           value: 'NAME',
-          summary: 'Name of the new service (default: SERVICE-reverse, or B-A for a service A-B).',
+          summary:
+            "Name of the new service. By default, the reverse of 'web' is named 'web-reverse', and the reverse of 'paris-london' is named 'london-paris'.",
         },
         DRY_RUN,
       ],
@@ -168,11 +206,18 @@ export const SERVICES: Group = {
       name: 'services top',
       summary: 'Show the services and clients that use the most bandwidth now.',
       description:
-        "Shows the connections, rates and bandwidth limits of an agent's services, busiest first. Below " +
-        "them it lists the busiest clients at each service's entry. Rates count all protocols. CONNECT " +
-        'TIME is the mean time until a new connection reached its server. HELD BY LIMIT counts how often ' +
-        'the bandwidth limit delayed traffic. The display refreshes on a terminal and prints once ' +
-        'otherwise.',
+        'Shows each service of an agent with its connections and throughput, busiest first, and then the busiest clients. ' +
+        'The throughput includes all protocols. In a terminal, the display refreshes until you stop it. In a script, it is printed once.',
+      legends: [
+        {
+          title: 'Columns',
+          rows: [
+            ['CONNECT TIME', 'The average time that a new connection took to reach its server.'],
+            ['HELD BY LIMIT', "How many times the service's bandwidth limit delayed traffic."],
+            ['ERRORS', 'The number of connections that were refused or failed.'],
+          ],
+        },
+      ],
       args: [{ ...SERVICE, required: false }],
       flags: [
         {
@@ -195,12 +240,29 @@ export const SERVICES: Group = {
       name: 'services flows',
       summary: 'List the connections of a service.',
       description:
-        "Lists a service's TCP connections, starting with the client that has the most traffic. The list " +
-        "is limited to the 1,000 connections that have transferred the most bytes. If the agent does not carry the service, it gets the list from the service's entry. " +
-        'OPEN is the time to connect to the destination. RTT and LOSS apply to the data that this agent ' +
-        'sends. Over KCP they are measured per peer, not per connection. STATE shows whether a connection ' +
-        'is waiting for a new carrier connection, or has resumed. RETAINED is the amount of data buffered ' +
-        "so that the connection can resume, or '-' if it cannot resume.",
+        "Lists a service's open TCP connections, grouped by client, with the busiest client first. " +
+        'If there are more than 1,000 connections, the list shows the 1,000 that have transferred the most bytes. ' +
+        "If the agent that you query is not the service's entry or exit, the list comes from the entry.",
+      legends: [
+        {
+          title: 'Columns',
+          rows: [
+            [
+              'STATE',
+              'The state of the connection. It also shows whether the connection is waiting for an outage to end, or has resumed after one.',
+            ],
+            ['OPEN', 'The time that the connection took to reach its server.'],
+            [
+              'RTT, LOSS',
+              'The round-trip time and packet loss of the data that this agent sends to its peer. With the KCP transport, all connections to one peer show the same values.',
+            ],
+            [
+              'RETAINED',
+              'The amount of data that the agent buffers so that the connection can resume after an outage. A dash means that the connection cannot resume.',
+            ],
+          ],
+        },
+      ],
       args: [SERVICE],
       examples: [
         { line: 'arctic services flows web', says: 'clients, destinations and link quality' },
@@ -213,10 +275,11 @@ export const SERVICES: Group = {
       name: 'services test',
       summary: "Run a link test: a service's speed with and without Arctic.",
       description:
-        'Measures RTT and packet loss between the entry and the exit in use. Then it runs a download and ' +
-        'an upload, each with ordinary TCP and through the service. Ordinary TCP is one direct connection ' +
-        "with cubic and default buffers. The test needs no additional software or open port. 'arctic " +
-        "history SERVICE' lists the results. The exit code is 6 if a transfer failed.",
+        "Measures the RTT and packet loss between a service's entry and its current exit. The test then " +
+        'runs a download and an upload twice: once through the service, and once over a direct TCP ' +
+        'connection that uses CUBIC and default buffers. You do not need to install software or open ' +
+        "ports. To see earlier results, run 'arctic history SERVICE'. The exit code is 6 if a transfer " +
+        'fails.',
       args: [SERVICE],
       flags: [
         {
@@ -249,13 +312,14 @@ export const SERVICES: Group = {
       aliases: ['services rm', 'services remove'],
       summary: 'Delete a service and its routes.',
       description:
-        'Deletes a service with its routes and resets its connections. To drain it first, delete its routes ' +
-        "and wait until 'arctic services flows SERVICE' lists no connection.",
+        'Deletes a service with its routes and resets its connections. To let open connections finish ' +
+        "first, delete only the routes, and wait until 'arctic services flows SERVICE' lists no " +
+        'connection.',
       args: [SERVICE],
       flags: [
         {
           ...RESET_FLOWS,
-          summary: 'No effect: the connections of a deleted service always end.',
+          summary: 'This flag has no effect here, because deleting a service always resets its connections.',
         },
         DRY_RUN,
       ],

@@ -18,7 +18,7 @@ export const SETUP_FLAGS = [
     type: 'text',
     value: 'FILE',
     summary:
-      "Public key of the license's issuer, to trust on this host (default: root.pub in the license's directory).",
+      'Public key that verifies the license. By default, setup uses the file root.pub in the same directory as the license.',
     completes: 'file',
   },
   {
@@ -32,39 +32,44 @@ export const SETUP_FLAGS = [
     type: 'text',
     value: 'DIR',
     summary:
-      'Directory of the license root (the signing key), which is created if missing (default ~/arctic-root).',
+      'Directory for the key that signs licenses (default ~/arctic-root). Setup creates the key if it does not exist.',
     completes: 'directory',
   },
   {
     name: 'license-expires',
     type: 'text',
     value: 'WHEN',
-    summary: 'Expiry of a license that setup issues: a date, or a time from now (default 20 years).',
+    summary:
+      'When the new license expires: a date such as 2040-12-31, or a duration such as 3650d (default 20 years).',
   },
   {
     name: 'max-nodes',
     type: 'integer',
     value: 'N',
-    summary: 'Maximum peers in a license that setup issues (default 1000; 10 with --yes).',
+    summary:
+      'Maximum number of peers that the new license allows. The default is 1000, or 10 if you use --yes without --unattended.',
   },
   {
     name: 'max-services',
     type: 'integer',
     value: 'N',
-    summary: 'Maximum services in a license that setup issues (default 2000; 100 with --yes).',
+    summary:
+      'Maximum number of services that the new license allows. The default is 2000, or 100 if you use --yes without --unattended.',
   },
   {
     name: 'advertise-address',
     type: 'text',
     value: 'HOST[:PORT]',
-    summary: 'Address at which other peers reach this host, such as its public one behind NAT.',
+    summary:
+      'Address at which other peers reach this host. If this host is behind NAT, give its public address.',
   },
   { name: 'name', type: 'text', value: 'NAME', summary: 'Name of this peer (default: its host name).' },
   {
     name: 'parent-interface',
     type: 'text',
     value: 'NAME',
-    summary: 'Parent interface for service interfaces (default: the interface of the default route).',
+    summary:
+      'Network interface on which Arctic creates MACVLAN interfaces for services (default: the interface of the default route).',
   },
   {
     name: 'uplinks',
@@ -110,27 +115,29 @@ export const SETUP_FLAGS = [
     type: 'text',
     value: 'ROLE',
     choices: ['full', 'limited'],
-    summary: 'On the first host: print an invitation for a host with this role.',
+    summary:
+      'When you create a cluster, also print an invitation for the next host, and give that host this role.',
   },
   {
     name: 'next-reach',
     type: 'networks',
     value: 'CIDR',
     summary:
-      "On the first host, invite a limited member that may add routes to these networks (default: this host's networks).",
+      "When you create a cluster, invite the next host as a limited member, and allow it to add routes to these networks (default: this host's networks).",
   },
   {
     name: 'next-client-networks',
     type: 'networks',
     value: 'CIDR',
     summary:
-      'Client networks of the limited member that you invite. Required if that member will use --keep-source.',
+      "LAN networks at the site of the next host that you invite. Set them if that host will be a limited member and will keep its clients' addresses (--keep-source).",
   },
   {
     name: 'join',
     type: 'text',
     value: 'TOKEN',
-    summary: "Token from 'arctic peers invite' (no license file is needed), or HOST:PORT of a member.",
+    summary:
+      "Join a cluster with a token from 'arctic peers invite'. If you have the cluster's license file, you can give a member's HOST:PORT instead.",
   },
   {
     name: 'join-file',
@@ -143,7 +150,8 @@ export const SETUP_FLAGS = [
     name: 'replace',
     type: 'text',
     value: 'PEER',
-    summary: "Replace this old peer, as with 'arctic peers replace'.",
+    summary:
+      'Take the place of an existing peer: move its services to this host, and remove it from the cluster.',
     completes: 'peer',
   },
   {
@@ -156,7 +164,8 @@ export const SETUP_FLAGS = [
     name: 'target-peer',
     type: 'text',
     value: 'PEER',
-    summary: 'The exit of the service; needed if there are several peers.',
+    summary:
+      'Peer to use as the exit of the new service. Required if the cluster has more than one other peer.',
     completes: 'peer',
   },
   {
@@ -170,7 +179,8 @@ export const SETUP_FLAGS = [
     type: 'text',
     value: 'TYPE',
     choices: ['tcp', 'kcp', 'auto'],
-    summary: 'Transport of a new service (default auto; tcp with --yes).',
+    summary:
+      "Transport of the new service. The default is 'auto', or 'tcp' if you use --yes without --unattended.",
   },
   {
     name: 'on-failure',
@@ -190,7 +200,7 @@ export const SETUP_FLAGS = [
     name: 'reverse',
     type: 'boolean',
     summary:
-      "Also create the service for the other direction, as 'arctic services reverse' does; --no-reverse skips the question.",
+      'Also create a service for connections that start at the remote site. To decline without being asked, use --no-reverse.',
   },
   { name: 'service', negated: true, type: 'boolean', summary: 'Do not offer to create a service.' },
   {
@@ -212,7 +222,8 @@ export const SETUP_FLAGS = [
   {
     name: 'line-test',
     type: 'boolean',
-    summary: "Run a link test, as 'arctic services test' does; --no-line-test skips the question.",
+    summary:
+      'Measure the speed of the link with and without Arctic. To skip this test without being asked, use --no-line-test.',
   },
   {
     name: 'wait-for-client',
@@ -236,8 +247,9 @@ export const SETUP_FLAGS = [
     name: 'restart',
     type: 'boolean',
     summary:
-      'Discard the choices saved by an interrupted setup. Use it also on a host that has no peers and ' +
-      "was set up with the wrong license. Setup then moves the host's event log aside and joins as a new host.",
+      'Start setup from the beginning, instead of resuming an interrupted run. This flag also lets a ' +
+      'host with the wrong license join a cluster, if the host has no peers yet. In that case, setup ' +
+      'archives the old event log and starts a new one.',
   },
 ] as const satisfies readonly Flag[];
 

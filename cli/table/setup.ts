@@ -11,15 +11,14 @@ export const SETUP: Group = {
       actsOn: 'this host',
       summary: 'Set up this host as a peer, step by step.',
       description:
-        'Checks the host, and asks whether to create a cluster or join one. Setup shows a summary in ' +
-        'which you can change each default. Setup then starts the agent, creates a service and checks it. ' +
-        'Esc returns to the previous question, and an interrupted setup resumes when you run it again. ' +
-        'Every question has a flag. In scripts, use --unattended to accept the same defaults without ' +
-        'prompts. An unattended setup replaces a peer, prints an invitation or runs a test only if you ' +
-        'give the corresponding flag. Exit code 6 means that the host is set up but the service does not ' +
-        'work. Use --yes without --unattended only in existing scripts. That mode keeps the older ' +
-        "defaults (plain HTTP, an open cluster and the 'tcp' transport), and exits with code 6 only if a " +
-        'requested test fails.',
+        'Sets up this host. Setup checks the host, asks whether to create a cluster or join one, and ' +
+        'shows a summary in which you can change each setting. It then starts the agent, creates a ' +
+        'service, and checks the service. Press Esc to return to the previous question. If setup is ' +
+        'interrupted, run it again to resume. In scripts, use --unattended to accept the defaults, and ' +
+        'use flags to change them. The exit code is 6 if the host was set up but the service does not ' +
+        'work. Avoid using --yes without --unattended, because that mode exists only for older scripts. ' +
+        "It uses plain HTTP and the 'tcp' transport, lets hosts join without an invitation, and exits " +
+        'with code 6 only if a test that you requested fails.',
       flags: SETUP_FLAGS,
       examples: [
         { line: 'arctic setup', says: 'the first host' },

@@ -7,13 +7,14 @@ export const USAGE: Group = {
   commands: [
     {
       name: 'usage',
-      summary: 'Sum the traffic of a period by service, peer, client, day or uplink.',
+      summary: 'Show traffic totals for a period, by service, peer, client, day or uplink.',
       description:
-        'Shows the bytes that a host sent to its peers and received from them, by default in the last 30 ' +
-        "days. Payload is the data of clients and servers. The bytes on the link also include Arctic's " +
-        "overhead, so use them to check a provider's bill. With --all, each host is listed separately, " +
-        'because both ends of a link count the same bytes. WHEN is a time such as 7d, yesterday, ' +
-        '2026-03-01 or 2026-03-01T12:00:00+01:00. A range includes the whole day that you name.',
+        'Shows how much data a host sent to its peers and received from them. The default period is the ' +
+        "last 30 days. The 'Payload' figures count the data of clients and servers. The 'On the link' " +
+        "figures add Arctic's overhead, so use them to check a provider's bill. With --all, each host is " +
+        'listed separately. Do not add up the hosts, because both ends of a link count the same bytes. ' +
+        'WHEN is a time such as 7d, yesterday, 2026-03-01 or 2026-03-01T12:00:00+01:00. If a period ends ' +
+        'at a date, it includes that whole day.',
       flags: [
         {
           name: 'by',

@@ -51,7 +51,7 @@ export const withoutReasons = (
 
 export const paintStatus = (state: string, style: Style): string => {
   if (state === 'applied') return style.green(state);
-  return ['failed', 'refused', 'unencrypted', 'dropped'].includes(state)
+  return ['failed', 'rejected', 'unencrypted', 'dropped'].includes(state)
     ? style.red(state)
     : style.yellow(state);
 };

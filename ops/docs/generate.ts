@@ -59,6 +59,12 @@ function describeGroup(group: Group): string {
     return [
       `### ${code(usageLine(command))}`,
       descriptionOf(command),
+      ...(command.legends ?? []).map(({ title, rows }) =>
+        table(
+          [title, 'Meaning'],
+          rows.map(([term, meaning]) => [code(term), meaning]),
+        ),
+      ),
       ...(flags.length === 0
         ? []
         : [

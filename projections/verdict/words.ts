@@ -25,6 +25,10 @@ export function statusOf({ faults, exits, waits_for }: Basis): string {
   return exits === null ? 'unknown' : 'applied';
 }
 
+/** A status as people read it, in the glossary's words. JSON keeps the released values `direct` and `refused`. */
+export const statusText = (status: string): string =>
+  status.replace(/direct$/, 'bypassed').replace(/refused$/, 'rejected');
+
 export function stateOf({ faults: [gravest], exits }: Basis): Verdict['state'] {
   if (gravest === undefined) return exits === null ? 'unknown' : exits.fallback ? 'degraded' : 'up';
   if (!isTotal(gravest)) return 'degraded';

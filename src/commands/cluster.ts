@@ -21,7 +21,7 @@ export function decideInitCluster(
   if (!force) {
     throw new ArcticError(
       'ALREADY_EXISTS',
-      `cluster ${id} is already initialized; to write its record again use: arctic cluster init --force`,
+      `cluster ${id} is already initialized, so no action is needed. To add another 'cluster.initialised' event to the log anyway, run: arctic cluster init --force`,
     );
   }
   return {

@@ -1,4 +1,5 @@
 /** The order and the sum of the states of services, for the map and its table. */
+import { statusText } from '../../projections/verdict/words.ts';
 import type { Observations, Service } from './answers.ts';
 
 const WORST_FIRST = ['down', 'degraded', 'unknown', 'up'];
@@ -13,7 +14,7 @@ export function wordOf({ id }: Pick<Service, 'id'>, observations: Observations):
   if (state === 'up') return 'carried';
   const withoutVerdict = state === 'down' ? (traffic ?? 'not carried') : state;
   const status = verdict === undefined || verdict.status === 'applied' ? withoutVerdict : verdict.status;
-  return status.replace(/direct$/, 'bypassed').replace(/refused$/, 'rejected');
+  return statusText(status);
 }
 
 /** A fault beyond a hub does not break the line to that hub. */

@@ -489,7 +489,7 @@ export const OPERATIONS = {
   },
   'POST /v1/cluster/init': {
     id: 'initCluster',
-    summary: 'Initialize the cluster record',
+    summary: 'Add a `cluster.initialised` event to the log, without changing the cluster',
     scope: 'admin',
     answers: { 200: InitAnswer },
   },

@@ -78,7 +78,7 @@ t.test(
     t.comment(`directly after ${Date.now() - gone} ms`);
     t.equal(await askFrom(cluster, 40_000), direct, 'also from a port that was carried a moment ago');
     t.match(await ask(cluster, 'entry'), /^seen 10\./, "the host's own connections too");
-    t.match((await run('services', 'list')).stdout, /web .* direct/);
+    t.match((await run('services', 'list')).stdout, /web .* bypassed/);
     t.match(
       (await run('services', 'get', 'web')).stdout,
       /Traffic: +bypassed and NOT encrypted since .*cannot be reached/s,
@@ -117,7 +117,7 @@ s.on('data', (d) => process.stdout.write(d)); s.on('close', () => { console.log(
     again.kill('SIGKILL');
     await eventually(
       'seen',
-      async () => /web .* refused/.test((await run('services', 'list')).stdout),
+      async () => /web .* rejected/.test((await run('services', 'list')).stdout),
       30_000,
     );
     t.equal(await ask(cluster, 'client'), 'ECONNRESET', 'reject: nothing goes past it');

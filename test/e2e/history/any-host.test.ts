@@ -40,7 +40,7 @@ t.test('any host answers for the cluster', { timeout: 300_000 }, async (t) => {
     scopes: ['services.read'],
   });
   const narrow = await obtainToken(agents.paris, client_id, client_secret);
-  await shows(`services list --token ${narrow}`, /web .* direct\n.*payroll .* refused\n/);
+  await shows(`services list --token ${narrow}`, /web .* bypassed\n.*payroll .* rejected\n/);
   t.match(await paris('services get web'), {
     code: 0,
     stdout: /Traffic: +bypassed and NOT encrypted since .*: exit down/,

@@ -43,7 +43,7 @@ t.test("the release's invitation leads to a request for the files", async (t) =>
   const person = operate(entry.setup('--restart', '--join', token, '--name', 'entry', '--placement', 'self'));
   await person.choose(/older than v1\.6\.0[\s\S]*\? License\n/, /^a license file/);
   await person.answer(/\? License file/, license);
-  await person.answer(/\? Public key of its issuer/, root);
+  await person.answer(/\? Public key of the license's issuer/, root);
   await person.choose(SUMMARY, /^Go ahead/);
   await person.choose(/\? Network behind exit\n/, /^10\.91\.3\.0\/24/);
   t.equal(await person.leaves(), 0, 'no line test is offered to an exit that lacks it');

@@ -210,7 +210,7 @@ t.test('through a hub', { timeout: 300_000 }, async (t) => {
       t.match(text, fault, `${lines[index]} follows the traffic through the hub`);
       t.notMatch(text, /Problems: none|(Then|Now): (carried and )?encrypted/);
     }
-    t.match(await says('services', 'list'), /east-to-hub .* hub-direct/);
+    t.match(await says('services', 'list'), /east-to-hub .* hub-bypassed/);
     t.match(await says('which', s.lanOf('hub').address, '--at', at), /Then: carried and encrypted Now/);
   });
 });

@@ -12,6 +12,7 @@ t.test('the help uses no retired word', async (t) => {
     ...GROUPS.flatMap(({ commands }) => commands).flatMap((command) => [
       command.summary,
       command.description ?? '',
+      ...(command.legends ?? []).flatMap(({ rows }) => rows.map(([, meaning]) => meaning)),
       ...[...(command.args ?? []), ...(command.flags ?? [])].map(({ summary }) => summary),
       ...command.examples.map(({ says }) => says),
     ]),
