@@ -55,14 +55,17 @@ void Model::Report(int64_t now_us, const Feedback& feedback) {
   FollowRate(sent_at, silence && passed > delay_.queue());
   if (feedback.backlogged && (!feedback.presumed || full_reports_ == kFullReports)) full_at_ = now_us;
   if (feedback.backlogged && !searching()) usual_.Note(rate_, passed);
+  if (feedback.backlogged && !searching() && feedback.rtt_us > 0 && !rivals_.Recovers(sent_at, delay_.rtt())) {
+    reserve_.Note({feedback.rtt_us, PacketTime(), passed, delay_.queue() < OwnAim() / 8});
+  }
   if (!outage) {
     loss_.Tally(feedback);
     if (before_cut && feedback.lost > 0) MeasureLimit();
     if (!before_cut) FollowLoss(now_us, feedback);
   }
   const bool may_pause = feedback.backlogged && !searching() && !trims_;
-  const int64_t longer = rivals_.Note({now_us, sent_at, delay_.queue(), OwnTarget(), PacketTime(), delay_.rtt() + 2 * lag_us_,
-                                       lag_us_, rate_, trim_.peak(), QueueStands(), may_pause});
+  const int64_t longer = rivals_.Note({now_us, sent_at, delay_.queue(), OwnTarget(), OwnAim(), PacketTime(),
+                                       delay_.rtt() + 2 * lag_us_, lag_us_, rate_, trim_.peak(), QueueStands(), may_pause});
   if (longer > 0) delay_.Lengthen(longer);
   if (const auto found = trim_.Note(now_us, feedback, now_us - sent_at - delay_.base(), Target())) {
     loss_.Adopt(found->own_loss);
@@ -88,8 +91,14 @@ int64_t Model::OwnTarget() const {
   return std::min(std::max(static_cast<int64_t>(buffer_ / 2), 2000 + 2 * PacketTime()), UsualTarget());
 }
 
+// The target is the queue that counts as normal. On a steady line the sender aims lower.
+int64_t Model::OwnAim() const {
+  if (trims_ || searching()) return OwnTarget();
+  return std::min(OwnTarget(), reserve_.Needed(rivals_.rest(), usual_.swing() * Real(delay_.base())) + 3 * PacketTime());
+}
+
 bool Model::QueueStands() const {
-  const int64_t own = OwnTarget();
+  const int64_t own = OwnAim();
   return delay_.queue() > std::min(rivals_.foreign(), own) + own * 2 / 3;
 }
 
@@ -152,12 +161,12 @@ void Model::MeasureLimit() {
 double Model::Gain() const {
   if (searching()) return 2;
   // The queue approaches its target within two round trips, which is as fast as feedback allows without a swing.
-  const double gain = 1 + Real(Target() - delay_.queue()) / Real(2 * (delay_.rtt() + lag_us_));
+  const double gain = 1 + Real(Aim() - delay_.queue()) / Real(2 * (delay_.rtt() + lag_us_));
   // A line that has carried more than its known rate may carry much more.
   const double known = trims_ && rate_ < trim_.peak() ? trim_.peak() : full_rate_;
   const double search = QueueStands() ? 0 : std::clamp(rate_ / known - 1.03, 0.0, 1.0);
   // So may one whose queue is empty well under its recent rate.
-  const bool recovers = rate_ < 0.8 * trim_.peak() && delay_.queue() < OwnTarget() / 2;
+  const bool recovers = rate_ < 0.8 * trim_.peak() && delay_.queue() < OwnAim() / 2;
   return std::clamp(gain + std::max(search, recovers ? 0.4 : 0), 0.5, 2.0);
 }
 
@@ -176,7 +185,7 @@ Allowance Model::Allow(int64_t now_us) const {
     return allowance;
   }
   // A short queue shows that a dip of the line is over.
-  const double expected = delay_.queue() < Target() ? usual_.After(rate_) : rate_;
+  const double expected = delay_.queue() < Aim() ? usual_.After(rate_) : rate_;
   double rate = std::min(std::max(Gain() * expected, rivals_.Floor(now_us)), ceiling_.Rate());
   if (trims_) rate = std::max(rate, trim_.peak() > 0 ? trim_.Least() : 2 * rate_);
   // The window holds the queue when the line slows down, and lasts over the peer's delay in answering.

@@ -8,6 +8,7 @@
 #include "delay.h"
 #include "loss.h"
 #include "meter.h"
+#include "reserve.h"
 #include "rivals.h"
 #include "trim.h"
 #include "usual.h"
@@ -36,6 +37,8 @@ class Model {
   int64_t UsualTarget() const;
   int64_t OwnTarget() const;
   int64_t Target() const { return rivals_.foreign() + OwnTarget(); }
+  int64_t OwnAim() const;
+  int64_t Aim() const { return rivals_.foreign() + OwnAim(); }
   bool QueueStands() const;
   double Gain() const;
 
@@ -43,6 +46,7 @@ class Model {
   Meter meter_;
   Loss loss_;
   Ceiling ceiling_;
+  Reserve reserve_;
   Rivals rivals_;
   Trim trim_;
   Usual usual_;

@@ -16,8 +16,9 @@ class Rivals {
   // The model's figures at one report.
   struct Sight {
     int64_t now, sent_at, queue;
-    // Our own part of the queue as it should be, the time of one packet, and the time until a change of the rate shows.
-    int64_t own_target, packet, round, lag;
+    // Our own part of the queue as it may be and as it should be, the time of one packet, and the time until a change of the rate
+    // shows.
+    int64_t own_target, own_aim, packet, round, lag;
     // The rate now, and the best of the last seconds.
     double rate, peak;
     bool queue_stands, may_pause;
@@ -45,6 +46,10 @@ class Rivals {
   int64_t foreign() const { return foreign_; }
   double Floor(int64_t now_us) const { return now_us < pause_.until + 2 * Period(pause_.until - pause_.from) ? floor_ : 0; }
   bool Pauses(int64_t at) const { return at >= pause_.from && at < pause_.until; }
+  // A pause has emptied the queue, or is about to.
+  bool Recovers(int64_t at, int64_t rtt) const { return at >= pause_.from && at < pause_.until + 2 * rtt; }
+  // The queue that the last pause has left.
+  int64_t rest() const { return last_rest_; }
   double paused_rate() const { return kPauseGain * pause_.rate; }
   int64_t NextChange(int64_t now_us) const {
     return now_us < pause_.from ? pause_.from : now_us < pause_.until ? pause_.until : std::numeric_limits<int64_t>::max();
@@ -71,7 +76,7 @@ class Rivals {
   // A user who fills the queue does not let it run empty for this long.
   static constexpr int64_t kEmptyHoldsUs = 2'500'000;
 
-  static bool IsEmpty(int64_t queue, const Sight& sight) { return queue < sight.own_target / 3; }
+  static bool IsEmpty(int64_t queue, const Sight& sight) { return queue < sight.own_aim / 3; }
   static int64_t Period(int64_t length) { return kEveryUs * (1 + 4 * length / kEveryUs); }
 
   void Plan(const Sight& sight) {
@@ -80,7 +85,7 @@ class Rivals {
     const bool excess = sight.queue > std::max(foreign_ + sight.own_target, defended) * 3 / 2;
     if (!excess || excess_since_ == 0) excess_since_ = excess ? now : 0;
     if (IsEmpty(sight.queue, sight) && sight.sent_at > pause_.until + 2 * sight.round) needless_until_ = now + kEmptyHoldsUs;
-    if (!sight.may_pause || sight.queue < sight.own_target / 2 || now < needless_until_) return;
+    if (!sight.may_pause || sight.queue < sight.own_aim / 2 || now < needless_until_) return;
     // A lower rate should have shown by now.
     const bool stuck = excess && sight.sent_at > std::max(excess_since_, pause_.until) + (defended > 0 ? 0 : sight.round);
     const bool again = doubtful_ && sight.queue_stands && sight.sent_at > pause_.until + 2 * sight.round;

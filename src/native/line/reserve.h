@@ -1,0 +1,44 @@
+// The queue that keeps a line full. It has to outlast the line's unrest, which is observed: round trips that scatter, a rate
+// that swings, a delay that a pause does not remove, and a queue that runs empty.
+#pragma once
+
+#include <algorithm>
+#include <cmath>
+#include <cstdint>
+#include <utility>
+
+namespace arctic::line {
+
+class Reserve {
+ public:
+  // The model's figures at one report of a full line.
+  struct Sight {
+    // `packet`: the time of one on the line, by which round trips differ on any line.
+    int64_t rtt, packet, passed;
+    // The queue has run empty without a pause.
+    bool ran_empty;
+  };
+
+  void Note(const Sight& sight) {
+    const int64_t step = std::abs(sight.rtt - std::exchange(rtt_, sight.rtt));
+    const auto scatter = static_cast<double>(std::clamp<int64_t>(step - sight.packet / 2, 0, kMostScatterUs));
+    const double unrest = sight.ran_empty ? kEmptyUs : kPerScatter * scatter;
+    unrest_ -= (unrest - unrest_) * std::expm1(-static_cast<double>(std::min(sight.passed, kLongestStepUs)) / kFadeUs);
+  }
+
+  // `rest`: the queue that the last pause has left. `swing`: the part by which the rate errs, times the round trip.
+  int64_t Needed(int64_t rest, double swing) const {
+    return std::max(kLeastUs, static_cast<int64_t>(std::max(unrest_, kPerSwing * swing))) + kPerRest * rest;
+  }
+
+ private:
+  // Senders wake once a millisecond, and later on a busy host.
+  static constexpr int64_t kLeastUs = 4000;
+  static constexpr int64_t kMostScatterUs = 10'000, kLongestStepUs = 100'000, kPerRest = 2;
+  static constexpr double kEmptyUs = 40'000, kPerScatter = 6, kPerSwing = 6, kFadeUs = 1e6;
+
+  double unrest_ = kEmptyUs;
+  int64_t rtt_ = 0;
+};
+
+}  // namespace arctic::line
