@@ -17,7 +17,7 @@ const TCP_CONGESTION = 13;
 
 export const BACKLOG = 16_384;
 /** The largest buffer of a link: `kMost` of src/native/relay/link/memory.cc. */
-const CARRIER_BUFFER = 16 * 1024 * 1024;
+const CARRIER_BUFFER = 128 * 1024 * 1024;
 
 /** As an operator can free it or choose another: both ports follow TPROXY_PORT. */
 export const portInWords = (port: number): string =>

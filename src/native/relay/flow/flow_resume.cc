@@ -13,7 +13,8 @@ namespace {
 constexpr uint64_t kAckEvery = 2 * 1024 * 1024;
 // A shorter read would waste too much of its piece, and is copied.
 constexpr size_t kBulkRead = 48 * 1024;
-// More than all buffers and windows on the way. A flow gets there only while its ACKs wait behind data that is not read.
+// More than all buffers and windows on the way. A flow gets there only while its ACKs wait behind data that is not read. Windows
+// grow with the host's memory, and so does this limit.
 constexpr uint64_t kMostRetained = 128 * 1024 * 1024;
 constexpr int64_t kLogEveryUs = 1000 * 1000;
 // The resets of all links of an agent that has ended arrive within this time.
@@ -84,7 +85,8 @@ void Flows::Forward(Flow* flow, const Rooms& rooms, size_t bytes) {
 const uint8_t* Flows::Retain(Flow* flow, Piece* room, size_t length) {
   if (room == nullptr && flow->open.id == 0) return links_.payload();
   Continuity& resume = flow->resume;
-  if (resume.replay.size() > kMostRetained) resume.replay.DropBefore(resume.replay.end() - kMostRetained);
+  const uint64_t most = std::max(kMostRetained, thread_.limits().resume_budget / 2);
+  if (resume.replay.size() > most) resume.replay.DropBefore(resume.replay.end() - most);
   if (room != nullptr && length >= kBulkRead) {
     room->size = static_cast<uint32_t>(length);
     resume.replay.Append(&replays_, room);

@@ -12,8 +12,10 @@ namespace {
 // Of what is left: a link has twice its buffer (socket(7)), and others fill theirs meanwhile.
 constexpr uint64_t kShare = 8;
 constexpr uint32_t kLeast = 512 * 1024;
-// A lossy line of 200 Mbit/s and 100 ms needs it. The listener has the same (bound-listeners.ts).
-constexpr uint32_t kMost = 16 * 1024 * 1024;
+// A lossy line of 200 Mbit/s and 100 ms needs it. A short path never needs more.
+constexpr uint32_t kAmple = 16 * 1024 * 1024;
+// On a host with 32 GB. The listener has the same, for the scale of its windows (bound-listeners.ts).
+constexpr uint32_t kMost = 128 * 1024 * 1024;
 // Twice the window of a trained link.
 constexpr uint64_t kFirst = 1024 * 1024;
 // The rate may double twice before the sender hears of more room, and a lost packet holds the window for several round trips.
@@ -29,6 +31,13 @@ constexpr int64_t kRateEveryUs = 1'000'000;
 constexpr int kBufferLockOption = 72, kReceiveLock = 2;
 // The kernel enlarges a receive buffer only when a round trip brings more than any before it, so an unlocked one needs room for that.
 constexpr int kUnlockedBuffer = 512 * 1024;
+
+// The largest buffer of a link while this much of the budget is left.
+uint32_t MostFor(uint64_t left) {
+  uint32_t most = kMost;
+  while (most > kLeast && most > left / kShare) most /= 2;
+  return most;
+}
 
 // Without the right to force a size, as in a container, net.core.rmem_max would cap it far below the kernel's own choice.
 bool Force(int fd, int option, uint32_t bytes) {
@@ -56,12 +65,13 @@ uint64_t Queued(int fd, unsigned long queue) {
 void Memory::Prepare(int fd) const {
   // Training needs this much. The first flow that sends lowers it.
   SetInt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, kMaxUnsent);
-  Force(fd, SO_SNDBUFFORCE, kMost);
-  Force(fd, SO_RCVBUFFORCE, kMost);
+  const uint32_t most = std::max(MostFor(thread_.limits().socket_budget), kAmple);
+  Force(fd, SO_SNDBUFFORCE, most);
+  Force(fd, SO_RCVBUFFORCE, most);
 }
 
 void Memory::Resize(Link* link, uint64_t in_flight) const {
-  const uint64_t wanted = link->congestion.least_rtt_us < kLongPathUs ? most_ : std::max(kFirst, kRoundTrips * in_flight);
+  const uint64_t wanted = link->congestion.least_rtt_us < kLongPathUs ? kAmple : std::max(kFirst, kRoundTrips * in_flight);
   const auto size = static_cast<uint32_t>(std::min<uint64_t>(wanted, most_));
   if (size <= link->buffer.size || !Force(link->fd, SO_RCVBUFFORCE, size)) return;
   // Some kernels derive the window's limit from an earlier size.
@@ -73,7 +83,8 @@ void Memory::OnRead(Link* link, size_t bytes) const {
   LinkBuffer& buffer = link->buffer;
   const int64_t passed = thread_.now() - buffer.looked_at;
   buffer.read += bytes;
-  if (buffer.size == 0 || buffer.size >= most_ || buffer.read < kFirst / 16 || passed <= link->congestion.least_rtt_us) return;
+  const uint32_t most = link->congestion.least_rtt_us < kLongPathUs ? std::min(most_, kAmple) : most_;
+  if (buffer.size == 0 || buffer.size >= most || buffer.read < kFirst / 16 || passed <= link->congestion.least_rtt_us) return;
   PathSample path;
   if (!SamplePath(link->fd, &path)) return;
   const uint64_t arrived = uint64_t{path.arrived - std::exchange(buffer.segments, path.arrived)} * path.arrived_mss;
@@ -129,7 +140,7 @@ void Memory::Unlock(Flow* flow) {
 
 // While the budget is ample, the kernel's own limit holds.
 void Memory::LimitOutput(Flow* flow) const {
-  const uint32_t unsent = most_ == kMost ? 0 : most_ / kUnsentShare;
+  const uint32_t unsent = most_ >= kAmple ? 0 : most_ / kUnsentShare;
   if (flow->bytes_out < kLeast / kUnsentShare || std::exchange(flow->buffer.unsent, unsent) == unsent) return;
   SetInt(flow->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, static_cast<int>(unsent));
 }
@@ -143,8 +154,7 @@ void Memory::Review(const LinkSet& links) {
   }
   const uint64_t waiting = waiting_ += here - std::exchange(waiting_here_, here);
   const uint64_t left = thread_.limits().socket_budget > waiting ? thread_.limits().socket_budget - waiting : 0;
-  most_ = kMost;
-  while (most_ > kLeast && most_ > left / kShare) most_ /= 2;
+  most_ = MostFor(left);
 }
 
 }  // namespace arctic::relay
