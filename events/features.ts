@@ -33,6 +33,7 @@ export const FEATURES = {
   apiLinks: { since: '1.8.0', title: "links on the API's port" },
   tunnelLinks: { since: '1.8.0', title: 'the tunnel over TCP' },
   finalRemovals: { since: '1.9.0', title: "the pinned end of a former member's history" },
+  briefAcks: { since: '1.9.0', title: 'brief acknowledgements over KCP' },
   rewindRecords: { since: '1.9.0', title: 'the record of a rewind' },
   standbyResults: { since: '1.9.0', title: 'one verdict on a standby at both ends' },
   keptSources: { since: '1.9.0', title: "services that keep the clients' addresses" },

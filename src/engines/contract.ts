@@ -22,6 +22,9 @@ export interface Treatment {
   readonly avoidsStandby?: true;
 }
 
+/** `Class` of src/native/line/claims.h. */
+export const CLASS_NUMBER = { normal: 0, high: 1, low: 2 } as const;
+
 /** Payload that an engine has carried (src/native/base/usage.h). Several rows may name the same account or client. */
 export type UsageRow<Id = string> = readonly [
   serviceId: Id,

@@ -134,6 +134,7 @@ export function createSessions(deps: { readonly local: PeerId; readonly monotoni
       chacha: supports(session.version, 'chacha'),
       paths: supports(session.version, 'uplinks'),
       rests: supports(session.version, 'restingStandbys'),
+      briefAcks: supports(session.version, 'briefAcks'),
       tunnelLinks: supports(session.version, 'tunnelLinks'),
     };
     carrierKeys.set(session, key);

@@ -1,19 +1,25 @@
 /**
- * A full line is shared between clients first, over real KCP associations and the tunnel's shaper under a virtual clock.
+ * A full line is shared between classes, and then between clients, over real KCP associations and the tunnel's shaper under a virtual clock.
  * The bytes that arrive are the witness. CLIENT_SEEDS=FIRST,COUNT draws other clients.
  */
 import { execFileSync } from 'node:child_process';
 import t from 'tap';
+import { CLASS_NUMBER } from '../../src/engines/contract.ts';
 import { createBuilder } from '../fuzz/relay/build.ts';
 import { seededRandom } from './virtual-clock.ts';
 
 const [FIRST = 1, COUNT = 12] = process.env['CLIENT_SEEDS']?.split(',').map(Number) ?? [];
 const [KCP, OTHER_KCP, TUNNEL] = [0, 1, 2];
 const FOREVER = 99;
+/** As the manual gives them. */
+const WEIGHTS = { high: 100, normal: 10, low: 1 };
+type Class = keyof typeof WEIGHTS;
+const CLASSES = Object.keys(WEIGHTS) as Class[];
 
 /** Seconds count from the start, and the simulator measures from the tenth on. */
 interface Flow {
   readonly client: number;
+  readonly class: Class;
   readonly sender: number;
   readonly from: number;
   readonly until: number;
@@ -34,13 +40,15 @@ const program = builder.overAddon('clients', [
 
 const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
 const flowsOf = (client: number, sender: number, count: number, from = 0, until = FOREVER): Flow[] =>
-  Array(count).fill({ client, sender, from, until });
+  Array(count).fill({ client, class: 'normal', sender, from, until });
+const inClass = (name: Class, flows: readonly Flow[]): Flow[] =>
+  flows.map((flow) => ({ ...flow, class: name }));
 
 function judge(name: string, { mbit, rtt, flows }: Scene): void {
   const input = [
     mbit,
     rtt,
-    ...flows.flatMap(({ client, sender, from, until }) => [client, sender, from, until]),
+    ...flows.flatMap((one) => [one.client, CLASS_NUMBER[one.class], one.sender, one.from, one.until]),
   ];
   const outcome: { keystrokeMs: number; mbit: number[] } = JSON.parse(
     execFileSync(program, { input: input.join(' '), encoding: 'utf8' }),
@@ -48,18 +56,30 @@ function judge(name: string, { mbit, rtt, flows }: Scene): void {
   const lasting = flows
     .map((flow, at) => ({ ...flow, rate: outcome.mbit[at] ?? 0 }))
     .filter(({ until }) => until === FOREVER);
-  const clients = [...new Set(lasting.map(({ client }) => client))].map((one) =>
-    lasting.filter(({ client }) => client === one).map(({ rate }) => rate),
-  );
+  const classes = CLASSES.flatMap((name) => {
+    const own = lasting.filter((flow) => flow.class === name);
+    const clients = [...new Set(own.map(({ client }) => client))].map((one) =>
+      own.filter(({ client }) => client === one).map(({ rate }) => rate),
+    );
+    return own.length === 0 ? [] : [{ weight: WEIGHTS[name], rate: sum(clients.flat()), clients }];
+  });
+  const weights = sum(classes.map(({ weight }) => weight));
+  const ofDue = classes.map(({ weight, rate }) => rate / sum(outcome.mbit) / (weight / weights));
+  // The flows of a lower class get too few packets to compare them.
+  const clients = classes[0]?.clients ?? [];
   const least = (rates: readonly number[]): number => (Math.min(...rates) * rates.length) / sum(rates);
   const figures = {
     use: sum(outcome.mbit) / mbit,
+    bestClass: ofDue[0] ?? 0,
+    leastClass: Math.min(...ofDue),
     leastClient: least(clients.map(sum)),
     leastFlow: Math.min(...clients.map(least)),
     keystrokeWaitsMs: outcome.keystrokeMs - rtt / 2,
   };
   const kept =
     figures.use > 0.88 &&
+    figures.bestClass > 0.95 &&
+    figures.leastClass > 0.7 &&
     figures.leastClient > 0.9 &&
     figures.leastFlow > 0.75 &&
     figures.keystrokeWaitsMs < 35;
@@ -97,3 +117,36 @@ judge('a client gains nothing from three senders', {
   flows: [...[KCP, OTHER_KCP, TUNNEL].flatMap((sender) => flowsOf(1, sender, 4)), ...flowsOf(2, KCP, 1)],
 });
 for (let seed = FIRST; seed < FIRST + COUNT; seed += 1) judge(`seed ${seed}`, draw(seed));
+
+const eightClients = (sender: number): Flow[] =>
+  [1, 2, 3, 4, 5, 6, 7, 8].flatMap((client) => flowsOf(client, sender, 1));
+for (const [many, one] of [
+  [KCP, KCP],
+  [KCP, OTHER_KCP],
+  [TUNNEL, TUNNEL],
+  [TUNNEL, KCP],
+  [KCP, TUNNEL],
+] as const)
+  for (const [lower, higher] of [
+    ['low', 'normal'],
+    ['normal', 'high'],
+  ] as const)
+    judge(`one ${higher} client at sender ${one} outweighs eight ${lower} ones at sender ${many}`, {
+      ...LINE,
+      flows: [...inClass(lower, eightClients(many)), ...inClass(higher, flowsOf(9, one, 1, 4))],
+    });
+judge('the low class gets the line when the others have ended', {
+  ...LINE,
+  flows: [
+    ...inClass('low', [...eightClients(KCP), ...flowsOf(1, TUNNEL, 1)]),
+    ...inClass('high', flowsOf(9, OTHER_KCP, 2, 0, 8)),
+  ],
+});
+for (let seed = FIRST; seed < FIRST + COUNT; seed += 1) {
+  const { flows, ...line } = draw(seed);
+  const classOf = ({ client, sender }: Flow) => CLASSES[(seed + client + sender) % CLASSES.length] as Class;
+  judge(`seed ${seed} with classes`, {
+    ...line,
+    flows: flows.map((flow) => ({ ...flow, class: classOf(flow) })),
+  });
+}

@@ -43,6 +43,38 @@ scene('a long buffer stays short', { ...DSL, flows: 8 }, ({ use, call, terminal,
   'the model has the rate and the round trip': Math.abs(model.rate - 30) < 1 && Math.abs(model.rtt - 30) < 2,
 }));
 
+t.test('a steady line gets a short queue', async (t) => {
+  for (let seed = FIRST; seed < FIRST + COUNT / 4; seed += 1) {
+    const { down, rtt } = drawLine(seed);
+    // Loss makes the measured rate swing, which a long round trip turns into a need for more queue.
+    const scenario = { seed, down, rtt, queue: 200, loss: rtt < 200 ? seed % 2 : 0, from: 8, seconds: 16 };
+    const { use, callMedian } = run(scenario);
+    // Five packets take 60 ms at 1 Mbit/s.
+    t.ok(use > 0.97 && callMedian - rtt < 8 + 60 / down, words(scenario), { use, callMedian });
+  }
+});
+
+scene('a line with jitter keeps a longer queue', { ...DSL, jitter: 8, from: 5 }, ({ use }) => ({
+  'and stays full': use > 0.98,
+}));
+
+t.test('small exchanges cost few bytes', async (t) => {
+  // Two segments of TCP with timestamps, which acknowledge each other.
+  const direct = 2 * (52 + 64);
+  for (const [loss, most] of [
+    [0, 1.6],
+    [1, 1.7],
+    [2, 1.8],
+  ] as const)
+    for (const rtt of [10, 150]) {
+      const { bytesPerExchange, terminal } = run({ down: 10, rtt, loss, flows: 0, from: 3, seconds: 60 });
+      t.ok(bytesPerExchange < most * direct && terminal < rtt + 2, `${loss} %, ${rtt} ms`, {
+        bytesPerExchange,
+        terminal,
+      });
+    }
+});
+
 scene(
   'packets that arrive out of order are no loss',
   { down: 50, up: 20, rtt: 60, queue: 80, reordered: 2, late: 12 },

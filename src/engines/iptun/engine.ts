@@ -141,6 +141,9 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
           bitsPerSecond,
         })),
       })),
+      [...states.values()]
+        .flatMap(({ config }) => config?.treatments ?? [])
+        .map((one) => ({ ...one, service: serviceNumber(one.serviceId) })),
     );
     try {
       systemCall('tunnelApply', addon.tunnelApply(slot, snapshot));

@@ -253,7 +253,8 @@ export class PeerPaths {
       calls: this.#calls.number,
       further: this.#further.map(({ number, config, endpoint }) => {
         const { carries, bytesPerSecond } = this.#steering.of(number);
-        return { number, takesBulk: carries, mark: config?.mark ?? 0, bytesPerSecond, endpoint };
+        const { mark = 0, standby = false } = config ?? {};
+        return { number, takesBulk: carries, standby, mark, bytesPerSecond, endpoint };
       }),
     };
   }

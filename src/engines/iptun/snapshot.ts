@@ -2,6 +2,7 @@
 
 import type { Work } from '../../../events/slices.ts';
 import { addressBytes } from '../../native/sockaddr.ts';
+import { CLASS_NUMBER, type Treatment } from '../contract.ts';
 import type { TunnelPolicy } from './contract.ts';
 import type { HeldDevice } from './device.ts';
 
@@ -42,6 +43,7 @@ export interface SnapshotPaths {
   readonly further: readonly {
     readonly number: number;
     readonly takesBulk: boolean;
+    readonly standby?: boolean;
     readonly mark: number;
     readonly bytesPerSecond: number;
     readonly endpoint: SnapshotEndpoint;
@@ -127,7 +129,7 @@ function encodePaths(out: Writer, { endpoint, numbered, calls, further }: Snapsh
   out.u8(calls);
   for (const path of further) {
     out.u8(path.number);
-    out.u8(path.takesBulk ? 1 : 0);
+    out.u8((path.takesBulk ? 1 : 0) | (path.standby ? 2 : 0));
     out.u32(path.mark);
     out.u32(path.bytesPerSecond);
     encodeEndpoint(path.endpoint);
@@ -135,7 +137,10 @@ function encodePaths(out: Writer, { endpoint, numbered, calls, further }: Snapsh
 }
 
 /** The result holds keys: the caller wipes it. */
-export function encodeSnapshot(peers: readonly SnapshotPeer[]): Buffer {
+export function encodeSnapshot(
+  peers: readonly SnapshotPeer[],
+  treatments: readonly (Treatment & { readonly service: number })[] = [],
+): Buffer {
   const out = new Writer();
   out.u32(peers.length);
   for (const peer of peers) {
@@ -168,6 +173,11 @@ export function encodeSnapshot(peers: readonly SnapshotPeer[]): Buffer {
       out.u32(limit.service);
       out.u64(limit.bitsPerSecond);
     }
+  }
+  for (const { service, trafficClass, avoidsStandby } of treatments) {
+    out.u32(service);
+    out.u8(CLASS_NUMBER[trafficClass ?? 'normal']);
+    out.u8(avoidsStandby ? 1 : 0);
   }
   return out.done();
 }

@@ -179,6 +179,8 @@ export interface CarrierSession {
   readonly paths?: boolean;
   /** The peer's agent has the feature `restingStandbys`. */
   readonly rests?: boolean;
+  /** The peer's agent has the feature `briefAcks`. */
+  readonly briefAcks?: boolean;
   /** The peer's agent has the feature `tunnelLinks`. */
   readonly tunnelLinks?: boolean;
 }

@@ -195,6 +195,7 @@ export function createTproxyEngine(
       chacha,
       paths,
       rests,
+      briefAcks: session.briefAcks === true,
     });
   }
 

@@ -1,7 +1,7 @@
 /** Commands to the native relay. `src/native/relay/read_command.h` reads their fields by name, and throws if one is malformed. */
 
 import { addressBytes } from '../../native/sockaddr.ts';
-import type { EngineRoute, EngineRoutes } from '../contract.ts';
+import { CLASS_NUMBER, type EngineRoute, type EngineRoutes } from '../contract.ts';
 import type { TproxyExit, TproxyPeer, TproxyService } from './contract.ts';
 import type { RelayLimits } from './relay-options.ts';
 
@@ -23,6 +23,7 @@ interface Commands {
     chacha: boolean;
     paths: boolean;
     rests: boolean;
+    briefAcks: boolean;
   };
   noSession: { id: Buffer };
   retire: { id: Buffer; peerId: string; removed: boolean };
@@ -51,7 +52,11 @@ export function relayService(service: TproxyService, chosen?: 'tcp' | 'kcp', avo
     return { address: addressBytes(address), length: Number(length) };
   });
   const ends = { serviceId, peerId, standbyPeerIds, mark, fullyTransparent, sources };
-  return { ...ends, limitBitsPerSecond, kcp, probed, avoidsUdp: probed && !kcp && avoidsUdp };
+  const treatment = {
+    trafficClass: CLASS_NUMBER[service.trafficClass ?? 'normal'],
+    avoidsStandby: service.avoidsStandby === true,
+  };
+  return { ...ends, ...treatment, limitBitsPerSecond, kcp, probed, avoidsUdp: probed && !kcp && avoidsUdp };
 }
 
 /** Throws RangeError unless `host` is an address. */

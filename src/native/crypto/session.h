@@ -20,6 +20,8 @@ struct Session {
   bool paths = false;
   // The peer keeps the idle links and associations of a standby through long pauses (path/rest.h).
   bool rests = false;
+  // The peer knows KCP's brief acknowledgement (kcp/datagram.h).
+  bool brief_acks = false;
   bool retired = false;
   ~Session();
 

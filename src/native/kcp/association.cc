@@ -98,8 +98,10 @@ void Association::NoteArrival(uint64_t counter, size_t length, int64_t now_us) {
   const bool paused = now_us - acked_at_ > srtt;
   const auto affordable = static_cast<int64_t>(16 * kAckBytes / allowance_.rate);
   const int64_t delay = std::clamp(std::max(allowance_.base_rtt_us / 16, affordable), kAckDelayUs, kMostAckDelayUs);
-  const int64_t wanted = unacknowledged_ >= kAckEvery || paused ? now_us : now_us + delay;
-  ack_at_ = std::min(ack_at_, wanted);
+  // A short message is probably answered soon, and the answer takes the ACK along.
+  const bool is_message = settings_.brief_acks && length > kHeader + kSegmentHeader + kTag && length < kShortDatagram;
+  const int64_t wait = is_message ? kMostAckDelayUs : paused ? 0 : delay;
+  ack_at_ = std::min(ack_at_, unacknowledged_ >= kAckEvery ? now_us : now_us + wait);
 }
 
 void Association::NoteLossHere() {
@@ -123,6 +125,11 @@ bool Association::Segments(const uint8_t* text, size_t length, int64_t now_us) {
       case Command::kAck: {
         Ack ack;
         if (!DecodeAck(payload, segment.length, &ack)) return false;
+        OnAck(ack, segment, now_us);
+        break;
+      }
+      case Command::kBriefAck: {
+        const Ack ack = DecodeBriefAck(&segment, counter_, reported_bytes_);
         OnAck(ack, segment, now_us);
         break;
       }

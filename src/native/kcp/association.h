@@ -14,6 +14,9 @@ namespace arctic::kcp {
 // Shards of data to a group.
 constexpr size_t kGroup = 20;
 
+// A shorter datagram with data is taken for a request or a reply.
+constexpr size_t kShortDatagram = kBaseDatagram / 2;
+
 // Times in microseconds.
 struct Settings {
   uint64_t rekey_datagrams = 1 << 20;
@@ -25,6 +28,8 @@ struct Settings {
   size_t most_streams = 8192;
   // What this association's datagrams are sealed with.
   Suite suite = Suite::kAes256Gcm;
+  // The peer knows brief ACKs.
+  bool brief_acks = true;
   // Shared with the other bundles of the peer; null for one alone.
   std::shared_ptr<Holdings> holdings;
   // Shared with all senders on the path; null for one alone.
@@ -139,6 +144,8 @@ class Association : public Lane {
   bool WindowOpen() const { return in_flight_ < (bundle_->Sparse(*this) ? 2 : 1) * allowance_.window; }
   int64_t PingAt() const;
   bool Probes() const { return probing_ && !allowance_.own_loss; }
+  // Writes an ACK, and answers its length; 0 if it needs more than `room`.
+  size_t WriteAck(int64_t now_us, uint8_t* to, size_t room);
   void SendControl(int64_t now_us, Batch* out);
   void SendData(int64_t now_us, Batch* out);
   uint64_t SendPing(int64_t now_us, size_t text, Batch* out);
@@ -204,6 +211,8 @@ class Association : public Lane {
   int64_t probed_at_ = 0;
   ParityEncoder encoder_{kMostText};
   bool group_open_ = false, group_urgent_ = false;
+  // So far the group is one short message of a conversation that is under way.
+  bool group_chats_ = false;
   uint64_t group_base_ = 0;
   size_t group_count_ = 0;
   int64_t group_at_ = 0;

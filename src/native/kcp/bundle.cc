@@ -12,6 +12,8 @@ constexpr int64_t kTellUs = 2000, kTellAgainUs = 5000;
 constexpr size_t kMostTold = 16;
 // Segments that are the beginning of a flow: 2 MB.
 constexpr uint64_t kBeginning = 1500;
+// Segments that last until the first request over TLS.
+constexpr uint64_t kHandshake = 4;
 // A lane that only helps looks at so many conversations for one with a backlog.
 constexpr size_t kMostLooks = 64;
 
@@ -89,6 +91,7 @@ void Bundle::Drop(Stream* stream) {
   for (auto* list : {&opened, &readable, &writable, &killed, &telling_}) {
     list->erase(std::remove(list->begin(), list->end(), stream), list->end());
   }
+  barred_.erase(stream->conversation);
   streams_.erase(stream->conversation);
   if (!dialer_) pool_.holdings().conversations -= 1;
   if (streams_.empty()) pool_.Trim();
@@ -224,6 +227,7 @@ bool Bundle::Urgent() const {
 }
 
 Segment* Bundle::NextOf(Stream* stream, const Lane& lane) const {
+  if (lane.standby && stream->avoids_standby) return nullptr;
   // A source that keeps the conversation full leaves at least half of the most.
   return stream->send.Next(&lane == lanes.lead() ? 0 : std::min(lanes.LeastBacklog(lane), MostUnsent(stream) / 4));
 }
@@ -233,11 +237,15 @@ Stream* Bundle::Next(const Lane& lane) {
   if (&lane != lanes.lead()) {
     return lanes.Helps(lane) ? turns_.FirstBulk(kMostLooks, [&](Stream* one) { return NextOf(one, lane) != nullptr; }) : nullptr;
   }
+  if (!barred_.empty() && !lane.standby) {
+    for (const uint32_t conversation : std::exchange(barred_, {})) turns_.Add(Find(conversation), false);
+  }
   while (!turns_.empty()) {
     Stream* stream = turns_.first();
     if (NextOf(stream, lane) != nullptr) return stream;
     turns_.Remove(stream);
     if (stream->send.blocked()) blocked_.insert(stream->conversation);
+    if (lane.standby && stream->avoids_standby) barred_.insert(stream->conversation);
     // A window has acknowledged its last segment, and the datagram's own acknowledgement may be lost with its lane.
     if (stream->owner == nullptr && stream->send.empty()) Drop(stream);
   }
@@ -265,6 +273,7 @@ Bundle::Filled Bundle::Fill(const Lane& lane, uint8_t* text, size_t room, uint64
       filled.repeated += 1;
       filled.repeated_bytes += piece->length;
     }
+    filled.opens = filled.opens || stream->send.begun() < kHandshake;
     stream->send.OnSent(piece, stamp);
     refs->push_back({stream->conversation, piece->number, false});
     TellWritable(stream);

@@ -71,6 +71,8 @@ class Bundle : public std::enable_shared_from_this<Bundle> {
   line::Claims* claims() { return turns_.claims(); }
   struct Filled {
     size_t used = 0, repeated = 0, repeated_bytes = 0;
+    // It has one of the first segments of a conversation, which are a program's handshake.
+    bool opens = false;
   };
   // Writes segments into a datagram's text, and appends a Ref for each.
   Filled Fill(const Lane& lane, uint8_t* text, size_t room, uint64_t stamp, int64_t now_us, std::deque<Ref>* refs);
@@ -134,6 +136,8 @@ class Bundle : public std::enable_shared_from_this<Bundle> {
   // Conversations whose peer has shut the window, and those to ask about it now.
   std::unordered_set<uint32_t> blocked_;
   std::vector<uint32_t> asking_;
+  // Conversations that have lost their turn because a standby leads.
+  std::unordered_set<uint32_t> barred_;
   int64_t tell_at_ = kNever, asked_at_ = 0;
   std::deque<uint32_t> kills_;
   uint32_t last_conversation_ = 0;

@@ -1,5 +1,7 @@
 #include "datagram.h"
 
+#include <algorithm>
+
 #include "../parity/reed_solomon.h"
 
 namespace arctic::kcp {
@@ -62,7 +64,7 @@ bool SegmentReader::Next(SegmentHeader* segment, const uint8_t** payload) {
   segment->number = Load32(at_ + 12);
   segment->una = Load32(at_ + 16);
   segment->length = Load32(at_ + 20);
-  const bool known = command >= static_cast<uint8_t>(Command::kPush) && command <= static_cast<uint8_t>(Command::kClose);
+  const bool known = command >= static_cast<uint8_t>(Command::kPush) && command <= static_cast<uint8_t>(Command::kBriefAck);
   const bool carries = segment->command == Command::kPush || segment->command == Command::kAck;
   if (!known || at_[5] != 0 || segment->length > left_ - kSegmentHeader || carries != (segment->length > 0)) {
     ok_ = false;
@@ -92,6 +94,28 @@ bool DecodeAck(const uint8_t* bytes, size_t length, Ack* ack) {
   ack->received_bytes = Load64(bytes + 16);
   for (size_t word = 0; word < ack->words; word += 1) ack->bits[word] = Load64(bytes + Ack::kFixed + 8 * word);
   return true;
+}
+
+bool EncodeBriefAck(const Ack& ack, int64_t delay_us, uint32_t clock_us, SegmentHeader* segment) {
+  const uint64_t missing = ack.largest - ack.received;
+  if (missing > UINT16_MAX || delay_us > UINT16_MAX) return false;
+  const auto time = static_cast<uint32_t>(ack.bits[0] << kBriefBits) | static_cast<uint32_t>(delay_us);
+  *segment = {static_cast<uint32_t>(ack.received_bytes), Command::kBriefAck, static_cast<uint16_t>(missing), time,
+              static_cast<uint32_t>(ack.largest), clock_us};
+  return true;
+}
+
+Ack DecodeBriefAck(SegmentHeader* segment, uint64_t next, uint64_t known_bytes) {
+  Ack ack;
+  ack.largest = next - (static_cast<uint32_t>(next) - segment->number);
+  ack.received = ack.largest - std::min<uint64_t>(segment->window, ack.largest);
+  const auto grown = static_cast<int32_t>(segment->conversation - static_cast<uint32_t>(known_bytes));
+  ack.received_bytes = static_cast<uint64_t>(std::max<int64_t>(static_cast<int64_t>(known_bytes) + grown, 0));
+  ack.words = 1;
+  ack.bits[0] = segment->time >> kBriefBits;
+  segment->time &= UINT16_MAX;
+  segment->window = kHasClock;
+  return ack;
 }
 
 }  // namespace arctic::kcp

@@ -62,6 +62,8 @@ enum class Command : uint8_t {
   kKill = 86,
   // The association ends.
   kClose = 87,
+  // An ACK that fits into the segment's header. Only a peer of 1.9 or later knows it.
+  kBriefAck = 88,
 };
 
 // The header of a KCP segment.
@@ -104,5 +106,13 @@ struct Ack {
 // `to` has room for kFixed + 8 * words; answers the length.
 size_t EncodeAck(const Ack& ack, uint8_t* to);
 bool DecodeAck(const uint8_t* bytes, size_t length, Ack* ack);
+
+// The counters that a brief ACK has bits for.
+constexpr uint64_t kBriefBits = 16;
+// `delay_us` has passed since the largest arrived, and `clock_us` was the time then. False if a figure does not fit.
+bool EncodeBriefAck(const Ack& ack, int64_t delay_us, uint32_t clock_us, SegmentHeader* segment);
+// The segment has only the low halves of two figures: `largest` lies below `next`, and the bytes lie near `known_bytes`. Leaves
+// the header as that of a whole ACK.
+Ack DecodeBriefAck(SegmentHeader* segment, uint64_t next, uint64_t known_bytes);
 
 }  // namespace arctic::kcp

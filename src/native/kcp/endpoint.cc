@@ -120,7 +120,7 @@ void Endpoint::OnHello(const uint8_t* bytes, size_t length, UdpPath from, int so
   // Its first real round trip tells better; a long guess only means patience.
   Line* line = Add(session, path, from, socket, welcome.acceptor,
                    std::make_unique<Association>(false, secrets.to_dialer, secrets.to_acceptor, hello.association, *now_us_, 200'000,
-                                                 SettingsFor(welcome.suite, path, bundle)));
+                                                 SettingsFor(*session, welcome.suite, path, bundle)));
   line->dialer_nonce = hello.nonce;
   EncodeWelcome(welcome, bytes, secrets, line->welcome);
   pending_ += 1;
@@ -172,7 +172,7 @@ void Endpoint::OnWelcome(const uint8_t* bytes, size_t length, UdpPath from, int 
   dial->timer.Cancel();
   Line* line = Add(dial->session, dial->path, from, socket, dial->name,
                    std::make_unique<Association>(true, secrets.to_acceptor, secrets.to_dialer, welcome.acceptor, *now_us_,
-                                                 *now_us_ - dial->sent_at, SettingsFor(welcome.suite, dial->path, dial->bundle)));
+                                                 *now_us_ - dial->sent_at, SettingsFor(*dial->session, welcome.suite, dial->path, dial->bundle)));
   line->confirmed = true;
   Line* before = std::exchange(dial->up, line);
   // The first datagram under the keys proves this side to the other.
@@ -229,9 +229,10 @@ void Endpoint::Abandon(const Bundle* bundle) {
   }
 }
 
-Settings Endpoint::SettingsFor(Suite suite, const Id& path, std::shared_ptr<Bundle> bundle) {
+Settings Endpoint::SettingsFor(const Session& session, Suite suite, const Id& path, std::shared_ptr<Bundle> bundle) {
   Settings settings = settings_;
   settings.suite = suite;
+  settings.brief_acks = session.brief_acks;
   settings.ledger = owner_->RouteOf(path).ledger;
   settings.holdings = HoldingsOf(path.peer);
   settings.bundle = std::move(bundle);

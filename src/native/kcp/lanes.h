@@ -113,9 +113,9 @@ class Lanes {
     for (const Lane* lane : all_) longest = std::max(longest, Carries(*lane) ? lane->srtt : 0);
     return longest;
   }
-  int64_t UnansweredFor(int64_t now_us) const {
+  int64_t UnansweredFor(int64_t now_us, bool avoids_standby = false) const {
     int64_t least = kNever;
-    for (const Lane* lane : all_) least = std::min(least, lane->UnansweredFor(now_us));
+    for (const Lane* lane : all_) least = std::min(least, lane->standby && avoids_standby ? kNever : lane->UnansweredFor(now_us));
     return least;
   }
   // Pings the carrying lanes that have had no acknowledgement for so long. False if there is none. Beside a resting standby it

@@ -13,10 +13,12 @@ namespace {
 constexpr double kResidual = 0.02, kUrgentResidual = 0.002;
 // Until the line's own loss is known, it is taken to be this.
 constexpr double kNoLoss = 0.0005, kUnknownLoss = 0.02;
+// The parity of a lone message is a copy of it. Below this loss it would double the bytes to save under a tenth of the time.
+constexpr double kCopiedLoss = 0.035;
 // The end of a burst gets its parity so soon after it.
 constexpr int64_t kTailUs = 2000;
 constexpr int64_t kLongestTimeoutUs = 2'000'000;
-constexpr int64_t kProbeEveryUs = 100'000;
+constexpr int64_t kProbeEveryUs = 100'000, kProbeAfterDataUs = 600'000;
 constexpr int kMostBackoff = 6;
 // Beside other lanes: the longest timeout, and the queue behind which a datagram holds up its reader for too long.
 constexpr int64_t kLaneTimeoutUs = 250'000, kOverdueUs = 300'000;
@@ -139,31 +141,35 @@ void Association::Leave(int64_t now_us, DatagramHeader header, size_t text, Batc
   if (unanswered_since == kNever) unanswered_since = now_us;
 }
 
-void Association::SendControl(int64_t now_us, Batch* out) {
-  uint8_t* at = out->next() + kHeader;
-  size_t used = 0;
-  if (received_here_ > 0) {
-    Ack ack;
-    // What the last eight acknowledgements said is said again: they get lost, too.
-    receipts_.Fill(&ack, ack_floors_[ack_number_ % 8]);
-    ack_floors_[ack_number_ % 8] = ack.largest;
-    ack_number_ += 1;
-    ack.received = received_here_;
-    ack.received_bytes = received_bytes_here_;
-    SegmentHeader segment;
-    segment.command = Command::kAck;
-    segment.time = static_cast<uint32_t>(std::max<int64_t>(now_us - largest_at_, 0));
-    segment.window = kHasClock;
-    segment.una = static_cast<uint32_t>(largest_at_);
-    segment.number = static_cast<uint32_t>(ack.largest);
-    segment.length = static_cast<uint32_t>(EncodeAck(ack, at + kSegmentHeader));
-    EncodeSegment(segment, at);
-    used += kSegmentHeader + segment.length;
+size_t Association::WriteAck(int64_t now_us, uint8_t* to, size_t room) {
+  // What the last eight acknowledgements said is said again: they get lost, too.
+  uint64_t& floor = ack_floors_[ack_number_ % 8];
+  Ack ack;
+  receipts_.Fill(&ack, floor);
+  ack.received = received_here_;
+  ack.received_bytes = received_bytes_here_;
+  const int64_t delay = std::max<int64_t>(now_us - largest_at_, 0);
+  const auto clock = static_cast<uint32_t>(largest_at_);
+  SegmentHeader segment;
+  if (!settings_.brief_acks || ack.largest - floor > kBriefBits || !EncodeBriefAck(ack, delay, clock, &segment)) {
+    const auto length = static_cast<uint32_t>(Ack::kFixed + 8 * ack.words);
+    segment = {0, Command::kAck, kHasClock, static_cast<uint32_t>(delay), static_cast<uint32_t>(ack.largest), clock, length};
   }
-  used += bundle_->FillControl(*this, at + used, now_us);
+  if (kSegmentHeader + segment.length > room) return 0;
+  EncodeSegment(segment, to);
+  if (segment.length > 0) EncodeAck(ack, to + kSegmentHeader);
+  floor = ack.largest;
+  ack_number_ += 1;
   unacknowledged_ = 0;
   acked_at_ = now_us;
   ack_at_ = kNever;
+  return kSegmentHeader + segment.length;
+}
+
+void Association::SendControl(int64_t now_us, Batch* out) {
+  uint8_t* at = out->next() + kHeader;
+  size_t used = received_here_ > 0 ? WriteAck(now_us, at, MostText()) : 0;
+  used += bundle_->FillControl(*this, at + used, now_us);
   DatagramHeader header;
   header.type = Type::kControl;
   header.counter = kControlBit | control_counter_++;
@@ -173,11 +179,16 @@ void Association::SendControl(int64_t now_us, Batch* out) {
 void Association::SendData(int64_t now_us, Batch* out) {
   uint8_t* text = out->next() + kHeader;
   const size_t refs = refs_.size();
-  const auto [used, repeated, repeated_bytes] = bundle_->Fill(*this, text, MostText(), stamps_ + counter_, now_us, &refs_);
+  auto [used, repeated, repeated_bytes, opens] = bundle_->Fill(*this, text, MostText(), stamps_ + counter_, now_us, &refs_);
   pending_refs_ = static_cast<uint16_t>(refs_.size() - refs);
   totals_.repeated += repeated;
   totals_.repeated_bytes += repeated_bytes;
+  const bool is_short = kHeader + used + kTag < kShortDatagram;
+  if (is_short && settings_.brief_acks && ack_at_ != kNever) used += WriteAck(now_us, text + used, MostText() - used);
+  group_chats_ = !group_open_ && is_short && !opens && repeated == 0;
   moved_at_ = now_us;
+  // Data measures the loss as well as a probe does.
+  probed_at_ = now_us + kProbeAfterDataUs;
   want_ping = false;
   if (!group_open_) {
     group_open_ = true;
@@ -216,6 +227,7 @@ uint64_t Association::SendPing(int64_t now_us, size_t text, Batch* out) {
 void Association::CloseGroup(int64_t now_us, Batch* out) {
   size_t parity = encoder_.parity();
   if (group_count_ < kGroup && parity > 0) parity = std::min(parity, std::max<size_t>(1, ParityOf(group_count_, group_urgent_)));
+  if (group_chats_ && allowance_.own_loss.value_or(kUnknownLoss) < kCopiedLoss) parity = 0;
   const uint64_t end = group_base_ + group_count_ + parity - 1;
   for (size_t index = 0; index < parity; index += 1) {
     DatagramHeader header;

@@ -163,6 +163,8 @@ struct Stream {
   // These two belong to Turns.
   line::Client client = 0;
   std::optional<Order::iterator> turn;
+  // Its owner lets no standby lane carry it.
+  bool avoids_standby = false;
   // In the association's lists.
   // Its owner has found it fast enough for so many unsent bytes, however many conversations there are.
   size_t earned_unsent = 0;

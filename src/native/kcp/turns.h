@@ -1,5 +1,5 @@
-// The order in which conversations send: start-time fair queueing, weighted by client (line/claims.h). A conversation that had
-// nothing to send a moment ago is sparse, and its first segment goes before the others (RFC 8290, 4.2).
+// The order in which conversations send: start-time fair queueing, weighted by class and client (line/claims.h). A conversation
+// that had nothing to send a moment ago is sparse, and its first segment goes before the others (RFC 8290, 4.2).
 #pragma once
 
 #include "stream.h"
@@ -31,7 +31,7 @@ class Turns {
   void Charge(Stream* stream, size_t bytes) {
     auto node = order_.extract(*stream->turn);
     served_ = std::max(served_, node.key());
-    node.key() = served_ + bytes * claims_.Crowd(stream->client);
+    node.key() = served_ + bytes * claims_.Price(stream->client);
     stream->turn = order_.insert(std::move(node));
   }
 

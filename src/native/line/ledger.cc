@@ -113,21 +113,34 @@ double Share::Weigh(int64_t now_us, Claims* claims) {
   if (claims->clients_.empty()) return 0;
   if (now_us < claims->weighed_until_) return claims->weight_;
   claims->weighed_until_ = now_us + kWeighEveryUs + kWeighPerClientUs * static_cast<int64_t>(claims->clients());
-  claims->weight_ = 0;
   const std::lock_guard lock(ledger_->mutex_);
   const Model* model = ledger_->ModelOf(*account_);
+  const auto is_rival = [&](const Ledger::Account& other) {
+    return &other != &*account_ && ledger_->ModelOf(other) == model && other.HasClaim(now_us);
+  };
   account_->clients.clear();
+  account_->classes = {};
   for (auto& [client, flows] : claims->clients_) {
     flows.elsewhere = 0;
     for (const Ledger::Account& other : ledger_->accounts_) {
-      if (&other == &*account_ || ledger_->ModelOf(other) != model || !other.HasClaim(now_us)) continue;
+      if (!is_rival(other)) continue;
       const auto found = std::lower_bound(other.clients.begin(), other.clients.end(), std::pair(client, size_t{0}));
       if (found != other.clients.end() && found->first == client) flows.elsewhere += found->second;
     }
     account_->clients.emplace_back(client, flows.here);
-    claims->weight_ += static_cast<double>(flows.here) / static_cast<double>(flows.here + flows.elsewhere);
+    account_->classes[ClassOf(client)] += static_cast<double>(flows.here) / static_cast<double>(flows.all());
   }
-  return claims->weight_;
+  double own = 0, all = 0;
+  for (size_t of = 0; of < kClasses; ++of) {
+    double clients = account_->classes[of];
+    for (const Ledger::Account& other : ledger_->accounts_) clients += is_rival(other) ? other.classes[of] : 0;
+    Claims::Number& known = claims->classes_[of];
+    known.elsewhere = std::max(static_cast<size_t>(std::lround(clients)), known.here) - known.here;
+    if (clients == 0) continue;
+    own += account_->classes[of] / clients / static_cast<double>(kClassCost[of]);
+    all += 1 / static_cast<double>(kClassCost[of]);
+  }
+  return claims->weight_ = own / all;
 }
 
 Allowance Share::Ask(int64_t now_us, double weight) {

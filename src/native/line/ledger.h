@@ -40,6 +40,8 @@ class Ledger {
     int64_t said_at = 0;
     // The number of those flows for each client, sorted.
     std::vector<std::pair<Client, size_t>> clients;
+    // Its clients in each class. A client that also has flows at other senders counts in part.
+    std::array<double, kClasses> classes{};
     // As of its last feedback. `used` is its recent bytes, fading.
     int64_t reported_at = 0, lag_us = 0;
     double used = 0;
@@ -70,7 +72,7 @@ class Share {
   Share& operator=(const Share&) = delete;
 
   void Report(int64_t now_us, const Feedback& feedback);
-  // The sum of the weights of these flows. It exchanges their counts with the other senders.
+  // The part of the line that is due to these flows, from 0 to 1. It exchanges their counts with the other senders.
   double Weigh(int64_t now_us, Claims* claims);
   // `weight`: of this sender's flows that have more to send than they may. Ask again after a report, and at `until`.
   Allowance Ask(int64_t now_us, double weight);

@@ -98,6 +98,9 @@ inline void Read(Fields& in, Network& to) {
 inline void Read(Fields& in, Service& to) {
   in("serviceId", to.id)("peerId", to.peer)("standbyPeerIds", to.standby)("mark", to.mark)("fullyTransparent", to.transparent);
   in("kcp", to.kcp)("probed", to.probed)("avoidsUdp", to.avoids_udp)("limitBitsPerSecond", to.bits_per_second);
+  uint8_t traffic_class = 0;
+  in("avoidsStandby", to.avoids_standby)("trafficClass", traffic_class).Require("trafficClass", traffic_class < line::kClasses);
+  to.traffic_class = static_cast<line::Class>(traffic_class);
   in("sources", to.sources).Require("serviceId", IsServiceId(to.id));
 }
 
@@ -128,7 +131,7 @@ inline void Read(Fields& in, ServiceRules& to) {
 
 inline void Read(Fields& in, SetSession& to) {
   in("id", to.id)("key", to.key)("peerId", to.peer)("initiator", to.initiator)("current", to.current);
-  in("resumes", to.resumes)("chacha", to.chacha)("paths", to.paths)("rests", to.rests);
+  in("resumes", to.resumes)("chacha", to.chacha)("paths", to.paths)("rests", to.rests)("briefAcks", to.brief_acks);
 }
 
 inline void Read(Fields& in, SetPath& to) {

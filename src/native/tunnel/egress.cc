@@ -168,10 +168,16 @@ void Egress::Frame(const PeerEntry& entry, uint8_t* frame, size_t length, Label 
     label.use = entry.Counted(use, true, packet, frame + sizeof header, length - sizeof header);
     limit = entry.limits.find(use.service);
   }
-  label.client = line::ClientOf(label.use.answer ? packet.dest : packet.source, packet.address_length);
-  if (label.turned) entry.peer->swarms.Forget(label.client);
-  label.bulk = label.bulk || entry.peer->swarms.Note(label.client, length, filled_ns_ / 1000);
+  const auto treated = table_->treatments.find(label.use.service);
+  const Treatment treatment = treated == table_->treatments.end() ? Treatment{} : treated->second;
+  label.avoids_standby = treatment.avoids_standby;
+  label.client = line::ClientOf(label.use.answer ? packet.dest : packet.source, packet.address_length, treatment.traffic_class);
+  Swarms& swarms = entry.peer->swarms;
+  if (label.turned) swarms.Forget(label.client);
+  const bool is_low = treatment.traffic_class == line::Class::kLow;
+  label.bulk = label.bulk || (is_low ? swarms.NoteLow(length, filled_ns_ / 1000) : swarms.Note(label.client, length, filled_ns_ / 1000));
   label.path = label.bulk && entry.spread ? Place(entry, label.flow, length) : entry.calls;
+  if (label.avoids_standby && entry.paths[label.path].standby) return;
   pacer_.Notice(label);
   if (limit != entry.limits.end()) return Enqueue(entry, *limit->second, segments, label);
   Path& path = *entry.paths[label.path].path;

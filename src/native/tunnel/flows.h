@@ -38,6 +38,7 @@ struct Label {
   uint8_t path = 0;
   Use use{};
   line::Client client = 0;
+  bool avoids_standby = false;
 };
 
 // One egress thread's notes on the flows that it reads.

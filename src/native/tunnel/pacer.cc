@@ -17,6 +17,7 @@ constexpr double kDrainGain = 1.1;
 void Pacer::Forward(const PeerEntry& entry, Shaper::Queued&& packet, uint8_t flags) {
   // A packet that has waited for a limit may be of another table.
   if (packet.label.path >= entry.paths.size() || !entry.paths[packet.label.path].takes_bulk) packet.label.path = entry.calls;
+  if (packet.label.avoids_standby && entry.paths[packet.label.path].standby) return;
   Path& path = *entry.paths[packet.label.path].path;
   Line& line = path.line;
   if (line.holds()) {

@@ -18,6 +18,7 @@ constexpr size_t kLeastQueue = 24 * 1500;
 constexpr uint64_t kTargetNs = 15'000'000, kIntervalNs = 100'000'000;
 // Bulk flows keep the rest of the rate, whatever the others send.
 constexpr double kChargeableShare = 0.875;
+constexpr uint64_t kBulkHoldsNs = 500'000'000;
 // Passing packets wait only for a thread. This bounds their memory.
 constexpr size_t kMostPassing = 4 * 1024 * 1024;
 
@@ -26,7 +27,7 @@ constexpr size_t kMostPassing = 4 * 1024 * 1024;
 void Shaper::Push(Queued&& packet, uint64_t now_ns) {
   Refill(now_ns);
   const uint32_t flow = packet.label.flow;
-  if (holds_ == Holds::kBulk && !packet.label.bulk) {
+  if (Passes(packet.label, now_ns)) {
     // A flow that has stopped being bulk takes its backlog along.
     for (auto turn = turns_.begin(); backlogs_.count(flow) != 0;) {
       const auto one = turn++;
@@ -38,7 +39,7 @@ void Shaper::Push(Queued&& packet, uint64_t now_ns) {
   const size_t room = std::max(Room(), waiting_bytes_);
   Backlog& backlog = backlogs_[flow];
   if (backlog.packets++ == 0) claims_.Add(backlog.client = packet.label.client);
-  const uint64_t price = packet.bytes.size() * claims_.Crowd(backlog.client), paid = std::min(price, backlog.credit);
+  const uint64_t price = packet.bytes.size() * claims_.Price(backlog.client), paid = std::min(price, backlog.credit);
   backlog.credit -= paid;
   backlog.last_turn = std::max(backlog.last_turn, served_turn_) + price - paid;
   waiting_bytes_ += packet.bytes.size();
@@ -52,6 +53,16 @@ void Shaper::Push(Queued&& packet, uint64_t now_ns) {
     Remove(last);
     dropped_ += 1;
   }
+}
+
+// Beside bulk flows of a higher class, small flows take their turns too. Many of them would otherwise outweigh that class.
+bool Shaper::Passes(const Label& label, uint64_t now_ns) {
+  const size_t own = line::ClassOf(label.client);
+  if (label.bulk) bulk_until_ns_[own] = now_ns + kBulkHoldsNs;
+  for (size_t other = 0; other < line::kClasses; ++other) {
+    if (line::kClassCost[other] < line::kClassCost[own] && now_ns < bulk_until_ns_[other]) return false;
+  }
+  return holds_ == Holds::kBulk && !label.bulk;
 }
 
 void Shaper::Pass(Queued&& packet) {

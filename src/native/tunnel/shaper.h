@@ -83,6 +83,7 @@ class Shaper {
   };
   using Turns = std::multimap<uint64_t, Waiting>;
 
+  bool Passes(const Label& label, uint64_t now_ns);
   void Pass(Queued&& packet);
   Queued Remove(Turns::iterator turn);
   bool MustDrop(const Waiting& waiting, uint64_t now_ns);
@@ -99,6 +100,8 @@ class Shaper {
   uint64_t served_turn_ = 0;
   std::unordered_map<uint32_t, Backlog> backlogs_;
   line::Claims claims_;
+  // Each class has bulk flows until then.
+  std::array<uint64_t, line::kClasses> bulk_until_ns_{};
   std::deque<Queued> passing_;
   size_t waiting_bytes_ = 0, passing_bytes_ = 0, dropped_ = 0;
   bool slack_ = false;

@@ -30,6 +30,8 @@ class Swarms {
     slot.store(owner | (bulk ? kBulk : 0) | ((now_us + ahead) & kTime), std::memory_order_relaxed);
     return bulk;
   }
+  // The same for all flows of the low class together, which has no calls to spare: they are bulk from 500 kbit/s.
+  bool NoteLow(size_t length, uint64_t now_us) { return Note(~line::Client{0}, 16 * length, now_us); }
   // One of the client's flows has become bulk. Its first bytes must not count against the client's calls.
   void Forget(line::Client client) {
     std::atomic<uint64_t>& slot = SlotOf(client);

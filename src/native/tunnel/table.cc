@@ -98,7 +98,12 @@ bool TableBuilder::ReadPaths(Reader& in, Known* known, PeerEntry* entry, std::ve
     const PathNumber number = in.U8();
     if (number == 0 || !path::IsValid(number)) return false;
     const size_t at = List(number, known);
-    known->paths[at].takes_bulk = in.Flag();
+    const uint8_t flags = in.U8();
+    if (flags > 3) return false;
+    known->paths[at].takes_bulk = (flags & 1) != 0;
+    known->paths[at].standby = (flags & 2) != 0;
+    // Path 0 follows the host's own routes, which may have moved to the standby.
+    known->paths[0].standby |= known->paths[at].standby;
     const uint32_t mark = in.U32();
     known->paths[at].scouted = in.U32() / 1e6;
     read_endpoint(at, true, mark);
@@ -209,7 +214,13 @@ int TableBuilder::Build(const uint8_t* bytes, size_t length, std::shared_ptr<con
     made->peers.push_back(std::move(entry));
     known.emplace(id, std::move(now));
   }
-  if (!in.ok() || in.left() != 0) return -EINVAL;
+  while (in.ok() && in.left() != 0) {
+    const uint32_t service = in.U32();
+    const uint8_t traffic_class = in.U8();
+    if (traffic_class >= line::kClasses) return -EINVAL;
+    made->treatments[service] = {static_cast<line::Class>(traffic_class), in.Flag()};
+  }
+  if (!in.ok()) return -EINVAL;
   for (const auto& [path, address, mark] : endpoints) path->Configure(address, mark);
   for (const auto& [limit, rate] : rates) limit->bits_per_second.store(rate, std::memory_order_relaxed);
   known_ = std::move(known);

@@ -187,6 +187,8 @@ struct PathEntry {
   // A path that the snapshot no longer lists keeps its counts and its index.
   bool listed = false;
   bool takes_bulk = false;
+  // It may lead over a metered uplink.
+  bool standby = false;
   // Bytes a microsecond, by a train of probes; 0 if unknown.
   double scouted = 0;
 };
@@ -240,6 +242,12 @@ struct PeerEntry {
   }
 };
 
+// `Treatment` of src/engines/contract.ts.
+struct Treatment {
+  line::Class traffic_class = line::Class::kNormal;
+  bool avoids_standby = false;
+};
+
 struct Table {
   struct Receiving {
     std::shared_ptr<ReceiveKey> key;
@@ -248,6 +256,8 @@ struct Table {
   std::vector<PeerEntry> peers;
   // Several keys may have one index by chance; each is tried.
   std::unordered_multimap<uint32_t, Receiving> receiving;
+  // By service. Most services have none.
+  std::unordered_map<uint32_t, Treatment> treatments;
 };
 
 // Makes tables. One thread's.
@@ -257,10 +267,11 @@ struct Table {
 //   with a device and several threads: an i32 descriptor of a queue for each thread
 //   u8 path 0 has an endpoint (0, 1), u8 further paths, endpoint of path 0
 //   with further paths: u8 the peer tells them apart (0, 1), u8 number of the path for calls; each
-//     u8 number, u8 takes bulk flows (0, 1), u32 mark, u32 scouted bytes a second, endpoint (port 0 for none)
+//     u8 number, u8 flags (1 takes bulk flows, 2 standby), u32 mark, u32 scouted bytes a second, endpoint (port 0 for none)
 //   u8 has a sending key; then u32 key id, u32 index, u8 AEAD, 32 bytes, 32 bytes AEGIS
 //   u32 receiving keys; each u32 key id, u32 index, 32 bytes AES, 32 bytes ChaCha, 32 bytes AEGIS
 //   u32 limits; each u32 service, u64 bits per second
+// Up to the end, treatments; each u32 service, u8 class, u8 avoids standbys (0, 1)
 // An endpoint is u16 port, 16 bytes address (IPv4 mapped), u32 scope, u32 token. It and the mark take effect with a new token.
 class TableBuilder {
  public:

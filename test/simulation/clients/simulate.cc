@@ -1,6 +1,7 @@
 // Clients on one full line under a virtual clock. Its senders are two real KCP associations, and the tunnel's gauge and shaper.
-// Input: the line's Mbit/s and round trip in ms, then for each flow its client, sender, and first and last second. Senders 0 and
-// 1 are KCP, and 2 is the tunnel. The first flow's client also types. Prints what has arrived in the last seconds.
+// Input: the line's Mbit/s and round trip in ms, then for each flow its client, class, sender, and first and last second.
+// Senders 0 and 1 are KCP, and 2 is the tunnel. The first flow's client also types, in the normal class.
+// Prints what has arrived in the last seconds.
 #include <stdio.h>
 
 #include <functional>
@@ -144,11 +145,15 @@ int main() {
   there.delay *= 500;
   back = there;
   std::vector<Flow> flows;
-  for (Flow flow; scanf("%lu %zu %ld %ld", &flow.client, &flow.sender, &flow.from, &flow.until) == 4;) flows.push_back(flow);
+  uint8_t host[4] = {}, of = 0;
+  for (Flow flow; scanf("%hhu %hhu %zu %ld %ld", host, &of, &flow.sender, &flow.from, &flow.until) == 5;) {
+    flow.client = line::ClientOf(host, sizeof host, static_cast<line::Class>(of));
+    flows.push_back(flow);
+  }
   const auto ledger = std::make_shared<line::Ledger>();
   Kcp associations[2] = {Kcp(ledger), Kcp(ledger)};
   Tunnel tunnel(ledger, &flows);
-  Flow terminal{flows.at(0).client};
+  Flow terminal{flows.at(0).client << 2 >> 2};
   uint64_t typed = 0, waited_us = 0;
   for (; now < kEndUs; now += kStepUs) {
     there.Deliver();

@@ -23,6 +23,8 @@ export interface Outcome {
   readonly callMedian: number;
   readonly callLoss: number;
   readonly terminal: number;
+  /** On the line in both directions, for each of the terminal's messages of 64 bytes and its echo. */
+  readonly bytesPerExchange: number;
   readonly model: { readonly rate: number; readonly rtt: number; readonly loss: number };
 }
 

@@ -131,7 +131,7 @@ void Run(const Words& given) {
     for (size_t agent = 0; agent < pairs.size(); agent += 1) {
       Pair& pair = pairs[agent];
       if (now == kcp_from + static_cast<int64_t>(agent) * apart) pair.AddFlows(flows, ups);
-      if (now == from) pair.ends[0].received = pair.ends[1].received = pair.ends[0].wire = 0;
+      if (now == from) pair.ends[0].received = pair.ends[1].received = pair.ends[0].wire = pair.ends[1].wire = 0;
       pair.SetSending(sending);
       pair.typing = now >= std::max(calls_from, kcp_from) && agent == 0;
       pair.Step();
@@ -173,6 +173,8 @@ void Run(const Words& given) {
   printf("\"dead\":%s,\"callMedian\":%.1f,", dead ? "true" : "false", Quantile(calls, 0.5) / 1000);
   printf("\"call\":%.1f,\"callLoss\":%.2f,\"terminal\":%.1f,", Quantile(calls, 0.95) / 1000,
          100 - 100 * static_cast<double>(calls.size()) / std::max(called, 1.0), Quantile(first.echoes, 0.5) / 1000);
+  const auto exchanges = static_cast<double>(std::max<size_t>(first.echoes.size(), 1));
+  printf("\"bytesPerExchange\":%.1f,", static_cast<double>(first.ends[0].wire + first.ends[1].wire) / exchanges);
   const arctic::line::View view = first.Outgoing();
   printf("\"model\":{\"rate\":%.3f,\"rtt\":%.1f,\"loss\":%.2f}}\n", static_cast<double>(view.bytes_per_second) * 8 / 1e6,
          view.base_rtt_us / 1e3, view.own_loss_ppm / 1e4);

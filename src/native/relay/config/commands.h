@@ -7,6 +7,7 @@
 #include <variant>
 #include <vector>
 
+#include "../../line/claims.h"
 #include "../../path/number.h"
 #include "../wire/link_keys.h"
 #include "limits.h"
@@ -35,6 +36,9 @@ struct Service {
   bool probed = false;
   // It goes over TCP because UDP may be throttled.
   bool avoids_udp = false;
+  // Its payload never takes a standby path.
+  bool avoids_standby = false;
+  line::Class traffic_class = line::Class::kNormal;
   // 0 is unlimited.
   uint64_t bits_per_second = 0;
   // Entry only: further exits of the service, to which links are kept warm.
@@ -84,7 +88,7 @@ struct SetSession {
   bool initiator = false;
   // Dial under this one from now on.
   bool current = false;
-  bool resumes = false, chacha = false, paths = false, rests = false;
+  bool resumes = false, chacha = false, paths = false, rests = false, brief_acks = false;
 };
 struct NoSession {
   SessionId id{};

@@ -20,6 +20,10 @@ bool Continues(const Service& before, const Service& next) {
   return next.HasExit(before.peer) && (next.transparent || !before.transparent);
 }
 
+bool Differ(const Service& one, const Service& other) {
+  return one.peer != other.peer || one.traffic_class != other.traffic_class || one.avoids_standby != other.avoids_standby;
+}
+
 // True if the change affects flows.
 bool Update(Directory::Services* states, const ServiceTable& table) {
   bool affects = false;
@@ -27,7 +31,7 @@ bool Update(Directory::Services* states, const ServiceTable& table) {
     ServiceState& state = *one->second;
     const auto next = table.find(one->first);
     state.removed = next == table.end() || next->second.counters != state.counters;
-    affects = affects || state.removed || next->second.config->peer != state.config->peer || next->second.bucket != state.bucket;
+    affects = affects || state.removed || Differ(*next->second.config, *state.config) || next->second.bucket != state.bucket;
     one = state.removed ? states->erase(one) : std::next(one);
   }
   for (const auto& [id, next] : table) {
@@ -72,9 +76,9 @@ ServiceTable NextServices(ServiceTable before, std::vector<Service> services, Si
   return next;
 }
 
-path::Rank Peer::BestRank(int64_t now_us) const {
+path::Rank Peer::BestRank(int64_t now_us, bool avoids_standby) const {
   path::Rank best = path::Rank::kUnused;
-  for (const Path* path : configured_paths) best = std::min(best, path->Rank(now_us));
+  for (const Path* path : configured_paths) best = std::min(best, path->Rank(now_us, avoids_standby));
   return best;
 }
 
@@ -249,6 +253,7 @@ std::shared_ptr<Session> Directory::AddSession(const SetSession& given) {
     session->chacha = given.chacha;
     session->paths = given.paths;
     session->rests = given.rests;
+    session->brief_acks = given.brief_acks;
     PeerOf(given.peer)->roster->AddSession(given.id);
   }
   if (given.current) {

@@ -72,7 +72,8 @@ struct Peer {
     if (!warm || !path.configured) return path.witnessed ? 1 : 0;
     return path.standby ? std::min<size_t>(limits.warm, 1) : limits.warm;
   }
-  path::Rank BestRank(int64_t now_us) const;
+  path::Rank BestRank(int64_t now_us, bool avoids_standby = false) const;
+  bool HasOnlyStandby(int64_t now_us) const { return BestRank(now_us) == path::Rank::kStandby; }
   // Over TCP and KCP: that of its best path.
   path::Phase TcpPhase() const;
   path::Phase KcpPhase() const;
@@ -87,7 +88,7 @@ class Directory {
  public:
   using Services = std::unordered_map<std::string, std::shared_ptr<ServiceState>>;
   struct Changes {
-    // A service was removed, or has another exit or rate.
+    // A service was removed, or has another exit, rate, class or rule for standbys.
     bool affect_flows = false;
     // Paths with a new address or mark, and those that have come or gone beside others.
     std::vector<Path*> moved;

@@ -43,8 +43,9 @@ struct Path {
     const Calls::Holder holder = pool->calls.holder();
     return holder.number != 0 && holder.port == path::Port::kCarrier;
   }
-  path::Rank Rank(int64_t now_us) const {
-    return configured ? path::RankOf(tcp->phase(), standby, now_us - configured_at < path::kSecond) : path::Rank::kUnused;
+  path::Rank Rank(int64_t now_us, bool avoids_standby = false) const {
+    if (!configured || (standby && avoids_standby)) return path::Rank::kUnused;
+    return path::RankOf(tcp->phase(), standby, now_us - configured_at < path::kSecond);
   }
 };
 

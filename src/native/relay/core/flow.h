@@ -153,7 +153,8 @@ struct Flow : Pollable {
   // Waiting for a link or for the client's handshake, connecting, or discarding after our reset.
   Timer timer;
 
-  line::Client client() const { return line::ClientOf(open.source.bytes, open.source.width); }
+  line::Client client() const { return line::ClientOf(open.source.bytes, open.source.width, service->config->traffic_class); }
+  bool avoids_standby() const { return service->config->avoids_standby; }
   bool held() const { return local == Local::kHeld; }
   bool connecting() const { return local == Local::kConnecting; }
   bool connected() const { return destination == Destination::kConnected; }

@@ -144,6 +144,8 @@ struct Link : Pollable {
   Flow* tail = nullptr;
   // Leaves before the next frame that is not DATA, or with the next beat.
   std::optional<Ack> owed;
+  // When that ACK was first owed, and when the last one left.
+  int64_t owed_at = 0, acknowledged_at = 0;
   // A RESUME whose flow is on another thread. Until that is here nothing more is read.
   std::unique_ptr<Resume> resume;
   // An OPEN that nothing allows here yet. Until it is decided nothing more is read.

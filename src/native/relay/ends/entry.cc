@@ -150,8 +150,13 @@ void Entry::NoteClient(const ServiceState& service, const Address& source) {
 void Entry::Lease(Flow* flow) {
   const Service& service = *flow->service->config;
   Peer* peer = flow->suspended() ? flow->resume.peer : directory_.PeerOf(service.peer);
-  if (Link* link = service.kcp ? lines_.Open(peer) : nullptr) return flows_.Attach(flow, link);
-  pool_.Lease(spreader_.Choose(peer, flow), flow);
+  if (Link* link = service.kcp ? lines_.Open(peer, flow) : nullptr) return flows_.Attach(flow, link);
+  Path* path = spreader_.Choose(peer, flow);
+  const bool is_barred =
+      path == nullptr || (service.avoids_standby && path->tcp->phase() == path::Phase::kDown && peer->HasOnlyStandby(thread_.now()));
+  if (is_barred && !flow->suspended()) return flows_.Reset(flow, ECONNRESET);
+  // Without a path, a suspended flow asks again with each beat.
+  if (path != nullptr) pool_.Lease(path, flow);
 }
 
 void Entry::Reopen(Flow* flow) {
@@ -177,10 +182,10 @@ void Entry::Redirect(Path* path) {
   for (Flow* flow : pool_.Waiting(path)) {
     if (flow->waits_for != path) continue;
     const Service& service = *flow->service->config;
-    if ((service.peer != peer->id && !flow->suspended()) || spreader_.HasBetter(path)) {
+    if ((service.peer != peer->id && !flow->suspended()) || spreader_.HasBetter(path, service.avoids_standby)) {
       pool_.Withdraw(flow);
       Lease(flow);
-    } else if (Link* link = service.kcp ? lines_.Open(peer) : nullptr) {
+    } else if (Link* link = service.kcp ? lines_.Open(peer, flow) : nullptr) {
       pool_.Withdraw(flow);
       flows_.Attach(flow, link);
     }

@@ -208,7 +208,7 @@ void Resumption::FollowTransport(Flow* flow) {
   const auto has_link = [](const Path* path) { return path->counters->idle > 0; };
   const bool wants_kcp = flow->service->config->kcp && !lines_.IsMetered(link->peer);
   stay.may_move = stay.on_kcp != wants_kcp && flow->connected() && !link->stalled && flows_.CanResume(flow) &&
-                  (stay.on_kcp ? std::any_of(paths.begin(), paths.end(), has_link) : lines_.Reaches(link->peer));
+                  (stay.on_kcp ? std::any_of(paths.begin(), paths.end(), has_link) : lines_.Reaches(link->peer, flow));
   stay.resumed = flow->resume.attempt > 0;
   stay.lasted_us = thread_.now() - flow->resume.joined_at;
   stay.quiet_us = link->writable ? thread_.now() - flow->moved_at : 0;

@@ -30,6 +30,15 @@ Json EndsOf(const Open& open) {
   return {{"source", AddressText(open.source)}, {"destination", AddressText(open.destination)}, {"port", open.destination_port}};
 }
 
+// Tells the flow's link how its service is treated.
+void Classify(const Flow* flow) {
+  Link* link = flow->link;
+  link->share.client = flow->client();
+  if (link->stream == nullptr) return;
+  link->bundle->SetClient(link->stream, link->share.client);
+  link->stream->avoids_standby = flow->avoids_standby();
+}
+
 // A route of type prohibit gives EACCES, and a blackhole EINVAL.
 bool IsFaultOfPath(int error) {
   return error == EHOSTUNREACH || error == ENETUNREACH || error == EACCES || error == EPERM || error == EINVAL || error == EADDRNOTAVAIL;
@@ -54,8 +63,7 @@ Flow* Flows::Begin(int fd, Side side, FlowOwner* owner, std::shared_ptr<ServiceS
 void Flows::Join(Flow* flow, Link* link) {
   link->flow = flow;
   flow->link = link;
-  link->share.client = flow->client();
-  if (link->stream != nullptr) link->bundle->SetClient(link->stream, link->share.client);
+  Classify(flow);
   congestion_.RenewEstimate(link);
   if (flow->suspended()) return;
   flow->reused = link->number > 1;
@@ -396,6 +404,7 @@ void Flows::Reset(Flow* flow, int error) {
 void Flows::Review() {
   for (Flow* flow : Snapshot()) {
     if (flow->service->removed) Reset(flow, ECONNABORTED);
+    if (flow->link != nullptr) Classify(flow);
     limiter_.Review(flow);
   }
 }

@@ -12,6 +12,8 @@ constexpr size_t kIdleOutput = 4096;
 constexpr size_t kPongLimit = 256 * 1024;
 // The keys that follow a REKEY take 12 us. Without it a turn of nothing but REKEYs would last a third of a second.
 constexpr size_t kRekeyWork = 26 * 1024;
+// Over KCP, data takes the flow's ACK along at most this often.
+constexpr int64_t kAckWithDataUs = 100'000;
 
 }  // namespace
 
@@ -254,10 +256,12 @@ bool Links::IsBackedUp(const Link* link) const {
 
 void Links::Owe(Link* link, const Ack& ack) {
   if (link->owed && link->owed->flow != ack.flow) AppendOwed(link);
+  if (!link->owed) link->owed_at = thread_.now();
   link->owed = ack;
 }
 
 void Links::AppendOwed(Link* link) {
+  link->acknowledged_at = thread_.now();
   uint8_t payload[kAckLength];
   EncodeAck(*std::exchange(link->owed, std::nullopt), payload);
   Append(link, FrameType::kAck, payload, sizeof payload);
@@ -334,6 +338,7 @@ void Links::RekeyIfDue(Link* link) {
 void Links::SendData(Link* link, const uint8_t* bytes, size_t length) {
   balancer_.Note(link, length);
   if (link->stream != nullptr) {
+    if (link->owed && thread_.now() - link->acknowledged_at >= kAckWithDataUs) AppendOwed(link);
     EncodeHeader(FrameType::kData, static_cast<uint32_t>(length), scratch_.get());
     WriteStream(link, scratch_.get(), kHeaderLength);
     WriteStream(link, bytes, length);

@@ -83,13 +83,14 @@ void Pacing::Divide(Group* group, int64_t period_us) {
   }
   const double parts = static_cast<double>(std::max<size_t>(flows, 1));
   const double weight = group->share.Weigh(now, &claims);
-  const auto part_of = [&](const Sender& one) {
-    return flows == 0 ? 1 : 1 / (weight * static_cast<double>(claims.Crowd(one.link->share.client)));
-  };
+  const auto due_of = [&](const Sender& one) { return 1 / static_cast<double>(claims.Price(one.link->share.client)); };
+  double dues = 0;
+  for (const Sender& sender : senders) dues += sender.backlogged ? due_of(sender) : 0;
+  const auto part_of = [&](const Sender& one) { return flows == 0 ? 1 : std::min(due_of(one) / dues, 1.0); };
   // The round trips of slow links include delayed acknowledgements, so the thread with the fastest link has to count.
   double fastest = flows == 0 ? 1 : 0;
   for (const Sender& sender : senders) {
-    if (sender.backlogged) fastest = std::max(fastest, part_of(sender) * std::min(weight, 1.0));
+    if (sender.backlogged) fastest = std::max(fastest, part_of(sender) * weight);
   }
   if (flows == 0 || group->idle_at == 0) group->idle_at = now;
   const double known = static_cast<double>(group->share.ledger().Outgoing(now).bytes_per_second);
@@ -109,7 +110,7 @@ void Pacing::Divide(Group* group, int64_t period_us) {
     const double payload = left * part * sender.path.mss / static_cast<double>(sender.path.mss + kSegmentOverhead);
     CapRate(sender.link, allowance.binding ? std::max<uint64_t>(static_cast<uint64_t>(payload), sender.path.mss) : 0);
     const bool may_grow = allowance.binding && allowance.has_room;
-    Hasten(sender, may_grow ? kBelowCap * payload * (1 - allowance.own_loss.value_or(0)) : kBelowShare * known * part);
+    Hasten(sender, may_grow ? kBelowCap * payload * (1 - allowance.own_loss.value_or(0)) : kBelowShare * known * weight * part);
   }
 }
 

@@ -128,7 +128,7 @@ kcp::Route Lines::RouteOf(const path::Id& id) {
 }
 
 // Active paths come first. Any line of a bundle leads to all its paths.
-kcp::Line* Lines::LineTo(const Peer* peer) {
+kcp::Line* Lines::LineTo(const Peer* peer, const Flow* flow) {
   for (const Path* path : peer->configured_paths) {
     kcp::Line* line = endpoint_ == nullptr ? nullptr : endpoint_->UpTo(path->id);
     if (line != nullptr) path->kcp->OnUnansweredFor(line->association->UnansweredFor(thread_.now()));
@@ -136,7 +136,7 @@ kcp::Line* Lines::LineTo(const Peer* peer) {
   for (const bool standby : {false, true}) {
     for (const Path* path : peer->configured_paths) {
       if (endpoint_ == nullptr || path->standby != standby || path->kcp->phase() != path::Phase::kUp) continue;
-      if (kcp::Line* line = endpoint_->UpTo(path->id)) return standby && IsMetered(peer) ? nullptr : line;
+      if (kcp::Line* line = endpoint_->UpTo(path->id)) return standby && (flow->avoids_standby() || IsMetered(peer)) ? nullptr : line;
     }
   }
   return nullptr;
@@ -159,8 +159,8 @@ void Lines::Knock(const Path* path, uint64_t token) {
   if (endpoint_ != nullptr && path->address) endpoint_->Knock(path->id, *AddressOf(*path), token);
 }
 
-Link* Lines::Open(const Peer* peer) {
-  kcp::Line* line = LineTo(peer);
+Link* Lines::Open(const Peer* peer, const Flow* flow) {
+  kcp::Line* line = LineTo(peer, flow);
   if (line == nullptr) return nullptr;
   kcp::Stream* stream = line->association->bundle().Open();
   return stream == nullptr ? nullptr : links_.OpenStream(endpoint_.get(), line, stream, true);

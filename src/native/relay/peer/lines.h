@@ -32,14 +32,14 @@ class Lines : private kcp::Owner {
   void Renew(const Peer* peer);
   // `session` may be null.
   void Retire(const relay::Retire& retire, const std::shared_ptr<Session>& session);
-  bool Reaches(const Peer* peer) { return LineTo(peer) != nullptr; }
+  bool Reaches(const Peer* peer, const Flow* flow) { return LineTo(peer, flow) != nullptr; }
   // KCP reaches the peer only over a standby, while TCP has an active path.
   bool IsMetered(const Peer* peer) const;
   // Suspended flows wait for this path. `at_once`: there is another way to open it, too.
   void Hurry(const Path* path, bool at_once = false);
   void Knock(const Path* path, uint64_t token);
   // A link for one flow, or null if KCP does not reach the peer now.
-  Link* Open(const Peer* peer);
+  Link* Open(const Peer* peer, const Flow* flow);
   void OnDatagrams(DatagramSocket* socket);
   // Call at the end of each round.
   void Flush();
@@ -53,7 +53,7 @@ class Lines : private kcp::Owner {
   void AskForKnock(const path::Id& path, uint64_t token) override { ask_(path, token); }
   void OnStreams(kcp::Line* line) override;
   void OnLineDown(kcp::Line* line, const char* reason) override;
-  kcp::Line* LineTo(const Peer* peer);
+  kcp::Line* LineTo(const Peer* peer, const Flow* flow);
   void Watch(int fd, bool watched);
   void Judge(path::Transport* state, const kcp::Line& line);
   void Pause(DatagramSocket* socket, int64_t us);

@@ -9,6 +9,9 @@ using path::Verdict;
 // No flow waits for the answer to this PING.
 constexpr uint64_t kToken = UINT64_MAX;
 
+// Over KCP an ACK waits so long for data to travel with, because a datagram of its own is acknowledged in turn.
+constexpr int64_t kOwedUs = kBeatUs * 4 / 5;
+
 constexpr char kSilent[] = "the peer does not answer";
 constexpr char kUnacknowledged[] = "the peer does not acknowledge what is sent";
 
@@ -44,7 +47,7 @@ void Liveness::Check() {
       if (!link->dialer() && link->stream == nullptr) state.served.Note(now);
       flows_.ReportFragility(flow);
     }
-    links_.SendOwed(link);
+    if (link->stream == nullptr || now - link->owed_at >= kOwedUs) links_.SendOwed(link);
     if (link->dead) continue;
     if (link->stream != nullptr) {
       CheckStream(link);
@@ -89,7 +92,8 @@ void Liveness::CheckStream(Link* link) {
   const int64_t now = thread_.now();
   kcp::Lanes& lanes = link->bundle->lanes;
   if (lanes.lead() == nullptr) return;
-  const int64_t confirmed_at = lanes.confirmed_at(), unanswered = lanes.UnansweredFor(now), rtt_us = lanes.lead()->srtt;
+  const int64_t confirmed_at = lanes.confirmed_at(), rtt_us = lanes.lead()->srtt;
+  const int64_t unanswered = lanes.UnansweredFor(now, link->stream->avoids_standby);
   ForPathsOf(link, [confirmed_at](path::Tcp& state) { state.OnDatagram(confirmed_at); });
   if (!IsReplaceable(link)) return;
   const bool gone = link->peer->GoneSince(confirmed_at, now);

@@ -70,8 +70,10 @@ void Pool::Await(Flow* flow, int64_t since) {
   const int64_t left = since + Micros(thread_.limits().wait_timeout) - thread_.now();
   thread_.After(&flow->timer, std::max<int64_t>(left, 0), [this, flow, since] {
     if (const int64_t made_at = flow->waits_for->tcp->made_at(); made_at > since) return Await(flow, made_at);
-    thread_.Emit("unreachable", {{"peer", flow->waits_for->id.peer}, {"service", flow->service->config->id}});
-    flows_.NoteBroken(flow, "no link came in time");
+    if (!flow->avoids_standby() || !flow->waits_for->peer->HasOnlyStandby(thread_.now())) {
+      thread_.Emit("unreachable", {{"peer", flow->waits_for->id.peer}, {"service", flow->service->config->id}});
+      flows_.NoteBroken(flow, "no link came in time");
+    }
     flows_.Reset(flow, ECONNRESET);
   });
 }

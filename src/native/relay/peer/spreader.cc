@@ -25,18 +25,24 @@ path::Offer OfferOf(const Path* path, bool with_new) {
 }  // namespace
 
 // A peer that cannot tell paths apart gets only the first.
-std::vector<Path*> Spreader::BestOf(Peer* peer) const {
-  const path::Rank best = peer->BestRank(thread_.now());
+std::vector<Path*> Spreader::BestOf(Peer* peer, const Flow* flow) const {
+  const path::Rank best = peer->BestRank(thread_.now(), flow->avoids_standby());
   std::vector<Path*> paths;
   for (Path* path : peer->configured_paths) {
+    if (path->standby && flow->avoids_standby()) continue;
     if (path->Rank(thread_.now()) == best && (paths.empty() || peer->TellsPaths())) paths.push_back(path);
   }
   return paths;
 }
 
 Path* Spreader::Choose(Peer* peer, Flow* flow) {
-  if (peer->configured_paths.size() < 2) return peer->configured_paths.empty() ? peer->PathOf(0) : peer->configured_paths[0];
-  std::vector<Path*> paths = BestOf(peer);
+  const std::vector<Path*>& all = peer->configured_paths;
+  if (all.empty()) return peer->PathOf(0);
+  const auto first =
+      std::find_if(all.begin(), all.end(), [flow](const Path* path) { return !path->standby || !flow->avoids_standby(); });
+  if (first == all.end()) return nullptr;
+  if (all.size() == 1) return *first;
+  std::vector<Path*> paths = BestOf(peer, flow);
   const std::optional<path::Number> failed = std::exchange(flow->resume.failed_on, std::nullopt);
   const auto has_failed = [failed](const Path* path) { return path->id.number == failed; };
   if (paths.size() > 1) paths.erase(std::remove_if(paths.begin(), paths.end(), has_failed), paths.end());
@@ -47,7 +53,7 @@ Path* Spreader::Choose(Peer* peer, Flow* flow) {
     offers.push_back(OfferOf(path, true));
   }
   // Another thread may have changed a phase meanwhile.
-  Path* chosen = paths.empty() ? peer->configured_paths[0] : paths[path::ForNewFlow(offers)];
+  Path* chosen = paths.empty() ? *first : paths[path::ForNewFlow(offers)];
   chosen->counters->load.placed += 1;
   return chosen;
 }
@@ -88,10 +94,14 @@ void Spreader::Review() {
     Flow* flow = link->flow;
     if (link->dead || !link->dialer() || flow == nullptr || flow->suspended()) continue;
     Path* path = link->path;
+    if (path->standby && flow->avoids_standby() && !link->bundled()) {
+      links_.Close(link, nullptr);
+      continue;
+    }
     // Many flows move only as fast as the pool refills. A bundle chooses its paths itself, and is left only for another bundle.
     const bool leaves = !path->configured || (path->standby && HasBetter(path) && !link->bundled());
     if (leaves && MayMove(flow, path->configured ? kStandbyStayUs : 0) && !path->peer->configured_paths.empty()) {
-      const std::vector<Path*> best = BestOf(path->peer);
+      const std::vector<Path*> best = BestOf(path->peer, flow);
       if (!best.empty() && best[0]->counters->idle > 0) links_.Close(link, nullptr);
       continue;
     }
@@ -115,7 +125,7 @@ void Spreader::Review() {
 }
 
 void Spreader::Relieve(Path* path, Flow* flow) {
-  const std::vector<Path*> paths = BestOf(path->peer);
+  const std::vector<Path*> paths = BestOf(path->peer, flow);
   const auto from = static_cast<size_t>(std::find(paths.begin(), paths.end(), path) - paths.begin());
   if (from == paths.size()) return;
   std::vector<path::Offer> offers;

@@ -11,10 +11,12 @@ class Spreader {
   Spreader(Thread& thread, Directory& directory, Links& links, Flows& flows)
       : thread_(thread), directory_(directory), links_(links), flows_(flows) {}
 
-  // The path on which the flow gets its next link.
+  // The path on which the flow gets its next link. Null if the flow may take none of the peer's paths.
   Path* Choose(Peer* peer, Flow* flow);
   // Whether the peer has a path of a better rank than this one.
-  bool HasBetter(const Path* path) const { return path->Rank(thread_.now()) > path->peer->BestRank(thread_.now()); }
+  bool HasBetter(const Path* path, bool avoids_standby = false) const {
+    return (path->standby && avoids_standby) || path->Rank(thread_.now()) > path->peer->BestRank(thread_.now(), avoids_standby);
+  }
   // Call with each beat.
   void Review();
 
@@ -26,7 +28,7 @@ class Spreader {
     uint64_t most = 0;
   };
 
-  std::vector<Path*> BestOf(Peer* peer) const;
+  std::vector<Path*> BestOf(Peer* peer, const Flow* flow) const;
   void Measure(Path* path);
   void Relieve(Path* path, Flow* flow);
   bool MayMove(const Flow* flow, int64_t stay_us) const;

@@ -74,6 +74,7 @@ t.test('handshake, PING and PONG', async (t) => {
       chacha: false,
       paths: false,
       rests: false,
+      briefAcks: false,
     },
     { kind: 'listen', fd, captured: false, port },
   ] satisfies RelayCommand[]) {
