@@ -50,7 +50,9 @@ if (!TRANSPORTS.includes(way)) throw new Error(`--transport has no ${way}; choos
 async function restart({ lab }: Sites): Promise<void> {
   const flush = () =>
     Promise.all(lab.hosts.map(({ name }) => lab.exec(name, ['ip', 'tcp_metrics', 'flush', 'all'])));
-  await lab.restartAgent('entry', () => lab.restartAgent('exit', flush));
+  await Promise.all(lab.agents.map((agent) => agent.stop()));
+  await flush();
+  await Promise.all(['entry', 'exit'].map((host) => lab.restartAgent(host)));
 }
 
 const untilCarried = (sites: Sites): Promise<boolean> =>

@@ -1,11 +1,13 @@
 /**
- * Arctic beside direct connections and kcptun, on emulated lines of the kinds that sites have. Prints Markdown.
+ * Arctic beside direct connections, WireGuard and kcptun, on emulated lines of the kinds that sites have. Prints Markdown.
  *
  *   node --import=tsx ops/bench/lines.ts [--lines=dsl,geo] [--ways=bbr,auto] [--works=one,eight] [--seconds=15] [--rounds=3]
  *                                        [--side-by-side=4] [--json=FILE] [--program=ANOTHER/dist/cli/main.js] [--list]
  *                                        [--capacity=DOWN,UP] [--seed=1] [--rtt=60] [--queue=800] [--jitter=0] [--loss=0]
+ *   node --import=tsx ops/bench/lines.ts --overview
  *
- * Needs root. `--list` names the lines, ways and works; all run by default. README.md has the method.
+ * Needs root. `--list` names the lines, ways and works; all run by default. `--overview` has other defaults: it runs real programs on
+ * three lines, and prints one table for each line. README.md has the method.
  */
 import './lab-programs.ts';
 import { setMaxListeners } from 'node:events';
@@ -14,14 +16,14 @@ import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import type { LinkOptions } from '../lab/lab.ts';
-import { requirePrograms } from '../lab/packages.ts';
 import { parseCapacity } from './lines/capacity.ts';
 import { CLASS_LOADS } from './lines/classes.ts';
 import { LINES, playing, runsAlone, vehicle } from './lines/kinds.ts';
-import { installPrograms, PROGRAMS } from './lines/programs.ts';
+import { PROGRAMS } from './lines/programs.ts';
 import { choose, createSlots, measureRound, wholeNumber } from './lines/rounds.ts';
+import { installPrograms } from './lines/servers.ts';
 import { createSites, WAYS } from './lines/sites.ts';
-import { type Result, table } from './lines/tables.ts';
+import { overview, type Result, table } from './lines/tables.ts';
 import { LOADS } from './lines/works.ts';
 import { describeMachine } from './machine.ts';
 
@@ -29,14 +31,23 @@ import { describeMachine } from './machine.ts';
 const SETTLE_MS = 5_000;
 const SET_UPS_AT_ONCE = 8;
 
-const { values: options } = parseArgs({
+const DEFAULTS = { seconds: '15', 'side-by-side': '4' };
+const OVERVIEW = {
+  lines: 'clean,long,leo',
+  ways: 'cubic,bbr,wireguard,auto',
+  works: 'page,short,rsync,queries,scp,git,http3,keys,call',
+  seconds: '10',
+  'side-by-side': '2',
+};
+
+const { values } = parseArgs({
   options: {
     lines: { type: 'string' },
     ways: { type: 'string' },
     works: { type: 'string' },
-    seconds: { type: 'string', default: '15' },
+    seconds: { type: 'string' },
     rounds: { type: 'string', default: '3' },
-    'side-by-side': { type: 'string', default: '4' },
+    'side-by-side': { type: 'string' },
     json: { type: 'string' },
     program: { type: 'string' },
     capacity: { type: 'string' },
@@ -46,8 +57,10 @@ const { values: options } = parseArgs({
     jitter: { type: 'string', default: '0' },
     loss: { type: 'string', default: '0' },
     list: { type: 'boolean', default: false },
+    overview: { type: 'boolean', default: false },
   },
 });
+const options = { ...(values.overview ? OVERVIEW : DEFAULTS), ...values };
 
 function count(option: 'seconds' | 'rounds' | 'side-by-side' | 'seed' | 'rtt' | 'queue'): number {
   return wholeNumber(option, options[option]);
@@ -76,11 +89,13 @@ function knownLines(): Readonly<Record<string, LinkOptions>> {
 const [seconds, rounds, sideBySide] = [count('seconds'), count('rounds'), count('side-by-side')];
 const ways = choose('ways', options, Object.fromEntries(WAYS.map((way) => [way, way]))).map(([way]) => way);
 const works = choose('works', options, { ...LOADS, ...CLASS_LOADS, ...PROGRAMS });
-const worksOn = (line: string) => works.filter(([work]) => work in PROGRAMS === (line === 'programs'));
+const namesBoth = values.overview || (values.lines !== undefined && values.works !== undefined);
+/** Unless the options name both lines and works, real programs run on the line `programs`, and loads on the others. */
+const worksOn = (line: string) =>
+  works.filter(([work]) => namesBoth || work in PROGRAMS === (line === 'programs'));
 const lines = choose('lines', options, knownLines()).filter(([line]) => worksOn(line).length > 0);
 if (options.list) process.exit();
-if (lines.length === 0)
-  throw new Error('nothing to run: real programs run on the line "programs", and loads on the others');
+if (lines.length === 0) throw new Error('nothing to run: name both --lines and --works');
 
 const results: Result[] = [];
 
@@ -126,8 +141,11 @@ async function play(group: typeof lines, width: number): Promise<void> {
 process.env['ARCTIC_LAB_RUNTIME'] ??= 'dist';
 // Each lab listens for the end of this process.
 setMaxListeners(0, process);
-if (ways.includes('kcptun')) requirePrograms({ 'kcptun-server': 'kcptun' });
-if (lines.some(([line]) => line === 'programs')) installPrograms();
+installPrograms({
+  ...(ways.includes('kcptun') && { 'kcptun-server': 'kcptun' }),
+  ...(ways.includes('wireguard') && { wg: 'wireguard-tools', 'wireguard-go': 'wireguard-go' }),
+  ...Object.assign({}, ...lines.flatMap(([line]) => worksOn(line).map(([, work]) => work.packages))),
+});
 await play(
   lines.filter(([, link]) => !runsAlone(link)),
   sideBySide,
@@ -138,7 +156,19 @@ await play(
 );
 
 console.log(`${describeMachine()}\n${rounds} rounds of ${seconds} s, ${sideBySide} side by side`);
-for (const [name, { title }] of works) {
-  const rows = results.filter(({ work }) => work === name);
-  if (rows.length > 0) console.log(`\n### ${title}\n\n${table(rows)}`);
+const titles = new Map(works.map(([name, { title }]) => [name, title]));
+if (options.overview) {
+  for (const [name] of lines)
+    console.log(
+      `\n${overview(
+        name,
+        results.filter(({ line }) => line === name),
+        titles,
+      )}`,
+    );
+} else {
+  for (const [name, title] of titles) {
+    const rows = results.filter(({ work }) => work === name);
+    if (rows.length > 0) console.log(`\n### ${title}\n\n${table(rows)}`);
+  }
 }

@@ -16,9 +16,10 @@ import { writeSysctls } from '../../lab/namespaces.ts';
 import { addSecondClient } from '../../lab/second-client.ts';
 import { addService } from '../tcp-lab.ts';
 import { kcptun } from '../tcp-peers.ts';
+import { startWireguard } from './wireguard.ts';
 
 export const TRANSPORTS = ['tcp', 'kcp', 'auto'];
-export const WAYS = ['cubic', 'bbr', 'bbr-tuned', 'kcptun', ...TRANSPORTS];
+export const WAYS = ['cubic', 'bbr', 'bbr-tuned', 'wireguard', 'kcptun', ...TRANSPORTS];
 
 export const SERVER = '10.91.3.2';
 /** The server's second address, which no service routes. */
@@ -52,6 +53,8 @@ export interface Load {
 export interface Sites {
   readonly lab: Lab;
   readonly way: string;
+  /** The congestion control of the client and the server. */
+  readonly congestion: string;
   readonly link: LinkOptions;
   /** Only for Arctic's ways. */
   readonly cluster?: TestCluster;
@@ -84,7 +87,14 @@ function kcptunWindows({ rateMbit, upMbit = rateMbit, delayMs }: LinkOptions): {
 
 /** `program`: another `arctic` than that of this tree. A lab that fails here is removed when the process ends. */
 export async function createSites(way: string, link: LinkOptions, program?: string): Promise<Sites> {
-  if (!TRANSPORTS.includes(way)) return equipSites(await createLab({ link }), way, link);
+  if (!TRANSPORTS.includes(way)) {
+    const lab = await createLab({ link });
+    if (way === 'wireguard') {
+      await lab.exec('exit', ['nft', NO_BYPASS]);
+      await startWireguard(lab, BYPASS);
+    }
+    return equipSites(lab, way, link);
+  }
   const cluster = await createCluster({
     link,
     ...(program === undefined ? {} : { programOf: async () => [program] }),
@@ -168,6 +178,7 @@ export async function equipSites(lab: Lab, way: string, link: LinkOptions): Prom
   return {
     lab,
     way,
+    congestion: own.TCP_CC,
     link,
     run,
     drain,

@@ -1,5 +1,5 @@
 /** The results of the lines benchmark as Markdown. */
-import { median } from '../statistics.ts';
+import { median, quantile } from '../statistics.ts';
 import type { Figures } from './works.ts';
 
 export interface Result {
@@ -35,6 +35,9 @@ function show(value: number): string {
   if (!Number.isFinite(value)) return '-';
   return value.toFixed(value >= 100 ? 0 : value >= 10 ? 1 : 2);
 }
+
+const markdown = (head: readonly string[], rows: readonly (readonly string[])[]): string =>
+  [head, head.map(() => '---'), ...rows].map((row) => `| ${row.join(' | ')} |`).join('\n');
 
 const valuesOf = (result: Result | undefined, column: string): number[] =>
   result?.rounds.map((figures) => figures[column] ?? Number.NaN) ?? [];
@@ -72,15 +75,43 @@ export function table(results: readonly Result[], references = REFERENCES): stri
       ways.every((name) => results.some(({ way }) => way === name)),
     );
   const head = columns.flatMap((name) => [name, ...referencesOf(name).map((one) => `to ${one.name}`)]);
-  return [
+  return markdown(
     ['line', 'way', ...head],
-    ['---', '---', ...head.map(() => '---')],
-    ...results.map((one) => [
+    results.map((one) => [
       one.line,
       one.way,
       ...columns.flatMap((name) => cells(one, name, results, references[name] && referencesOf(name))),
     ]),
-  ]
-    .map((row) => `| ${row.join(' | ')} |`)
-    .join('\n');
+  );
+}
+
+/** The median of the work's first figure. `~` marks an extrapolation. */
+function mainFigure(result: Result | undefined): string {
+  if (result === undefined) return '';
+  const [main = ''] = Object.keys(result.rounds[0] ?? {});
+  const middle = (column: string): number => median(valuesOf(result, column));
+  const failures = valuesOf(result, 'errors').filter((errors) => errors > 0).length;
+  return [
+    middle('extrapolated') === 1 && Number.isFinite(middle(main)) ? '~' : '',
+    show(middle(main)),
+    middle('transfer, Mbit/s') >= 0 ? ` (${show(middle('transfer, Mbit/s'))} Mbit/s)` : '',
+    failures > 0 ? `, ${failures} failed` : '',
+  ].join('');
+}
+
+/** `results`: those of one line. Each work is a row, and each way a column. */
+export function overview(
+  line: string,
+  results: readonly Result[],
+  titles: ReadonlyMap<string, string>,
+): string {
+  const ways = [...new Set(results.map(({ way }) => way))];
+  const rows = [...titles].map(([work, title]) => {
+    const own = results.filter((one) => one.work === work);
+    const [main] = Object.keys(own[0]?.rounds[0] ?? {});
+    return [`${title}: ${main}`, ...ways.map((way) => mainFigure(own.find((one) => one.way === way)))];
+  });
+  const busy = results.flatMap((one) => valuesOf(one, 'machine busy, %'));
+  const load = `Machine busy: median ${median(busy).toFixed(0)} %, p90 ${quantile(busy, 0.9).toFixed(0)} %`;
+  return `${markdown([line, ...ways], rows)}\n\n${load}`;
 }

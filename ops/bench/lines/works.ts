@@ -10,6 +10,8 @@ export type Figures = Readonly<Record<string, number>>;
 
 export interface Work {
   readonly title: string;
+  /** The Debian package of each program that the work runs. */
+  readonly packages?: Readonly<Record<string, string>>;
   /** The ways that cannot carry this work. */
   readonly skips?: readonly string[];
   /** The share of a slot that a run takes; 1 by default. A run with 0 never waits. */
