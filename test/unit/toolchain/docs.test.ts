@@ -118,7 +118,8 @@ t.test('the manual uses no retired word', async (t) => {
   const found = (markdown: string) => retiredWordsIn(withoutCode(markdown)).map(({ found }) => found);
   t.strictSame(found('Mend the\nline. It is fixed\nby paris.'), ['line', 'Mend', 'fixed by']);
   t.strictSame(found('The command line prints `the line`: [a](lines.md)\n```\nMend it\n```\n'), []);
-  for (const page of MANUAL) t.strictSame(retiredWordsIn(withoutCode(read(page))), [], page);
+  for (const page of [...MANUAL, 'ops/docs/behavior.md', 'ops/docs/security-design.md'])
+    t.strictSame(retiredWordsIn(withoutCode(read(page))), [], page);
 });
 
 t.test('every arctic command parses', async (t) => {
