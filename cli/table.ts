@@ -21,7 +21,7 @@ const REASON: Flag = {
   name: 'reason',
   type: 'text',
   value: 'TEXT',
-  summary: 'Reason for the change, signed and stored with it (default $ARCTIC_REASON).',
+  summary: 'Reason for the change, which is recorded in the signed history (default: $ARCTIC_REASON).',
 };
 
 const withReasonFlag = (command: Command): Command =>

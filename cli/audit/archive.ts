@@ -117,7 +117,7 @@ export async function unpackBundle(path: string, directory: string): Promise<Unp
       if (size > bavail * bsize)
         throw new Failure(
           EXIT.general,
-          `${path} has a file of ${size} bytes, and ${directory} lacks the space. Set TMPDIR to a larger disk.`,
+          `cannot unpack ${path}: it contains a file of ${size} bytes, and ${directory} lacks the space. Set TMPDIR to a directory with more free space.`,
         );
       if (parts.length === MAX_FILES) throw new RangeError(`it has more than ${MAX_FILES} files`);
       const inside = name.startsWith(BUNDLE_ROOT) ? name.slice(BUNDLE_ROOT.length) : `../${name}`;

@@ -87,7 +87,7 @@ async function gather(job: Job): Promise<readonly [Gathered, ...Gathered[]]> {
   if (typeof log === 'string')
     throw new Failure(
       EXIT.general,
-      `this agent cannot collect a bundle, because ${log}. Run 'arctic log verify --full' on its host.`,
+      `this agent cannot create an audit bundle, because ${log}. Run 'arctic log verify --full' on its host.`,
     );
   const { members, keys } = await membersIn(log.database);
   const others = members.filter(({ is_local }) => !is_local);
@@ -130,7 +130,7 @@ async function requestSeal(client: Client, sums: string) {
   if (status === 200) return body;
   throw new Failure(
     EXIT.general,
-    'this agent is older than 1.9 and cannot seal a bundle. Upgrade it, or name a newer member with --peer.',
+    'this agent is older than 1.9 and cannot sign an audit bundle. Upgrade it, or name a newer member with --peer.',
   );
 }
 
@@ -175,7 +175,9 @@ function readPeriod(context: Context, input: Input): Job['period'] {
   const { since, until } = readRange(context, input);
   const timeOf = (bound: string | undefined): string | null => {
     if (bound !== undefined && isPosition(bound))
-      throw usageFailure('a log position is specific to one host; with --all, give a time instead.');
+      throw usageFailure(
+        'a log position is specific to one host, so you cannot use a position with --all. Give a time instead.',
+      );
     return bound === undefined ? null : isoTime(Date.parse(bound));
   };
   return { since: timeOf(since), until: timeOf(until) };

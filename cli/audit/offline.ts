@@ -43,7 +43,7 @@ export async function databasesOfBundle(path: string, directory: string, peer: s
   const [first, ...others] = index.members.filter(({ peer_id, name }) => [peer_id, name].includes(wanted));
   if (first === undefined || others.length > 0)
     throw usageFailure(
-      `--peer: ${path} has ${first ? 'several members' : 'no member'} named '${wanted}'. 'arctic audit verify ${path} --json' lists their ids.`,
+      `--peer: ${path} has ${first ? 'several members' : 'no member'} named '${wanted}'. To list the IDs of its members, run 'arctic audit verify ${path} --json'.`,
     );
   const members: MemberDatabases = (id) => databaseOf(index.members.find(({ peer_id }) => peer_id === id));
   const database = await databaseOf(first).catch((error: unknown) => {

@@ -109,7 +109,7 @@ function describe(path: string, verdict: Verdict, pinned: boolean, { output: { s
     collector === undefined || sealed_at === null
       ? []
       : [
-          `Sealed by ${collector} at ${utcText(sealed_at)}, for ${verdict.requested_by}.`,
+          `Sealed by ${collector} at ${utcText(sealed_at)}, at the request of ${verdict.requested_by}.`,
           `Key of ${collector}: ${verdict.collector_key}${pinned ? '' : ' (trusted on first use)'}`,
           `The report covers ${since === null ? 'the whole history' : `the time from ${utcText(since)}`}${until === null ? '' : ` up to ${utcText(until)}`}.`,
           ...members.map((one) => `  ${one.name.padEnd(width)}  ${memberText(one)}`),
@@ -118,7 +118,9 @@ function describe(path: string, verdict: Verdict, pinned: boolean, { output: { s
           ),
           ...(pinned
             ? []
-            : [`Compare the key with 'arctic cluster identity' on ${collector}, or give it as --root-key.`]),
+            : [
+                `To confirm who made this bundle, compare its key with the output of 'arctic cluster identity' on ${collector}. You can also pass the expected key with --root-key.`,
+              ]),
         ];
   const last =
     faults.length > 0

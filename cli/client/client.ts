@@ -160,7 +160,7 @@ function refusal(status: number, body: unknown, base: string): Failure {
 
 const endless = (key: string): Failure =>
   connectionFailure(
-    `the member returned an endless list of ${key}. Run the command on that host, and check its agent.`,
+    `the member returned an endless list of ${key}, so the CLI stopped reading. Run the command directly on that member, and check its agent.`,
   );
 
 const withQuery = (path: string, query: Query | undefined): string => {
@@ -369,8 +369,9 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
   const withoutCredentials = ({ status, code, details }: Refusal, why: string): Failure => {
     const flag = `--recovery-token-file ${process.env['CONFIG_DIR'] || '/etc/arctic'}/recovery.token`;
     const remedy = isThisHost(answered.base)
-      ? `As root, repeat the command with ${flag}. Once the host accepts changes, create a credential: ` +
-        `'arctic credentials create --update-config ${flag}', or log in with one: 'arctic login ${answered.base} --client-id ID'.`
+      ? `As root, repeat the command with ${flag}. For permanent access, wait until the host accepts ` +
+        `changes, and then run 'arctic credentials create --update-config ${flag}'. If you already have ` +
+        `a credential, run 'arctic login ${answered.base} --client-id ID' instead.`
       : `Run 'arctic credentials create --name NAME' on a member. Then, on this machine, run 'arctic login ${answered.base} --client-id ID'.`;
     return new Refusal(status, code, `${why} ${remedy}`, details);
   };
@@ -378,7 +379,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
   const explain401 = (failure: Failure): Failure => {
     const isLacking = authority.kind === 'cluster' && cluster === undefined;
     if (!(failure instanceof Refusal) || failure.status !== 401 || !isLacking) return failure;
-    const why = `the agent at ${answered.base} requires credentials, and this user's configuration has none for it.`;
+    const why = `the agent at ${answered.base} requires credentials, and this user's configuration has none for that agent.`;
     return Object.assign(withoutCredentials(failure, why), { lacksCredential: true });
   };
 

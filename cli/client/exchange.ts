@@ -116,7 +116,7 @@ export class Unreachable extends Error {
     if (this.changed)
       return `No secret was sent. If the certificate was replaced on purpose, run ${login(this.base)} and compare the fingerprint.`;
     return this.distrusted
-      ? `Run ${login(this.base)} to check and pin it, or trust its authority with NODE_EXTRA_CA_CERTS=FILE.`
+      ? `Run ${login(this.base)} to check and pin the certificate. To trust its certificate authority instead, set NODE_EXTRA_CA_CERTS=FILE.`
       : undefined;
   }
 }

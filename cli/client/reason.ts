@@ -20,7 +20,9 @@ export function readReason(
 export function requireReasons(base: string, version: unknown): void {
   if (supports(String(version), 'reasons')) return;
   throw usageFailure(
-    `the agent at ${base} runs ${typeof version === 'string' ? version : 'an unknown version'} and cannot store a reason, so the change was not sent. ` +
-      `Upgrade it to v${FEATURES.reasons.since} or later, connect to a newer member with --url, or leave out --reason and ARCTIC_REASON.`,
+    `the agent at ${base} runs ${typeof version === 'string' ? version : 'an unknown version'} and ` +
+      'cannot store a reason, so the change was not sent. Upgrade that agent to ' +
+      `v${FEATURES.reasons.since} or later, or connect to a newer member with --url. To make the ` +
+      'change without a reason, omit --reason and unset ARCTIC_REASON.',
   );
 }

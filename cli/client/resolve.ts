@@ -107,7 +107,9 @@ export async function noteLookalike(context: Context, client: Client, { name }: 
   const names = [...(await namesOf(briefServices(client))).values()];
   const other = names.find((one) => one !== name && one.toLowerCase() === name.toLowerCase());
   if (other !== undefined)
-    context.terminal.note(`Warning: service '${other}' has the same name except for case.`);
+    context.terminal.note(
+      `Warning: service '${other}' has almost the same name. The two names differ only in upper and lower case.`,
+    );
 }
 
 async function namesOf(rows: Promise<readonly Named[]>): Promise<ReadonlyMap<string, string>> {

@@ -32,7 +32,9 @@ export function normaliseUrl(text: string, name: string): string {
   if (url === undefined || !/^https?:$/.test(url.protocol) || url.search !== '')
     throw usageFailure(`${name} must be an address such as http://10.0.0.1:8080, not '${text}'.`);
   if (url.username !== '' || url.password !== '')
-    throw usageFailure(`${name} must not contain credentials; use --token or the configuration.`);
+    throw usageFailure(
+      `${name} must not contain credentials. Use --token, or save a credential with 'arctic login'.`,
+    );
   return baseOf(url);
 }
 

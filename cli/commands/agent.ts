@@ -30,7 +30,7 @@ import { requireReadableData, switchAgent } from '../setup/upgrade.ts';
 function requireLinux(): void {
   if (process.platform !== 'linux')
     throw configurationFailure(
-      `the agent runs on Linux only, and this is ${process.platform}. The other commands work here with --url.`,
+      `the agent runs on Linux only, and this is ${process.platform}. From this machine, you can still manage a remote agent with --url.`,
     );
 }
 
@@ -71,7 +71,7 @@ const JOBS: Readonly<Record<string, (context: Context) => Promise<readonly strin
     const steps = await liftGuard(readAgentSettings(context.env));
     if (steps.length === 0) return ['found no guard'];
     context.terminal.note(
-      'Traffic of services with on_failure reject is now bypassed, NOT encrypted, until the agent starts.',
+      "Services that are set to 'reject' no longer block their traffic. It is bypassed, NOT encrypted, until the agent starts.",
     );
     return inWords(steps);
   },
@@ -194,7 +194,7 @@ export const install: Run = async (context, input) => {
   const code = await show(context, { steps, ...outcome });
   if (outcome.notDone.length === 0 || root !== '') return code;
   context.terminal.note(
-    "The files are in place, but nothing starts the agent: run 'arctic agent' under your own supervisor.",
+    "The files are in place, but nothing starts the agent, because this host has no systemd. Run 'arctic agent' with your own process supervisor.",
   );
   return EXIT.partial;
 };
@@ -235,7 +235,9 @@ export const upgrade: Run = async (context, input) => {
   const asked = input.text('check-version');
   if (asked !== undefined) {
     if (file !== undefined || !/^v?\d+\.\d+\.\d+/.test(asked))
-      throw usageFailure('--check-version takes a version such as 1.5.0, and no FILE.');
+      throw usageFailure(
+        '--check-version takes a version such as 1.5.0, and cannot be combined with a release file.',
+      );
     await requireFitVersion(asked, context.env);
     return show(context, { steps: [], systemd: [], notDone: [] });
   }
@@ -250,7 +252,9 @@ export const upgrade: Run = async (context, input) => {
     // The restart may cut the operator's own SSH session, and a rollback must still happen.
     for (const signal of ['SIGHUP', 'SIGINT'])
       process.on(signal, () =>
-        context.terminal.note('The upgrade continues until it succeeds or is undone.'),
+        context.terminal.note(
+          'The upgrade cannot be interrupted. It continues until it succeeds or is rolled back.',
+        ),
       );
   }
   const outcome = await (file === undefined
@@ -261,7 +265,7 @@ export const upgrade: Run = async (context, input) => {
     context.terminal.note("The arctic command is now at /usr/bin/arctic. Run 'hash -r' in any open shells.");
   if (outcome.notDone.length === 0 || root !== '' || !restart) return code;
   context.terminal.note(
-    "Restart the agent yourself to run the new version. 'arctic doctor' compares the versions.",
+    "Restart the agent yourself to run the new version. To check which version is running, use 'arctic doctor'.",
   );
   return EXIT.partial;
 };
@@ -296,7 +300,9 @@ export const uninstall: Run = async (context, input) => {
     notDone: [...stopped.notDone, ...reloaded.notDone],
   });
   for (const { what } of steps.filter(({ done }) => purge && done === 'kept'))
-    context.terminal.note(`Kept ${what}: it is a mount point or a link, or it holds other files.`);
+    context.terminal.note(
+      `Kept ${what}: it is a mount point or a symbolic link, or it contains files that do not belong to Arctic.`,
+    );
   if (purge && root === '' && existsSync(context.configPath))
     context.terminal.note(
       `${dirname(context.configPath)} was kept, because it contains your credentials. Delete it if you no longer manage a cluster from here.`,

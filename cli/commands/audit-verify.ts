@@ -41,7 +41,7 @@ async function verifiedExport(context: Context, path: string, rootKeys: readonly
   const verdict = await withProgress(context, 'verifying', (show) => verifyFile(path, rootKeys, show));
   if (verdict !== undefined) return { ...verdict, path };
   throw usageFailure(
-    `${path} is a report, which contains no proof. Check it against a full export: arctic audit verify ${path} --against EXPORT`,
+    `${path} is a report, which contains no signatures and cannot be verified by itself. Check it against a full export: arctic audit verify ${path} --against EXPORT`,
   );
 }
 
@@ -84,11 +84,12 @@ function readDemand(input: Input, rootKeys: readonly string[], until: string | n
   if (count < 1) throw usageFailure('--witnesses must be 1 or more.');
   if (new Set(rootKeys).size <= count)
     throw usageFailure(
-      `--witnesses ${count} needs ${count + 1} keys in --root-key: the exporter's and those of its witnesses. ` +
-        "Run 'arctic cluster identity --json' on each of these hosts. The keys in the export do not count, because the exporter could invent members.",
+      `--witnesses ${count} needs ${count + 1} keys in --root-key: one for the exporting host, and one ` +
+        "for each host that countersigned. To get a host's key, run 'arctic cluster identity --json' on " +
+        'that host. The keys inside the export cannot be used, because a forger could have made them up.',
     );
   if (until !== null && boundMs(until) === undefined && input.text('against') === undefined)
-    throw usageFailure('--until must be a time for --witnesses, not a position.');
+    throw usageFailure('with --witnesses, --until must be a time instead of a log position.');
   return { count, rootKeys, until: boundMs(until) };
 }
 
@@ -116,7 +117,9 @@ function partOf({ path: file, report, header, covers }: Verdict): Part {
   if (stated !== undefined) return { file, ...stated };
   throw new Failure(
     EXIT.general,
-    `${file} verifies, but it states no period (start and end), so it cannot be checked for gaps against the other files. To record the period in a report, export it with --annotate or --after.`,
+    `${file} verifies, but it states no period: it does not say when it starts and ends. Arctic ` +
+      'therefore cannot check for gaps between this file and the others. Export the report again with ' +
+      '--annotate or --after, so that it records its start and end.',
   );
 }
 
@@ -160,11 +163,11 @@ export const verifyExport: Run = async (context, input) => {
   const against = input.text('against');
   const { since = null, until = null } = readRange(context, input);
   if (against === '-')
-    throw usageFailure('--against needs a file, because the export is read several times.');
+    throw usageFailure('--against needs a file instead of stdin, because the export is read several times.');
   const demand = readDemand(input, rootKeys, until);
   if ((since ?? (demand ? null : until)) !== null && (against === undefined || paths.length > 1))
     throw usageFailure(
-      '--since and --until set the time range of one report, so they need --against and a single FILE.',
+      'the flags --since and --until set the time range for verifying one report. To use them, give a single report file and add --against.',
     );
   const bundle = [...paths, against].find((path) => path !== undefined && isBundle(path));
   if (bundle !== undefined) {

@@ -261,7 +261,8 @@ function readFormat(context: Context, input: Input): Format {
     throw usageFailure(`--${annotating} writes a report, so it cannot be used with --format ${given}.`);
   if (input.flag('with-witnesses') && given === 'report')
     throw usageFailure(
-      "a report has no proof, so --with-witnesses does not apply. Use that option on a full export, then run 'arctic audit verify REPORT --against EXPORT'.",
+      'a report contains no signatures, so it cannot be combined with --with-witnesses. Use that flag ' +
+        "when you make a full export, and then run 'arctic audit verify REPORT --against EXPORT'.",
     );
   const file = input.text('file') ?? '';
   if (given === undefined && /\.csv$/i.test(file))
@@ -284,7 +285,7 @@ async function continuing(context: Context, file: string, asked: Wanted): Promis
   if (isFiltered || without_license)
     context.terminal.note(
       printable(
-        `Note: the filter of ${file} is kept: ${filterWords({ ...previous.filter, since: null, until: null }).join(', ')}.`,
+        `Note: this export uses the same filter as ${file}: ${filterWords({ ...previous.filter, since: null, until: null }).join(', ')}.`,
       ),
     );
   return {
@@ -319,7 +320,7 @@ export const exportHistory: Run = async (context, input) => {
   const key = input.text('key');
   if (key !== undefined && path === undefined)
     throw usageFailure(
-      '--key applies only with --db, because a running agent seals its own exports. Remove --key, or add --db.',
+      '--key applies only with --db, because a running agent signs exports with its own key. Remove --key, or add --db.',
     );
   const target = input.text('file');
   const after = input.text('after');
@@ -366,11 +367,11 @@ export const exportHistory: Run = async (context, input) => {
     for (const line of lossLines(stated?.losses ?? [], 'this host')) terminal.note(line);
     if (isPlain)
       terminal.note(
-        'Note: with --annotate, a report also lists bypassed traffic, rejected traffic and conflicting changes, and you can verify that it is complete.',
+        'Note: with --annotate, the report would also list bypassed traffic, rejected traffic and conflicting changes. An annotated report can also be checked for completeness.',
       );
     else if (extent === undefined && range.since !== undefined && !isPosition(range.since))
       terminal.note(
-        'Warning: this agent is too old to include the changes that arrived late from other members. Upgrade it, or read its database with --db.',
+        'Warning: this export may omit changes that reached this host late, because the agent is too old to include them. Upgrade it, or read its database with --db.',
       );
     if (license)
       terminal.note(
@@ -385,7 +386,7 @@ export const exportHistory: Run = async (context, input) => {
     (format !== 'report' || input.flag('annotate') || input.flag('concise') || after !== undefined)
   )
     terminal.note(
-      'Note: this export is not sealed, so events can be removed from it unnoticed. To seal it, add --key peer.key or export from the running agent.',
+      'Note: this export is not sealed (signed), so someone could remove events from it unnoticed. To seal it, add --key peer.key or export from the running agent.',
     );
   return EXIT.success;
 };

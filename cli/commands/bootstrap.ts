@@ -171,7 +171,7 @@ export const bootstrap: Run = async (context, input) => {
     ['Max Services', show(answer, 'max_services')],
   ]);
   context.terminal.note(
-    `The credentials are saved in ${context.configPath}; this cluster is the current one.`,
+    `The credentials are saved in ${context.configPath}. Commands now use this cluster by default.`,
   );
   const endpoint = cluster.peers[0]?.endpoints.at(-1);
   if (former !== undefined && endpoint !== undefined)

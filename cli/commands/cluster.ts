@@ -129,8 +129,9 @@ export const init: Run = async (context, input) => {
 export const resume: Run = async (context) => {
   const client = await context.hostClient();
   await context.confirm(
-    `Allow changes on ${await askedHostText(client)} without waiting for the members that have not responded? ` +
-      "If one of those members later returns with events that the host has lost, the history forks, and one side's changes are lost.",
+    `Allow changes on ${await askedHostText(client)} without waiting for the members that have not ` +
+      'responded? If one of those members later returns with changes that are newer than the backup, ' +
+      'the cluster has two conflicting histories, and you must discard one of them.',
   );
   const answer = await client.post('/v1/cluster/resume', { body: {} });
   await context.output.either(answer, () =>

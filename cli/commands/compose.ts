@@ -51,7 +51,7 @@ const realPath = (path: string): string => (existsSync(path) ? realpathSync(path
 
 export const init: Run = async (context, input) => {
   const path = fileArgument(input);
-  if (path === '-') throw usageFailure("'compose init' writes a file; name one.");
+  if (path === '-') throw usageFailure("'compose init' cannot write to stdout. Give a file name.");
   write(path, template(schemaPath()), { replace: false });
   await context.output.either(
     { file: path },

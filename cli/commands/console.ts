@@ -24,7 +24,8 @@ export const signInLink: Run = async (context, input) => {
       if (!(error instanceof Refusal) || !isUnknownOperation(error.message)) throw error;
       throw new Failure(
         EXIT.general,
-        `the agent at ${client.endpoint().base} is older than 1.6 and cannot create sign-in links. Upgrade it, or open /console there and sign in with a credential.`,
+        `the agent at ${client.endpoint().base} is older than 1.6 and cannot create sign-in links. ` +
+          'Upgrade the agent, or open its /console page in a browser and sign in with a credential.',
       );
     });
   const peer = input.text('peer');

@@ -66,7 +66,7 @@ export const create: Run = async (context, input) => {
       ['Scopes', show(row, 'scopes')],
     ]);
     context.terminal.note(
-      `It is saved in ${context.configPath}, and its cluster is now the current cluster.`,
+      `The credential is saved in ${context.configPath}. Commands now use its cluster by default.`,
     );
     return EXIT.success;
   }
@@ -108,7 +108,7 @@ function withRotated(config: Config, rotated: Credentials, known: readonly Crede
   );
   // The other command's secret may be the newer one.
   if (entries.length === 0)
-    throw configurationFailure('another command saved a different secret in the meantime.');
+    throw configurationFailure('another command saved a different secret while this command was running.');
   const updated = entries.map(([id, cluster]) => [id, { ...cluster, ...rotated }] as const);
   return { ...config, clusters: { ...config.clusters, ...Object.fromEntries(updated) } };
 }
@@ -118,7 +118,9 @@ export const rotate: Run = async (context, input) => {
   const update = input.flag('update-config');
   if (update) {
     if (Object.keys((await context.config()).clusters).length === 0)
-      throw configurationFailure(`${context.configPath} has no cluster whose secret could be updated.`);
+      throw configurationFailure(
+        `cannot save the new secret, because ${context.configPath} contains no matching cluster.`,
+      );
     await proveWritable(context.configPath);
   }
   const row = await client.post('/v1/cluster/credentials/rotate', { body: {} });

@@ -83,7 +83,7 @@ export const bundle: Run = async (context, input) => {
     ['Holds', `${pieces.length} files: ${pieces.map(({ name }) => name).join(', ')}`],
   ]);
   context.terminal.note(
-    'Secrets are removed; addresses and names are not. Review the archive before you send it.',
+    'The archive contains no secrets, but it does contain addresses and names. Review it before you send it.',
   );
   return EXIT.success;
 };

@@ -259,7 +259,9 @@ export const drift: Run = async (context, input) => {
   if (input.text('db') !== undefined && (all || input.flag('watch')))
     throw usageFailure(`--db reads a file; leave out --${all ? 'all' : 'watch'}.`);
   if (all && isPosition(at ?? since ?? ''))
-    throw usageFailure('a log position is specific to one host; with --all, give a time instead.');
+    throw usageFailure(
+      'a log position is specific to one host, so you cannot use a position with --all. Give a time instead.',
+    );
   const client = await context.hostClient();
   const { peerName, base } = client.endpoint();
   const question = {

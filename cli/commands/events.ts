@@ -46,7 +46,9 @@ async function knowsRelated(context: Context, client: Client): Promise<boolean> 
     return true;
   } catch (error) {
     if (!lacksParameter(error, 'related')) throw error;
-    context.terminal.note("Note: an agent before 1.6 lists a service's events without those of its routes.");
+    context.terminal.note(
+      "Note: this agent is older than 1.6, so it lists a service's events without those of its routes.",
+    );
     return false;
   }
 }
@@ -72,7 +74,7 @@ async function noteFlapping(context: Context, client: Client, query: Query): Pro
   });
   if (events[0]?.entity === FLAPPING)
     context.terminal.note(
-      `Recurring events were summarized in this period. See 'arctic events list --entity ${FLAPPING}' or 'arctic history NAME'.`,
+      `Some events in this period repeated so often that the log has only a summary of them. To see them, run 'arctic events list --entity ${FLAPPING}' or 'arctic history NAME'.`,
     );
 }
 
@@ -119,7 +121,9 @@ export const list: Run = async (context, input) => {
 async function eventId(given: string, client: Client): Promise<string> {
   if (given.startsWith('evt_')) return given;
   if (!/^\d{1,15}$/.test(given))
-    throw usageFailure(`EVENT is a position or an id that 'arctic events list' shows, not '${given}'.`);
+    throw usageFailure(
+      `EVENT must be a log position or an event ID from 'arctic events list', not '${given}'.`,
+    );
   const position = Number(given);
   const query = { after: Math.max(0, position - 1), limit: 1 };
   const { events } = await client.get('/v1/events', { query });
@@ -209,7 +213,7 @@ export const tail: Run = async (context, input) => {
         first || cursor || last === undefined ? position : ((await whereIs(last, client)) ?? position);
       if (now !== position)
         context.terminal.note(
-          `Note: the log was restored, and the last event shown is now at position ${now}. Continuing from that position.`,
+          `Note: the log was restored from a backup, so its positions have changed. The last printed event is now at position ${now}, and the output continues from there.`,
         );
       position = now;
       const bytes = await client.open('/v1/events', {
@@ -222,7 +226,7 @@ export const tail: Run = async (context, input) => {
         if (typeof row?.hlc !== 'string') continue;
         if (row.position <= position)
           context.terminal.note(
-            `Note: the log ended before position ${position}, which can happen after a restore. Showing the events written since then.`,
+            `Note: the log ended before position ${position}, probably because it was restored from a backup. The output continues with the new events in the restored log.`,
           );
         await print(row);
       }

@@ -78,7 +78,9 @@ export const flows: Run = async (context, input) => {
         : reply.error === null
           ? `Showing the connections at its entry ${entry.name}`
           : `Its entry ${entry.name} did not respond: ${reply.error}`;
-    context.terminal.note(printable(`Note: the queried host does not carry this service. ${outcome}.`));
+    context.terminal.note(
+      printable(`Note: the queried host is neither the entry nor an exit of this service. ${outcome}.`),
+    );
     if (reply?.answer == null && context.output.format === 'table') return EXIT.success;
   }
   await context.output.table(byClient(rows), FLOWS, 'No connections.');

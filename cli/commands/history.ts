@@ -50,12 +50,12 @@ function lateLines(
       : `This is the access that was in effect on ${late.host}. If changes are dated by when they were made, the result differs in:`;
   const joined =
     late.joined_at &&
-    `${late.host} joined the cluster ${utcText(late.joined_at)}. Earlier changes are dated by when they were made.`;
+    `${late.host} joined the cluster ${utcText(late.joined_at)}. For older changes, the output shows when they were made instead of when they reached this host.`;
   return [...lateSection(named, title, columns), ...(joined ? [entry(joined, columns, '')] : [])];
 }
 
 function accessLines({ access }: JoinedHistory, columns: number | undefined): readonly string[] {
-  if (access.length === 0) return ['  Nobody: no route led to this network.'];
+  if (access.length === 0) return ['  Nobody: no route gave access to this network.'];
   return access.flatMap((one) => [
     entry(
       `${one.source_cidr ?? 'Any client'} at ${one.source_peer} could reach ${one.dest_cidr ?? 'any address'}${choiceSuffix(one)} through ${exitsText(one)} (route ${one.route_id} of ${one.service})`,
@@ -127,7 +127,7 @@ export const history: Run = async (context, input) => {
   ] as const)
     if (shown < all)
       context.terminal.note(
-        `Note: these are the newest ${shown} of ${all} ${what}. Raise --limit, or give --until.`,
+        `Note: these are the newest ${shown} of ${all} ${what}. To see older ones, raise --limit or give --until.`,
       );
   return EXIT.success;
 };

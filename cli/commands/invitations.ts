@@ -37,7 +37,7 @@ export function joinInstructions(
   const place =
     replaces === undefined
       ? ''
-      : ` It takes over the services of ${printable(replaces)}, and that peer is removed.`;
+      : ` The new host takes over the services of ${printable(replaces)}, and the old peer is removed.`;
   const text = `Run this command on the next host, as root. It works once, until ${showTime(invitation, 'expires_at')}.${role}${place}`;
   return `${fold(text, width)}\n\n${joinCommand(invitation.token, columns)}\n`;
 }
@@ -59,7 +59,9 @@ export const invite: Run = async (context, input) => {
   );
   if (old?.state === 'active')
     context.terminal.note(
-      printable(`Note: ${old.name} still responds. It is removed when the new host joins.`),
+      printable(
+        `Note: ${old.name} still responds, but it will be removed from the cluster when the new host joins.`,
+      ),
     );
   return EXIT.success;
 };

@@ -42,7 +42,7 @@ export const createRoot: Run = async (context, input) => {
     ['Root Public Key', publicPath],
   ]);
   context.terminal.note(
-    `Copy ${publicPath} to /etc/arctic/trust-roots/ on every host, before it is bootstrapped.`,
+    `Copy ${publicPath} to /etc/arctic/trust-roots/ on every host before you bootstrap that host.`,
   );
   return EXIT.success;
 };

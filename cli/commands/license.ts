@@ -68,7 +68,7 @@ export const status: Run = async (context, input) => {
       ['Cluster ID', show(row, 'cluster_id')],
     ]);
     context.terminal.note(
-      `Note: the configuration has no credentials for ${base}, so only its public identity is shown.${unverified ? ' Its certificate was not verified.' : ''}`,
+      `Note: the configuration has no credentials for ${base}, so only the agent's public information is shown.${unverified ? ' Its certificate was not verified.' : ''}`,
     );
     return EXIT.success;
   }
@@ -84,7 +84,7 @@ export const install: Run = async (context, input) => {
   const [ends, endsNow] = [textOf(license, 'expires_at'), before.status === 200 && before.body.expires_at];
   if (ends && endsNow && Date.parse(ends) < Date.parse(endsNow))
     await context.confirm(
-      `This license expires on ${ends.slice(0, 10)}. The current license expires on ${endsNow.slice(0, 10)} and cannot be reinstalled. Install the new license?`,
+      `This license expires on ${ends.slice(0, 10)}. The current license expires on ${endsNow.slice(0, 10)}, and you cannot switch back to it afterward. Install the new license?`,
     );
   const row = await put({}).catch(async (error: unknown) => {
     if (!(error instanceof Refusal) || error.code !== 'NODE_LIMIT_EXCEEDED') throw error;

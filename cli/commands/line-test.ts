@@ -44,8 +44,12 @@ function describe(result: LineTest, { output }: Context): string {
     ({ transfer }: (typeof rows)[number]) =>
       'error' in transfer ? failed : show(transfer);
   const paragraphs = [
-    "Ordinary TCP is one direct connection with default buffers, like a client's connection without Arctic. A download runs from the exit to the entry.",
-    ...(result.event_id === null ? ["The entry's log could not record this result; see its journal."] : []),
+    "Ordinary TCP is one direct connection with default buffers, like a client's connection without Arctic. 'Download' is the direction from the exit to the entry.",
+    ...(result.event_id === null
+      ? [
+          'The entry could not save this result in its event log. For the reason, see the systemd journal on the entry.',
+        ]
+      : []),
     ...caveatsOf(result).slice(1),
   ];
   const folded = (text: string): string => (output.columns === undefined ? text : fold(text, output.width));
@@ -84,7 +88,9 @@ async function tellWayBack({ terminal, output }: Context, client: Client, id: st
     const missing = missingWayBack(answer);
     const servers = [...new Set(answer.checks.map(({ server }) => server))].join(', ');
     if (missing !== undefined) return [`Warning: ${missing.text}`, `Fix: ${remedyText(missing.steps)}`];
-    return servers === '' ? [] : `The return route works at ${answer.exit}, for ${servers}.`;
+    return servers === ''
+      ? []
+      : `The return route works at ${answer.exit}: replies from ${servers} reach that exit.`;
   });
   for (const text of [...texts, ...gaps.map((gap) => `Not checked: ${gap}.`)])
     terminal.note(fold(printable(text), output.width));

@@ -35,8 +35,8 @@ export const verify: Run = async (context, input) => {
     log.close();
     await context.output.either({ path, peer_id: origin, scope: 'tail', ok: true, events: head }, () =>
       [
-        `${path} (${origin}) verifies: the newest events, the signature at the end of every chain and every checkpoint.\n`,
-        `${head} events; --full checks each of them.\n`,
+        `${path} (${origin}) verifies: the newest events, each peer's latest signature, and all checkpoints are intact.\n`,
+        `${head} events are in the log. To check all of them, add --full.\n`,
       ].join(''),
     );
     return EXIT.success;
@@ -65,7 +65,7 @@ export const verify: Run = async (context, input) => {
   );
   for (const { peerId, position } of found.keyConflicts)
     context.terminal.note(
-      `Warning: the event at position ${position} admits ${peerId} with a key that does not sign its events.`,
+      `Warning: the event at position ${position} admits ${peerId} with the wrong key. That peer signs its events with a different key.`,
     );
   return EXIT.success;
 };

@@ -62,7 +62,7 @@ async function accept(
   say(`The certificate of ${base} ${faultText(fault)}. Its SHA-256 fingerprint:`);
   // Two halves fit 80 columns.
   terminal.note(`  ${fingerprint.slice(0, 48)}\n  ${fingerprint.slice(48)}`);
-  say("Compare it with 'arctic peers get NAME' on the agent's host.");
+  say("Compare this fingerprint with the output of 'arctic peers get NAME' on the agent's host.");
   if (!terminal.canAsk)
     throw usageFailure(
       'there is no terminal for confirming the certificate; give its fingerprint with --fingerprint.',
@@ -109,15 +109,17 @@ async function readCredential(
   if (id === undefined && secretFile === undefined && saved !== undefined) return saved;
   if (id === undefined && !terminal.canAsk)
     throw usageFailure(
-      "give --client-id or --credentials-file. 'arctic credentials create' on a member creates a credential.",
+      "give --client-id or --credentials-file. To get a credential, run 'arctic credentials create' on a member.",
     );
   if (id === undefined)
-    terminal.note("'arctic credentials create --name NAME' on a member creates a credential.");
+    terminal.note("To get a credential, run 'arctic credentials create --name NAME' on a member.");
   id ??= await terminal.ask('Client ID: ');
   if (id === undefined) throw cancelled();
   const client_id = id.trim();
   if (!/^cli_\w+$/.test(client_id))
-    throw usageFailure("a client ID begins with cli_; 'arctic credentials list' shows them.");
+    throw usageFailure(
+      "a client ID begins with 'cli_'. To see the client IDs, run 'arctic credentials list'.",
+    );
   const client_secret = (await readSecret(context, secretFile)).trim();
   if (client_secret === '')
     throw usageFailure(
@@ -179,7 +181,7 @@ export const login: Run = async (context, input) => {
     (input.text('client-id') ?? input.text('secret-file')) !== undefined
   )
     throw usageFailure(
-      '--credentials-file holds the ID and the secret; leave out --client-id and --secret-file.',
+      '--credentials-file already supplies the ID and the secret, so leave out --client-id and --secret-file.',
     );
   const url = normaliseUrl(input.arg(0), 'URL');
   const typed = input.text('fingerprint');
@@ -224,7 +226,9 @@ export const login: Run = async (context, input) => {
     () => `${printable(`Logged in to ${name} (${base}) as ${client_id}.`)}\n`,
   );
   if (saved !== undefined && saved.client_id !== client_id)
-    context.terminal.note(`It replaces the credential ${saved.client_id}, which stays valid.`);
+    context.terminal.note(
+      `This login replaces the credential ${saved.client_id} on this machine. The old credential has not been revoked.`,
+    );
   context.terminal.note(`Saved in ${context.configPath}.\nNext: arctic ${firstCommand(client.scopes())}`);
   return EXIT.success;
 };

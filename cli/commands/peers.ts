@@ -197,7 +197,9 @@ export const update: Run = async (context, input) => {
   if (role === 'limited')
     context.terminal.note(
       printable(
-        `Note: credentials created on ${row.name} now work only there. Revoke all other credentials that were stored or used on ${row.name}. Run 'arctic peers list' on each operator's machine, so that the CLI on that machine learns the new role.`,
+        `Note: credentials created on ${row.name} now work only on that host. If any other credential ` +
+          `was stored or used on ${row.name}, revoke it. Then run 'arctic peers list' on each operator's ` +
+          'machine, so that each CLI stops sending credentials to that host.',
       ),
     );
   await context.output.fields(row, fieldsOf(row));

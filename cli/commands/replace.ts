@@ -36,8 +36,9 @@ export const revokedLine = ({ revoked_credentials: ids }: Removed): string =>
 export function warnOfKept({ terminal }: Context, { kept_credential: kept }: Removed): void {
   if (kept !== null)
     terminal.note(
-      `Warning: ${kept}, which this command used, was also created on the removed peer's host and still works there. ` +
-        `Create a new credential with 'arctic credentials create', switch to it, and then run: arctic credentials revoke ${kept}`,
+      `Warning: the credential that you are using, ${kept}, was created on the removed peer. Anyone ` +
+        "with access to that host may still have its secret. Create a new credential with 'arctic " +
+        `credentials create', switch to it, and then run: arctic credentials revoke ${kept}`,
     );
 }
 

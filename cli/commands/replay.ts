@@ -107,7 +107,7 @@ export const replay: Run = async (context, input) => {
     );
   if (verify && rebuild) throw usageFailure('--rebuild verifies too; leave out --verify.');
   if (rebuild && path !== undefined)
-    throw usageFailure('--rebuild is for a running agent; a file has no live state. Use --verify.');
+    throw usageFailure('--rebuild works only on a running agent. To check a file, use --verify.');
   if (rebuild) {
     const client = await context.hostClient(WHOLE_LOG_MS);
     const result = await client.post('/v1/replay/rebuild', { body: {} });

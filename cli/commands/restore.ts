@@ -91,7 +91,7 @@ export const restore: Run = async (context, input) => {
     const foreign = {
       same: '',
       other: ' The backup belongs to a different peer, which must not be running anywhere else.',
-      none: ' That peer must not be running anywhere else.',
+      none: ' Make sure that the host that made the backup is no longer running.',
     }[occupant];
     await context.confirm(
       `Replace the event log of ${await thisHostText(context)} with the backup of ${manifest.created_at} (${origin}, ${head} events)?${foreign}`,

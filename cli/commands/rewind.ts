@@ -12,7 +12,9 @@ const NO_FORK = "This host's history has not forked. Nothing was changed.\n";
 function changesText({ changes = [], incomplete = [] }: Partial<Plan>): readonly string[] {
   const lines = changes.map((change) => `  ${change.repeated ? '!' : '-'} ${droppedText(change)}`);
   if (changes.some(({ repeated }) => repeated))
-    lines.push('Changes marked ! remove a permission, so they are applied again after the rewind.');
+    lines.push(
+      "The changes marked with '!' took away access. They are applied again after the rewind, so that nobody regains that access.",
+    );
   if (incomplete.length > 0)
     lines.push(
       `The list is incomplete: ${incomplete.join(', ')} has more changes and has not sent them yet.`,
@@ -43,9 +45,9 @@ function outcomeText(answer: AnswerTo<'POST /v1/cluster/rewind'>, isShown: boole
   return [
     ...(isShown || list.length === 0 ? [] : ['Dropped these changes:', ...list]),
     aside === null
-      ? `This host keeps its history. When members connect, they drop their copies of this host's events from number ${from_seq} on.`
+      ? `This host keeps its history. When the other members reconnect, they discard their conflicting version, starting with event number ${from_seq}.`
       : `The agent restarts and fetches the members' history. To read its former log, run: arctic events list --db ${printable(aside)}/arctic.db`,
-    "Wait until 'arctic status' no longer reports 'changes-refused', then repeat any other changes that you need.",
+    "Wait until 'arctic status' no longer reports 'changes-refused'. Then redo any discarded changes that you still want.",
     '',
   ].join('\n');
 }
@@ -72,7 +74,9 @@ export const rewind: Run = async (context, input) => {
   if (isShown) context.terminal.note(planText(plan, members));
   if (plan === undefined)
     context.terminal.note(
-      'Note: this agent is older than 1.9. It does not list the changes first, and does not repeat the discarded peer removals, role restrictions or credential revocations.',
+      'Note: this agent is older than 1.9. It cannot list the changes that the rewind will discard. If ' +
+        'those changes removed a peer, restricted a role or revoked a credential, you must make them ' +
+        'again yourself.',
     );
   const host = await askedHostText(client);
   if (!asks || plan?.from_seq !== null)

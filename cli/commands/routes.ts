@@ -33,7 +33,7 @@ const routesPath = (service: string) => `/v1/services/${encodeURIComponent(servi
 /** An id names a route whose number is ambiguous. */
 function routeNumber(text: string): string {
   if (!/^([1-9]\d{0,15}|rte_\w{26})$/.test(text))
-    throw usageFailure(`ROUTE is the number that 'arctic routes list' shows under ID, not '${text}'.`);
+    throw usageFailure(`ROUTE must be a number from the ID column of 'arctic routes list', not '${text}'.`);
   return text;
 }
 
@@ -82,7 +82,7 @@ function changeOfSide(input: Input, side: 'source' | 'dest'): Record<string, unk
   if (networks === undefined) return {};
   if (networks.length > 1)
     throw usageFailure(
-      `a route has one --${side}-cidr, not ${networks.length}. Add the others with 'arctic routes add'.`,
+      `a route has one --${side}-cidr, but you gave ${networks.length}. To add routes for the other networks, use 'arctic routes add'.`,
     );
   return { [`${side}_cidr`]: networks[0] ?? null };
 }
@@ -165,7 +165,7 @@ export const update: Run = async (context, input) => {
   await context.output.either(row, () => context.output.renderTable([row], routeColumns));
   if (!route.startsWith('rte_') && row.id !== Number(route))
     context.terminal.note(
-      `Note: route ${route} is now route ${row.id}, because it became ${isNarrowed(row) ? 'narrowed' : 'plain'}.`,
+      `Note: route ${route} is now route ${row.id}, because it ${isNarrowed(row) ? 'now has a' : 'no longer has any'} protocol, port or exception filter.`,
     );
   if ('dest_cidr' in body || 'except_cidrs' in body || 'include_local' in body)
     for (const note of await routeNotes(client, service, [row.id])) context.terminal.note(note);

@@ -72,7 +72,9 @@ async function joinText({ terminal }: Context, input: Input, attended: boolean):
   if (text !== undefined)
     throw usageFailure('--join and --join-file contradict each other; give one of them.');
   if (path === '-' && attended)
-    throw usageFailure('--join-file - reads stdin, so setup cannot prompt; add --unattended.');
+    throw usageFailure(
+      "setup cannot prompt while it reads the token from stdin ('--join-file -'); add --unattended.",
+    );
   return readTokenFile(terminal, path);
 }
 
@@ -168,11 +170,14 @@ async function setUpOrStartOver(work: Work, { asker, input, standing }: World, p
     const question = {
       flag: 'restart' as const,
       message: "Start over with the cluster's license?",
-      help: 'This host was bootstrapped with a license that the cluster does not accept. It has no peers. To join, it needs a new event log and new credentials; the old log is kept.',
+      help:
+        'This host has a license that the cluster does not accept. Because the host has no peers yet, ' +
+        'setup can start over with a new event log and new credentials. Setup keeps a copy of the old ' +
+        'log.',
       fallback: true,
     };
     if (!input.flag('restart') && !(await withWayBack(asker, async (one) => one?.confirm(question))))
-      throw new Failure(exit, `${refusal} With --restart, setup moves its event log aside and starts over.`);
+      throw new Failure(exit, `${refusal} To archive this host's event log and start over, add --restart.`);
     await setLogAside(work);
     return attempt();
   }
@@ -187,7 +192,7 @@ export const setup: Run = async (outer, input) => {
   const statePath = join(settings.configDir, 'setup.json');
   if (input.flag('restart')) forgetState(statePath);
   const saved = readState(statePath);
-  if (saved) note(`Resuming the setup of ${utcText(saved.startedAt)} (--restart discards it).`);
+  if (saved) note(`Resuming the setup of ${utcText(saved.startedAt)}. To start over, use --restart.`);
   if (asker) note('Esc returns to the previous question. Ctrl-C stops and saves your choices.');
   const startedAt = saved?.startedAt ?? new Date(world.now).toISOString();
   const plan = await agreeOnHost(

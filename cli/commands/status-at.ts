@@ -44,7 +44,9 @@ export async function statusAt(
 ): Promise<number> {
   const [since, at] = readWholeMoment(context, typed, 'at');
   if (all && isPosition(at))
-    throw usageFailure('a log position is specific to one host; with --all, give a time instead.');
+    throw usageFailure(
+      'a log position is specific to one host, so you cannot use a position with --all. Give a time instead.',
+    );
   const client = await context.hostClient();
   const status = client.get('/v1/cluster/status');
   const cluster = await (all ? status : orRefusal(status));

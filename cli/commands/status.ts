@@ -385,12 +385,16 @@ export const status: Run = async (context, input) => {
   const at = input.text('at');
   if (input.text('db') !== undefined && (at === undefined || all))
     throw usageFailure(
-      all ? '--db reads a file; leave out --all.' : '--db shows a past state; give a time with --at.',
+      all
+        ? '--db reads a file; leave out --all.'
+        : 'a database file has no current status, so --db also needs a time. Give the time with --at.',
     );
   if (at !== undefined && since !== undefined) throw usageFailure('give either --at or --since, not both.');
   if (at !== undefined) return statusAt(context, at, { all, details });
   if (all && isPosition(since ?? ''))
-    throw usageFailure('a log position is specific to one host; with --all, give a time instead.');
+    throw usageFailure(
+      'a log position is specific to one host, so you cannot use a position with --all. Give a time instead.',
+    );
   const client = await context.hostClient();
   const hubs: HubReplies = new Map();
   const own = await reportOf(client, client, since, hubs);

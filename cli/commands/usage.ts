@@ -69,6 +69,6 @@ export const usage: Run = async (context, input) => {
   if (hosts.length > 1)
     terminal.note("Note: both ends count the same bytes, so do not sum the hosts' totals.");
   if (!all && service !== undefined && hosts[0]?.answer.rows.length === 0)
-    terminal.note('Note: a host counts only the traffic that it carries. --all queries every host.');
+    terminal.note('Note: a host counts only the traffic that it carries. To see every host, add --all.');
   return complete ? EXIT.success : EXIT.connection;
 };

@@ -156,13 +156,13 @@ export const which: Run = async (context, input) => {
   if (far?.askElsewhere !== undefined)
     context.terminal.note(
       printable(
-        `Note: to include traffic that the exit dropped, run this command on a full member with --peer ${shellWord(far.askElsewhere)}.`,
+        `Note: this host cannot see whether the exit dropped the traffic. To include that, run this command on a full member with --peer ${shellWord(far.askElsewhere)}.`,
       ),
     );
   for (const name of far?.unknown ?? [])
     context.terminal.note(
       printable(
-        `Note: the report of the exit ${name} is missing: it cannot be queried from here, or is older than 1.7.`,
+        `Note: the report of the exit ${name} is missing, because this host cannot query the exit or because the exit's agent is older than 1.7.`,
       ),
     );
   noteUndated(context, answer, query.at);

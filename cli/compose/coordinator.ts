@@ -108,8 +108,9 @@ export async function findCoordinator(context: Context, request: CoordinatorRequ
   if (stranger !== undefined)
     throw new Failure(
       EXIT.authentication,
-      `there are no credentials for cluster ${stranger.clusterId}, to which '${stranger.peer.name}' (${stranger.peer.address}) belongs; ` +
-        "give --credentials-file, or give that peer's recovery token with --url and --recovery-token-file.",
+      `there are no credentials for cluster ${stranger.clusterId}, to which '${stranger.peer.name}' ` +
+        `(${stranger.peer.address}) belongs. Supply a credential with --credentials-file. Or connect to ` +
+        'that peer with --url, and supply its recovery token with --recovery-token-file.',
     );
   throw connectionFailure(
     `none of the ${peers.length} peers in the file responds: ${reasons(peers, asked)}. Check that their agents run ('systemctl status arctic') and that their ports are open.`,

@@ -122,8 +122,8 @@ export async function reportRun(context: Context, report: Report): Promise<numbe
   const faults = bad.map(({ peer, note }) => `'${peer}': ${note.replace(/\.$/, '')}`).join('; ');
   throw new Failure(
     EXIT.partial,
-    `every change was made, but not every peer has applied it: ${faults}. Each of those agents keeps retrying. ` +
-      "To see the state of a service, run 'arctic services get NAME'.",
+    `all changes were saved, but not every peer has applied them yet: ${faults}. Each of those ` +
+      "agents keeps retrying. To see the state of a service, run 'arctic services get NAME'.",
   );
 }
 

@@ -53,7 +53,7 @@ async function target(
   if (group?.kept !== undefined) throw await membershipStays(client, group.kept);
   for (const { text } of rows.filter(staysInForce))
     context.terminal.note(
-      `Note: a rollback keeps members and their addresses, so it does not undo this: ${text}.`,
+      `Note: a rollback does not change members or their addresses, so it does not undo this: ${text}.`,
     );
   return group === undefined ? undefined : { until: String(group.before), group };
 }
@@ -113,7 +113,7 @@ export const rollback: Run = async (context, input) => {
   const peer = input.text('peer');
   if (peer !== undefined && given === undefined)
     throw usageFailure(
-      '--peer only selects the log that --to refers to. Add --to, or name the agent with --url.',
+      'in a rollback, --peer works only together with --to, where it selects whose log to read. Add --to, or use --url to connect to a different agent.',
     );
   const to = given === undefined ? undefined : readMoment(context, given, 'to');
   const client = await pinned(context, input);
@@ -123,7 +123,7 @@ export const rollback: Run = async (context, input) => {
     await reportPlan(
       context,
       nothing,
-      'Nothing to roll back: the log has no change of peers, services or routes.\n',
+      'Nothing to roll back: the log contains no changes to peers, services or routes.\n',
       {
         clusterId: await clusterIdOf(client),
         dryRun: input.flag('dry-run'),

@@ -45,7 +45,7 @@ const lacksDryRuns = (error: unknown): boolean =>
 const tooOld = (): Failure =>
   new Failure(
     EXIT.general,
-    "--dry-run needs v1.8.0 or later on the agent that makes the change. Nothing was changed. Select a newer member with --peer, or use 'arctic compose diff'.",
+    "--dry-run needs v1.8.0 or later, and this agent is older. Nothing was changed. Select a newer member with --peer, or preview the change with 'arctic compose diff'.",
   );
 
 async function show(context: Context, client: Client, change: Change): Promise<void> {

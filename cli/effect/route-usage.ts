@@ -62,6 +62,6 @@ export async function listWithUsage(
   );
   if (open.length > 0)
     context.terminal.note(
-      `Note: the use of ${open.length} route${open.length === 1 ? '' : 's'} is unknown, because part of that period was not measured. For details, use --usage.`,
+      `Note: the usage of ${open.length} route${open.length === 1 ? '' : 's'} is unknown, because part of that period was not measured. For details, use --usage.`,
     );
 }

@@ -78,7 +78,7 @@ export async function previousPart(file: string, show: Report): Promise<Part> {
   if (verdict !== undefined)
     throw new Failure(
       EXIT.general,
-      `--after: ${file} does not verify, so the position to continue from is unknown. To list the faults, run 'arctic audit verify ${file}'.`,
+      `--after: ${file} does not verify, so Arctic cannot tell where it ends. To list the faults, run 'arctic audit verify ${file}'.`,
     );
   const rows = [...((await reportRowsOf(file)) ?? [])].flatMap(({ row }) =>
     row?.Type === SUMMARY_TYPE ? [row] : [],
@@ -86,6 +86,7 @@ export async function previousPart(file: string, show: Report): Promise<Part> {
   const summary = readSummary(rows)?.summary;
   if (summary !== undefined) return { file, ...summary };
   throw usageFailure(
-    `--after: the report ${file} has no intact summary, so the position to continue from is unknown. Give the export for the same time range, or a report that was written with --annotate.`,
+    `--after: the report ${file} has no intact summary, so Arctic cannot tell where it ends. Give a ` +
+      'report that was written with --annotate, or a full export of the same time range.',
   );
 }

@@ -61,5 +61,8 @@ export async function addressWarning(
   const remedy = advertised
     ? `correct ADVERTISE_ADDRESS in ${file} and restart the agent.`
     : `check that 'arctic peers list' shows this host's new address after the agent starts. If it does not, set ADVERTISE_ADDRESS in ${file}.`;
-  return `Warning: the advertised address ${formatAddress(target)} is not an address of this host. Unless a NAT forwards it here, ${remedy}`;
+  return (
+    `Warning: the advertised address ${formatAddress(target)} is not an address of this host. This ` +
+    `is fine if a NAT router forwards that address to this host. Otherwise, ${remedy}`
+  );
 }

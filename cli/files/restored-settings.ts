@@ -46,7 +46,9 @@ function adapted(old: Values, host: AgentSettings, given: Values, notes: string[
   const { PARENT_INTERFACE: parent, API_BIND: bind } = { ...old, ...changes };
   if (parent && !(parent in networkInterfaces()) && !existsSync(join('/sys/class/net', parent))) {
     changes['PARENT_INTERFACE'] = '';
-    notes.push(`this host has no interface ${parent}, so PARENT_INTERFACE follows the default route.`);
+    notes.push(
+      `this host has no interface ${parent}, so the agent uses the interface of the default route as PARENT_INTERFACE.`,
+    );
   }
   if (
     bind &&
@@ -54,7 +56,8 @@ function adapted(old: Values, host: AgentSettings, given: Values, notes: string[
     !isThisHost(`http://${formatAddress({ host: bind, port: 80 })}`)
   )
     refuse(
-      `the backup has API_BIND=${bind}, which is not an address of this host. Add the address, or run the command with API_BIND=ADDRESS in its environment.`,
+      `the backup has API_BIND=${bind}, which is not an address of this host. Add that address to this ` +
+        'host, or choose another address by setting the environment variable API_BIND for this command.',
     );
   return changes;
 }
@@ -66,7 +69,8 @@ function makeCertificate(work: string, values: Values, notes: string[]): void {
   const files = { cert: join(work, TLS.cert), key: join(work, TLS.key) };
   selfSign(files, parseMember(values['ADVERTISE_ADDRESS'] ?? '')?.host);
   notes.push(
-    "the backup has no certificate, so the API has a new, self-signed one. Members accept it. Run 'arctic login' again on operators' machines.",
+    'the backup has no certificate, so the API has a new, self-signed one. The other members accept ' +
+      "the new certificate automatically. Run 'arctic login' again on operators' machines.",
   );
 }
 
@@ -105,7 +109,9 @@ export function planRestoration(
       if (!hasCertificate) makeCertificate(work, { ...old, ...host.env }, notes);
       // An archive never chooses a path to write to.
       if (named === undefined && tls.cert !== wizards.cert) {
-        notes.push(`the certificate is now ${wizards.cert}; the backup had it at ${tls.cert}.`);
+        notes.push(
+          `the certificate was restored to ${wizards.cert}. On the original host, its path was ${tls.cert}.`,
+        );
       }
       tls = named ?? wizards;
       for (const part of ['cert', 'key'] as const)

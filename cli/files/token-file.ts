@@ -19,5 +19,7 @@ export async function readTokenFile(terminal: Pick<Terminal, 'readAll'>, path: s
   const { secret, address } = parseJoin(/"token": *"([^"]*)"/.exec(text)?.[1] ?? text) ?? {};
   if (secret !== undefined) return `${secret}@${address}`;
   const fault = text.trim() === '' ? 'is empty' : 'does not contain exactly one complete invitation';
-  throw usageFailure(`${name} ${fault}; 'arctic peers invite' on a member prints one (sec_...@HOST:PORT).`);
+  throw usageFailure(
+    `${name} ${fault}. To get an invitation (sec_...@HOST:PORT), run 'arctic peers invite' on a member.`,
+  );
 }

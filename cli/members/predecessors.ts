@@ -93,7 +93,7 @@ export async function findSuccessions(
 export function successionText({ old, successor, services }: Succession): string {
   const host = successor.is_local ? 'This host' : `Peer ${successor.name}`;
   const state = hasDeparted(old) ? 'is no longer a member' : 'does not respond';
-  const owned = services.length === 0 ? '' : ` That peer is part of ${serviceNames(services)}.`;
+  const owned = services.length === 0 ? '' : ` The old peer is still used by ${serviceNames(services)}.`;
   return `${host} has the ${likenessOf(old, successor)} of the old peer ${old.name} (${old.address}), which ${state}.${owned}`;
 }
 

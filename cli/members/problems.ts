@@ -26,7 +26,7 @@ export async function problemsIn(
   if (status === 404)
     throw new Failure(
       EXIT.general,
-      "this agent is older than 1.7 and does not record problems. 'arctic history SERVICE' lists the outages.",
+      "this agent is older than 1.7 and does not record problems. To list a service's outages, run 'arctic history SERVICE'.",
     );
   const hubs = await askHubs(client, host, { since, until }, [], known);
   const periods = [...body.periods, ...hubs.periods, ...hubs.unknown];

@@ -68,7 +68,7 @@ export async function readName(
     ...others.map(({ id, name: now, former_name }) =>
       former_name === undefined
         ? `It is also the name of ${id}.`
-        : `It was also the name of ${id}, now ${now}.`,
+        : `That name also used to belong to ${id}, which is now called ${now}.`,
     ),
   ];
   if (sentences.length > 0) context.terminal.note(printable(`Note: ${sentences.join(' ')}`));
@@ -113,6 +113,6 @@ export function emptyHint({
     if (isPosition(since) ? Number(since) > Number(until) : since > until)
       return ' --since is later than --until.';
   if (actor?.startsWith('peer_'))
-    return " The actor of a change is its credential; to filter by host, use 'arctic events list --origin PEER'.";
+    return " The --actor flag matches the credential that made a change. To filter by host, use 'arctic events list --origin PEER'.";
   return '';
 }

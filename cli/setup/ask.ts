@@ -101,7 +101,8 @@ function onEscape(listener: () => void): () => void {
   return () => process.stdin.off('keypress', onKey);
 }
 
-const INTERRUPTED = "interrupted; nothing more was changed. 'arctic setup' resumes here.";
+const INTERRUPTED =
+  "interrupted; nothing more was changed. To resume from this step, run 'arctic setup' again.";
 const interrupted = (): Failure => new Failure(EXIT.general, INTERRUPTED);
 
 /** Ctrl-C between two steps: what was done is done, and the next run does the rest. */

@@ -36,19 +36,23 @@ export async function requireFitVersion(
   if (supports(version, 'serviceLocks') || env[OVERRIDE] === '1') return;
   if (await askLog(hostEnforcesLocks))
     throw configurationFailure(
-      `cannot downgrade to ${version}: it ignores ${FEATURES.serviceLocks.title}, so sites could change those services. ` +
-        `Nothing was changed. Unlock them with 'arctic services update SERVICE --no-locked', or set ${OVERRIDE}=1.`,
+      `cannot downgrade to ${version}: it ignores ${FEATURES.serviceLocks.title}, so limited members ` +
+        "could change locked services. Nothing was changed. First unlock each service with 'arctic " +
+        `services update SERVICE --no-locked'. To downgrade anyway, set ${OVERRIDE}=1.`,
     );
   if (supports(version, 'roles')) return;
   if (await askLog(logUsesRoles))
     throw configurationFailure(
-      `cannot downgrade to ${version}: this cluster has or had ${FEATURES.roles.title}, and that version would apply changes that the cluster refused from them. ` +
-        `Nothing was changed. To downgrade anyway, set ${OVERRIDE}=1.`,
+      `cannot downgrade to ${version}: this cluster has or had ${FEATURES.roles.title}, and the older ` +
+        'version does not enforce their restrictions. It would apply changes that those members were not ' +
+        `allowed to make. Nothing was changed. To downgrade anyway, set ${OVERRIDE}=1.`,
     );
   const routes = supports(version, 'narrowedRoutes') ? undefined : await askLog(narrowedRoutesOfHost);
   if (routes === undefined) return;
   throw configurationFailure(
-    `cannot downgrade to ${version}: it ignores ${FEATURES.narrowedRoutes.title}, and this host carries ${routes}. ` +
-      `Nothing was changed. Delete these routes, or remove their protocol, ports and exceptions. To downgrade without these routes, set ${OVERRIDE}=1.`,
+    `cannot downgrade to ${version}: it ignores ${FEATURES.narrowedRoutes.title}, and this host ` +
+      `carries ${routes}. Nothing was changed. Delete these routes, or remove their protocol, ports ` +
+      'and exceptions. To downgrade anyway and stop carrying the traffic of these routes, set ' +
+      `${OVERRIDE}=1.`,
   );
 }

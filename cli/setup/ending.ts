@@ -92,7 +92,9 @@ async function askReverse(
   return asker.confirm({
     flag: 'reverse',
     message: printable(`Also carry connections that start at ${service.exit}'s site?`),
-    help: "Without a reverse service, connections and VoIP from that site to your clients are not encrypted, even with 'reject'.",
+    help:
+      'The service that you created carries only connections that start at this site. Without a second ' +
+      'service, connections from the other site (such as incoming VoIP) are not encrypted.',
     fallback: true,
   });
 }

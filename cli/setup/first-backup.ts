@@ -42,6 +42,6 @@ export async function writeFirstBackup(
   }
   did(`wrote the backup ${file}`);
   return issued
-    ? `The backup in the same directory restores this host if it is lost. Keep both files secret, and store copies offline: ${file}`
+    ? `The same directory has a backup for restoring this host. Keep the backup secret too, and store a copy offline: ${file}`
     : `This backup restores this host if it is lost. Keep it secret, and store a copy offline: ${file}`;
 }

@@ -14,7 +14,7 @@ export const setupOrForeground: Run = async (context, input) => {
   if (!input.flag('foreground')) return setup(context, input);
   if (input.toggle('unit') ?? systemdRuns())
     throw usageFailure(
-      '--foreground runs the agent without the systemd unit. Give --no-unit, or leave --foreground out.',
+      '--foreground runs the agent without the systemd unit. Add --no-unit to confirm that, or leave --foreground out.',
     );
   const { dataDir, configDir } = readAgentSettings(context.env);
   // An interrupted setup has left its answers.

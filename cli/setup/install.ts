@@ -51,7 +51,9 @@ export interface InstallOptions {
 }
 
 export const RESTART_NOTE =
-  "The running agent still uses its old settings. 'systemctl restart arctic' applies the change. A restart interrupts traffic for a few seconds, and resets connections to peers older than 1.6.0.";
+  "The running agent still uses its old settings. To apply the change, run 'systemctl restart " +
+  "arctic'. A restart interrupts traffic for a few seconds, and resets connections to peers older " +
+  'than 1.6.0.';
 
 const ENV_HEADER = `# Settings of the Arctic agent: NAME=value, one per line. 'systemctl restart arctic' applies them.
 ${fold(`Names: ${SETTING_NAMES.join(' ')}`, 120, '# ')}
@@ -138,8 +140,9 @@ function requireReadable(program: readonly string[]): void {
   for (const path of program.filter(isAbsolute))
     if (spawnSync('setpriv', [...asAgent, path], { stdio: 'ignore' }).status === 1)
       throw configurationFailure(
-        `the agent would not be able to read its program ${path}, since root does not own the directories above it. Nothing was changed. ` +
-          'Move this installation, or Node.js, to a directory that root owns, such as /opt, and run it from there.',
+        `the agent would not be able to read its program ${path}, because root does not own all of that ` +
+          "file's parent directories. Nothing was changed. Move the program to a directory that root owns, " +
+          'such as /opt, and run the command again from the new location.',
       );
 }
 

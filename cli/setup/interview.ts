@@ -39,7 +39,7 @@ function flaggedTls({ input, running, settings, canSelfSign }: World): TlsAnswer
   if (isPlain && settings.tls !== undefined)
     refuseFlag(
       'no-tls',
-      'the agent has a certificate; remove API_TLS_CERT and API_TLS_KEY from its settings.',
+      "the agent has a certificate. To use plain HTTP, remove API_TLS_CERT and API_TLS_KEY from the agent's settings.",
     );
   if (!files && !input.flag('tls-self-signed')) return isPlain ? null : undefined;
   const flag = files ? 'tls-cert' : 'tls-self-signed';
@@ -64,10 +64,17 @@ function flaggedReach(world: World, parent: string): Answers['reach'] {
   if ((role ?? reach ?? clients) === undefined) return undefined;
   const flag = reach ? 'next-reach' : clients ? 'next-client-networks' : 'next-role';
   if (join !== undefined || standing?.others)
-    refuseFlag(flag, "it applies to a new cluster; run 'arctic peers invite' on a full member.");
+    refuseFlag(
+      flag,
+      "this flag applies only to a new cluster. To invite a host to an existing cluster, run 'arctic peers invite' on a full member.",
+    );
   if (role === 'full')
-    return reach === undefined ? null : refuseFlag(flag, 'a reach applies only to a limited member.');
-  if (!(input.toggle('closed') ?? chooser)) refuseFlag(flag, 'a limited member needs --closed.');
+    return reach === undefined ? null : refuseFlag(flag, 'this flag applies only to a limited member.');
+  if (!(input.toggle('closed') ?? chooser))
+    refuseFlag(
+      flag,
+      'a limited member needs --closed, because any host can join an open cluster as a full member.',
+    );
   const fault = [...(reach ?? []), ...(clients ?? [])].map(cidrFault).find(Boolean);
   return fault === undefined ? (reach ?? ownNetworks(world, parent)) : refuseFlag(flag, fault);
 }
@@ -105,7 +112,7 @@ async function askTls({ canSelfSign }: World, asker: Asker): Promise<TlsAnswer |
   const choice = await asker.choose({
     flag: 'tls',
     message: 'TLS for the API',
-    help: "Traffic between peers is always encrypted. TLS protects operators' secrets on their way to this agent.",
+    help: "TLS protects the credentials that operators send to this agent's API. Traffic between peers is always encrypted, with or without TLS.",
     choices: [
       ...(canSelfSign ? [{ name: 'a self-signed certificate', value: 'self-signed' }] : []),
       { name: 'a certificate and key on this host', value: 'files' },
@@ -141,7 +148,7 @@ async function askPublicAddress(world: World, asker: Asker, plan: Plan): Promise
   const choice = await asker.choose({
     flag: 'advertise-address',
     message: 'Address of this host',
-    help: `This host is behind NAT: ${name} sees it as ${seen}. If unsure, choose the first option: the agent detects forwarded ports.`,
+    help: `This host is behind NAT: ${name} sees it as ${seen}. If unsure, choose the first option. The agent detects port forwarding automatically.`,
     choices: [
       { name: `${own}  no forwarded ports: outbound connections only`, value: 'own' },
       { name: `${outside}  the ports are forwarded, as in a cloud`, value: outside },
@@ -157,7 +164,7 @@ async function askReach(asker: Asker, proposed: readonly string[]): Promise<read
   const role = await asker.choose({
     flag: 'next-role',
     message: 'Role of the next host',
-    help: 'Root on a full member can change the whole cluster. Choose limited if untrusted people have access to the host.',
+    help: "Anyone with root access to a full member can change the whole cluster. Choose 'limited' if untrusted people have access to the host.",
     choices: [
       { name: 'limited: it may change only its own services', value: 'limited' },
       { name: 'full: it may change everything', value: 'full' },
@@ -204,7 +211,7 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
         parent: await asker.choose({
           flag: 'parent-interface',
           message: 'Interface',
-          help: 'Other peers reach this host at the address of this interface. It is also the parent of any interface that a service creates.',
+          help: 'Other peers reach this host at the address of this interface. If a service needs its own MACVLAN interface, Arctic also creates it on this interface.',
           choices: world.interfaces.map(({ name, addresses: [first = ''] }) => ({
             name: `${name}  ${first}`.trimEnd(),
             value: name,
@@ -222,7 +229,7 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
     case 'tls':
       return { tls: await askTls(world, asker) };
     case 'closed': {
-      const message = 'Require an invitation from new hosts? Otherwise the license is enough.';
+      const message = 'Require an invitation from new hosts? If not, any host with the license can join.';
       return { closed: await asker.confirm({ flag: 'closed', message, fallback: plan.closed }) };
     }
     case 'reach':
@@ -232,7 +239,7 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
         nextClients: await askNetworks(asker, {
           flag: 'next-client-networks',
           message: "Networks of the next host's site, such as 10.1.0.0/24",
-          help: 'A limited host can keep client addresses (--keep-source) only for these networks.',
+          help: "The --keep-source option lets servers see each client's own address. A limited member can use that option only for clients in these networks.",
           fallback: plan.nextClients?.join(',') ?? '',
         }),
       };
@@ -240,7 +247,9 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
       const chosen = await asker.choose({
         flag: 'keep-source',
         message: 'Addresses of the clients',
-        help: "Phones, RADIUS and access lists need the clients' own addresses. The servers must then route this site's networks to the exit.",
+        help:
+          "VoIP phones, RADIUS and access lists need servers to see each client's own address. If you " +
+          'choose that option, the servers need a route back to this site through the exit.',
         choices: Object.entries(SOURCES).map(([value, name]) => ({ name, value })),
       });
       return { keepSource: chosen === 'kept' };
@@ -261,7 +270,9 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
       const chosen = await asker.choose({
         flag: 'transport',
         message: 'Transport between the hosts',
-        help: `UDP (KCP) keeps latency lower on a saturated link, but takes more CPU time and needs UDP port ${world.settings.tproxyPort} open; if the port is closed, TCP is used.`,
+        help:
+          'The KCP transport runs over UDP. It keeps latency lower than TCP on a saturated link, but uses ' +
+          `more CPU. If UDP port ${world.settings.tproxyPort} is closed, Arctic uses TCP instead.`,
         choices: Object.entries(TRANSPORTS).map(([value, name]) => ({ name, value })),
         fallback: plan.transport,
       });
@@ -321,7 +332,8 @@ export function agreeOnHost(
       const { name, seen } = joining?.welcome ?? {};
       note(
         `Note: ${name} sees this host as ${seen}, not as ${splitAddress(addressOf(world, plan)).host}. ` +
-          'The agent adopts the address that the member sees if a member can connect to it. To set an address permanently, use --advertise-address.',
+          'If a member can connect to this host at that public address, the agent switches to it ' +
+          'automatically. To set a fixed address instead, use --advertise-address.',
       );
       return plan;
     };
@@ -351,7 +363,7 @@ export function agreeOnHost(
       if (line === undefined) return plan;
       if (line.key === 'role')
         note(
-          "The invitation decides this. To change the role or replace a peer, run 'arctic peers invite' again on a full member.",
+          "This setting comes from the invitation. To change the role or replace a peer, run 'arctic peers invite' again on a full member.",
         );
       plan =
         line.key === 'join'

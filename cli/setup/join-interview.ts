@@ -43,7 +43,7 @@ async function askAddress(world: World, asker: Asker, target: Target, fault: str
   const answer = await asker.text({
     flag: 'join',
     message: 'Address of the inviting host',
-    help: `${sentence(fault)} If that host is behind NAT, give its public address. Or open the port, and try again.`,
+    help: `${sentence(fault)} If the inviting host is behind NAT, give its public address. If a firewall blocks its API port, open the port and try again.`,
     fallback: target.address,
     check: async (text) => {
       const other = read(text);
@@ -61,7 +61,7 @@ async function reach(world: World, text: string): Promise<Joining> {
       ? await askAddress(world, world.asker, target, fault.text)
       : refuseFlag(
           joinFlag(world),
-          `${fault.text} If that host has another address, put it after the @ in the invitation.`,
+          `${fault.text} If the inviting host has a different address, replace the part of the invitation after the @ with that address.`,
         );
   return { ...target, welcome: (await meet(world, target)).welcome };
 }
@@ -70,7 +70,9 @@ async function askInvitation(world: World, asker: Asker, why = ''): Promise<Join
   const text = await asker.paste({
     flag: 'join',
     message: 'Invitation, or HOST:PORT of a peer:',
-    help: why || "'arctic peers invite' on a member prints an invitation. You can paste the whole command.",
+    help:
+      why ||
+      "To get an invitation, run 'arctic peers invite' on a member. You can paste the whole command that it prints.",
     check: (text) => targetFault(world, text, true),
   });
   return reach(world, text);
@@ -81,7 +83,7 @@ export async function askCluster(world: World, asker: Asker): Promise<Joining | 
   const choice = await asker.choose({
     flag: 'first',
     message: 'This host',
-    help: 'The hosts of a cluster share one configuration and carry traffic for each other. Start with the host near the servers.',
+    help: "The hosts of a cluster share one configuration and carry traffic for each other. Set up the host at the servers' site first.",
     choices: [
       { name: 'is the first of a new cluster', value: 'first' },
       { name: 'joins a cluster', value: 'join' },
@@ -94,7 +96,10 @@ export async function askCluster(world: World, asker: Asker): Promise<Joining | 
 export async function findCluster(world: World, saved: Answers): Promise<Joining | null> {
   const { input, asker, standing, join: given } = world;
   if (given !== undefined && input.flag('closed'))
-    refuseFlag('closed', "it applies to a new cluster; after --join, run 'arctic cluster close'.");
+    refuseFlag(
+      'closed',
+      "this flag applies only to a new cluster. To close an existing cluster, join it first, and then run 'arctic cluster close'.",
+    );
   if (given === undefined) {
     if (input.flag('first') || input.flag('closed') || standing?.others || saved.join === null) return null;
     if (saved.join !== undefined && saved.invited)

@@ -99,7 +99,7 @@ async function withRoot(world: World, asker: Asker, path: string): Promise<Licen
   const answer = await asker.text({
     flag: 'trust-root',
     message: "Public key of the license's issuer, or the key file",
-    help: "This host does not trust the issuer of the license yet. 'sudo cat /etc/arctic/trust-roots/*.pub' on a member shows the key.",
+    help: "This host does not trust the issuer of the license yet. To see the issuer's key, run 'sudo cat /etc/arctic/trust-roots/*.pub' on a member.",
     fallback: 'root.pub',
     check: (text) => check(world, path, rootOf(text)).fault,
   });
@@ -131,9 +131,10 @@ async function askPasted(world: World, asker: Asker): Promise<string> {
 
 const helpFor = (joining: Joining | null): string =>
   joining === null
-    ? 'All hosts of a cluster share one license. You can issue it yourself, with a new signing key: the root key.'
+    ? 'All hosts of a cluster share one license. You can issue the license yourself. Setup then creates a signing key, called the root key.'
     : `${joining.secret === undefined ? 'Only an invitation includes the license' : 'That member is older than v1.6.0 and cannot send the license'}. ` +
-      "This host needs the cluster's license: 'sudo cat /etc/arctic/license.json' on the first host shows it.";
+      "This host needs the cluster's license. To see the license, run 'sudo cat " +
+      "/etc/arctic/license.json' on the first host.";
 
 /** A host that joins is not offered a new license: no member would trust it. */
 export async function askLicense(
@@ -191,13 +192,13 @@ export async function findLicense(
     if (given === undefined || fits(world, given, welcome)) return given ?? brought;
     refuseFlag(
       flag,
-      `${welcome.name} would refuse this license. Remove the flag: the invitation provides the right license.`,
+      `${welcome.name} would refuse this license. You do not need this flag, because the invitation provides the right license.`,
     );
   }
   if (joining !== null && given?.kind === 'issue' && !existsSync(join(given.directory, 'root.key')))
     refuseFlag(
       flag,
-      `no member would trust a new root key. Join with an invitation, or give --license-file.`,
+      'no member would trust a new license that is issued on this host. Join with an invitation, or give --license-file.',
     );
   if (given !== undefined) return given;
   if (saved?.kind === 'file' && check(world, saved.path, saved.rootFile).fault === undefined) return saved;

@@ -52,11 +52,11 @@ function strandedBy(kept: readonly Succession[]): Obstacle | undefined {
   const one = kept.find(({ isLikely, services }) => isLikely && services.length > 0);
   return (
     one && {
-      text: `the old peer ${one.old.name} is still part of ${serviceNames(one.services)}, and carries nothing.`,
+      text: `the old peer ${one.old.name} is still used by ${serviceNames(one.services)}, but no longer carries traffic.`,
       steps: [
         change(
           one.successor.is_local && one.successor.role === 'limited',
-          'Move its services to the new peer.',
+          "Move the old peer's services to the new peer.",
           replaceCommand(one),
         ),
       ],
@@ -68,7 +68,7 @@ function strandedBy(kept: readonly Succession[]): Obstacle | undefined {
 function misfitOf(service: Service, wanted: ServiceAnswer, sites: Sites): Obstacle | undefined {
   if (service.source_peer_id !== sites.self || !namedExits(service).includes(wanted.target))
     return {
-      text: `service ${service.name} does not lead from this host to ${wanted.targetName}.`,
+      text: `service ${service.name} already exists, but does not lead from this host to ${wanted.targetName}.`,
       steps: [step('Give another name with --service-name.')],
     };
   for (const { id, dest_cidr, include_local } of service.routes) {
@@ -76,7 +76,7 @@ function misfitOf(service: Service, wanted: ServiceAnswer, sites: Sites): Obstac
     const own = isWanted && include_local === false ? ownNetwork(sites, dest_cidr, wanted.target) : undefined;
     if (own !== undefined)
       return {
-        text: `${own.cidr} is this host's own network, on ${own.interface}, so its traffic stays here.`,
+        text: `${own.cidr} is this host's own network, on ${own.interface}, so traffic to that network is not carried.`,
         steps: [
           asOperator(
             'Let the route include that network.',

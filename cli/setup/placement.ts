@@ -69,7 +69,7 @@ export function clientStep(
   const stranded = destinations.find((one) => !hops.some(({ destination }) => destination === one));
   const warning = stranded
     ? sentences(
-        `Clients cannot use this host as their next hop: this host has no local network of the same IP version as ${stranded}.`,
+        `Clients cannot use this host as their next hop for ${stranded}, because this host has no LAN address of the same IP version.`,
       )
     : [];
   if (first === undefined) return warning;

@@ -43,7 +43,10 @@ export async function proposeReject(
   const refuses = await asker.confirm({
     flag: 'on-failure',
     message: printable(`Reject this traffic while ${exit.name} is unreachable?`),
-    help: 'The servers have private addresses, and the exit is reached over the internet. With bypass, the traffic would be sent unencrypted and still could not reach the servers.',
+    help:
+      'The servers have private addresses, so they are unreachable over the internet without Arctic. ' +
+      'If you do not reject the traffic during an outage, it leaves this host unencrypted and never ' +
+      'arrives.',
     fallback: true,
   });
   return refuses ? 'reject' : 'direct';

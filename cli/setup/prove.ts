@@ -89,7 +89,10 @@ export function judge(
   if (spoken.refusal !== undefined || after.failed > before.failed)
     return {
       proved: false,
-      text: `service ${service} captured the connection to ${address}, but it failed behind the exit (${spoken.refusal ?? 'no route'}). Check that a server is listening there and that the exit can reach it.`,
+      text:
+        `service ${service} captured the connection to ${address}, but the exit could not connect to the ` +
+        `server (${spoken.refusal ?? 'no route'}). Check that a server is listening there and that the ` +
+        'exit can reach it.',
     };
   // The entry itself accepts a connection to a known destination.
   if (spoken.bytes === 0 && after.opened === before.opened)

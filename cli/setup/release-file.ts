@@ -17,7 +17,7 @@ const DEB_MAGIC = '!<arch>\n';
 
 const notARelease = (file: string): Failure =>
   usageFailure(
-    `${file} is not a complete release of Arctic. Nothing was changed. Give arctic_VERSION_ARCH.deb or arctic-VERSION-linux-ARCH.tar.gz.`,
+    `${file} is not a complete release of Arctic. Nothing was changed. Use a file named arctic_VERSION_ARCH.deb or arctic-VERSION-linux-ARCH.tar.gz.`,
   );
 
 async function runShown(context: Context, program: string, argv: readonly string[]): Promise<number> {

@@ -36,8 +36,8 @@ export async function signInAfterRestore(
   const tokenFile = join(configDir, 'recovery.token');
   const flag = `--recovery-token-file ${shellWord(tokenFile)}`;
   const byHand =
-    `Until you have a credential here, add ${flag} to each command. ` +
-    `After the host has caught up, create one: 'arctic credentials create --update-config ${flag}'`;
+    `Until you have a credential on this host, add ${flag} to each command. After the host has ` +
+    `caught up, create a credential: 'arctic credentials create --update-config ${flag}'`;
   if (!isRunning) return byHand;
   const client = await context.clientFor(url);
   const identity = await client.get('/v1/cluster/identity', { open: true });
@@ -47,7 +47,7 @@ export async function signInAfterRestore(
     try {
       await recoverCredentials(work, client, identity, hostname());
       terminal.status('');
-      return "The host has caught up and accepts changes. The command line has a new credential. Check with 'arctic status'.";
+      return "The host has caught up and accepts changes. A new credential was saved for the CLI. To check the cluster, run 'arctic status'.";
     } catch (error) {
       const isWaiting = error instanceof Refusal && error.code === 'UNAVAILABLE' && clock.monotonic() < end;
       terminal.status(

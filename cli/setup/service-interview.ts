@@ -222,17 +222,17 @@ export async function askService(
   if (keepSource && !existing.keep_source)
     refuseFlag(
       'keep-source',
-      `service ${name} already exists without this setting; 'arctic services update' changes it.`,
+      `service ${name} already exists without this setting. To change an existing service, use 'arctic services update'.`,
     );
   if ((onFailure ?? existing.on_failure) !== existing.on_failure)
     refuseFlag(
       'on-failure',
-      `service ${name} exists with '${existing.on_failure}'; 'arctic services update' changes it.`,
+      `service ${name} exists with '${existing.on_failure}'. To change an existing service, use 'arctic services update'.`,
     );
   if ((input.text('transport') ?? existing.transport_type) !== existing.transport_type)
     refuseFlag(
       'transport',
-      `service ${name} exists with '${existing.transport_type}'; 'arctic services update' changes it.`,
+      `service ${name} exists with '${existing.transport_type}'. To change an existing service, use 'arctic services update'.`,
     );
   return { name, ...where, existed: true };
 }

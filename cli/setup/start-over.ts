@@ -38,7 +38,7 @@ export async function setLogAside({ context, dataDir, configDir, unit, did }: Wo
   else if (unit && (await unitIsActive())) await systemctl('stop', UNIT_NAME);
   else
     throw configurationFailure(
-      `setup did not start this agent and cannot stop it. Stop it, move ${join(dataDir, 'arctic.db')}* away, and run setup again.`,
+      `setup did not start this agent and cannot stop it. Stop the agent yourself, move the files ${join(dataDir, 'arctic.db')}* to another directory, and run setup again.`,
     );
   const { lockLog } = await import('../../events/log/lock.ts');
   (await import('../../src/identity/take-back.ts')).takeBack({ dataDir, configDir });

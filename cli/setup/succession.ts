@@ -67,7 +67,7 @@ export async function replacePredecessors(
       flag: 'replace' as const,
       message: printable(`Replace the old ${one.old.name}?`),
       help: printable(
-        `${successionText(one)} A replacement moves the old peer's services here, and removes that peer.`,
+        `${successionText(one)} If this host replaces the old peer, it takes over the old peer's services, and the old peer is removed.`,
       ),
       fallback: one.isLikely,
     };

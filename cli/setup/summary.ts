@@ -206,7 +206,7 @@ export function summaryOf(world: World, plan: Plan): readonly Line[] {
 export function fixedFacts({ running, unit, settings, input }: World): string {
   const withoutUnit = input.flag('foreground')
     ? 'The agent then runs in the foreground.'
-    : 'The agent starts in the background, and not at boot.';
+    : 'The agent starts now, but will not start at boot.';
   const agent = running
     ? 'The agent is already running.'
     : unit

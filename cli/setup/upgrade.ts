@@ -116,7 +116,7 @@ export async function switchAgent(context: Context, events: number): Promise<rea
   if (inPlace && context.env['DPKG_MAINTSCRIPT_PACKAGE'] === undefined)
     throw failure(
       EXIT.general,
-      'There is no earlier version to restore: the systemd unit already used this installation before the upgrade.',
+      'The upgrade cannot be rolled back, because the new version is in the same directory as the old one.',
     );
   await killAgent();
   for (const { path, text } of before.units) {

@@ -121,7 +121,7 @@ function failureOf({ name, service, findings, obstacle, proof, fault, line }: Ou
       ...(first.length > 0 ? first : causes)
         .slice(0, MOST_CAUSES)
         .flatMap(({ text, steps }) => [`Cause: ${text}`, fix(steps)]),
-      ...(isCutOff ? [`Until then, this traffic ${whileDown(service.onFailure)}.`] : []),
+      ...(isCutOff ? [`Until you fix this, the service's traffic ${whileDown(service.onFailure)}.`] : []),
       "Then run 'arctic setup' again; it keeps the completed steps.",
     ],
   };

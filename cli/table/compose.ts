@@ -4,7 +4,7 @@ import { EFFECTIVE } from './history.ts';
 const FILE: Argument = {
   name: 'FILE',
   required: false,
-  summary: 'Compose file; - is stdin (default cluster.yaml).',
+  summary: "Compose file (default cluster.yaml). Use '-' to read from stdin.",
   completes: 'file',
 };
 const FILE_FLAG: Flag = {

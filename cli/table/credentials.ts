@@ -66,7 +66,7 @@ export const CREDENTIALS: Group = {
     {
       name: 'credentials rename',
       changes: true,
-      summary: 'Name or rename a credential; past events also show the new name.',
+      summary: 'Rename a credential. The new name also appears in the history of past changes.',
       args: [CREDENTIAL, { name: 'NAME', required: true, summary: 'The new name.' }],
       examples: [
         {

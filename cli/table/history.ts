@@ -344,12 +344,13 @@ export const AUDIT: Group = {
           name: 'concise',
           type: 'boolean',
           summary:
-            'Like --annotate, but omit routine events. Verifying this report requires Arctic 1.9 or later.',
+            'Write a CSV report like the one from --annotate, but omit routine events. Verifying this report requires Arctic 1.9 or later.',
         },
         {
           name: 'without-license',
           type: 'boolean',
-          summary: 'Replace the events that contain the license with their hashes. The file still verifies.',
+          summary:
+            'Leave the license out of the export. Events that contain the license are replaced with their hashes, so the file can still be verified.',
         },
         {
           name: 'with-witnesses',
@@ -361,7 +362,7 @@ export const AUDIT: Group = {
           name: 'file',
           type: 'text',
           value: 'FILE',
-          summary: 'Write here (mode 0600) instead of stdout.',
+          summary: 'Write to this file instead of stdout. Only you can read the file (mode 0600).',
           completes: 'file',
         },
         DB,
@@ -400,7 +401,7 @@ export const AUDIT: Group = {
     {
       name: 'audit verify',
       actsOn: 'files',
-      summary: 'Verify a bundle or exports without an agent, and list each error.',
+      summary: 'Verify audit files offline, and list each error.',
       description:
         'Verifies audit files, and exits with code 1 if a record is missing, added, moved, altered or ' +
         'forged. Verification also fails if the exporting host lost some of its own events in the ' +
@@ -415,7 +416,8 @@ export const AUDIT: Group = {
           name: 'FILE',
           required: true,
           repeats: true,
-          summary: 'A bundle, or one or more exports; - reads stdin.',
+          summary:
+            "Files written by 'arctic audit export': one bundle, or one or more exports. Use '-' to read from stdin.",
           completes: 'file',
         },
       ],

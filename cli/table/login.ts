@@ -7,7 +7,7 @@ export const LOGIN: Group = {
     {
       name: 'login',
       refuses: ['url', 'peer', 'token', 'recovery-token', 'recovery-token-file'],
-      summary: 'Verify a credential with an agent, and save it on this machine.',
+      summary: 'Log in to an agent, and save the credential on this machine.',
       description:
         'Saves a credential on this machine. You do not need root or a local agent. To get a complete ' +
         "login command, run 'arctic credentials create' on a member. If the system does not trust the " +

@@ -213,7 +213,7 @@ export const PEERS: Group = {
     {
       name: 'peers remove-self',
       changes: true,
-      summary: 'Remove the agent that the CLI connects to from its cluster.',
+      summary: 'Make an agent leave its cluster. This acts on the agent that the CLI connects to.',
       flags: [DRY_RUN],
       examples: [
         {

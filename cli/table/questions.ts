@@ -60,7 +60,7 @@ export const WHICH: Group = {
   commands: [
     {
       name: 'which',
-      summary: 'Show the route for an address, who changed it, and where the traffic goes now.',
+      summary: 'Show which route matches an address, and where that traffic goes now.',
       description:
         'Shows which service and route this host uses for traffic to an address, and who last changed ' +
         'them. The output also shows where that traffic goes now, including any hubs on the way. The ' +

@@ -162,7 +162,7 @@ export const SERVICES: Group = {
     {
       name: 'services reverse',
       changes: true,
-      summary: 'Create the service for the other direction.',
+      summary: 'Create a service that carries the opposite direction of an existing service.',
       description:
         "A service carries connections that start at its entry's site. The reverse service carries " +
         "connections that start at the exit's site, such as incoming VoIP. The reverse service gets the " +
@@ -273,7 +273,7 @@ export const SERVICES: Group = {
     },
     {
       name: 'services test',
-      summary: "Run a link test: a service's speed with and without Arctic.",
+      summary: "Compare the speed of a service's link with and without Arctic.",
       description:
         "Measures the RTT and packet loss between a service's entry and its current exit. The test then " +
         'runs a download and an upload twice: once through the service, and once over a direct TCP ' +

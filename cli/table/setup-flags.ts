@@ -194,7 +194,7 @@ export const SETUP_FLAGS = [
     name: 'keep-source',
     type: 'boolean',
     summary:
-      "Let servers see each client's own address. Add --reverse to connect the two sites as a router would, without NAT.",
+      "Let servers see each client's own address. If you also use --reverse, the two sites are connected in both directions without NAT.",
   },
   {
     name: 'reverse',

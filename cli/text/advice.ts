@@ -44,8 +44,8 @@ export async function fitFailure(failure: Failure, { url, env, config }: Context
   }
   if (problem === undefined) return failure;
   return connectionFailure(
-    `${problem} This host is not set up. ` +
-      "Run 'arctic setup' as root, or 'arctic restore FILE' for a lost host. To use an agent elsewhere, run 'arctic login URL'.",
+    `${problem} This host is not set up. Run 'arctic setup' as root. To restore a lost host from its ` +
+      "backup, run 'arctic restore FILE'. To use an agent on another host, run 'arctic login URL'.",
     cause,
   );
 }

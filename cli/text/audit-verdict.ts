@@ -84,7 +84,9 @@ export const extentLines = ({ late, late_count, unheard }: Extent): readonly str
         `Note: the file has ${counted(late_count, 'change')} from before its period that arrived late:`,
         ...listed(late.map(lateText), late_count),
       ]),
-  ...unheard.map((member) => printable(`Warning: ${unheardText(member)}. The next export will have them.`)),
+  ...unheard.map((member) =>
+    printable(`Warning: ${unheardText(member)}. Any missing changes will be in the next export.`),
+  ),
 ];
 
 export const lossLines = (losses: readonly StatedLoss[], host: string): readonly string[] =>
@@ -94,7 +96,9 @@ function witnessLines({ witnesses: verdict, witnessed, names, keys }: Verdict): 
   if (verdict === undefined)
     return witnessed === undefined
       ? []
-      : ['The signatures of its witnesses are not checked without --witnesses N.'];
+      : [
+          'The file has countersignatures from other hosts, but they were not checked. To check them, add --witnesses N.',
+        ];
   const name = (id: string): string => names.get(id) ?? id;
   const holderOf = (key: string): string =>
     name(keys.find(({ publicKey }) => publicKey === key)?.origin ?? key);
@@ -111,7 +115,9 @@ function witnessLines({ witnesses: verdict, witnessed, names, keys }: Verdict): 
       (key) => `Warning: the file has no countersignature from ${holderOf(key)}.`,
     ),
     ...(witnessed?.isSelectionChecked === false
-      ? ["Only the exporter's seal proves that the filter omitted no matching event."]
+      ? [
+          'The countersignatures cannot confirm that the export includes every event that matches its filter. For that, you must trust the exporting host.',
+        ]
       : []),
     ...(fixedUntil === undefined
       ? []
@@ -134,14 +140,14 @@ function reportLines(
 ): string[] {
   const { rows, summary, sealed, absent, unconfirmed, complete } = report;
   const lines = [
-    `The report has ${counted(rows, 'row')} for the ${counted(events + leftOut, 'event')} of this export.`,
+    `The report has ${counted(rows, 'row')}. The export that it was checked against has ${counted(events + leftOut, 'event')}.`,
   ];
   if (summary !== undefined)
     lines.push(`${printable(`It was written ${summary.exported_at}.`)} ${filterText(summary)}`);
   if (unconfirmed > 0)
     lines.push(
       warn(
-        `The export has only the hashes of ${counted(unconfirmed, 'row')} about the license, so their cells are not checked.`,
+        `The export omits the license, so the contents of ${counted(unconfirmed, 'row')} about the license could not be checked.`,
       ),
     );
   if (absent.length > 0)
@@ -156,14 +162,14 @@ function reportLines(
   if (summary !== undefined && !sealed)
     lines.push(
       warn(
-        'The report is not sealed: its time range, its traffic periods and its remarks cannot be verified.',
+        'The report is not sealed (signed), so its time range, its list of outages and its remarks cannot be verified.',
       ),
     );
   lines.push(
     complete
-      ? 'No row of its period is missing.'
+      ? 'The report includes every event in its time range.'
       : warn(
-          'The report states no period, so it is not proven complete. Give its start and end with --since and --until.',
+          'The report does not state its time range, so Arctic cannot check whether rows are missing. To run that check, give the time range with --since and --until.',
         ),
   );
   return lines;
@@ -178,7 +184,7 @@ export function verdictText(report: Verdict, pinned: boolean, context: Context):
     return (
       style.red(`${path} is not an audit export, or it was modified.\n`) +
       (report.faultCount >= MOST_FOREIGN_FAULTS
-        ? `The check stopped after ${MOST_FOREIGN_FAULTS} faults without a header or an event.\n`
+        ? `The check stopped after ${MOST_FOREIGN_FAULTS} faults, because it had found no export header and no event.\n`
         : '') +
       'A file that was saved again by a spreadsheet or an editor cannot be verified. Give the original file, ' +
       'and unpack it first if it is compressed.\n'
@@ -227,15 +233,16 @@ export function verdictText(report: Verdict, pinned: boolean, context: Context):
   if (!report.sealed)
     lines.push(
       style.yellow(
-        'Not sealed: each event is verified, but log positions and arrival times are not, and events could be missing.',
+        'Not sealed: the exporting host did not sign this file as a whole. Each event is authentic, but ' +
+          'some events could be missing, and the log positions and arrival times could be wrong.',
       ),
     );
   if (!report.changesRecomputed)
     lines.push(
       report.sealed
-        ? "The old and new values shown for each change cannot be recomputed from this file. Only the exporter's seal vouches for them."
+        ? 'The old and new values shown for each change cannot be recomputed from this file. The exporting host signed those values, so they are only as trustworthy as that host.'
         : style.yellow(
-            'The old and new values shown for each change are not proven, because the file is not sealed.',
+            'The old and new values shown for each change could not be verified, because the exporting host did not sign the file.',
           ),
     );
   if (!pinned) {
@@ -243,7 +250,7 @@ export function verdictText(report: Verdict, pinned: boolean, context: Context):
       ({ origin, contradictedBy }) => origin === header?.exporter && contradictedBy.length > 0,
     );
     const compare =
-      "ompare the exporter's key with the key shown on the exporting host, or give it as --root-key.";
+      "ompare the exporter's key above with the output of 'arctic cluster identity' on the exporting host. You can also pass the expected key with --root-key.";
     lines.push(
       doubted
         ? style.yellow(
@@ -255,9 +262,11 @@ export function verdictText(report: Verdict, pinned: boolean, context: Context):
   const lacksRows = report.report?.complete === false && report.report.absent.length > 0;
   lines.push(
     lacksRows
-      ? style.yellow(`${path} verifies. It lacks rows of its period, as listed above.`)
+      ? style.yellow(`${path} verifies, but it has no rows for the events listed above.`)
       : report.lacksEvents
-        ? style.yellow(`${path} verifies. It lacks the local events that the restore dropped.`)
+        ? style.yellow(
+            `${path} verifies, but it lacks the local events that were lost when the host was restored from a backup.`,
+          )
         : style.green(`${path} verifies.`),
   );
   return `${lines.join('\n')}\n`;

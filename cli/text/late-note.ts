@@ -20,7 +20,7 @@ export function explainOlderAgent(error: unknown): never {
   if (!lacksParameter(error, 'effective')) throw error;
   throw new Failure(
     error.exit,
-    '--effective needs an agent of version 1.6 or later. Upgrade the agent, or give a position of its log instead of a time.',
+    '--effective needs an agent of version 1.6 or later. Upgrade the agent, or give a log position instead of a time.',
   );
 }
 
@@ -28,7 +28,7 @@ export function explainOlderAgent(error: unknown): never {
 export function noteUndated(context: Context, answer: object, moment: string | undefined): void {
   if (moment !== undefined && !isPosition(moment) && !('late' in answer))
     context.terminal.note(
-      'Note: agents older than 1.6 select changes by when they were made, even if they arrived later.',
+      'Note: agents older than 1.6 do not know when a change reached them. The result uses the time when each change was made.',
     );
 }
 

@@ -63,7 +63,7 @@ async function explainRefusal(client: Client, error: unknown): Promise<unknown> 
   const name = (await peerNames(client)).get(peer_id) ?? peer_id;
   return usageFailure(
     printable(
-      `cannot run a link test: peer ${name} runs ${version}, and v${FEATURES.lineTests.since} or later is needed. Run 'arctic agent upgrade' there first.`,
+      `cannot run a link test: peer ${name} runs ${version}, and v${FEATURES.lineTests.since} or later is needed. First run 'arctic agent upgrade' on that peer.`,
     ),
   );
 }
@@ -81,7 +81,9 @@ export async function runLineTest(
   const overdue = new Promise<never>((_, reject) => {
     cancel = context.clock.after(testLimitMs(bounds) + PATIENCE_MS, () =>
       reject(
-        connectionFailure("the entry's result did not arrive in time. Look for it in 'arctic history'."),
+        connectionFailure(
+          "the entry's result did not arrive in time. The entry may still record the result, so check 'arctic history SERVICE'.",
+        ),
       ),
     );
   });
@@ -124,14 +126,15 @@ function comparison(result: LineTest, direction: Direction): readonly string[] {
 /** The verdict in one sentence. */
 function verdictText(result: LineTest): string {
   const compared = DIRECTIONS.flatMap((direction) => comparison(result, direction)).join(', and ');
-  if (compared === '') return 'The gain is unknown.';
+  if (compared === '') return 'The speedup could not be measured.';
   return `${result.verdict === 'no_gain' ? 'Arctic is not faster here:' : 'Through Arctic,'} ${compared}.`;
 }
 
 const LIMITS = {
   bandwidth_limit: "The service's bandwidth limit was the bottleneck.",
   cpu: 'The bottleneck of a transfer was the CPU of the entry or exit, not the link.',
-  bytes: "The data limit ended a transfer early; raise it with 'arctic services test --megabytes N'.",
+  bytes:
+    "A transfer ended early because it reached the test's data limit. To raise the limit, use 'arctic services test --megabytes N'.",
 } as const;
 
 function limitsOf(result: LineTest): readonly string[] {

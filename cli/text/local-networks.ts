@@ -44,7 +44,7 @@ export async function localNotes(
   const [networks, known] = await Promise.all([askNetworks(client, entry.id), knowsLocalNetworks(client)]);
   if (networks === 'old')
     return [
-      `Note: ${entry.name} runs v1.4, so its routes also capture any of its local networks that they cover.`,
+      `Note: ${entry.name} runs v1.4, which does not exclude local networks from routes. If a route covers one of that host's own networks, the local traffic is captured too.`,
     ];
   const coverage = coverageOf(networks ?? []);
   const notes = routes.flatMap(({ include_local = known ? false : null, exits, ...route }) => {
@@ -76,7 +76,9 @@ export async function routeNotes(
     const service = await client.get(path, { query: { routes: false } });
     const entry = await client.get(`/v1/peers/${service.source_peer_id}`);
     if (entry.state !== 'active')
-      return [`Note: ${entry.name} is ${entry.state}, so the route was not compared with its own networks.`];
+      return [
+        `Note: ${entry.name} is ${entry.state}, so Arctic could not check whether the route overlaps that host's local networks.`,
+      ];
     const routes: (NotedRoute & { readonly priority: number })[] = [];
     for (const number of numbers)
       routes.push({ ...(await client.get(`${path}/routes/${String(number)}`)), exits: namedExits(service) });

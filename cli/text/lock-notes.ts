@@ -22,7 +22,9 @@ export async function lockNotes(client: Client, locked: Service): Promise<readon
       return route === undefined
         ? []
         : printable(
-            `Note: route ${route.id} of service ${name} can capture traffic of ${locked.name}, and ${name} is not locked. Delete that route, or lock ${name} too.`,
+            `Note: route ${route.id} of service ${name} can capture traffic of ${locked.name}. Because ` +
+              `${name} is not locked, a limited member could use it to get around the lock. Delete that route, ` +
+              `or lock ${name} too.`,
           );
     })
     .slice(0, MAX_NOTES);

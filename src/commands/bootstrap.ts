@@ -43,7 +43,7 @@ export function decideBootstrap(
   if (existing !== undefined) {
     throw new ArcticError(
       'ALREADY_BOOTSTRAPPED',
-      `this agent belongs to cluster ${existing} already; to start over, stop it, delete its database and bootstrap again.`,
+      `this agent belongs to cluster ${existing} already. To start over, stop the agent, delete its database, and bootstrap it again.`,
     );
   }
   const { license, peer } = command;

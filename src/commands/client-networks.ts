@@ -23,7 +23,7 @@ export function requireClientNetworks(given: readonly string[]): string[] {
   if (networks.length > MOST_IN_REACH)
     throw invalid(
       '/client_networks',
-      `a peer has at most ${MOST_IN_REACH} client networks; combine them into larger networks.`,
+      `a peer can have at most ${MOST_IN_REACH} client networks. Combine some of them into larger networks.`,
     );
   return networks;
 }
@@ -55,7 +55,9 @@ function refuseConflicts(
     if (added !== undefined)
       throw invalid(
         pointer,
-        `${views.peers.get(exit)?.name} would be unable to tell two sites apart: ${added}. Correct the client networks of one site with 'arctic peers update PEER --client-networks', or use a service without keep_source.`,
+        `${views.peers.get(exit)?.name} would be unable to tell two sites apart: ${added}. Give the ` +
+          "sites client networks that do not overlap, with 'arctic peers update PEER --client-networks'. " +
+          'Or turn off --keep-source for one of the services.',
       );
   }
 }

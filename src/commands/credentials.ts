@@ -159,7 +159,7 @@ export function decideRotateCredential(
   if (wider.length > 0) {
     throw new ArcticError(
       'FORBIDDEN',
-      `the shared credential ${client_id} has scopes that yours lacks (${wider.join(', ')}), so its secret cannot be given to you.`,
+      `the shared credential ${client_id} has scopes that yours lacks (${wider.join(', ')}), so you cannot rotate its secret.`,
     );
   }
   const previousValidUntil = context.now + ROTATION_GRACE_MS;

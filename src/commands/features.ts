@@ -14,6 +14,7 @@ export function requireFeature(
   const versions = old.map((peer) => `peer ${peer.name} runs ${peer.agent_version ?? 'an unknown version'}`);
   throw new ArcticError(
     'INVALID_REQUEST',
-    `cannot use ${title}${usedBy === undefined ? '' : ` (${usedBy})`}: ${versions.join(', ')}, and v${since} or later is needed. Run 'arctic agent upgrade' there first.`,
+    `cannot use ${title}${usedBy === undefined ? '' : ` (${usedBy})`}: ${versions.join(', ')}, and ` +
+      `v${since} or later is needed. First run 'arctic agent upgrade' on each of these peers.`,
   );
 }

@@ -60,7 +60,7 @@ function requireUnlocked(views: Views, context: DecisionContext): void {
   }
   throw new ArcticError(
     'CLUSTER_LOCKED',
-    `lease ${context.fence} of the cluster lock has ended, so this change was not made; take the lock again and start over.`,
+    `lease ${context.fence} of the cluster lock has ended, so this change was not made. The lock expired, or someone released it. Run the command again.`,
   );
 }
 
@@ -99,7 +99,9 @@ export function refuseLockedOut(
   if (!rewind.locksOut(client_id) && !rewind.locksOut(made_by)) return;
   throw new ArcticError(
     'UNAUTHORIZED',
-    `credential ${client_id} was revoked, rotated or restricted in the history that 'arctic cluster rewind' discarded on this host. That change still applies. Use another credential, or the recovery token.`,
+    `credential ${client_id} was revoked, rotated or restricted before this host ran 'arctic cluster ` +
+      "rewind'. A rewind does not restore such a credential. Use another credential, or the recovery " +
+      'token.',
   );
 }
 
@@ -145,7 +147,9 @@ export function misplacedCredential(
   return new ArcticError(
     'UNAUTHORIZED',
     site === undefined
-      ? `${name} is a limited member and accepts only its own credentials. Send the request through a full member, with --peer ${name}. If you do not trust this host, revoke ${client_id}.`
-      : `credential ${client_id} was created on the limited member ${name}, and works only there.`,
+      ? `${name} is a limited member and accepts only its own credentials. Connect to a full member ` +
+          `instead, and add --peer ${name}. The limited member may have seen your secret, so if you do not ` +
+          `trust that host, revoke ${client_id}.`
+      : `credential ${client_id} was created on the limited member ${name}, and works only on that member.`,
   );
 }

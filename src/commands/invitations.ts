@@ -32,7 +32,9 @@ export function decideAdmission(views: Views, closed: boolean, context: Decision
   if (limited !== undefined)
     throw new ArcticError(
       'INVALID_REQUEST',
-      `cannot open the cluster: the limited member ${limited.name} has the license, and could join again as a full member. First remove ${limited.name}, or make it a full member.`,
+      `cannot open the cluster: the limited member ${limited.name} has the license. In an open ` +
+        `cluster, it could use the license to join again as a full member. First remove ${limited.name}, ` +
+        'or make it a full member.',
     );
   if (closed === views.admission().closures.length > 0) return { events: [], result: null };
   if (!closed) {

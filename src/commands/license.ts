@@ -37,7 +37,7 @@ export function decideReplaceLicense(
     throw new ArcticError(
       'LICENSE_INVALID',
       `license ${license.license_id} was issued on ${license.issued_at}, before the one in force ` +
-        `(${current.license_id}, ${current.issued_at}); ask the issuer for a newer one.`,
+        `(${current.license_id}, ${current.issued_at}). Ask the issuer for a newer license.`,
     );
   }
   if (options.setAside !== true) refuseTooFewNodes(views, license);
@@ -61,9 +61,10 @@ function refuseTooFewNodes(views: Views, license: LicenseDocumentView): void {
   const shown = names.length > MOST_NAMED ? [...names.slice(0, MOST_NAMED), '...'] : names;
   throw new ArcticError(
     'NODE_LIMIT_EXCEEDED',
-    `license ${license.license_id} allows ${license.max_nodes} node${license.max_nodes === 1 ? '' : 's'}, and this cluster has ` +
-      `${members.length} members: the services of ${shown.join(', ')} would stop at once, and the current license cannot be put ` +
-      'back. Ask the issuer for a license with more nodes, or first remove unused peers.',
+    `license ${license.license_id} allows ${license.max_nodes} ` +
+      `node${license.max_nodes === 1 ? '' : 's'}, and this cluster has ${members.length} members: the ` +
+      `services of ${shown.join(', ')} would stop at once, and you could not reinstall the current ` +
+      'license afterward. Ask the issuer for a license with more nodes, or first remove unused peers.',
   );
 }
 

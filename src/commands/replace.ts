@@ -29,14 +29,18 @@ export function* decideReplacePeer(
   requireChangeable(views, context);
   const [old, successor] = [requirePeer(views, id), requirePeer(views, command.successor)];
   if (id === context.localPeer)
-    throw refusal(old, 'it is this agent itself. Run the command on another member.');
-  if (id === successor.id) throw refusal(old, 'its successor must be another peer.');
+    throw refusal(
+      old,
+      'it is this agent itself, and an agent cannot replace itself. Run the command on another member.',
+    );
+  if (id === successor.id) throw refusal(old, 'the old peer and the new peer must be different.');
   if (!isMember(successor)) throw refusal(old, `${successor.name} ${absenceOf(views, successor)}.`);
   if (old.role === 'limited' && successor.id === context.localPeer && successor.role === undefined)
     throw refusal(
       old,
-      `its successor ${successor.name} would become a limited member, and an agent cannot give itself that role. ` +
-        "Run the command on another full member, or move the services with 'arctic services update'.",
+      `you are running the command on ${successor.name}, which would become a limited member. An agent ` +
+        'cannot give itself that role. Run the command on another full member, or move the services with ' +
+        "'arctic services update'.",
     );
   const { events, result } = yield* decideHandOver(views, old, successor, lastSeq, context);
   const after = withPeer(views, { ...old, membership: 'removed' });

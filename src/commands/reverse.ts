@@ -149,7 +149,7 @@ function* mirroredRoutes(
       given ?? (source_cidr === null || prefixLength(source_cidr) === 0 ? local : [source_cidr]);
     if (clients.length === 0)
       throw refusal(
-        `route ${route.id} names no source, and the networks of its clients are not known. Give them with --client-cidr.`,
+        `route ${route.id} has no source network, so Arctic does not know where the clients are. Give the clients' networks with --client-cidr.`,
         '/client_cidrs',
       );
     for (const one of mirror(route, clients))

@@ -25,7 +25,10 @@ const invalid = (pointer: string, message: string) =>
 export function requireReach({ role, reach }: RoleCommand): readonly string[] | undefined {
   if (reach == null) return undefined;
   if (role !== 'limited')
-    throw invalid('/reach', 'only a limited member has a reach; set the role to limited, or omit the reach.');
+    throw invalid(
+      '/reach',
+      "the 'reach' setting (the networks that a member may route to) applies only to a limited member. Set the role to 'limited', or omit 'reach'.",
+    );
   return [...new Set(reach.map((cidr, at) => networkCidr(cidr, `/reach/${at}`)))].sort();
 }
 
@@ -34,7 +37,7 @@ export function requireRolesPossible(views: Views, { localPeer }: Pick<DecisionC
   if (views.admission().closures.length === 0)
     throw invalid(
       '/role',
-      "cannot use limited members: any host with the license can join this cluster as a full member. Run 'arctic cluster close' first.",
+      "cannot use limited members while the cluster is open, because any host with the license could join as a full member. Run 'arctic cluster close' first.",
     );
   // A limited member states its own version, and must not block this by a false one.
   const others = views.peers

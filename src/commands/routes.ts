@@ -229,8 +229,9 @@ export function requireOneRoute(views: Views, serviceId: ServiceId, name: RouteN
   const deleted = keys.length - routes.length;
   throw new ArcticError(
     'AMBIGUOUS',
-    `route ${name} of service ${service.name} is ambiguous: hosts gave this number to ${keys.length} routes at the same time` +
-      `${deleted === 0 ? '' : `, of which ${deleted} ${deleted === 1 ? 'is' : 'are'} deleted`}. ` +
+    `route ${name} of service ${service.name} is ambiguous: different hosts gave this number to ` +
+      `${keys.length} routes while they were out of ` +
+      `sync${deleted === 0 ? '' : `, of which ${deleted} ${deleted === 1 ? 'is' : 'are'} deleted`}. ` +
       `Nothing was changed. Give the id instead of the number: ${choices.join(' or ')}.`,
   );
 }

@@ -260,7 +260,7 @@ t.test('roles need a closed cluster, v1.7 on all members, and one full member', 
   for (const node of [second, old]) setRole(hq, node, LIMITED);
   t.throws(() => setRole(hq, hq, LIMITED), /last full member/);
   t.throws(() => run(hq, decideLeave), /last full member/);
-  t.throws(() => setClosed(false), /could join again as a full member/);
+  t.throws(() => setClosed(false), /could use the license to join again as a full member/);
   t.match(world.tryJoin(host('v1.6.0'), hq.address, invite(hq, {})), { message: /does not support roles/ });
   t.match(world.tryJoin(hq, host('v1.6.0').address), { message: /does not support roles/ });
 });

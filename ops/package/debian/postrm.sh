@@ -65,7 +65,7 @@ case "$1" in
     purge_agent "$data" "$config"
     purge_agent /opt/tillered /etc/arctic
     for directory in "$data" "$config"; do
-      if [ -e "$directory" ]; then echo "Kept $directory: it is a mount point or a link, or it holds other files."; fi
+      if [ -e "$directory" ]; then echo "Kept $directory: it is a mount point or a symbolic link, or it contains files that do not belong to Arctic."; fi
     done
     rm -rf /var/lib/arctic-events /var/log/arctic-events.jsonl*
     rm -f "$LOCAL_UNIT" /etc/systemd/system/multi-user.target.wants/arctic.service

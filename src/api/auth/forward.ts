@@ -62,7 +62,8 @@ function proofFor(context: ApiContext, peer: PeerView, request: FastifyRequest):
   if (!isHarmless || request.headers['x-arctic-recovery'] !== undefined)
     throw new ArcticError(
       'FORBIDDEN',
-      `${peer.name} is a limited member, so this agent forwards no change, secret or recovery token to it. Leave out --peer, or run the command on that host.`,
+      `${peer.name} is a limited member, so this agent does not forward changes, secrets or recovery ` +
+        'tokens to it. Omit --peer, or run the command directly on the limited member.',
     );
   if (clientId === null) return {};
   return {

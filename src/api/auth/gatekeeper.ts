@@ -79,7 +79,10 @@ export function createGatekeeper(context: ApiContext) {
     request.caller = anonymous(address);
     if (access.scope === 'peer') return undefined;
     if (hop === undefined && context.isHeld?.(request.socket))
-      throw new ArcticError('FORBIDDEN', 'a connection between members accepts only forwarded requests.');
+      throw new ArcticError(
+        'FORBIDDEN',
+        'this connection is reserved for requests that one member forwards to another. Connect to the API directly instead.',
+      );
 
     const target = otherMember(named);
     const recovery = single(request, 'x-arctic-recovery');
@@ -91,7 +94,7 @@ export function createGatekeeper(context: ApiContext) {
     if (isInternal && site === undefined && (target !== undefined || access.internal === undefined)) {
       throw new ArcticError(
         'FORBIDDEN',
-        'this peer is internal (api_access): it accepts only its own recovery token and forwards nothing; send the request to another member.',
+        'this peer is internal (api_access), so it accepts only its own recovery token and does not forward requests. Send the request to another member.',
       );
     }
     if (target !== undefined) {
@@ -133,8 +136,9 @@ export function createGatekeeper(context: ApiContext) {
     if (id === undefined || id === localPeer) return;
     throw new ArcticError(
       'UNAVAILABLE',
-      `the request did not reach peer ${id}: the forwarding member reached another agent at that peer's address. ` +
-        `Run the command on that peer's host, or set an address that members reach: arctic peers update ${id} --address HOST:PORT`,
+      `the request did not reach peer ${id}: a different agent responded at that peer's address. Run ` +
+        `the command directly on the peer, or correct the peer's address: arctic peers update ${id} ` +
+        '--address HOST:PORT',
     );
   }
 
@@ -166,7 +170,7 @@ export function createGatekeeper(context: ApiContext) {
       );
       throw new ArcticError(
         'UNAUTHORIZED',
-        'the recovery token is wrong or outdated; the agent writes a new one at every start.',
+        'the recovery token is wrong or outdated. The agent writes a new token every time it starts.',
       );
     }
     const caller: Caller = { kind: 'recovery', clientId: null, scopes: ['admin'], expiresAt: null, address };

@@ -19,8 +19,10 @@ export function createOperatorCheck(networks: readonly string[] = []): (request:
     if (address.includes('@'))
       throw new ArcticError(
         'FORBIDDEN',
-        `this agent serves only operators in its API_OPERATOR_NETWORKS, and cannot verify the address of ${address}, a client of a service. ` +
-          "Connect to the agent at your own site instead. Or, on a full member, give that service a route with the client's source network and lock the service.",
+        'this agent serves only operators in its API_OPERATOR_NETWORKS. Your request arrived through an ' +
+          `Arctic service, so the agent cannot verify the address of ${address}. Connect to the agent at ` +
+          'your own site instead. To allow this request, an administrator can lock the service and give it ' +
+          'a route that names your source network.',
       );
     // Behind a proxy that the agent does not trust, the client's address is unknown.
     const isKnown = !isRelayed(request) || (request.ips?.length ?? 0) > 1;

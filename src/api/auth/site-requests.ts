@@ -37,7 +37,7 @@ const bodies = new WeakMap<FastifyRequest, { readonly signed: string; received: 
 const unsigned = (why: string) =>
   new ArcticError(
     'UNAUTHORIZED',
-    `the request of a limited member ${why}. Nothing was changed; send it again.`,
+    `the request from a limited member was refused, because it ${why}. Nothing was changed. Send the request again.`,
   );
 
 /** The oldest that answers, so that two requests do not race. A reason needs one that stores it. */

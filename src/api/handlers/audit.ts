@@ -37,7 +37,9 @@ const AuditQuery = Type.Object(
     annotate: Type.Optional(
       Type.Boolean({
         description:
-          'Add the time range, the periods in which traffic was not carried, and overridden changes to a report. This is the default for POST and without the `admin` scope.',
+          'Add extra information to a report: its time range, the periods in which traffic was not ' +
+          'carried, and changes that lost a conflict. This is on by default for POST requests, and for ' +
+          'callers that lack the `admin` scope.',
       }),
     ),
     concise: Type.Optional(
@@ -48,13 +50,13 @@ const AuditQuery = Type.Object(
     with_witnesses: Type.Optional(
       Type.Boolean({
         description:
-          'Request new countersignatures from the witnesses and include them. Not available for a report.',
+          "Ask the other members to countersign this host's history now, and include their signatures in the export. This option does not work with the `report` format.",
       }),
     ),
     without_license: Type.Optional(
       Type.Boolean({
         description:
-          'Replace the events that contain the license with their hashes. Always on without the `admin` scope.',
+          'Replace the events that contain the license with their hashes. This is always done if the caller lacks the `admin` scope.',
       }),
     ),
   },
@@ -77,7 +79,7 @@ const ContinueBody = Type.Object(
       {
         minItems: 1,
         description:
-          "The value of `extent.covers` in the earlier export's trailer. Set `since` to the time at which that export ended.",
+          'Continues an earlier export. Copy this value from `extent.covers` in the last record of that export, and set `since` to the time at which that export ended.',
       },
     ),
   },
@@ -122,7 +124,7 @@ export function auditEndpoints(app: App, context: ApiContext): void {
     if (!isAdmin && query.without_license === false)
       throw new ArcticError(
         'FORBIDDEN',
-        'an export with the license needs the scope admin. To export without the license, omit the without_license parameter.',
+        "an export with the license needs the scope admin. To export without the license, do not set 'without_license' to false.",
       );
     const types = query.type?.split(',') ?? null;
     // In full, for it stands in the export and is read there without this API.
@@ -137,17 +139,26 @@ export function auditEndpoints(app: App, context: ApiContext): void {
     };
     if (types !== null) expectTypes(types, log);
     if (after !== undefined && boundMs(filter.since) === undefined)
-      throw new ArcticError('INVALID_REQUEST', 'since must be the time at which the earlier export ended.');
+      throw new ArcticError(
+        'INVALID_REQUEST',
+        "to continue an earlier export, set 'since' to the time at which that export ended.",
+      );
     if (after !== undefined) expectSameCluster(log, after);
     const format = query.format ?? (query.annotate ? 'report' : 'jsonl');
     if (query.annotate && format !== 'report')
-      throw new ArcticError('INVALID_REQUEST', `annotate applies to the format report, not to ${format}.`);
+      throw new ArcticError(
+        'INVALID_REQUEST',
+        `the 'annotate' parameter works only with the 'report' format, not with '${format}'.`,
+      );
     if (query.concise && !query.annotate)
-      throw new ArcticError('INVALID_REQUEST', 'concise applies to an annotated report; add annotate.');
+      throw new ArcticError(
+        'INVALID_REQUEST',
+        "the 'concise' parameter also requires the 'annotate' parameter.",
+      );
     if (query.with_witnesses && format === 'report')
       throw new ArcticError(
         'INVALID_REQUEST',
-        'with_witnesses applies only to the formats jsonl and csv, because a report contains no cryptographic proof.',
+        "the 'with_witnesses' parameter works only with the 'jsonl' and 'csv' formats, because the 'report' format contains no signatures.",
       );
     const annotates = query.annotate ?? (!isAdmin || after !== undefined);
     const annotator = annotates

@@ -98,6 +98,6 @@ function refuseIfBootstrapped({ views }: ApiContext): void {
   if (id === undefined) return;
   throw new ArcticError(
     'ALREADY_BOOTSTRAPPED',
-    `this agent belongs to cluster ${id} already; to start over, stop it, delete its database and bootstrap again.`,
+    `this agent belongs to cluster ${id} already. To start over, stop the agent, delete its database, and bootstrap it again.`,
   );
 }

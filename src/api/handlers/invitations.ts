@@ -76,7 +76,7 @@ export function invitationEndpoints(
       if (result === undefined)
         throw new ArcticError(
           'ALREADY_EXISTS',
-          'an earlier request with this Idempotency-Key received the token, which is shown only once; use a new key.',
+          'an earlier request with this Idempotency-Key received the token, which is shown only once. To get a new token, send a new Idempotency-Key.',
         );
       const token = `${secret}@${requirePeer(views, identity.peerId).address}`;
       return reply.code(201).send({ ...resource(requireInvitation(views, result)), token });
@@ -98,7 +98,7 @@ export function invitationEndpoints(
     if (guest === undefined)
       throw new ArcticError(
         'INVALID_REQUEST',
-        "the request is not encrypted to this agent's key, which changes at every start; try again.",
+        'this agent cannot decrypt the request, probably because the agent has restarted and has a new key. Try again.',
       );
     const localPeer = identity.peerId;
     const {

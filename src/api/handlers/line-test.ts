@@ -62,7 +62,9 @@ export function lineTestEndpoints(app: App, context: ApiContext): void {
     if (request.caller.kind !== 'client' || request.headers[HOP_HEADER] !== undefined)
       throw new ArcticError(
         'INVALID_REQUEST',
-        `a link test must run on the service's entry, ${entry.name}, and this request cannot be forwarded there. Run the command on ${entry.name}, or omit --peer and use a credential instead of the recovery token.`,
+        `a link test must run on the service's entry, ${entry.name}, and this request cannot be ` +
+          `forwarded to that host. Run the command directly on ${entry.name}. To run it from another ` +
+          'member, use a normal credential instead of the recovery token, and omit --peer.',
       );
     request.headers['x-arctic-peer'] = entry.id;
     return forwardTo(context, entry, request, reply, request.caller.address);

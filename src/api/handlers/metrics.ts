@@ -134,7 +134,10 @@ export function metricEndpoints(app: App, context: ApiContext): void {
   });
   new Gauge({
     name: 'arctic_service_verdict',
-    help: '1 for the current traffic state of each service that enters at this host: carried, direct (bypassed, NOT encrypted), refused (rejected), failed, or unknown.',
+    help:
+      'Current traffic state of each service whose entry is this host. The value is 1, and the ' +
+      '`traffic` label gives the state: carried, direct (bypassed, NOT encrypted), refused ' +
+      '(rejected), failed, or unknown.',
     labelNames: ['service', 'name', 'traffic', 'protocols', 'partial', 'cause', 'tcp_only'],
     registers,
     collect() {
@@ -160,7 +163,7 @@ export function metricEndpoints(app: App, context: ApiContext): void {
   });
   new Gauge({
     name: 'arctic_service_limited',
-    help: '1 for the current bottleneck of each service: `line` (the link), bandwidth_limit, cpu, application, idle, or unknown.',
+    help: 'Current bottleneck of each service. The value is 1, and a label names the bottleneck: `line` (the link), bandwidth_limit, cpu, application, idle, or unknown.',
     labelNames: ['service', 'name', 'direction', 'by'],
     registers,
     collect() {
@@ -174,7 +177,7 @@ export function metricEndpoints(app: App, context: ApiContext): void {
   });
   new Counter({
     name: 'arctic_traffic_outcome_total',
-    help: 'Packets of a service that Arctic did not carry, by outcome. The outcome `failed` counts connections.',
+    help: "Number of a service's packets that Arctic did not carry, by outcome. For the outcome `failed`, the value counts connections instead of packets.",
     labelNames: ['service', 'name', 'side', 'outcome'],
     registers,
     collect() {

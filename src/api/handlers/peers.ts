@@ -49,7 +49,7 @@ export function requireReplaceScope({ scopes }: Caller): void {
   if (covers(scopes, 'services.write')) return;
   throw new ArcticError(
     'FORBIDDEN',
-    'replacing a peer changes its services, and needs the scope services.write too.',
+    "replacing a peer also changes that peer's services, so you need the scope services.write too.",
   );
 }
 
@@ -84,7 +84,7 @@ export function peerEndpoints(app: App, context: ApiContext): void {
     if (body.invitation_secret !== undefined && (role ?? reach ?? client_networks ?? replaces) !== undefined)
       throw new ArcticError(
         'INVALID_REQUEST',
-        "cannot set a role, networks or a peer to replace when joining with an invitation, because the invitation sets them. Pass them to 'arctic peers invite' instead.",
+        "when a host joins with an invitation, the invitation sets its role, its networks and the peer that it replaces. Pass these options to 'arctic peers invite' instead.",
       );
     const { peerId } = context.identity;
     const known = memberAt(views, address, replaces as PeerId | undefined);

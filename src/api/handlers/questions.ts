@@ -39,14 +39,16 @@ const DEFAULT_EVENTS = 200;
 
 const NamesQuery = Type.Object(
   {
-    name: text('A name or an id. A route is SERVICE/NUMBER.'),
+    name: text('The name or ID to look up. For a route, use the form SERVICE/NUMBER.'),
     as: Type.Optional(Type.Union([Type.Literal('entity'), Type.Literal('actor'), Type.Literal('origin')])),
   },
   strict,
 );
 const HistoryQuery = Type.Object(
   {
-    of: text('A service, route (SERVICE/NUMBER), peer or credential by name or id, or a network or address.'),
+    of: text(
+      'The name or ID of a service, peer or credential. You can also give a network, an IP address, or a route as SERVICE/NUMBER.',
+    ),
     since: Type.Optional(Moment),
     until: Type.Optional(Moment),
     limit: Type.Optional(
@@ -73,7 +75,10 @@ const WhichQuery = Type.Object(
     ),
     at: Type.Optional(Moment),
     via: Type.Optional(
-      text('The ID of a peer that sends the traffic to this host. The response then includes `onward`.'),
+      text(
+        'Look up traffic that arrives from the peer with this ID. The response then includes the field ' +
+          '`onward`, which says whether this host forwards that traffic to another site.',
+      ),
     ),
   },
   strict,

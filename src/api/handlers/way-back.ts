@@ -57,7 +57,7 @@ export function wayBackEndpoints(
     if (!namedExits(service).includes(identity.peerId))
       throw new ArcticError(
         'INVALID_REQUEST',
-        `this host is not an exit of service ${name}. Send the request to an exit, or use X-Arctic-Peer.`,
+        `this host is not an exit of service ${name}. Send the request to one of the service's exits, or name that exit in the X-Arctic-Peer header.`,
       );
     const checks = running.get(id) ?? check(service).finally(() => running.delete(id));
     running.set(id, checks);

@@ -20,7 +20,7 @@ const certificateEnds = (withinMs: number, textOf: (day: string) => string) =>
         text: textOf(new Date(certificate.expiresAt).toISOString().slice(0, 10)),
         steps: [
           asRoot(
-            'Replace the files that API_TLS_CERT and API_TLS_KEY name. The agent loads them within 30 s.',
+            'Replace the certificate and key files. Their paths are in the settings API_TLS_CERT and API_TLS_KEY. The agent loads the new files within 30 s.',
           ),
         ],
       },
@@ -31,7 +31,7 @@ const upgrade = (agent: Facts['agent'], text: string): readonly Advice[] => [
   agent?.cliVersion !== undefined &&
   (agent.version?.localeCompare(agent.cliVersion, 'en', { numeric: true }) ?? 0) > 0
     ? asRoot(
-        "This command line is older than the agent. Upgrade it, or point /usr/local/bin/arctic at the agent's installation.",
+        "This CLI is older than the agent. Upgrade the CLI, or point /usr/local/bin/arctic at the agent's installation.",
       )
     : asRoot(text, 'arctic agent upgrade'),
 ];
@@ -73,14 +73,14 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
           steps: ports?.some(({ setting, holder }) => setting === 'API_PORT' && holder === 'arctic')
             ? [
                 step(
-                  'The agent is running and listens on its port. Fix the other problems of this host first.',
+                  'The agent is running and listening on its port, so first fix any other problems that are reported for this host.',
                 ),
                 readLog("Then read the agent's log."),
               ]
             : [
                 START,
-                readLog('If it stops again, read its log.'),
-                asRoot('On a new host, run the setup instead.', 'arctic setup'),
+                readLog('If the agent stops again, read its log.'),
+                asRoot('If this host has not been set up yet, run setup instead.', 'arctic setup'),
               ],
         },
     ),
@@ -89,7 +89,7 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
     code: 'agent-version-differs',
     severity: 'info',
     area: 'agent',
-    summary: 'The running agent and the command line have different versions.',
+    summary: 'The running agent and the CLI have different versions.',
     dependsOn: ['agent-silent'],
     detect: ({ agent }) => {
       if (agent?.version === undefined || agent.cliVersion === undefined) return undefined;
@@ -141,7 +141,10 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
           text: `${lock.holder} holds the cluster lock (${lock.purpose}) until ${lock.expiresAt}.`,
           steps: [
             step('Wait for the lock to expire.'),
-            asFullMember('If its holder has stopped working, release it.', 'arctic cluster unlock --yes'),
+            asFullMember(
+              'If the process that holds the lock has stopped, release the lock.',
+              'arctic cluster unlock --yes',
+            ),
           ],
         },
     ),
@@ -160,7 +163,7 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
           steps: [
             asRoot('Set API_TLS_CERT and API_TLS_KEY.'),
             step(
-              'Or keep the API on a separate network. Do not set API_BIND=127.0.0.1, because that also blocks the peers.',
+              'Or allow access to the API only from a trusted network. Do not set API_BIND=127.0.0.1, because peers also need to reach the API.',
             ),
           ],
         },
@@ -196,7 +199,10 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
           steps: [
             on(
               'a workstation',
-              step('To use the command line remotely, pin the certificate.', 'arctic login HOST'),
+              step(
+                'To use the CLI from another machine, log in once. The CLI then remembers the certificate.',
+                'arctic login HOST',
+              ),
             ),
             step('Give other clients a copy of the certificate, or install one from a CA that they trust.'),
           ],
@@ -233,7 +239,7 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
         text: `${path} has mode ${mode}, so other users of this host can read it.`,
         steps: [
           asRoot('Make the file private.', `chmod 600 ${shellWord(path)}`),
-          step('If someone may have read the file, replace its secret.'),
+          step('If someone may have read the file, replace the secret that it contains.'),
         ],
       })),
   },
@@ -241,7 +247,7 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
     code: 'database-damaged',
     severity: 'critical',
     area: 'database',
-    summary: 'The event log is corrupt or was modified: it fails its integrity check or its hash chain.',
+    summary: 'The event log failed its integrity check, so it is corrupt or was modified.',
     symptoms: ['Applied state does not match the database'],
     detect: of(
       'database',
@@ -252,7 +258,7 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
             asRoot('Restore a backup.', 'arctic restore FILE'),
             { ...STOP, text: 'Without a backup, stop the agent.' },
             asRoot('Then move the database away.', `mv ${shellWord(path)} ${shellWord(`${path}.damaged`)}`),
-            { ...START, text: 'Then start the agent, and bootstrap it or join the cluster again.' },
+            { ...START, text: 'Then start the agent, and set up this host again as a new peer.' },
           ],
         },
     ),
@@ -262,7 +268,7 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
     severity: 'critical',
     area: 'clock',
     summary:
-      "This host's clock is earlier than its own newest change. The clock is wrong now, or was ahead when that change was made.",
+      'The newest change made on this host is dated in the future. Either the clock is behind now, or it was ahead when the change was made.',
     dependsOn: ['database-damaged'],
     detect: of(
       'database',
@@ -273,7 +279,7 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
           steps: [
             { ...SYNC_CLOCK, text: 'If the clock is wrong, turn on NTP.' },
             step(
-              'If the clock is correct, make changes on another member. Peers delay changes from this host until that date.',
+              'If the clock is correct now, make your changes on another member. Peers do not apply changes from this host until the date of its newest change has passed.',
             ),
           ],
         },
@@ -325,8 +331,11 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
       ({ unit, program }, { agent }) =>
         unit &&
         unit.program !== program && {
-          text: `${unit.path} starts ${unit.program}, but this command is ${program}.`,
-          steps: upgrade(agent, 'Remove the copy that you do not use, or point the unit at this one.'),
+          text: `Arctic is installed twice: the systemd unit ${unit.path} starts ${unit.program}, but you are running ${program}.`,
+          steps: upgrade(
+            agent,
+            'Remove the installation that you do not use, or switch the systemd unit to the installation that you are running now.',
+          ),
         },
     ),
   },
@@ -335,15 +344,15 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
     severity: 'warning',
     area: 'installation',
     summary:
-      'The systemd unit that loads the guard at boot has failed. The guard is the set of firewall rules that enforces on_failure reject.',
+      "The systemd unit that loads the guard at boot has failed. The guard is the set of firewall rules that blocks unencrypted traffic for services that are set to 'reject'.",
     detect: of(
       'install',
       ({ guardFailure }) =>
         guardFailure !== undefined && {
-          text: `arctic-guard.service failed (${guardFailure}). After a boot, services with on_failure reject send traffic unencrypted until the agent starts.`,
+          text: `arctic-guard.service failed (${guardFailure}). After a boot, services that are set to 'reject' send traffic unencrypted until the agent starts.`,
           steps: [
             asRoot("Find the cause in the unit's log.", 'journalctl -b -u arctic-guard'),
-            asRoot('Fix it, then restart the unit.', 'systemctl restart arctic-guard'),
+            asRoot('Fix the cause, and then restart the systemd unit.', 'systemctl restart arctic-guard'),
           ],
         },
     ),

@@ -21,7 +21,9 @@ export const CLONE_CONDITIONS: readonly Condition[] = [
           text: `this host is a clone: the original runs at ${original} with the same key. The clone carries no traffic and accepts no changes.`,
           steps: [
             NEW_IDENTITY,
-            step('To replace the original instead, stop the original and restart this agent.'),
+            step(
+              'To use this clone in place of the original host, stop the original host and then restart this agent.',
+            ),
           ],
         },
     ),
@@ -35,7 +37,7 @@ export const CLONE_CONDITIONS: readonly Condition[] = [
       'clones',
       ({ clone }) =>
         clone !== undefined && {
-          text: `a clone of this host runs at ${clone}. It is inactive, but takes over if it restarts while this agent is down.`,
+          text: `a clone of this host runs at ${clone}. The clone is inactive, but it will take this host's place if it restarts while this host's agent is down.`,
           steps: [on('the clone', NEW_IDENTITY)],
         },
     ),

@@ -5,7 +5,9 @@ import { changeService, doctorOn, RESTART } from '../steps.ts';
 import { ago, isRecent, of, ofServicesWith } from './of-facts.ts';
 
 const RAISE_LIMIT = asRoot(
-  "To allow more, raise TPROXY_CONNECTIONS, TPROXY_SERVICE_CONNECTIONS or the unit's LimitNOFILE, and restart the agent.",
+  'To allow more connections, raise the limit that was reached, and restart the agent. The limits ' +
+    'are the settings TPROXY_CONNECTIONS and TPROXY_SERVICE_CONNECTIONS, and LimitNOFILE in the ' +
+    'systemd unit.',
 );
 
 /** Connections that the TCP engine cannot carry. */
@@ -59,7 +61,7 @@ export const CONNECTION_CONDITIONS: readonly Condition[] = [
           text,
           steps: [
             asOperator(
-              "Servers reply to the client's own address. Check that they route it back through the exit.",
+              "With this service, servers see each client's own address. Check that the servers route their replies through the exit.",
               `arctic services test ${id}`,
             ),
           ],
@@ -68,7 +70,7 @@ export const CONNECTION_CONDITIONS: readonly Condition[] = [
         text,
         steps: [
           step(
-            "The service is fully_transparent, so servers reply to the client's own address. Route the clients' networks back through the exit.",
+            "The service uses --fully-transparent, so servers see each client's own address. Give the servers a route to the client networks through the exit.",
           ),
           changeService(
             service,
@@ -88,11 +90,12 @@ export const CONNECTION_CONDITIONS: readonly Condition[] = [
     detect: ofServicesWith('full', ({ name, loop }) => {
       if (!isRecent(loop)) return undefined;
       const ring = asOperator(
-        'List the hubs on the path, then remove or narrow one of their routes.',
+        'List the hubs that the traffic passes through. Then break the loop by deleting or narrowing a route on one of those hubs.',
         `arctic which ${loop.destination}`,
       );
       const back = step(
-        `The exit must reach ${loop.destination} without passing through the entry. Fix the exit's route, or swap the service's source and target.`,
+        `Fix the exit's routing, so that it reaches ${loop.destination} without passing through the ` +
+          'entry. If the service points in the wrong direction, swap its entry and exit instead.',
       );
       const [why, ...steps] =
         loop.kind === 'hubs'
@@ -114,12 +117,15 @@ export const CONNECTION_CONDITIONS: readonly Condition[] = [
     code: 'resume-memory-exceeded',
     severity: 'info',
     area: 'services',
-    summary: 'The buffer that lets connections resume after an outage has been full.',
+    summary: 'The buffer that lets connections resume after an outage has filled up at least once.',
     detect: of(
       'retained',
       ({ overflows, budget }) =>
         overflows > 0 && {
-          text: `the ${Math.round(budget / 1e6)} MB buffer for resuming connections has been full since the agent started. An outage while it is full resets some connections.`,
+          text:
+            `the ${Math.round(budget / 1e6)} MB buffer for resuming connections has filled up at least once ` +
+            'since the agent started. If an outage happens while the buffer is full, some connections are ' +
+            'reset.',
           steps: [asRoot('Raise TPROXY_RESUME_MEGABYTES.'), RESTART],
         },
     ),

@@ -11,7 +11,7 @@ function stepsFor(locked: readonly LockedSysctl[]): readonly Step[] {
     on(
       CONTAINER_HOST,
       asRoot(
-        "If the container uses the host's network, change the setting and save it in /etc/sysctl.d.",
+        "If the container uses the host's network, set the kernel parameter on the host, and save it in /etc/sysctl.d.",
         `sysctl -w ${pairs.join(' ')}`,
       ),
     ),
@@ -66,7 +66,7 @@ export const CONTAINER_CONDITIONS: readonly Condition[] = [
             on(
               CONTAINER_HOST,
               asRoot(
-                "Stop the container, copy the files to a volume, and mount the volume at that path. Arctic's image takes '--volume arctic:/var/lib/arctic'.",
+                "Stop the container, copy the files to a volume, and mount the volume as the data directory. For Arctic's container image, use '--volume arctic:/var/lib/arctic'.",
               ),
             ),
           ],

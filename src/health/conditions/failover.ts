@@ -9,7 +9,7 @@ export const FAILOVER_CONDITIONS: readonly Condition[] = [
     code: 'service-standby-down',
     severity: 'warning',
     area: 'services',
-    summary: "A service's fallback exit is down, so the service could not fail over to it.",
+    summary: "A service's fallback exit is down, so it cannot take over if the preferred exit fails.",
     dependsOn: ['service-direct', 'service-cut-off'],
     detect: ofServicesWith('standbys', (service) => {
       const { id, name, standbys = [] } = service;
@@ -44,7 +44,7 @@ export const FAILOVER_CONDITIONS: readonly Condition[] = [
             on('the exit', step('Check the interfaces and the route to that network.', 'ip route')),
             changeService(
               service,
-              'This problem does not trigger a failover. To use another exit, change the service.',
+              'The service does not fail over automatically, because the exit itself is still reachable. To use a different exit, update the service.',
               `arctic services update ${id} --target-peer PEER`,
             ),
           ],

@@ -12,14 +12,18 @@ export const FORMER_MEMBER_CONDITIONS: readonly Condition[] = [
     code: 'removal-disputed',
     severity: 'critical',
     area: 'peers',
-    summary: 'A peer and this host disagree about which changes of a removed member are valid.',
+    summary:
+      'A member was removed from the cluster, and this host and a peer now disagree about which of its changes are valid.',
     symptoms: ['Applied state does not match the database'],
     dependsOn: ['left-cluster'],
     detect: ({ formerMembers }) =>
       formerMembers?.all.flatMap(({ id, name, olderAgents, disputedBy }) => [
         ...olderAgents.map((peer) => ({
           subject: `${peer} about ${name}`,
-          text: `peer ${peer} runs an agent older than 1.9, and disagrees with this host about which changes of the former member ${name} are valid. Its configuration may differ, and revoked credentials may still work there.`,
+          text:
+            `peer ${peer} runs an agent older than 1.9, and disagrees with this host about which changes of ` +
+            `the former member ${name} are valid. The two hosts may have different configurations, and ` +
+            `revoked credentials may still work on ${peer}.`,
           steps: [upgradeOn(peer)],
         })),
         ...disputedBy.map((peer) => ({
@@ -30,7 +34,9 @@ export const FORMER_MEMBER_CONDITIONS: readonly Condition[] = [
               `a full member that ${peer} still lists`,
               asFullMember(`Remove ${name} again.`, `arctic peers delete ${id}`),
             ),
-            step(`If ${name} is compromised, replace ${peer} too, because ${name} had full control of it.`),
+            step(
+              `If ${name} is compromised, also replace ${peer}. An attacker on ${name} could have changed anything on ${peer}.`,
+            ),
           ],
         })),
       ]),
@@ -47,10 +53,13 @@ export const FORMER_MEMBER_CONDITIONS: readonly Condition[] = [
         .filter(({ ignored, ignoredAt }) => ignored > 0 && now - ignoredAt < NOTICE_MS)
         .map(({ id, name, ignored }) => ({
           subject: name,
-          text: `this host accepted ${ignored === 1 ? '1 event' : `${ignored} events`} from ${name} before it learned that ${name} was removed. These changes are now undone, including any removals and revocations.`,
+          text:
+            `this host accepted ${ignored === 1 ? '1 event' : `${ignored} events`} from ${name} before it ` +
+            `learned that ${name} was removed. These changes are now undone, even if they removed a peer or ` +
+            'revoked a credential.',
           steps: [
             asOperator(
-              'Review the changes, and repeat those that you want to keep.',
+              'Review the undone changes, and make any that you still want again.',
               `arctic events list --origin ${id}`,
             ),
             step('This warning clears after 7 days.'),
@@ -61,14 +70,15 @@ export const FORMER_MEMBER_CONDITIONS: readonly Condition[] = [
     code: 'removal-not-final',
     severity: 'info',
     area: 'peers',
-    summary: "A full member runs an agent older than 1.9, which still trusts a former member's key.",
+    summary:
+      'A full member runs a version older than 1.9. Those versions still trust the key of a member that was removed.',
     dependsOn: ['left-cluster'],
     detect: of(
       'formerMembers',
       ({ all, olderFullMembers: older }) =>
         older.length > 0 &&
         all.some(({ wasFull }) => wasFull) && {
-          text: `the agents on ${older.join(', ')} are older than 1.9. On those hosts, anyone who has the key of a former full member can still undo the changes that the member made.`,
+          text: `the agents on ${older.join(', ')} are older than 1.9. Anyone who has the key of a removed full member can still make those hosts undo that member's earlier changes.`,
           steps: [upgradeOn(older.join(', '))],
         },
     ),

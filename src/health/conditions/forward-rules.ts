@@ -31,7 +31,7 @@ export const FORWARD_RULES_BYPASSED: Condition = {
   severity: 'warning',
   area: 'kernel',
   summary:
-    "Carried TCP does not pass through the host's forward chain, so a rule in that chain no longer blocks it.",
+    "A firewall rule in the host's forward chain has no effect on TCP traffic that Arctic carries, because that traffic skips the forward chain.",
   dependsOn: ['host-no-privilege'],
   detect: ({ bypassedRules }) =>
     bypassedRules &&
@@ -40,7 +40,7 @@ export const FORWARD_RULES_BYPASSED: Condition = {
       steps: [
         asRoot('Review the rules.', listing),
         asRoot(
-          'If they must apply to this traffic, move them to a prerouting chain on the entry, or narrow the route.',
+          'To keep blocking this traffic, move the firewall rules to a prerouting chain on the entry, or exclude the blocked ports from the Arctic route.',
         ),
       ],
     })),
@@ -61,7 +61,7 @@ export const TRANSLATION_MISSED: Condition = {
       steps: [
         asRoot('Review the rules.', listing),
         asRoot(
-          'Add the same translation to a nat chain on the output hook (iptables: -t nat -A OUTPUT). Leave out any match on the incoming interface.',
+          "Add the same DNAT rule to a NAT output chain (with iptables, use '-t nat -A OUTPUT'). In the new rule, do not match on the incoming interface.",
         ),
       ],
     })),

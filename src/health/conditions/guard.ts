@@ -3,7 +3,7 @@ import { shellWord } from '../../../events/text/shell-word.ts';
 import type { Condition } from '../contract.ts';
 import { of } from './of-facts.ts';
 
-const GUARD = 'the guard (the firewall rules that enforce on_failure reject)';
+const GUARD = 'the guard (the firewall rules that block unencrypted traffic)';
 
 export const GUARD_CONDITIONS: readonly Condition[] = [
   {
@@ -11,16 +11,18 @@ export const GUARD_CONDITIONS: readonly Condition[] = [
     severity: 'warning',
     area: 'services',
     summary:
-      'The event log is older than the guard, usually after a restore. The agent keeps the newer guard.',
+      'The firewall rules that block unencrypted traffic (the guard) were saved from a newer ' +
+      'configuration than this host has now, usually because the host was restored from a backup. The ' +
+      'agent keeps those rules.',
     detect: of(
       'guard',
       ({ kept }) =>
         kept && {
-          text: `the event log is older than ${GUARD}. Until the log catches up, the agent keeps those rules as they are.`,
+          text: `the event log is older than ${GUARD}. The agent does not update those firewall rules until it has fetched the missing events.`,
           steps: [
             step('Wait until this host has fetched its missing events from another member.'),
             asOperator(
-              'If the events are lost, continue without them. Then change a service or route on this host.',
+              'If no member has the missing events, stop waiting for them. The firewall rules are then updated the next time you change a service or route on this host.',
               'arctic cluster resume',
             ),
           ],
@@ -31,13 +33,14 @@ export const GUARD_CONDITIONS: readonly Condition[] = [
     code: 'guard-unsaved',
     severity: 'warning',
     area: 'services',
-    summary: 'The agent cannot save the guard, so the next boot would load outdated rules.',
+    summary:
+      'The agent cannot save the firewall rules that block unencrypted traffic (the guard), so the next boot would load outdated rules.',
     detect: of(
       'guard',
       ({ unsaved }) =>
         unsaved !== undefined && {
           text: `the next boot would load an outdated copy of ${GUARD}: ${unsaved}`,
-          steps: [step('Fix that cause. The agent retries every 10 s.')],
+          steps: [step('Fix the reported error. The agent tries to save the rules again every 10 s.')],
         },
     ),
   },
@@ -45,15 +48,18 @@ export const GUARD_CONDITIONS: readonly Condition[] = [
     code: 'guard-full',
     severity: 'warning',
     area: 'services',
-    summary: "The guard's table of client addresses is nearly full.",
+    summary:
+      'The firewall rules that block unencrypted traffic (the guard) keep a table of client addresses, and that table is nearly full.',
     detect: of(
       'guard',
       ({ full }) =>
         full && {
-          text: `${GUARD} tracks nearly 65,535 client addresses on this exit. At that limit it drops new clients of transparent services and of this host's own programs.`,
+          text:
+            `${GUARD} tracks nearly 65,535 client addresses on this exit. At that limit, new clients can no ` +
+            'longer reach programs on this host, or use services that keep client addresses.',
           steps: [
             asRoot('Look for spoofed addresses.', 'nft list table inet arctic_guard'),
-            step('Give the routes a source network.'),
+            step("Restrict each route to its clients' source network."),
           ],
         },
     ),
@@ -64,17 +70,17 @@ export const GUARD_CONDITIONS: readonly Condition[] = [
     severity: 'info',
     area: 'services',
     summary:
-      'A local network is down. The guard drops decrypted traffic to it, which would otherwise leave by the default route.',
+      'A local network is down. Arctic drops decrypted traffic for that network, so that the traffic cannot leak out over the default route.',
     symptoms: ['Traffic is not being routed'],
     detect: ({ guard }) =>
       guard &&
       (guard.lost ?? []).map(({ cidr, interface: name }) => ({
         subject: cidr,
-        text: `this host has lost its network ${cidr} on ${name}. It drops decrypted traffic to that network, which would otherwise leave by the default route.`,
+        text: `this host has lost its network ${cidr} on ${name}. Arctic drops decrypted traffic for that network, so that the traffic cannot leak out over the default route.`,
         steps: [
           asRoot(`Bring ${name} up again.`, `ip link set ${shellWord(name)} up`),
           asRoot(
-            'If the network has moved or no longer exists, add a temporary route to it. The agent then stops dropping traffic for that network.',
+            'If you moved or retired the network on purpose, add a static route for it. The agent then stops dropping its traffic, and you can delete the route again.',
             `ip route add ${cidr} via GATEWAY`,
           ),
         ],

@@ -22,9 +22,9 @@ export function mayBeAlive({ id, heardBy }: PeerFacts, { peers = [] }: Facts): r
   return [
     names === undefined
       ? on('the other members', asOperator('Check whether the peer is still reachable.', 'arctic peers list'))
-      : step(`Keep the peer: it was recently in contact with ${names.join(', ')}.`),
+      : step(`Do not remove the peer, because it was recently in contact with ${names.join(', ')}.`),
     asFullMember(
-      'From this host, that address leads to a different agent. If the two hosts need a direct path, give the peer another address.',
+      "When this host connects to the peer's address, a different agent responds. If this host must reach the peer directly, give the peer a different address.",
       `arctic peers update ${id} --address HOST:PORT`,
     ),
   ];
@@ -63,10 +63,12 @@ export function handshakeSteps(
       ];
     case 'same_private_address':
       return [
-        step(`Check the uplink and the agent of ${name}. Two sites can have the same private address.`),
+        step(
+          `Check that ${name} is online and that its agent is running. It may be a separate site that uses the same private address as this host.`,
+        ),
         lastResort(
           asFullMember(
-            `Only if this host has replaced ${name}, remove the old peer.`,
+            `Remove ${name} only if this host was installed as its replacement.`,
             `arctic peers delete ${id}`,
           ),
         ),
@@ -75,7 +77,7 @@ export function handshakeSteps(
       return [
         asOperator("Show this host's license.", 'arctic license status'),
         asOperator(
-          "Compare it with the peer's license.",
+          "Show the peer's license, and compare the two licenses.",
           `arctic license status --url ${shellWord(`${scheme}://${address}`)}`,
         ),
         step('On the host that has the wrong license, bootstrap again with the correct license.'),
@@ -83,26 +85,30 @@ export function handshakeSteps(
     // Its agent may be well, and the peer a name of the past: nothing is to be bootstrapped before that is known.
     case 'invalid_signature':
       return [
-        step('The agent at that address has a different key. Find out whether that host was set up again.'),
+        step(
+          "The agent at the peer's address has a different key than expected. Find out whether the peer was reinstalled.",
+        ),
         lastResort(
           asFullMember(
-            'If it was, add it in place of the old peer.',
+            'If the host was reinstalled, add it as a replacement for the old peer.',
             `arctic peers add ${shellWord(address)} --replace ${id}`,
           ),
         ),
-        lastResort(invite('If it is behind NAT, invite it instead.')),
-        step('If it was not set up again, its key was replaced or damaged. Bootstrap that host again.'),
+        lastResort(invite('If the reinstalled host is behind NAT, create an invitation for it instead.')),
+        step(
+          'If the host was not reinstalled, its key file was replaced or damaged. Bootstrap the host again.',
+        ),
       ];
     case 'not_bootstrapped':
       return [
         on(
           name,
           asRoot(
-            'That host was reinstalled or lost its database. Restore its backup.',
+            'The peer was reinstalled or has lost its database. Restore the peer from its backup.',
             'arctic restore FILE',
           ),
         ),
-        lastResort(invite('Without a backup, invite it again.')),
+        lastResort(invite('If you have no backup, invite the host again.')),
       ];
     case 'removed_there':
       return [asRoot('If the removal was intended, uninstall the agent.', 'arctic agent uninstall')];
@@ -113,14 +119,14 @@ export function handshakeSteps(
     return [
       step(`Check the power and the uplink of ${name}. It is behind NAT, so this host cannot connect to it.`),
       doctorOn(name),
-      lastResort(invite('If that host is lost for good, invite a replacement.')),
+      lastResort(invite('If the peer is permanently gone, invite a replacement.')),
     ];
   if (code === 'refused' || code === 'stopped')
-    return [on(name, START), tryPeer('Check that its API port is open.', peer)];
+    return [on(name, START), tryPeer("Check that the peer's API port is open.", peer)];
   if (code === 'timeout')
     return [
       step(`Check that ${name} is up.`),
-      tryPeer('Look for a firewall or NAT that blocks its API port, in either direction.', peer),
+      tryPeer('Look for a firewall or NAT that blocks the API port between the two hosts.', peer),
     ];
   return [
     tryPeer('Check the network path in both directions.', peer),

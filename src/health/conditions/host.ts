@@ -48,7 +48,7 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     severity: 'warning',
     area: 'host',
     summary:
-      'The command ran without CAP_NET_ADMIN, which the kernel checks need. The agent gets this capability from its unit.',
+      "'arctic doctor' ran without the CAP_NET_ADMIN capability, so it could not check the kernel. The agent itself is not affected.",
     symptoms: ['MACVLAN interface not created'],
     dependsOn: ['host-not-linux'],
     detect: of(
@@ -111,7 +111,7 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     detect: ({ host }) => {
       if (host?.clockSynchronised === undefined) return undefined;
       const text =
-        "this host's clock is not synchronized. Changes are delayed if it differs from a peer's clock by more than 60 s.";
+        "this host's clock is not synchronized. If the clock differs from a peer's clock by more than 60 s, configuration changes are delayed.";
       return host.clockSynchronised ? [] : [{ text, steps: [SYNC_CLOCK] }];
     },
   },
@@ -166,7 +166,7 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     dependsOn: ['host-no-privilege'],
     detect: lacks(
       'macvlan',
-      'the kernel cannot create MACVLAN interfaces, so services with requires_interface get no interface.',
+      'the kernel cannot create MACVLAN interfaces, so a service cannot have its own interface.',
       load('macvlan', 'CONFIG_MACVLAN'),
     ),
   },
@@ -175,15 +175,17 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     severity: 'warning',
     area: 'kernel',
     summary:
-      "The kernel cannot filter ARP, so a parent interface replies to ARP requests for a service's address.",
+      "The kernel cannot filter ARP packets. If a service has its own MACVLAN interface, the host's main interface also replies to ARP requests for the service's address.",
     symptoms: ['Traffic is not being routed'],
     dependsOn: ['host-no-privilege', 'kernel-no-nftables', 'kernel-no-macvlan'],
     detect: lacks(
       'arpTables',
-      "the kernel has no nf_tables support for ARP, so the parent interface also replies to ARP requests for a service's address. Clients that use that reply bypass the service.",
+      'the kernel has no nf_tables support for ARP, so the parent interface also replies to ARP ' +
+        "requests for the address of a service's MACVLAN interface. Clients that learn the parent's MAC " +
+        'address bypass the service.',
       asRoot('Use a kernel with CONFIG_NF_TABLES_ARP.'),
       asRoot(
-        'Or turn on arp_filter, which affects all addresses of the parent interface.',
+        'Or turn on the kernel parameter arp_filter. This changes the ARP behavior for every address on the parent interface.',
         'sysctl net.ipv4.conf.PARENT.arp_filter=1',
       ),
     ),
@@ -240,7 +242,7 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     detect: lacks(
       'ownerFlag',
       "the kernel lacks the nftables owner flag (NFT_TABLE_F_OWNER). If another program flushes the ruleset, the agent's rules are missing until the agent restores them.",
-      step('No action is needed. Linux 5.12 and later have the flag.'),
+      step("No action is needed. To protect the agent's tables, upgrade to Linux 5.12 or later."),
     ),
   },
   {
@@ -253,10 +255,10 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     detect: ({ kernel }) =>
       kernel?.xtables.filter(isMangle).map((table) => ({
         subject: table,
-        text: `the table ${table} of iptables-legacy has rules. They may mark or redirect packets before or after Arctic's rules, in no fixed order, so the agent does not start.`,
+        text: `the table ${table} of iptables-legacy has rules. The agent does not start, because these rules may mark or redirect packets in a way that conflicts with Arctic's rules.`,
         steps: [
           asRoot(
-            'Switch to the nftables backend, and load those rules again.',
+            'Switch iptables to its nftables backend, and then load your mangle rules again.',
             'update-alternatives --set iptables /usr/sbin/iptables-nft',
           ),
           asRoot(
@@ -265,7 +267,9 @@ export const HOST_CONDITIONS: readonly Condition[] = [
               .map((flag) => `${table.startsWith('ip6') ? 'ip6' : 'ip'}tables-legacy -t mangle ${flag}`)
               .join('; '),
           ),
-          asRoot('If the rules match only traffic that Arctic does not carry, set ALLOW_XTABLES=1 instead.'),
+          asRoot(
+            'If the legacy rules do not affect any traffic that Arctic carries, you can keep them by setting ALLOW_XTABLES=1.',
+          ),
         ],
       })),
   },
@@ -273,7 +277,8 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     code: 'parent-interface-missing',
     severity: 'warning',
     area: 'kernel',
-    summary: 'The agent cannot find the parent interface on which it creates service interfaces.',
+    summary:
+      "The agent cannot find the host's main network interface (PARENT_INTERFACE), which it needs to create MACVLAN interfaces for services.",
     symptoms: ['MACVLAN interface not created', 'MACVLAN interface missing'],
     dependsOn: ['host-no-privilege'],
     detect: of(
@@ -283,7 +288,7 @@ export const HOST_CONDITIONS: readonly Condition[] = [
           text: 'the interface in PARENT_INTERFACE does not exist, or this host has no default route. The agent cannot create service interfaces or determine its own address.',
           steps: [
             asRoot(
-              'Add a default route, or set PARENT_INTERFACE to an interface from this list.',
+              "Add a default route, or set PARENT_INTERFACE to one of this host's interfaces.",
               'ip link show',
             ),
             RESTART,
@@ -313,7 +318,7 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     severity: 'warning',
     area: 'kernel',
     summary:
-      "This host's firewall blocks traffic that Arctic carries. The fix has the exact rule for nftables, iptables or firewalld.",
+      "This host's firewall blocks traffic that Arctic carries. 'arctic doctor' prints the rule to add for nftables, iptables or firewalld.",
     symptoms: ['Traffic is not being routed', 'Connection timeout'],
     dependsOn: ['host-no-privilege'],
     detect: ({ kernel }) =>

@@ -10,17 +10,17 @@ function explain(fault: KeptSourceFault): Pick<Instance, 'text' | 'steps'> {
   switch (fault.kind) {
     case 'no_networks':
       return {
-        text: `carries no client traffic, because ${fault.peer} has no client networks.`,
+        text: `carries no client traffic, because no client networks are declared for ${fault.peer}.`,
         steps: grant(`Set the client networks of ${fault.peer}.`),
       };
     case 'conflict':
       return {
         text: `drops some clients: ${fault.text}.`,
-        steps: grant('Correct the client networks of one of the two sites.'),
+        steps: grant('Change the client networks of one of the two sites, so that they no longer overlap.'),
       };
     case 'old_exit':
       return {
-        text: `shows servers the exit's address while it uses ${fault.peer}, whose agent is older than 1.9.`,
+        text: `cannot keep client addresses while it uses ${fault.peer}, whose agent is older than 1.9. Servers see the exit's address instead.`,
         steps: [upgradeOn(fault.peer)],
       };
     case 'no_labels':
@@ -43,7 +43,7 @@ export function missingWayBack({ service, exit, isFallback, checks }: WayBackFac
       `service ${service} has no return route at ${isFallback ? 'its fallback exit ' : ''}${exit}: replies from ${listOf(missing.map(({ server }) => server))} ` +
       `to ${listOf(missing.map(({ network }) => network))} do not arrive there. ` +
       (isFallback
-        ? 'Connections would fail after a failover, because that exit also keeps client addresses.'
+        ? "After a failover, connections would fail, because the servers' replies must return through the fallback exit."
         : 'The servers use another gateway, or a firewall drops the traffic.'),
     steps: [...routes.values()].map(({ network, via }) =>
       on(
@@ -61,7 +61,8 @@ export const KEPT_SOURCE_CONDITIONS: readonly Condition[] = [
     code: 'service-source-not-kept',
     severity: 'warning',
     area: 'services',
-    summary: 'A service with keep_source cannot preserve the source address of every client.',
+    summary:
+      'A service is set to keep client addresses (--keep-source), but cannot do so for some of its traffic.',
     symptoms: ['Traffic is not being routed'],
     detect: ofServicesWith('keptSource', ({ name, keptSource, foreignSource }) => {
       if (keptSource) {
@@ -72,7 +73,7 @@ export const KEPT_SOURCE_CONDITIONS: readonly Condition[] = [
         isRecent(foreignSource) && {
           text: `service ${name} refused a connection from ${foreignSource.address} ${ago(foreignSource)}: that address is not in the client networks of its entry.`,
           steps: grant(
-            "If the address belongs to that site, add its network to the entry's client networks.",
+            "If this is a legitimate client at the entry's site, add the client's subnet to the client networks that are declared for the entry.",
           ),
         }
       );
@@ -82,7 +83,8 @@ export const KEPT_SOURCE_CONDITIONS: readonly Condition[] = [
     code: 'service-no-way-back',
     severity: 'critical',
     area: 'services',
-    summary: 'A service has keep_source, but the servers do not route the client networks back to its exit.',
+    summary:
+      "A service keeps client addresses (--keep-source), but the servers do not send their replies back through the service's exit.",
     symptoms: ['Traffic is not being routed', 'Connection timeout'],
     detect: ({ waysBack }) => waysBack?.flatMap((one) => missingWayBack(one) ?? []),
   },

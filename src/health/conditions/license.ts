@@ -104,7 +104,7 @@ export const LICENSE_CONDITIONS: readonly Condition[] = [
     detect: inState(
       'suspended',
       () =>
-        'is suspended: services are stopped. Their traffic is bypassed (NOT encrypted), unless on_failure is reject',
+        "is suspended: services are stopped. Their traffic is bypassed (NOT encrypted), unless the service is set to 'reject'",
     ),
   },
   {

@@ -16,7 +16,7 @@ function explain({ path, cause, detail }: StorageFault): Instance {
       return because(
         'the last 100 MiB of the disk are reserved for the event log',
         step(
-          'Check the disk, and free some space. The agent then saves the last three hours from memory.',
+          'Free some disk space. The agent keeps up to three hours of measurements in memory, and saves them when there is space again.',
           `df -h ${shellWord(path)}`,
         ),
       );
@@ -24,7 +24,9 @@ function explain({ path, cause, detail }: StorageFault): Instance {
       return because(
         'a newer agent wrote that file',
         asRoot(
-          'Upgrade this agent, or delete the file, which erases its measurements. Until you do, the agent cannot remove expired client IP addresses from the file.',
+          'Upgrade this agent so that it can read the measurements file, or delete the file and lose the ' +
+            'stored measurements. Until you do one of these, client IP addresses stay in the file past their ' +
+            'retention period.',
         ),
       );
     case 'clock':

@@ -28,7 +28,8 @@ export const OLD_AGENT_CONDITIONS: readonly Condition[] = [
   {
     code: 'peer-ignores-locks',
     severity: 'warning',
-    summary: 'The agent of a full member is too old to enforce service locks.',
+    summary:
+      'A full member runs a version that is too old to stop limited members from changing locked services.',
     ...tooOld(
       ({ roles }) => roles?.ignoringLocks,
       'enforce service locks, so it lets a limited member change a locked service',
@@ -37,19 +38,23 @@ export const OLD_AGENT_CONDITIONS: readonly Condition[] = [
   {
     code: 'peer-ignores-roles',
     severity: 'critical',
-    summary: 'The agent of a full member is too old to enforce roles.',
+    summary: 'A full member runs a version that is too old to enforce the restrictions on limited members.',
     ...tooOld(({ roles }) => roles?.tooOld, 'enforce roles, so it treats limited members as full members'),
   },
   {
     code: 'peer-ignores-routes',
     severity: 'critical',
     area: 'services',
-    summary: 'The agent of an entry or exit is too old for routes with a protocol, ports or exceptions.',
+    summary:
+      "A service's entry or exit runs a version that does not support routes that filter by protocol, port or excluded network.",
     dependsOn: ['left-cluster'],
     detect: ({ ignoredRoutes }) =>
       ignoredRoutes?.map(({ peer, routes }) => ({
         subject: peer,
-        text: `the agent on ${peer} is too old for the routes ${routes}, and ignores them. As an entry it sends their traffic unencrypted. As an exit it refuses their traffic.`,
+        text:
+          `the agent on ${peer} is too old for the routes ${routes}, and ignores them. If that peer is the ` +
+          'entry, the traffic of these routes is sent unencrypted. If it is the exit, the traffic is ' +
+          'refused.',
         steps: [upgradeOn(peer), step('Or remove the protocol, ports and exceptions from these routes.')],
       })),
   },

@@ -8,30 +8,35 @@ export const OWN_PORT_CONDITIONS: readonly Condition[] = [
     ...COMMON,
     code: 'host-firewall-undecided',
     summary:
-      "Arctic cannot evaluate a rule of the exit's firewall. To be safe, it blocks clients from any port on the exit that the rule might close.",
+      "Before Arctic connects a client to a port on the exit itself, it checks the exit's firewall " +
+      'rules. Arctic cannot evaluate one of those rules, so it blocks every port that the rule might ' +
+      'cover.',
     symptoms: ['Traffic is not being routed'],
     detect: ({ ownPorts }) =>
       ownPorts?.undecided.map(({ rule, ports, listing }) => ({
         subject: rule,
-        text: `Arctic cannot evaluate ${rule}. If this rule applies to clients of a route, they cannot reach ${ports.join(', ')} of this host.`,
+        text: `Arctic cannot evaluate ${rule}. To be safe, Arctic blocks carried connections to ${ports.join(', ')} of this host if the rule might apply to them.`,
         steps: [
           asRoot('Review the rule.', listing),
-          asRoot('If those clients need a port, accept their connections to it before that rule.'),
+          asRoot(
+            'If clients need one of the blocked ports, add an accept rule for that port above the rule that Arctic cannot evaluate.',
+          ),
         ],
       })),
   },
   {
     ...COMMON,
     code: 'host-firewall-skips-tunnel',
-    summary: "The exit's firewall closes a UDP port on its uplink, but not on the tunnel interfaces.",
+    summary:
+      "The exit's firewall blocks a UDP port on the uplink, but clients can still reach that port through Arctic's tunnel.",
     detect: ({ ownPorts }) =>
       ownPorts?.tunnelled.map(({ rule, ports, listing }) => ({
         subject: rule,
-        text: `clients of a route can reach ${ports.join(', ')} of this host, because ${rule} does not apply to the tunnel's interfaces.`,
+        text: `clients that connect through Arctic can reach ${ports.join(', ')} of this host, because ${rule} does not apply to the tunnel's interfaces.`,
         steps: [
           asRoot('Review the rule.', listing),
           asRoot(
-            'To block these clients, apply the rule to arctun* too. With firewalld, put arctun+ in its own zone.',
+            'To block these clients, also apply the rule to the tunnel interfaces (arctun*). With firewalld, put the tunnel interfaces (arctun+) in their own zone.',
           ),
         ],
       })),
@@ -39,17 +44,21 @@ export const OWN_PORT_CONDITIONS: readonly Condition[] = [
   {
     ...COMMON,
     code: 'host-firewall-opened',
-    summary: 'A firewalld rule for a routed network also opens every TCP port of this host.',
+    summary:
+      'A firewalld rule that accepts traffic for an Arctic route is too broad: it also opens every TCP port on this host.',
     detect: ({ ownPorts }) =>
       ownPorts?.unguarded.map((address) => ({
         subject: address,
         text: `a firewalld rule accepts every TCP port of this host's address ${address}.`,
         steps: [
           asRoot(
-            'Find the rich rule and remove it. An exit does not need it.',
+            'Find the firewalld rich rule and remove it. If this host is only an exit, it needs no replacement rule.',
             'firewall-cmd --list-all-zones',
           ),
-          asRoot('If this host is an entry, run the checks again to get narrower rules.', 'arctic doctor'),
+          asRoot(
+            'If this host is an entry, run the checks again. They then suggest narrower rules to use instead.',
+            'arctic doctor',
+          ),
         ],
       })),
   },

@@ -24,10 +24,10 @@ const dialsIn = (peer: PeerFacts): boolean =>
 const portsAdvice = ({ name, version }: PeerFacts): Step =>
   typeof version === 'string' && !supports(version, 'announcedPorts')
     ? step(
-        `Open both directions, and use the same port numbers on both hosts: ${name} runs v${version}, which requires that.`,
+        `Open the ports in both directions, and use the same port numbers on both hosts. This is required because ${name} runs v${version}.`,
       )
     : asFullMember(
-        'One open direction is enough. If a NAT forwards different port numbers, enter them.',
+        'The ports need to be open on only one of the two hosts. If a NAT router uses different public port numbers, tell Arctic those numbers.',
         'arctic peers update PEER --tproxy-port PORT --tunnel-port PORT',
       );
 
@@ -46,7 +46,7 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
       'api_port',
       (name) =>
         `TCP traffic to and from peer ${name} uses the API's port, because TPROXY_PORT is unreachable.`,
-      'No action is needed. To use KCP, open TPROXY_PORT for TCP and UDP. Traffic then moves back automatically.',
+      'No action is needed, but the KCP transport is unavailable. To use KCP, open TPROXY_PORT for TCP and UDP. Traffic then moves to that port automatically.',
     ),
   },
   {
@@ -57,7 +57,7 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
     detect: ofFallback(
       'tunnel_link',
       (name) => `the tunnel to peer ${name} uses TCP, because UDP is blocked.`,
-      'No action is needed. For better VoIP on a link with packet loss, open TUNNEL_PORT (UDP). The tunnel then moves back automatically.',
+      'No action is needed. For better VoIP on a link with packet loss, open TUNNEL_PORT (UDP). The tunnel then switches back to UDP automatically.',
     ),
   },
   {
@@ -76,10 +76,12 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
             text: `peer ${name} (${address}): ${closed}.`,
             steps: [
               step(
-                'Open these ports in the stated direction, or forward them on the NAT. TPROXY_PORT (TCP, and UDP for KCP) carries TCP traffic. TUNNEL_PORT (UDP) carries other protocols.',
+                'Open the listed ports in the firewall, or forward them on the NAT router. Arctic carries TCP ' +
+                  'traffic over TPROXY_PORT, which needs both TCP and UDP. It carries other protocols over ' +
+                  'TUNNEL_PORT, which needs only UDP.',
               ),
               portsAdvice(peer),
-              step('The agent tests the ports again every six heartbeats.'),
+              step('The agent retests the ports automatically, so you do not need to restart it.'),
             ],
           };
     }),
@@ -117,7 +119,7 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
       const effect = movesLinks ? "new connections use the API's port" : fails;
       const proxy =
         hasFallback && !movesLinks
-          ? " A proxy that terminates TLS, or a firewall that allows only TLS, breaks the fallback to the API's port."
+          ? " Arctic can normally carry the traffic over the API's port instead, but not through a proxy that terminates TLS or a firewall that allows only TLS."
           : '';
       return {
         ...(movesLinks && { severity: 'info' as const }),
@@ -130,7 +132,8 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
     code: 'peer-calls-back',
     severity: 'info',
     area: 'peers',
-    summary: "A peer's TPROXY_PORT is unreachable, so that peer opens all connections between the two hosts.",
+    summary:
+      "This host cannot connect to a peer's TPROXY_PORT. Traffic is still carried, because the peer connects to this host instead.",
     dependsOn: ['peer-name-unresolved', 'peer-links-on-api-port'],
     detect: ofPeers((peer) =>
       dialsIn(peer)
@@ -138,7 +141,7 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
             text: `TCP ${peer.tried?.carrierPort} of ${peer.name} (TPROXY_PORT) cannot be reached: ${peer.tried?.carrier}. Traffic is still carried, because ${peer.name} connects to this host.`,
             steps: [
               step(
-                "No action is needed while this host's ports are open. If neither host accepts inbound connections, chain two services through a hub.",
+                "No action is needed as long as this host's ports stay open. If neither host can accept inbound connections, relay the traffic through a third host (a hub).",
               ),
             ],
           }
@@ -182,7 +185,7 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
       kcpSilent == null
         ? undefined
         : {
-            text: `UDP ${kcpSilent} of ${name} (TPROXY_PORT) does not respond to this host. Services that use KCP are carried over TCP until it does.`,
+            text: `UDP ${kcpSilent} of ${name} (TPROXY_PORT) does not respond to this host. Until that port responds, services use TCP instead of KCP.`,
             steps: [
               step(
                 `Open UDP ${kcpSilent} from this host to ${name}. If ${name} accepts no inbound connections, open this host's TPROXY_PORT for UDP instead.`,
@@ -205,7 +208,8 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
             text: `UDP between this host and ${name} is throttled: ${throttle}. Services with the transport 'auto' now use TCP.`,
             steps: [
               step(
-                "Look for a UDP rate limit or flood protection on the routers, or ask the provider. The limit also slows the tunnel and services with the transport 'kcp'.",
+                'Look for a UDP rate limit or flood protection on the routers, or ask your provider. Such a ' +
+                  "limit also slows down non-TCP traffic, and any service that uses the 'kcp' transport.",
               ),
             ],
           },

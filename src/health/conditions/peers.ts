@@ -22,7 +22,9 @@ function isExplained(peer: PeerFacts, { membership }: Facts): boolean {
   return peer.reasonCode === 'receives_nothing' && hasCause;
 }
 
-const FIND_COPY = step('Find and stop the cloned machine or restored database that uses the same key.');
+const FIND_COPY = step(
+  'Find the other machine that uses the same key, such as a clone or a restored backup, and stop it.',
+);
 
 export const PEER_CONDITIONS: readonly Condition[] = [
   {
@@ -40,7 +42,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
               steps: [
                 on('a full member', asFullMember('Add this host again.', 'arctic peers add HOST:PORT')),
                 asRoot(
-                  'If this host is behind NAT, erase its installation instead.',
+                  'If this host is behind NAT, a member cannot add it directly. Uninstall the agent and delete its data instead.',
                   'arctic agent uninstall --purge',
                 ),
                 on(
@@ -57,7 +59,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     severity: 'critical',
     area: 'peers',
     summary:
-      "This host's key signed two conflicting histories, usually because the machine was cloned or restored from an old copy.",
+      "There are two conflicting versions of this host's event history, usually because the machine was cloned or reverted to a snapshot.",
     symptoms: ['Nothing can be changed on this host'],
     dependsOn: ['left-cluster'],
     detect({ membership }) {
@@ -66,7 +68,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
       if (forkedAt !== undefined)
         return [
           {
-            text: `this host's key signed two conflicting histories. All hosts ignore its events from number ${forkedAt} on, and this host is read-only.`,
+            text: `this host's key signed two conflicting histories. All hosts ignore its events, starting with event number ${forkedAt}, and this host is read-only.`,
             steps: [
               FIND_COPY,
               on('another full member', asFullMember('Remove this host.', 'arctic peers delete PEER')),
@@ -77,11 +79,13 @@ export const PEER_CONDITIONS: readonly Condition[] = [
       if (!ownFork?.refusesChanges) return [];
       return [
         {
-          text: `this host's key signed two conflicting histories: ${ownFork.holders.join(', ') || 'a member'} has different events from number ${ownFork.seq} on. This host is read-only.`,
+          text:
+            `this host's key signed two conflicting histories: ${ownFork.holders.join(', ') || 'a member'} ` +
+            `has a different version, starting with event number ${ownFork.seq}. This host is read-only.`,
           steps: [
             FIND_COPY,
             asOperator(
-              "Adopt the members' history. The command first lists the changes that it would discard.",
+              "Replace this host's version of the history with the other members' version. Before it does so, the command lists the changes that you would lose.",
               'arctic cluster rewind',
             ),
           ],
@@ -94,7 +98,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     severity: 'critical',
     area: 'peers',
     summary:
-      'This host was restored to an older state, and has forgotten a member that joined after that point.',
+      'This host was restored to an older state, so it no longer recognizes a member that joined the cluster later.',
     symptoms: ['Peers cannot communicate'],
     dependsOn: ['left-cluster', 'own-history-forked'],
     detect({ membership }) {
@@ -103,14 +107,17 @@ export const PEER_CONDITIONS: readonly Condition[] = [
       const names = fork.holders.join(', ');
       return [
         {
-          text: `this host lost its events from number ${fork.seq} on in a restore or snapshot rollback, and has made other changes since. The lost events admitted ${names}, so ${names} is no longer a member and is cut off.`,
+          text:
+            'this host was restored to an older state, and has made new changes since then. The restore lost ' +
+            `event number ${fork.seq} and later events, which had added ${names} to the cluster. As a ` +
+            `result, ${names} is no longer a member and is cut off.`,
           steps: [
             asOperator(
-              'To recover the lost history, rewind this host. The command first lists the changes that it would discard.',
+              'To get the lost events back, discard the changes that this host has made since the restore. The command lists those changes first.',
               'arctic cluster rewind',
             ),
             asOperator(
-              `To keep the current history instead, rewind the members. Then set up ${names} again with a new invitation.`,
+              `To keep this host's current history instead, make the other members discard the lost events. Then set up ${names} again with a new invitation.`,
               'arctic cluster rewind --members',
             ),
           ],
@@ -134,7 +141,9 @@ export const PEER_CONDITIONS: readonly Condition[] = [
             {
               text: `this host is read-only for now: ${membership.hold}.`,
               steps: [
-                step('Follow the instruction in the message. If it has none, wait.'),
+                step(
+                  'If the problem description names a fix, apply it. Otherwise, wait until the host accepts changes again.',
+                ),
                 asRoot(
                   'If the agent refuses your credential, add the recovery token to each command.',
                   'arctic status --recovery-token-file /etc/arctic/recovery.token',
@@ -178,7 +187,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     code: 'peer-unreachable',
     severity: 'critical',
     area: 'peers',
-    summary: 'This host cannot reach a peer. The message gives the reason, and the fix depends on it.',
+    summary: "This host cannot reach a peer. 'arctic doctor' shows the reason and the matching fix.",
     symptoms: [
       'Peers cannot communicate',
       'Connection refused',
@@ -198,7 +207,9 @@ export const PEER_CONDITIONS: readonly Condition[] = [
           text: `peer ${name} (${address}) shares a service with this host, but neither host can reach the other: ${why}.`,
           steps: [
             step(
-              `Both hosts can reach ${hub}. Replace the service with two services that chain through ${hub}, or open the ports of one of the two hosts. See nat.md in the manual.`,
+              `Both hosts can reach ${hub}. To relay the traffic, replace the service with two services that ` +
+                `chain through ${hub}: one to that member, and one from it. Or open Arctic's ports on either of ` +
+                'the two hosts. See nat.md in the manual.',
             ),
           ],
         };
@@ -210,7 +221,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
           text: `peer ${name} (${address}) no longer exists: its address now belongs to ${successor === name ? 'a new peer with the same name' : successor}.`,
           steps: [
             asFullMember(
-              `Move its services to ${successor}, and remove the old peer.`,
+              `Move the old peer's services to ${successor}, and remove the old peer.`,
               `arctic peers replace ${id}`,
             ),
           ],
@@ -234,7 +245,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
       return {
         text: `peer ${name} (${address}) has not completed a handshake with this host yet${reason === null ? '' : `: ${reason}`}.`,
         steps: [
-          step('Wait for the next heartbeat. If the peer is still pending, continue.'),
+          step('Wait half a minute. If the peer is still pending, follow the next steps.'),
           ...handshakeSteps(peer.reasonCode, peer, facts),
         ],
       };
@@ -245,20 +256,22 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     severity: 'critical',
     area: 'peers',
     summary:
-      "A peer's key signed two conflicting histories, usually because the machine was cloned or restored from an old copy.",
+      "There are two conflicting versions of a peer's event history, usually because the peer was cloned or reverted to a snapshot.",
     symptoms: ['Nothing can be changed on this host'],
     detect: ofPeers(({ id, name, address, forkedAt, reportsFork }) => {
       if (forkedAt !== undefined)
         return {
-          text: `peer ${name} (${address}) signed two conflicting histories. All hosts ignore its events from number ${forkedAt} on.`,
+          text: `peer ${name} (${address}) signed two conflicting histories. All hosts ignore its events, starting with event number ${forkedAt}.`,
           steps: [
             FIND_COPY,
             asFullMember(
-              `Remove the peer now. Until you do, the peer removals, role restrictions and credential revocations that ${name} made since the conflict have no effect.`,
+              `Remove ${name} from the cluster now. If it removed a peer, restricted a role or revoked a ` +
+                `credential after its history split, that change takes effect only when you remove ${name}.`,
               `arctic peers delete ${id}`,
             ),
             asFullMember(
-              'Bootstrap that host again and add it. Then repeat any other changes that were made on it since the conflict.',
+              'Bootstrap the removed host again, and add it to the cluster. Then repeat any changes that were ' +
+                'made on that host after its history split, because the cluster ignored them.',
               `arctic peers add HOST:PORT --replace ${id}`,
             ),
           ],
@@ -275,20 +288,21 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     severity: 'critical',
     area: 'peers',
     summary:
-      'A peer signed a checkpoint that contradicts its earlier events. Its database was modified, or its key was copied.',
+      "A peer's history no longer matches the events that the peer sent earlier. Either its database was modified, or someone copied its key.",
     detect: ofPeersWith('rewrote', ({ id, name, address, rewrote }) =>
       rewrote == null
         ? undefined
         : {
             text:
-              `peer ${name} (${address}) signed a checkpoint over its first ${rewrote.size} events that contradicts the events it sent ` +
-              `this host. Its history was rewritten. The evidence is in event ${rewrote.event}.`,
+              `peer ${name} (${address}) signed a checkpoint (a hash of its first ${rewrote.size} events) that ` +
+              'does not match the events that it sent earlier. Its history was rewritten. The evidence is in ' +
+              `event ${rewrote.event}.`,
             steps: [
               doctorOn(name),
               on(
                 name,
                 asRoot(
-                  'Check whether its database was modified. If not, its key was copied.',
+                  "Check whether someone modified the peer's database. If the database is intact, someone has a copy of the peer's key.",
                   'arctic log verify',
                 ),
               ),
@@ -338,7 +352,8 @@ export const PEER_CONDITIONS: readonly Condition[] = [
           text: `this host reaches ${firstNames(far)} only through ${hubs}.`,
           steps: [
             step(
-              'No action is needed for configuration changes or --peer. To carry traffic between the sites, chain two services through a hub. See nat.md in the manual.',
+              'No action is needed, because configuration changes and CLI requests still reach these peers. To ' +
+                'carry traffic to them, relay it through a third host (a hub). See nat.md in the manual.',
             ),
           ],
         },

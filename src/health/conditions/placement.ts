@@ -13,7 +13,7 @@ const ofServices =
 const endLoop = ({ gateway }: Way): readonly Step[] => [
   on(`the router ${gateway}`, step('Remove the route that points to this host.')),
   step(
-    "Put that route on the clients instead, or use a policy route that excludes this host's own traffic. See placement.md in the manual.",
+    'Add the route to each client instead of the router. Or, on the router, use a policy route that excludes packets from this host. See placement.md in the manual.',
   ),
 ];
 
@@ -23,7 +23,7 @@ export const PLACEMENT_CONDITIONS: readonly Condition[] = [
     code: 'peer-routing-loop',
     severity: 'critical',
     area: 'peers',
-    summary: "A router sends this host's packets for a peer back to this host.",
+    summary: 'A routing loop blocks traffic to a peer: the router sends the packets back to this host.',
     symptoms: ['Peers cannot communicate', 'Connection timeout'],
     detect: ({ placement }) =>
       placement?.peers
@@ -39,7 +39,7 @@ export const PLACEMENT_CONDITIONS: readonly Condition[] = [
     severity: 'warning',
     area: 'services',
     summary:
-      "A router sends packets for a service's remote network back to this host. Bypassed traffic would loop.",
+      "The router sends packets for a service's remote network back to this host. If the service is ever bypassed, its traffic will loop between the router and this host.",
     symptoms: ['Traffic is not being routed'],
     detect: ofServices(({ name, ways }, { peers }) => {
       const way = ways.find(
@@ -71,7 +71,7 @@ export const PLACEMENT_CONDITIONS: readonly Condition[] = [
         text: `this host has no route to ${way.network}, the remote network of service ${name}. ${effect}.`,
         steps: [
           asRoot(
-            "Add any route to that network, and save it in the host's network configuration.",
+            "Add a kernel route to the remote network, over any interface. Also save the route in the host's network configuration.",
             `ip route add ${way.network} dev ${device ?? 'INTERFACE'}`,
           ),
         ],
@@ -88,7 +88,10 @@ export const PLACEMENT_CONDITIONS: readonly Condition[] = [
       const way = ways.find(({ bridgePorts }) => bridgePorts.length > 1);
       return way && side === 'entry' && hasClient !== true
         ? {
-            text: `service ${name} does not capture traffic that crosses the bridge ${way.device} (${way.bridgePorts.slice(0, 4).join(', ')}). That traffic is not encrypted, even with on_failure reject.`,
+            text:
+              `service ${name} does not capture traffic that crosses the bridge ${way.device} ` +
+              `(${way.bridgePorts.slice(0, 4).join(', ')}). That traffic is not encrypted, even if the service ` +
+              "is set to 'reject'.",
             steps: [
               on(
                 'the clients behind the bridge',
@@ -106,7 +109,7 @@ export const PLACEMENT_CONDITIONS: readonly Condition[] = [
     severity: 'info',
     area: 'services',
     summary:
-      "No client has used a service since the agent started. The clients' packets may not reach this host.",
+      'No client has used a service since the agent started. Client traffic might not be routed through this host.',
     symptoms: ['Traffic goes past a service', 'Traffic is not being routed'],
     dependsOn: ['service-bridged', 'service-without-route', 'service-without-peer', 'service-failed'],
     detect: ofServices(({ name, hasClient }) =>
@@ -115,7 +118,8 @@ export const PLACEMENT_CONDITIONS: readonly Condition[] = [
             text: `no other host has made a TCP connection through service ${name} since the agent started.`,
             steps: [
               step(
-                "Send the clients' packets to this host: make it their gateway, or give them a route through it. See placement.md in the manual.",
+                "Make sure that client traffic reaches this host. Either use this host as the clients' gateway, " +
+                  'or give the clients a route through this host. See placement.md in the manual.',
               ),
             ],
           }

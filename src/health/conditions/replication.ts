@@ -37,7 +37,7 @@ export const REPLICATION_CONDITIONS: readonly Condition[] = [
     detect: ofPeersWith('unwritable', ({ name, unwritable }) =>
       unwritable
         ? {
-            text: `peer ${name} cannot write its event log, so changes and credential revocations do not take effect there.`,
+            text: `peer ${name} cannot write its event log, so that peer does not apply new changes. Revoked credentials may still work on it.`,
             steps: [
               on(name, asRoot('Free some disk space. The peer then catches up automatically.')),
               { ...doctorOn(name), text: 'If the disk is not full, look for another cause.' },
@@ -94,7 +94,7 @@ export const REPLICATION_CONDITIONS: readonly Condition[] = [
             text: `peer ${name} is ${lag} events behind.`,
             steps: [
               asOperator('Synchronize now.', 'arctic cluster sync'),
-              on(name, readLog("If the peer stays behind, read its agent's log.")),
+              on(name, readLog("If the peer does not catch up, read its agent's log.")),
             ],
           },
     ),
@@ -105,14 +105,17 @@ export const REPLICATION_CONDITIONS: readonly Condition[] = [
     area: 'clock',
     summary: 'The clocks of this host and a peer differ by more than 60 s, which delays changes.',
     symptoms: ['Peers cannot communicate'],
-    detect: clockDiffers(MAX_SKEW_MS, 'Changes from the host that is ahead are delayed.'),
+    detect: clockDiffers(
+      MAX_SKEW_MS,
+      'Configuration changes from the host whose clock is ahead take effect late.',
+    ),
   },
   {
     code: 'peer-changes-held',
     severity: 'critical',
     area: 'clock',
     summary:
-      'A peer made changes while its clock was ahead. They take effect only when their date is reached.',
+      "A peer made changes while its clock was ahead. Other hosts do not apply those changes until their own clocks reach the changes' timestamps.",
     symptoms: ['Peers cannot communicate'],
     dependsOn: ['peer-clock-skew'],
     detect: ofPeers(({ id, name, changesHeldUntil }) =>
@@ -121,9 +124,9 @@ export const REPLICATION_CONDITIONS: readonly Condition[] = [
         : {
             text: `the newest changes made on ${name} are dated in the future, so this host delays them and all later changes from ${name} until ${changesHeldUntil}.`,
             steps: [
-              step('Make changes on another member until then.'),
+              step('Until that time, make your changes on another member.'),
               asFullMember(
-                'If that is too long, remove the peer. Then bootstrap that host again and add it.',
+                'If you cannot wait that long, remove the peer, bootstrap it again, and add it back to the cluster.',
                 `arctic peers delete ${id}`,
               ),
             ],
@@ -136,13 +139,17 @@ export const REPLICATION_CONDITIONS: readonly Condition[] = [
     area: 'clock',
     summary: 'The clocks of this host and a peer differ by more than 5 s.',
     dependsOn: ['peer-clock-skew'],
-    detect: clockDiffers(SKEW_NOTICE_MS, 'Changes are delayed if the difference exceeds 60 s.'),
+    detect: clockDiffers(
+      SKEW_NOTICE_MS,
+      'If the clocks differ by more than 60 s, configuration changes take effect late.',
+    ),
   },
   {
     code: 'local-events-lost',
     severity: 'warning',
     area: 'peers',
-    summary: 'This host has lost part of its local history, which a peer had countersigned.',
+    summary:
+      "Some of this host's local events are missing from its log. A peer has signed proof that those events existed.",
     detect: ({ losses, now }) =>
       losses
         ?.filter(({ until }) => now - Date.parse(until) < LOSS_NOTICE_MS)
@@ -153,7 +160,9 @@ export const REPLICATION_CONDITIONS: readonly Condition[] = [
           steps: [
             ...(loss.restored ? [] : [step("Find out who reverted or modified this host's disk.")]),
             asRoot(
-              'The record of outages, drift and credential use in that period is lost. If you have a copy of the old database, keep it and read the events from it.',
+              "The missing events recorded this host's outages, drift and credential use, and no other host " +
+                'has them. If you have a copy of the old database, keep it, because you can still read the ' +
+                'events from that copy.',
               'arctic events list --db FILE',
             ),
             step('This condition clears after 7 days.'),

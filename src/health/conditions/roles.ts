@@ -6,7 +6,7 @@ import { of } from './of-facts.ts';
 const FEW_LEFT = 500;
 
 const BACK_UP = asRoot(
-  'Make a backup, and keep it offline. One backup is enough, even an old one.',
+  'Make a backup, and keep it offline. Even an old backup is enough to restore this host.',
   'arctic backup FILE',
 );
 
@@ -17,7 +17,7 @@ export const ROLE_CONDITIONS: readonly Condition[] = [
     code: 'events-refused',
     severity: 'warning',
     area: 'peers',
-    summary: 'A limited member signed events that its role does not allow.',
+    summary: 'A limited member tried to make changes that its role does not allow.',
     dependsOn: ['left-cluster'],
     detect: ({ roles }) =>
       roles?.limited.flatMap(({ id, name, refused }) =>
@@ -33,7 +33,7 @@ export const ROLE_CONDITIONS: readonly Condition[] = [
                   `arctic peers delete ${id}`,
                 ),
                 asFullMember(
-                  'If the host made these changes before it learned its role, repeat them. Then confirm the role, which clears this warning.',
+                  "If the host made these changes before it learned that it is a limited member, make the changes again on a full member. To clear this warning, set the host's role again.",
                   `arctic peers update ${id} --role limited`,
                 ),
               ],
@@ -44,14 +44,17 @@ export const ROLE_CONDITIONS: readonly Condition[] = [
     code: 'log-share-low',
     severity: 'warning',
     area: 'peers',
-    summary: 'A limited member has nearly used up its quota of events.',
+    summary:
+      'A limited member may write only a fixed number of events to the log, and this member has almost reached that quota.',
     dependsOn: ['left-cluster'],
     detect: ({ roles }) =>
       roles?.limited
         .filter(({ eventsLeft }) => eventsLeft < FEW_LEFT)
         .map(({ id, name, eventsLeft }) => ({
           subject: name,
-          text: `the limited member ${name} has only ${eventsLeft} events left in its quota. When the quota is used up, it cannot announce a new address.`,
+          text:
+            `the limited member ${name} has only ${eventsLeft} events left in its quota. When the quota is ` +
+            'used up, the member can no longer tell the cluster about changes to its address.',
           steps: [
             listEvents(id),
             asFullMember('Renew its quota.', `arctic peers update ${id} --role limited`),
@@ -62,7 +65,8 @@ export const ROLE_CONDITIONS: readonly Condition[] = [
     code: 'service-any-source',
     severity: 'warning',
     area: 'services',
-    summary: 'A limited member can use any source address in a transparent service.',
+    summary:
+      'A limited member can spoof any source address, because one of its services uses --fully-transparent and has a route without a source network.',
     dependsOn: ['left-cluster'],
     detect: ({ roles }) =>
       roles?.anySource.map(({ service, id, route, member }) => ({
@@ -92,7 +96,7 @@ export const ROLE_CONDITIONS: readonly Condition[] = [
           steps: [
             ownRole?.isLimited ? on(only, BACK_UP) : BACK_UP,
             asFullMember(
-              'Or make another secure host a full member.',
+              'Or make a second host a full member. Choose a host in a secure location.',
               'arctic peers update PEER --role full',
             ),
           ],

@@ -32,7 +32,7 @@ export const SECURITY_CONDITIONS: readonly Condition[] = [
                 'arctic agent upgrade FILE',
               )
             : asRoot(
-                "Install Arctic's package, or rebuild Arctic with a supported Node.js. Then switch the agent to it.",
+                "Install Arctic's package, or rebuild Arctic with a supported version of Node.js. Then switch the agent to the new installation.",
                 'arctic agent upgrade',
               ),
         ],

@@ -37,7 +37,8 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     severity: 'critical',
     area: 'reconcilers',
     summary:
-      'The agent cannot apply the configuration. A reconciler is the part of the agent that configures the network, the firewall, the TCP proxy or the tunnel.',
+      'The agent cannot apply the configuration to the network, the firewall, the TCP proxy or the ' +
+      'tunnel. Each of these is configured by a part of the agent called a reconciler.',
     symptoms: [
       'Traffic is not being routed',
       'MACVLAN interface not created',
@@ -65,7 +66,8 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     severity: 'warning',
     area: 'reconcilers',
     summary:
-      'The agent delays repairs of its kernel state, because another program keeps undoing them or OBSERVE_ONLY is set.',
+      "Arctic's kernel rules differ from the configuration, and the agent is not correcting them right " +
+      'now. Either another program keeps changing the rules, or OBSERVE_ONLY is set.',
     symptoms: ['Firewall rules missing', 'Applied state does not match the database'],
     dependsOn: ['reconciler-failed', 'agent-silent'],
     detect: ({ reconcilers }) =>
@@ -78,7 +80,7 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
                 text: `the ${name} reconciler delays repairs: ${condition}.`,
                 steps: [
                   asOperator(
-                    'See which program undoes the repairs, and when the next one is due.',
+                    "See which program keeps changing Arctic's rules, and when the agent will restore them next.",
                     'arctic drift',
                   ),
                   asOperator('List the differences.', 'arctic events list --type drift.found'),
@@ -122,7 +124,7 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
         endStop(isExitDown),
         changeService(
           service,
-          'To reject the connections instead, change on_failure.',
+          "To block the connections instead of sending them unencrypted, set the service to 'reject'.",
           `arctic services update ${service.id} --on-failure reject`,
         ),
       ],
@@ -133,7 +135,7 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     severity: 'critical',
     area: 'services',
     summary:
-      'A service with on_failure reject is stopped or cannot reach an exit, so its traffic is rejected.',
+      "A service is stopped or cannot reach an exit. The service is set to 'reject', so its traffic is blocked.",
     symptoms: ['Traffic is not being routed'],
     detect: ofStopped('refused', (service, why, isExitDown) => ({
       text: `service ${service.name} rejects new connections, because on_failure is reject: ${why}.`,
@@ -141,7 +143,7 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
         endStop(isExitDown),
         changeService(
           service,
-          'To send the connections directly and unencrypted until then, change on_failure.',
+          "To send the connections unencrypted while the service is down, change its on_failure setting to 'direct'.",
           `arctic services update ${service.id} --on-failure direct`,
         ),
       ],
@@ -158,7 +160,7 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
         ? {
             text: `service ${name} uses its fallback exit ${exit}: ${verdict.exits.fallback.reason}.`,
             steps: [
-              step('Fix the preferred exit. The service then moves back automatically.'),
+              step('Fix the preferred exit. The service then switches back to that exit automatically.'),
               asOperator('Show the details.', `arctic services get ${id}`),
             ],
           }
@@ -169,7 +171,8 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     code: 'service-hub-fault',
     severity: 'warning',
     area: 'services',
-    summary: "A hub is not forwarding a service's traffic.",
+    summary:
+      "A service's traffic reaches a hub (a peer that relays traffic between sites), but the hub does not forward it.",
     symptoms: ['Traffic is not being routed'],
     detect: ({ hubFaults }) =>
       hubFaults?.map(({ id, name, fault }) => ({
@@ -185,7 +188,8 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     code: 'service-takes-neighbours',
     severity: 'warning',
     area: 'services',
-    summary: "A route created by Arctic 1.4 also captures traffic to one of this host's own networks.",
+    summary:
+      "A route that was created with Arctic 1.4 sends traffic for one of this host's local networks to the remote site.",
     symptoms: ['Traffic is not being routed'],
     detect: ofServicesWith('neighbours', (service) => {
       const { id, name, neighbours = [] } = service;
@@ -204,7 +208,7 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
             ),
             changeService(
               service,
-              'Or confirm that you want them captured.',
+              'Or confirm that the route should include these local networks.',
               `arctic routes update ${first.route} --service ${id} --include-local`,
             ),
           ],
@@ -229,7 +233,7 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
             `${fault.traffic === 'refused' ? 'are rejected' : 'are bypassed (sent directly, unencrypted)'}.`,
           steps: [
             step(
-              `Open UDP ${port} (TUNNEL_PORT) between the hosts. One direction is enough if both run 1.6 or later.`,
+              `Open UDP ${port} (TUNNEL_PORT) between the hosts. If both hosts run 1.6 or later, you need to open the port on only one of them.`,
             ),
           ],
         }
@@ -247,18 +251,20 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
       peer === undefined
         ? undefined
         : {
-            text: `service ${name} is stopped: ${peer.name} ${peer.state === 'left' ? 'left' : 'was removed from'} the cluster. Its traffic is bypassed or rejected, as on_failure says.`,
+            text:
+              `service ${name} is stopped: ${peer.name} ${peer.state === 'left' ? 'left' : 'was removed from'} ` +
+              "the cluster. The service's traffic is bypassed or rejected, depending on its on_failure setting.",
             steps: peer.hasSuccessor
               ? [
                   asFullMember(
-                    'Move its services to the new peer on that host.',
+                    "The host has rejoined as a new peer. Move the old peer's services to the new peer.",
                     `arctic peers replace ${peer.id}`,
                   ),
                 ]
               : [
                   asFullMember(`Add ${peer.name} again.`, 'arctic peers add HOST:PORT'),
                   asFullMember(
-                    'For a new host, or one behind NAT, create an invitation instead.',
+                    'If you are replacing the host, or if the host is behind NAT, create an invitation instead.',
                     `arctic peers invite --replace ${peer.id}`,
                   ),
                   asFullMember('Or delete the service.', `arctic services delete ${id}`),
@@ -301,7 +307,8 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
           text: 'this host is not the entry of any service, so connections that start at this site are not carried.',
           steps: [
             step(
-              "No action is needed on an exit. Test from the service's entry, or create a service that starts here.",
+              "If this host is only an exit, no action is needed, but run your tests from the clients' site. " +
+                'To carry connections that start at this site, create a service with this host as its entry.',
             ),
           ],
         },
@@ -321,7 +328,7 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
             steps: [
               changeService(
                 service,
-                'If that is too low, remove the limit.',
+                'If the bandwidth limit is too low, remove it.',
                 `arctic services update ${service.id} --bandwidth-limit 0`,
               ),
             ],

@@ -25,7 +25,7 @@ const lookAtRules = ({ suspect }: DeviationFacts, effect: string): readonly Step
   suspect === null
     ? [asRoot(`Look for another program's rule that ${effect}.`, 'nft list ruleset; ip rule')]
     : [
-        asRoot('Change the suspected rule so that it does not match this traffic.'),
+        asRoot('Change the suspected firewall or routing rule, so that it no longer matches this traffic.'),
         asOperator('See when the problem began.', 'arctic drift'),
       ];
 
@@ -33,8 +33,11 @@ const lookAtRules = ({ suspect }: DeviationFacts, effect: string): readonly Step
 const ownDrops = ({ suspect, onFailure, keepsSource }: DeviationFacts): readonly Step[] =>
   [
     onFailure === 'reject' &&
-      'With on_failure reject, Arctic itself drops traffic that is redirected by NAT, untracked or signed (TCP-MD5, TCP-AO), and traffic to a network whose interface is down.',
-    keepsSource && "With keep_source, the exit also drops sources outside the entry's client networks.",
+      "If the service is set to 'reject', Arctic itself drops traffic that it cannot carry. This " +
+        'includes traffic that matches a DNAT or notrack rule, TCP-MD5 and TCP-AO connections, and ' +
+        'traffic to a network whose interface is down.',
+    keepsSource &&
+      "Because the service uses --keep-source, the exit also drops packets whose source address is outside the entry's client networks.",
   ].flatMap((text) => (text && suspect === null ? step(text) : []));
 
 /** Traffic that this host has counted on another way than intended. */
@@ -53,13 +56,14 @@ export const TRAFFIC_CONDITIONS: readonly Condition[] = [
     code: 'traffic-dropped',
     // The operator may block this traffic on purpose.
     severity: 'warning',
-    summary: "This host drops a service's traffic before the agent gets it, or after it leaves the tunnel.",
+    summary:
+      "This host drops a service's traffic, usually because of a firewall rule. The drop happens either before the traffic enters Arctic or after it leaves Arctic.",
     symptoms: ['Traffic is not being routed'],
     ...ofOutcome('dropped', (one) => ({
       steps: [
         ...lookAtRules(one, 'drops this traffic'),
         ...ownDrops(one),
-        step('If the block is intended, no action is needed.'),
+        step('If you block this traffic on purpose, no action is needed.'),
       ],
     })),
   },
@@ -79,13 +83,13 @@ export const TRAFFIC_CONDITIONS: readonly Condition[] = [
     code: 'traffic-lingering',
     severity: 'info',
     summary:
-      'Connections that opened before their route existed, or while the service was bypassed, are still unencrypted.',
+      'Some older connections are still unencrypted. They were opened before their route existed, or while the service was down.',
     symptoms: ['Traffic goes past a service'],
     ...ofOutcome('lingering', ({ service_id }, { services }) => ({
       steps: [
         changeService(
           services?.find(({ id }) => id === service_id) ?? { fromHere: false },
-          'These connections stay unencrypted until they close. To cut them off, change on_failure.',
+          "These connections stay unencrypted until they close. To block them now, set the service to 'reject'.",
           `arctic services update ${service_id} --on-failure reject`,
         ),
       ],
@@ -95,12 +99,14 @@ export const TRAFFIC_CONDITIONS: readonly Condition[] = [
     code: 'traffic-exempt',
     severity: 'info',
     summary:
-      'Connections that match a route are bypassed, because they are redirected by NAT, untracked or signed.',
+      'Some connections match a route but are sent unencrypted. Arctic cannot carry them, because they match a DNAT or notrack rule, or because they use TCP-MD5 or TCP-AO.',
     symptoms: ['Traffic goes past a service'],
     ...ofOutcome('exempt', () => ({
       steps: [
         step(
-          'The agent does not carry connections that are redirected by NAT, untracked (notrack) or signed (TCP-MD5, TCP-AO). Exclude them from the route, or change the rule that affects them.',
+          'The agent cannot carry connections that match a DNAT or notrack rule, or that use TCP-MD5 or ' +
+            'TCP-AO. Exclude those connections from the Arctic route, or change the firewall rule so that it ' +
+            'no longer matches them.',
         ),
       ],
     })),
@@ -109,7 +115,9 @@ export const TRAFFIC_CONDITIONS: readonly Condition[] = [
     code: 'traffic-far-side',
     severity: 'warning',
     summary:
-      'No service carries the connections that the remote site opens. This is a warning only if on_failure is reject.',
+      'Connections that the remote site opens are unencrypted, because no service carries that ' +
+      "direction. The severity is 'warning' if the existing service is set to 'reject', and 'info' " +
+      'otherwise.',
     symptoms: ['Traffic goes past a service'],
     ...ofOutcome('far_side', ({ service_id, onFailure }) => ({
       steps: [asFullMember('Create a service for that direction.', `arctic services reverse ${service_id}`)],

@@ -27,38 +27,51 @@ const isDown = (one: UplinkFacts): boolean => one.state === 'down' && !isMissing
 const UDP_PORTS = 'UDP 61000 and 51840';
 const TCP_PORTS = 'TCP 8080 and 61000';
 const openPorts = (ports: string) => (): Step =>
-  step(`Open the agents' ports on the router or firewall of that uplink. The defaults are ${ports}.`);
+  step(`Open Arctic's ports on the uplink's router or firewall. The defaults are ${ports}.`);
 const deviceOf = ({ name }: UplinkFacts): string => shellWord(name.split('@')[0] ?? name);
 
 /** By the reason: the step on the host that has the uplink. */
 const STEPS: Readonly<Partial<Record<string, (device: string) => Step>>> = {
   interface_down: (device) =>
     asRoot("Bring the interface up, by hand or in the host's network manager.", `ip link set ${device} up`),
-  no_carrier: () => step('Check its cable, and the power of its modem or router.'),
-  no_address: (device) => step('Check its DHCP client or its static address.', `ip address show ${device}`),
+  no_carrier: () => step("Check the uplink's cable, and check that its modem or router has power."),
+  no_address: (device) =>
+    step("Check the uplink's DHCP client or static address.", `ip address show ${device}`),
   no_default_route: (device) =>
     asRoot(
-      `Give it a default route with its own metric, or declare it as ${device}@GATEWAY. dhclient does not add a second default route without a metric.`,
+      `Add a default route over ${device} with a unique metric. If you use dhclient, configure a ` +
+        'metric, or it will not add a second default route. Alternatively, name the gateway in the ' +
+        `uplink setting: ${device}@GATEWAY.`,
     ),
   no_route: (device) =>
-    step("Check that it has a route in the peer's address family.", `ip route show table all dev ${device}`),
+    step(
+      'Check that the uplink has a route for the IP version (IPv4 or IPv6) that the peer uses.',
+      `ip route show table all dev ${device}`,
+    ),
   own_filter: (device) =>
     asRoot(`Find the output rule that blocks the agent's packets on ${device}.`, 'nft list ruleset'),
   reverse_filter: (device) =>
     asRoot(
-      `If another uplink has the same address, set rp_filter=2 for ${device}. Otherwise find the reverse path filter in the prerouting rules, and make it loose (firewalld: IPv6_rpfilter).`,
+      `If another uplink has the same address, set rp_filter=2 for ${device}. Otherwise, find the ` +
+        "reverse path filter in your firewall's prerouting rules, and switch it to loose mode. In " +
+        'firewalld, the setting is IPv6_rpfilter.',
       'nft list ruleset',
     ),
   stalled: (device) =>
     step(
-      "Check the modem's signal, or restart the modem. Packets are stuck in the queue.",
+      "Packets are stuck in the interface's transmit queue. Check the modem's signal, or restart the modem.",
       `tc -s qdisc show dev ${device}`,
     ),
   portal: () =>
     step(
-      "Open any http:// page over that uplink, and follow the provider's instructions. The SIM may be out of data.",
+      'The provider redirects traffic to a captive portal, for example because the SIM is out of data. ' +
+        "Open any http:// page over the uplink, and follow the provider's instructions.",
     ),
-  foreign: () => step("Exempt the peer's address from the proxy on that uplink, or correct that address."),
+  foreign: () =>
+    step(
+      "On this uplink, a different server responds at the peer's address. If the uplink has a proxy, " +
+        "exclude the peer's address from it. Otherwise, check that the peer's address is correct.",
+    ),
   filter: openPorts(`${TCP_PORTS}, and ${UDP_PORTS}`),
   size: () =>
     step('Ask the provider to fix the MTU of that uplink, or remove the filter that drops large packets.'),
@@ -74,7 +87,10 @@ function stepsOf(one: UplinkFacts): readonly Step[] {
     ];
   return known
     ? [on(one.peer, known)]
-    : [doctorOn(one.peer), step("If that uplink works, open the agent's ports on it.")];
+    : [
+        doctorOn(one.peer),
+        step("If the peer's uplink works, open Arctic's ports on that uplink's router or firewall."),
+      ];
 }
 
 /** A limited member may change only its own uplinks. */
@@ -99,7 +115,7 @@ export const UPLINK_CONDITIONS: readonly Condition[] = [
   {
     ...common,
     code: 'uplink-missing',
-    summary: 'A configured uplink has no interface on its host.',
+    summary: 'The network interface of a configured uplink does not exist.',
     detect: each(isMissing, (one, label) => ({
       text: `uplink ${label} cannot be used: ${one.reason}.`,
       steps: [
@@ -131,7 +147,7 @@ export const UPLINK_CONDITIONS: readonly Condition[] = [
   {
     ...common,
     code: 'uplink-down',
-    summary: 'An active uplink is down. The message gives the reason, and the fix depends on it.',
+    summary: "An active uplink is down. 'arctic doctor' shows the reason and the matching fix.",
     detect: each(
       (one) => isDown(one) && !one.standby,
       (one, label) => ({ text: `uplink ${label} is down: ${one.reason}.`, steps: stepsOf(one) }),
@@ -149,7 +165,7 @@ export const UPLINK_CONDITIONS: readonly Condition[] = [
   {
     ...common,
     code: 'uplink-standby-down',
-    summary: 'A standby uplink is down, so it could not take over in a failover.',
+    summary: 'A standby uplink is down, so it cannot take over if the active uplinks fail.',
     detect: each(
       (one) => isDown(one) && one.standby,
       (one, label) => ({
@@ -167,7 +183,7 @@ export const UPLINK_CONDITIONS: readonly Condition[] = [
       ({ isLocal, peerId }, label, all) => ({
         text: `the standby uplink ${label} carries traffic, because ${standbyReason(all.filter((one) => one.peerId === peerId))}.`,
         steps: [
-          step('Fix an active uplink. Traffic then moves back automatically.'),
+          step('Fix one of the active uplinks. Traffic then leaves the standby automatically.'),
           isLocal
             ? asOperator(USAGE, 'arctic usage --by uplink')
             : asFullMember(USAGE, `arctic usage --by uplink --peer ${peerId}`),

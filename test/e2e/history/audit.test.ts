@@ -73,7 +73,7 @@ t.test('an auditor loses no change of a partition', { timeout: 300_000 }, async 
   t.match(report, /bandwidth_limit_mbps=10 -- bandwidth limit lost a conflict to the change of .* on sydney/);
   t.match(await audit('verify ./report.csv --against ./all.jsonl'), {
     code: 0,
-    stdout: 'No row of its period is missing',
+    stdout: 'The report includes every event in its time range',
   });
   t.match(
     (await audit('export --format report --peer london')).stdout,

@@ -92,7 +92,7 @@ t.test(
     const told = new RegExp(`${lastOutage} target of service s1 unreachable.*and 49 more`);
     const { stdout } = await run('events', 'list', '--entity', 'flapping');
     t.match(stdout, told);
-    t.match((await run('events', 'list', '--entity', 's50')).stderr, /Recurring events were summarized/);
+    t.match((await run('events', 'list', '--entity', 's50')).stderr, /the log has only a summary of them/);
     for (const path of ['/v1/audit?format=report', '/v1/timeline/export'])
       t.match(await call('GET', path), told);
   },

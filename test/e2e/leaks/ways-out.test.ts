@@ -57,7 +57,7 @@ t.test('destination NAT leads nothing past the guard, and the refusal is reporte
   const undo = await DISTURBANCES['destination NAT'](site, 'entry');
   await sleep(1_000);
   t.same(site.leaks(), []);
-  await t.resolves(shows('entry', 'redirected by NAT, untracked or signed'));
+  await t.resolves(shows('entry', 'matches a DNAT or notrack rule'));
   await undo?.();
   await site.flows();
 });

@@ -57,7 +57,7 @@ for (const release of RELEASES_BEFORE_1_6)
       ])
         t.match(
           await askRelease(...words, '--at', '1ms'),
-          /route 1 of web.*agents older than 1\.6 select.*exit 0$/s,
+          /route 1 of web.*agents older than 1\.6 do not know when.*exit 0$/s,
         );
 
     const withRelease = (...words: string[]) => arctic(programs.released, current, ...words);

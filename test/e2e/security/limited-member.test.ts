@@ -223,7 +223,7 @@ t.test('a limited member', { timeout: 300_000 }, async (t) => {
     await eventually('the others list it', async () =>
       (await callerOf(hq)('GET', '/v1/credentials')).includes(made.client_id),
     );
-    await t.rejects(obtainToken(hq.agent, made.client_id, made.client_secret), /works only there/);
+    await t.rejects(obtainToken(hq.agent, made.client_id, made.client_secret), /works only on that member/);
     for (const other of [hq, shop])
       t.match(await other.agent.request('GET', '/v1/peers', { token }), { status: 401 });
     await t.rejects(

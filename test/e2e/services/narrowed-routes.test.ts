@@ -148,7 +148,10 @@ t.test('a route chooses its traffic', { timeout: 400_000 }, async (t) => {
   await goes('rolled back', onlyFiles);
 
   const plain = await arctic('routes update 2 --service web --protocol any --ports=');
-  t.match(plain.stderr, 'route 2 is now route 4, because it became plain');
+  t.match(
+    plain.stderr,
+    'route 2 is now route 4, because it no longer has any protocol, port or exception filter',
+  );
   await goes('widened', { [`tcp ${FILES} 80`]: 'carried' });
   const hold = (host: string, port: string) => lab.spawn('client', ['python3', '-Sc', HOLD, host, port]);
   const [ssh, web, phone] = [hold(FILES, '22'), hold(FILES, '80'), hold(PHONES, '22')];

@@ -83,7 +83,7 @@ t.test(
 
     const onExit = operate(exit.setup('--name', 'exit', '--join', await rebuild('exit', 'entry')));
     await onExit.accept(SUMMARY, /^Go ahead/);
-    await onExit.answer(/part\sof\sservice\sentry-exit\.[\s\S]*\? Replace the old exit\? \(Y\/n\)/);
+    await onExit.answer(/used\s+by\s+service\s+entry-exit\.[\s\S]*\? Replace the old exit\? \(Y\/n\)/);
     await onExit.accept(/\? Exit of the service\n/, /^none/);
     t.equal(await onExit.leaves(), 0, onExit.screen());
     t.match(onExit.screen(), /^Ready: exit is one of 3 hosts/m);

@@ -41,7 +41,10 @@ async function compare(t: Test, name: string, person: Operator, place: string): 
 async function interrupt(t: Test, person: Operator, key: 'interrupt' | 'close' = 'interrupt'): Promise<void> {
   person.press(key);
   t.equal(await person.leaves(), 1);
-  t.match(person.screen(), /Error: interrupted; nothing more was changed\. 'arctic setup' resumes here\.$/);
+  t.match(
+    person.screen(),
+    /Error: interrupted; nothing more was changed\. To resume from this step, run\s+'arctic setup'\s+again\.$/,
+  );
 }
 
 /** Of one length on every machine, so that lines end where they ended when the screens were written. */
@@ -98,7 +101,7 @@ t.test(
     t.not(script.code, 0);
     t.match(
       script.stderr.replace(/\s+/g, ' '),
-      /license mismatch.* With --restart, setup moves its event log aside/,
+      /license mismatch.* To archive this host's event log and start over, add --restart/,
     );
 
     const person = operate(entry.setup('--join', token, '--no-service'));
@@ -194,7 +197,7 @@ t.test(
     const { token } = JSON.parse((await run('exit', 'peers invite --json')).stdout);
     for (const [member, says] of [
       [token, /exit would refuse this license/],
-      ['10.91.21.1', /no member would trust a new root key/],
+      ['10.91.21.1', /no member would trust a new license/],
     ])
       t.match(await run('entry', `setup --no-unit --yes --restart --customer acme --join ${member}`), {
         code: 2,

@@ -91,7 +91,7 @@ t.test('two bare hosts, by hand at 80x24, with one pasted line', async (t) => {
       oneLine(person.screen()),
       /Failed: service entry-exit does not carry .* Cause: TCP 61000 of exit .* Fix: Open TCP 61000 .* is rejected\. Then run 'arctic setup' again[^.]*\.$/,
     );
-    t.notMatch(person.raw(), /Done|Ready|behind the exit/);
+    t.notMatch(person.raw(), /Done|Ready|could not connect to the server/);
     await lab.exec('exit', ['nft', 'delete table inet site']);
   });
 
@@ -146,7 +146,10 @@ t.test('unattended: what is missing or wrong is named, with exit code 2, and not
       ['--yes', '--customer', 'acme', '--advertise-address', 'a b'],
       /--advertise-address: Enter an IP address/,
     ],
-    [['--yes', '--join', `sec_${'a'.repeat(43)}@10.91.21.1:1`], /refused\. If that host has another address/],
+    [
+      ['--yes', '--join', `sec_${'a'.repeat(43)}@10.91.21.1:1`],
+      /refused\. If the inviting host has a different address/,
+    ],
     [['--yes', '--customer', 'acme', '--license-file', 'x'], /contradict each other/],
   ] as const) {
     rmSync(entry.statePath, { force: true });

@@ -198,5 +198,5 @@ t.test('the exports of two hosts are no broken series, and a concise report has 
   t.match(report, /reason: =CHG-1/);
   t.notMatch(report, /newer Arctic|reconcile\.applied/);
   t.match(independent(join(directory, 'concise.csv')), { status: 0 });
-  t.match(said.concise, { code: 0, stdout: /No row of its period is missing/ });
+  t.match(said.concise, { code: 0, stdout: /The report includes every event in its time range/ });
 });

@@ -109,7 +109,7 @@ t.test("the clients' networks are never guessed from a public uplink or another 
   const empty = await create({});
   const { head } = log;
   for (const [service, body, status, says] of [
-    [id, {}, 400, /route 1 names no source.*--client-cidr/],
+    [id, {}, 400, /route 1 has no source network.*--client-cidr/],
     [far, {}, 400, /--client-cidr/],
     [empty, {}, 400, /has no route/],
     [id, { client_cidrs: ['fd01::/64'] }, 400, /none of its routes matches traffic from fd01::\/64/],

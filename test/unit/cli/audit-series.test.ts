@@ -140,7 +140,7 @@ t.test('exports and reports across a partition', async (t) => {
 
   await t.test('a filter is kept', async (t) => {
     const { stderr } = await good('audit export --after ./deletions.csv --file ./more.jsonl');
-    t.match(stderr, 'is kept: only route.deleted.');
+    t.match(stderr, /uses the same filter as .*: only route.deleted\./);
     t.same(hashesIn('more.jsonl'), [1, 0]);
     await good('audit verify ./deletions.csv ./more.jsonl');
   });
@@ -212,7 +212,7 @@ t.test('exports and reports across a partition', async (t) => {
     t.match(read('2.csv'), /deleted: anywhere -> 10\.20\.0\.0\/24 -- arrived late, 2026-03-02/);
     t.match(await check(report), {
       code: 0,
-      stdout: /without the license.*No row of its period is missing/s,
+      stdout: /without the license.*The report includes every event in its time range/s,
     });
     t.notMatch((await check(report)).stdout, 'not checked');
     t.match(await check(read('admin.csv')), { code: 0, stdout: 'only by cli_' });
@@ -250,7 +250,7 @@ t.test('exports and reports across a partition', async (t) => {
 
   await t.test('a report without a stated period is checked as far as it can be', async (t) => {
     const text = read('plain.csv');
-    t.match(await check(text), { code: 0, stdout: 'not proven complete' });
+    t.match(await check(text), { code: 0, stdout: 'cannot check whether rows are missing' });
     t.match(await check(without(text, '10.30.0.0')), {
       code: 1,
       stdout: /a row is missing: .*route 2 added/,
@@ -263,7 +263,10 @@ t.test('exports and reports across a partition', async (t) => {
       code: 1,
       stdout: /a row is missing: .*route 1 of wéb deleted/,
     });
-    t.match(await check(text, ' --until 5'), { code: 0, stdout: 'No row of its period is missing' });
+    t.match(await check(text, ' --until 5'), {
+      code: 0,
+      stdout: 'The report includes every event in its time range',
+    });
   });
 
   await t.test('a spreadsheet may save the same cells in its own way', async (t) => {
@@ -286,7 +289,11 @@ t.test('exports and reports across a partition', async (t) => {
       'Unicode text': Buffer.from(`\ufeff${saved('\t', '\r\n')}`, 'utf16le'),
       'sorted, with a hint': `sep=,\r${saved(',', '\r', [rows[0] ?? [], ...rows.slice(1).reverse()])}`,
     }))
-      t.match(await check(file), { code: 0, stdout: 'No row of its period is missing' }, name);
+      t.match(
+        await check(file),
+        { code: 0, stdout: 'The report includes every event in its time range' },
+        name,
+      );
     t.match(
       await check(
         saved(

@@ -96,7 +96,7 @@ t.test('history is exported, verified, replayed and compared, live and offline',
     const key = Buffer.from(agent.identity.publicKey).toString('base64');
     const verified = await good('audit', 'verify', at('all.jsonl'), '--root-key', key);
     t.match(verified, /given as a root key[\s\S]*all\.jsonl verifies\.\n$/);
-    t.notMatch(verified, /Not sealed|not proven/);
+    t.notMatch(verified, /Not sealed|could not be verified/);
     const lines = readFileSync(at('all.jsonl'), 'utf8').trimEnd().split('\n');
     const changed = lines
       .map((line) => JSON.parse(line))

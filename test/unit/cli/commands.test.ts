@@ -335,7 +335,7 @@ t.test('removing a peer names the credentials that go with it, and the one that 
   t.equal(done.stdout, `Peer ${OTHER} removed.\nRevoked the credentials created on its host: ${first}\n`);
   t.match(
     done.stderr,
-    `Warning: ${second}, which this command used, was also created on the removed peer's host`,
+    `Warning: the credential that you are using, ${second}, was created on the removed peer`,
   );
   t.same(JSON.parse((await home.run(['peers', 'delete', OTHER, '--yes', '--json'])).stdout), body);
 });

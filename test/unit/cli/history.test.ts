@@ -141,7 +141,7 @@ t.test('a followed tail goes on with a log that was restored and is shorter now'
   const tail = await home.run(['events', 'tail', '-f', '-n', '1', '--json']);
   t.same(streams, ['4711', '302']);
   t.equal(
-    tail.stderr.match(/the log ended before position 4711, which can happen after a restore/g)?.length,
+    tail.stderr.match(/the log ended before position 4711, probably because it was restored/g)?.length,
     1,
   );
 });
@@ -161,7 +161,7 @@ t.test('a followed tail finds its last line in a log that was restored and is lo
   writeConfig(home, [api.url]);
   const tail = await home.run(['events', 'tail', '-f', '-n', '1', '--json']);
   t.same(streams, ['58', '50']);
-  t.match(tail.stderr, /the log was restored, and the last event shown is now at position 50/);
+  t.match(tail.stderr, /the log was restored .* The last printed event is now at position 50/);
 });
 
 t.test('drift --at exits 0 when all matched then', async (t) => {

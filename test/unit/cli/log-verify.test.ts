@@ -44,7 +44,7 @@ t.test('log verify says that a log is whole, or where it is not, why, and what t
 
   const own = await home.run(['log', 'verify'], { env: { DATA_DIR: home.directory } });
   t.equal(own.code, 0, own.stderr);
-  t.match(own.stdout, /verifies: the newest events.*\n24 events; --full/);
+  t.match(own.stdout, /verifies: the newest events.*\n24 events are in the log\. .* --full/);
 
   const db = new Database(path);
   db.exec(

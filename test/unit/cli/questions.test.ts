@@ -203,7 +203,7 @@ Incidents
       writeFileSync(at('report.csv'), text);
       return run('audit verify ./report.csv --against ./all.jsonl');
     };
-    t.match(await verify(report), { code: 0, stdout: /has (\d+) rows for the \1 events/ });
+    t.match(await verify(report), { code: 0, stdout: /has (\d+) rows\. The export .* has \1 events/ });
     t.equal((await verify(read('early.csv'))).code, 0, 'a name given later does not outdate a report');
     t.match(await verify(report.replace('"network-team"', '"sydney-admin"')), {
       code: 1,

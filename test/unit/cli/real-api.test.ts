@@ -171,6 +171,6 @@ t.test('a license that would stop members asks first, and names them', async (t)
   const shorter = await home.run(['license', 'install', file]);
   t.match(shorter, {
     code: 2,
-    stderr: /expires on .* The current license expires on .*cannot be reinstalled/,
+    stderr: /expires on .* The current license expires on .*cannot switch back to it/,
   });
 });

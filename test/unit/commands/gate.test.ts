@@ -54,7 +54,10 @@ t.test("a limited member has no full member's rights, and shares no credential w
   t.match([full(HQ), full(SHOP)], [ALLOWED, /^host-3 is a limited member and may not/]);
   const answersAt = (host: typeof HQ) =>
     views.credentials.list().map((one) => misplacedCredential(views, host, one)?.message ?? 'allowed');
-  t.match(answersAt(SECOND), [ALLOWED, /created on the limited member host-3, and works only there/]);
+  t.match(answersAt(SECOND), [
+    ALLOWED,
+    /created on the limited member host-3, and works only on that member/,
+  ]);
   t.match(answersAt(SHOP), [/^host-3 is a limited member and accepts only its own/, ALLOWED]);
 });
 
@@ -63,8 +66,8 @@ t.test('a rewind locks a credential out by its id, or by the peer that made it',
   const answerWith = (out: string) =>
     answerTo(() => credentials.map((one) => refuseLockedOut({ locksOut: (id) => id === out }, one)));
   t.match([id('cli', 1), SECOND, HQ].map(answerWith), [
-    /cluster rewind' discarded/,
-    /cluster rewind' discarded/,
+    /A rewind does not restore such a credential/,
+    /A rewind does not restore such a credential/,
     ALLOWED,
   ]);
 });

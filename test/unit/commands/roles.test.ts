@@ -73,7 +73,7 @@ t.test('a role or reach is written only when it changes, or when the limit is du
       what,
     );
   t.throws(() => changeRole(asIs, SECOND, { reach: REACH }), {
-    message: /only a limited member has a reach/,
+    message: /'reach' setting .* applies only to a limited member/,
     details: [{ pointer: '/reach' }],
   });
   t.match(

@@ -104,10 +104,13 @@ t.test('the verdict', async (t) => {
     /^no_gain: .* uploads are slower \(10 Mbit\/s against 900\)\. The service's bandwidth limit was the bottleneck\.$/,
   );
   t.match(judged([at(4_000, 'cpu'), at(3_900, 'bytes')]), /the CPU of the entry or exit, not the link/);
-  t.match(judged([at(2), at(400, 'bytes')]), /^faster: .*The data limit ended a transfer early/);
+  t.match(
+    judged([at(2), at(400, 'bytes')]),
+    /^faster: .*A transfer ended early because it reached the test's data limit/,
+  );
   t.equal(
     judged([at(2), { error: 'the port \u001b[2Jis closed' }]),
-    'unknown: The gain is unknown. Both transfers with Arctic failed: the port ?[2Jis closed.',
+    'unknown: The speedup could not be measured. Both transfers with Arctic failed: the port ?[2Jis closed.',
   );
   t.match(
     judged([at(2), at(2)], [{ error: 'stalled' }, at(30)]),

@@ -203,7 +203,7 @@ t.test(
     t.equal(status, 0, stderr);
     t.match(stdout, /^not done {2}systemctl restart arctic\.service$/m);
     t.equal(
-      stderr.match(/'systemctl restart arctic' applies the change/g)?.length,
+      stderr.match(/To apply the change, run 'systemctl restart arctic'/g)?.length,
       1,
       'only where something was changed',
     );

@@ -28,7 +28,7 @@ t.test('the step names the address that clients reach, in the family of each net
   ]);
   t.match(
     clientStep(site('eth1', LAN), 'beside', { destinations }).join(' '),
-    /no local network of the same IP version as fd02::\/64/,
+    /next hop for fd02::\/64, because this host has no LAN address/,
   );
   t.same(commands(clientStep(site('eth1', LAN), 'self', { destinations })), []);
 });

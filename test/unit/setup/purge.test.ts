@@ -63,7 +63,11 @@ t.test("other programs' files stay, also under names that Arctic uses", async (t
     ...below('etc/ssl', ['api.key', 'peer.key', 'license.json', 'trust-roots/ca.pem']),
   ];
   const { purge, left } = await installed(t, 'srv/data', 'etc/ssl', foreign);
-  t.match(await purge(), { code: 0, stdout: /^kept .*srv\/data$/m, stderr: /holds other files/ });
+  t.match(await purge(), {
+    code: 0,
+    stdout: /^kept .*srv\/data$/m,
+    stderr: /contains files that do not belong to Arctic/,
+  });
   t.strictSame(left(), foreign.sort());
 });
 

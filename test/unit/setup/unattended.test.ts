@@ -108,7 +108,7 @@ t.test('each answer in the summary has flags that give the same plan', async (t)
 t.test('flags that contradict each other are refused', async (t) => {
   for (const [flags, fault] of [
     [{ tls: false, 'tls-self-signed': true }, /--no-tls and --tls-self-signed contradict/],
-    [{ 'next-role': 'full', 'next-reach': '10.0.0.0/8' }, /a reach applies only to a limited member/],
+    [{ 'next-role': 'full', 'next-reach': '10.0.0.0/8' }, /this flag applies only to a limited member/],
     [{ 'next-role': 'limited', closed: false }, /needs --closed/],
     [{ 'next-reach': '10.0.0.1/8' }, /--next-reach: .* host bits/],
     [{ 'max-nodes': '0' }, /--max-nodes: it must be 1 or more/],
@@ -128,7 +128,7 @@ t.test('a token comes from a file or stdin, and a refusal shows none of the text
   await t.rejects(fromStdin('\n'), /^stdin is empty/);
   for (const text of ['hunter2', token.slice(4), token.replace('aa', 'a'), `${token}\n${token}\n`])
     await t.rejects(fromStdin(text), {
-      message: /^stdin does not contain exactly one complete invitation; 'arctic/,
+      message: /^stdin does not contain exactly one complete invitation\. To get/,
     });
   const path = join(directory, 'token');
   const fromFile = () => readTokenFile({ readAll: async () => '' }, path);
