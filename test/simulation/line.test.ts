@@ -224,6 +224,13 @@ for (const [name, line] of Object.entries({ dsl: DSL, shallow: SHALLOW, policed:
   );
 }
 
+for (const searchesUntil of [0.25, 0.5])
+  scene(
+    `a TCP link whose search loss has ended after ${searchesUntil} s searches again`,
+    { down: 50, rtt: 100, loss: 5, way: 'tcp', searchesUntil, seconds: 4 },
+    ({ use }) => ({ 'the first seconds fill half of the line': use > 0.5 }),
+  );
+
 t.test('a line that jumps and pauses carries nearly as much as under BBR, with half its delay', async (t) => {
   const rates: number[] = [];
   for (let seed = FIRST; seed < FIRST + COUNT / 4; seed += 1) {

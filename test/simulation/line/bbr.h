@@ -34,6 +34,10 @@ class Bbr {
     full_ = 0;
     stalled_rounds_ = rounds_ = 0;
   }
+  // As Linux does when losses keep three rounds from growing.
+  void EndSearch() {
+    if (searches()) mode_ = Mode::kDrain, stalled_rounds_ = 3;
+  }
   bool searches() const { return mode_ == Mode::kStartup; }
   // Bytes a microsecond, like `cap`.
   double bandwidth() const { return *std::max_element(best_.begin(), best_.end()); }

@@ -16,7 +16,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
     keeps: ['use', '>', 0.808],
   },
   'the target holds three packets more': {
-    code: ['model.cc', '3 * PacketTime()', '0'],
+    code: ['model.cc', '8) + 3 * PacketTime()', '8)'],
     line: 'seed=8 down=8.61 up=1.72 rtt=15.8 flows=1 seconds=30 queue=506 loss=2.23 burst=1 agents=3 apart=2 from=12',
     keeps: ['least', '>', 0.717],
   },
@@ -86,7 +86,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
     keeps: ['use', '>', 0.796],
   },
   'a short queue ends a dip': {
-    code: ['model.cc', 'delay_.queue() < Target() ? usual_.After(rate_) : rate_', 'rate_'],
+    code: ['model.cc', 'delay_.queue() < Aim() ? usual_.After(rate_) : rate_', 'rate_'],
     line: 'seed=47 down=6 rtt=91 queue=100 seconds=25 downCapacity=902:1,900:0,30:.1,217:1',
     keeps: ['use', '>', 0.727],
   },

@@ -122,6 +122,7 @@ void Run(const Words& given) {
   const int64_t rest_from = kBegin + given.Time("restFrom"), rest_until = kBegin + given.Time("restUntil");
   const int64_t kcp_from = direct ? kBegin + given.Time("kcpAt", 1e6) : begin;
   const int64_t calls_from = std::max(from, kBegin + 3 * kSecond);
+  const int64_t searches_until = kBegin + given.Time("searchesUntil", 1e6);
   std::vector<double> calls;
   double called = 0, others_before = 0, traced = 0, others_traced = 0;
   for (; now < end; now += kStepUs) {
@@ -144,6 +145,7 @@ void Run(const Words& given) {
       for (Bbr& bbr : bbrs[way]) {
         bbr.sending = sending && now >= begin && now < kcp_from;
         bbr.replaced = trimmed;
+        if (now == searches_until) bbr.EndSearch();
         bbr.Step();
         ends[way].wire += std::exchange(bbr.wire, 0);
         ends[1 - way].received += std::exchange(bbr.received, 0);

@@ -1,5 +1,7 @@
 #include "pacing.h"
 
+#include <cmath>
+
 namespace arctic::relay {
 namespace {
 
@@ -109,8 +111,9 @@ void Pacing::Divide(Group* group, int64_t period_us) {
     const double part = part_of(sender);
     const double payload = left * part * sender.path.mss / static_cast<double>(sender.path.mss + kSegmentOverhead);
     CapRate(sender.link, allowance.binding ? std::max<uint64_t>(static_cast<uint64_t>(payload), sender.path.mss) : 0);
-    const bool may_grow = allowance.binding && allowance.has_room;
-    Hasten(sender, may_grow ? kBelowCap * payload * (1 - allowance.own_loss.value_or(0)) : kBelowShare * known * weight * part);
+    // The line's own loss can end BBR's search at any rate, so that search lasts until the model has found a limit.
+    const double room = allowance.binding ? kBelowCap * payload * (1 - allowance.own_loss.value_or(0)) : HUGE_VAL;
+    Hasten(sender, allowance.has_room ? room : kBelowShare * known * weight * part);
   }
 }
 
