@@ -46,7 +46,9 @@ void LineReports::Send() {
     // A host that only receives over TCP has no model, but its CPU may be the limit.
     if (view.at == 0) view.base_rtt_us = link->congestion.least_rtt_us;
     if ((view.at == 0 && view.base_rtt_us < kLongPathUs) || link->dead || links_.IsBackedUp(link)) continue;
-    if (!path->counters->reported.Due(now, kEveryUs * 9 / 10)) continue;
+    // Beside small exchanges the reports would be a good part of all bytes. The peer believes one for 3 s.
+    const bool is_full = (view.flags & (line::View::kFull | line::View::kCpuBound)) != 0;
+    if (!path->counters->reported.Due(now, kEveryUs * (is_full ? 9 : 19) / 10)) continue;
     uint8_t payload[kLineLength];
     EncodeLine(view, payload);
     links_.Append(link, FrameType::kLine, payload, sizeof payload);
