@@ -110,7 +110,7 @@ Ack DecodeBriefAck(SegmentHeader* segment, uint64_t next, uint64_t known_bytes) 
   ack.largest = next - (static_cast<uint32_t>(next) - segment->number);
   ack.received = ack.largest - std::min<uint64_t>(segment->window, ack.largest);
   const auto grown = static_cast<int32_t>(segment->conversation - static_cast<uint32_t>(known_bytes));
-  ack.received_bytes = static_cast<uint64_t>(std::max<int64_t>(static_cast<int64_t>(known_bytes) + grown, 0));
+  ack.received_bytes = known_bytes + static_cast<uint64_t>(int64_t{grown});
   ack.words = 1;
   ack.bits[0] = segment->time >> kBriefBits;
   segment->time &= UINT16_MAX;

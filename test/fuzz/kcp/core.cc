@@ -351,7 +351,7 @@ void TestHostile(uint64_t seed) {
     while (used + kSegmentHeader < kMostText && random() % 4 != 0) {
       SegmentHeader segment;
       segment.conversation = static_cast<uint32_t>(random() % 6);
-      segment.command = static_cast<Command>(81 + random() % 7);
+      segment.command = static_cast<Command>(81 + random() % 8);
       segment.window = static_cast<uint16_t>(random());
       segment.time = static_cast<uint32_t>(random());
       segment.number = random() % 8 == 0 ? static_cast<uint32_t>(random()) : static_cast<uint32_t>(random() % 2000);

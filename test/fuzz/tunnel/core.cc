@@ -401,8 +401,11 @@ void FuzzSnapshot() {
   Put32(&bytes, 3);
   Put32(&bytes, 1000000);
   Put32(&bytes, 0);
+  Put32(&bytes, 3);
+  bytes.insert(bytes.end(), {2, 1});
   std::shared_ptr<const Table> table;
   Require(builder.Build(bytes.data(), bytes.size(), &table) == 0, "a sound snapshot is taken");
+  Require(table->treatments.at(3).avoids_standby, "with its treatments");
   SendKey* before = table->peers[0].send.get();
   before->counters[0]->Release(before->counters[0]->Reserve(99));
   Require(builder.Build(bytes.data(), bytes.size(), &table) == 0 && table->peers[0].send->sent() == 99,

@@ -28,6 +28,7 @@ export type HostCall =
       readonly resumes?: boolean;
       readonly paths?: boolean;
       readonly rests?: boolean;
+      readonly briefAcks?: boolean;
     }
   | { readonly verb: 'retire'; readonly sessionId: string; readonly reason: 'renewed' | 'removed' }
   | { readonly verb: 'stats' }

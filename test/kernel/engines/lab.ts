@@ -286,6 +286,7 @@ export async function startLab(
       resumes,
       paths: twoLines,
       rests: twoLines,
+      briefAcks: resumes,
     });
     await right?.call({
       verb: 'session',
@@ -296,6 +297,7 @@ export async function startLab(
       resumes,
       paths: twoLines,
       rests: twoLines,
+      briefAcks: resumes,
     });
     return sessionId;
   }

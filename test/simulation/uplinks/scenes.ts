@@ -5,6 +5,7 @@ import { createBuilder } from '../../fuzz/relay/build.ts';
 
 type Load = Record<'both' | 'better' | 'sum' | 'echo' | 'betterEcho', number>;
 type Death = Record<'pause' | 'bytesBefore' | 'bytesAfter' | 'activeMbit' | 'leastMbit', number>;
+type Barred = Record<'received' | 'echoes' | 'bytesAfter' | 'receivedLater', number>;
 
 const ADDS_UP = {
   'has 0.95 of the better line': ({ both, better }: Load) => both >= 0.95 * better,
@@ -54,5 +55,11 @@ export function judgePairs(first: number, count: number): void {
       pause < (leastMbit < 1 ? 4_000 : 1_000),
     'it carries nothing in the gaps': ({ bytesBefore, activeMbit }) => bytesBefore < 2_000 || activeMbit < 1,
     'it is left within 2 s': ({ bytesAfter }) => bytesAfter < 1_000,
+  });
+  scene<Barred>('the active line dies under a download that avoids the standby', 'barred', {
+    'the terminal goes on': ({ echoes }) => echoes > 15,
+    'the standby carries only the terminal': ({ received, echoes, bytesAfter }) =>
+      received === 0 && bytesAfter < 5_000 + 1_000 * echoes,
+    'the download continues when the line returns': ({ receivedLater }) => receivedLater > 100_000,
   });
 }

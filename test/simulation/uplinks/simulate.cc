@@ -105,6 +105,24 @@ void Kill(std::vector<Uplink> pair, bool standby) {
          site.BytesOn(1) - returned, 8 * pair[0].down.rate, 8 * std::min(pair[0].down.rate, pair[1].down.rate));
 }
 
+// The active line dies for six seconds, under a terminal and a download that avoids the standby.
+void Bar(std::vector<Uplink> pair) {
+  const int64_t from = pair[0].dead_from = static_cast<int64_t>(Between(4, 6) * kSecond);
+  const int64_t until = pair[0].dead_until = from + 6 * kSecond;
+  pair[1].standby = true;
+  Site site(pair, dice());
+  site.typing = site.downloads_avoid_standby = true;
+  site.RunUntil(2 * kSecond);
+  site.Download(kEndless);
+  site.RunUntil(from);
+  const uint64_t before = site.received;
+  const size_t echoes = site.echoes.size();
+  site.RunUntil(until);
+  printf(R"({"received":%lu,"echoes":%zu,"bytesAfter":%lu,)", site.received - before, site.echoes.size() - echoes, site.BytesOn(1));
+  site.RunUntil(until + 3 * kSecond);
+  printf(R"("receivedLater":%lu})", site.received - before);
+}
+
 }  // namespace
 
 int main(int count, char** words) {
@@ -112,13 +130,15 @@ int main(int count, char** words) {
   const std::string scene = words[1];
   const uint64_t seed = strtoull(words[2], nullptr, 10);
   dice.seed(seed);
-  std::vector<Uplink> pair = Pair(seed, scene == "death" || scene == "standby" ? 100 : 600);
+  std::vector<Uplink> pair = Pair(seed, scene == "death" || scene == "standby" || scene == "barred" ? 100 : 600);
   if (scene == "throttle") {
     WireSettings& down = pair[dice() % 2].down;
     down.steps = {{static_cast<int64_t>(Between(4, 8) * kSecond), 1}, {100 * kSecond, 0.05 / down.rate}};
   }
   if (scene == "death" || scene == "standby") {
     Kill(pair, scene == "standby");
+  } else if (scene == "barred") {
+    Bar(pair);
   } else if (scene == "objects") {
     const double both = Fetch(pair);
     printf(R"({"both":%.0f,"better":%.0f})", both, std::min(Fetch({pair[0]}), Fetch({pair[1]})));

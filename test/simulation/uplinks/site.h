@@ -74,7 +74,7 @@ class Site {
 
   int64_t now = 0, pause = 0;
   uint64_t received = 0, wanted = 0;
-  bool typing = false;
+  bool typing = false, downloads_avoid_standby = false;
   std::vector<double> echoes;
 
  private:
@@ -105,6 +105,7 @@ class Site {
       } else if (stream->conversation == terminal_->conversation) {
         bundles_[1]->Write(stream, buffer_, got);
       } else if (end == 1) {
+        stream->avoids_standby = downloads_avoid_standby;
         sources_.push_back(stream);
       } else {
         for (size_t at = 0; at < got; at += 1) {
