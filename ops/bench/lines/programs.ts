@@ -23,11 +23,18 @@ import { call, type Figures, upload, type Work } from './works.ts';
 /** A longer transfer is stopped, and its time is extrapolated. */
 const MAX_SECONDS = 12;
 const SHORT_REQUESTS = 5;
+/** The CPU time for each byte, relative to Arctic's, as the work `cost` measures it. */
+const RELATIVE_CPU: Readonly<Record<string, number>> = {
+  cubic: 0.6,
+  bbr: 0.6,
+  'bbr-tuned': 0.6,
+  wireguard: 1.6,
+};
 
 /** One slot is the CPU time of 100 Mbit/s through Arctic. CUBIC leaves a lossy link nearly empty, so it needs none. */
 function slotsAt({ way, link }: Sites, mbit = link.rateMbit): number {
   if (['cubic', 'wireguard'].includes(way) && (link.lossPercent ?? 0) >= 0.5) return 0;
-  return (mbit / 100) * (way === 'cubic' || way.startsWith('bbr') ? 0.6 : 1);
+  return (mbit / 100) * (RELATIVE_CPU[way] ?? 1);
 }
 
 const work = (title: string, server: Server, run: Work['run']): Work => ({
