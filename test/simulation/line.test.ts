@@ -58,6 +58,12 @@ scene('a line with jitter keeps a longer queue', { ...DSL, jitter: 8, from: 5 },
   'and stays full': use > 0.98,
 }));
 
+scene(
+  'an agent that needs a longer queue does not starve one that needs little',
+  { ...DSL, agents: 2, apart: 4, othersJitter: 8, from: 15, seconds: 35 },
+  ({ rates }) => ({ 'each has a quarter of the line': Math.min(...rates) > 7.5 }),
+);
+
 t.test('small exchanges cost few bytes', async (t) => {
   // Two segments of TCP with timestamps, which acknowledge each other.
   const direct = 2 * (52 + 64);

@@ -56,7 +56,7 @@ void Model::Report(int64_t now_us, const Feedback& feedback) {
   if (feedback.backlogged && (!feedback.presumed || full_reports_ == kFullReports)) full_at_ = now_us;
   if (feedback.backlogged && !searching()) usual_.Note(rate_, passed);
   if (feedback.backlogged && !searching() && feedback.rtt_us > 0 && !rivals_.Recovers(sent_at, delay_.rtt())) {
-    reserve_.Note({feedback.rtt_us, PacketTime(), passed, delay_.queue() < OwnAim() / 8});
+    reserve_.Note({feedback.rtt_us, PacketTime(), passed, rate_, delay_.queue() < OwnAim() / 8});
   }
   if (!outage) {
     loss_.Tally(feedback);

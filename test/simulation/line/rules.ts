@@ -20,6 +20,16 @@ export const RULES: Readonly<Record<string, Rule>> = {
     line: 'seed=8 down=8.61 up=1.72 rtt=15.8 flows=1 seconds=30 queue=506 loss=2.23 burst=1 agents=3 apart=2 from=12',
     keeps: ['least', '>', 0.717],
   },
+  'a steady line gets a short queue': {
+    code: ['model.cc', 'trims_ || searching()) return OwnTarget()', 'true) return OwnTarget()'],
+    line: 'seed=1 down=30 rtt=30 queue=200 seconds=10',
+    keeps: ['median', '<', 8],
+  },
+  'a sender that loses rate returns to the usual queue': {
+    code: ['reserve.h', 'rate_ < kKept * top_', 'false'],
+    line: 'seed=1 down=30 rtt=30 queue=200 agents=2 apart=4 othersJitter=8 from=15 seconds=30',
+    keeps: ['least', '>', 0.5],
+  },
   'a short buffer stays half empty': {
     code: ['model.cc', 'if (alarm) buffer_', 'if (false) buffer_'],
     line: 'seed=18 down=2.29 up=0.5 rtt=159 flows=1 seconds=25 queue=31.4 jitter=7.33',

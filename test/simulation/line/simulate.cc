@@ -95,11 +95,16 @@ void Run(const Words& given) {
   const auto seed = static_cast<uint64_t>(given("seed", 1));
   const WireSettings down = WireOf(given, "down"), up = WireOf(given, "up");
   Wire there(down, seed), back(up, seed + 1);
+  // The other agents' own way back, as from sites with a mobile line.
+  WireSettings restless = up;
+  restless.jitter = given("othersJitter") * 1000;
+  Wire others_back(restless, seed + 2);
   int64_t now = 0;
   std::deque<Pair> pairs;
   std::deque<Cubic> cubics;
   for (int agent = 0; agent < given("agents", 1); agent += 1) {
-    pairs.emplace_back(&now, &there, &back, static_cast<int64_t>(given("rtt") * 1000), seed * 77'777 + agent * 3000);
+    Wire* way_back = agent > 0 && restless.jitter > 0 ? &others_back : &back;
+    pairs.emplace_back(&now, &there, way_back, static_cast<int64_t>(given("rtt") * 1000), seed * 77'777 + agent * 3000);
     pairs.back().stall_us = static_cast<uint64_t>(given("stall") * 1000);
   }
   for (int cubic = 0; cubic < given("cubics"); cubic += 1) cubics.emplace_back(&now, &there, &back);
@@ -128,6 +133,7 @@ void Run(const Words& given) {
   for (; now < end; now += kStepUs) {
     there.Deliver(now);
     back.Deliver(now);
+    others_back.Deliver(now);
     const bool sending = now > kBegin && (now < rest_from || now >= rest_until);
     for (size_t agent = 0; agent < pairs.size(); agent += 1) {
       Pair& pair = pairs[agent];
