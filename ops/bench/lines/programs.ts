@@ -77,8 +77,9 @@ const timed = (
       process.stderr.write(`${title} failed: ${stderr}${stdout}\n`);
       return { 'time, s': Infinity, extrapolated: 0, errors: 1 };
     }
-    // The rate of the second half leaves out the handshakes.
-    const rest = last >= bytes ? 0 : ((bytes - last) / Math.max(0, last - half)) * (MAX_SECONDS / 2);
+    // The first half includes the handshakes, and either half can contain a long timeout. The better half sets the rate.
+    const rate = Math.max(half, last - half) / (MAX_SECONDS / 2);
+    const rest = Math.max(0, bytes - last) / rate;
     return { 'time, s': MAX_SECONDS + rest, extrapolated: 1, errors: 0 };
   });
 
