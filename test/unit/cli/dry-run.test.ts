@@ -186,7 +186,7 @@ t.test('an older agent makes no change for --dry-run, and every change without i
     home.run(['routes', 'delete', '1', '--service', service, flag], {
       env: { ARCTIC_URL: api.url, ARCTIC_TOKEN: 'token' },
     });
-  t.match(await run('--dry-run'), { code: 1, stderr: /needs v1\.8\.0 or later .* Nothing was changed/ });
+  t.match(await run('--dry-run'), { code: 1, stderr: /needs v1\.8\.0 or later, .* Nothing was changed/ });
   t.notOk(api.asked.some((one) => one.path === path));
   t.match(await run('--yes'), { code: 0, stdout: /deleted/, stderr: /^$/ });
 });
