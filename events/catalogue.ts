@@ -437,6 +437,18 @@ export const CATALOGUE = {
     ServiceUnreachable,
     "The tunnel of a service is down. The service's TCP traffic is still carried.",
   ),
+  'service.standby_only': row(
+    'local',
+    1,
+    ServiceUnreachable,
+    'This host rejects the traffic of a service with `--no-standby`, because only a standby uplink works.',
+  ),
+  'service.tunnel_standby_only': row(
+    'local',
+    1,
+    ServiceUnreachable,
+    "The tunnel of a service with `--no-standby` works only over a standby uplink. The service's TCP traffic is still carried.",
+  ),
   'service.tunnel_up': row('local', 1, ServiceReachable, 'Non-TCP traffic of a service is carried again.'),
   'service.exit_changed': row(
     'local',

@@ -6,7 +6,7 @@ import type { Protocol } from './net/route-choice.ts';
  * - `unencrypted`: it goes directly, or leaves a hub that carried it on.
  * - `unguarded`: it is still carried, but no longer with `reject` all the way.
  * - `moved`: it takes another exit.
- * - `failover`: only its fallback exits or its `on_failure` differ.
+ * - `failover`: only its fallback exits, its `on_failure` or its use of standby uplinks differ.
  */
 export const EFFECT_KINDS = ['unencrypted', 'unguarded', 'refused', 'moved', 'carried', 'failover'] as const;
 export type EffectKind = (typeof EFFECT_KINDS)[number];
@@ -24,6 +24,7 @@ export interface Hop {
   /** In order of preference; empty for a stopped service. */
   readonly exits: readonly Named[];
   readonly on_failure: 'direct' | 'reject';
+  readonly use_standby?: false;
 }
 
 /** The handling of new traffic while all hosts work. Each hop after the first is a service of a hub. */

@@ -41,6 +41,7 @@ const serviceOf = (
   target_peer_id: idOf(settings.target_peer) as PeerId,
   fallback_peer_ids: (settings.fallback_peers ?? []).map(idOf) as PeerId[],
   on_failure: settings.on_failure,
+  use_standby: settings.use_standby,
   routes,
 });
 

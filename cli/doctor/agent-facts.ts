@@ -190,6 +190,7 @@ export async function askAgent(
             name: show(row, 'name'),
             fromHere: row.source_peer_id === self,
             isLocked: row.locked === true,
+            avoidsStandby: row.use_standby === false,
             toHere: namedExits(row).some((exit) => exit === self),
             keepingExits: keepingExitsOf(row).filter(({ id }) => row.source_peer_id === self || id === self),
             bypassable: row.source_peer_id === self && row.on_failure !== 'reject',

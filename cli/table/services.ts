@@ -61,10 +61,12 @@ export const SERVICES: Group = {
         {
           title: 'FLAGS column',
           rows: [
+            ['C', 'The service has the class high or low.'],
             ['F', 'The service has fallback exits.'],
             ['I', 'The service has its own network interface.'],
             ['K', "Servers see each client's own address (--keep-source)."],
             ['L', 'The service is locked, so only full members can change it.'],
+            ['N', 'The service never uses a standby uplink (--no-standby).'],
             ['T', "Servers see each client's own address, for TCP only (--fully-transparent)."],
             ['Q', 'The service has a bandwidth limit.'],
           ],
@@ -166,7 +168,7 @@ export const SERVICES: Group = {
       description:
         "A service carries connections that start at its entry's site. The reverse service carries " +
         "connections that start at the exit's site, such as incoming VoIP. The reverse service gets the " +
-        'same transport, bandwidth limit, client address settings and failure policy as the original ' +
+        'same transport, bandwidth limit, class, standby rule, client address settings and failure policy as the original ' +
         'service. Each route is copied with its source and destination swapped, and without its port ' +
         'filter. If you add routes to the original service later, run the command again to copy them.',
       args: [SERVICE],

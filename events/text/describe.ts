@@ -249,6 +249,10 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'service.unreachable': (d, entity, name) => `target of service ${name(entity)} unreachable: ${d.reason}`,
   'service.reachable': (_, entity, name) => `target of service ${name(entity)} reachable again`,
   'service.tunnel_down': (d, entity, name) => `tunnel of service ${name(entity)} down: ${d.reason}`,
+  'service.standby_only': (d, entity, name) =>
+    `service ${name(entity)} waits for an active uplink: ${d.reason}`,
+  'service.tunnel_standby_only': (d, entity, name) =>
+    `tunnel of service ${name(entity)} waits for an active uplink: ${d.reason}`,
   'service.tunnel_up': (_, entity, name) => `tunnel of service ${name(entity)} up again`,
   'service.exit_changed': (d, entity, name) =>
     `${d.plane === 'tcp' ? 'TCP' : 'non-TCP traffic'} of service ${name(entity)} switched to exit ${name(d.peer_id)}${d.reason === null ? '' : `: ${d.reason}`}`,

@@ -46,9 +46,14 @@ export function subjectText(change: FateChange): string {
   return `${flowsText(change)} at ${change.entry.name}${except}`;
 }
 
-function hopText({ service, exits: [exit, ...fallbacks], on_failure }: Hop): string {
-  const standby = fallbacks.length === 0 ? [] : [`fallback ${fallbacks.map(({ name }) => name).join(', ')}`];
-  return `to ${exit?.name} (${[service.name, ...(on_failure === 'reject' ? ['reject'] : []), ...standby].join(', ')})`;
+function hopText({ service, exits: [exit, ...fallbacks], on_failure, use_standby }: Hop): string {
+  const parts = [
+    service.name,
+    ...(on_failure === 'reject' ? ['reject'] : []),
+    ...(use_standby === false ? ['no standby'] : []),
+    ...(fallbacks.length === 0 ? [] : [`fallback ${fallbacks.map(({ name }) => name).join(', ')}`]),
+  ];
+  return `to ${exit?.name} (${parts.join(', ')})`;
 }
 
 /** `to hub (east-hub), then to west (hub-west, reject)`. */
@@ -60,11 +65,28 @@ export function fateText({ outcome, hops }: Fate): string {
   return [...hops.slice(0, -1).map(hopText), refusal].join(', then ');
 }
 
-/** Counts the changes of each kind that are not shown, and says if the search was ended. */
+const avoidsStandby = ({ hops }: Fate): boolean => hops.some(({ use_standby }) => use_standby === false);
+
+function standbyLines(changes: readonly FateChange[]): readonly string[] {
+  const turned = changes.filter(
+    ({ before, after }) => after.outcome === 'carried' && avoidsStandby(before) !== avoidsStandby(after),
+  );
+  return [
+    ...(turned.some(({ after }) => avoidsStandby(after))
+      ? ["Traffic with 'no standby' will be rejected while only a standby uplink works."]
+      : []),
+    ...(turned.some(({ before }) => avoidsStandby(before))
+      ? ["Traffic that loses 'no standby' may use standby uplinks, which may be metered."]
+      : []),
+  ];
+}
+
+/** The notes below the list: on standby uplinks, on the changes that are not shown, and on a search that was ended. */
 export function restLines({ counts, complete }: Effect, shown: readonly FateChange[]): readonly string[] {
   const rest = Object.entries(EFFECT_WORDS).flatMap(([kind, word]) => {
     const more = counts[kind as EffectKind] - shown.filter((one) => one.kind === kind).length;
     return more > 0 ? `${more} more: ${word}` : [];
   });
-  return complete ? rest : [...rest, 'The list is incomplete, because too many routes overlap.'];
+  const ended = complete ? [] : ['The list is incomplete, because too many routes overlap.'];
+  return [...rest, ...ended, ...standbyLines(shown)];
 }

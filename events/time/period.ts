@@ -8,6 +8,7 @@ import { utcText } from './moment.ts';
 export const CAUSES = {
   exit_down: 'exit down',
   tunnel_blocked: 'tunnel blocked',
+  standby_only: 'only a standby uplink works',
   exit_removed: 'no exit is a member',
   entry_removed: 'the entry is not a member',
   license_suspended: 'license suspended',

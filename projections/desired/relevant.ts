@@ -16,7 +16,7 @@ export interface Members {
 }
 export type Ends = Pick<
   ServiceView,
-  'source_peer_id' | 'target_peer_id' | 'fallback_peer_ids' | 'on_failure'
+  'source_peer_id' | 'target_peer_id' | 'fallback_peer_ids' | 'on_failure' | 'use_standby'
 >;
 
 const isMember = (views: Members, peer: PeerId): boolean => views.peers.get(peer)?.membership === 'member';

@@ -69,11 +69,12 @@ const refuses = (rule: Rule, hubs: number): boolean =>
 function fateOf(rules: readonly Rule[]): Fate {
   return {
     outcome: rules.length === 0 ? 'direct' : rules.some(refuses) ? 'refused' : 'carried',
-    hops: rules.map(({ route, service: { service, exits, on_failure } }) => ({
+    hops: rules.map(({ route, service: { service, exits, on_failure, use_standby } }) => ({
       service,
       route: route.id,
       exits,
       on_failure,
+      ...(use_standby === false && { use_standby }),
     })),
   };
 }

@@ -6,7 +6,9 @@ const pathOf = ({ hops }: Fate): string =>
   hops.map(({ exits: [exit] }) => (exit ? `${exit.id} ` : '')).join('');
 
 const failoverOf = ({ hops }: Fate): string =>
-  hops.map(({ exits, on_failure }) => [on_failure, ...exits.map(({ id }) => id)]).join(' ');
+  hops
+    .map(({ exits, on_failure, use_standby }) => [on_failure, use_standby, ...exits.map(({ id }) => id)])
+    .join(' ');
 
 const isGuarded = ({ hops }: Fate): boolean => hops.every(({ on_failure }) => on_failure === 'reject');
 

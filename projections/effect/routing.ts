@@ -57,6 +57,7 @@ export function routingOf(state: RoutingState): Routing {
       exits: exitsOf(state, service).map(named),
       namedExits: namedExits(service),
       on_failure: service.on_failure,
+      ...(service.use_standby === false && { use_standby: false }),
       isChained: version === undefined || supports(version, 'chains'),
       isAtHub: hubs.has(service.source_peer_id),
       routes: state.routes.ofService(service.id),
@@ -70,8 +71,8 @@ export function withoutPeerNames(routing: Routing): Routing {
   return routing.map((one) => ({ ...one, entry: bare(one.entry), exits: one.exits.map(bare) }));
 }
 
-const serviceText = ({ service, entry, exits, namedExits, on_failure }: RoutedService): string =>
-  [service.id, entry.id, exits.map(({ id }) => id), namedExits, on_failure].join(' ');
+const serviceText = ({ service, entry, exits, namedExits, on_failure, use_standby }: RoutedService): string =>
+  [service.id, entry.id, exits.map(({ id }) => id), namedExits, on_failure, use_standby].join(' ');
 
 /** Apart from their routes and names. */
 export const isSameService = (a: RoutedService, b: RoutedService): boolean =>

@@ -11,9 +11,9 @@ import type { ServiceView } from '../views.ts';
 
 /** The failover's findings about one service. */
 interface Faults {
-  /** The reason, while no exit works. */
-  readonly tcpOutage?: string | undefined;
-  readonly tunnelOutage?: string | undefined;
+  /** Set while no exit works. */
+  readonly tcpOutage?: PlaneFacts['outage'];
+  readonly tunnelOutage?: PlaneFacts['outage'];
   /** The tunnel has answered during the outage of TCP. */
   readonly tunnelOutlastsTcp?: boolean;
   /** The fallback exit in use. */
@@ -98,8 +98,9 @@ export class Carriage {
         break;
       // An outage ends at the first exit, unless a switch comes with it. An outage of TCP is one of the tunnel too, until that answers.
       case 'service.unreachable':
+      case 'service.standby_only':
         this.#note(entity, ms, {
-          tcpOutage: data.reason,
+          tcpOutage: { reason: data.reason, since: null, isStandbyOnly: type === 'service.standby_only' },
           tcp: undefined,
           tunnelOutage: undefined,
           tunnelOutlastsTcp: false,
@@ -109,7 +110,12 @@ export class Carriage {
         this.#note(entity, ms, { tcpOutage: undefined }, ['tcp', 'tunnelOutage']);
         break;
       case 'service.tunnel_down':
-        this.#note(entity, ms, { tunnelOutage: data.reason, tunnel: undefined, tunnelOutlastsTcp: false });
+      case 'service.tunnel_standby_only':
+        this.#note(entity, ms, {
+          tunnelOutage: { reason: data.reason, since: null, isStandbyOnly: type !== 'service.tunnel_down' },
+          tunnel: undefined,
+          tunnelOutlastsTcp: false,
+        });
         break;
       case 'service.tunnel_up':
         this.#note(entity, ms, { tunnelOutage: undefined, tunnelOutlastsTcp: true }, ['tunnel']);
@@ -163,11 +169,9 @@ export class Carriage {
     /** A fallback may have become the first exit since, or none at all. */
     const inUse = (switched: PlaneFacts | undefined): PlaneFacts =>
       switched && exits.indexOf(switched.exit) > 0 ? switched : { exit: exits[0] ?? '' };
-    const outage = (reason: string | null | undefined) =>
-      reason === undefined ? undefined : { reason, since: null };
     const tunnel = inUse(faults.tunnel);
     // Agents before 1.6 record only the bypass of a whole tunnel.
-    const bypass = this.#bypassedTunnels.has(tunnel.exit) ? null : undefined;
+    const bypass = this.#bypassedTunnels.has(tunnel.exit) ? { reason: null, since: null } : undefined;
     const failures: Record<string, string | undefined> = {};
     for (const [name, { reason, services }] of this.#failed)
       if (services !== undefined) failures[name] = services.get(id);
@@ -185,8 +189,8 @@ export class Carriage {
       failures,
       tunnelOutlastsTcp: faults.tunnelOutlastsTcp,
       planes: {
-        tcp: { ...inUse(faults.tcp), outage: outage(faults.tcpOutage) },
-        tunnel: { ...tunnel, outage: outage(faults.tunnelOutage ?? bypass) },
+        tcp: { ...inUse(faults.tcp), outage: faults.tcpOutage },
+        tunnel: { ...tunnel, outage: faults.tunnelOutage ?? bypass },
       },
     };
   }

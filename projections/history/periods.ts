@@ -73,8 +73,8 @@ const SETTINGS = [
 ];
 /** Each list is one state, which its last event sets. */
 const OUTAGES = [
-  ['service.unreachable', 'service.reachable'],
-  ['service.tunnel_down', 'service.tunnel_up'],
+  ['service.unreachable', 'service.standby_only', 'service.reachable'],
+  ['service.tunnel_down', 'service.tunnel_standby_only', 'service.tunnel_up'],
 ];
 /** Sets one of two states: the exit of TCP, or that of the tunnel. */
 const SWITCH = 'service.exit_changed';

@@ -14,7 +14,14 @@ export interface PlaneFacts {
   /** The faults of the preferred exits, if `exit` is a fallback. */
   readonly skipped?: string | undefined;
   /** Set if no exit works. */
-  readonly outage?: { readonly reason: string | null; readonly since: string | null } | undefined;
+  readonly outage?:
+    | {
+        readonly reason: string | null;
+        readonly since: string | null;
+        /** An exit replies, but only over a standby uplink that the service avoids. */
+        readonly isStandbyOnly?: boolean;
+      }
+    | undefined;
 }
 
 /** One host's knowledge of one service at one moment. An absent fact does not hold. */

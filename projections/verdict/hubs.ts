@@ -21,7 +21,7 @@ export interface HubPeriod {
 }
 
 /** The hub's agent ran, and handled the traffic by the `on_failure` of its own service. */
-const RUNNING: ReadonlySet<Cause> = new Set(['exit_down', 'tunnel_blocked', 'exit_removed']);
+const RUNNING: ReadonlySet<Cause> = new Set(['exit_down', 'tunnel_blocked', 'standby_only', 'exit_removed']);
 
 /** The period of a hub's own service, as one of the service that brings the traffic there. Undefined if it does not concern that. */
 export function passedBack(

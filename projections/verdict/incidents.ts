@@ -57,6 +57,8 @@ export const AFTERMATH = [
   'traffic-far-side',
 ];
 export const NO_TUNNEL = ['tunnel_blocked', 'tunnel-one-way'];
+/** A service with `--no-standby` waits for an active uplink, or uses a fallback exit meanwhile. */
+export const OFF_STANDBY = ['standby_only', 'service-avoids-standby'];
 const NO_EXIT = [
   'exit_down',
   'service-on-fallback',
@@ -77,7 +79,8 @@ const EXPLAINS: readonly (readonly [
   [['host-is-clone'], 'host', ['host_is_clone', ...STOPPED, ...AFTERMATH]],
   [['license-suspended'], 'host', ['license_suspended', ...STOPPED, ...AFTERMATH]],
   [['reconciler-failed'], 'host', ['pass_failed', 'service-failed']],
-  [['uplink-down', 'uplink-partial'], 'host', ['uplink-standby-in-use']],
+  [['uplink-down', 'uplink-partial'], 'host', ['uplink-standby-in-use', ...OFF_STANDBY]],
+  [['uplink-standby-in-use'], 'host', OFF_STANDBY],
   [['peer-set-aside'], 'peer', ['entry_removed', 'exit_removed']],
   [['peer-unreachable', 'peer-pending'], 'peer', ['peer-ports-closed', ...NO_EXIT]],
   [['peer-ports-closed'], 'peer', NO_EXIT],
@@ -85,6 +88,7 @@ const EXPLAINS: readonly (readonly [
   [['agent_stopped', 'agent_crashed'], 'service', ['guard_lifted', 'agent_starting', ...AFTERMATH]],
   [['entry_removed', 'exit_removed', 'license_suspended', 'no_route', 'agent_paused'], 'service', AFTERMATH],
   [['exit_down', ...STOPPED], 'service', ['service-on-fallback', ...NO_TUNNEL, ...AFTERMATH]],
+  [OFF_STANDBY, 'service', ['service-on-fallback', ...AFTERMATH]],
   [['service-on-fallback', 'agent_starting', ...NO_TUNNEL], 'service', AFTERMATH],
 ];
 
@@ -92,6 +96,7 @@ const EXPLAINS: readonly (readonly [
 const REPEATS: Readonly<Record<string, readonly string[]>> = {
   'service-direct': ['exit_down', 'exit_removed', 'entry_removed', 'license_suspended', 'host_is_clone'],
   'service-cut-off': ['exit_down', 'exit_removed', 'entry_removed', 'license_suspended', 'host_is_clone'],
+  'service-avoids-standby': ['standby_only'],
   'service-failed': ['pass_failed'],
   'tunnel-one-way': ['tunnel_blocked'],
   'traffic-unencrypted': ['unencrypted'],
@@ -123,6 +128,8 @@ export const worst = (all: readonly Severity[]): Severity =>
 function severityOf(lapse: Lapse): Severity {
   const { hub: _, ...own } = lapse;
   if (isPartial(own)) return 'info';
+  // The operator has asked for this pause.
+  if (lapse.cause === 'standby_only') return 'warning';
   return lapse.protocols === 'all' && (lapse.traffic === 'direct' || lapse.traffic === 'refused')
     ? 'critical'
     : 'warning';

@@ -13,6 +13,7 @@ import {
   type Item,
   incidentOf,
   NO_TUNNEL,
+  OFF_STANDBY,
   worst,
 } from './incidents.ts';
 import { mayFollow, outagesOf, type Report, spanOver } from './outages.ts';
@@ -104,7 +105,9 @@ function reportsOf({ accounts }: ClusterEvidence, ends: Evidence['ends']): reado
     accounts
       .find(({ host }) => host === period?.hub?.name)
       ?.periods.some(
-        (one) => one.service === period?.hub?.service && (one.cause === cause || cause === 'exit_down'),
+        (one) =>
+          one.service === period?.hub?.service &&
+          (one.cause === cause || cause === 'exit_down' || cause === 'standby_only'),
       ) ?? true;
   return accounts.flatMap(({ host, conditions, periods, hubs: own }) =>
     groupsOf({ conditions, periods: [...periods, ...atHubs(hubs, own?.uses ?? [])], ends }).map((group) => {
@@ -194,7 +197,11 @@ export function storyOf(evidence: ClusterEvidence): Story {
       return onHosts([reports.find(({ host }) => host === owner) ?? reports[0]], [owner]);
     },
   );
-  absorb(uplinks, ({ sites }, report) => sites.includes(uplinkOf(report)?.owner ?? ''));
+  absorb(uplinks, ({ sites }, report) => {
+    const { cause, subject } = report.root;
+    const owners = OFF_STANDBY.includes(cause) ? ends.get(subject ?? '') : [uplinkOf(report)?.owner];
+    return sites.some((site) => owners?.includes(site));
+  });
 
   const keyOf = (report: Report): string => {
     const { cause, subject, text } = report.root;
@@ -218,7 +225,7 @@ export function storyOf(evidence: ClusterEvidence): Story {
     servicesOf(draft).some(({ name }) => name === root.subject);
   // A hub's dial also fails when the next exit is down.
   for (const report of failedDials) open.add(report);
-  absorb(outages, affects);
+  absorb([...outages, ...uplinks], affects);
   const lans = mergeBy(
     take(({ root }) => FAILED_DIALS.includes(root.cause)),
     exitOf,

@@ -43,8 +43,9 @@ export function findingsOf(facts: ServiceFacts): Findings {
   if (facts.isSuspended) return noExit(fault('license_suspended'));
   if (absence !== undefined) return noExit(fault(absence.cause, absence.detail));
   if (planes?.tcp.outage) {
-    const { reason, since } = planes.tcp.outage;
-    return noExit(fault('exit_down', reason, { since, ...(facts.tunnelOutlastsTcp && { tcp_only: true }) }));
+    const { reason, since, isStandbyOnly } = planes.tcp.outage;
+    const cause = isStandbyOnly ? 'standby_only' : 'exit_down';
+    return noExit(fault(cause, reason, { since, ...(facts.tunnelOutlastsTcp && { tcp_only: true }) }));
   }
 
   const protocols = 'non_tcp';
@@ -52,8 +53,10 @@ export function findingsOf(facts: ServiceFacts): Findings {
     faults.push(fault('pass_failed', detail, { protocols, traffic: 'unknown' }));
   if (planes === undefined) return { faults, exits: null };
   const { tcp, tunnel } = planes;
-  if (tunnel.outage)
-    faults.push(fault('tunnel_blocked', tunnel.outage.reason, { protocols, since: tunnel.outage.since }));
+  if (tunnel.outage) {
+    const { reason, since, isStandbyOnly } = tunnel.outage;
+    faults.push(fault(isStandbyOnly ? 'standby_only' : 'tunnel_blocked', reason, { protocols, since }));
+  }
   const switched = [tcp, tunnel].find(({ skipped, outage }) => skipped !== undefined && !outage);
   const exits: Exits = {
     tcp: tcp.exit,

@@ -84,9 +84,9 @@ async function assemble(
   const measuring = wireMeasurements(core);
   const engines = await startEngines(core, peering, handover);
   const measurements = measuring.start(engines, () => enforcement.classes());
-  const enforcement = wireEnforcement(core, peering, engines, handover);
+  const enforcement = wireEnforcement(core, peering, engines, handover, (exit) => paths.to(exit));
   const decisions = wireDecisions(core, peering);
-  const paths = wirePaths(core, peering, engines, enforcement.record);
+  const paths: ReturnType<typeof wirePaths> = wirePaths(core, peering, engines, enforcement.record);
   wireFallbacks(core, peering, engines, enforcement.record);
   const api = wireApi(core, peering, engines, enforcement, decisions, measurements, paths);
 

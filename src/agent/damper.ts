@@ -39,8 +39,10 @@ const RULES: Partial<Record<EventType, Rule>> = {
   'peer.unreachable': outage('contact'),
   'peer.reachable': outage('contact'),
   'service.unreachable': outage('contact'),
+  'service.standby_only': outage('contact'),
   'service.reachable': outage('contact'),
   'service.tunnel_down': outage('tunnel'),
+  'service.tunnel_standby_only': outage('tunnel'),
   'service.tunnel_up': outage('tunnel'),
   'tunnel.passed_by': outage('tunnel'),
   'tunnel.resumed': outage('tunnel'),
@@ -64,7 +66,8 @@ const ruleOf = (event: AnyNewEvent): Rule | undefined => {
 };
 
 /** Damping begins with a recovery, so a program that knows no summaries sees one long outage. */
-const beginsOutage = ({ type }: AnyNewEvent): boolean => /\.(unreachable|passed_by|tunnel_down)$/.test(type);
+const beginsOutage = ({ type }: AnyNewEvent): boolean =>
+  /\.(unreachable|passed_by|tunnel_down|(tunnel_)?standby_only)$/.test(type);
 
 /** Events of one entity and topic, with no pause of `CALM_MS` between them. */
 interface Series {

@@ -9,7 +9,7 @@ import { calling } from '../../events/slices.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { usesRoles } from '../../projections/roles.ts';
 import { createDesired } from '../desired-state/desired.ts';
-import { createFailover } from '../desired-state/failover.ts';
+import { createFailover, type FailoverDeps } from '../desired-state/failover.ts';
 import { observed } from '../desired-state/observed.ts';
 import { oncePerTick } from '../engines/once-per-tick.ts';
 import { createOutages } from '../engines/tproxy/outages.ts';
@@ -39,6 +39,7 @@ export function wireEnforcement(
   { gossip, addresses, uplinks, enginePaths, location: { isClone } }: Peering,
   { engine, tunnel }: Engines,
   handover: Handover,
+  pathsTo: FailoverDeps['pathsTo'],
 ) {
   const { settings, logger, undo, clock, random, identity, log, projections, views, kernel } = core;
   const backlog = createBacklog({
@@ -65,6 +66,7 @@ export function wireEnforcement(
     tunnel,
     answersProbes: (exit) =>
       supports(gossip.keys.current(exit)?.version ?? views.peers.get(exit)?.agent_version, 'tunnelProbes'),
+    pathsTo,
     isPending: (plane): boolean => reconcilers.isBusy(plane === 'tcp' ? 'firewall' : 'iptun'),
     record,
   });

@@ -216,6 +216,9 @@ export function factsOf(context: ApiContext): Facts {
             : [],
         ),
         verdict,
+        avoidsStandby: service.use_standby === false,
+        isOffStandby: Boolean(paths?.tcp.isStandbyOnly ?? paths?.tunnel.isStandbyOnly),
+        oldEnds: oldEndsOf(context, service),
         fallbackExit: fallback
           ? (views.peers.get(fallback.peer_id as PeerId)?.name ?? fallback.peer_id)
           : null,
@@ -320,6 +323,22 @@ function neighboursByService({ coveringRoutes }: ApiContext) {
   }
   for (const own of found.values()) own.sort((a, b) => a.route - b.route);
   return found;
+}
+
+/** A downgrade leaves such an end, and so does a change that was made at an older host. Only the other ends report it. */
+function oldEndsOf({ views, identity }: ApiContext, service: ServiceView) {
+  const ends = [service.source_peer_id, ...namedExits(service)];
+  const used = [
+    ...(service.traffic_class ? [['trafficClasses', `--class ${service.traffic_class}`] as const] : []),
+    ...(service.use_standby === false ? [['standbyUse', '--no-standby'] as const] : []),
+  ];
+  if (used.length === 0 || !ends.includes(identity.peerId)) return [];
+  return ends.flatMap((id) => {
+    const peer = views.peers.get(id);
+    if (id === identity.peerId || peer?.agent_version === undefined || !isMember(peer)) return [];
+    const flags = used.flatMap(([feature, flag]) => (supports(peer.agent_version, feature) ? [] : flag));
+    return flags.length === 0 ? [] : { peer: peer.name, flags };
+  });
 }
 
 function standbyFacts({ views, exits }: ApiContext, service: ServiceView) {

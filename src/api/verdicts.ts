@@ -27,7 +27,8 @@ export interface ServiceNow {
   readonly paths: ServicePaths | undefined;
 }
 
-const planeOf = ({ exit, skipped, fault }: Path) => planeFacts(exit, skipped, fault);
+const planeOf = ({ exit, skipped, fault, isStandbyOnly }: Path) =>
+  planeFacts(exit, skipped, fault && { ...fault, isStandbyOnly: isStandbyOnly === true });
 
 /** The firewall has completed a pass in this run of the agent, and the tunnel's first pass has ended. */
 function hasRules({ reconcilers }: Pick<VerdictContext, 'reconcilers'>): boolean {

@@ -7,6 +7,8 @@ export interface Outage {
   readonly fault: Fault;
   /** Reviews since it ended; 0 while it lasts. */
   readonly wellFor: number;
+  /** The exit replies, but only over a standby that the service avoids. */
+  readonly isStandbyOnly?: true;
 }
 
 export type Exits = readonly [PeerId, ...PeerId[]];
@@ -18,8 +20,14 @@ const HOLD_DOWN = 10;
 const LONGEST_REASON = 2_000;
 
 /** A fault keeps its first time and reason while it lasts, and is forgotten after the hold-down. */
-export function nextOutage(before: Outage | undefined, found: Fault | null): Outage | undefined {
-  if (found !== null) return before?.wellFor === 0 ? before : { fault: found, wellFor: 0 };
+export function nextOutage(
+  before: Outage | undefined,
+  found: Fault | null,
+  isStandbyOnly = false,
+): Outage | undefined {
+  const lasts = before?.wellFor === 0 && (before.isStandbyOnly ?? false) === isStandbyOnly;
+  if (found !== null)
+    return lasts ? before : { fault: found, wellFor: 0, ...(isStandbyOnly && { isStandbyOnly }) };
   return before && before.wellFor < HOLD_DOWN ? { ...before, wellFor: before.wellFor + 1 } : undefined;
 }
 
@@ -52,9 +60,18 @@ export function choosePaths(
   };
   const isHeld = (plane: Plane) => (exit: PeerId) =>
     exit === (before?.[plane].exit ?? exits[0]) ? isDown(plane)(exit) : outageOf(plane, exit)?.fault;
+  const marked = (plane: Plane, path: Path): Path => {
+    const passed = path.fault ? exits : path.skipped.map(({ peer_id }) => peer_id);
+    return passed.some((exit) => outageOf(plane, exit)?.isStandbyOnly)
+      ? { ...path, isStandbyOnly: true }
+      : path;
+  };
   return {
-    tcp: choosePath(exits, [isHeld('tcp'), isDown('tcp')]),
+    tcp: marked('tcp', choosePath(exits, [isHeld('tcp'), isDown('tcp')])),
     // The tunnel prefers an exit whose TCP works too, because TCP detects a dead exit sooner.
-    tunnel: choosePath(exits, [(exit) => isHeld('tcp')(exit) ?? isHeld('tunnel')(exit), isDown('tunnel')]),
+    tunnel: marked(
+      'tunnel',
+      choosePath(exits, [(exit) => isHeld('tcp')(exit) ?? isHeld('tunnel')(exit), isDown('tunnel')]),
+    ),
   };
 }

@@ -45,6 +45,8 @@ export interface Path {
   readonly skipped: readonly (Fault & { readonly peer_id: PeerId })[];
   /** Set if no exit works: the traffic then follows `on_failure`. */
   readonly fault: Fault | null;
+  /** The service has `--no-standby`, and skips an exit that only a standby reaches. */
+  readonly isStandbyOnly?: true;
   /** Of the tunnel: it has answered since TCP lost its last exit. */
   readonly outlastsTcp?: true;
 }

@@ -12,6 +12,7 @@ import { bypassedTunnels, exitsOfEntry } from './adjust.ts';
 import { choosePaths, nextOutage, type Outage, type Plane, reasonOf } from './choose-exit.ts';
 import type { Detours, ExitWatch, Observed, Path, ServicePaths } from './contract.ts';
 import { observed } from './observed.ts';
+import { bestPathKind, STANDBY_ONLY_REASON, type UplinkPath } from './standby-only.ts';
 
 export interface FailoverDeps {
   readonly clock: Clock;
@@ -19,6 +20,7 @@ export interface FailoverDeps {
   readonly outages: Outages;
   readonly tunnel: Pick<TunnelEngine, 'review' | 'stats'>;
   readonly answersProbes: (exit: PeerId) => boolean;
+  readonly pathsTo: (exit: PeerId) => readonly UplinkPath[];
   /** The kernel does not have the newest choice for this plane yet. */
   readonly isPending: (plane: Plane) => boolean;
   /** Must not throw: a switch does not wait for the log. */
@@ -55,14 +57,21 @@ function* switches(
   recorded: Recorded,
 ): Generator<AnyNewEvent> {
   const { fault } = now.tcp;
-  if (fault && !before?.tcp.fault)
-    yield { type: 'service.unreachable', entity, data: { reason: fault.reason } };
+  const hasNewCause = (plane: Plane) => before?.[plane].isStandbyOnly !== now[plane].isStandbyOnly;
+  const begins = fault && (!before?.tcp.fault || hasNewCause('tcp'));
+  if (begins) {
+    const type = now.tcp.isStandbyOnly ? 'service.standby_only' : 'service.unreachable';
+    yield { type, entity, data: { reason: fault.reason } };
+  }
   if (!fault && before?.tcp.fault) yield { type: 'service.reachable', entity, data: {} };
   const [had, has] = [before, now].map(lacksTunnelOnly);
-  if (has && !had) yield { type: 'service.tunnel_down', entity, data: { reason: has.reason } };
+  if (has && (!had || hasNewCause('tunnel'))) {
+    const type = now.tunnel.isStandbyOnly ? 'service.tunnel_standby_only' : 'service.tunnel_down';
+    yield { type, entity, data: { reason: has.reason } };
+  }
   if (had && !has && !fault) yield { type: 'service.tunnel_up', entity, data: {} };
   // The outage of TCP stands for the tunnel's too, until the log says otherwise.
-  const [carried, carries] = [before?.tunnel.outlastsTcp, now.tunnel.outlastsTcp];
+  const [carried, carries] = [begins ? undefined : before?.tunnel.outlastsTcp, now.tunnel.outlastsTcp];
   if (fault && carries && !carried) yield { type: 'service.tunnel_up', entity, data: {} };
   if (fault && carried && !carries)
     yield { type: 'service.tunnel_down', entity, data: { reason: (now.tunnel.fault ?? fault).reason } };
@@ -89,7 +98,7 @@ const detoursAmong = (all: Detours): Detours =>
 export function createFailover(
   deps: FailoverDeps,
 ): Recurring & ExitWatch & { readonly detours: Observed<Detours>; inForce(): Detours } {
-  const { clock, projections, outages, tunnel, answersProbes, isPending, record } = deps;
+  const { clock, projections, outages, tunnel, answersProbes, pathsTo, isPending, record } = deps;
   const detours = observed<Detours>(new Map());
   let inForce: Detours = new Map();
   let cancelReport: (() => void) | undefined;
@@ -123,17 +132,28 @@ export function createFailover(
       if (tcp === undefined) continue;
       const exits = exitsOfEntry(entry);
       const keyOf = (plane: Plane, exit: PeerId): string => `${service_id} ${plane} ${exit}`;
+      const kindOf = (plane: Plane, exit: PeerId) =>
+        entry.avoids_standby ? bestPathKind(pathsTo(exit), plane, entry.transport_type !== 'tcp') : 'active';
       for (const exit of exits)
         for (const plane of PLANES) {
           const reason = plane === 'tcp' ? tcp[exit] : tunnelFault(tunnels, exit, tcp[exit] != null);
-          const outage = nextOutage(last.get(keyOf(plane, exit)), reason == null ? null : { since, reason });
+          const [before, kind] = [last.get(keyOf(plane, exit)), kindOf(plane, exit)];
+          const replies = reason == null || (plane === 'tcp' && outages.answers(exit));
+          const outage =
+            replies && kind === 'standby'
+              ? nextOutage(before, { since, reason: STANDBY_ONLY_REASON }, true)
+              : replies && kind === 'none' && before?.wellFor === 0
+                ? before
+                : nextOutage(before, reason == null ? null : { since, reason });
           if (outage !== undefined) known.set(keyOf(plane, exit), outage);
         }
       const used = detours.current().get(service_id);
       const chosen = choosePaths(exits, used, (plane, exit) => known.get(keyOf(plane, exit)));
       // A service with `reject` is never bypassed, so it is carried as soon as its exit answers.
-      const isBack = refusing.has(service_id) && outages.answers(chosen.tcp.exit);
-      const paths = isBack ? { ...chosen, tcp: { ...chosen.tcp, fault: null } } : chosen;
+      const { exit, fault } = chosen.tcp;
+      const isBack =
+        fault && refusing.has(service_id) && outages.answers(exit) && kindOf('tcp', exit) === 'active';
+      const paths = isBack ? { ...chosen, tcp: { exit, skipped: [], fault: null } } : chosen;
       const answers = tunnels.peers.some(
         ({ peerId, phase }) => peerId === paths.tunnel.exit && phase === 'up',
       );
@@ -146,7 +166,7 @@ export function createFailover(
       firsts.set(service_id, exits[0]);
       const faults = exits.slice(exits.indexOf(paths.tcp.exit) + 1).flatMap((peer_id) => {
         const outage = PLANES.map((plane) => known.get(keyOf(plane, peer_id))).find(
-          (one) => one?.wellFor === 0,
+          (one) => one?.wellFor === 0 && !one.isStandbyOnly,
         );
         return outage ? [{ peer_id, ...outage.fault }] : [];
       });

@@ -398,6 +398,12 @@ export interface ServiceFacts {
   /** Reconcilers that failed it, with the reason. */
   readonly failed: readonly { readonly reconciler: string; readonly reason: string }[];
   readonly verdict: Verdict;
+  /** It has `--no-standby`. */
+  readonly avoidsStandby?: boolean;
+  /** It skips an exit that only a standby uplink reaches. Only the agent can tell. */
+  readonly isOffStandby?: boolean;
+  /** The ends that are too old for its class or its `--no-standby`. Only the agent can tell. */
+  readonly oldEnds?: readonly { readonly peer: string; readonly flags: readonly string[] }[];
   /** The name of the fallback exit in use. Only the agent can tell. */
   readonly fallbackExit?: string | null;
   /** The peers whose departure has stopped it. Only the agent can tell. */

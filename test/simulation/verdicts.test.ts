@@ -18,6 +18,7 @@ import { verdictIn } from '../../projections/verdict/older.ts';
 import { createDamper } from '../../src/agent/damper.ts';
 import { servicesNow } from '../../src/api/verdicts.ts';
 import { createFailover } from '../../src/desired-state/failover.ts';
+import type { UplinkPath } from '../../src/desired-state/standby-only.ts';
 import {
   agentStarted,
   keyOf,
@@ -28,8 +29,8 @@ import {
 } from '../unit/events/given-log.ts';
 import { VirtualClock } from '../unit/reconcilers/virtual-clock.ts';
 
-/** Seed 14 damps the switch of an exit, and not the end of the outage that it follows. */
-const [FIRST = 13, COUNT = 2] = (process.env['VERDICT_SEEDS'] ?? '').split(',').filter(Boolean).map(Number);
+/** Seed 14 damps the switch of an exit, and not the end of the outage that it follows. Every third seed has standby uplinks. */
+const [FIRST = 14, COUNT = 2] = (process.env['VERDICT_SEEDS'] ?? '').split(',').filter(Boolean).map(Number);
 const STEPS = 70;
 
 const ENTRY = peerIdOf(keyOf(1));
@@ -66,6 +67,22 @@ function createEntry(t: Test, seed: number) {
   const append = (events: readonly AnyNewEvent[]) =>
     void (events.length > 0 && log.append(events, { ...operator, correlationId: newCorrelationId(ids) }));
   const down = { tcp: new Set<string>(), udp: new Set<string>() };
+  const hasStandbys = seed % 3 === 0;
+  /** The exits whose active path is down. */
+  const downOnActive = { tcp: new Set<string>(), udp: new Set<string>() };
+  function pathsTo(exit: string): UplinkPath[] {
+    const pathOf = (standby: boolean, ...faults: (typeof down)[]): UplinkPath => {
+      const phaseOf = (protocol: 'tcp' | 'udp') =>
+        faults.some((one) => one[protocol].has(exit)) ? 'down' : 'up';
+      const [tcp, tunnel] = [phaseOf('tcp'), phaseOf('udp')] as const;
+      return {
+        standby,
+        state: tcp === 'up' || tunnel === 'up' ? 'carrying' : 'down',
+        transports: { tcp, tunnel },
+      };
+    };
+    return hasStandbys ? [pathOf(false, down, downOnActive), pathOf(true, down)] : [];
+  }
   const failed = new Map<string, { readonly service: string | undefined }>();
   const pass = (reconciler: string) =>
     event('reconcile.applied', `reconciler:${reconciler}`, {
@@ -94,6 +111,7 @@ function createEntry(t: Test, seed: number) {
         review: () => new Map(SERVICES.map((id) => [id, faults()])),
       },
       answersProbes: () => true,
+      pathsTo,
       isPending: () => false,
       tunnel: { review() {}, stats: () => ({ port: 4500, peers: EXITS.map(tunnelTo) }) as never },
       record,
@@ -177,6 +195,20 @@ function createEntry(t: Test, seed: number) {
     },
   ];
 
+  if (hasStandbys) {
+    const avoid = (id: string, use_standby = false) =>
+      append([event('service.standby_use_set', id, { use_standby })]);
+    for (const id of SERVICES.slice(1)) avoid(id);
+    changes.push(() => avoid(pick(SERVICES), below(3) === 0));
+    faults.push(
+      () => toggle(downOnActive[pick(['tcp', 'udp'] as const)], likelyExit()),
+      () => {
+        const change = pick(['add', 'delete'] as const);
+        for (const exit of EXITS) for (const set of Object.values(downOnActive)) set[change](exit);
+      },
+    );
+  }
+
   function serviceStatus(id: string) {
     const statusOf = (name: string) =>
       failed.has(name) && (failed.get(name)?.service ?? id) === id
@@ -249,6 +281,7 @@ for (let seed = FIRST; seed < FIRST + COUNT; seed += 1)
           { ...service, status, carried_by: plane(), tunnel, unreachable: paths?.tcp.fault ?? null },
           true,
         );
+        if (service.use_standby === false) continue;
         // An older agent hides the failures of a stopped service.
         if (paths) expect("an older agent's answer", ms, essence(older), essence(verdict));
         else expect("an older agent's answer", ms, older.cause, verdict.faults.at(-1)?.cause);

@@ -54,6 +54,11 @@ export const Fate = Type.Object(
           route: Nullable(RouteNumber, { description: 'Null for a route that a compose file adds.' }),
           exits: Type.Array(Named, { description: 'In order of preference; empty for a stopped service.' }),
           on_failure: Type.Enum(['direct', 'reject']),
+          use_standby: Type.Optional(
+            Type.Literal(false, {
+              description: 'The traffic is rejected while only a standby uplink works.',
+            }),
+          ),
         },
         strict,
       ),
@@ -67,7 +72,7 @@ const FateChange = Type.Object(
   {
     kind: Type.Enum(EFFECT_KINDS, {
       description:
-        '`unguarded`: still carried, but no longer with `reject`. `moved`: carried through a different exit. `failover`: the fallback exits change, or `reject` is turned on.',
+        '`unguarded`: still carried, but no longer with `reject`. `moved`: carried through a different exit. `failover`: the fallback exits or `use_standby` change, or `reject` is turned on.',
     }),
     entry: Named,
     ...flows,

@@ -2,7 +2,7 @@ import { asFullMember, asOperator, asRoot, step } from '../../../events/remedy.t
 import { type Cause, causeText, lapseText } from '../../../events/time/period.ts';
 import type { Condition, Instance } from '../contract.ts';
 import type { ServiceFacts } from '../facts.ts';
-import { changeService, doctorOn, RESTART, readLog } from '../steps.ts';
+import { changeService, doctorOn, RESTART, readLog, upgradeOn } from '../steps.ts';
 import { of, ofServices, ofServicesWith } from './of-facts.ts';
 
 const STOPS: ReadonlySet<Cause> = new Set([
@@ -144,7 +144,7 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
         changeService(
           service,
           "To send the connections unencrypted while the service is down, change its on_failure setting to 'direct'.",
-          `arctic services update ${service.id} --on-failure direct`,
+          `arctic services update ${service.id} --on-failure direct${service.avoidsStandby ? ' --standby' : ''}`,
         ),
       ],
     })),
@@ -166,6 +166,48 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
           }
         : undefined,
     ),
+  },
+  {
+    code: 'service-avoids-standby',
+    severity: 'warning',
+    area: 'services',
+    summary:
+      'Only a standby uplink reaches an exit of a service with --no-standby. The service uses a fallback exit, or its traffic is rejected.',
+    symptoms: ['Traffic is not being routed'],
+    detect: ofServicesWith('isOffStandby', (service) => {
+      const { id, name, verdict, isOffStandby } = service;
+      const fault = verdict.faults.find(({ cause }) => cause === 'standby_only');
+      return (
+        isOffStandby && {
+          text: fault
+            ? `service ${name} has --no-standby, and only a standby uplink works: ${fault.protocols === 'all' ? 'its' : 'its non-TCP'} traffic is rejected.`
+            : `service ${name} has --no-standby, and only a standby uplink reaches its preferred exit.`,
+          steps: [
+            step('Fix an active uplink. The service then resumes automatically.'),
+            changeService(
+              service,
+              'Or let the service use standby uplinks, which may be metered.',
+              `arctic services update ${id} --standby`,
+            ),
+          ],
+        }
+      );
+    }),
+  },
+  {
+    code: 'service-setting-ignored',
+    severity: 'warning',
+    area: 'services',
+    summary: "An entry or exit runs an agent that is too old for a service's --class or --no-standby.",
+    detect: ofServicesWith('oldEnds', ({ name, oldEnds = [] }) => {
+      const flags = [...new Set(oldEnds.flatMap((one) => one.flags))];
+      return (
+        oldEnds.length > 0 && {
+          text: `service ${name} has ${flags.join(' and ')}, which agents before 1.9 ignore: ${oldEnds.map(({ peer }) => peer).join(', ')}.`,
+          steps: oldEnds.map(({ peer }) => upgradeOn(peer)),
+        }
+      );
+    }),
   },
   {
     code: 'service-hub-fault',

@@ -64,6 +64,7 @@ function createWorld({ answersProbes = true } = {}) {
         new Map([web, mail].map((id) => [id, { [paris]: tcpFault(paris), [rome]: tcpFault(rome) }])),
     },
     answersProbes: () => answersProbes,
+    pathsTo: () => [],
     isPending: (plane) => pending.has(plane),
     tunnel: {
       review(exits) {

@@ -42,6 +42,16 @@ const faultOf = (text: string, variables = {}): InvalidFile | undefined => {
   }
 };
 
+t.test('use_standby: false implies reject, and excludes direct', async (t) => {
+  const file = (more: string) => `version: v1
+peers: [{ name: a, address: '10.0.0.1:8080' }, { name: b, address: '10.0.0.2:8080' }]
+services:
+  - { name: web, source_peer: a, target_peer: b, interface: { enabled: true }, use_standby: false${more} }
+`;
+  t.strictSame(readSpec('a.yaml', file(''), {}), readSpec('a.yaml', file(', on_failure: reject'), {}));
+  t.match(faultOf(file(', on_failure: direct'))?.message, /cannot be 'direct' with 'use_standby: false'/);
+});
+
 t.test('every fault is named with file, line, column and a caret', async (t) => {
   const cases = parse(fixture('faults.yaml')) as { name: string; file: string; at: string; says: string }[];
   for (const { name, file, at, says } of cases) {
