@@ -4,7 +4,6 @@ import { fileURLToPath } from 'node:url';
 import type { Lab } from './lab.ts';
 
 const SCRIPT = ['python3', '-S', fileURLToPath(new URL('./pauses.py', import.meta.url))];
-const PORT = '9100';
 
 export const PAUSING = ['terminal', 'download', 'call'] as const;
 export type Pauses = Record<
@@ -13,14 +12,14 @@ export type Pauses = Record<
 >;
 
 /** `bytesASecond` limits the download; 0 does not. */
-export async function watchPauses(lab: Lab, bytesASecond = 0) {
-  const server = lab.spawn('server', [...SCRIPT, 'serve', PORT]);
+export async function watchPauses(lab: Lab, bytesASecond = 0, port = 9100) {
+  const server = lab.spawn('server', [...SCRIPT, 'serve', String(port)]);
   while (server.running && !server.output().includes('ready')) await sleep(10);
   const client = lab.spawn('client', [
     ...SCRIPT,
     'run',
     lab.host('server').address.ipv4,
-    PORT,
+    String(port),
     String(bytesASecond),
   ]);
   while (client.running && !client.output().includes('\n')) await sleep(10);

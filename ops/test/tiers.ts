@@ -57,6 +57,7 @@ const SLOW = [
   'unit/cli/audit-bundle',
   'simulation/cluster/found',
   'simulation/cluster/repeats',
+  'simulation/cluster/standby',
   'simulation/cluster/story',
   'simulation/silence',
   'simulation/convergence',

@@ -60,7 +60,8 @@ export function countsOf(model: Model, service: Service, host: Site): Readonly<R
     had(`filtered ${site}`, `forgotten ${site}`, `tampered ${site}`, `redeclared ${site}`).may,
     ...linesOf(plan, site).map((line) => had(`lossy ${line}`, `worn ${line}`).may),
   ]);
-  const long = waits.filter((span) => touches(union(...rough), span));
+  const paused = workload.services.flatMap((one) => one.exits.map((exit) => model.offStandby(one, exit).may));
+  const long = waits.filter((span) => touches(union(...rough, ...paused), span));
   const failed = union(model.resets(workload), long, ...onward.map((one) => model.noExit(one, 'tcp').may));
   // A count dates from the reading before it, and a frozen agent takes none.
   const ends = (spans: Spans) =>
@@ -115,7 +116,8 @@ function ofService(model: Model, host: Site, service: Service): Alarms {
   };
   if (host !== entry) return atEnds;
   const [target, ...fallbacks] = exits as [Site, ...Site[]];
-  const stopped = any(noExit(service, 'tcp'), model.causes(service)['exit_removed'] as Truth);
+  const avoided = any(...exits.map((exit) => model.offStandby(service, exit)));
+  const stopped = any(model.exitsDown(service, 'tcp'), model.causes(service)['exit_removed'] as Truth);
   const standbyDown = any(...fallbacks.map((exit) => out(entry, exit, 'tcp')));
   return {
     ...atEnds,
@@ -126,7 +128,11 @@ function ofService(model: Model, host: Site, service: Service): Alarms {
       must: common(standbyDown.must, uses(service, target).must),
       may: standbyDown.may,
     },
-    [`tunnel-one-way ${name}`]: maybe(noExit(service, 'udp').may),
+    [`tunnel-one-way ${name}`]: maybe(model.exitsDown(service, 'udp').may),
+    [`service-avoids-standby ${name}`]: {
+      must: model.standbyOnly(service).must,
+      may: plus(avoided.may, fallbacks.length > 0 ? manual.FALLBACK_HOLD_DOWN + manual.REVIEW : 0),
+    },
   };
 }
 

@@ -13,7 +13,7 @@ export type EffectName =
   /** A `lossy` line flaps or loses most packets, and a `worn` one few or only long ones. A `partial` one passes only TCP. */
   | `${'cut' | 'lossy' | 'worn' | 'partial'} ${Line}`
   /** Of a service. `flipped`: its entry has the other `on_failure`. `changing`: not all ends have the last change. */
-  | `${'flipped' | 'unrouted' | 'changing'} ${string}`;
+  | `${'flipped' | 'no standby' | 'unrouted' | 'changing'} ${string}`;
 
 /** The act that begins it runs from `from` to `began`, and the one that ends it from `ending` to `until`. */
 export interface Effect {

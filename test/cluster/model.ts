@@ -2,7 +2,7 @@
 import type { Fate, Plan, Plane, Service, Site, Workload } from './contract.ts';
 import { type Effect, type Had, hadIn } from './effects.ts';
 import * as manual from './manual.ts';
-import { endsOf, linesOf, sitesOf } from './plan.ts';
+import { activeLinesOf, endsOf, hasStandby, linesOf, sitesOf } from './plan.ts';
 import {
   after,
   any,
@@ -120,21 +120,56 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
     return { must: without(set.must, unsure), may: union(set.may, unsure) };
   });
 
+  /** failover.md: the service has `--no-standby`, and no active line leads to the exit. */
+  const starved = memo(({ name, entry }: Service, exit: Site): Truth => {
+    const metered = [entry, exit].filter((site) => hasStandby(plan, site));
+    const noActive = metered.map((site) => every(...activeLinesOf(plan, site).map(hosts.cut)));
+    return every(had(`no standby ${name}`), any(...noActive));
+  });
+
+  /** The entry skips the exit for that reason. After any outage or switch, the standby may reply before the active line. */
+  const offStandby = memo((service: Service, exit: Site): Truth => {
+    const { name, entry } = service;
+    if (![entry, exit].some((site) => hasStandby(plan, site))) return maybe();
+    const { must, may } = starved(service, exit);
+    const unsettled = union(broken(entry, exit), switching(entry), switching(exit));
+    const possible = common(had(`no standby ${name}`).may, union(plus(may, manual.RECONNECT), unsettled));
+    const undeclared = had(`redeclared ${entry}`, `redeclared ${exit}`).may;
+    return {
+      must: after(without(must, broken(entry, exit), undeclared), manual.DETECTION),
+      may: plus(through(possible, had(`frozen ${entry}`).may), 2 * manual.REVIEW),
+    };
+  });
+  const unusable = (service: Service, exit: Site, plane: Plane): Truth =>
+    any(out(service.entry, exit, plane), offStandby(service, exit));
+
   /** With `reject` there is no bypass, so the service is carried as soon as its target answers. */
-  const noExit = memo((service: Service, plane: Plane): Truth => {
+  const exitsDown = memo((service: Service, plane: Plane): Truth => {
     const { entry, exits } = service;
     const { must, may } = every(...exits.map((exit) => out(entry, exit, plane)));
     const answers = outside(out(entry, exits[0] as Site, 'answer').may);
     return { must, may: without(may, common(rejects(service).must, answers)) };
   });
+  /** No exit is usable, and one of them only because the service avoids the standby. */
+  const standbyOnly = memo(
+    (service: Service): Truth =>
+      every(
+        ...service.exits.map((exit) => unusable(service, exit, 'tcp')),
+        any(...service.exits.map((exit) => offStandby(service, exit))),
+      ),
+  );
+  const noExit = memo((service: Service, plane: Plane) =>
+    any(exitsDown(service, plane), standbyOnly(service)),
+  );
 
   /** The entry sends new traffic to this exit. The tunnel follows the choice of TCP. */
-  const uses = memo(({ entry, exits }: Service, exit: Site): Truth => {
+  const uses = memo((service: Service, exit: Site): Truth => {
+    const { entry, exits } = service;
     const skipped = exits.slice(0, exits.indexOf(exit)).map((one) => {
-      const { must, may } = out(entry, one, 'tcp');
+      const { must, may } = unusable(service, one, 'tcp');
       return { must, may: plus(may, manual.FALLBACK_HOLD_DOWN + manual.REVIEW) };
     });
-    const { must, may } = out(entry, exit, 'tcp');
+    const { must, may } = unusable(service, exit, 'tcp');
     return every(not(absent(entry)), not({ must, may: plus(may, manual.FALLBACK_HOLD_DOWN) }), ...skipped);
   });
 
@@ -166,7 +201,7 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
     );
     return {
       carried: without(
-        overExits((exit) => outside(apart(entry, exit).must)),
+        overExits((exit) => outside(union(apart(entry, exit).must, starved(service, exit).must))),
         down(entry).must,
         unrouted.must,
       ),
@@ -174,7 +209,9 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
       blocked: union(
         without(common(lapse.may, rejects(service).may), unrouted.must),
         without(
-          overExits((exit) => union(broken(entry, exit), switching(entry), switching(exit))),
+          overExits((exit) =>
+            union(broken(entry, exit), switching(entry), switching(exit), offStandby(service, exit).may),
+          ),
           unrouted.must,
         ),
         common(direct, union(...deadEnds)),
@@ -203,6 +240,7 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
       ...services.flatMap(({ entry, exits }) =>
         exits.flatMap((exit) => [broken(entry, exit), switching(entry), switching(exit)]),
       ),
+      ...services.flatMap((one) => one.exits.map((exit) => offStandby(one, exit).may)),
       // TCP's own backoff doubles a pause between the client and the entry.
       ...services.map(({ entry }) =>
         had(`filtered ${entry}`, `restarted ${entry}`, `frozen ${entry}`).may.map(({ from, until }) => ({
@@ -216,8 +254,9 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
   /** behavior.md: the end of an agent resets its connections. Its peer learns of that at once, or else from the next agent. */
   const resets = memo((workload: Workload) =>
     union(
-      ...workload.services.flatMap(({ entry, exits }) =>
-        exits.flatMap((exit) => {
+      ...workload.services.flatMap((service) =>
+        service.exits.flatMap((exit) => {
+          const { entry, exits } = service;
           const ended = (site: Site) => had(`stopped ${site}`, `killed ${site}`).may;
           const unheard = union(offline(entry).may, offline(exit).may, switching(entry), switching(exit));
           const isDialed = !plan.behindNat.includes(exit) && workload.services.length === 1;
@@ -230,7 +269,7 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
             told(exit),
             through(union(late, workload.services.length > 1 ? ended(entry) : []), broken(entry, exit)),
             after(
-              sinceSwitch(entry, exit, broken(entry, exit)),
+              sinceSwitch(entry, exit, union(broken(entry, exit), offStandby(service, exit).may)),
               exits.length > 1 ? manual.ORPHANED : manual.RESUME,
             ),
           ];
@@ -260,8 +299,9 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
         must: lasting(frozen.must),
         may: lasting(moved(frozen.may, -manual.REVIEW, manual.REVIEW)),
       },
-      exit_down: noExit(service, 'tcp'),
-      tunnel_blocked: maybe(noExit(service, 'udp').may),
+      exit_down: exitsDown(service, 'tcp'),
+      standby_only: standbyOnly(service),
+      tunnel_blocked: maybe(exitsDown(service, 'udp').may),
       agent_stopped: stopped,
       agent_crashed: {
         must: killed.must,
@@ -287,7 +327,7 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
 
   return {
     ...hosts,
-    ...{ plan, had, broken, out, rejects, noExit, uses, tampered },
+    ...{ plan, had, broken, out, rejects, offStandby, exitsDown, standbyOnly, noExit, uses, tampered },
     ...{ fates, fatesOfService, waits, resets, unrecorded, causes, guarded },
   };
 }

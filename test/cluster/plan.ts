@@ -62,6 +62,10 @@ export const WIZARD_PLAN: Plan = {
 export const siteOf = (line: Line): Site => line.split('/')[0] as Site;
 export const deviceOf = (line: Line): string => line.split('/')[1] as string;
 export const linesOf = ({ lines }: Plan, site: Site): Line[] => lines.filter((line) => siteOf(line) === site);
+export const activeLinesOf = (plan: Plan, site: Site): Line[] =>
+  linesOf(plan, site).filter((line) => !plan.standby.includes(line));
+export const hasStandby = ({ standby }: Plan, site: Site): boolean =>
+  standby.some((line) => siteOf(line) === site);
 /** The sites that have declared uplinks. */
 export const multihomed = (plan: Plan): Site[] => plan.sites.filter((site) => linesOf(plan, site).length > 1);
 

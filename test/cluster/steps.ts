@@ -5,7 +5,20 @@ import { dryRunPath } from '../../events/dry-run.ts';
 import type { Acts, Cluster, Line, Plan, Site } from './contract.ts';
 import type { EffectName } from './effects.ts';
 import { forkHeadOffice } from './fork.ts';
-import { HUB, linesOf, multihomed, routesOf, serviceNamed, servicesOf, siteOf, workloadOf } from './plan.ts';
+import { RECONNECT, REVIEW } from './manual.ts';
+import {
+  activeLinesOf,
+  endsOf,
+  HUB,
+  hasStandby,
+  linesOf,
+  multihomed,
+  routesOf,
+  serviceNamed,
+  servicesOf,
+  siteOf,
+  workloadOf,
+} from './plan.ts';
 import { drawCopy, rebuild, restart, whileCut, whileDown } from './upsets.ts';
 import {
   call,
@@ -59,6 +72,9 @@ const change = (world: World, name: string, effect: EffectName, act: () => Promi
     await (world.holds(effect) ? world.end([effect], atEntry) : world.begin([effect], atEntry));
     await inForce(world, name);
   });
+
+const rejects = (world: World, name: string): boolean =>
+  (serviceNamed(world.plan, name).policy === 'reject') !== world.holds(`flipped ${name}`);
 
 /** A dry run at the service's entry. A branch passes it on to the head office. */
 async function previewDeletion(world: World, name: string): Promise<void> {
@@ -190,10 +206,36 @@ export const STEPS: Steps = {
     ...onService,
     weight: 4,
     async run(world, name) {
-      const isReject =
-        (serviceNamed(world.plan, name).policy === 'reject') !== world.holds(`flipped ${name}`);
-      const on_failure = isReject ? 'direct' : 'reject';
+      const on_failure = rejects(world, name) ? 'direct' : 'reject';
       await change(world, name, `flipped ${name}`, () => update(world, HUB, name, { on_failure }));
+    },
+  },
+  'change the class': {
+    ...onService,
+    async run(world, name) {
+      const { traffic_class: before = 'normal' } = await stored(world, name);
+      const traffic_class = world.pick(['high', 'normal', 'low'].filter((one) => one !== before));
+      await update(world, HUB, name, { traffic_class });
+      await inForce(world, name);
+    },
+  },
+  'forbid the standby, and cut the active lines': {
+    ...onService,
+    targets: (plan) =>
+      servicesOf(plan).flatMap((one) => (endsOf(one).some((site) => hasStandby(plan, site)) ? one.name : [])),
+    weight: 2,
+    lengths,
+    needs: ['cut'],
+    async run(world, name) {
+      const { plan } = world;
+      const site = world.pick(endsOf(serviceNamed(plan, name)).filter((one) => hasStandby(plan, one)));
+      const set = (use_standby: boolean) =>
+        change(world, name, `no standby ${name}`, () => update(world, HUB, name, { use_standby }));
+      // The setting brings `reject` with it, and leaves it behind.
+      await (rejects(world, name) ? set(false) : change(world, name, `flipped ${name}`, () => set(false)));
+      await world.inTurn(onLines.holds(site), () => whileCut(world, activeLinesOf(plan, site)));
+      await world.sleep(RECONNECT + 2 * REVIEW);
+      await set(true);
     },
   },
   'change the transport at the entry': {

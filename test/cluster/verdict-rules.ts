@@ -12,6 +12,7 @@ const UNKNOWN = ['agent_crashed', 'agent_paused', 'log_restored', 'log_stalled']
 /** The causes that begin an incident, each with the conditions that may stand for it. */
 const FIRST_CAUSES: Readonly<Record<string, readonly string[]>> = {
   exit_down: ['exit_down', 'peer-unreachable', 'peer-pending'],
+  standby_only: ['standby_only', 'uplink-down', 'uplink-standby-in-use'],
   agent_stopped: ['agent_stopped'],
   agent_crashed: ['agent_crashed'],
   agent_paused: ['agent_paused'],
@@ -26,7 +27,9 @@ const saidText = ({ when }: Case, said: Said) =>
 function timesOf({ model }: Case, service: Service, site: Site, { traffic, protocols, cause }: Claim): Spans {
   const counted = countsOf(model, service, site)[cause];
   if (counted !== undefined) return counted;
-  if (site !== service.entry || (protocols === 'non_tcp') !== (cause === 'tunnel_blocked')) return [];
+  const fitsProtocols =
+    cause === 'standby_only' || (protocols === 'non_tcp') === (cause === 'tunnel_blocked');
+  if (site !== service.entry || !fitsProtocols) return [];
   const may = model.causes(service)[cause]?.may ?? [];
   if (UNKNOWN.includes(cause)) return traffic === 'unknown' ? may : [];
   if (cause === 'no_route') return traffic === 'direct' ? may : [];

@@ -100,7 +100,14 @@ export async function inForce(
   name: string,
   sites: readonly Site[] = endsOf(serviceNamed(cluster.plan, name)),
 ): Promise<void> {
-  const rulesOf = (one: Stored) => [one.on_failure, one.routes, one.source_peer_id, one.target_peer_id];
+  const rulesOf = (one: Stored) => [
+    one.on_failure,
+    one.traffic_class,
+    one.use_standby,
+    one.routes,
+    one.source_peer_id,
+    one.target_peer_id,
+  ];
   const isApplied = ({ status }: Stored) =>
     [status.firewall, status.tproxy].every(({ state }) => state === 'applied');
   for (const site of sites)

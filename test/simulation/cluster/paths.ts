@@ -1,5 +1,5 @@
 /** How a simulated engine judges its paths to a peer. The times are those of "The state of a path" in ops/docs/architecture.md. */
-import type { EnginePath, PathReport, Phase } from '../../../src/engines/contract.ts';
+import type { EnginePath, PathReport, Phase, Treatment } from '../../../src/engines/contract.ts';
 import type { Host } from './contract.ts';
 import { ONE_WAY_MS, type Wire } from './network.ts';
 
@@ -144,10 +144,12 @@ export class PeerPaths {
 
   /** Traffic reaches the peer now. */
   get delivers(): boolean {
-    return (
-      !this.#host.isFrozen &&
-      this.#carrying(this.#host.world.time.now).some((path) => this.#judgeOf(path).works)
-    );
+    return this.deliversFor({});
+  }
+
+  deliversFor({ avoidsStandby }: Treatment = {}): boolean {
+    const takes = (path: EnginePath) => !(avoidsStandby && path.standby) && this.#judgeOf(path).works;
+    return !this.#host.isFrozen && this.#carrying(this.#host.world.time.now).some(takes);
   }
 
   get phase(): Phase {

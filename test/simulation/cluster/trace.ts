@@ -41,7 +41,7 @@ export function traceOf(first: Host, { servers }: Workload, packet: Packet): Tra
     const { relay } = entry.run;
     const service = relay.config().entries.find((one) => ((one.mark ^ mark) & MARK.numberMask) === 0);
     const paths = relay.peers.get(service?.peerId);
-    const config = paths?.delivers ? paths.far.run?.relay?.config() : undefined;
+    const config = paths?.deliversFor(service) ? paths.far.run?.relay?.config() : undefined;
     const served = config?.exits.find(
       (one) => one.serviceId === service.serviceId && one.peerId === entry.peerId,
     );
@@ -59,6 +59,8 @@ export function traceOf(first: Host, { servers }: Workload, packet: Packet): Tra
     const back = paths?.delivers ? peerOf(paths.far, (one) => one.peerId === entry.peerId) : undefined;
     const serviceId = back && serviceIn(peer.policy.entries.classes);
     if (serviceId === undefined || serviceIn(back.policy.exits.classes) === undefined) return end('blocked');
+    if (!paths.deliversFor(peer.treatments?.find((one) => one.serviceId === serviceId)))
+      return end('blocked');
     hops.push({ serviceId, entry, exit: paths.far });
     return arrives(paths.far, back.device);
   }

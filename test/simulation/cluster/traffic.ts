@@ -74,9 +74,10 @@ function createClient(world: World, workload: Workload) {
       return;
     }
     const reason = reasonToReset(connection, now);
-    const moves = connection.trace.hops.every(
-      ({ entry, exit }) => entry.run?.relay?.peers.get(exit.peerId)?.delivers,
-    );
+    const moves = connection.trace.hops.every(({ entry, exit, serviceId }) => {
+      const service = entry.run?.relay?.config()?.entries.find((one) => one.serviceId === serviceId);
+      return entry.run?.relay?.peers.get(exit.peerId)?.deliversFor(service);
+    });
     const { waitsSince = now } = connection;
     if ((moves || reason) && now - waitsSince > STALL_MS) stalls.push({ from: waitsSince, until: now });
     connection.waitsSince = moves ? undefined : waitsSince;
