@@ -17,7 +17,7 @@ import { parseArgs } from 'node:util';
 import type { LinkOptions } from '../lab/lab.ts';
 import { programPath, requirePrograms } from '../lab/packages.ts';
 import { parseCapacity } from './lines/capacity.ts';
-import { playing } from './lines/kinds.ts';
+import { LINES as KINDS, playing } from './lines/kinds.ts';
 import { choose, createSlots, measureRound, wholeNumber } from './lines/rounds.ts';
 import { createSites, SERVER, type Sites } from './lines/sites.ts';
 import { type Result, table } from './lines/tables.ts';
@@ -25,6 +25,7 @@ import type { Figures, Work } from './lines/works.ts';
 import { describeMachine } from './machine.ts';
 import { median } from './statistics.ts';
 
+const EF = 46;
 const LOSSY = { rateMbit: 20, delayMs: 50, lossPercent: 2, queueMs: 100 };
 const LINES: Readonly<Record<string, LinkOptions>> = {
   clean: { ...LOSSY, lossPercent: 0 },
@@ -32,16 +33,34 @@ const LINES: Readonly<Record<string, LinkOptions>> = {
   bursty: { ...LOSSY, burst: 3 },
   near: { ...LOSSY, delayMs: 15, lossPercent: 0.5 },
   far: { ...LOSSY, delayMs: 150, lossPercent: 5 },
+  // Each round begins 2 s before the handover.
+  leo: { ...(KINDS['leo'] as LinkOptions), rewindToMs: 5_400 },
+  priority: { ...LOSSY, rateMbit: 8, priorityDscp: EF },
 };
-const FILE_BYTES = 3e6;
+const FILE_MEGABYTES = [3, 10];
 const PLAYOUT_MS = 60;
 const LIMIT_SECONDS = 45;
-const PORTS = { tcp: 8_000, cubic: 4_433, bbr: 4_434 } as const;
+const PORTS = { tcp: 8_000, cubic: 4_433, bbr: 4_434, stream: 5_004 } as const;
 const words = (text: string): string[] => text.split(' ');
+
+const ECHO = `
+const socket = require('node:dgram').createSocket({ type: 'udp4', recvBufferSize: 4e6 });
+socket.on('message', (bytes, from) => socket.send(bytes, from.port, from.address)).bind(${PORTS.stream});`;
+/** Video at 3.5 Mbit/s. Each frame leaves at once, so it stands in the queue of a slow line. Prints the loss in percent. */
+const STREAM = `
+const socket = require('node:dgram').createSocket({ type: 'udp4', recvBufferSize: 4e6 });
+let [sent, heard] = [0, 0];
+socket.on('message', () => heard++);
+const timer = setInterval(() => {
+  for (let one = 0; one < 12; one++, sent++) socket.send(Buffer.alloc(1200), ${PORTS.stream}, '${SERVER}');
+}, 33);
+setTimeout(() => clearInterval(timer), process.argv[1] * 1000);
+setTimeout(() => socket.close(() => console.log(100 - (100 * heard) / sent)), process.argv[1] * 1000 + 1000);`;
 
 async function startServers({ lab, serve }: Sites): Promise<void> {
   const home = lab.directory;
-  writeFileSync(join(home, 'file'), randomBytes(FILE_BYTES));
+  for (const size of FILE_MEGABYTES) writeFileSync(join(home, `${size}mb`), randomBytes(size * 1e6));
+  lab.spawn('server', [process.execPath, '-e', ECHO]);
   const request = 'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=server';
   await lab.exec('server', words(`openssl ${request} -keyout ${home}/key -out ${home}/crt`));
   for (const cc of ['cubic', 'bbr'] as const)
@@ -55,29 +74,31 @@ async function startServers({ lab, serve }: Sites): Promise<void> {
   );
 }
 
-const download = (title: string, client: string): Work => ({
-  title,
+const download = (megabytes: number, title: string, client: string): Work => ({
+  title: `${megabytes} MB over ${title}`,
   async run(sites): Promise<Figures> {
     const output = mkdtempSync(join(sites.lab.directory, 'client-'));
     const [begun, before] = [performance.now(), sites.sent()];
-    await sites.run(['env', '-C', output, ...words(client)], LIMIT_SECONDS);
+    await sites.run(['env', '-C', output, ...words(`${client}/${megabytes}mb`)], LIMIT_SECONDS);
     const seconds = (performance.now() - begun) / 1_000;
-    const isWhole = statSync(join(output, 'file'), { throwIfNoEntry: false })?.size === FILE_BYTES;
+    const isWhole =
+      statSync(join(output, `${megabytes}mb`), { throwIfNoEntry: false })?.size === megabytes * 1e6;
     rmSync(output, { recursive: true });
     return { 'time, s': isWhole ? seconds : Infinity, 'kB on the line': (sites.sent() - before) / 1_000 };
   },
 });
 
-const http3 = (cc: 'cubic' | 'bbr'): Work =>
+const http3 = (megabytes: number, cc: 'cubic' | 'bbr'): Work =>
   download(
-    `3 MB over HTTP/3 with ${cc}`,
-    `gtlsclient -q --exit-on-all-streams-close --download=. ${SERVER} ${PORTS[cc]} https://server/file`,
+    megabytes,
+    `HTTP/3 with ${cc}`,
+    `gtlsclient -q --exit-on-all-streams-close --download=. ${SERVER} ${PORTS[cc]} https://server`,
   );
 
-async function call(sites: Sites, seconds: number): Promise<Figures> {
+async function call(sites: Sites, seconds: number, dscp = 0): Promise<Figures> {
   const [count, before] = [50 * seconds, sites.sent()];
   const { stdout } = await sites.run(
-    words(`ping -n -i 0.02 -s 160 -c ${count} -W 2 ${SERVER}`),
+    words(`ping -n -i 0.02 -s 160 -Q ${dscp << 2} -c ${count} -W 2 ${SERVER}`),
     2 * seconds + 10,
   );
   const times = [...stdout.matchAll(/time=([\d.]+) ms$/gm)].map(([, time]) => Number(time));
@@ -90,11 +111,26 @@ async function call(sites: Sites, seconds: number): Promise<Figures> {
   };
 }
 
+const callBesideStream = (name: string, dscp: number): Work => ({
+  title: `${name} call beside an unmarked stream, there and back`,
+  async run(sites, seconds): Promise<Figures> {
+    const [figures, stream] = await Promise.all([
+      call(sites, seconds, dscp),
+      sites.run([process.execPath, '-e', STREAM, String(seconds)], seconds + 10),
+    ]);
+    return { ...figures, 'stream lost, %': Number.parseFloat(stream.stdout) };
+  },
+});
+
 const WORKS: Readonly<Record<string, Work>> = {
-  call: { title: 'A call, there and back', run: call },
-  tcp: download('3 MB over HTTPS with TCP', `curl -fskO https://${SERVER}:${PORTS.tcp}/file`),
-  http3: http3('cubic'),
-  'http3-bbr': http3('bbr'),
+  call: { title: 'A call, there and back', run: (sites, seconds) => call(sites, seconds) },
+  'call-stream': callBesideStream('An unmarked', 0),
+  'ef-stream': callBesideStream('An EF', EF),
+  tcp: download(3, 'HTTPS with TCP', `curl -fskO https://${SERVER}:${PORTS.tcp}`),
+  http3: http3(3, 'cubic'),
+  'http3-bbr': http3(3, 'bbr'),
+  'large-http3': http3(10, 'cubic'),
+  'large-http3-bbr': http3(10, 'bbr'),
 };
 
 const { values: options } = parseArgs({

@@ -60,6 +60,10 @@ export interface LinkOptions {
   readonly policerKb?: number;
   /** A cycle of factors of both rates; 0 drops everything. */
   readonly steps?: readonly (readonly [ms: number, factor: number])[];
+  /** `rewindLink` sets the cycle to this time. Without it, the cycle follows the clock. */
+  readonly rewindToMs?: number;
+  /** The packets with this DSCP pass the queue. */
+  readonly priorityDscp?: number;
   /** The times, in milliseconds, at which 1,500 bytes may pass. They repeat. The rates then only size the queues. */
   readonly capacity?: { readonly down: readonly number[]; readonly up: readonly number[] };
 }
@@ -199,6 +203,12 @@ function capacityArguments({ capacity }: LinkOptions, stem: string): string[] {
     writeFileSync(file, capacity[way].join('\n'));
     return [`-${way[0]}`, file];
   });
+}
+
+function emulatorOptions({ priorityDscp, rewindToMs }: LinkOptions): string[] {
+  return Object.entries({ '-p': priorityDscp, '-s': rewindToMs }).flatMap(([option, value]) =>
+    value === undefined ? [] : [option, String(value)],
+  );
 }
 
 function emulatorArguments(link: LinkOptions): string[] {
@@ -397,7 +407,8 @@ export async function createLab(options: LabOptions = {}): Promise<Lab> {
     for (const { ends, line } of emulated) {
       const devices = ends.flatMap((end) => [namespacePath(namespaceOf(end.host)), end.name]);
       const files = capacityArguments(line, join(directory, `capacity-${emulators.length}`));
-      const started = spawn('client', [emulator, ...files, ...devices, ...emulatorArguments(line)]);
+      const options = [...files, ...emulatorOptions(line)];
+      const started = spawn('client', [emulator, ...options, ...devices, ...emulatorArguments(line)]);
       emulators.push(started);
       await until('link emulator', 5_000, () => {
         if (!started.running) throw new Error(`the link emulator ended:\n${started.output()}`);

@@ -1,7 +1,7 @@
 // Emulates a long, lossy, rate-limited link between two network namespaces, TUN to TUN, where the kernel has no netem.
 //
-//   linkemulator [-u FILE] [-d FILE] NETNS_A IF_A NETNS_B IF_B RATE_MBIT DELAY_MS JITTER_MS LOSS_PERCENT QUEUE_MS SEED BURST
-//                [UP_MBIT POLICER_KB [STEP_MS FACTOR]...]
+//   linkemulator [-u FILE] [-d FILE] [-p DSCP] [-s MS] NETNS_A IF_A NETNS_B IF_B RATE_MBIT DELAY_MS JITTER_MS LOSS_PERCENT
+//                QUEUE_MS SEED BURST [UP_MBIT POLICER_KB [STEP_MS FACTOR]...]
 //
 // NETNS is a path. Each direction is a FIFO of its own: rate limiter with tail drop beyond QUEUE_MS, then loss, then
 // DELAY_MS one way plus up to JITTER_MS, never reordering. BURST is the mean length of a run of losses (Gilbert model);
@@ -13,6 +13,9 @@
 //
 // -u and -d name the capacity from A to B and back, in Mahimahi's format: each line is a time in milliseconds at which 1,500
 // bytes may pass. The rate then only sizes the queue. A file repeats, and SIGUSR1 rewinds it.
+//
+// -p serves the packets with this DSCP first. They have their own queue, and their bytes delay the other packets that come later.
+// -s makes SIGUSR1 rewind the steps too, to this time of their cycle.
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -37,6 +40,7 @@ enum {
   READ_BUDGET = 64,
   TX_QUEUE_LENGTH = 20000,
   MAX_RING = 262144,
+  PRIORITY_RING = 4096,
   MAX_STEPS = 64,
   CHANCE_BYTES = 1500,
 };
@@ -63,6 +67,8 @@ struct capacity {
 
 struct direction {
   int in, out;
+  // The queue of the packets that are served first.
+  struct direction* priority;
   struct capacity capacity;
   struct packet* ring;
   uint32_t head, tail, mask;
@@ -81,7 +87,9 @@ struct link {
   uint64_t delay, jitter, queue;
   double loss, enter_burst, leave_burst, bucket;
   struct step steps[MAX_STEPS];
-  int step_count;
+  int step_count, priority_dscp;
+  // Added to the clock for the time in the cycle of the steps.
+  uint64_t step_offset;
 };
 
 static volatile sig_atomic_t stopping, rewinding = 1;
@@ -149,7 +157,7 @@ static int loses(const struct link* link, struct direction* d) {
 static double factor_at(const struct link* link, uint64_t t) {
   if (link->step_count == 0) return 1;
   const struct step* step = link->steps;
-  for (t %= link->steps[link->step_count - 1].until; t >= step->until;) step++;
+  for (t = (t + link->step_offset) % link->steps[link->step_count - 1].until; t >= step->until;) step++;
   return step->factor;
 }
 
@@ -205,36 +213,39 @@ static int admit(const struct link* link, struct direction* d, double length) {
   return 1;
 }
 
+static int dscp_of(const uint8_t* packet) { return packet[0] >> 4 == 6 ? (packet[0] & 15) << 2 | packet[1] >> 6 : packet[1] >> 2; }
+
 static void take_in(const struct link* link, struct direction* d) {
   for (int budget = 0; budget < READ_BUDGET; budget++) {
-    uint8_t overflow[PACKET_SIZE];
-    struct packet* slot = &d->ring[d->head & d->mask];
-    int full = d->head - d->tail > d->mask;
-    ssize_t length = read(d->in, full ? overflow : slot->data, PACKET_SIZE);
+    uint8_t data[PACKET_SIZE];
+    ssize_t length = read(d->in, data, PACKET_SIZE);
     if (length <= 0) return;
     d->received++;
-    if (full || !admit(link, d, (double)length)) {
+    struct direction* queue = dscp_of(data) == link->priority_dscp ? d->priority : d;
+    if (queue->head - queue->tail > queue->mask || !admit(link, queue, (double)length)) {
       d->dropped++;
       continue;
     }
+    if (queue != d) admit(link, d, (double)length);
     if (loses(link, d)) {
       d->lost++;
       continue;
     }
-    uint64_t due = d->departed + link->delay + (uint64_t)(random_unit() * (double)link->jitter);
-    if (due < d->last_due) due = d->last_due;
-    d->last_due = due;
+    uint64_t due = queue->departed + link->delay + (uint64_t)(random_unit() * (double)link->jitter);
+    if (due < queue->last_due) due = queue->last_due;
+    queue->last_due = due;
+    struct packet* slot = &queue->ring[queue->head++ & queue->mask];
     slot->due = due;
     slot->length = (uint16_t)length;
-    d->head++;
+    memcpy(slot->data, data, (size_t)length);
   }
 }
 
 // Returns when the next packet is due, at most `limit`.
-static uint64_t give_out(struct direction* d, uint64_t limit) {
+static uint64_t give_out(struct direction* d, struct direction* queue, uint64_t limit) {
   uint64_t t = now();
-  while (d->tail != d->head) {
-    struct packet* slot = &d->ring[d->tail & d->mask];
+  while (queue->tail != queue->head) {
+    struct packet* slot = &queue->ring[queue->tail & queue->mask];
     if (slot->due > t + EARLY_NS) return slot->due < limit ? slot->due : limit;
     if (write(d->out, slot->data, slot->length) < 0) {
       d->failed++;
@@ -242,7 +253,7 @@ static uint64_t give_out(struct direction* d, uint64_t limit) {
       d->sent++;
       d->bytes += slot->length;
     }
-    d->tail++;
+    queue->tail++;
   }
   return limit;
 }
@@ -260,18 +271,24 @@ static void wait_until(uint64_t due, int a, int b) {
 
 int main(int argc, char** argv) {
   struct capacity capacities[2] = {{0}, {0}};
-  for (; argc > 2 && (!strcmp(argv[1], "-u") || !strcmp(argv[1], "-d")); argc -= 2, argv += 2) {
-    capacities[argv[1][1] == 'd'] = read_capacity(argv[2]);
+  int priority_dscp = -1;
+  double rewind_ms = -1;
+  for (; argc > 2 && argv[1][0] == '-'; argc -= 2, argv += 2) {
+    if (!strcmp(argv[1], "-u") || !strcmp(argv[1], "-d")) capacities[argv[1][1] == 'd'] = read_capacity(argv[2]);
+    else if (!strcmp(argv[1], "-p")) priority_dscp = atoi(argv[2]);
+    else if (!strcmp(argv[1], "-s")) rewind_ms = atof(argv[2]);
+    else argc = 0;
   }
   if (argc < 12 || argc % 2 != 0 || argc > 14 + 2 * MAX_STEPS) {
     fprintf(stderr,
-            "usage: linkemulator [-u FILE] [-d FILE] NETNS_A IF_A NETNS_B IF_B RATE_MBIT DELAY_MS JITTER_MS LOSS_PERCENT QUEUE_MS "
-            "SEED BURST [UP_MBIT POLICER_KB [STEP_MS FACTOR]...]\n");
+            "usage: linkemulator [-u FILE] [-d FILE] [-p DSCP] [-s MS] NETNS_A IF_A NETNS_B IF_B RATE_MBIT DELAY_MS JITTER_MS "
+            "LOSS_PERCENT QUEUE_MS SEED BURST [UP_MBIT POLICER_KB [STEP_MS FACTOR]...]\n");
     return 2;
   }
   double burst = atof(argv[11]);
   double down = atof(argv[5]) * 1e6 / 8 / 1e9, up = argc > 12 ? atof(argv[12]) * 1e6 / 8 / 1e9 : down;
   struct link link = {
+      .priority_dscp = priority_dscp,
       .bucket = argc > 12 ? atof(argv[13]) * 1000 : 0,
       .delay = (uint64_t)(atof(argv[6]) * NANOSECONDS_PER_MS),
       .jitter = (uint64_t)(atof(argv[7]) * NANOSECONDS_PER_MS),
@@ -301,11 +318,16 @@ int main(int argc, char** argv) {
   uint32_t size = 1;
   while (size < wanted && size < MAX_RING) size <<= 1;
   struct direction directions[2] = {{.in = a, .out = b, .bytes_per_ns = up}, {.in = b, .out = a, .bytes_per_ns = down}};
+  struct direction priorities[2];
   for (int i = 0; i < 2; i++) {
     directions[i].capacity = capacities[i];
     directions[i].mask = size - 1;
     directions[i].ring = malloc((size_t)size * sizeof(struct packet));
-    if (!directions[i].ring) fail("memory for the ring");
+    priorities[i] = directions[i];
+    priorities[i].mask = PRIORITY_RING - 1;
+    priorities[i].ring = malloc(PRIORITY_RING * sizeof(struct packet));
+    directions[i].priority = &priorities[i];
+    if (!directions[i].ring || !priorities[i].ring) fail("memory for the ring");
   }
 
   signal(SIGTERM, on_signal);
@@ -323,12 +345,15 @@ int main(int argc, char** argv) {
       for (int i = 0; i < 2; i++) {
         directions[i].capacity = capacities[i];
         directions[i].capacity.began = now();
+        priorities[i].capacity = directions[i].capacity;
       }
+      if (rewind_ms >= 0) link.step_offset = (uint64_t)(rewind_ms * NANOSECONDS_PER_MS) - now();
     }
     uint64_t next = now() + IDLE_NS;
     for (int i = 0; i < 2; i++) {
       take_in(&link, &directions[i]);
-      next = give_out(&directions[i], next);
+      next = give_out(&directions[i], &priorities[i], next);
+      next = give_out(&directions[i], &directions[i], next);
     }
     wait_until(next, a, b);
   }
