@@ -8,8 +8,15 @@ import { createBuilder } from '../fuzz/tunnel/build.ts';
 
 const SEED = Number(process.env['REPAIR_SEED'] ?? 1);
 const SCENE = {
-  ...{ mbit: 20, rtt: 100, loss: 0, burst: 1, queueMs: 100, bucketKb: 0, reordered: 0 },
-  ...{ neighbours: 0, call: 0, download: 0, repair: 1, seconds: 30, seed: SEED },
+  // The line. `loss` and `reordered` are percentages, and `burst` is the mean length of a run of losses. Its router serves EF first.
+  ...{ mbit: 20, rtt: 100, jitterMs: 0, loss: 0, burst: 1, queueMs: 100, bucketKb: 0, reordered: 0 },
+  // Other users: direct cubic downloads, and a constant queue that EF skips.
+  ...{ neighbours: 0, foreignMs: 0 },
+  // A call, which may be marked EF; and an unmarked video, with its packets in a frame and the time between frames.
+  ...{ call: 0, marked: 0, frame: 0, frameMs: 33 },
+  // A download, endless with 0 `megabytes`. It uses cubic or BBR, and the tunnel or a direct way. An earlier one makes the line `known`.
+  ...{ download: 0, megabytes: 0, bbr: 0, direct: 0, known: 0 },
+  ...{ repair: 1, seconds: 30, seed: SEED },
 };
 type Scene = Partial<typeof SCENE>;
 
@@ -27,7 +34,9 @@ const program = builder.overAddon(
 );
 
 function play(scene: Scene) {
-  const input = Object.values({ ...SCENE, ...scene }).join(' ');
+  const input = Object.entries({ ...SCENE, ...scene })
+    .flat()
+    .join(' ');
   const figures = JSON.parse(execFileSync(program, { input, encoding: 'utf8' }));
   if (figures.wrong > 0 || (figures.reordered > 0 && !scene.reordered))
     t.fail('a packet arrived changed, twice or out of order', { scene, figures });
@@ -51,6 +60,52 @@ t.test('a cubic download fills a lossy line, for a quarter more bytes', async (t
     const figures = play({ download: 1, call: 1, loss: 2, rtt, seconds: 20 });
     t.ok(figures.mbit > 12 && figures.cost < 0.26 && figures.callLoss < 0.5, `${rtt} ms`, figures);
   }
+});
+
+/** The mean of one figure over three seeds. */
+const mean = (figure: string, scene: Scene): number =>
+  [0, 1, 2].reduce((sum, more) => sum + play({ ...scene, seed: SEED + more })[figure] / 3, 0);
+
+t.test('a BBR download gives little of the line to parity', async (t) => {
+  const lines: Scene[] = [
+    { mbit: 80, rtt: 45, jitterMs: 8, loss: 0.5, burst: 3 },
+    { rtt: 300, loss: 5 },
+    { loss: 2 },
+  ];
+  // The tunnel's headers take 4.4 % of a full line, and the download's start has parity.
+  for (const line of lines) {
+    const scene = { ...line, download: 1, bbr: 1, megabytes: 10, known: 1 };
+    const share = mean('mbit', scene) / mean('mbit', { ...scene, direct: 1 });
+    t.ok(share > 0.91, `10 MB on ${JSON.stringify(line)}`, { share });
+  }
+  const endless = play({ download: 1, bbr: 1, loss: 2, seconds: 20 });
+  t.ok(endless.cost < 0.08, 'an endless one', endless);
+});
+
+t.test('a call and a video keep their parity beside a backlog', async (t) => {
+  const call = play({ download: 1, bbr: 1, call: 1, loss: 2, seconds: 40 });
+  t.ok(call.callLoss < 0.2, 'a call beside a BBR download', call);
+  const video = play({ frame: 84, frameMs: 66, known: 1, loss: 2, rtt: 30, seconds: 15 });
+  t.ok(video.streamLoss < 0.05, 'a video at 12 Mbit/s, whose frames wait for the line', video);
+});
+
+t.test('a router that serves EF first causes no loss', async (t) => {
+  const scenes: Scene[] = [
+    { mbit: 8, frame: 12 },
+    { mbit: 8, frame: 12, rtt: 300 },
+    { mbit: 8, frame: 12, foreignMs: 8 },
+    { mbit: 8, download: 1, rtt: 300 },
+    { foreignMs: 40 },
+  ];
+  for (const scene of scenes) {
+    const [marked, plain] = [1, 0].map((marked) => play({ ...scene, call: 1, loss: 2, seconds: 60, marked }));
+    const figures = { marked, plain };
+    t.ok(marked.callLoss < 0.2 && marked.streamLoss < 0.05, JSON.stringify(scene), figures);
+    t.ok(marked.mbit >= 0.9 * plain.mbit && marked.callDelayMs < 2, 'nothing slows down', figures);
+    t.ok(Math.abs(marked.lossBefore / 2 - 1) < 0.35, 'the counts give the loss of the line', marked);
+  }
+  const clean = play({ mbit: 8, call: 1, marked: 1, frame: 12, foreignMs: 8 });
+  t.ok(clean.cost < 0.01 && clean.lossBefore < 0.05, 'overtaking is not taken for loss', clean);
 });
 
 t.test('a line without loss pays under 1 %', async (t) => {

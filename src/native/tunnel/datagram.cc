@@ -85,6 +85,12 @@ size_t LengthOfRecords(const uint8_t* text, size_t length) {
   return at < length ? at : length;
 }
 
+uint8_t DscpOfRecords(const uint8_t* text, size_t length) {
+  if (length < kRecordHeader + 2) return 0;
+  const uint8_t* packet = text + kRecordHeader;
+  return static_cast<uint8_t>(packet[0] >> 4 == 6 ? Load16(packet) >> 6 & 63 : packet[1] >> 2);
+}
+
 void Packer::Start(size_t most_text) {
   datagrams_.clear();
   most_text_ = most_text;
@@ -114,8 +120,8 @@ uint8_t* Packer::Append(size_t length, uint8_t flags, uint8_t tos, uint32_t flow
   return record + kRecordHeader;
 }
 
-uint8_t* Packer::AppendBlank(size_t text) {
-  if (!Open(text, 0, 0)) return nullptr;
+uint8_t* Packer::AppendBlank(size_t text, uint8_t tos) {
+  if (!Open(text, tos, 0)) return nullptr;
   datagrams_.back().text = text;
   return static_cast<uint8_t*>(memset(at(datagrams_.back().offset + kHeaderLength), 0, text));
 }

@@ -32,9 +32,9 @@
 // - Version 2 is a load in a group, and version 3 is parity. Their counter has 40 bits, and three bytes follow it:
 //      load:   | index | follows | zero |
 //      parity: | index | count   | row  |
-//   A group is `count` consecutive counters, and begins `index` before this one. The last load of the same flow in the group lies
-//   `follows` before this one, or that byte is 0. Parity's text is that row of the code in parity/reed_solomon.h over the texts of
-//   the group's loads; a datagram of version 1 among them counts as empty. Parity is thus no longer than the longest load.
+//   A group is `count` consecutive counters, and begins `index` before this one. The group's last load of the same flow and DSCP
+//   lies `follows` before this one, or that byte is 0. Parity's text is that row of the code in parity/reed_solomon.h over the texts
+//   of the group's loads; a datagram of version 1 among them counts as empty. Parity is thus no longer than the longest load.
 #pragma once
 
 #include <sys/uio.h>
@@ -129,6 +129,8 @@ inline bool MayOvertake(const uint8_t* bytes, size_t length) {
 
 // The length of a restored text without the zeros that pad it.
 size_t LengthOfRecords(const uint8_t* text, size_t length);
+// The DSCP that all packets of a load share. Unlike the one in the outer header, no router can have changed it.
+uint8_t DscpOfRecords(const uint8_t* text, size_t length);
 
 // Fills datagrams with records, one after the other in one arena, so that a run of equal lengths is one UDP_SEGMENT send.
 class Packer {
@@ -146,7 +148,7 @@ class Packer {
   // Where to write a packet of `length` bytes; null when the arena is full. Packets of different `flow`s share no datagram.
   uint8_t* Append(size_t length, uint8_t flags, uint8_t tos, uint32_t flow = 0);
   // A datagram of `text` zeros instead of records. Answers where they are; null when the arena is full.
-  uint8_t* AppendBlank(size_t text);
+  uint8_t* AppendBlank(size_t text, uint8_t tos = 0);
   uint8_t* at(size_t offset) { return arena_.data() + offset; }
   const std::vector<Datagram>& datagrams() const { return datagrams_; }
 

@@ -39,6 +39,8 @@ struct Label {
   Use use{};
   line::Client client = 0;
   bool avoids_standby = false;
+  // A shaper has kept this packet in the standing backlog of a bulk flow.
+  bool is_backlogged = false;
 };
 
 // One egress thread's notes on the flows that it reads.

@@ -193,15 +193,15 @@ void Ingress::Datagram(uint8_t* bytes, size_t length, const Message& arrival) {
       // Version 1.4 answers no probe, but its next datagram comes to the port that has reached it.
       if (follows) path.Follow(arrival.path, arrival.fresh, (header.flags & (kAnswer | kCanAnswer)) != kCanAnswer);
     }
+    // The decoder must see every load of a group, or it would restore the others wrongly. A load outside the groups must not
+    // overtake those that wait.
+    const bool is_grouped = header.place.kind != GroupPlace::kNone;
+    if (is_grouped || inbound.decoder.is_open()) Decode(entry, it->second.key, {header, bytes + kHeaderLength, text, arrival.tos});
     if ((header.flags & kProbe) != 0) return OnProbe(entry, header, arrival, bytes + kHeaderLength, text, &inbound);
     if ((header.flags & kAnswer) != 0) return OnAnswer(entry, header, arrival, bytes + kHeaderLength, text);
     if (entry.tun && text > 0 && header.place.kind != GroupPlace::kParity) AddAlone(path.received_loads, 1);
-    // The decoder must see every load of its group, or it would restore the others wrongly.
-    if (header.place.kind != GroupPlace::kNone) return Decode(entry, it->second.key, {header, bytes + kHeaderLength, text, arrival.tos});
-    if (!entry.tun || text == 0) return;
+    if (is_grouped || !entry.tun || text == 0) return;
     entry.peer->arrivals[IndexOf(header.path)].report.arrived += 1;
-    // The sender has suspended the repair. This load must not overtake those that wait.
-    if (inbound.decoder.is_open() && newest) GiveUp(&entry, &inbound.decoder);
     return Unpack(entry, bytes + kHeaderLength, text, arrival.tos);
   }
 }

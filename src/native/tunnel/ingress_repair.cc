@@ -8,7 +8,7 @@ namespace arctic::tunnel {
 namespace {
 
 // With RepairDecoder::kMaxBytes, a peer can make this host hold 4 MiB.
-constexpr ptrdiff_t kMaxOpenGroups = 8;
+constexpr ptrdiff_t kMaxOpenDecoders = 8;
 // Delivered loads are freed in batches, because the unpacker joins them to frames.
 constexpr size_t kMaxDelivered = 64;
 
@@ -19,20 +19,17 @@ void Ingress::Decode(const PeerEntry& entry, const std::shared_ptr<ReceiveKey>& 
   Peer& peer = *entry.peer;
   const bool is_listed = std::any_of(open_.begin(), open_.end(), [&](const OpenGroup& one) { return one.inbound == &inbound; });
   const auto is_of_peer = [&](const OpenGroup& one) { return one.peer == peer.id; };
-  const bool may_open = is_listed || std::count_if(open_.begin(), open_.end(), is_of_peer) < kMaxOpenGroups;
+  const bool may_open = is_listed || std::count_if(open_.begin(), open_.end(), is_of_peer) < kMaxOpenDecoders;
   const size_t from = ready_.size();
-  const bool is_new = inbound.decoder.Take(Microseconds(MonotonicNanoseconds()), arrival, inbound.window, may_open, &ready_);
   LossReport& report = peer.arrivals[IndexOf(arrival.header.path)].report;
-  if (is_new && arrival.header.place.kind == GroupPlace::kLoad) report.arrived += 1;
+  if (arrival.header.place.kind == GroupPlace::kNone) {
+    inbound.decoder.NoteUngrouped(arrival, inbound.window, &ready_);
+  } else if (inbound.decoder.Take(Microseconds(MonotonicNanoseconds()), arrival, inbound.window, may_open, &ready_)) {
+    report.arrived += arrival.header.place.kind == GroupPlace::kLoad ? 1 : 0;
+  }
   for (size_t at = from; at < ready_.size(); ++at) report.repaired += ready_[at].repaired ? 1 : 0;
   if (!is_listed && inbound.decoder.is_open()) open_.push_back({key, &inbound, peer.id});
   DeliverReady(&entry, from);
-}
-
-void Ingress::GiveUp(const PeerEntry* entry, RepairDecoder* decoder) {
-  const size_t from = ready_.size();
-  decoder->Close(&ready_);
-  DeliverReady(entry, from);
 }
 
 void Ingress::DeliverReady(const PeerEntry* entry, size_t from) {
@@ -53,7 +50,9 @@ int Ingress::ExpireGroups() {
       // The loads of a key that has been retired are dropped.
       const auto [begin, end] = table_->receiving.equal_range(one.key->index);
       const auto found = std::find_if(begin, end, [&](const auto& known) { return known.second.key == one.key; });
-      GiveUp(found == end ? nullptr : &table_->peers[found->second.entry], &decoder);
+      const size_t from = ready_.size();
+      decoder.Expire(now, &ready_);
+      DeliverReady(found == end ? nullptr : &table_->peers[found->second.entry], from);
     }
     next = std::min(next, decoder.DueAt());
   }

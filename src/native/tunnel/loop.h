@@ -124,7 +124,6 @@ class Ingress : private Receiver {
 
   // The repair (ingress_repair.cc). A null entry drops the loads.
   void Decode(const PeerEntry& entry, const std::shared_ptr<ReceiveKey>& key, const RepairDecoder::Arrival& arrival);
-  void GiveUp(const PeerEntry* entry, RepairDecoder* decoder);
   void DeliverReady(const PeerEntry* entry, size_t from);
   // Gives up the groups whose parity is overdue. Answers the milliseconds until the next one, or -1.
   int ExpireGroups();

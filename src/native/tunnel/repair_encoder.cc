@@ -20,14 +20,18 @@ constexpr size_t kFullBytes = 128 * 1024;
 GroupPlace RepairEncoder::Add(int64_t now, uint64_t stream, const Load& load) {
   if (stream != stream_ || load.counter - first_ >= kMostData || load.counter - first_ < count()) Close();
   if (members_.empty()) {
+    if (load.is_backlogged) return {};
     stream_ = stream;
     first_ = load.counter;
     opened_at_ = now;
   }
   const size_t index = load.counter - first_;
-  const auto before = std::find_if(members_.rbegin(), members_.rend(), [&](const Member& one) { return one.flow == load.flow; });
+  const uint8_t dscp = DscpOfRecords(load.text, load.length);
+  is_mixed_ = !members_.empty() && (is_mixed_ || dscp != members_.back().dscp);
+  const auto before = std::find_if(members_.rbegin(), members_.rend(),
+                                   [&](const Member& one) { return one.flow == load.flow && one.dscp == dscp; });
   const size_t follows = before == members_.rend() ? 0 : index - before->index;
-  members_.push_back({index, texts_.size(), load.length, load.flow, load.service});
+  members_.push_back({index, texts_.size(), load.length, load.flow, load.service, dscp});
   texts_.insert(texts_.end(), load.text, load.text + load.length);
   return {GroupPlace::kLoad, static_cast<uint8_t>(index), static_cast<uint8_t>(follows)};
 }
@@ -35,8 +39,9 @@ GroupPlace RepairEncoder::Add(int64_t now, uint64_t stream, const Load& load) {
 int64_t RepairEncoder::DueAt() const {
   if (members_.empty()) return kNever;
   if (count() >= kFullCount || texts_.size() >= kFullBytes) return opened_at_;
-  return opened_at_ +
-         (members_.size() < kTransferLoads ? kMaxOpenUs : std::clamp(protection_.rtt_us / 4, kMinOpenUs, kMaxOpenUs));
+  // A marked call may skip the line's queue, in which the parity of a mixed group waits.
+  const int64_t longest = std::max(kMaxOpenUs - (is_mixed_ ? protection_.queue_us : 0), kMinOpenUs);
+  return opened_at_ + (members_.size() < kTransferLoads ? longest : std::clamp(protection_.rtt_us / 4, kMinOpenUs, longest));
 }
 
 ParityEncoder RepairEncoder::Parity(uint64_t stream) const {
@@ -47,6 +52,11 @@ ParityEncoder RepairEncoder::Parity(uint64_t stream) const {
   parity.Begin(protection_.Rows(count()));
   for (const Member& one : members_) parity.Add(one.index, texts_.data() + one.offset, one.length);
   return parity;
+}
+
+uint8_t RepairEncoder::ParityDscp() const {
+  const auto is_lower = [](const Member& one, const Member& other) { return one.dscp < other.dscp; };
+  return members_.empty() ? 0 : std::min_element(members_.begin(), members_.end(), is_lower)->dscp;
 }
 
 std::optional<GroupPlace> RepairEncoder::PlaceOfParity(uint64_t counter, size_t row) const {

@@ -1,5 +1,8 @@
 // Collects the loads of a path into a group, and computes the group's parity (datagram.h has the format). All flows share the
 // groups, so a call beside a transfer costs no more. It has no socket and no clock. Times are microseconds.
+//
+// Parity for a backlogged flow would displace that flow's own packets, so its loads open no group. A sender that slows down for
+// loss then loses its backlog and gets parity again. A sender that does not keeps the whole line.
 #pragma once
 
 #include <limits>
@@ -22,16 +25,20 @@ class RepairEncoder {
     uint32_t flow, service;
     const uint8_t* text;
     size_t length;
+    bool is_backlogged = false;
   };
 
   void Protect(const Protection& protection) { protection_ = protection; }
-  // `stream` names the sequence of the counters. A group of another stream ends without parity.
+  // `stream` names the sequence of the counters. A group of another stream ends without parity. The place has the kind
+  // kNone if the load is in no group.
   GroupPlace Add(int64_t now, uint64_t stream, const Load& load);
   // The time for the open group's parity.
   int64_t DueAt() const;
 
   // The parity of the open group; no rows if there is none in `stream`.
   ParityEncoder Parity(uint64_t stream) const;
+  // The lowest DSCP of the open group's loads. With it, parity is as fast as a marked call, and overtakes no unmarked load.
+  uint8_t ParityDscp() const;
   // Of a row that gets this counter. None if the group lies too far behind.
   std::optional<GroupPlace> PlaceOfParity(uint64_t counter, size_t row) const;
   // Calls `charge(service, part)` with each load's part of the open group's bytes.
@@ -45,6 +52,7 @@ class RepairEncoder {
   struct Member {
     size_t index, offset, length;
     uint32_t flow, service;
+    uint8_t dscp;
   };
 
   size_t count() const { return members_.empty() ? 0 : members_.back().index + 1; }
@@ -52,6 +60,8 @@ class RepairEncoder {
   Protection protection_;
   uint64_t stream_ = 0, first_ = 0;
   int64_t opened_at_ = 0;
+  // The open group has loads with different DSCPs.
+  bool is_mixed_ = false;
   std::vector<Member> members_;
   std::vector<uint8_t> texts_;
 };

@@ -103,7 +103,7 @@ std::optional<Protection> RepairPlan::Protect(int64_t now, const line::View& lin
   if (std::min(LossOf(Believed(now, baseline, line)), LossOf(all)) < kMinLoss) return std::nullopt;
   // Few samples are uncertain, so they count for a standard deviation more.
   const double runs = (all.runs + std::sqrt(all.runs)) / std::max(all.datagrams, kRecent / 4);
-  return Protection{std::min(runs, kMaxRuns), RunLength(all), rtt};
+  return Protection{std::min(runs, kMaxRuns), RunLength(all), rtt, delay_.queue()};
 }
 
 uint64_t RepairPlan::Spacing() const {

@@ -18,7 +18,8 @@ namespace arctic::tunnel {
 struct Protection {
   // The chance that a run of losses begins at a datagram, and the mean length of a run.
   double runs = 0, run_length = 1;
-  int64_t rtt_us = 0;
+  // The round trip of the empty line, and its queue in the sending direction.
+  int64_t rtt_us = 0, queue_us = 0;
 
   // The number of parity datagrams for a group of `count`.
   size_t Rows(size_t count) const;

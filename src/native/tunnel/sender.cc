@@ -63,7 +63,7 @@ uint8_t* Sender::Room(size_t length, uint8_t flags, uint8_t tos, const Label& la
     Add(entry_->peer->totals.dropped_unready, 1);
     return nullptr;
   }
-  if (protects_) services_[packer_.datagrams().size() - 1] = label.use.service;
+  if (protects_) labels_[packer_.datagrams().size() - 1] = label;
   packets_ += 1;
   bytes_ += length;
   return to;

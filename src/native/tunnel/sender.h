@@ -60,9 +60,9 @@ class Sender {
   const PeerEntry* entry_ = nullptr;
   Path* path_ = nullptr;
   uint8_t flags_ = 0;
-  // The datagrams in `packer_` get parity; and the service of each.
+  // The datagrams in `packer_` get parity; and the label of the last packet in each.
   bool protects_ = false;
-  std::array<uint32_t, RepairEncoder::kMaxBatch> services_{};
+  std::array<Label, RepairEncoder::kMaxBatch> labels_{};
   // The errno of the last datagram that a socket has refused.
   int error_ = 0;
   Packer packer_;

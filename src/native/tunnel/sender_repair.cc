@@ -20,8 +20,9 @@ void Sender::FlushProtected(const Ends& ends) {
   std::lock_guard<std::mutex> guard(path_->repair.mutex);
   const int64_t now = Microseconds(MonotonicNanoseconds());
   Transmit(ends, true, [&](size_t at, uint64_t counter, const uint8_t* text) {
-    const Packer::Datagram& datagram = packer_.datagrams()[at];
-    return encoder.Add(now, StreamOf(*entry_, *path_), {counter, datagram.flow, services_[at], text, datagram.text});
+    const Label& label = labels_[at];
+    return encoder.Add(now, StreamOf(*entry_, *path_),
+                       {counter, label.flow, label.use.service, text, packer_.datagrams()[at].text, label.is_backlogged});
   });
   if (encoder.DueAt() <= now) SendParity(ends);
 }
@@ -42,8 +43,9 @@ int64_t Sender::TendRepair(const PeerEntry& entry, Path& path, const std::option
 void Sender::SendParity(const Ends& ends) {
   Repair& repair = path_->repair;
   const ParityEncoder parity = repair.encoder.Parity(StreamOf(*entry_, *path_));
+  const auto tos = static_cast<uint8_t>(repair.encoder.ParityDscp() << 2);
   for (size_t row = 0; row < parity.parity(); ++row) {
-    uint8_t* text = packer_.AppendBlank(parity.length());
+    uint8_t* text = packer_.AppendBlank(parity.length(), tos);
     if (text != nullptr) memcpy(text, parity.shard(row), parity.length());
   }
   const size_t bytes = packer_.datagrams().size() * (parity.length() + kOverhead + (ends.ipv4() ? 28 : 48));

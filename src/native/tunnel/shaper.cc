@@ -16,6 +16,8 @@ constexpr size_t kLeastQueue = 24 * 1500;
 // A backlog stands when its packets wait for longer than the target throughout an interval. Only its own flow suffers from it,
 // so the target is three times CoDel's.
 constexpr uint64_t kTargetNs = 15'000'000, kIntervalNs = 100'000'000;
+// The packets of a video frame wait too, but their backlog is gone before the next frame.
+constexpr uint64_t kMaxFrameNs = 50'000'000;
 // Bulk flows keep the rest of the rate, whatever the others send.
 constexpr double kChargeableShare = 0.875;
 constexpr uint64_t kBulkHoldsNs = 500'000'000;
@@ -38,6 +40,7 @@ void Shaper::Push(Queued&& packet, uint64_t now_ns) {
   // A queue that a lower rate has made too long is left to drain.
   const size_t room = std::max(Room(), waiting_bytes_);
   Backlog& backlog = backlogs_[flow];
+  if (backlog.packets == 0) backlog.since_ns = now_ns;
   if (backlog.packets++ == 0) claims_.Add(backlog.client = packet.label.client);
   const uint64_t price = packet.bytes.size() * claims_.Price(backlog.client), paid = std::min(price, backlog.credit);
   backlog.credit -= paid;
@@ -90,7 +93,10 @@ std::optional<Shaper::Queued> Shaper::Pop(uint64_t now_ns) {
     const Waiting& first = turns_.begin()->second;
     const bool drops = MustDrop(first, now_ns);
     if (drops) backlogs_[first.packet.label.flow].credit += first.price;
+    const bool is_old = now_ns - backlogs_[first.packet.label.flow].since_ns >= kMaxFrameNs;
+    const bool is_backlogged = first.packet.label.bulk && is_old && IsOverTarget(first, now_ns);
     Queued packet = Remove(turns_.begin());
+    packet.label.is_backlogged |= is_backlogged;
     if (!drops) {
       tokens_ -= Cost(packet);
       return packet;
@@ -121,10 +127,14 @@ Shaper::Queued Shaper::Remove(Turns::iterator turn) {
   return packet;
 }
 
+bool Shaper::IsOverTarget(const Waiting& waiting, uint64_t now_ns) const {
+  return now_ns - waiting.since_ns >= std::max(kTargetNs, pace_.rtt_ns / 4);
+}
+
 bool Shaper::MustDrop(const Waiting& waiting, uint64_t now_ns) {
   Backlog& backlog = backlogs_[waiting.packet.label.flow];
   // At a low rate even two packets take longer than the target.
-  if (pace_.lenient || backlog.packets <= 2 || now_ns - waiting.since_ns < std::max(kTargetNs, pace_.rtt_ns / 4)) {
+  if (pace_.lenient || backlog.packets <= 2 || !IsOverTarget(waiting, now_ns)) {
     backlog.drop_at_ns = 0;
     backlog.drops = 0;
     return false;

@@ -18,11 +18,16 @@ struct RepairEnd {
 
   void Receive(int64_t now, const std::vector<uint8_t>& datagram, bool may_open) {
     DatagramHeader header;
-    if (decoder.DueAt() <= now) decoder.Close(&ready);
+    decoder.Expire(now, &ready);
     if (!ReadHeader(datagram.data(), datagram.size(), &header) || !window.MayAccept(header.counter)) return;
     window.Accept(header.counter);
-    if (header.place.kind == GroupPlace::kNone) return;
-    decoder.Take(now, {header, datagram.data() + kHeaderLength, datagram.size() - kOverhead, 0}, window, may_open, &ready);
+    const RepairDecoder::Arrival arrival{header, datagram.data() + kHeaderLength, datagram.size() - kOverhead, 0};
+    if (header.place.kind == GroupPlace::kNone) {
+      decoder.NoteUngrouped(arrival, window, &ready);
+      if (arrival.length > 0) ready.push_back({{arrival.text, arrival.text + arrival.length}});
+      return;
+    }
+    decoder.Take(now, arrival, window, may_open, &ready);
     Require(decoder.bytes() <= RepairDecoder::kMaxBytes, "the decoder keeps its budget");
     Require(!decoder.is_open() || decoder.DueAt() <= now + 250'000, "a group is not kept for long");
   }
@@ -36,7 +41,7 @@ inline std::vector<uint8_t> DatagramOf(uint64_t counter, GroupPlace place, const
 }
 
 // The line loses, delays and repeats datagrams. Each load that arrives is delivered, none twice or changed, and a flow keeps its
-// order unless the line has delayed one of its loads.
+// order unless the line has delayed one of its loads. Each flow has a DSCP, and some loads are backlogged.
 inline void Repairing(const uint8_t* bytes, size_t length) {
   if (length < 2) return;
   RepairEncoder encoder;
@@ -61,13 +66,18 @@ inline void Repairing(const uint8_t* bytes, size_t length) {
     const uint8_t* step = bytes + i;
     now += step[0] % 32 * (step[0] < 240 ? 20 : 1000);
     if (step[1] % 16 == 0) carry(DatagramOf(++counter, {}, nullptr, 0), step[0]);
-    const size_t size = 5 + step[2] * 5u;
+    const size_t size = 6 + step[2] * 5u;
     std::vector<uint8_t> text(kRecordHeader + size, step[2]);
     text[0] = static_cast<uint8_t>(size);
     text[1] = static_cast<uint8_t>(size >> 8);
     text[4] = step[1] % 4;
-    Store32(&text[5], static_cast<uint32_t>(++counter));
-    const GroupPlace place = encoder.Add(now, 0, {counter, text[4], 0, text.data(), text.size()});
+    text[5] = static_cast<uint8_t>(bytes[1] / 4 % 4 > text[4] ? 46 << 2 : 0);
+    Store32(&text[6], static_cast<uint32_t>(++counter));
+    const bool is_backlogged = step[1] >= 192, had_group = encoder.DueAt() != RepairEncoder::kNever;
+    const GroupPlace place = encoder.Add(now, 0, {counter, text[4], 0, text.data(), text.size(), is_backlogged});
+    Require(place.kind == GroupPlace::kLoad || is_backlogged, "only a backlogged load is in no group");
+    Require(place.kind == GroupPlace::kNone || had_group || !is_backlogged, "a backlogged load opens no group");
+    Require(place.kind == GroupPlace::kNone || encoder.ParityDscp() <= text[5] >> 2, "parity has no higher DSCP than its loads");
     sent[static_cast<uint32_t>(counter)] = {text, carry(DatagramOf(counter, place, text.data(), text.size()), step[3])};
     if (encoder.DueAt() > now) continue;
     const ParityEncoder parity = encoder.Parity(0);
@@ -80,11 +90,12 @@ inline void Repairing(const uint8_t* bytes, size_t length) {
     for (const auto& datagram : std::exchange(late, {})) end.Receive(now, datagram, true);
   }
   for (const auto& datagram : late) end.Receive(now, datagram, true);
-  end.decoder.Close(&end.ready);
+  end.decoder.Expire(now + 250'000, &end.ready);
+  Require(!end.decoder.is_open(), "every group expires");
   uint32_t newest[4] = {};
   for (const ReadyLoad& load : end.ready) {
-    Require(load.text.size() >= 9, "a load is whole");
-    const uint32_t number = Load32(&load.text[5]);
+    Require(load.text.size() >= 10, "a load is whole");
+    const uint32_t number = Load32(&load.text[6]);
     Sent& one = sent[number];
     Require(one.text == load.text, "a load arrives as it was sent");
     Require(!std::exchange(one.delivered, true), "no load is delivered twice");
@@ -100,7 +111,8 @@ inline void Decoding(const uint8_t* bytes, size_t length) {
   size_t received = 0;
   for (size_t i = 0; i + 6 <= length; i += 6) {
     const uint8_t* step = bytes + i;
-    const uint64_t first = counter / 128 * 128;
+    // Several groups are open at once.
+    const uint64_t first = (counter / 128 + (step[5] < 192 ? 0 : step[5] - 192u)) * 128;
     counter += step[0] % 4;
     const uint64_t own = first + step[1] % 128;
     const auto index = static_cast<uint8_t>(step[0] < 240 ? own - first : step[1]);
@@ -108,7 +120,8 @@ inline void Decoding(const uint8_t* bytes, size_t length) {
                            static_cast<uint8_t>(step[2] % 8), static_cast<uint8_t>(step[2] < 200 ? 12 : step[3]),
                            static_cast<uint8_t>(step[3] % 50)};
     const std::vector<uint8_t> text(step[4] < 128 ? 40 : (step[4] - 128) * (bytes[0] < 16 ? 500u : 4u), step[5]);
-    end.Receive(1'000'000'000 + static_cast<int64_t>(i) * 100, DatagramOf(own, place, text.data(), text.size()), true);
+    const auto datagram = DatagramOf(own, step[3] == 255 ? GroupPlace{} : place, text.data(), text.size());
+    end.Receive(1'000'000'000 + static_cast<int64_t>(i) * 100, datagram, true);
     received += 1;
     Require(end.ready.size() <= received, "a datagram yields at most one load");
   }

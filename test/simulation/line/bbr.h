@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cstddef>
 #include <utility>
 
 #include "wire.h"
@@ -49,6 +50,8 @@ class Bbr {
   // Bytes on the line and payload at the receiver, until the simulator takes them; and segments as the sender knows them.
   uint64_t wire = 0, received = 0, delivered = 0, lost = 0;
   int64_t rtt_us = 100'000, least_rtt_us = INT64_MAX;
+  // Takes a packet to the receiver.
+  std::function<void(std::function<void()>)> carry = [this](auto arrive) { there_.Send(now_, 1500, std::move(arrive)); };
 
  private:
   enum class Mode { kStartup, kDrain, kCruise, kProbeRtt };
@@ -70,7 +73,7 @@ class Bbr {
     if (flight_.empty()) first_at_ = delivered_at_ = now_;
     flight_.push_back({++sent_, delivered, now_, delivered_at_, first_at_});
     wire += 1500;
-    there_.Send(now_, 1500, [this, number = sent_] {
+    carry([this, number = sent_] {
       received += 1448;
       back_.Send(now_, 26, [this, number, count = ++arrived_] { OnAck(number, count); });
     });

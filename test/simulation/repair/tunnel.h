@@ -17,8 +17,12 @@ using namespace arctic::tunnel;
 
 class Tunnel {
  public:
-  Tunnel(const int64_t* now, Wire* there, Wire* back, bool repairs)
-      : now_(*now), there_(*there), back_(*back), repairs_(repairs) {}
+  // The packets of this port are marked EF.
+  static constexpr uint16_t kMarkedPort = 5046;
+
+  // `priority` takes the datagrams that are marked EF. Like many providers, the line then clears the outer DSCP.
+  Tunnel(const int64_t* now, Wire* there, Wire* priority, Wire* back, bool repairs)
+      : now_(*now), there_(*there), priority_(*priority), back_(*back), repairs_(repairs) {}
 
   void Send(uint16_t port, size_t length, std::function<void()> arrive) {
     std::vector<uint8_t> bytes = PacketOf(port, length, ++numbered_);
@@ -28,7 +32,7 @@ class Tunnel {
     on_the_way_[numbered_] = std::move(arrive);
     gauge_.Notice(now_, label.bulk ? Traffic::kBulk : Traffic::kSparse);
     if (holds_) return shaper_.Push({std::move(bytes), false, 0, label}, Nanoseconds());
-    SendLoad(bytes, label.flow);
+    SendLoad(bytes, label);
   }
 
   void Step() {
@@ -39,7 +43,7 @@ class Tunnel {
     Pace draining = shaper_.pace();
     draining.rate *= 1.1;
     if (holds_) shaper_.SetPace(pace.value_or(draining));
-    while (const auto packet = shaper_.Pop(Nanoseconds())) SendLoad(packet->bytes, packet->label.flow);
+    while (const auto packet = shaper_.Pop(Nanoseconds())) SendLoad(packet->bytes, packet->label);
     protection_ = repairs_ ? gauge_.Protect(now_) : std::nullopt;
     if (protection_) encoder_.Protect(*protection_);
     if (!protection_) encoder_.Close();
@@ -47,21 +51,24 @@ class Tunnel {
     if (repairs_) gauge_.NoticeLoads(now_, sent_.loads);
     if (gauge_.ProbeIsDue(now_))
       Probe(gauge_.Probe(now_, sent_, kHeaders, pace ? std::optional(shaper_.TakeSlack()) : std::nullopt));
-    if (decoder_.DueAt() <= now_) decoder_.Close(&ready_);
+    decoder_.Expire(now_, &ready_);
     Deliver();
   }
 
   // Bytes on the line in both directions, and those of the loads among them.
   uint64_t wire_bytes = 0, load_bytes = 0;
+  // A marked packet that parity has restored may follow later ones, and does not count as reordered.
   uint64_t wrong = 0, reordered = 0;
   LossTotals totals;
 
  private:
   static constexpr size_t kHeaders = 28;
+  static constexpr uint8_t kEf = 46;
 
   static std::vector<uint8_t> PacketOf(uint16_t port, size_t length, uint32_t number) {
     std::vector<uint8_t> bytes{0x45, 0, 0, 0, 0, 0, 0, 0, 64, kUdp, 0, 0, 10, 0, 0, 1, 10, 0, 0, 2};
     bytes.resize(length, static_cast<uint8_t>(number * 2654435761u >> 24));
+    bytes[1] = port == kMarkedPort ? kEf << 2 : 0;
     Store16(&bytes[2], static_cast<uint16_t>(length));
     Store32(&bytes[20], port);
     Store32(&bytes[28], number);
@@ -69,38 +76,42 @@ class Tunnel {
   }
   uint64_t Nanoseconds() const { return static_cast<uint64_t>(now_) * 1000; }
 
-  void SendLoad(const std::vector<uint8_t>& packet, uint32_t flow) {
+  void SendLoad(const std::vector<uint8_t>& packet, const Label& label) {
     std::vector<uint8_t> text{static_cast<uint8_t>(packet.size()), static_cast<uint8_t>(packet.size() >> 8), 0, 0};
     text.insert(text.end(), packet.begin(), packet.end());
     sent_.loads += 1;
     load_bytes += text.size() + kOverhead + kHeaders;
-    Transmit(protection_ ? encoder_.Add(now_, 0, {sent_.datagrams + 1, flow, 0, text.data(), text.size()}) : GroupPlace{}, text);
+    const RepairEncoder::Load load{sent_.datagrams + 1, label.flow, 0, text.data(), text.size(), label.is_backlogged};
+    Transmit(protection_ ? encoder_.Add(now_, 0, load) : GroupPlace{}, text, packet[1] >> 2);
     if (encoder_.DueAt() <= now_) SendParity();
   }
   void SendParity() {
     const ParityEncoder parity = encoder_.Parity(0);
     for (size_t row = 0; row < parity.parity(); ++row) {
-      Transmit(*encoder_.PlaceOfParity(sent_.datagrams + 1, row), {parity.shard(row), parity.shard(row) + parity.length()});
+      Transmit(*encoder_.PlaceOfParity(sent_.datagrams + 1, row), {parity.shard(row), parity.shard(row) + parity.length()},
+               encoder_.ParityDscp());
       uncharged_ += parity.length() + kOverhead + kHeaders;
     }
     encoder_.Close();
   }
-  void Transmit(GroupPlace place, const std::vector<uint8_t>& text) {
-    Carry(text.size(), [this, place, text](uint64_t counter) {
+  void Transmit(GroupPlace place, const std::vector<uint8_t>& text, uint8_t dscp) {
+    Carry(text.size(), dscp, [this, place, text](uint64_t counter) {
+      const DatagramHeader header{Aead::kAegis128L, 0, 0, counter, 0, place};
+      const RepairDecoder::Arrival arrival{header, text.data(), text.size(), 0};
       if (place.kind == GroupPlace::kNone) {
-        if (counter == window_.highest()) decoder_.Close(&ready_);
+        decoder_.NoteUngrouped(arrival, window_, &ready_);
         ready_.push_back({text});
         report_.arrived += 1;
-      } else {
-        const DatagramHeader header{Aead::kAegis128L, 0, 0, counter, 0, place};
-        const bool is_new = decoder_.Take(now_, {header, text.data(), text.size(), 0}, window_, true, &ready_);
-        if (is_new && place.kind == GroupPlace::kLoad) report_.arrived += 1;
+      } else if (decoder_.Take(now_, arrival, window_, true, &ready_) && place.kind == GroupPlace::kLoad) {
+        report_.arrived += 1;
       }
       Deliver();
     });
   }
   void Probe(uint64_t ticket) {
-    Carry(kTicketLength + (repairs_ ? kLoadsLength : 0), [this, ticket](uint64_t counter) {
+    Carry(kTicketLength + (repairs_ ? kLoadsLength : 0), 0, [this, ticket](uint64_t counter) {
+      decoder_.NoteUngrouped({{Aead::kAegis128L, kProbe, 0, counter}, nullptr, 0, 0}, window_, &ready_);
+      Deliver();
       report_.CountGaps(window_, reported_, counter);
       reported_ = std::max(reported_, counter);
       const Receipt receipt{ticket, received_, static_cast<uint32_t>(now_), 0, repairs_ ? std::optional(report_) : std::nullopt};
@@ -110,10 +121,11 @@ class Tunnel {
     });
   }
   template <typename Arrive>
-  void Carry(size_t text, Arrive arrive) {
+  void Carry(size_t text, uint8_t dscp, Arrive arrive) {
     sent_.bytes += text + kOverhead;
     wire_bytes += text + kOverhead + kHeaders;
-    there_.Send(now_, text + kOverhead + kHeaders, [this, text, arrive, counter = ++sent_.datagrams] {
+    Wire& wire = dscp == kEf ? priority_ : there_;
+    wire.Send(now_, text + kOverhead + kHeaders, [this, text, arrive, counter = ++sent_.datagrams] {
       window_.Accept(counter);
       received_ = {received_.datagrams + 1, received_.bytes + text + kOverhead};
       arrive(counter);
@@ -127,7 +139,8 @@ class Tunnel {
       const uint32_t number = Load32(&packet.at(28));
       auto sent = on_the_way_.extract(number);
       report_.repaired += load.repaired;
-      reordered += number < std::exchange(newest_[port], number);
+      reordered += number < newest_[port] && !(load.repaired && port == kMarkedPort);
+      newest_[port] = std::max(newest_[port], number);
       const bool is_right = sent && packet == PacketOf(port, packet.size(), number);
       if (is_right) sent.mapped()();
       wrong += !is_right;
@@ -135,7 +148,7 @@ class Tunnel {
   }
 
   const int64_t& now_;
-  Wire &there_, &back_;
+  Wire &there_, &priority_, &back_;
   const bool repairs_;
   Flows flows_;
   Gauge gauge_{std::make_shared<line::Ledger>()};
