@@ -12,6 +12,8 @@ namespace arctic::tunnel {
 namespace {
 
 constexpr uint32_t kWakeUp = 0xffffffff;
+// A larger frame would overflow the bucket of the low class.
+constexpr size_t kLargestLow = 32 * 1024;
 
 Shaper::Queued Cut(const Segmenter& segments, size_t index, Label label) {
   const Segment segment = segments.At(index);
@@ -175,7 +177,7 @@ void Egress::Frame(const PeerEntry& entry, uint8_t* frame, size_t length, Label 
   Swarms& swarms = entry.peer->swarms;
   if (label.turned) swarms.Forget(label.client);
   const bool is_low = treatment.traffic_class == line::Class::kLow;
-  label.bulk = label.bulk || (is_low ? swarms.NoteLow(length, filled_ns_ / 1000) : swarms.Note(label.client, length, filled_ns_ / 1000));
+  label.bulk = label.bulk || (is_low ? swarms.NoteLow(std::min(length, kLargestLow), filled_ns_ / 1000) : swarms.Note(label.client, length, filled_ns_ / 1000));
   label.path = label.bulk && entry.spread ? Place(entry, label.flow, length) : entry.calls;
   if (label.avoids_standby && entry.paths[label.path].standby) return;
   pacer_.Notice(label);
