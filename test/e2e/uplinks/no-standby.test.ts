@@ -99,9 +99,7 @@ t.test('no payload takes the standby, and open connections wait', { timeout: 300
   t.match(status, /kcp: entry -> exit, 1 route, rejected since .*: only a standby uplink works/);
   t.equal(status.match(/^ +(critical|warning): (?!.*without TLS)/gm)?.length, 1, 'one incident');
   t.match(await arctic('which', server, '--port', String(PORTS.kcp)), /only a standby uplink works/);
-  t.match(await site.call(0, 'GET', '/v1/services'), {
-    services: [{}, {}, { verdict: { traffic: 'carried' } }],
-  });
+  t.match(status, /web: entry -> exit, 1 route, encrypted over tcp/);
 
   await site.cut();
   await flows('the connections have survived');
