@@ -40,13 +40,13 @@ void Shaper::Push(Queued&& packet, uint64_t now_ns) {
   // A queue that a lower rate has made too long is left to drain.
   const size_t room = std::max(Room(), waiting_bytes_);
   Backlog& backlog = backlogs_[flow];
+  if (backlog.packets == 0) backlog.since_ns = now_ns;
   if (backlog.packets == 0 || backlog.client != packet.label.client) {
     // Its service has another class now.
     if (backlog.packets > 0) claims_.Remove(backlog.client);
     claims_.Add(backlog.client = packet.label.client);
   }
   backlog.packets += 1;
-  if (backlog.packets == 0) backlog.since_ns = now_ns;
   const uint64_t price = packet.bytes.size() * claims_.Price(backlog.client), paid = std::min(price, backlog.credit);
   backlog.credit -= paid;
   backlog.last_turn = std::max(backlog.last_turn, served_turn_) + price - paid;
