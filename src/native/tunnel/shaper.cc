@@ -98,7 +98,8 @@ std::optional<Shaper::Queued> Shaper::Pop(uint64_t now_ns) {
     const Waiting& first = turns_.begin()->second;
     const bool drops = MustDrop(first, now_ns);
     if (drops) backlogs_[first.packet.label.flow].credit += first.price;
-    const bool is_old = now_ns - backlogs_[first.packet.label.flow].since_ns >= kMaxFrameNs;
+    // Slow start sends each window in a burst. Its backlog lasts a round trip only once the window fills the line.
+    const bool is_old = now_ns - backlogs_[first.packet.label.flow].since_ns >= std::max(kMaxFrameNs, pace_.rtt_ns);
     const bool is_backlogged = first.packet.label.bulk && is_old && IsOverTarget(first, now_ns);
     Queued packet = Remove(turns_.begin());
     packet.label.is_backlogged |= is_backlogged;
