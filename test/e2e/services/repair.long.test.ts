@@ -99,3 +99,15 @@ for (const role of ['entry', 'exit'])
     t.match(metrics, /^arctic_tunnel_dropped_total\{.*reason="malformed"\} 0$/m);
     t.match(metrics, /^arctic_tunnel_stray_datagrams_total\{reason="foreign"\} \d$/m);
   });
+
+for (const role of ['entry', 'exit'])
+  t.test(`1.8.0 as ${role} exchanges parity with this version`, { timeout: 600_000 }, async (t) => {
+    const released = await releaseCommand('1.8.0');
+    const { call } = await startSites(t, {
+      programOf: async ({ name }) => (name === role ? released : arcticCommand()),
+    });
+    await call(160, 1, 5);
+    const record = await call(160, 4, 10);
+    t.ok(record.lossPercent < 1, 'a call loses under 1 % instead of 6 %', record);
+    t.match(record, { wrong: 0, twice: 0, reordered: 0 });
+  });
