@@ -33,8 +33,7 @@ const LINES: Readonly<Record<string, LinkOptions>> = {
   bursty: { ...LOSSY, burst: 3 },
   near: { ...LOSSY, delayMs: 15, lossPercent: 0.5 },
   far: { ...LOSSY, delayMs: 150, lossPercent: 5 },
-  // Each round begins 2 s before the handover.
-  leo: { ...(KINDS['leo'] as LinkOptions), rewindToMs: 5_400 },
+  leo: KINDS['leo'] as LinkOptions,
   priority: { ...LOSSY, rateMbit: 8, priorityDscp: EF },
 };
 const FILE_MEGABYTES = [3, 10];

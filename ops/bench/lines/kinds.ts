@@ -31,6 +31,8 @@ export const LINES: Readonly<Record<string, LinkOptions>> = {
     lossPercent: 0.5,
     burst: 3,
     queueMs: 100,
+    // Each round begins 2 s before the handover.
+    rewindToMs: 5_400,
     steps: [
       [7_400, 1],
       [100, 0],
