@@ -235,8 +235,7 @@ struct PeerEntry {
   // The service for which a packet counts, given the one that the policy has found.
   Use Counted(Use use, bool outbound, const Packet& packet, const uint8_t* bytes, size_t length) const {
     if (use.answer || !policy->two_way()) return use;
-    const bool looks_like_answer = Askers::LooksLikeAnswer(packet, bytes, length);
-    if (!peer->askers.IsAnswer(packet, static_cast<uint32_t>(time(nullptr)), looks_like_answer)) return use;
+    if (!peer->askers.IsAnswer(packet, bytes, length, static_cast<uint32_t>(time(nullptr)))) return use;
     const Use answer = policy->Answer(outbound, packet, bytes, length);
     return answer.service == kNoService ? use : answer;
   }

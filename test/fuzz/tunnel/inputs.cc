@@ -270,12 +270,21 @@ void Arriving(const uint8_t* bytes, size_t length) {
   if (!ParsePacket(bytes, length, &packet)) return;
   Require(policy->MayArrive(packet, bytes, length) == MayCome(bytes, length), "a packet comes from whom its routes name");
   Askers askers;
-  Packet answer = packet;
-  std::swap(answer.source, answer.dest);
-  const bool differ = memcmp(packet.source, packet.dest, packet.address_length) != 0;
-  Require(!askers.IsAnswer(packet, 1000) && askers.IsAnswer(answer, 1020) == differ && !askers.IsAnswer(packet, 1040), "the first asks");
-  Require(!askers.IsAnswer(answer, 1100), "after a rest either may ask");
-  Require(askers.IsAnswer(answer, 1200, true) && askers.IsAnswer(packet, 1200) != differ, "an answer may come first");
+  const bool is_answer = askers.IsAnswer(packet, bytes, length, 900);
+  Require(askers.IsAnswer(packet, bytes, length, 901) == is_answer, "a conversation keeps its client");
+  if (packet.fragment || packet.protocol != kUdp || length < packet.header + 8u) return;
+  Packet back = packet;
+  std::swap(back.source, back.dest);
+  std::vector<uint8_t> copy(bytes, bytes + length);
+  const auto answers = [&](const Packet& one, uint16_t from, uint16_t to, uint32_t now_s) {
+    Write16(copy.data() + packet.header, from);
+    Write16(copy.data() + packet.header + 2, to);
+    return askers.IsAnswer(one, copy.data(), length, now_s);
+  };
+  Require(!answers(packet, 20000, 20002, 1000) && answers(back, 20002, 20000, 1020) && !answers(packet, 20000, 20002, 1040), "the first asks");
+  Require(!answers(back, 20004, 20006, 1040) && answers(packet, 20006, 20004, 1040), "two hosts may be clients of each other");
+  Require(!answers(back, 20002, 20000, 1100), "after a rest either may ask");
+  Require(answers(back, 53, 40000, 1100) && !answers(packet, 40000, 53, 1100), "an answer may come first");
 }
 
 // However the clients come, the accounts are exact, and no client has more than its own bytes.

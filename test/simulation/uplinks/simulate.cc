@@ -118,7 +118,8 @@ void Bar(std::vector<Uplink> pair) {
   const uint64_t before = site.received;
   const size_t echoes = site.echoes.size();
   site.RunUntil(until);
-  printf(R"({"received":%lu,"echoes":%zu,"bytesAfter":%lu,)", site.received - before, site.echoes.size() - echoes, site.BytesOn(1));
+  printf(R"({"received":%lu,"echoes":%zu,"bytesAfter":%lu,)", site.received - before, site.echoes.size() - echoes,
+         site.BytesOn(1));
   site.RunUntil(until + 3 * kSecond);
   printf(R"("receivedLater":%lu})", site.received - before);
 }
