@@ -90,7 +90,7 @@ export function toFailure(error: unknown): Failure {
   const path = typeof error === 'object' && error !== null && 'path' in error ? ` ${String(error.path)}` : '';
   const code = errorCode(error);
   if (code !== undefined && systemReasons[code] !== undefined) {
-    const remedy = code === 'EACCES' ? '. Run it as root.' : '';
+    const remedy = code === 'EACCES' ? '. Run the command as root.' : '';
     return new Failure(EXIT.general, `cannot use${path || ' a file'}: ${systemReasons[code]}${remedy}`, [], {
       cause: error,
     });

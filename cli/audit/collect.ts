@@ -206,7 +206,7 @@ export async function exportBundle(context: Context, input: Input): Promise<numb
   );
   const present = gathered.filter(({ part }) => part !== undefined);
   const notes = [
-    `The histories of ${present.length} of ${counted(gathered.length, 'member')} were written to ${target}.`,
+    `Wrote the history of ${present.length} of ${counted(gathered.length, 'member')} to ${target}.`,
     ...gathered.flatMap(({ name, part, log }) =>
       typeof log === 'string'
         ? `Warning: ${part ? 'the report lacks' : 'the bundle lacks'} ${name}: ${log.replace(/\.$/, '')}.`

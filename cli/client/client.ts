@@ -307,7 +307,9 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
       throw isUseless ? withoutCredentials(failure, failure.message) : failure;
     }
     if (!isRow(parsed) || typeof parsed['access_token'] !== 'string')
-      throw connectionFailure(`${answered.base} gave no access token. Check the address.`);
+      throw connectionFailure(
+        `${answered.base} responded without an access token. Check that this is the address of an Arctic agent.`,
+      );
     const seconds = typeof parsed['expires_in'] === 'number' ? parsed['expires_in'] : 0;
     tokenFetchedAt = clock.now();
     scopes = String(parsed['scope'] ?? '').split(' ');
@@ -429,7 +431,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
       throw explain401(refusal(status, body, answered.base));
     if (status !== 204 && !isRow(body))
       throw connectionFailure(
-        `this CLI cannot read the agent's response to ${method} ${path}. Compare 'arctic version' on both hosts.`,
+        `this CLI cannot read the agent's response to ${method} ${path}. The two versions may differ. Run 'arctic version' here and on the agent's host.`,
       );
     bytesRead += answer.text.length;
     return { status, body: body as Body };
@@ -456,7 +458,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
         const items = isRow(page) ? page[key] : undefined;
         if (!isRow(page) || !Array.isArray(items))
           throw connectionFailure(
-            `${answered.base}${path} returned no '${key}'; the agent may be a different version.`,
+            `the response from ${answered.base}${path} has no '${key}' list. The agent may be a different version than this CLI.`,
           );
         onPage?.(page as never);
         yield* items;

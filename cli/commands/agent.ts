@@ -194,7 +194,7 @@ export const install: Run = async (context, input) => {
   const code = await show(context, { steps, ...outcome });
   if (outcome.notDone.length === 0 || root !== '') return code;
   context.terminal.note(
-    "The files are in place, but nothing starts the agent, because this host has no systemd. Run 'arctic agent' with your own process supervisor.",
+    "The files are in place, but the agent was not started, because this host has no systemd. Run 'arctic agent' with your own process supervisor.",
   );
   return EXIT.partial;
 };
@@ -248,7 +248,10 @@ export const upgrade: Run = async (context, input) => {
     throw usageFailure('FILE cannot be combined with --root or --no-restart.');
   if (root === '') {
     if (process.getuid?.() !== 0)
-      throw new Failure(EXIT.general, 'cannot upgrade the agent: permission denied. Run it as root.');
+      throw new Failure(
+        EXIT.general,
+        'cannot upgrade the agent: permission denied. Run the command as root.',
+      );
     // The restart may cut the operator's own SSH session, and a rollback must still happen.
     for (const signal of ['SIGHUP', 'SIGINT'])
       process.on(signal, () =>

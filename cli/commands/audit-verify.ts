@@ -117,9 +117,9 @@ function partOf({ path: file, report, header, covers }: Verdict): Part {
   if (stated !== undefined) return { file, ...stated };
   throw new Failure(
     EXIT.general,
-    `${file} verifies, but it states no period: it does not say when it starts and ends. Arctic ` +
-      'therefore cannot check for gaps between this file and the others. Export the report again with ' +
-      '--annotate or --after, so that it records its start and end.',
+    `cannot check for gaps between the files, because ${file} does not state its time range. The ` +
+      'file itself verifies. To record the time range, export the report again with --annotate or ' +
+      '--after.',
   );
 }
 
@@ -147,10 +147,12 @@ async function tellSeries(context: Context, verdicts: readonly Verdict[], pinned
       sound
         ? style.green(
             hosts > 1
-              ? `The ${files.length} files of ${hosts} hosts verify, with no gap and no overlap for any host.\n`
-              : `The series of ${files.length} files has no gap and no overlap.\n`,
+              ? `These ${files.length} files form one continuous history for each of ${hosts} hosts, with no gap and no overlap.\n`
+              : `These ${files.length} files form one continuous history, with no gap and no overlap.\n`,
           )
-        : style.red(`The series does not verify: ${counted(faults.length, 'fault')}.\n`),
+        : style.red(
+            `These files do not verify as one continuous history: ${counted(faults.length, 'fault')}.\n`,
+          ),
     ].join('\n'),
   );
   return sound;

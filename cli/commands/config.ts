@@ -60,7 +60,8 @@ export const rename: Run = async (context, input) => {
   const name = input.arg(1);
   if (name.trim() === '') throw usageFailure('NAME must not be empty.');
   const taken = Object.entries(config.clusters).find(([other, one]) => other !== id && one.name === name);
-  if (taken !== undefined) throw usageFailure(`cluster ${taken[0]} is already named '${name}'.`);
+  if (taken !== undefined)
+    throw usageFailure(`the name '${name}' is already used by cluster ${taken[0]}. Choose another name.`);
   await context.changeConfig((current) => withCluster(current, id, (cluster) => ({ ...cluster, name })));
   await context.output.either({ cluster_id: id, name }, () => `Cluster ${id} is now called ${name}.\n`);
   return EXIT.success;

@@ -29,7 +29,7 @@ function rangeOf(context: Context, input: Input): Range {
   const at = input.text('at');
   if (at === undefined) return readRange(context, input);
   if ((input.text('since') ?? input.text('until')) !== undefined)
-    throw usageFailure('give either --at, or --since and --until.');
+    throw usageFailure('--at cannot be combined with --since or --until.');
   const moment = parseMoment(at, 'at', context.clock.now());
   return { since: momentText(moment, 'first'), until: momentText(moment, 'last') };
 }

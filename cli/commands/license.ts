@@ -84,7 +84,9 @@ export const install: Run = async (context, input) => {
   const [ends, endsNow] = [textOf(license, 'expires_at'), before.status === 200 && before.body.expires_at];
   if (ends && endsNow && Date.parse(ends) < Date.parse(endsNow))
     await context.confirm(
-      `This license expires on ${ends.slice(0, 10)}. The current license expires on ${endsNow.slice(0, 10)}, and you cannot switch back to it afterward. Install the new license?`,
+      `The new license expires on ${ends.slice(0, 10)}, which is earlier than the current license ` +
+        `(${endsNow.slice(0, 10)}). You cannot switch back after you install the new one. Install the ` +
+        'new license?',
     );
   const row = await put({}).catch(async (error: unknown) => {
     if (!(error instanceof Refusal) || error.code !== 'NODE_LIMIT_EXCEEDED') throw error;

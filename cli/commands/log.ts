@@ -65,7 +65,7 @@ export const verify: Run = async (context, input) => {
   );
   for (const { peerId, position } of found.keyConflicts)
     context.terminal.note(
-      `Warning: the event at position ${position} admits ${peerId} with the wrong key. That peer signs its events with a different key.`,
+      `Warning: the event at position ${position} records the wrong public key for the new member ${peerId}. That peer signs its events with a different key.`,
     );
   return EXIT.success;
 };

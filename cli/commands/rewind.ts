@@ -13,7 +13,7 @@ function changesText({ changes = [], incomplete = [] }: Partial<Plan>): readonly
   const lines = changes.map((change) => `  ${change.repeated ? '!' : '-'} ${droppedText(change)}`);
   if (changes.some(({ repeated }) => repeated))
     lines.push(
-      "The changes marked with '!' took away access. They are applied again after the rewind, so that nobody regains that access.",
+      "The changes marked with '!' revoked or restricted access. They are applied again after the rewind, so that nobody regains that access.",
     );
   if (incomplete.length > 0)
     lines.push(

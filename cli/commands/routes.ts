@@ -82,7 +82,7 @@ function changeOfSide(input: Input, side: 'source' | 'dest'): Record<string, unk
   if (networks === undefined) return {};
   if (networks.length > 1)
     throw usageFailure(
-      `a route has one --${side}-cidr, but you gave ${networks.length}. To add routes for the other networks, use 'arctic routes add'.`,
+      `a route can have only one --${side}-cidr, but you gave ${networks.length}. To add routes for the other networks, use 'arctic routes add'.`,
     );
   return { [`${side}_cidr`]: networks[0] ?? null };
 }
@@ -165,7 +165,7 @@ export const update: Run = async (context, input) => {
   await context.output.either(row, () => context.output.renderTable([row], routeColumns));
   if (!route.startsWith('rte_') && row.id !== Number(route))
     context.terminal.note(
-      `Note: route ${route} is now route ${row.id}, because it ${isNarrowed(row) ? 'now has a' : 'no longer has any'} protocol, port or exception filter.`,
+      `Note: the route's ID changed from ${route} to ${row.id}, because the route is ${isNarrowed(row) ? 'now' : 'no longer'} narrowed by protocol, port or excluded networks.`,
     );
   if ('dest_cidr' in body || 'except_cidrs' in body || 'include_local' in body)
     for (const note of await routeNotes(client, service, [row.id])) context.terminal.note(note);

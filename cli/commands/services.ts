@@ -193,7 +193,7 @@ function noteFailureAction({ terminal }: Context, body: Record<string, unknown>,
   if (body['on_failure'] !== undefined || row.on_failure !== 'reject') return;
   if (body['use_standby'] === false)
     terminal.note(
-      "Note: --no-standby also sets on_failure to 'reject', so that no bypassed traffic takes a standby uplink.",
+      "Note: --no-standby also sets on_failure to 'reject', because bypassed traffic could otherwise use a standby uplink.",
     );
   if (body['use_standby'] === true)
     terminal.note("Note: on_failure is still 'reject'. To change it, use --on-failure direct.");

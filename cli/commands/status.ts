@@ -387,7 +387,7 @@ export const status: Run = async (context, input) => {
     throw usageFailure(
       all
         ? '--db reads a file; leave out --all.'
-        : 'a database file has no current status, so --db also needs a time. Give the time with --at.',
+        : '--db also needs a time, because a database file records only past states. Give the time with --at.',
     );
   if (at !== undefined && since !== undefined) throw usageFailure('give either --at or --since, not both.');
   if (at !== undefined) return statusAt(context, at, { all, details });

@@ -150,19 +150,21 @@ export const which: Run = async (context, input) => {
   if (first)
     context.terminal.note(
       printable(
-        `Note: earlier in that period, the state was ${lapseText(first)}; from ${periodSpan(first, context.clock.now())}. 'arctic history ${first.service_id} --at WHEN' lists all periods.`,
+        `Note: earlier in that period, the state was ${lapseText(first)}. This lasted from ` +
+          `${periodSpan(first, context.clock.now())}. To list all incidents, run 'arctic history ` +
+          `${first.service_id} --at WHEN'.`,
       ),
     );
   if (far?.askElsewhere !== undefined)
     context.terminal.note(
       printable(
-        `Note: this host cannot see whether the exit dropped the traffic. To include that, run this command on a full member with --peer ${shellWord(far.askElsewhere)}.`,
+        `Note: this host cannot see whether the exit dropped the traffic. To find out, run this command on a full member with --peer ${shellWord(far.askElsewhere)}.`,
       ),
     );
   for (const name of far?.unknown ?? [])
     context.terminal.note(
       printable(
-        `Note: the report of the exit ${name} is missing, because this host cannot query the exit or because the exit's agent is older than 1.7.`,
+        `Note: this result has no information from the exit ${name}. Either this host cannot query the exit, or the exit's agent is older than 1.7.`,
       ),
     );
   noteUndated(context, answer, query.at);

@@ -108,9 +108,10 @@ export async function findCoordinator(context: Context, request: CoordinatorRequ
   if (stranger !== undefined)
     throw new Failure(
       EXIT.authentication,
-      `there are no credentials for cluster ${stranger.clusterId}, to which '${stranger.peer.name}' ` +
-        `(${stranger.peer.address}) belongs. Supply a credential with --credentials-file. Or connect to ` +
-        'that peer with --url, and supply its recovery token with --recovery-token-file.',
+      `peer '${stranger.peer.name}' (${stranger.peer.address}) belongs to cluster ` +
+        `${stranger.clusterId}, and you have no credentials for that cluster. Supply a credential with ` +
+        '--credentials-file. Or connect to that peer with --url, and supply its recovery token with ' +
+        '--recovery-token-file.',
     );
   throw connectionFailure(
     `none of the ${peers.length} peers in the file responds: ${reasons(peers, asked)}. Check that their agents run ('systemctl status arctic') and that their ports are open.`,

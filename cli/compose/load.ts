@@ -38,7 +38,7 @@ export function fileArgument(input: Input): string {
   const word = input.optionalArg(0);
   const flag = input.text('file');
   if (word !== undefined && flag !== undefined && word !== flag)
-    throw usageFailure(`two files are given, '${word}' and '${flag}'; give one.`);
+    throw usageFailure(`you gave two files, '${word}' and '${flag}'. Give only one.`);
   return word ?? flag ?? DEFAULT_FILE;
 }
 

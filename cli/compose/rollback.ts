@@ -53,7 +53,7 @@ async function target(
   if (group?.kept !== undefined) throw await membershipStays(client, group.kept);
   for (const { text } of rows.filter(staysInForce))
     context.terminal.note(
-      `Note: a rollback does not change members or their addresses, so it does not undo this: ${text}.`,
+      `Note: a rollback does not change members or their addresses, so the following change stays in effect: ${text}.`,
     );
   return group === undefined ? undefined : { until: String(group.before), group };
 }
@@ -113,7 +113,7 @@ export const rollback: Run = async (context, input) => {
   const peer = input.text('peer');
   if (peer !== undefined && given === undefined)
     throw usageFailure(
-      'in a rollback, --peer works only together with --to, where it selects whose log to read. Add --to, or use --url to connect to a different agent.',
+      'in a rollback, --peer requires --to, because --peer only selects the member whose log is read. Add --to, or use --url to connect to a different agent.',
     );
   const to = given === undefined ? undefined : readMoment(context, given, 'to');
   const client = await pinned(context, input);

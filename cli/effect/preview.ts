@@ -35,7 +35,7 @@ const dryRun = (client: Client, entries: Entries, change: Change & Pick<CallOpti
     const { body } = await client.call(change.method, dryRunPath(change.path), { ...change, query });
     if (isRow(body) && isRow(body['effect'])) return body as DryRun;
     throw connectionFailure(
-      "the agent's response to the dry run does not include the effect on traffic. Compare 'arctic version' on both hosts.",
+      "the agent did not report the effect on traffic, possibly because it is older than this CLI. Run 'arctic version' here and on the agent's host.",
     );
   });
 

@@ -78,7 +78,7 @@ export async function findSuccessions(
         isAlive(old) && successors.some(({ name, address }) => name === old.name && address === old.address),
     );
     if (twin !== undefined && clock.monotonic() < end) {
-      terminal.status(printable(`checking whether the other ${twin.name} still responds ...`));
+      terminal.status(printable(`checking whether the existing peer named ${twin.name} still responds ...`));
       continue;
     }
     terminal.status('');

@@ -100,7 +100,7 @@ function tokenize(argv: readonly string[], flags: readonly Flag[], where: string
       if (match.flag.type === 'boolean') {
         const given = equals < 0 ? 'true' : word.slice(equals + 1);
         if (given !== 'true' && given !== 'false')
-          throw usageFailure(`${shown(match.flag)} is on or off: '=true' or '=false', not '=${given}'.`);
+          throw usageFailure(`${shown(match.flag)} accepts only '=true' or '=false', not '=${given}'.`);
         push(match.flag, String((given === 'true') === match.on));
       } else push(match.flag, equals < 0 ? take(match.flag) : word.slice(equals + 1));
     } else if (word.startsWith('-') && word.length > 1 && !/^-\d/.test(word)) {
@@ -187,7 +187,7 @@ function unknownCommand(words: readonly string[], groups: readonly Group[]): nev
     const nouns = groups.flatMap(spellings);
     throw usageFailure(
       `unknown command '${words[0]}'.${hint ?? didYouMean(words[0] ?? '', nouns, 'arctic ')} ` +
-        `'arctic --help' lists them.`,
+        "'arctic --help' lists the commands.",
     );
   }
   const { group: inner, depth } = subgroup(group, words);
@@ -195,7 +195,7 @@ function unknownCommand(words: readonly string[], groups: readonly Group[]): nev
   const verbs = inner.commands.flatMap((command) => command.name.split(' ')[depth] ?? []);
   throw usageFailure(
     `unknown command '${prefix} ${words[depth]}'.${hint ?? didYouMean(words[depth] ?? '', verbs, `arctic ${prefix} `)} ` +
-      `'arctic ${prefix} --help' lists them.`,
+      `'arctic ${prefix} --help' lists the commands.`,
   );
 }
 

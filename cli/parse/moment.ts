@@ -57,6 +57,6 @@ export function notePastEnd(
   if (asked === undefined || !isPosition(asked) || !reached) return;
   if (Number(asked) > reached.position)
     context.terminal.note(
-      `Note: the log ends at position ${show(reached, 'position')}; there is no ${asked} yet.`,
+      `Note: the log ends at position ${show(reached, 'position')}; position ${asked} does not exist yet.`,
     );
 }

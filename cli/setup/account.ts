@@ -57,7 +57,7 @@ export function putUser(root: string): readonly Step[] {
   // A host without systemd runs no unit.
   if (error === undefined && status !== 0)
     throw configurationFailure(
-      `cannot create the user ${AGENT_USER}: ${stderr.trim().split('\n').at(-1)}. Run it as root, or create that system user yourself.`,
+      `cannot create the user ${AGENT_USER}: ${stderr.trim().split('\n').at(-1)}. Run the command as root, or create that system user yourself.`,
     );
   return [...steps, { what: `the user ${AGENT_USER}`, done: error === undefined ? 'created' : 'left out' }];
 }

@@ -25,14 +25,14 @@ export const tlsFiles = (tls: TlsAnswer, configDir: string): Files =>
 export const canSelfSign = (): boolean => spawnSync('openssl', ['version']).status === 0;
 
 export function certificateFault(cert: string, key?: string): Fault {
-  let reading = `${cert} is not a certificate in PEM.`;
+  let reading = `${cert} is not a certificate in PEM format.`;
   try {
     const certificate = new X509Certificate(readFileSync(cert, 'utf8'));
     if (key === undefined) return undefined;
-    reading = `${key} is not a key in PEM without a passphrase.`;
+    reading = `${key} is not a usable private key. The key must be in PEM format and have no passphrase.`;
     return certificate.checkPrivateKey(createPrivateKey(readFileSync(key)))
       ? undefined
-      : `${key} is not the key of ${cert}.`;
+      : `the private key ${key} does not match the certificate ${cert}.`;
   } catch (error) {
     return error instanceof Error && 'path' in error
       ? `cannot read ${error.path}: ${systemReason(error)}.`

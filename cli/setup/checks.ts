@@ -43,7 +43,7 @@ export function insideFault(text: string, cidrs: string): Fault {
   const ip = ipaddr.parse(address.host);
   return networks.some(([network, bits]) => ip.kind() === network.kind() && ip.match(network, bits))
     ? undefined
-    : `${address.host} is not in ${cidrs}, so it would not go through the service.`;
+    : `${address.host} is not in ${cidrs}, so a connection to that address would not go through the service.`;
 }
 
 export interface CheckedLicense {

@@ -20,7 +20,7 @@ export interface Step {
 }
 
 function refuse(path: string, error: unknown): never {
-  const hint = ['EACCES', 'EPERM'].includes(errorCode(error) ?? '') ? ' Run it as root.' : '';
+  const hint = ['EACCES', 'EPERM'].includes(errorCode(error) ?? '') ? ' Run the command as root.' : '';
   throw new Failure(EXIT.general, `cannot write ${path}: ${systemReason(error)}.${hint}`, [], {
     cause: error,
   });

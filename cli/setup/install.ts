@@ -282,7 +282,9 @@ export async function systemctl(...argv: readonly string[]): Promise<void> {
   const { code, output } = await runProgram('systemctl', argv, { timeoutMs: 0 });
   if (code === 0) return;
   const remedy =
-    process.getuid?.() === 0 ? `'journalctl -u ${UNIT_NAME} -n 50' may show details.` : 'Run it as root.';
+    process.getuid?.() === 0
+      ? `'journalctl -u ${UNIT_NAME} -n 50' may show details.`
+      : 'Run the command as root.';
   const refusal = /^(enable|start|restart)$/.test(argv[0] ?? '') ? await lastRefusal() : undefined;
   const reason = refusal ?? (output.trim() || `exit code ${code}`);
   throw new Failure(

@@ -39,7 +39,7 @@ function flaggedTls({ input, running, settings, canSelfSign }: World): TlsAnswer
   if (isPlain && settings.tls !== undefined)
     refuseFlag(
       'no-tls',
-      "the agent has a certificate. To use plain HTTP, remove API_TLS_CERT and API_TLS_KEY from the agent's settings.",
+      "the agent is already configured with a TLS certificate. To use plain HTTP, remove API_TLS_CERT and API_TLS_KEY from the agent's settings.",
     );
   if (!files && !input.flag('tls-self-signed')) return isPlain ? null : undefined;
   const flag = files ? 'tls-cert' : 'tls-self-signed';

@@ -68,7 +68,7 @@ function strandedBy(kept: readonly Succession[]): Obstacle | undefined {
 function misfitOf(service: Service, wanted: ServiceAnswer, sites: Sites): Obstacle | undefined {
   if (service.source_peer_id !== sites.self || !namedExits(service).includes(wanted.target))
     return {
-      text: `service ${service.name} already exists, but does not lead from this host to ${wanted.targetName}.`,
+      text: `service ${service.name} already exists, but does not carry traffic from this host to ${wanted.targetName}.`,
       steps: [step('Give another name with --service-name.')],
     };
   for (const { id, dest_cidr, include_local } of service.routes) {

@@ -95,7 +95,7 @@ export function purgeDirectories(dataDir: string, configDir: string, withUser: b
   if (status !== 0)
     throw new Failure(
       EXIT.general,
-      `cannot purge ${found.join(' and ')}: ${error?.message ?? stderr.trim()}. Fix the cause and run it again as root.`,
+      `cannot purge ${found.join(' and ')}: ${error?.message ?? stderr.trim()}. Fix the cause and run the command again as root.`,
     );
   return directories.map((what) => ({
     what,

@@ -40,7 +40,9 @@ async function failedUpgrade(file: string): Promise<Failure> {
 async function installDeb(context: Context, file: string): Promise<Step> {
   const name = await runProgram('dpkg-deb', ['--field', file, 'Package']);
   if (name.code === 127)
-    throw configurationFailure(`this host has no dpkg for ${file}. Use the .tar.gz release.`);
+    throw configurationFailure(
+      `cannot install ${file}, because this host has no dpkg. Use the .tar.gz release.`,
+    );
   if (name.output.trim() !== 'arctic') throw notARelease(file);
   await requireFitVersion(
     (await runProgram('dpkg-deb', ['--field', file, 'Version'])).output.trim(),

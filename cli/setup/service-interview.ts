@@ -25,7 +25,8 @@ export interface Surroundings {
 }
 
 const NONE = { name: 'none: do not create a service now', value: 'none' };
-const HELP = "A service carries this site's traffic for a remote network to another peer, called the exit.";
+const HELP =
+  "A service carries traffic from this site to a remote network. The remote site's peer is called the exit.";
 
 /** More would not fit a line. */
 const MOST_CHECKED = 2;
@@ -227,12 +228,12 @@ export async function askService(
   if ((onFailure ?? existing.on_failure) !== existing.on_failure)
     refuseFlag(
       'on-failure',
-      `service ${name} exists with '${existing.on_failure}'. To change an existing service, use 'arctic services update'.`,
+      `service ${name} already exists, with on_failure set to '${existing.on_failure}'. To change an existing service, use 'arctic services update'.`,
     );
   if ((input.text('transport') ?? existing.transport_type) !== existing.transport_type)
     refuseFlag(
       'transport',
-      `service ${name} exists with '${existing.transport_type}'. To change an existing service, use 'arctic services update'.`,
+      `service ${name} already exists, with the transport '${existing.transport_type}'. To change an existing service, use 'arctic services update'.`,
     );
   return { name, ...where, existed: true };
 }

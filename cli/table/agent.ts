@@ -25,7 +25,8 @@ export const AGENT: Group = {
         {
           name: 'cleanup',
           type: 'boolean',
-          summary: "Remove Arctic's kernel state and exit. Stop the agent first.",
+          summary:
+            "Remove Arctic's kernel state (such as firewall rules and interfaces), then exit. Stop the agent first.",
         },
         {
           name: 'release-rules',
@@ -96,7 +97,7 @@ export const AGENT: Group = {
     {
       name: 'agent upgrade',
       actsOn: 'this host',
-      summary: 'Upgrade the agent to a release file, or to the version of this CLI if you give no file.',
+      summary: "Upgrade the agent from a release file (default: upgrade to this CLI's version).",
       description:
         "Checks that the new version can load its binaries and read this host's settings and event log, " +
         'then replaces the running agent. If the new agent does not become ready, the previous one is ' +

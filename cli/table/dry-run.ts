@@ -4,7 +4,7 @@ import type { Command, Flag } from '../command.ts';
 export const DRY_RUN: Flag = {
   name: 'dry-run',
   type: 'boolean',
-  summary: 'Show the effect on traffic and change nothing.',
+  summary: 'Show how the change would affect traffic, without making the change.',
 };
 
 export const orDryRun = (json: Command['json']): Command['json'] => ({

@@ -94,7 +94,7 @@ export const EVENTS: Group = {
           short: 'n',
           type: 'integer',
           value: 'N',
-          summary: 'At most this many (default: all).',
+          summary: 'Maximum number of events to show (default: all).',
         },
         DB,
       ],
@@ -157,7 +157,7 @@ export const EVENTS: Group = {
         {
           name: 'without-license',
           type: 'boolean',
-          summary: 'Omit the data of events that contain the license.',
+          summary: 'For events that contain the license, omit the event data.',
         },
         ...FILTERS,
       ],
@@ -268,7 +268,7 @@ export const DRIFT: Group = {
           name: 'at',
           type: 'text',
           value: 'WHEN',
-          summary: 'Show the differences at this position or time.',
+          summary: 'Show the drift that existed at this log position or time.',
         },
         DB,
       ],
@@ -320,7 +320,7 @@ export const AUDIT: Group = {
           type: 'text',
           value: 'FILE',
           summary:
-            'Start where an earlier export ended, and use the same filter. FILE is the earlier export. It can also be a report that was exported with --annotate.',
+            'Start where an earlier export ended, and use the same filter. FILE is the earlier export, or a report that was exported with --annotate.',
           completes: 'file',
         },
         UNTIL,
@@ -356,7 +356,7 @@ export const AUDIT: Group = {
           name: 'with-witnesses',
           type: 'boolean',
           summary:
-            "Include the signatures with which other members have confirmed this host's history. You can check these countersignatures with 'arctic audit verify --witnesses'.",
+            "Include other members' countersignatures, which confirm this host's history. You can check them with 'arctic audit verify --witnesses'.",
         },
         {
           name: 'file',
@@ -371,8 +371,8 @@ export const AUDIT: Group = {
           type: 'text',
           value: 'FILE',
           summary:
-            "Private key (the host's peer.key file) for signing an export that is made with --db. You do not " +
-            'need this flag if the --db file is a backup, because a backup contains the key.',
+            "When you export with --db, sign the export with this private key (the host's peer.key file). " +
+            'You do not need this flag if the --db file is a backup, because a backup contains the key.',
           completes: 'file',
         },
       ],
@@ -446,7 +446,7 @@ export const AUDIT: Group = {
         {
           ...SINCE,
           summary:
-            'When you verify a report with --against, fail if the report omits any event after this time or log position.',
+            'Start of the period to verify, as a time or log position. If you use --against, the report must list every event after this point.',
         },
         {
           ...UNTIL,

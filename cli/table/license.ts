@@ -43,8 +43,8 @@ export const LICENSE: Group = {
       actsOn: 'files',
       summary: 'Create a license root: the key pair that signs licenses.',
       description:
-        'Creates the key pair that you need to issue your own licenses. Keep the private key, root.key, ' +
-        'secret, because it signs the licenses. Copy the public key, root.pub, into ' +
+        'Creates the key pair that you need to issue your own licenses. The private key, root.key, ' +
+        'signs the licenses, so keep it secret. Copy the public key, root.pub, into ' +
         '/etc/arctic/trust-roots/ on every host. This command works without an agent.',
       flags: [
         {

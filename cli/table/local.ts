@@ -9,7 +9,7 @@ const CLUSTER: Argument = {
 
 export const HEALTH: Group = {
   name: 'health',
-  summary: 'Liveness and readiness of an agent.',
+  summary: 'Check whether an agent is alive and ready.',
   commands: [
     {
       name: 'health',
@@ -150,7 +150,7 @@ export const COMPLETION: Group = {
 
 export const VERSION: Group = {
   name: 'version',
-  summary: 'The version of this command line.',
+  summary: 'Show the version of this CLI.',
   commands: [
     {
       name: 'version',

@@ -2,7 +2,7 @@ import type { Group } from '../command.ts';
 
 export const LOGIN: Group = {
   name: 'login',
-  summary: 'Use a cluster from this machine, with your own credential.',
+  summary: 'Log in to manage a cluster from this machine.',
   commands: [
     {
       name: 'login',
@@ -28,7 +28,8 @@ export const LOGIN: Group = {
           name: 'credentials-file',
           type: 'text',
           value: 'FILE',
-          summary: "Read id and secret from the output of 'credentials create --json'.",
+          summary:
+            "Read the client ID and secret from a file that contains the output of 'arctic credentials create --json'.",
           completes: 'file',
         },
         {

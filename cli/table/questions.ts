@@ -18,8 +18,8 @@ export const STATUS: Group = {
         {
           ...ALL_MEMBERS,
           summary:
-            "Show every member's version, network paths, and the drift (outside changes to Arctic's rules) " +
-            'that its agent has corrected. The exit code is 4 if any member does not respond.',
+            'For every member, show the version, the network paths, and any corrected drift (outside ' +
+            "changes to Arctic's rules). The exit code is 4 if any member does not respond.",
         },
         {
           name: 'details',

@@ -2,16 +2,16 @@ import type { Group } from '../command.ts';
 
 export const BACKUP: Group = {
   name: 'backup',
-  summary: 'Copy the event log and key of this host into a file.',
+  summary: "Back up this host's event log and private key to a file.",
   commands: [
     {
       name: 'backup',
       actsOn: 'this host',
-      summary: 'Copy the event log and key of this host into a file.',
+      summary: "Back up this host's event log and private key to a file.",
       description:
         'Writes a compressed archive that only its owner can read. The archive contains the event log, ' +
         "the host's private key, the trusted license keys, the settings and the API certificate. You do " +
-        "not need to stop the agent. Run it as root on the agent's host.",
+        "not need to stop the agent. Run the command as root on the agent's host.",
       args: [{ name: 'FILE', required: true, summary: 'Archive to write.', completes: 'file' }],
       examples: [{ line: 'arctic backup /var/backups/arctic.tar.gz --yes', says: 'replace the last backup' }],
       json: { schema: 'BACKUP' },
@@ -43,7 +43,7 @@ export const RESTORE: Group = {
           name: 'unit',
           negated: true,
           type: 'boolean',
-          summary: 'On a new machine, do not install and start the systemd unit.',
+          summary: 'Skip installing and starting the systemd unit (applies only to a new machine).',
         },
       ],
       examples: [
@@ -74,7 +74,7 @@ export const DEBUG: Group = {
           name: 'file',
           type: 'text',
           value: 'FILE',
-          summary: 'Archive to write (default arctic-debug-TIME.tar.gz here).',
+          summary: 'Archive to write (default: arctic-debug-TIME.tar.gz in the current directory).',
           completes: 'file',
         },
         {

@@ -14,7 +14,7 @@ const SERVICE: Flag = {
 const ROUTE: Argument = {
   name: 'ROUTE',
   required: true,
-  summary: 'Number of the route in its service, or its id (rte_...).',
+  summary: "The route's number within its service, or the route's full ID (rte_...).",
 };
 
 export const RESET_FLOWS: Flag = {

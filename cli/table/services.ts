@@ -54,7 +54,7 @@ export const SERVICES: Group = {
             ['unknown', "The service's entry has not reported a status."],
             [
               'hub-STATUS',
-              "The service's exit is a hub, and the hub's service to the next site has this status.",
+              "The service's exit is a hub. STATUS is the status of the next service, which leads from the hub to the next site.",
             ],
           ],
         },
@@ -208,8 +208,10 @@ export const SERVICES: Group = {
       name: 'services top',
       summary: 'Show the services and clients that use the most bandwidth now.',
       description:
-        'Shows each service of an agent with its connections and throughput, busiest first, and then the busiest clients. ' +
-        'The throughput includes all protocols. In a terminal, the display refreshes until you stop it. In a script, it is printed once.',
+        'Shows the connections and throughput of each service on an agent, with the busiest service ' +
+        'first. The busiest clients are listed below the services. The throughput includes all ' +
+        'protocols. In a terminal, the display refreshes until you stop it. In a script, it is printed ' +
+        'once.',
       legends: [
         {
           title: 'Columns',
@@ -251,7 +253,7 @@ export const SERVICES: Group = {
           rows: [
             [
               'STATE',
-              'The state of the connection. It also shows whether the connection is waiting for an outage to end, or has resumed after one.',
+              'The state of the connection, including whether it is waiting for an outage to end or has resumed after one.',
             ],
             ['OPEN', 'The time that the connection took to reach its server.'],
             [

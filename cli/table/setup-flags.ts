@@ -25,7 +25,8 @@ export const SETUP_FLAGS = [
     name: 'customer',
     type: 'text',
     value: 'ID',
-    summary: 'Issue a license for this customer instead of using a license file.',
+    summary:
+      'Issue a new license instead of using a license file. ID is a short name for your organization, such as acme.',
   },
   {
     name: 'license-root',
@@ -75,7 +76,7 @@ export const SETUP_FLAGS = [
     name: 'uplinks',
     type: 'list',
     value: 'UPLINK,...',
-    summary: 'Uplinks to use together, each INTERFACE or INTERFACE@GATEWAY.',
+    summary: 'Uplinks to use together. Give each one as INTERFACE or INTERFACE@GATEWAY.',
   },
   {
     name: 'standby-uplinks',
@@ -158,7 +159,7 @@ export const SETUP_FLAGS = [
     name: 'dest-cidr',
     type: 'networks',
     value: 'CIDR',
-    summary: 'Create a service for this network; may be repeated.',
+    summary: 'Create a service that carries traffic to this remote network; may be repeated.',
   },
   {
     name: 'target-peer',

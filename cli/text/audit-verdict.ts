@@ -147,7 +147,7 @@ function reportLines(
   if (unconfirmed > 0)
     lines.push(
       warn(
-        `The export omits the license, so the contents of ${counted(unconfirmed, 'row')} about the license could not be checked.`,
+        `The export omits the license, so Arctic could not check the contents of ${counted(unconfirmed, 'row')} about the license.`,
       ),
     );
   if (absent.length > 0)

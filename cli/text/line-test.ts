@@ -132,7 +132,7 @@ function verdictText(result: LineTest): string {
 
 const LIMITS = {
   bandwidth_limit: "The service's bandwidth limit was the bottleneck.",
-  cpu: 'The bottleneck of a transfer was the CPU of the entry or exit, not the link.',
+  cpu: 'At least one transfer was limited by the CPU of the entry or exit, not by the link.',
   bytes:
     "A transfer ended early because it reached the test's data limit. To raise the limit, use 'arctic services test --megabytes N'.",
 } as const;

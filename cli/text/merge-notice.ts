@@ -14,8 +14,9 @@ export function unknownIfOlder(error: unknown): Preview {
 export function mergeNotice(address: string, { brings }: Preview): string | undefined {
   if (brings === null)
     return (
-      `Note: adding ${address} merges its peers, credentials and services.\nThey cannot be listed, ` +
-      'because one of the agents is older than v1.6.0. Review them on the host that you are adding.'
+      `Note: adding ${address} merges its peers, credentials and services into this cluster.\nThey ` +
+      'cannot be listed, because one of the agents is older than v1.6.0. Review them on the host ' +
+      'that you are adding.'
     );
   if (brings.every(({ from_bootstrap }) => from_bootstrap)) return undefined;
   const lines = brings.map(({ kind, id, name, detail }) =>

@@ -87,7 +87,7 @@ export function namingEvents(
   if (other !== undefined) {
     throw new ArcticError(
       'ALREADY_EXISTS',
-      `credential ${other.client_id} is already named '${credentialName(views, other)}'; choose another name.`,
+      `the name '${credentialName(views, other)}' is already used by credential ${other.client_id}. Choose another name.`,
     );
   }
   return [{ type: 'credential.named', entity: clientId, data: { name } }];

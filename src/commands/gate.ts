@@ -60,7 +60,7 @@ function requireUnlocked(views: Views, context: DecisionContext): void {
   }
   throw new ArcticError(
     'CLUSTER_LOCKED',
-    `lease ${context.fence} of the cluster lock has ended, so this change was not made. The lock expired, or someone released it. Run the command again.`,
+    `this change was not made, because the command no longer holds the cluster lock (lease ${context.fence}). The lock expired, or someone released it. Run the command again.`,
   );
 }
 
@@ -99,8 +99,8 @@ export function refuseLockedOut(
   if (!rewind.locksOut(client_id) && !rewind.locksOut(made_by)) return;
   throw new ArcticError(
     'UNAUTHORIZED',
-    `credential ${client_id} was revoked, rotated or restricted before this host ran 'arctic cluster ` +
-      "rewind'. A rewind does not restore such a credential. Use another credential, or the recovery " +
+    `credential ${client_id} was revoked, rotated or restricted before this host ran 'arctic ` +
+      "cluster rewind'. A rewind does not undo that change. Use another credential, or the recovery " +
       'token.',
   );
 }

@@ -159,7 +159,7 @@ export function decideUpdatePeer(
   if (!isMember(peer)) {
     throw new ArcticError(
       'INVALID_REQUEST',
-      `peer ${id} is ${peer.membership === 'set_aside' ? 'set aside' : peer.membership}, so it has no settings to change.`,
+      `peer ${id} is ${peer.membership === 'set_aside' ? 'set aside' : peer.membership}, so you cannot change its settings.`,
     );
   }
   const data: EventData['peer.updated'] = {};
@@ -329,7 +329,9 @@ const nodeLimit = (details: readonly ErrorDetail[] = []) =>
 function refuseTakenName(views: Views, name: string, except: PeerId | undefined): void {
   const other = views.peers.list().find((peer) => peer.id !== except && isMember(peer) && peer.name === name);
   if (other === undefined) return;
-  throw new ArcticError('ALREADY_EXISTS', `peer ${other.id} has the name ${JSON.stringify(name)} already.`, [
-    { pointer: '/name', message: 'is taken' },
-  ]);
+  throw new ArcticError(
+    'ALREADY_EXISTS',
+    `the name ${JSON.stringify(name)} is already used by peer ${other.id}. Choose another name.`,
+    [{ pointer: '/name', message: 'is taken' }],
+  );
 }

@@ -31,7 +31,7 @@ export function* decideReplacePeer(
   if (id === context.localPeer)
     throw refusal(
       old,
-      'it is this agent itself, and an agent cannot replace itself. Run the command on another member.',
+      'you are running the command on that peer, and an agent cannot replace itself. Run the command on another member.',
     );
   if (id === successor.id) throw refusal(old, 'the old peer and the new peer must be different.');
   if (!isMember(successor)) throw refusal(old, `${successor.name} ${absenceOf(views, successor)}.`);

@@ -188,7 +188,7 @@ function checkRules(views: Views, id: ServiceId, settings: Settings, changed: Re
     if (other !== undefined) {
       throw new ArcticError(
         'ALREADY_EXISTS',
-        `service ${other.id} has the name ${JSON.stringify(settings.name)} already.`,
+        `the name ${JSON.stringify(settings.name)} is already used by service ${other.id}. Choose another name.`,
         [{ pointer: '/name', message: 'is taken' }],
       );
     }

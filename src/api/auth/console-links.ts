@@ -66,7 +66,7 @@ export function consoleLinkEndpoints(app: App, { clock, random, tokens, views, o
       if (!link || link.endsAt <= clock.now() || views.credentials.get(link.clientId)?.revoked !== false)
         throw new ArcticError(
           'UNAUTHORIZED',
-          "this sign-in link was used, has expired or belongs to another agent. Run 'arctic console' for a new one.",
+          "this sign-in link has already been used, has expired, or belongs to another agent. Run 'arctic console' for a new one.",
         );
       return reply.header('cache-control', 'no-store').send({
         access_token: tokens.issue(link.clientId, link.scopes, link.tokenEndsAt),

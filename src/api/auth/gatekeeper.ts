@@ -27,7 +27,7 @@ import { createOperatorCheck } from './operator-networks.ts';
 import { askFullMember, createSiteDesk } from './site-requests.ts';
 
 export function lackingScope({ clientId, scopes }: Caller, scope: Scope): HttpRefusal {
-  const text = `this needs the scope ${scope}; the token of ${clientId} has ${scopes.join(', ') || 'none'}.`;
+  const text = `this request needs the scope ${scope}; the token of ${clientId} has ${scopes.join(', ') || 'none'}.`;
   const asked = challenge('Bearer', { error: 'insufficient_scope', error_description: text, scope });
   return new HttpRefusal(new ArcticError('FORBIDDEN', text), { headers: { 'www-authenticate': asked } });
 }
@@ -94,7 +94,7 @@ export function createGatekeeper(context: ApiContext) {
     if (isInternal && site === undefined && (target !== undefined || access.internal === undefined)) {
       throw new ArcticError(
         'FORBIDDEN',
-        'this peer is internal (api_access), so it accepts only its own recovery token and does not forward requests. Send the request to another member.',
+        "this peer is internal (its api_access setting is 'internal'), so it accepts only its own recovery token and does not forward requests. Send the request to another member.",
       );
     }
     if (target !== undefined) {

@@ -147,7 +147,7 @@ const unauthenticated = () =>
   new HttpRefusal(
     new ArcticError(
       'UNAUTHORIZED',
-      'the token request names no client; send client_id and client_secret in the form, or with HTTP Basic.',
+      'the token request has no client ID. Send client_id and client_secret in the form body, or use HTTP Basic authentication.',
     ),
     { headers: { 'www-authenticate': challenge('Basic') } },
   );

@@ -20,7 +20,7 @@ export function createOperatorCheck(networks: readonly string[] = []): (request:
       throw new ArcticError(
         'FORBIDDEN',
         'this agent serves only operators in its API_OPERATOR_NETWORKS. Your request arrived through an ' +
-          `Arctic service, so the agent cannot verify the address of ${address}. Connect to the agent at ` +
+          `Arctic service, so the agent cannot verify that it came from ${address}. Connect to the agent at ` +
           'your own site instead. To allow this request, an administrator can lock the service and give it ' +
           'a route that names your source network.',
       );

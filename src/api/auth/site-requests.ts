@@ -112,7 +112,7 @@ export function createSiteDesk({ views, clock, log }: ApiContext) {
     if (requests.take(site) > 0)
       throw new ArcticError(
         'RATE_LIMITED',
-        `${name} sends more than ${REQUESTS.perSecond} requests a second; try again later.`,
+        `${name} has exceeded the limit of ${REQUESTS.perSecond} requests a second; try again later.`,
       );
     await hops.add(hop, isChange);
     const named = parseClientId(request.headers[CLIENT_HEADER]);

@@ -124,7 +124,7 @@ export function auditEndpoints(app: App, context: ApiContext): void {
     if (!isAdmin && query.without_license === false)
       throw new ArcticError(
         'FORBIDDEN',
-        "an export with the license needs the scope admin. To export without the license, do not set 'without_license' to false.",
+        "an export with the license needs the scope admin. To export without the license, omit 'without_license' or set it to true.",
       );
     const types = query.type?.split(',') ?? null;
     // In full, for it stands in the export and is read there without this API.

@@ -117,5 +117,5 @@ export function credentialEndpoints(app: App, context: ApiContext): void {
 const shownBefore = () =>
   new ArcticError(
     'ALREADY_EXISTS',
-    'an earlier request with this Idempotency-Key received the secret, which is shown only once. To get a new secret, send a new Idempotency-Key.',
+    'the secret is shown only once, and was already returned to an earlier request with this Idempotency-Key. To get a new secret, send a new Idempotency-Key.',
   );

@@ -76,7 +76,7 @@ export function invitationEndpoints(
       if (result === undefined)
         throw new ArcticError(
           'ALREADY_EXISTS',
-          'an earlier request with this Idempotency-Key received the token, which is shown only once. To get a new token, send a new Idempotency-Key.',
+          'the token is shown only once, and was already returned to an earlier request with this Idempotency-Key. To get a new token, send a new Idempotency-Key.',
         );
       const token = `${secret}@${requirePeer(views, identity.peerId).address}`;
       return reply.code(201).send({ ...resource(requireInvitation(views, result)), token });

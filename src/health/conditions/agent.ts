@@ -20,7 +20,7 @@ const certificateEnds = (withinMs: number, textOf: (day: string) => string) =>
         text: textOf(new Date(certificate.expiresAt).toISOString().slice(0, 10)),
         steps: [
           asRoot(
-            'Replace the certificate and key files. Their paths are in the settings API_TLS_CERT and API_TLS_KEY. The agent loads the new files within 30 s.',
+            'Replace the certificate and key files that API_TLS_CERT and API_TLS_KEY point to. The agent loads the new files within 30 s.',
           ),
         ],
       },
@@ -73,7 +73,7 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
           steps: ports?.some(({ setting, holder }) => setting === 'API_PORT' && holder === 'arctic')
             ? [
                 step(
-                  'The agent is running and listening on its port, so first fix any other problems that are reported for this host.',
+                  'First fix any other problems that are reported for this host. The agent itself is running and listening on its port.',
                 ),
                 readLog("Then read the agent's log."),
               ]
@@ -93,7 +93,7 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
     dependsOn: ['agent-silent'],
     detect: ({ agent }) => {
       if (agent?.version === undefined || agent.cliVersion === undefined) return undefined;
-      const text = `the agent runs ${agent.version}, but this command line is ${agent.cliVersion}.`;
+      const text = `the agent is version ${agent.version}, but this CLI is version ${agent.cliVersion}.`;
       return agent.version === agent.cliVersion
         ? []
         : [{ text, steps: upgrade(agent, 'Restart the agent with this version.') }];
@@ -279,7 +279,7 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
           steps: [
             { ...SYNC_CLOCK, text: 'If the clock is wrong, turn on NTP.' },
             step(
-              'If the clock is correct now, make your changes on another member. Peers do not apply changes from this host until the date of its newest change has passed.',
+              "If the clock is correct now, make your changes on another member. Peers delay this host's changes until that future date.",
             ),
           ],
         },
@@ -382,7 +382,7 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
     detect: ({ install }) =>
       install?.savedTables.map((path) => ({
         subject: path,
-        text: `${path} contains the agent's tables. nft cannot load them and rejects the whole file, so this host would boot without a firewall.`,
+        text: `this host would boot without a firewall: ${path} contains the agent's nftables tables, which make nft reject the whole file.`,
         steps: [
           asRoot(
             'Delete every table named arctic* from the file, then check the file.',

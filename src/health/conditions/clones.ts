@@ -32,12 +32,12 @@ export const CLONE_CONDITIONS: readonly Condition[] = [
     code: 'host-has-clone',
     severity: 'warning',
     area: 'peers',
-    summary: "Another host runs with this host's key.",
+    summary: "Another host, such as a cloned virtual machine, is using this host's private key.",
     detect: of(
       'clones',
       ({ clone }) =>
         clone !== undefined && {
-          text: `a clone of this host runs at ${clone}. The clone is inactive, but it will take this host's place if it restarts while this host's agent is down.`,
+          text: `a clone of this host runs at ${clone}. The clone is inactive. If the clone restarts while this host's agent is down, the clone takes this host's place.`,
           steps: [on('the clone', NEW_IDENTITY)],
         },
     ),

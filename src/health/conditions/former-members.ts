@@ -12,8 +12,7 @@ export const FORMER_MEMBER_CONDITIONS: readonly Condition[] = [
     code: 'removal-disputed',
     severity: 'critical',
     area: 'peers',
-    summary:
-      'A member was removed from the cluster, and this host and a peer now disagree about which of its changes are valid.',
+    summary: "This host and a peer disagree about which of a removed member's changes are valid.",
     symptoms: ['Applied state does not match the database'],
     dependsOn: ['left-cluster'],
     detect: ({ formerMembers }) =>
@@ -59,7 +58,7 @@ export const FORMER_MEMBER_CONDITIONS: readonly Condition[] = [
             'revoked a credential.',
           steps: [
             asOperator(
-              'Review the undone changes, and make any that you still want again.',
+              'Review the undone changes, and repeat the ones that you still want.',
               `arctic events list --origin ${id}`,
             ),
             step('This warning clears after 7 days.'),
@@ -78,7 +77,9 @@ export const FORMER_MEMBER_CONDITIONS: readonly Condition[] = [
       ({ all, olderFullMembers: older }) =>
         older.length > 0 &&
         all.some(({ wasFull }) => wasFull) && {
-          text: `the agents on ${older.join(', ')} are older than 1.9. Anyone who has the key of a removed full member can still make those hosts undo that member's earlier changes.`,
+          text:
+            `the agents on ${older.join(', ')} are older than 1.9. Anyone who has the key of a removed ` +
+            "full member can still use it on those hosts to undo the removed member's earlier changes.",
           steps: [upgradeOn(older.join(', '))],
         },
     ),

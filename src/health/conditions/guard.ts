@@ -11,9 +11,9 @@ export const GUARD_CONDITIONS: readonly Condition[] = [
     severity: 'warning',
     area: 'services',
     summary:
-      'The firewall rules that block unencrypted traffic (the guard) were saved from a newer ' +
-      'configuration than this host has now, usually because the host was restored from a backup. The ' +
-      'agent keeps those rules.',
+      "This host's configuration is older than its saved guard, usually because the host was " +
+      'restored from a backup. The guard is the set of firewall rules that blocks unencrypted ' +
+      'traffic. The agent leaves those rules unchanged.',
     detect: of(
       'guard',
       ({ kept }) =>
@@ -59,7 +59,7 @@ export const GUARD_CONDITIONS: readonly Condition[] = [
             'longer reach programs on this host, or use services that keep client addresses.',
           steps: [
             asRoot('Look for spoofed addresses.', 'nft list table inet arctic_guard'),
-            step("Restrict each route to its clients' source network."),
+            step("Set each route's source network to the network that the clients are in."),
           ],
         },
     ),
@@ -80,7 +80,7 @@ export const GUARD_CONDITIONS: readonly Condition[] = [
         steps: [
           asRoot(`Bring ${name} up again.`, `ip link set ${shellWord(name)} up`),
           asRoot(
-            'If you moved or retired the network on purpose, add a static route for it. The agent then stops dropping its traffic, and you can delete the route again.',
+            "If you moved or retired the network on purpose, add a temporary static route to it. The agent then stops dropping that network's traffic, and you can delete the route.",
             `ip route add ${cidr} via GATEWAY`,
           ),
         ],

@@ -48,7 +48,7 @@ export function handshakeSteps(
       return [
         doctorOn(name),
         step(
-          `If ${name} is a limited member older than 1.8, upgrade it. It then discards the conflicting history automatically.`,
+          `If ${name} is a limited member older than 1.8, upgrade it. The upgraded agent discards the conflicting history automatically.`,
         ),
       ];
     case 'receives_nothing':
@@ -57,18 +57,18 @@ export function handshakeSteps(
     case 'catching_up':
       return [
         step(
-          `Wait. ${name} may have been restored from a backup, and this host sends it the missing events automatically.`,
+          `Wait for ${name} to catch up. If ${name} was restored from a backup, this host sends it the missing events automatically.`,
         ),
         on(name, asOperator('Watch the progress.', 'arctic status')),
       ];
     case 'same_private_address':
       return [
         step(
-          `Check that ${name} is online and that its agent is running. It may be a separate site that uses the same private address as this host.`,
+          `Check that ${name} is online and that its agent is running. Another possible cause is that ${name} is at a different site and has the same private address as this host.`,
         ),
         lastResort(
           asFullMember(
-            `Remove ${name} only if this host was installed as its replacement.`,
+            `Remove ${name} only if you installed this host to replace ${name}.`,
             `arctic peers delete ${id}`,
           ),
         ),
@@ -117,7 +117,9 @@ export function handshakeSteps(
   }
   if (peer.isBehindNat)
     return [
-      step(`Check the power and the uplink of ${name}. It is behind NAT, so this host cannot connect to it.`),
+      step(
+        `Check the power and the uplink of ${name}. That peer is behind NAT, so this host must wait for the peer to connect.`,
+      ),
       doctorOn(name),
       lastResort(invite('If the peer is permanently gone, invite a replacement.')),
     ];

@@ -55,7 +55,7 @@ export const HOST_CONDITIONS: readonly Condition[] = [
       'host',
       ({ netAdmin }) =>
         !netAdmin && {
-          text: 'this command runs without CAP_NET_ADMIN, so it did not check the kernel or the private files.',
+          text: "this command runs without CAP_NET_ADMIN, so it did not check the kernel or the agent's protected files.",
           steps: [step('Run the checks as root.', 'sudo arctic doctor')],
         },
     ),
@@ -255,7 +255,7 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     detect: ({ kernel }) =>
       kernel?.xtables.filter(isMangle).map((table) => ({
         subject: table,
-        text: `the table ${table} of iptables-legacy has rules. The agent does not start, because these rules may mark or redirect packets in a way that conflicts with Arctic's rules.`,
+        text: `the agent does not start, because the iptables-legacy table ${table} contains rules. These rules may mark or redirect packets in a way that conflicts with Arctic's rules.`,
         steps: [
           asRoot(
             'Switch iptables to its nftables backend, and then load your mangle rules again.',
@@ -285,7 +285,7 @@ export const HOST_CONDITIONS: readonly Condition[] = [
       'kernel',
       ({ parentInterface }) =>
         parentInterface === undefined && {
-          text: 'the interface in PARENT_INTERFACE does not exist, or this host has no default route. The agent cannot create service interfaces or determine its own address.',
+          text: 'the interface that PARENT_INTERFACE names does not exist, or this host has no default route. The agent cannot create service interfaces or determine its own address.',
           steps: [
             asRoot(
               "Add a default route, or set PARENT_INTERFACE to one of this host's interfaces.",
@@ -300,7 +300,7 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     code: 'host-firewall-closed',
     severity: 'warning',
     area: 'ports',
-    summary: "This host's firewall blocks peers from the agent's ports.",
+    summary: "This host's firewall prevents peers from reaching the agent's ports.",
     symptoms: ['Agent not responding', 'Peers cannot communicate', 'Connection timeout'],
     dependsOn: ['host-no-privilege'],
     detect: ({ kernel, peers }) =>

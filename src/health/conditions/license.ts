@@ -125,7 +125,7 @@ export const LICENSE_CONDITIONS: readonly Condition[] = [
             ...(license.otherCustomer === null
               ? [
                   asRoot(
-                    `If you trust the issuer, copy its root.pub to ${trust?.directory ?? 'trust-roots/'}. It takes effect within seconds.`,
+                    `If you trust the issuer, copy its root.pub to ${trust?.directory ?? 'trust-roots/'}. The agent loads the key within seconds.`,
                   ),
                 ]
               : []),

@@ -8,9 +8,8 @@ export const OWN_PORT_CONDITIONS: readonly Condition[] = [
     ...COMMON,
     code: 'host-firewall-undecided',
     summary:
-      "Before Arctic connects a client to a port on the exit itself, it checks the exit's firewall " +
-      'rules. Arctic cannot evaluate one of those rules, so it blocks every port that the rule might ' +
-      'cover.',
+      "Arctic cannot evaluate one of the exit's firewall rules, so it blocks carried connections to " +
+      'every port that the rule might cover. This affects only ports on the exit itself.',
     symptoms: ['Traffic is not being routed'],
     detect: ({ ownPorts }) =>
       ownPorts?.undecided.map(({ rule, ports, listing }) => ({
@@ -56,7 +55,7 @@ export const OWN_PORT_CONDITIONS: readonly Condition[] = [
             'firewall-cmd --list-all-zones',
           ),
           asRoot(
-            'If this host is an entry, run the checks again. They then suggest narrower rules to use instead.',
+            'If this host is an entry, run the checks again. The output then suggests narrower rules to use instead.',
             'arctic doctor',
           ),
         ],

@@ -159,7 +159,7 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
       const { name, tried } = peer;
       if (tried?.tunnel === undefined || !tried.resolves || dialsIn(peer)) return undefined;
       return {
-        text: `UDP ${tried.tunnelPort} of ${name} (TUNNEL_PORT) is refused: ${tried.tunnel}; only TCP is carried.`,
+        text: `UDP port ${tried.tunnelPort} (TUNNEL_PORT) on ${name} is closed: ${tried.tunnel}. As a result, only TCP is carried.`,
         steps: [
           step(`Open UDP ${tried.tunnelPort} between the hosts.`),
           on(name, asRoot('Check that the agent listens on that port.', 'ss -ulnp')),
@@ -185,7 +185,7 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
       kcpSilent == null
         ? undefined
         : {
-            text: `UDP ${kcpSilent} of ${name} (TPROXY_PORT) does not respond to this host. Until that port responds, services use TCP instead of KCP.`,
+            text: `UDP port ${kcpSilent} (TPROXY_PORT) on ${name} does not respond to this host. Until that port responds, services use TCP instead of KCP.`,
             steps: [
               step(
                 `Open UDP ${kcpSilent} from this host to ${name}. If ${name} accepts no inbound connections, open this host's TPROXY_PORT for UDP instead.`,

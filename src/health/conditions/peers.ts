@@ -42,7 +42,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
               steps: [
                 on('a full member', asFullMember('Add this host again.', 'arctic peers add HOST:PORT')),
                 asRoot(
-                  'If this host is behind NAT, a member cannot add it directly. Uninstall the agent and delete its data instead.',
+                  'If this host is behind NAT, a member cannot add it directly. In that case, first uninstall the agent and delete its data.',
                   'arctic agent uninstall --purge',
                 ),
                 on(
@@ -85,7 +85,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
           steps: [
             FIND_COPY,
             asOperator(
-              "Replace this host's version of the history with the other members' version. Before it does so, the command lists the changes that you would lose.",
+              "Replace this host's version of the history with the other members' version. The command first lists the changes that you would lose.",
               'arctic cluster rewind',
             ),
           ],
@@ -108,9 +108,9 @@ export const PEER_CONDITIONS: readonly Condition[] = [
       return [
         {
           text:
-            'this host was restored to an older state, and has made new changes since then. The restore lost ' +
-            `event number ${fork.seq} and later events, which had added ${names} to the cluster. As a ` +
-            `result, ${names} is no longer a member and is cut off.`,
+            `${names} is no longer a member and is cut off, because this host was restored to a state from ` +
+            `before ${names} joined. The restore lost this host's events from number ${fork.seq} on. This ` +
+            'host has made new changes since the restore, so it cannot fetch the lost events automatically.',
           steps: [
             asOperator(
               'To get the lost events back, discard the changes that this host has made since the restore. The command lists those changes first.',
@@ -142,7 +142,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
               text: `this host is read-only for now: ${membership.hold}.`,
               steps: [
                 step(
-                  'If the problem description names a fix, apply it. Otherwise, wait until the host accepts changes again.',
+                  'If the message above suggests a fix, apply it. Otherwise, wait until the host accepts changes again.',
                 ),
                 asRoot(
                   'If the agent refuses your credential, add the recovery token to each command.',
@@ -207,9 +207,9 @@ export const PEER_CONDITIONS: readonly Condition[] = [
           text: `peer ${name} (${address}) shares a service with this host, but neither host can reach the other: ${why}.`,
           steps: [
             step(
-              `Both hosts can reach ${hub}. To relay the traffic, replace the service with two services that ` +
-                `chain through ${hub}: one to that member, and one from it. Or open Arctic's ports on either of ` +
-                'the two hosts. See nat.md in the manual.',
+              `Both hosts can reach ${hub}. To relay the traffic, replace the service with two services: one ` +
+                `from the entry to ${hub}, and one from ${hub} to the exit. Or open Arctic's ports on either ` +
+                'of the two hosts. See nat.md in the manual.',
             ),
           ],
         };
@@ -265,13 +265,14 @@ export const PEER_CONDITIONS: readonly Condition[] = [
           steps: [
             FIND_COPY,
             asFullMember(
-              `Remove ${name} from the cluster now. If it removed a peer, restricted a role or revoked a ` +
-                `credential after its history split, that change takes effect only when you remove ${name}.`,
+              `Remove ${name} from the cluster now. After its history forked, ${name} may have removed a ` +
+                'peer, restricted a role or revoked a credential. Such changes do not take effect until you ' +
+                `remove ${name}.`,
               `arctic peers delete ${id}`,
             ),
             asFullMember(
               'Bootstrap the removed host again, and add it to the cluster. Then repeat any changes that were ' +
-                'made on that host after its history split, because the cluster ignored them.',
+                'made on that host after its history forked, because the cluster ignored them.',
               `arctic peers add HOST:PORT --replace ${id}`,
             ),
           ],

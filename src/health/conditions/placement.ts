@@ -13,7 +13,7 @@ const ofServices =
 const endLoop = ({ gateway }: Way): readonly Step[] => [
   on(`the router ${gateway}`, step('Remove the route that points to this host.')),
   step(
-    'Add the route to each client instead of the router. Or, on the router, use a policy route that excludes packets from this host. See placement.md in the manual.',
+    'Configure the route on each client instead of on the router. Or, on the router, use a policy route that excludes packets from this host. See placement.md in the manual.',
   ),
 ];
 

@@ -50,7 +50,8 @@ export const REPLICATION_CONDITIONS: readonly Condition[] = [
     code: 'replication-stalled',
     severity: 'warning',
     area: 'peers',
-    summary: 'A peer responds, but changes do not replicate between it and this host.',
+    summary:
+      'A peer responds, but configuration changes are not replicating between that peer and this host.',
     symptoms: ['Applied state does not match the database'],
     dependsOn: [
       'peer-unreachable',
@@ -66,7 +67,7 @@ export const REPLICATION_CONDITIONS: readonly Condition[] = [
       const [behind, ahead] =
         stalled.behind === 'peer' ? [`peer ${name}`, 'this host'] : ['this host', `peer ${name}`];
       return {
-        text: `${behind} has been missing changes from ${ahead} for ${Math.round(stalled.ms / 1000)} s, although heartbeats arrive.`,
+        text: `${behind} has been missing changes from ${ahead} for ${Math.round(stalled.ms / 1000)} s, although heartbeats still arrive.`,
         steps: [
           doctorOn(name),
           {
@@ -149,7 +150,7 @@ export const REPLICATION_CONDITIONS: readonly Condition[] = [
     severity: 'warning',
     area: 'peers',
     summary:
-      "Some of this host's local events are missing from its log. A peer has signed proof that those events existed.",
+      "Some of this host's local events are missing from its log. A signed record on a peer proves that those events existed.",
     detect: ({ losses, now }) =>
       losses
         ?.filter(({ until }) => now - Date.parse(until) < LOSS_NOTICE_MS)

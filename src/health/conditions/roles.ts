@@ -115,7 +115,7 @@ export const ROLE_CONDITIONS: readonly Condition[] = [
       return [
         {
           severity: ownRole.otherLimited.length > 0 ? 'warning' : 'info',
-          text: 'this host is the only full member, and has no recorded backup. If it is lost, you must set up every branch again.',
+          text: 'this host is the only full member, and has no recorded backup. If you lose this host, you must set up every branch again.',
           steps: [BACK_UP],
         },
       ];

@@ -38,7 +38,7 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     area: 'reconcilers',
     summary:
       'The agent cannot apply the configuration to the network, the firewall, the TCP proxy or the ' +
-      'tunnel. Each of these is configured by a part of the agent called a reconciler.',
+      'tunnel. A reconciler is the part of the agent that configures one of these four.',
     symptoms: [
       'Traffic is not being routed',
       'MACVLAN interface not created',
@@ -77,7 +77,7 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
           : [
               {
                 subject: name,
-                text: `the ${name} reconciler delays repairs: ${condition}.`,
+                text: `the ${name} reconciler is not correcting drift right now: ${condition}.`,
                 steps: [
                   asOperator(
                     "See which program keeps changing Arctic's rules, and when the agent will restore them next.",
@@ -172,7 +172,7 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     severity: 'warning',
     area: 'services',
     summary:
-      'Only a standby uplink reaches an exit of a service with --no-standby. The service uses a fallback exit, or its traffic is rejected.',
+      "A service's exit is reachable only over a standby uplink, but the service is set to --no-standby. The service uses a fallback exit, or its traffic is rejected.",
     symptoms: ['Traffic is not being routed'],
     detect: ofServicesWith('isOffStandby', (service) => {
       const { id, name, verdict, isOffStandby } = service;
@@ -180,8 +180,8 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
       return (
         isOffStandby && {
           text: fault
-            ? `service ${name} has --no-standby, and only a standby uplink works: ${fault.protocols === 'all' ? 'its' : 'its non-TCP'} traffic is rejected.`
-            : `service ${name} has --no-standby, and only a standby uplink reaches its preferred exit.`,
+            ? `service ${name} rejects ${fault.protocols === 'all' ? 'its' : 'its non-TCP'} traffic, because only a standby uplink works and the service is set to --no-standby.`
+            : `service ${name} cannot use its preferred exit. That exit is reachable only over a standby uplink, but the service is set to --no-standby.`,
           steps: [
             step('Fix an active uplink. The service then resumes automatically.'),
             changeService(
@@ -198,12 +198,13 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     code: 'service-setting-ignored',
     severity: 'warning',
     area: 'services',
-    summary: "An entry or exit runs an agent that is too old for a service's --class or --no-standby.",
+    summary:
+      "A service's --class or --no-standby setting is ignored, because the agent on its entry or exit is too old.",
     detect: ofServicesWith('oldEnds', ({ name, oldEnds = [] }) => {
       const flags = [...new Set(oldEnds.flatMap((one) => one.flags))];
       return (
         oldEnds.length > 0 && {
-          text: `service ${name} has ${flags.join(' and ')}, which agents before 1.9 ignore: ${oldEnds.map(({ peer }) => peer).join(', ')}.`,
+          text: `service ${name} is set to ${flags.join(' and ')}, which agents before 1.9 ignore. These peers run such an agent: ${oldEnds.map(({ peer }) => peer).join(', ')}.`,
           steps: oldEnds.map(({ peer }) => upgradeOn(peer)),
         }
       );

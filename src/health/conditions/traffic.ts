@@ -57,7 +57,7 @@ export const TRAFFIC_CONDITIONS: readonly Condition[] = [
     // The operator may block this traffic on purpose.
     severity: 'warning',
     summary:
-      "This host drops a service's traffic, usually because of a firewall rule. The drop happens either before the traffic enters Arctic or after it leaves Arctic.",
+      "This host drops a service's traffic, usually because of a firewall rule. The packets are dropped either before or after Arctic carries them.",
     symptoms: ['Traffic is not being routed'],
     ...ofOutcome('dropped', (one) => ({
       steps: [
@@ -115,7 +115,7 @@ export const TRAFFIC_CONDITIONS: readonly Condition[] = [
     code: 'traffic-far-side',
     severity: 'warning',
     summary:
-      'Connections that the remote site opens are unencrypted, because no service carries that ' +
+      'Connections that start at the remote site are unencrypted, because no service carries that ' +
       "direction. The severity is 'warning' if the existing service is set to 'reject', and 'info' " +
       'otherwise.',
     symptoms: ['Traffic goes past a service'],

@@ -39,9 +39,9 @@ const STEPS: Readonly<Partial<Record<string, (device: string) => Step>>> = {
     step("Check the uplink's DHCP client or static address.", `ip address show ${device}`),
   no_default_route: (device) =>
     asRoot(
-      `Add a default route over ${device} with a unique metric. If you use dhclient, configure a ` +
-        'metric, or it will not add a second default route. Alternatively, name the gateway in the ' +
-        `uplink setting: ${device}@GATEWAY.`,
+      `Add a default route over ${device} with a unique metric. If you use dhclient, set the metric ` +
+        'in its configuration. Without a metric, dhclient does not add a second default route. ' +
+        `Alternatively, name the gateway in the uplink setting: ${device}@GATEWAY.`,
     ),
   no_route: (device) =>
     step(
@@ -133,7 +133,7 @@ export const UPLINK_CONDITIONS: readonly Condition[] = [
     detect: each(
       ({ isIgnored }) => isIgnored === true,
       (one, label) => ({
-        text: `uplink ${label} is ignored: that agent is older than 1.7, and uses only its default route.`,
+        text: `uplink ${label} is ignored: the agent on ${one.peer} is older than 1.7, and uses only the host's default route.`,
         steps: [
           upgradeOn(one.peer),
           changeUplinks(one)(
@@ -156,7 +156,7 @@ export const UPLINK_CONDITIONS: readonly Condition[] = [
   {
     ...common,
     code: 'uplink-partial',
-    summary: 'An uplink passes only TCP or only UDP.',
+    summary: 'An uplink is only partly working: either TCP or UDP does not get through.',
     detect: each(
       ({ state, reason }) => state !== 'down' && reason !== null,
       (one, label) => ({ text: `uplink ${label} works only partially: ${one.reason}.`, steps: stepsOf(one) }),
@@ -169,7 +169,7 @@ export const UPLINK_CONDITIONS: readonly Condition[] = [
     detect: each(
       (one) => isDown(one) && one.standby,
       (one, label) => ({
-        text: `the standby uplink ${label} is down and could not take over: ${one.reason}.`,
+        text: `the standby uplink ${label} is down, so it cannot take over if the active uplinks fail: ${one.reason}.`,
         steps: stepsOf(one),
       }),
     ),
@@ -183,7 +183,7 @@ export const UPLINK_CONDITIONS: readonly Condition[] = [
       ({ isLocal, peerId }, label, all) => ({
         text: `the standby uplink ${label} carries traffic, because ${standbyReason(all.filter((one) => one.peerId === peerId))}.`,
         steps: [
-          step('Fix one of the active uplinks. Traffic then leaves the standby automatically.'),
+          step('Fix one of the active uplinks. Traffic then moves back to that uplink automatically.'),
           isLocal
             ? asOperator(USAGE, 'arctic usage --by uplink')
             : asFullMember(USAGE, `arctic usage --by uplink --peer ${peerId}`),

@@ -217,7 +217,7 @@ t.test('a link signs in once, and only to read', async (t) => {
   await sees('main', /night-shift/);
   await button('Sign out').click();
   await page.goto(link);
-  await sees('[role=alert]', /link was used/);
+  await sees('[role=alert]', /link has already been used/);
 });
 
 t.test('a credential with read scopes only', async (t) => {

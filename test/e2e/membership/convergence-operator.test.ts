@@ -226,7 +226,7 @@ t.test('a cluster as an operator uses it', { timeout: 280_000 }, async (t) => {
     for (const host of HOSTS) clocks.get(host)?.pass(31_000);
     t.match((await write(north, 'too-late', fence)).json(), {
       code: 'CLUSTER_LOCKED',
-      error: /lease .* has ended, so this change was not made/,
+      error: /this change was not made, because the command no longer holds the cluster lock/,
     });
     t.equal((await write(west, 'it-ended-by-itself')).status, 201);
 

@@ -109,12 +109,12 @@ createServer((request, response) => request.pipe(response)).listen(8000, '::', (
       (await entry.agent.request('GET', '/v1/cluster/status', { token: entry.token })).text;
     await eventually(
       'a condition says so',
-      async () => /UDP 61000 of \S+ .*does not respond/.test(await conditions()),
+      async () => /UDP port 61000 \(TPROXY_PORT\) on \S+ does not respond/.test(await conditions()),
       30_000,
     );
     await lab.exec('exit', ['nft', 'delete table inet shut']);
     await eventually('KCP is back', async () => (await service(id)).carried_by?.transport === 'kcp', 60_000);
-    t.notMatch(await conditions(), /UDP 61000/);
+    t.notMatch(await conditions(), /UDP (port )?61000/);
     t.equal(await roundTrip(), sum);
   });
 

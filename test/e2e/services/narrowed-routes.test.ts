@@ -150,7 +150,7 @@ t.test('a route chooses its traffic', { timeout: 400_000 }, async (t) => {
   const plain = await arctic('routes update 2 --service web --protocol any --ports=');
   t.match(
     plain.stderr,
-    'route 2 is now route 4, because it no longer has any protocol, port or exception filter',
+    'ID changed from 2 to 4, because the route is no longer narrowed by protocol, port or excluded networks',
   );
   await goes('widened', { [`tcp ${FILES} 80`]: 'carried' });
   const hold = (host: string, port: string) => lab.spawn('client', ['python3', '-Sc', HOLD, host, port]);

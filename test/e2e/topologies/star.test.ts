@@ -105,7 +105,7 @@ t.test('a star of sites that only dial out', { timeout: 300_000 }, async (t) => 
         ({ code }: { code: string }) => code === 'peer-unreachable',
       ),
     );
-    t.match(found, { severity: 'critical', remedy: /chain through hub/ });
+    t.match(found, { severity: 'critical', remedy: /from the entry to hub, and one from hub to the exit/ });
     t.equal(await answerer(sites, 'east', 'west'), idOf('west'), 'questions still pass');
   });
 });

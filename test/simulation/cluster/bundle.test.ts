@@ -125,7 +125,7 @@ const independent = (path: string) => spawnSync('python3', [VERIFIER, path, said
 t.test('the bundle names the member that is missing', async (t) => {
   t.match(said.exported, {
     code: 4,
-    stderr: /3 of 4 members were written.*\nWarning: the bundle lacks branch-3: .*\n$/,
+    stderr: /Wrote the history of 3 of 4 members to .*\nWarning: the bundle lacks branch-3: .*\n$/,
   });
   t.match(said.verified, { code: 0, stdout: /verifies, but lacks 1 of 4 members: branch-3\.\n$/ });
   t.match(said.verified.stdout, `for ${said.auditor}`);
@@ -193,7 +193,7 @@ t.test('history, which and replay answer from the bundle as the agents did', asy
 });
 
 t.test('the exports of two hosts are no broken series, and a concise report has no routine', async (t) => {
-  t.match(said.twoHosts, { code: 0, stdout: /The 2 files of 2 hosts verify/ });
+  t.match(said.twoHosts, { code: 0, stdout: /2 files form one continuous history for each of 2 hosts/ });
   const report = readFileSync(join(directory, 'concise.csv'), 'utf8');
   t.match(report, /reason: =CHG-1/);
   t.notMatch(report, /newer Arctic|reconcile\.applied/);

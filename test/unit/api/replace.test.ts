@@ -89,7 +89,7 @@ t.test('a refusal changes nothing', async (t) => {
     'service from would have rome as both its entry and its exit',
   );
   t.match((await replace(old, old)).body.error, 'the old peer and the new peer must be different');
-  t.match((await replace(self)).body.error, 'this agent itself');
+  t.match((await replace(self)).body.error, 'an agent cannot replace itself');
   t.match(await harness.send('POST', `/v1/peers/${old}/replace`, { token, body: { successor_id: next } }), {
     status: 403,
     text: /services\.write/,

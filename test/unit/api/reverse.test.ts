@@ -114,7 +114,7 @@ t.test("the clients' networks are never guessed from a public uplink or another 
     [empty, {}, 400, /has no route/],
     [id, { client_cidrs: ['fd01::/64'] }, 400, /none of its routes matches traffic from fd01::\/64/],
     [id, { client_cidrs: ['10.1.0.1/24'] }, 400, /host bits/],
-    [id, { client_cidrs: ['10.1.0.0/24'], name: 'web' }, 409, /has the name "web" already/],
+    [id, { client_cidrs: ['10.1.0.0/24'], name: 'web' }, 409, /the name "web" is already used/],
   ] as const)
     t.match(await reverse(service, body), { status, body: { error: says } });
   t.equal(log.head, head);

@@ -114,7 +114,7 @@ t.test('exports and reports across a partition', async (t) => {
       );
       t.match(
         (await good('audit verify ./2.jsonl ./1.jsonl')).stdout,
-        /series of 2 files has no gap and no overlap\.\n$/,
+        /2 files form one continuous history, with no gap and no overlap\.\n$/,
       );
     }
   });

@@ -83,7 +83,7 @@ t.test('history is exported, verified, replayed and compared, live and offline',
     );
     t.match(
       beyond.stderr,
-      `Note: the log ends at position ${agent.log.head}; there is no ${agent.log.head + 5} yet.`,
+      `Note: the log ends at position ${agent.log.head}; position ${agent.log.head + 5} does not exist yet.`,
     );
     t.match(await good('replay', '--rebuild'), /rebuilt: the digests match/);
     t.equal((await run('replay', '--verify', '--until', '3')).code, 2);
@@ -216,7 +216,7 @@ t.test('history is exported, verified, replayed and compared, live and offline',
     t.match(then.stdout, /firewall: unknown\n {2}no pass is recorded by then/);
     const beyond = await run('drift', '--at', String(agent.log.head + 5));
     t.equal(beyond.stdout, then.stdout, 'past the end is the end');
-    t.match(beyond.stderr, /^Note: the log ends at position \d+; there is no \d+ yet\.\n$/);
+    t.match(beyond.stderr, /^Note: the log ends at position \d+; position \d+ does not exist yet\.\n$/);
     t.equal((await run('drift', '--at', 'then')).code, 2);
     t.equal((await run('drift', '--at', '3', '--watch')).code, 2);
   });

@@ -146,7 +146,7 @@ Incidents
     }
     t.match(await good('routes list'), /^SERVICE .*\nweb +1 +100 +- +10\.2\.0\.0\/16\n$/);
     t.match(await good('credentials list'), /sydney-admin .*\n.* network-team /);
-    t.match((await run('credentials create --name Network-Team')).stderr, 'is already named');
+    t.match((await run('credentials create --name Network-Team')).stderr, 'is already used by credential');
     t.equal((await run('credentials create --name system')).code, 2);
     const narrow = {
       ARCTIC_TOKEN: await agent.token(team.client_id, team.client_secret, 'credentials.write peers.read'),

@@ -46,7 +46,11 @@ t.test('an operator takes a bare agent through its life', async (t) => {
     /Bandwidth: +50 Mbit\/s[\s\S]*iptun: pending \(waiting for a handshake\)/,
   );
   const twice = await run('services', 'create', '--target-peer', 'paris', '--name', 'web');
-  t.match(twice.stderr, /^Error: service svc_.* has the name "web" already\.\n$/, 'one line, said once');
+  t.match(
+    twice.stderr,
+    /^Error: the name "web" is already used by service svc_\w+\. Choose another name\.\n$/,
+    'one line, said once',
+  );
   t.match(await good('services', 'update', 'web', '--bandwidth-limit', '0'), /Bandwidth: +unlimited/);
   for (const [refused, words] of [
     [
@@ -171,6 +175,6 @@ t.test('a license that would stop members asks first, and names them', async (t)
   const shorter = await home.run(['license', 'install', file]);
   t.match(shorter, {
     code: 2,
-    stderr: /expires on .* The current license expires on .*cannot switch back to it/,
+    stderr: /expires on .* earlier than the current license .*cannot switch back/,
   });
 });

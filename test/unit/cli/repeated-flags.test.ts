@@ -34,7 +34,7 @@ t.test('a repeated flag loses nothing silently', { timeout: 180_000 }, async (t)
     t.match((await add(flags)).stderr, reason, flags);
   t.match(await run('routes update 1 --service web --dest-cidr 10.5.0.0/16 --dest-cidr 10.6.0.0/16'), {
     code: 2,
-    stderr: 'a route has one --dest-cidr',
+    stderr: 'a route can have only one --dest-cidr',
   });
   await run('routes update 5 --service web --dest-cidr=');
 

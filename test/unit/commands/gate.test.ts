@@ -30,7 +30,7 @@ t.test('a change needs a license in force, a membership, and the lease of a clus
     [{ fence: 2 }, ALLOWED],
     [{ actor: RECOVERY }, ALLOWED],
     [{ now: EXPIRY }, ALLOWED],
-    [{ now: EXPIRY, fence: 2 }, /lease 2 of the cluster lock has ended/],
+    [{ now: EXPIRY, fence: 2 }, /no longer holds the cluster lock \(lease 2\)/],
     [{ now: READ_ONLY }, /its grace period is over/],
     [{ now: SUSPENDED }, /is suspended/],
     [{ now: SUSPENDED, actor: RECOVERY }, ALLOWED],
@@ -66,8 +66,8 @@ t.test('a rewind locks a credential out by its id, or by the peer that made it',
   const answerWith = (out: string) =>
     answerTo(() => credentials.map((one) => refuseLockedOut({ locksOut: (id) => id === out }, one)));
   t.match([id('cli', 1), SECOND, HQ].map(answerWith), [
-    /A rewind does not restore such a credential/,
-    /A rewind does not restore such a credential/,
+    /A rewind does not undo that change/,
+    /A rewind does not undo that change/,
     ALLOWED,
   ]);
 });

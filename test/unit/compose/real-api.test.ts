@@ -144,7 +144,7 @@ services:
   const beyond = await run('rollback', '--to', 'lately');
   t.equal(beyond.code, 2);
   const ahead = await run('rollback', '--to', '99999', '--yes');
-  t.match(ahead.stderr, /the log ends at position \d+; there is no 99999 yet/);
+  t.match(ahead.stderr, /the log ends at position \d+; position 99999 does not exist yet/);
 
   const aside = agent.admit('lyon');
   t.equal((await agent.send('DELETE', `/v1/peers/${aside}`, { token })).status, 200);

@@ -132,7 +132,7 @@ t.test('an indirect peer is reached through the member that passes requests on',
   const said = (state: string) =>
     JSON.stringify(evaluate({ ...WELL, peers: [{ ...far, state, reachedBy: 'member' }, PEER] }).findings);
   t.match(said('active'), 'reaches far only through tokyo.');
-  t.match(said('unreachable'), 'chain through tokyo');
+  t.match(said('unreachable'), 'from the entry to tokyo, and one from tokyo to the exit');
 });
 
 t.test('the table is sound', async (t) => {
@@ -205,5 +205,5 @@ t.test('a silent agent that holds its port is not told to start', async (t) => {
       ],
     }).findings[0]?.remedy;
   t.match(remedyWith('nobody'), 'systemctl start');
-  t.match(remedyWith('arctic'), /^The agent is running/);
+  t.match(remedyWith('arctic'), /^First fix .* The agent itself is running/);
 });
