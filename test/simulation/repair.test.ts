@@ -68,15 +68,15 @@ const mean = (figure: string, scene: Scene): number =>
 
 t.test('a BBR download gives little of the line to parity', async (t) => {
   const lines: Scene[] = [
-    { mbit: 80, rtt: 45, jitterMs: 8, loss: 0.5, burst: 3 },
+    { mbit: 80, rtt: 45, jitterMs: 8, loss: 0.5, burst: 3, megabytes: 40 },
     { rtt: 300, loss: 5 },
     { loss: 2 },
   ];
   // The tunnel's headers take 4.4 % of a full line, and the download's start has parity.
   for (const line of lines) {
-    const scene = { ...line, download: 1, bbr: 1, megabytes: 10, known: 1 };
+    const scene = { megabytes: 10, ...line, download: 1, bbr: 1, known: 1 };
     const share = mean('mbit', scene) / mean('mbit', { ...scene, direct: 1 });
-    t.ok(share > 0.91, `10 MB on ${JSON.stringify(line)}`, { share });
+    t.ok(share > 0.91, `4 s or more on ${JSON.stringify(line)}`, { share });
   }
   const endless = play({ download: 1, bbr: 1, loss: 2, seconds: 20 });
   t.ok(endless.cost < 0.08, 'an endless one', endless);

@@ -39,7 +39,7 @@ struct Label {
   Use use{};
   line::Client client = 0;
   bool avoids_standby = false;
-  // A shaper has kept this packet in the standing backlog of a bulk flow.
+  // The packet is of a bulk flow whose backlog has outlasted the shaper's drops.
   bool is_backlogged = false;
 };
 

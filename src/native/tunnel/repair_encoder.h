@@ -2,7 +2,7 @@
 // groups, so a call beside a transfer costs no more. It has no socket and no clock. Times are microseconds.
 //
 // Parity for a backlogged flow would displace that flow's own packets, so its loads open no group. A sender that slows down for
-// loss then loses its backlog and gets parity again. A sender that does not keeps the whole line.
+// loss drains its backlog before that. A sender that does not keeps the whole line.
 #pragma once
 
 #include <limits>

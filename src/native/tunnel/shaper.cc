@@ -16,8 +16,8 @@ constexpr size_t kLeastQueue = 24 * 1500;
 // A backlog stands when its packets wait for longer than the target throughout an interval. Only its own flow suffers from it,
 // so the target is three times CoDel's.
 constexpr uint64_t kTargetNs = 15'000'000, kIntervalNs = 100'000'000;
-// The packets of a video frame wait too, but their backlog is gone before the next frame.
-constexpr uint64_t kMaxFrameNs = 50'000'000;
+// A flow whose backlog outlasts this many drops does not slow down for loss. The overshoot of CUBIC's slow start outlasts three.
+constexpr uint32_t kIgnoredDrops = 8;
 // Bulk flows keep the rest of the rate, whatever the others send.
 constexpr double kChargeableShare = 0.875;
 constexpr uint64_t kBulkHoldsNs = 500'000'000;
@@ -40,7 +40,6 @@ void Shaper::Push(Queued&& packet, uint64_t now_ns) {
   // A queue that a lower rate has made too long is left to drain.
   const size_t room = std::max(Room(), waiting_bytes_);
   Backlog& backlog = backlogs_[flow];
-  if (backlog.packets == 0) backlog.since_ns = now_ns;
   if (backlog.packets == 0 || backlog.client != packet.label.client) {
     // Its service has another class now.
     if (backlog.packets > 0) claims_.Remove(backlog.client);
@@ -98,9 +97,7 @@ std::optional<Shaper::Queued> Shaper::Pop(uint64_t now_ns) {
     const Waiting& first = turns_.begin()->second;
     const bool drops = MustDrop(first, now_ns);
     if (drops) backlogs_[first.packet.label.flow].credit += first.price;
-    // Slow start sends each window in a burst. Its backlog lasts a round trip only once the window fills the line.
-    const bool is_old = now_ns - backlogs_[first.packet.label.flow].since_ns >= std::max(kMaxFrameNs, pace_.rtt_ns);
-    const bool is_backlogged = first.packet.label.bulk && is_old && IsOverTarget(first, now_ns);
+    const bool is_backlogged = first.packet.label.bulk && backlogs_[first.packet.label.flow].drops >= kIgnoredDrops;
     Queued packet = Remove(turns_.begin());
     packet.label.is_backlogged |= is_backlogged;
     if (!drops) {

@@ -77,8 +77,6 @@ class Shaper {
     // The turns that CoDel's drops have used up. Without them a flow over its share would get less than its share.
     uint64_t credit = 0;
     size_t packets = 0;
-    // The backlog has not been empty since then.
-    uint64_t since_ns = 0;
     // CoDel's next drop, 0 while the backlog is short; and its drops since then.
     uint64_t drop_at_ns = 0;
     uint32_t drops = 0;
