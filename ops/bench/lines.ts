@@ -36,8 +36,9 @@ const OVERVIEW = {
   lines: 'clean,long,leo',
   ways: 'cubic,bbr,wireguard,auto',
   works: 'page,short,rsync,queries,scp,git,http3,keys,call',
-  seconds: '10',
-  'side-by-side': '2',
+  seconds: '5',
+  // With more, two slow cores become the bottleneck.
+  'side-by-side': '1',
 };
 
 const { values } = parseArgs({
