@@ -119,7 +119,7 @@ export const rotate: Run = async (context, input) => {
   if (update) {
     if (Object.keys((await context.config()).clusters).length === 0)
       throw configurationFailure(
-        `cannot save the new secret, because ${context.configPath} contains no matching cluster.`,
+        `cannot save the new secret, because ${context.configPath} has no saved login for this cluster.`,
       );
     await proveWritable(context.configPath);
   }

@@ -167,7 +167,7 @@ function verified(result: Verified, what: string, style: Style): string {
     `${head}${problems.join('')}${style.red(`the digests differ in: ${show(result, 'differing')}`)}\n` +
     `  live:     ${live}\n  replayed: ${digest}\n` +
     (what === 'rebuilt'
-      ? 'The replayed state is now active.\n'
+      ? 'The agent now uses the state that it rebuilt from the event log.\n'
       : "'arctic replay --rebuild' repairs the live state.\n")
   );
 }

@@ -86,7 +86,7 @@ function readMark(path: string): Mark | undefined {
   const [, position, id] = /^(\d{1,15}) (start|evt_\w+)$/.exec(text) ?? [];
   if (id === undefined)
     throw configurationFailure(
-      `${path} is not a cursor file. Name another file, or delete it to start again.`,
+      `${path} is not a cursor file. Specify a different file, or delete ${path} to start again.`,
     );
   return { position: Number(position), id };
 }

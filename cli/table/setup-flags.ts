@@ -131,7 +131,7 @@ export const SETUP_FLAGS = [
     type: 'networks',
     value: 'CIDR',
     summary:
-      "LAN networks at the site of the next host that you invite. Set them if that host will be a limited member and will keep its clients' addresses (--keep-source).",
+      "Client networks of the site that you are inviting. Needed if the invited host is a limited member and servers must see its clients' addresses (--keep-source).",
   },
   {
     name: 'join',

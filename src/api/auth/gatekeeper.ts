@@ -81,7 +81,7 @@ export function createGatekeeper(context: ApiContext) {
     if (hop === undefined && context.isHeld?.(request.socket))
       throw new ArcticError(
         'FORBIDDEN',
-        'this connection is reserved for requests that one member forwards to another. Connect to the API directly instead.',
+        'this request arrived over a connection between members, which accepts only forwarded requests. Send the request to the API address instead.',
       );
 
     const target = otherMember(named);

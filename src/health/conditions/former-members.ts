@@ -79,7 +79,7 @@ export const FORMER_MEMBER_CONDITIONS: readonly Condition[] = [
         all.some(({ wasFull }) => wasFull) && {
           text:
             `the agents on ${older.join(', ')} are older than 1.9. Anyone who has the key of a removed ` +
-            "full member can still use it on those hosts to undo the removed member's earlier changes.",
+            "full member can make those agents undo that member's earlier changes.",
           steps: [upgradeOn(older.join(', '))],
         },
     ),

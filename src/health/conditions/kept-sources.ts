@@ -71,7 +71,7 @@ export const KEPT_SOURCE_CONDITIONS: readonly Condition[] = [
       }
       return (
         isRecent(foreignSource) && {
-          text: `service ${name} refused a connection from ${foreignSource.address} ${ago(foreignSource)}: that address is not in the client networks of its entry.`,
+          text: `service ${name} refused a connection from ${foreignSource.address} ${ago(foreignSource)}: that address is outside the client networks of the service's entry.`,
           steps: grant(
             "If this is a legitimate client at the entry's site, add the client's subnet to the client networks that are declared for the entry.",
           ),

@@ -117,7 +117,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
               'arctic cluster rewind',
             ),
             asOperator(
-              `To keep this host's current history instead, make the other members discard the lost events. Then set up ${names} again with a new invitation.`,
+              `To keep this host's current history instead, make the other members discard the events that this host no longer has. Then set up ${names} again with a new invitation.`,
               'arctic cluster rewind --members',
             ),
           ],
