@@ -67,16 +67,17 @@ const mean = (figure: string, scene: Scene): number =>
   [0, 1, 2].reduce((sum, more) => sum + play({ ...scene, seed: SEED + more })[figure] / 3, 0);
 
 t.test('a BBR download gives little of the line to parity', async (t) => {
-  const lines: Scene[] = [
-    { mbit: 80, rtt: 45, jitterMs: 8, loss: 0.5, burst: 3, megabytes: 40 },
-    { rtt: 300, loss: 5 },
-    { loss: 2 },
+  const lines: [Scene, least: number][] = [
+    // Jitter lets the backlog run empty, and parity returns for a while. With parity throughout, the share is 0.85.
+    [{ mbit: 80, rtt: 45, jitterMs: 8, loss: 0.5, burst: 3, megabytes: 40 }, 0.89],
+    [{ rtt: 300, loss: 5 }, 0.91],
+    [{ loss: 2 }, 0.91],
   ];
   // The tunnel's headers take 4.4 % of a full line, and the download's start has parity.
-  for (const line of lines) {
+  for (const [line, least] of lines) {
     const scene = { megabytes: 10, ...line, download: 1, bbr: 1, known: 1 };
     const share = mean('mbit', scene) / mean('mbit', { ...scene, direct: 1 });
-    t.ok(share > 0.91, `4 s or more on ${JSON.stringify(line)}`, { share });
+    t.ok(share > least, `4 s or more on ${JSON.stringify(line)}`, { share });
   }
   const endless = play({ download: 1, bbr: 1, loss: 2, seconds: 20 });
   t.ok(endless.cost < 0.08, 'an endless one', endless);

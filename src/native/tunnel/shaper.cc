@@ -96,8 +96,10 @@ std::optional<Shaper::Queued> Shaper::Pop(uint64_t now_ns) {
     served_turn_ = turns_.begin()->first;
     const Waiting& first = turns_.begin()->second;
     const bool drops = MustDrop(first, now_ns);
-    if (drops) backlogs_[first.packet.label.flow].credit += first.price;
-    const bool is_backlogged = first.packet.label.bulk && backlogs_[first.packet.label.flow].drops >= kIgnoredDrops;
+    Backlog& backlog = backlogs_[first.packet.label.flow];
+    if (drops) backlog.credit += first.price;
+    if (drops) backlog.all_drops += 1;
+    const bool is_backlogged = first.packet.label.bulk && backlog.all_drops >= kIgnoredDrops && IsOverTarget(first, now_ns);
     Queued packet = Remove(turns_.begin());
     packet.label.is_backlogged |= is_backlogged;
     if (!drops) {

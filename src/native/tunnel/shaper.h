@@ -80,6 +80,8 @@ class Shaper {
     // CoDel's next drop, 0 while the backlog is short; and its drops since then.
     uint64_t drop_at_ns = 0;
     uint32_t drops = 0;
+    // All of CoDel's drops since the backlog was last empty.
+    uint32_t all_drops = 0;
   };
   using Turns = std::multimap<uint64_t, Waiting>;
 
