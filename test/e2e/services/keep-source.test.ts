@@ -173,7 +173,7 @@ t.test('services that keep the addresses of their clients', { timeout: 550_000 }
   await t.test('doctor and the line test print a missing route', async (t) => {
     const test = 'services test voice --seconds 1 --megabytes 4';
     await sees(shop.address, shop.host, hq.address);
-    t.match((await run('shop', test)).text, /The return route works at hq, for [^ ]*.*10\.91\.3\.2/);
+    t.match((await run('shop', test)).text, /The return route works at hq: replies from .*10\.91\.3\.2/);
     await sh(hq.host, `ip route add ${shop.network} via 10.91.3.254`);
     const route = `ip route add ${shop.network} via ${hq.gateway}`;
     t.match((await run('shop', 'doctor')).text, route);

@@ -128,7 +128,7 @@ t.test('the bundle names the member that is missing', async (t) => {
     stderr: /Wrote the history of 3 of 4 members to .*\nWarning: the bundle lacks branch-3: .*\n$/,
   });
   t.match(said.verified, { code: 0, stdout: /verifies, but lacks 1 of 4 members: branch-3\.\n$/ });
-  t.match(said.verified.stdout, `for ${said.auditor}`);
+  t.match(said.verified.stdout, `at the request of ${said.auditor}`);
   t.match(said.verified.stdout, /branch-1 +\d+ events up to .*, countersigned by \d member/);
   t.same(JSON.parse(said.witnessed.stdout).bundle_faults, [
     'branch-3 is missing, so no witness has countersigned its history',
