@@ -25,8 +25,8 @@ class Reserve {
 
   void Note(const Sight& sight) {
     const int64_t step = std::abs(sight.rtt - std::exchange(rtt_, sight.rtt));
-    const auto scatter = static_cast<double>(std::clamp<int64_t>(step - sight.packet / 2, 0, kMostScatterUs));
-    const auto passed = static_cast<double>(std::min(sight.passed, kLongestStepUs));
+    const auto scatter = static_cast<double>(std::clamp<int64_t>(step - sight.packet / 2, 0, kMaxScatterUs));
+    const auto passed = static_cast<double>(std::min(sight.passed, kMaxStepUs));
     rate_ -= (sight.rate - rate_) * std::expm1(-passed / kRateUs);
     usual_for_ = rate_ < kKept * top_ ? kUsualUs : usual_for_ - passed;
     top_ = usual_for_ > 0 ? 0 : std::max(top_, rate_);
@@ -36,13 +36,13 @@ class Reserve {
 
   // `rest`: the queue that the last pause has left. `swing`: the part by which the rate errs, times the round trip.
   int64_t Needed(int64_t rest, double swing) const {
-    return std::max(kLeastUs, static_cast<int64_t>(std::max(unrest_, kPerSwing * swing))) + kPerRest * rest;
+    return std::max(kMinUs, static_cast<int64_t>(std::max(unrest_, kPerSwing * swing))) + kPerRest * rest;
   }
 
  private:
   // Senders wake once a millisecond, and later on a busy host.
-  static constexpr int64_t kLeastUs = 4000;
-  static constexpr int64_t kMostScatterUs = 10'000, kLongestStepUs = 100'000, kPerRest = 2;
+  static constexpr int64_t kMinUs = 4000;
+  static constexpr int64_t kMaxScatterUs = 10'000, kMaxStepUs = 100'000, kPerRest = 2;
   static constexpr double kEmptyUs = 40'000, kPerScatter = 6, kPerSwing = 6, kFadeUs = 1e6;
   static constexpr double kKept = 0.88, kRateUs = 0.2e6, kUsualUs = 8e6;
 

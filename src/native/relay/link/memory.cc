@@ -15,7 +15,7 @@ constexpr uint32_t kLeast = 512 * 1024;
 // A lossy line of 200 Mbit/s and 100 ms needs it. A short path never needs more.
 constexpr uint32_t kAmple = 16 * 1024 * 1024;
 // On a host with 32 GB. The listener has the same, for the scale of its windows (bound-listeners.ts).
-constexpr uint32_t kMost = 128 * 1024 * 1024;
+constexpr uint32_t kMaxWindow = 128 * 1024 * 1024;
 // Twice the window of a trained link.
 constexpr uint64_t kFirst = 1024 * 1024;
 // The rate may double twice before the sender hears of more room, and a lost packet holds the window for several round trips.
@@ -34,7 +34,7 @@ constexpr int kUnlockedBuffer = 512 * 1024;
 
 // The largest buffer of a link while this much of the budget is left.
 uint32_t MostFor(uint64_t left) {
-  uint32_t most = kMost;
+  uint32_t most = kMaxWindow;
   while (most > kLeast && most > left / kShare) most /= 2;
   return most;
 }
