@@ -14,6 +14,10 @@ export const RELEASES_BEFORE_1_7: readonly Release[] = [...RELEASES_BEFORE_1_6, 
 /** For tests of a feature that came with 1.8. */
 export const RELEASES_BEFORE_1_8: readonly Release[] = [...RELEASES_BEFORE_1_7, '1.7.0'];
 
+/** A feature is tested beside the newest of these releases, and with `--all` beside each of them. */
+export const releasesToTest = (releases: readonly Release[] = RELEASES): readonly Release[] =>
+  process.env['ARCTIC_LONG'] === '1' ? releases : releases.slice(-1);
+
 const COMMITS: Readonly<Record<Release, string>> = {
   '1.4.0': 'df70af98e2102fbce885d0c706b2249890bc505c',
   '1.5.0': '27300672452f306327f98a2e82fb1a7276eed2f6',

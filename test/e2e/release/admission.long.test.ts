@@ -1,12 +1,12 @@
 /** Holding SYNs needs nothing new of the exit, and guarding the exit's own ports needs nothing new of the entry. */
 import t from 'tap';
-import { RELEASES } from '../../../ops/lab/release.ts';
+import { releasesToTest } from '../../../ops/lab/release.ts';
 import { siteOf } from '../scenes/routed-site.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 
 t.setTimeout(1_200_000);
 
-for (const release of RELEASES)
+for (const release of releasesToTest())
   t.test(`${release}: a closed port behind a released exit refuses`, { timeout: 900_000 }, async (t) => {
     const { lab, entry, exit } = await createMixedCluster(t, release, 'exit');
     const { ask, route, serve } = siteOf(lab, entry, exit);
@@ -18,7 +18,7 @@ for (const release of RELEASES)
     );
   });
 
-for (const release of RELEASES)
+for (const release of releasesToTest())
   t.test(
     `${release}: the exit's shielded port stays closed to a released entry`,
     { timeout: 300_000 },

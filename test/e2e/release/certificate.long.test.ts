@@ -2,11 +2,11 @@ import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { operatorEnvironment } from '../../../ops/lab/agent.ts';
-import { RELEASES } from '../../../ops/lab/release.ts';
+import { releasesToTest } from '../../../ops/lab/release.ts';
 import { callerOf, eventually } from '../scenes/cluster.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 
-for (const release of RELEASES)
+for (const release of releasesToTest())
   t.test(
     `${release}: a renewed certificate is served, and trusted by members, without a restart`,
     { timeout: 1_200_000 },

@@ -1,10 +1,10 @@
 /** A hub is upgraded between two released spokes. Wide routes lead in both directions between it and west. */
 import t from 'tap';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
-import { RELEASES, releaseCommand } from '../../../ops/lab/release.ts';
+import { releaseCommand, releasesToTest } from '../../../ops/lab/release.ts';
 import { createSites, within } from '../topologies/site.ts';
 
-for (const release of RELEASES)
+for (const release of releasesToTest())
   t.test(`a hub between spokes of ${release}`, { timeout: 600_000 }, async (t) => {
     const program = await releaseCommand(release);
     const lines = { east: 'public', west: 'public', hub: 'public' } as const;

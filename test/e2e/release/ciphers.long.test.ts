@@ -2,7 +2,7 @@
 import t from 'tap';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
 import { SERVER_NETWORK } from '../../../ops/lab/lab.ts';
-import { RELEASES_BEFORE_1_7, releaseCommand } from '../../../ops/lab/release.ts';
+import { RELEASES_BEFORE_1_7, releaseCommand, releasesToTest } from '../../../ops/lab/release.ts';
 import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 import { siteOf } from '../scenes/routed-site.ts';
 import { serveSourceEcho } from '../scenes/source-echo.ts';
@@ -19,7 +19,7 @@ const PAIRS: readonly (readonly [entry: string, exit: string, cipher: (typeof CI
   ['without AES', 'without AES', 'chacha'],
   ['with AES', '1.6.0', 'aegis'],
   ['1.6.0', 'with AES', 'aegis'],
-  ...RELEASES_BEFORE_1_7.flatMap((release) => [
+  ...releasesToTest(RELEASES_BEFORE_1_7).flatMap((release) => [
     [release, 'without AES', 'gcm'] as const,
     ['without AES', release, 'gcm'] as const,
   ]),

@@ -3,13 +3,14 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { operatorEnvironment } from '../../../ops/lab/agent.ts';
+import { releasesToTest } from '../../../ops/lab/release.ts';
 import { callerOf, eventually } from '../scenes/cluster.ts';
 import { serve } from '../scenes/watched-line.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 
 const EXIT = '10.91.3.1';
 
-for (const release of ['1.4.0', '1.7.0'] as const)
+for (const release of releasesToTest(['1.4.0', '1.7.0']))
   t.test(`the exit runs ${release}`, { timeout: 900_000 }, async (t) => {
     const { lab, entry, programs, agree, restart } = await createMixedCluster(t, release, 'exit');
     const run = (line: string, host = 'entry') =>

@@ -1,11 +1,11 @@
 /** The guard outlives its agent, so each version has to take over the other's. */
 import t from 'tap';
-import { RELEASES_BEFORE_1_6 } from '../../../ops/lab/release.ts';
+import { RELEASES_BEFORE_1_6, releasesToTest } from '../../../ops/lab/release.ts';
 import { callerOf, eventually } from '../scenes/cluster.ts';
 import { serve } from '../scenes/watched-line.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 
-for (const release of RELEASES_BEFORE_1_6)
+for (const release of releasesToTest(RELEASES_BEFORE_1_6))
   t.test(`${release}: the guard follows a downgrade and an upgrade`, { timeout: 900_000 }, async (t) => {
     const { lab, entry, exit, restart } = await createMixedCluster(t, release, 'exit');
     const call = callerOf(entry);

@@ -1,11 +1,11 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { RELEASES } from '../../../ops/lab/release.ts';
+import { releasesToTest } from '../../../ops/lab/release.ts';
 import { callerOf } from '../scenes/cluster.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 
-for (const release of RELEASES)
+for (const release of releasesToTest())
   t.test(
     `${release}: a large apply is rolled back through the release, which also runs on a log with waypoints`,
     { timeout: 1_200_000 },

@@ -1,12 +1,12 @@
 import { join } from 'node:path';
 import t from 'tap';
 import { verifyLog } from '../../../events/proof/verify.ts';
-import { RELEASES } from '../../../ops/lab/release.ts';
+import { releasesToTest } from '../../../ops/lab/release.ts';
 import { callerOf } from '../scenes/cluster.ts';
 import { manyRoutes } from '../scenes/large-write.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 
-for (const release of RELEASES)
+for (const release of releasesToTest())
   t.test(
     `${release}: a large transaction reaches the release, and comes from it`,
     { timeout: 1_200_000 },

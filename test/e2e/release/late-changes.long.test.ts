@@ -1,12 +1,12 @@
 /** Questions about late changes and contested route numbers, between the CLI and the agent of different versions. */
 import t from 'tap';
-import { RELEASES_BEFORE_1_6 } from '../../../ops/lab/release.ts';
+import { RELEASES_BEFORE_1_6, releasesToTest } from '../../../ops/lab/release.ts';
 import { callerOf, type Member } from '../scenes/cluster.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 
 t.setTimeout(900_000);
 
-for (const release of RELEASES_BEFORE_1_6)
+for (const release of releasesToTest(RELEASES_BEFORE_1_6))
   t.test(`${release}: late changes and contested numbers beside the release`, async (t) => {
     const { lab, released, current, programs, agree, restart } = await createMixedCluster(t, release, 'exit');
     const arctic = async (program: readonly string[], { agent, token }: Member, ...words: string[]) => {

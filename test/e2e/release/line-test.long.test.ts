@@ -1,14 +1,14 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { RELEASES_BEFORE_1_6 } from '../../../ops/lab/release.ts';
+import { RELEASES_BEFORE_1_6, releasesToTest } from '../../../ops/lab/release.ts';
 import { callerOf, eventually } from '../scenes/cluster.ts';
 import { operator } from '../scenes/operator.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 
 t.setTimeout(900_000);
 
-for (const release of RELEASES_BEFORE_1_6)
+for (const release of releasesToTest(RELEASES_BEFORE_1_6))
   t.test(`${release}: a line test names the release, which later reads a log that has one`, async (t) => {
     const { lab, entry, exit, programs, agree, restart } = await createMixedCluster(t, release, 'entry');
     const call = callerOf(entry);

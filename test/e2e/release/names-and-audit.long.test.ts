@@ -1,13 +1,13 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { RELEASES, RELEASES_BEFORE_1_6 } from '../../../ops/lab/release.ts';
+import { RELEASES_BEFORE_1_6, releasesToTest } from '../../../ops/lab/release.ts';
 import { callerOf, eventually, obtainToken } from '../scenes/cluster.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 
 t.setTimeout(900_000);
 
-for (const release of RELEASES)
+for (const release of releasesToTest())
   t.test(`${release}: credential names and audit exports beside the release`, async (t) => {
     const { lab, released, current, programs, agree } = await createMixedCluster(t, release, 'exit');
     const made = JSON.parse(await callerOf(current)('POST', '/v1/credentials', { name: 'network-team' }));
@@ -65,7 +65,7 @@ for (const release of RELEASES)
     );
   });
 
-for (const release of RELEASES_BEFORE_1_6)
+for (const release of releasesToTest(RELEASES_BEFORE_1_6))
   t.test(`${release}: its files outlive an upgrade, and a downgrade grants an auditor nothing`, async (t) => {
     const { lab, released, current, programs, agree, restart } = await createMixedCluster(t, release, 'exit');
     const [old, call] = [callerOf(released), callerOf(current)];

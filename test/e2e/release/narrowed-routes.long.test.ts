@@ -2,13 +2,13 @@
 import { join } from 'node:path';
 import t from 'tap';
 import { arcticCommand, operatorEnvironment } from '../../../ops/lab/agent.ts';
-import { RELEASES_BEFORE_1_6, releaseCommand } from '../../../ops/lab/release.ts';
+import { RELEASES_BEFORE_1_6, releaseCommand, releasesToTest } from '../../../ops/lab/release.ts';
 import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 import { serve } from '../scenes/watched-line.ts';
 
 const [CLIENT, EXIT] = ['10.91.1.2', '10.91.3.1'];
 
-for (const release of RELEASES_BEFORE_1_6)
+for (const release of releasesToTest(RELEASES_BEFORE_1_6))
   t.test(`a third member runs ${release}`, { timeout: 900_000 }, async (t) => {
     const [released, current] = [await releaseCommand(release), arcticCommand()];
     const { lab, member, members } = await createCluster({

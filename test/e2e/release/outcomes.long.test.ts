@@ -3,11 +3,12 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
+import { releasesToTest } from '../../../ops/lab/release.ts';
 import { callerOf, eventually } from '../scenes/cluster.ts';
 import { SERVER_ROUTES, serve } from '../scenes/watched-line.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 
-for (const release of ['1.5.0', '1.6.0'] as const)
+for (const release of releasesToTest(['1.5.0', '1.6.0']))
   t.test(
     `${release} works beside an entry that records failed connections`,
     { timeout: 600_000 },

@@ -1,12 +1,12 @@
 import t from 'tap';
 import { SERVER_NETWORK } from '../../../ops/lab/lab.ts';
-import { RELEASES } from '../../../ops/lab/release.ts';
+import { releasesToTest } from '../../../ops/lab/release.ts';
 import { callerOf } from '../scenes/cluster.ts';
 import { learns, renumber } from '../scenes/renumber.ts';
 import { serveSourceEcho } from '../scenes/source-echo.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 
-for (const release of RELEASES)
+for (const release of releasesToTest())
   t.test(
     `${release}: the release follows a peer that announces a new address`,
     { timeout: 1_200_000 },

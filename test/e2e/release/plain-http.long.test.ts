@@ -3,11 +3,11 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { operatorEnvironment } from '../../../ops/lab/agent.ts';
-import { RELEASES, RELEASES_BEFORE_1_6, releaseCommand } from '../../../ops/lab/release.ts';
+import { RELEASES_BEFORE_1_6, releaseCommand, releasesToTest } from '../../../ops/lab/release.ts';
 import { eventually } from '../scenes/cluster.ts';
 import { createTlsSite } from '../scenes/tls-site.ts';
 
-for (const release of RELEASES)
+for (const release of releasesToTest())
   t.test(`${release} finds the TLS of today's agent`, { timeout: 1_200_000 }, async (t) => {
     const program = await releaseCommand(release);
     const { lab, license, start, arctic, certificateOf } = await createTlsSite(t);

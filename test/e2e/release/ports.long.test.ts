@@ -1,11 +1,11 @@
 import t from 'tap';
-import { RELEASES_BEFORE_1_6 } from '../../../ops/lab/release.ts';
+import { RELEASES_BEFORE_1_6, releasesToTest } from '../../../ops/lab/release.ts';
 import { callerOf, eventually } from '../scenes/cluster.ts';
 import { siteOf } from '../scenes/routed-site.ts';
 import { serveSourceEcho } from '../scenes/source-echo.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 
-for (const release of RELEASES_BEFORE_1_6)
+for (const release of releasesToTest(RELEASES_BEFORE_1_6))
   t.test(`announced ports beside an entry of ${release}`, { timeout: 400_000 }, async (t) => {
     const ports = { TPROXY_PORT: '62000', TUNNEL_PORT: '52840' };
     const { lab, entry, exit, agree } = await createMixedCluster(t, release, 'entry', ports);

@@ -2,13 +2,13 @@ import t from 'tap';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
 import { compileTool } from '../../../ops/lab/build-tools.ts';
 import { SERVER_NETWORK } from '../../../ops/lab/lab.ts';
-import { RELEASES, RELEASES_BEFORE_1_6, releaseCommand } from '../../../ops/lab/release.ts';
+import { RELEASES_BEFORE_1_6, releaseCommand, releasesToTest } from '../../../ops/lab/release.ts';
 import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 import { siteOf } from '../scenes/routed-site.ts';
 import { serveSourceEcho } from '../scenes/source-echo.ts';
 
 for (const role of ['entry', 'exit'] as const)
-  for (const release of RELEASES)
+  for (const release of releasesToTest())
     t.test(`${release}: a full line beside the release as ${role}`, { timeout: 1_200_000 }, async (t) => {
       const released = await releaseCommand(release);
       const { lab, member } = await createCluster({

@@ -2,14 +2,14 @@ import t from 'tap';
 import { threadsOf } from '../../../ops/bench/cpu-quota.ts';
 import { compileTool } from '../../../ops/lab/build-tools.ts';
 import { SERVER_NETWORK } from '../../../ops/lab/lab.ts';
-import { RELEASES } from '../../../ops/lab/release.ts';
+import { releasesToTest } from '../../../ops/lab/release.ts';
 import { callerOf, eventually } from '../scenes/cluster.ts';
 import { siteOf } from '../scenes/routed-site.ts';
 import { serveSourceEcho } from '../scenes/source-echo.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 
 for (const role of ['entry', 'exit'] as const)
-  for (const release of RELEASES)
+  for (const release of releasesToTest())
     t.test(
       `${release}: four tunnel threads beside the release as ${role}`,
       { timeout: 1_200_000 },

@@ -1,6 +1,6 @@
 /** An older agent knows its routing rules by their protocol. It has to manage all that a newer one leaves, also after a kill. */
 import t from 'tap';
-import { RELEASES, releaseCommand } from '../../../ops/lab/release.ts';
+import { releaseCommand, releasesToTest } from '../../../ops/lab/release.ts';
 import { eventually } from '../scenes/cluster.ts';
 import { operator } from '../scenes/operator.ts';
 import { TWO_WIRES } from '../scenes/uplinks.ts';
@@ -10,7 +10,7 @@ import { createSite } from '../uplinks/site.ts';
 const STATE = 'for f in -4 -6; do ip $f -d rule; ip $f route show table all; done';
 
 t.setTimeout(3_600_000);
-for (const release of RELEASES)
+for (const release of releasesToTest())
   t.test(`${release} and this version take over each other's rules`, { timeout: 900_000 }, async (t) => {
     const program = await releaseCommand(release);
     const site = await createSite(t, { uplinks: { entry: TWO_WIRES } });

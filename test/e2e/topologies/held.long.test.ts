@@ -1,7 +1,7 @@
 /** Held connections with TLS, changing lines, short NAT timeouts, one private address, and the releases. */
 import t from 'tap';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
-import { RELEASES_BEFORE_1_6, releaseCommand } from '../../../ops/lab/release.ts';
+import { RELEASES_BEFORE_1_6, releaseCommand, releasesToTest } from '../../../ops/lab/release.ts';
 import {
   answerer,
   answers,
@@ -164,7 +164,7 @@ t.test('a hub passes questions on to a member that it dials', async (t) => {
   t.equal(await losses(sites, 'east', 'west'), 0);
 });
 
-for (const release of RELEASES_BEFORE_1_6)
+for (const release of releasesToTest(RELEASES_BEFORE_1_6))
   for (const old of ['hub', 'west'])
     t.test(`${release} as ${old}: changes pass as before, and the release gets no CONNECT`, async (t) => {
       const released = await releaseCommand(release);
