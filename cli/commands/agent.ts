@@ -80,6 +80,16 @@ const JOBS: Readonly<Record<string, (context: Context) => Promise<readonly strin
 export const runInForeground: typeof import('../../src/agent/process.ts').runAgent = async (...given) =>
   (await import('../../src/agent/process.ts')).runAgent(...given);
 
+/** Adds the settings file to the environment, unless systemd has done so. The agent itself reports an invalid value. */
+function withSavedSettings({ env, terminal }: Context): Context['env'] {
+  if (env['NOTIFY_SOCKET']) return env;
+  const saved = readAgentSettings(env);
+  for (const warning of saved.warnings) terminal.note(warning);
+  if (saved.hidden) terminal.note(`Warning: ${saved.fault} The agent starts without those settings.`);
+  else if (saved.fault !== undefined && saved.settings !== undefined) throw configurationFailure(saved.fault);
+  return { ...env, ...saved.env };
+}
+
 /** Runs the agent in this process. The only file of the CLI that brings in the agent, and with it the add-on. */
 export const agent: Run = async (context, input) => {
   requireLinux();
@@ -91,7 +101,8 @@ export const agent: Run = async (context, input) => {
     await context.output.either({ done }, () => done.map((one) => `${one}\n`).join(''));
     return EXIT.success;
   }
-  return runInForeground(input.flag('observe-only') ? { ...context.env, OBSERVE_ONLY: '1' } : context.env, {
+  const env = withSavedSettings(context);
+  return runInForeground(input.flag('observe-only') ? { ...env, OBSERVE_ONLY: '1' } : env, {
     verify: input.flag('verify-full') ? 'full' : 'tail',
   });
 };

@@ -1,6 +1,7 @@
 import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { isAbsolute, join, resolve } from 'node:path';
 import { EXIT } from '../../events/errors.ts';
+import { isInContainer } from '../../src/health/volume.ts';
 import { readPeerKey } from '../../src/identity/peer-key.ts';
 import type { Run } from '../command.ts';
 import { readAgentSettings, urlHere } from '../config/agent-settings.ts';
@@ -8,7 +9,7 @@ import type { Context } from '../context.ts';
 import { configurationFailure, Failure, toFailure } from '../failure.ts';
 import { openBackup, putInPlace, scratchPlace, stage } from '../files/backup-archive.ts';
 import { markBackup } from '../files/backup-mark.ts';
-import { planRestoration, writeRestoration } from '../files/restored-settings.ts';
+import { type Occupant, planRestoration, writeRestoration } from '../files/restored-settings.ts';
 import { temporarily } from '../files/temporary.ts';
 import { fold } from '../output/output.ts';
 import { percent, withProgress } from '../output/progress.ts';
@@ -41,6 +42,11 @@ async function withUnitStopped(context: Context, run: () => void): Promise<boole
   }
   if (wasActive) await systemctl('start', UNIT_NAME);
   return wasActive;
+}
+
+function startCommand(occupant: Occupant): string {
+  if (systemdRuns()) return occupant === 'same' ? 'systemctl start arctic' : 'arctic agent install';
+  return isInContainer() ? 'docker compose up -d' : 'arctic agent';
 }
 
 /**
@@ -135,7 +141,7 @@ export const restore: Run = async (context, input) => {
       const client = await context.clientFor(url);
       await untilTrue('the agent does not start', START_LIMIT_MS, () => answers(client));
     }
-    const idle = `not running: '${systemdRuns() ? (occupant === 'same' ? 'systemctl start arctic' : 'arctic agent install') : 'arctic agent'}'`;
+    const idle = `not running; start it with '${startCommand(occupant)}'`;
     const kept = existsSync(aside) ? aside : null;
     await context.output.fields(
       { restored: file, peer_id: origin, head, created_at: manifest.created_at, aside: kept },

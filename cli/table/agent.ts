@@ -19,8 +19,8 @@ export const AGENT: Group = {
       actsOn: 'this host',
       summary: 'Run the agent in the foreground, as the systemd unit does.',
       description:
-        'Runs the agent in the foreground until SIGTERM or SIGINT. Its settings are environment variables: ' +
-        `${SETTING_NAMES.join(', ')}. Linux only.`,
+        'Runs the agent in the foreground until SIGTERM or SIGINT. It reads its settings from /etc/arctic/arctic.env. ' +
+        `These environment variables override that file: ${SETTING_NAMES.join(', ')}. Linux only.`,
       flags: [
         {
           name: 'cleanup',
@@ -59,7 +59,7 @@ export const AGENT: Group = {
         },
       ],
       examples: [
-        { line: 'arctic agent', says: 'run with the default settings' },
+        { line: 'arctic agent', says: 'run with the saved settings' },
         { line: 'DATA_DIR=/var/lib/arctic API_PORT=8090 arctic agent', says: 'another directory and port' },
         { line: 'arctic agent --cleanup', says: "remove Arctic's tables, routing rules and interfaces" },
       ],

@@ -37,10 +37,7 @@ export async function bootMachines(lab: Lab, programs: Readonly<Record<string, s
   const program = (name: string, text: string) => writeFileSync(join(bin, name), text, { mode: 0o755 });
   const script = (name: string, line: string) => program(name, `#!/bin/bash\n${line}\n`);
   script('arctic', `exec ${arcticCommand().map(shellWord).join(' ')} "$@"`);
-  program(
-    'systemctl',
-    systemctl(`bash -ac '. /etc/arctic/arctic.env; exec arctic agent'`, '/opt/tillered/agent.pid', AGENT_LOG),
-  );
+  program('systemctl', systemctl('arctic agent', '/opt/tillered/agent.pid', AGENT_LOG));
   program('journalctl', journalctl(AGENT_LOG));
   script('ssh', `host=\${1#*@}; shift; exec ${bin}/on-$host "$*"`);
   script('sudo', `exec setpriv --reuid 0 --regid 0 --clear-groups ${bin}/on-$(hostname) "\${*@Q}"`);

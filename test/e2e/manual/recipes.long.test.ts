@@ -221,6 +221,8 @@ t.test('backup.md', LIMIT, async (t) => {
   page.take('arctic compose export');
   // test/cluster/fork.ts follows the recipe for a fork.
   page.take('cluster rewind');
+  // ../package/image.long.test.ts restores a container.
+  page.take('docker compose');
   const places = {
     'apt install': ': ',
     'first-backup.tar.gz': '/var/backups/arctic.tar.gz',

@@ -7,6 +7,7 @@ import { releaseBinaries } from '../../../ops/package/binaries.ts';
 import { packImage } from '../../../ops/package/image.ts';
 import { ROOT } from '../../../ops/package/steps.ts';
 import { assembleTree } from '../../../ops/package/tree.ts';
+import { blocksOf } from '../manual/machines.ts';
 import { eventually } from '../scenes/cluster.ts';
 import { serveSourceEcho } from '../scenes/source-echo.ts';
 import { createMachine, type Machine } from './machine.ts';
@@ -119,6 +120,16 @@ t.test('the image', { timeout: 1_800_000 }, async (t) => {
   await entry.up();
   t.ok(await eventually('traffic is carried', carries), 'in a new container');
   t.same(await members(), before, 'which is the same peer');
+
+  await exit.compose('cp arctic:/var/lib/arctic/arctic-root .');
+  await exit.sh('cp /root/arctic-root/first-backup.tar.gz /root/backup.tar.gz');
+  await exit.compose('down --volumes');
+  const [restore, start, signIn] = blocksOf('backup.md', 'Restore without systemd').lines();
+  t.match(await exit.sh(`cd /root; ${restore}`), `start it with '${start}'`);
+  await exit.sh(`cd /root; ${start}`);
+  await t.resolves(eventually('traffic is carried', carries, 120_000), 'after the loss of the volume');
+  await eventually('the host has caught up', () => exit.sh(`cd /root; sleep 5; ${signIn}`), 180_000);
+  t.same(await members(), before, 'with the member that joined after the backup');
 
   for (const one of [entry, exit]) {
     await one.compose('down');
