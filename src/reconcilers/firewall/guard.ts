@@ -55,7 +55,7 @@ import {
   noteSyn,
 } from './direct-answers.ts';
 import { BEFORE_GUARD, base } from './hooks.ts';
-import { checkInner, compileInner, labelDial } from './inner-networks.ts';
+import { checkCaptured, checkInner, compileInner, labelDial } from './inner-networks.ts';
 import {
   checkClients,
   knownClientChains,
@@ -256,7 +256,10 @@ const evidenceChains = ({ hasLabels, isExit }: Shape): readonly NftChain[] => [
   },
   { name: 'from_tunnel', rules: [...(hasLabels ? labelSender : []), ...(isExit ? [noteUntracked] : [])] },
   { name: 'from_engine', rules: [...(hasLabels ? labelSender : []), ...(isExit ? noteDial : [])] },
-  { name: 'from_outside', rules: [cameDirectly, ...(hasLabels ? [...releaseSender, noteSyn] : [])] },
+  {
+    name: 'from_outside',
+    rules: [checkCaptured, cameDirectly, ...(hasLabels ? [...releaseSender, noteSyn] : [])],
+  },
   ...(isExit ? forKernel(knownClientChains, hasLabels) : []),
 ];
 

@@ -110,8 +110,7 @@ export async function loseLan({ sh }: Site, host: Gateway, how: 'port' | 'addres
 const briefly =
   (how: 'port' | 'addresses'): Disturbance =>
   async (site, host) => {
-    // The wide route back would claim the exit's former address, and rightly have the entry deliver to it across the line.
-    const undo = await loseLan(site, host, host === 'exit' && site.shape.back === 'reject' ? 'port' : how);
+    const undo = await loseLan(site, host, how);
     await sleep(600);
     await undo();
     return undefined;
