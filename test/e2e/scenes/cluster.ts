@@ -99,15 +99,20 @@ export async function bootstrap(agent: LabAgent, license: unknown, name: string)
   return { agent, identity, token: await obtainToken(agent, identity.client_id, identity.client_secret) };
 }
 
-/** Repeats the probe every 20 ms until it gives a value; an error after `limit` ms. */
+/**
+ * Repeats the probe until it gives a value; an error after `limit` ms. A probe that starts a program would keep a core busy, so the
+ * pause grows with the probe's duration, up to a fifth of the time waited.
+ */
 export async function eventually<T>(
   what: string,
   probe: () => Promise<T | undefined | false>,
   limit = 15_000,
 ): Promise<T> {
-  const deadline = Date.now() + limit;
+  const begun = Date.now();
+  const deadline = begun + limit;
   let last: unknown;
   for (;;) {
+    const askedAt = Date.now();
     try {
       const value = await probe();
       if (value !== undefined && value !== false) return value;
@@ -118,7 +123,8 @@ export async function eventually<T>(
     if (Date.now() > deadline) {
       throw new Error(`${what}: not within ${limit} ms${last instanceof Error ? ` (${last.message})` : ''}`);
     }
-    await sleep(20);
+    const now = Date.now();
+    await sleep(Math.max(20, Math.min(2 * (now - askedAt), (now - begun) / 5, 2_000, deadline - now)));
   }
 }
 
