@@ -79,9 +79,9 @@ t.test('quick-start.md', LIMIT, async (t) => {
   t.teardown(() => sydney.end());
   shows(await sydney.sees(SUMMARY), block);
   for (const question of [SUMMARY, /\? Network behind/]) await sydney.accept(question, /./);
-  const asked = await sydney.sees(/\? Where is this host/);
   await sydney.accept(/\? Where is this host/, /gateway/);
   await sydney.answer(/\? Run a link test/);
+  const asked = await sydney.sees(/\* Run a link test.*Yes/);
   shows(asked + (await sydney.sees(/Waiting for the first client/, 180_000)), page.take('Ready: service'));
   t.equal(london.answers() + sydney.answers(), 6);
 

@@ -105,7 +105,15 @@ t.test('one Prometheus job sees every site, and reports a silent one', LIMIT, as
     (await silent()).map(({ instance }) => instance),
     ['oslo'],
   );
-  const others = await series('ALERTS{alertname!="ArcticAgentDown",alertstate="firing"}');
+  const exposed = () => series('ALERTS{alertname="ArcticSilentSiteUnencrypted",alertstate="firing"}');
+  await until('the bypass is reported', async () => (await exposed()).length > 0);
+  t.strictSame(
+    (await exposed()).map(({ site }) => site),
+    ['oslo'],
+  );
+  const others = await series(
+    'ALERTS{alertname!~"ArcticAgentDown|ArcticSilentSiteUnencrypted",alertstate="firing"}',
+  );
   t.strictSame(
     others.filter(({ instance, code }) => instance !== 'london' || code !== 'peer-unreachable'),
     [],

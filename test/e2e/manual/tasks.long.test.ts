@@ -42,6 +42,8 @@ async function follow(
 }
 
 t.test('services.md', LIMIT, async (t) => {
+  for (const name of ['erp', 'backup'])
+    await run('sydney', `arctic services create --name ${name} --target-peer london`);
   await follow(blocksOf('services.md').lines(), {
     'test web': 'test web --seconds 1 --megabytes 4',
     'sydney-london': 'web',
@@ -52,10 +54,14 @@ t.test('services.md', LIMIT, async (t) => {
     route_count: 2,
     requires_interface: true,
   });
+  t.match(
+    [await shown('services get erp'), await shown('services get backup')],
+    [{ class: 'high' }, { class: 'low' }],
+  );
   await serverSees(EXIT);
   await run(
     'sydney',
-    'arctic services delete internet --yes; arctic services update web --no-requires-interface --desired-ipv4 ""',
+    'arctic services delete internet --yes; arctic services delete erp --yes; arctic services update web --no-requires-interface --desired-ipv4 ""',
   );
 });
 
@@ -72,6 +78,8 @@ t.test('reject.md', LIMIT, async (t) => {
 t.test('failover.md', LIMIT, async (t) => {
   await follow(blocksOf('failover.md').lines(), { 'rome,oslo': 'paris', wan1: 'wan0' });
   t.match(await shown('peers get paris'), { uplinks: ['wan0'], standby_uplinks: ['lte0'] });
+  t.match(await shown('services get backup'), { on_failure: 'reject' });
+  await run('sydney', 'arctic services delete backup --yes');
 });
 
 t.test('history.md', LIMIT, async (t) => {
