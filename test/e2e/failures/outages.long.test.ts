@@ -118,8 +118,13 @@ t.test(
     const block = (host: string) =>
       lab.exec(host, [
         'nft',
-        `table inet block { chain in { type filter hook input priority 0; udp dport 4500 drop; udp sport 4500 drop; ${TUNNEL_LINKS} drop; };
-          chain out { type filter hook output priority 0; ${TUNNEL_LINKS} drop; }; }`,
+        'table inet block { chain in { type filter hook input priority 0; udp dport 4500 drop; udp sport 4500 drop; }; }',
+      ]);
+    // These rules stay, because a link that came up between two blocks would carry the tunnel through the second.
+    for (const host of ['exit', 'entry'])
+      await lab.exec(host, [
+        'nft',
+        `table inet links { chain in { type filter hook input priority 0; ${TUNNEL_LINKS} drop; }; }`,
       ]);
     const onOldFlow = () => ask('udp', undefined, 'client', 7002);
     t.equal(await onOldFlow(), CARRIED);
