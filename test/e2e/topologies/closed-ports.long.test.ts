@@ -49,7 +49,7 @@ t.test("a branch behind NAT that reaches only the API's port is an entry and an 
   await within('the verdict', async () => (await call('branch', 'GET', outward)).verdict.cause === null);
   await within('both beginnings are recorded', () => recorded('fallback_began'));
   const status = (await arctic('branch', 'status')).stdout.replace(/\s+/g, ' ');
-  t.match(status, /note: [^.]*peer hq uses the API's port.*note: the tunnel to peer hq uses TCP/);
+  t.match(status, /note: links with peer hq use the API's port.*note: the tunnel to peer hq uses TCP/);
   t.match((await arctic('branch', 'peers', 'get', 'hq')).stdout, /Fallback:? +links use the API's port; the/);
   t.match((await arctic('branch', 'history', 'hq')).stdout, /the tunnel to peer hq uses TCP/);
   for (const site of sites.names) t.same(await sites.complaints(site), [], `doctor on ${site}`);
