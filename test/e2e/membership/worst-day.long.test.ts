@@ -146,7 +146,7 @@ t.test('the head office of a star', { timeout: 900_000 }, async (t) => {
     t.match(await atHq('cluster', 'rewind', '--dry-run'), {
       code: 0,
       stdout:
-        /that entry holds.*- service lost created.*! credential laptop revoked [^\n]*reason: stolen.*nothing was changed/s,
+        /held by entry.*- service lost created.*! credential laptop revoked [^\n]*reason: stolen.*nothing was changed/s,
     });
     t.same(await stateOfHq(), before, 'a dry run changes nothing');
 
