@@ -27,13 +27,16 @@ const TARGETS = [
 ] as const;
 
 for (const [name, sources] of TARGETS) {
-  t.test(`${name}: the corpus and new inputs`, { timeout: 900_000 }, async (t) => {
-    finds(t, builder.program(name, [`${name}.cc`, 'driver.cc'], sources), corpusOf(name));
-    if (!hasClang()) return;
+  // With an empty cache the compiler takes ten minutes, which must not count as a hang.
+  const driver = builder.program(name, [`${name}.cc`, 'driver.cc'], sources);
+  const fuzzer = hasClang() && builder.program(name, [`${name}.cc`], sources, { libfuzzer: true });
+  await t.test(`${name}: the corpus and new inputs`, { timeout: 900_000 }, async (t) => {
+    finds(t, driver, corpusOf(name));
+    if (!fuzzer) return;
     const found = mkdtempSync(join(tmpdir(), 'arctic-corpus-'));
     t.teardown(() => rmSync(found, { recursive: true, force: true }));
     const options = [`-max_total_time=${seconds}`, `-seed=${seed}`, '-max_len=4096', '-timeout=20'];
-    finds(t, builder.program(name, [`${name}.cc`], sources, { libfuzzer: true }), [
+    finds(t, fuzzer, [
       ...options,
       `-artifact_prefix=${found}/`,
       found,
