@@ -35,7 +35,7 @@ t.test('invitations between v1.5.0 and this agent', { timeout: 1_200_000 }, asyn
   await t.rejects(obtainToken(hub.agent, other.identity.client_id, other.identity.client_secret), /401/);
   t.notMatch(await callerOf(visited)('GET', '/v1/credentials'), hub.identity.client_id);
 
-  t.match(await join(clean, token), { code: 0, stderr: /needs v1\.6\.0/ });
+  t.match(await join(clean, token), { code: 0, stderr: /older than v1\.6\.0/ });
   await agree(clean);
 
   const { client_id, client_secret } = await post(clean, '/v1/credentials', {});

@@ -42,9 +42,13 @@ for (const role of ['entry', 'exit'] as const)
       .filter(
         (path) =>
           role === 'entry' ||
-          !['/v1/hubs', '/v1/usage/routes', '/v1/metrics/targets', `/v1/services/${id}/way-back`].includes(
-            path,
-          ),
+          ![
+            '/v1/cluster/rewind',
+            '/v1/hubs',
+            '/v1/usage/routes',
+            '/v1/metrics/targets',
+            `/v1/services/${id}/way-back`,
+          ].includes(path),
       )
       .filter((path) => !path.endsWith(`${peer_id}/metrics`));
     async function expectSameStatuses(when: string): Promise<void> {
