@@ -91,3 +91,34 @@ t.test("a server on the exit does not inherit the agent's mark from a transparen
   t.match(accepted, '10.1.0.2');
   t.notMatch(accepted, `fwmark:0x${MARK.own.toString(16)}`, 'the guard would let its answers pass');
 });
+
+t.test('a captured packet within the LAN passes only while the host has that LAN', async (t) => {
+  const lab = await makeLab(t);
+  const lans = [
+    { cidr: '10.1.0.0/24', via: '10.1.0.1', client: '10.1.0.2', far: '10.1.0.128', dest: '10.1.0.128/25' },
+    { cidr: 'fd01::/64', via: 'fd01::1', client: 'fd01::2', far: 'fd01::100', dest: 'fd01::100/120' },
+  ];
+  await lab.startEngine();
+  await firewallOf(lab).pass({
+    ...desiredOf(
+      lans.map(({ dest }) => ({ service: 1, source: null, dest })),
+      {},
+      [1],
+    ),
+    inner_networks: lans.map(({ cidr }) => ({ cidr, outer: ['wan0'], routed: [] })),
+  });
+  for (const { cidr, via, client, far, dest } of lans) {
+    await lab.client.exec('ip', 'route', 'add', dest, 'via', via);
+    t.match(await lab.ask(lab.client, client, far), 'service 1');
+    await lab.router.exec('ip', 'route', 'del', cidr);
+  }
+  const count = (name: string, priority: number) =>
+    `chain ${name} { type filter hook prerouting priority ${priority}; tcp flags == syn counter; };`;
+  await lab.router.exec(
+    'nft',
+    `table inet host { ${count('before', -500)} ${count('behind', 2 ** 31 - 1)} }`,
+  );
+  await Promise.all(lans.map(({ client, far }) => lab.ask(lab.client, client, far)));
+  t.notMatch(await lab.router.exec('nft', 'list chain inet host before'), 'packets 0 ');
+  t.match(await lab.router.exec('nft', 'list chain inet host behind'), 'packets 0 ');
+});
