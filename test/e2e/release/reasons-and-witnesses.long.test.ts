@@ -2,7 +2,7 @@
 import { cpSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { RELEASES, releaseCommand } from '../../../ops/lab/release.ts';
+import { RELEASES, RELEASES_BEFORE_1_8, releaseCommand } from '../../../ops/lab/release.ts';
 import { callerOf, eventually, type Member } from '../scenes/cluster.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 
@@ -123,8 +123,12 @@ t.test('a branch and its head office, which is upgraded from 1.7.0', { timeout: 
   ];
   for (const release of RELEASES) {
     const program = await releaseCommand(release);
+    // Only 1.8 and later know the event that records the loss.
+    const verdict = RELEASES_BEFORE_1_8.includes(release)
+      ? { code: 0 }
+      : { code: 1, stdout: /the history is not whole/ };
     for (const file of [all, csv])
-      t.match(await verify(program, file), { code: 0 }, `${release} verifies ${file}`);
+      t.match(await verify(program, file), verdict, `${release} verifies ${file}`);
   }
   for (const report of [plain, annotated])
     t.match(
