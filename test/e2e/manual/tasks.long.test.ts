@@ -56,7 +56,7 @@ t.test('services.md', LIMIT, async (t) => {
   });
   t.match(
     [await shown('services get erp'), await shown('services get backup')],
-    [{ class: 'high' }, { class: 'low' }],
+    [{ traffic_class: 'high' }, { traffic_class: 'low' }],
   );
   await serverSees(EXIT);
   await run(
