@@ -3,6 +3,8 @@ import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import t from 'tap';
+import { cached } from '../../../ops/lab/cache.ts';
+import { requirePrograms } from '../../../ops/lab/packages.ts';
 import { hostBinaries } from '../../../ops/package/binaries.ts';
 import { ROOT, run } from '../../../ops/package/steps.ts';
 import { treeFiles } from '../../../ops/test/inputs.ts';
@@ -14,6 +16,14 @@ const timeout = 1_800_000;
 const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
 const [node = ''] = hostBinaries().runtime;
 const NO_COMPILER = { CC: 'false', CXX: 'false' };
+// All six installations compile the same sources.
+requirePrograms({ ccache: 'ccache' });
+const COMPILER = {
+  CC: 'ccache gcc',
+  CXX: 'ccache g++',
+  CCACHE_DIR: cached('ccache', [], () => {}),
+  CCACHE_NOHASHDIR: '1',
+};
 
 // A result belongs to the tree, which may differ from the last commit.
 const clone = join(directory, 'clone');
@@ -41,6 +51,7 @@ function withNpm(wanted: string) {
   const prefix = join(home, 'global');
   const env = {
     ...own,
+    ...COMPILER,
     PATH: `${home}/bin:${dirname(node)}:${own['PATH']}`,
     TMPDIR: directory,
     // Without optimisation, SQLite compiles in a tenth of the time.
