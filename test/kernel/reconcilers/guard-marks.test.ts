@@ -2,6 +2,7 @@
 import { once } from 'node:events';
 import { createServer, Socket } from 'node:net';
 import t, { type Test } from 'tap';
+import type { Cidr } from '../../../events/brand.ts';
 import { MARK } from '../../../projections/desired/contract.ts';
 import { loadAddon } from '../../../src/native/addon.ts';
 import { openDialer, openListener } from '../../../src/native/transparent.ts';
@@ -105,7 +106,7 @@ t.test('a captured packet within the LAN passes only while the host has that LAN
       {},
       [1],
     ),
-    inner_networks: lans.map(({ cidr }) => ({ cidr, outer: ['wan0'], routed: [] })),
+    inner_networks: lans.map(({ cidr }) => ({ cidr: cidr as Cidr, outer: ['wan0'], routed: [] })),
   });
   for (const { cidr, via, client, far, dest } of lans) {
     await lab.client.exec('ip', 'route', 'add', dest, 'via', via);
