@@ -19,7 +19,7 @@ const packetOf = ({ source, destination, port }: Failures['flow']) => ({
 
 export interface FailedDeps {
   readonly clock: Clock;
-  readonly engine: Pick<TproxyEngine, 'takeFailures'>;
+  readonly engine: Pick<TproxyEngine, 'takeFailures' | 'forgetFailedDials'>;
   readonly watchRecovery: WatchRecovery;
 }
 
@@ -29,6 +29,7 @@ export function createFailedOutcomes({
   watchRecovery,
 }: FailedDeps): OutcomeSource & Recurring {
   const { add, review, deviations, totals } = createRuns(clock);
+  const unanswered = new Map<string, ReturnType<WatchRecovery>>();
   const poll = recurring(clock, POLL_MS, () => {
     for (const {
       serviceId,
@@ -45,6 +46,7 @@ export function createFailedOutcomes({
       const recovery = isUnanswered
         ? watchRecovery({ ...counted, packet: packetOf(flow), isFromClient: true })
         : undefined;
+      if (recovery) unanswered.set(serviceId, recovery);
       add(
         {
           ...counted,
@@ -55,6 +57,11 @@ export function createFailedOutcomes({
         },
         recovery && (() => !recovery.isMoot() && !recovery.hasPassed()),
       );
+    }
+    for (const [serviceId, recovery] of unanswered) {
+      const isMoot = recovery.isMoot();
+      if (isMoot) engine.forgetFailedDials(serviceId);
+      if (isMoot || recovery.hasPassed()) unanswered.delete(serviceId);
     }
     void review();
   });

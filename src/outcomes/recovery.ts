@@ -15,13 +15,17 @@ export interface RecoveryDeps {
 /** Takes the newest growth of a fault. The result tells what has happened since. */
 export type WatchRecovery = (growth: Growth) => { isMoot(): boolean; hasPassed(): boolean };
 
-/** 0: the service has gone from this side. 1: it has no route for the packet, as with an interface. 2: it has one. */
+/** 0: the service no longer takes the packet at this side. 1: it has no route for the packet, as with an interface. 2: it has one. */
 function coverage({ firewall, tproxy }: DesiredTunnels, growth: Growth): number {
   const { service_id, side, packet, isFromClient } = growth;
   const services = side === 'entry' ? firewall.services : tproxy.exits;
-  if (!services.some((one) => one.service_id === service_id)) return 0;
+  const service = services.find((one) => one.service_id === service_id);
+  if (service === undefined) return 0;
   const classes = side === 'entry' ? firewall.classes : exitClasses(tproxy, service_id);
-  return findRouteOf(classes, packet, isFromClient, 0)?.service_id === service_id ? 2 : 1;
+  if (findRouteOf(classes, packet, isFromClient, 0)?.service_id === service_id) return 2;
+  // Failed dials are reported seconds later, so their route may be gone at the first look.
+  const hasInterface = 'interface_name' in service ? service.interface_name !== null : service.has_interface;
+  return hasInterface || growth.outcome !== 'failed' ? 1 : 0;
 }
 
 /** Bytes of older connections prove nothing about new ones, but a drop may have hit such an older one. */

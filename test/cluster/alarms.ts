@@ -62,7 +62,15 @@ export function countsOf(model: Model, service: Service, host: Site): Readonly<R
   ]);
   const paused = workload.services.flatMap((one) => one.exits.map((exit) => model.offStandby(one, exit).may));
   const long = waits.filter((span) => touches(union(...rough, ...paused), span));
-  const failed = union(model.resets(workload), long, ...onward.map((one) => model.noExit(one, 'tcp').may));
+  // An exit that learns first of a deleted route refuses the entry's next connections.
+  const { may, must } = had(`unrouted ${service.name}`);
+  const refused = without(may, through(must, may));
+  const failed = union(
+    model.resets(workload),
+    long,
+    refused,
+    ...onward.map((one) => model.noExit(one, 'tcp').may),
+  );
   // A count dates from the reading before it, and a frozen agent takes none.
   const ends = (spans: Spans) =>
     moved(since(spans, had(`frozen ${host}`).may), -manual.READING, manual.COUNT_END + manual.READING);

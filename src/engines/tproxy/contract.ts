@@ -401,6 +401,8 @@ export interface TproxyEngine {
   stats(): TproxyStats;
   /** The payload since the last call. After a stop it still gives the last bytes. */
   takeUsage(): readonly UsageRow[];
+  /** The service no longer routes their destination, so no answer will ever clear them. */
+  forgetFailedDials(serviceId: string): void;
   /** The failures since the last call. Call it every second: some count only once they have lasted. */
   takeFailures(): readonly Failures[];
   /** The largest flows of a service, or of all, 1,000 at most; empty when the relay does not answer within 2 s. */

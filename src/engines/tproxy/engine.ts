@@ -423,6 +423,7 @@ export function createTproxyEngine(
     },
     takeUsage,
     takeFailures: failures.take,
+    forgetFailedDials: failures.forgetDials,
     flows: async (serviceId) => (slot === undefined ? [] : await views.ask(serviceId)),
     openTestFlow(serviceId) {
       const service = entries.get(serviceId);

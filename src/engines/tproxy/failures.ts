@@ -157,6 +157,8 @@ export function createFailures({ clock, services }: FailureDeps) {
       return [...failedDials(now), ...resetFlows(now)];
     },
 
+    forgetDials: (serviceId: string): void => void streaks.delete(serviceId),
+
     /** The dials of a service that are a fault and have had no answer since. */
     lostDials(serviceId: string): (LostDials & { readonly timedOut: boolean }) | undefined {
       const streak = streaks.get(serviceId);

@@ -153,6 +153,7 @@ export function createRelay(
       world.traffic.count();
       return usage.take();
     },
+    forgetFailedDials() {},
     takeFailures: () =>
       failures.splice(0).map(({ at, ...one }) => ({
         ...one,

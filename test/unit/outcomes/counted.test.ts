@@ -198,7 +198,7 @@ t.test('failed dials last until a connection opens, and resets do not', async (t
     ];
     const source = createFailedOutcomes({
       clock,
-      engine: { takeFailures: () => failures.splice(0) },
+      engine: { takeFailures: () => failures.splice(0), forgetFailedDials: () => t.fail('still routed') },
       watchRecovery,
     });
     source.start();
@@ -206,6 +206,28 @@ t.test('failed dials last until a connection opens, and resets do not', async (t
     t.equal(source.deviations().length, isUnanswered ? 1 : 0);
     kernel.opened += 1;
     await clock.advance(2_000);
+    t.strictSame(source.deviations(), []);
+  }
+});
+
+t.test('failed dials end with their route, also if it goes before they are reported', async (t) => {
+  for (const deletedAtMs of [0, 60_000]) {
+    const { clock, desired, watchRecovery } = watch();
+    const flow = { source: '10.1.0.2', destination: '172.16.1.7', port: 443 };
+    const dials = { count: 3, firstAgoMs: 2_500, lastAgoMs: 2_000, flow, reason: '', isUnanswered: true };
+    const failures = [{ serviceId: SERVICE, side: 'entry', ...dials } as const];
+    const forgotten: string[] = [];
+    const source = createFailedOutcomes({
+      clock,
+      engine: { takeFailures: () => failures.splice(0), forgetFailedDials: (id) => forgotten.push(id) },
+      watchRecovery,
+    });
+    source.start();
+    await clock.advance(deletedAtMs);
+    desired.firewall = { ...firewall, classes: [] };
+    await clock.advance(1_000);
+    t.strictSame(forgotten, [SERVICE]);
+    await clock.advance(12_000);
     t.strictSame(source.deviations(), []);
   }
 });
