@@ -84,7 +84,7 @@ async function assemble(
   const measuring = wireMeasurements(core);
   const engines = await startEngines(core, peering, handover);
   const measurements = measuring.start(engines, () => enforcement.classes());
-  const enforcement = wireEnforcement(core, peering, engines, handover, (exit) => paths.to(exit));
+  const enforcement = wireEnforcement(core, peering, engines, handover, (exit) => paths.freshTo(exit));
   const decisions = wireDecisions(core, peering);
   const paths: ReturnType<typeof wirePaths> = wirePaths(core, peering, engines, enforcement.record);
   wireFallbacks(core, peering, engines, enforcement.record);

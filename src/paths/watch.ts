@@ -38,6 +38,8 @@ export interface PathWatchDeps {
 
 export interface PathWatch extends Paths {
   all(): readonly Path[];
+  /** For a review that runs just before the watch, and would otherwise lag by a second. */
+  freshTo: Paths['to'];
   /** Call it at the start, and when the peers have changed. */
   follow(): void;
   stop(): void;
@@ -82,8 +84,11 @@ export function createPathWatch({
     return standbys.judge(peer, sight, isOlder ? 'older' : isSilent(peer) ? 'silent' : 'heard');
   }
 
-  const looks = recurring(clock, LOOK_MS, () => {
+  let lookedAt = -Infinity;
+  function look(): void {
     const time = { now: clock.now(), monotonic: clock.monotonic() };
+    if (time.monotonic - lookedAt < LOOK_MS / 2) return;
+    lookedAt = time.monotonic;
     const before = known;
     known = new Map();
     const events = [...groupBy(reports(), ({ peerId }) => peerId)].flatMap(([peerId, seen]) => {
@@ -102,7 +107,8 @@ export function createPathWatch({
     standbys.keep(known);
     visits.follow([...known.values()].flat().filter(({ state }) => state === 'down'));
     if (events.length > 0) record(events);
-  });
+  }
+  const looks = recurring(clock, LOOK_MS, look);
 
   function stop(): void {
     looks.stop();
@@ -112,6 +118,10 @@ export function createPathWatch({
 
   return {
     to,
+    freshTo(id) {
+      if (known.size > 0) look();
+      return to(id);
+    },
     all: () => [...known.values()].flat(),
     uplinksOf: (id) =>
       id === localPeer

@@ -103,6 +103,15 @@ function scene(agent_version = '1.7.0', own: object = {}, theirs: object = {}) {
 
 const WELL = [report(1, 'up'), report(2, 'up', false)];
 
+t.test('a review just before the watch sees a returned path, and costs no second look', async (t) => {
+  const { during, watch, world } = scene();
+  await during(5_000, report(1, 'down'), report(2, 'up'));
+  await during(999, ...WELL);
+  t.equal(watch.freshTo('hub')[0]?.state, 'carrying');
+  await during(1, ...WELL);
+  t.equal(world.looks, 6);
+});
+
 t.test('each outage is told once, and no short gap', async (t) => {
   for (let seed = 1; seed <= 10; seed += 1) {
     const random = seededRandom(seed);
