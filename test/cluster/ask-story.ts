@@ -1,6 +1,6 @@
 /** Asks the head office for the story of the whole cluster, now and afterwards. It judges nothing. */
 import type { Answer } from '../../cli/answers.ts';
-import type { Cluster, Span } from './contract.ts';
+import type { Cluster, Site, Span } from './contract.ts';
 import type { Effect } from './effects.ts';
 import { HUB } from './plan.ts';
 import type { Told } from './record.ts';
@@ -41,20 +41,21 @@ export async function storyNow(cluster: Cluster): Promise<Omit<Told, keyof Span>
   };
 }
 
-/** `status --at`, and the site's own row of the map, for the middle of each time without a working agent. */
+/** `status --at`, and each stopped site's own row of the map, for the middle of each time without a working agent. */
 export async function storiesThen(cluster: Cluster, effects: readonly Effect[]): Promise<Told[]> {
-  const told: Told[] = [];
-  for (const { name, began, ending } of effects) {
+  const stops = effects.flatMap(({ name, began, ending }) => {
     const [, site] = /^(?:stopped|killed) (.+)$/.exec(name) ?? [];
-    if (site === undefined) continue;
-    const ms = Math.round((began + ending) / 2);
+    return site === undefined ? [] : { site, ms: Math.round((began + ending) / 2) };
+  });
+  const told: Told[] = [];
+  for (const { ms } of stops) {
     const at = new Date(ms).toISOString();
-    const map = await call<Observations>(cluster, site, 'GET', `/v1/timeline/observations?at=${at}`);
-    told.push({
-      ...instant(ms),
-      incidents: await incidentsAt(cluster, '--at', at),
-      downOnMap: downIn(cluster, map),
-    });
+    const downOnMap: Site[] = [];
+    for (const site of new Set(stops.map((one) => one.site))) {
+      const map = await call<Observations>(cluster, site, 'GET', `/v1/timeline/observations?at=${at}`);
+      if (downIn(cluster, map).includes(site)) downOnMap.push(site);
+    }
+    told.push({ ...instant(ms), incidents: await incidentsAt(cluster, '--at', at), downOnMap });
   }
   return told;
 }
