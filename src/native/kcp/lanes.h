@@ -72,7 +72,9 @@ class Lanes {
         followed = followed || lane->pushed_at > now_us - kFollowUs;
       } else {
         answering_ = answering_ || !lane->doubted;
-        lasting = lasting && lane->UnansweredFor(now_us) >= kGapUs + lane->srtt;
+        // The peer's data may have displaced its acknowledgements just before a gap.
+        const int64_t grace = now_us - lane->heard_at < kGapUs ? kGapUs / 2 : 0;
+        lasting = lasting && lane->UnansweredFor(now_us) >= kGapUs + grace + lane->srtt;
       }
     }
     const bool stood_in = std::exchange(standing_in_, !answering_ && (lasting || followed));

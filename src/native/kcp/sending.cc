@@ -92,6 +92,12 @@ void Association::Tick(int64_t now_us, Batch* out) {
     }
     // What is long may be lost for its length.
     want_short_ = true;
+    pinged_at_ = now_us;
+  }
+  // A line that is back from a gap must answer before a standby takes over, however long a queue has made its timeout.
+  if (doubted && !standby && bundle_->lanes.several() && now_us - pinged_at_ >= kProbeEveryUs) {
+    want_short_ = true;
+    pinged_at_ = now_us;
   }
   if (want_ping || now_us >= PingAt()) {
     pinged_at_ = now_us;

@@ -16,7 +16,8 @@ const TERMINAL = {
     echo <= 1.15 * betterEcho + 10,
 };
 
-export function judgePairs(first: number, count: number): void {
+/** `found`: further seeds by scene, which have shown a fault. */
+export function judgePairs(first: number, count: number, found: Record<string, number[]> = {}): void {
   t.setTimeout(3_600_000);
   const builder = createBuilder();
   t.teardown(builder.remove);
@@ -24,9 +25,10 @@ export function judgePairs(first: number, count: number): void {
 
   function scene<Outcome>(name: string, word: string, promises: Record<string, (one: Outcome) => boolean>) {
     void t.test(name, async (t) => {
-      const outcomes = Array.from({ length: count }, (_, at) => ({
-        seed: first + at,
-        ...(JSON.parse(execFileSync(program, [word, `${first + at}`], { encoding: 'utf8' })) as Outcome),
+      const seeds = [...Array.from({ length: count }, (_, at) => first + at), ...(found[word] ?? [])];
+      const outcomes = seeds.map((seed) => ({
+        seed,
+        ...(JSON.parse(execFileSync(program, [word, `${seed}`], { encoding: 'utf8' })) as Outcome),
       }));
       for (const [promise, holds] of Object.entries(promises))
         t.same(
