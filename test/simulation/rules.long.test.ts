@@ -9,7 +9,6 @@ import { RULES, type Rule } from './line/rules.ts';
 import { createSimulator, figuresOf, parse, type Simulator } from './line/scenarios.ts';
 
 const MODEL = fileURLToPath(new URL('../../src/native/line', import.meta.url));
-const RUNS = [0, 1, 2, 3];
 
 t.setTimeout(3_600_000);
 const builder = createBuilder();
@@ -21,12 +20,12 @@ t.teardown(() => {
 const whole = createSimulator(builder);
 
 /** One run is chaotic, so the mean of several counts. A seed alone would not vary a line without loss or jitter. */
-function measure(simulator: Simulator, { line, keeps: [figure] }: Rule): number {
+function measure(simulator: Simulator, { line, keeps: [figure], noisy }: Rule): number {
   const scenario = parse(line);
-  const lines = RUNS.map((run) => ({
+  const lines = Array.from({ length: noisy ? 20 : 4 }, (_, run) => ({
     ...scenario,
     seed: Number(scenario['seed']) + 1_000 * run,
-    rtt: scenario.rtt + run,
+    rtt: scenario.rtt + (run % 4),
   }));
   return lines.reduce((sum, one) => sum + figuresOf(simulator.run(one), one)[figure], 0) / lines.length;
 }

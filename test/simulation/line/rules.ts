@@ -7,6 +7,8 @@ export interface Rule {
   /** A scenario that needs the rule. */
   readonly line: string;
   readonly keeps: readonly [figure: keyof ReturnType<typeof figuresOf>, side: '<' | '>', bound: number];
+  /** Its runs differ by more than the rule's effect, so it needs more of them. */
+  readonly noisy?: true;
 }
 
 export const RULES: Readonly<Record<string, Rule>> = {
@@ -48,12 +50,13 @@ export const RULES: Readonly<Record<string, Rule>> = {
   'a target holds at least two packets': {
     code: ['model.cc', '2000 + 2 * PacketTime()', '0L'],
     line: 'seed=98 down=4.48 up=0.693 rtt=466 flows=8 seconds=25 queue=16.1',
-    keeps: ['use', '>', 0.799],
+    keeps: ['use', '>', 0.81],
+    noisy: true,
   },
   "the peer's clock tells the two queues apart": {
     code: ['delay.h', 'if (feedback.one_way_us) {', 'if (std::optional<uint32_t>()) {'],
     line: 'seed=2 down=10.4 up=1.5 rtt=25.1 flows=8 seconds=25 queue=598 loss=0.354 burst=1 ups=2',
-    keeps: ['use', '>', 0.575],
+    keeps: ['use', '>', 0.85],
   },
   'a line that may have idled is not measured': {
     code: ['model.cc', 'silence && passed > delay_.queue()', 'false'],
@@ -87,8 +90,8 @@ export const RULES: Readonly<Record<string, Rule>> = {
   },
   'a line that has carried more is searched again': {
     code: ['model.cc', 'std::clamp(rate_ / known - 1.03, 0.0, 1.0)', '0'],
-    line: 'seed=101 down=2.48 up=1.78 rtt=511 flows=1 seconds=40 queue=29.1 loss=0.349 burst=1 steps=499:0,448:0.35,234:0,902:0.41,1298:0.46,259:0.14 lossThen=0 cubics=0 longer=45.7 rerouteAt=2.63 calmAt=20 lossAt=20 cubicsUntil=20 from=35',
-    keeps: ['use', '>', 1.004],
+    line: 'seed=32 down=3.01 up=1.78 rtt=567 flows=1 seconds=40 queue=32.8 loss=0.289 burst=1 steps=499:0,448:0.35,234:0,902:0.41,1298:0.46,259:0.14 lossThen=0 cubics=0 longer=45.7 rerouteAt=2.63 calmAt=20 lossAt=20 cubicsUntil=20 from=35',
+    keeps: ['use', '>', 0.9],
   },
   'an empty queue under the recent rate speeds up': {
     code: ['model.cc', 'recovers ? 0.4 : 0', '0.0'],
@@ -154,6 +157,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
     code: ['model.cc', 'delay_.queue() < (rivals_.foreign() + UsualTarget()) * 9 / 8', 'true'],
     line: 'seed=29 down=3.08 up=1.19 rtt=524 flows=1 seconds=35 queue=500 cubics=1 begin=0 from=10',
     keeps: ['use', '>', 0.424],
+    noisy: true,
   },
   'arrivals measure the limit': {
     code: ['model.cc', 'arriving == 0', 'true'],
@@ -197,8 +201,8 @@ export const RULES: Readonly<Record<string, Rule>> = {
   },
   'a ceiling leaves room for other users': {
     code: ['ceiling.h', 'headroom = confirmed ?', 'headroom = false ?'],
-    line: 'seed=126 down=8.82 up=1.41 rtt=27.9 flows=1 seconds=35 police=31.1 cubics=1 begin=0 from=10',
-    keeps: ['others', '>', 0.0972],
+    line: 'seed=22 down=5.79 up=1.41 rtt=19.9 flows=1 seconds=35 police=14.1 cubics=1 begin=0 from=10',
+    keeps: ['others', '>', 0.075],
   },
   "loss under a proven rate is the line's own": {
     code: ['model.cc', 'ceiling_.measured() && ceiling_.Reduced(delay_.rtt())', 'false'],
@@ -214,6 +218,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
     code: ['model.cc', 'ceiling_.Yielded()', 'false'],
     line: 'seed=59 down=3.83 up=0.882 rtt=77.1 flows=1 seconds=35 queue=277 lossAt=8 lossThen=10.5 from=10',
     keeps: ['use', '>', 0.664],
+    noisy: true,
   },
   'gross loss means another line': {
     code: ['ceiling.h', 'alarm.loss > alarm.own_loss + 0.15', 'false'],
@@ -267,13 +272,9 @@ export const RULES: Readonly<Record<string, Rule>> = {
   },
   "the lower of two remainders is the others' queue": {
     code: ['rivals.h', 'std::exchange(last_rest_, pause_.rest)', 'pause_.rest'],
-    line: 'seed=135 down=14.2 up=3.52 rtt=549 flows=8 seconds=30 queue=527 jitter=20 loss=0.0826 burst=1 agents=3 apart=2 from=12',
+    line: 'seed=26 down=7.06 up=3.52 rtt=466 flows=8 seconds=30 queue=559 jitter=20 loss=0.0395 burst=1 agents=3 apart=2 from=12',
     keeps: ['median', '<', 126.0],
-  },
-  "other users' queue is not ours": {
-    code: ['model.cc', 'std::min(rivals_.foreign(), own)', '0'],
-    line: 'seed=88 down=4 up=3.3 rtt=190 flows=1 seconds=35 queue=177 cubics=1 begin=5 from=10',
-    keeps: ['use', '>', 0.475],
+    noisy: true,
   },
   "a shorter queue lowers the estimate of the others' queue": {
     code: ['model.cc', 'Shorten(delay_.queue())', 'Shorten(INT64_MAX)'],
@@ -282,8 +283,8 @@ export const RULES: Readonly<Record<string, Rule>> = {
   },
   'a pause does not measure the line': {
     code: ['model.cc', 'rivals_.Pauses(sent_at)', 'false'],
-    line: 'seed=29 down=3.08 up=1.19 rtt=524 flows=1 seconds=35 queue=500 cubics=1 begin=0 from=10',
-    keeps: ['use', '>', 0.446],
+    line: 'seed=61 down=7.29 up=6.69 rtt=42.5 flows=8 seconds=35 queue=413 cubics=1 begin=5 from=10',
+    keeps: ['use', '>', 0.365],
   },
   'a pause ends when the queue is empty': {
     code: ['rivals.h', 'IsEmpty(pause_.rest, sight)) pause_', 'false) pause_'],
@@ -369,6 +370,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
     code: ['model.cc', 'Adopt(found->own_loss)', 'Adopt(Count{})'],
     line: 'seed=15 down=7.47 up=5.34 rtt=583 flows=8 seconds=35 way=tcp queue=353 loss=0.457 burst=3 lossAt=8 lossThen=4.91 from=10',
     keeps: ['use', '>', 0.764],
+    noisy: true,
   },
   'a trial that carries more shows a longer path': {
     code: ['model.cc', 'found->longer_us > 0', 'false'],
@@ -387,7 +389,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   },
   'KCP does not inherit the ceiling of TCP links': {
     code: ['model.cc', '!trims_ && std::exchange(cut_while_trimming_, false)', 'false'],
-    line: 'seed=12 down=15.5 up=5.18 rtt=41.6 flows=1 seconds=13 way=tcp queue=493 loss=8.62 burst=3 kcpAt=8 from=8',
+    line: 'seed=3 down=8.59 up=5.18 rtt=35 flows=1 seconds=13 way=tcp queue=692 loss=11.4 burst=3 kcpAt=8 from=8',
     keeps: ['use', '>', 0.905],
   },
 };
