@@ -55,7 +55,7 @@ export async function runMemberCompliance(t: Test, lab: Lab): Promise<void> {
       const first = Promise.race(links.map(({ socket }, index) => once(socket, 'data').then(() => index)));
       for (const [index, { socket, sealer }] of links.entries()) {
         // Threads read their links in any order. Each answers this only after the OPENs that it already has.
-        if (index === MOST_EARLY) await lab.exit.call({ verb: 'flows' });
+        if (index === MOST_EARLY) await lab.entry.call({ verb: 'flows' });
         socket.write(sealer.seal(FRAME.open, open));
       }
       t.ok((await first) >= MOST_EARLY, `the first to be answered is number ${await first}`);
