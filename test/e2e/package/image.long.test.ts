@@ -13,7 +13,7 @@ import { serveSourceEcho } from '../scenes/source-echo.ts';
 import { createMachine, type Machine } from './machine.ts';
 
 const [, COMPOSE = ''] =
-  /```yaml\n(services:.*?)```/s.exec(readFileSync(join(ROOT, 'ops/docs/install.md'), 'utf8')) ?? [];
+  /```yaml\n(services:.*?)```/s.exec(readFileSync(join(ROOT, 'ops/docs/containers.md'), 'utf8')) ?? [];
 /** Docker has started before forwarding was on, so it drops forwarded packets. */
 const FORWARD_RULES =
   readFileSync(join(ROOT, 'ops/docs/firewalls.md'), 'utf8').match(/^iptables -A FORWARD .*arctun.*/gm) ?? [];
