@@ -6,6 +6,9 @@ import { RELEASES, RELEASES_BEFORE_1_8, releaseCommand } from '../../../ops/lab/
 import { callerOf, eventually, type Member } from '../scenes/cluster.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 
+// A cold cache must not count against the time limit.
+for (const release of RELEASES) await releaseCommand(release);
+
 t.test('a branch and its head office, which is upgraded from 1.7.0', { timeout: 600_000 }, async (t) => {
   const {
     lab,
