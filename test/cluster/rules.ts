@@ -9,6 +9,10 @@ import { STORY_RULES } from './story-rules.ts';
 import { TRAFFIC_RULES } from './traffic-rules.ts';
 import { VERDICT_RULES } from './verdict-rules.ts';
 
+const HUB_UPLINK = ['10.91.21.1', 'fd91:21::1'];
+/** An error has 214 to 254 bytes, and the rules are back within 2 s. */
+const MAX_REFUSAL_BYTES = 10_000;
+
 /** behavior.md: the calls between two addresses count for one service, even if each end has its own. */
 function twinsOf({ plan, final }: Case, own: Usage): Usage[] {
   const [from] = workloadOf(plan, own.service).from;
@@ -32,6 +36,11 @@ function wrongUsage(life: Case, usage: Usage): string[] {
   // The tunnel counts an intruder's packet before the kernel refuses it.
   const isIntruded = effects.some(({ name }) => name.startsWith('intruded'));
   const claimed = isIntruded ? [13, 2].flatMap((host) => addressesAt(plan, HUB, host)) : [];
+  // reject.md: a hub without its routing rules refuses the servers' replies, with ICMP errors from its first uplink.
+  const refuses =
+    serviceNamed(plan, service).entry === HUB && effects.some(({ name }) => name === `tampered ${HUB}`);
+  const isRefusal = (key: string) =>
+    refuses && HUB_UPLINK.includes(key) && (clients[key] ?? 0) < MAX_REFUSAL_BYTES;
   // behavior.md: a killed agent loses its last measurements. Several exits share the traffic.
   const isWhole =
     !had('killed', 'disk full', 'clock off', 'clock far off') &&
@@ -39,7 +48,7 @@ function wrongUsage(life: Case, usage: Usage): string[] {
   const named = (one: Usage) => Object.values(one.clients).reduce((all, bytes) => all + bytes, 0);
   return [
     ...Object.keys(clients)
-      .filter((key) => ![...from, ...claimed].includes(key))
+      .filter((key) => ![...from, ...claimed].includes(key) && !isRefusal(key))
       .map((key) => `bills ${key}`),
     ...(isWhole ? from.filter((key) => !(key in clients)).map((key) => `lacks the client ${key}`) : []),
     ...[sum((one) => one.bytes), sum(named)]
