@@ -26,6 +26,10 @@ export async function storyFromOnset(
     ...evidence,
     accounts: await accountsSince(new Date(onset).toISOString()),
   });
-  const whole = story.incidents.map((part) => incidents.find((one) => sharesPart(one, part)) ?? part);
+  // The longer range may divide an incident's parts among several causes.
+  const whole = story.incidents.flatMap((part) => {
+    const sharing = incidents.filter((one) => sharesPart(one, part));
+    return sharing.length > 0 ? sharing : part;
+  });
   return { ...story, incidents: [...new Set(whole)] };
 }

@@ -181,3 +181,13 @@ t.test('an incident at one moment has the start that it has in the report', asyn
   const unanswered = await storyFromOnset(evidence, time(125), async () => []);
   t.strictSame(unanswered, storyOf(evidence), 'a host that no longer replies keeps its incident');
 });
+
+t.test('an outage stays in the story when an earlier fault takes one of its consequences', async (t) => {
+  const now = [period('mail', 'exit_down', 118), failed('mail', 120)];
+  const accounts = (periods: Account['periods']) => [{ host: 'depot', conditions: [], periods }];
+  const evidence = { members, services, accounts: accounts(now), missing: [] };
+  const { incidents } = await storyFromOnset(evidence, time(125), async () =>
+    accounts([period('mail', 'no_route', 100, 110), ...now]),
+  );
+  t.match(incidents.at(-1), { cause: 'exit_down', from: time(118), until: null });
+});
