@@ -90,8 +90,8 @@ export const RULES: Readonly<Record<string, Rule>> = {
   },
   'a line that has carried more is searched again': {
     code: ['model.cc', 'std::clamp(rate_ / known - 1.03, 0.0, 1.0)', '0'],
-    line: 'seed=32 down=3.01 up=1.78 rtt=567 flows=1 seconds=40 queue=32.8 loss=0.289 burst=1 steps=499:0,448:0.35,234:0,902:0.41,1298:0.46,259:0.14 lossThen=0 cubics=0 longer=45.7 rerouteAt=2.63 calmAt=20 lossAt=20 cubicsUntil=20 from=35',
-    keeps: ['use', '>', 0.9],
+    line: 'seed=101 down=2.48 up=1.78 rtt=511 flows=1 seconds=40 queue=29.1 loss=0.349 burst=1 steps=499:0,448:0.35,234:0,902:0.41,1298:0.46,259:0.14 lossThen=0 cubics=0 longer=45.7 rerouteAt=2.63 calmAt=20 lossAt=20 cubicsUntil=20 from=35',
+    keeps: ['use', '>', 1.004],
   },
   'an empty queue under the recent rate speeds up': {
     code: ['model.cc', 'recovers ? 0.4 : 0', '0.0'],
@@ -201,8 +201,8 @@ export const RULES: Readonly<Record<string, Rule>> = {
   },
   'a ceiling leaves room for other users': {
     code: ['ceiling.h', 'headroom = confirmed ?', 'headroom = false ?'],
-    line: 'seed=22 down=5.79 up=1.41 rtt=19.9 flows=1 seconds=35 police=14.1 cubics=1 begin=0 from=10',
-    keeps: ['others', '>', 0.075],
+    line: 'seed=126 down=8.82 up=1.41 rtt=27.9 flows=1 seconds=35 police=31.1 cubics=1 begin=0 from=10',
+    keeps: ['others', '>', 0.0972],
   },
   "loss under a proven rate is the line's own": {
     code: ['model.cc', 'ceiling_.measured() && ceiling_.Reduced(delay_.rtt())', 'false'],
@@ -276,6 +276,11 @@ export const RULES: Readonly<Record<string, Rule>> = {
     keeps: ['median', '<', 126.0],
     noisy: true,
   },
+  "other users' queue is not ours": {
+    code: ['model.cc', 'std::min(rivals_.foreign(), own)', '0'],
+    line: 'seed=88 down=4 up=3.3 rtt=190 flows=1 seconds=35 queue=177 cubics=1 begin=5 from=10',
+    keeps: ['use', '>', 0.475],
+  },
   "a shorter queue lowers the estimate of the others' queue": {
     code: ['model.cc', 'Shorten(delay_.queue())', 'Shorten(INT64_MAX)'],
     line: 'seed=14 down=3.54 up=0.654 rtt=331 flows=1 seconds=19 queue=497 cubics=3 begin=0 from=14 cubicsUntil=12 restFrom=12 restUntil=14',
@@ -283,8 +288,8 @@ export const RULES: Readonly<Record<string, Rule>> = {
   },
   'a pause does not measure the line': {
     code: ['model.cc', 'rivals_.Pauses(sent_at)', 'false'],
-    line: 'seed=61 down=7.29 up=6.69 rtt=42.5 flows=8 seconds=35 queue=413 cubics=1 begin=5 from=10',
-    keeps: ['use', '>', 0.365],
+    line: 'seed=29 down=3.08 up=1.19 rtt=524 flows=1 seconds=35 queue=500 cubics=1 begin=0 from=10',
+    keeps: ['use', '>', 0.446],
   },
   'a pause ends when the queue is empty': {
     code: ['rivals.h', 'IsEmpty(pause_.rest, sight)) pause_', 'false) pause_'],
