@@ -88,6 +88,8 @@ t.test('no payload takes the standby, and open connections wait', { timeout: 300
   });
   for (const port of Object.values(PORTS))
     t.match((await lab.exec('client', ['python3', '-Sc', CONNECT, server, String(port)])).stdout, /^ECONN/);
+  // Gossip's move to the standby costs about 13 kB, once.
+  await site.forwards();
   const before = metered();
   await sleep(WATCHED_MS);
   t.comment(`standby: ${metered() - before} bytes at rest, ${metered() - atCut} since the cut`);
