@@ -30,6 +30,7 @@ import { createChanges } from '../../projections/history/change.ts';
 import { directoryOf } from '../../projections/history/directory.ts';
 import { foldAt } from '../../projections/history/past.ts';
 import { storyOf } from '../../projections/verdict/merge.ts';
+import { AGENT_ENDS } from '../../projections/verdict/outages.ts';
 import type { Account } from '../../projections/verdict/story.ts';
 import { fateLines, headlineOf } from '../../projections/verdict/story-text.ts';
 import type { Answer } from '../answers.ts';
@@ -192,7 +193,7 @@ export async function reportLines(records: Records, period: Period): Promise<rea
     })),
   ].map((row) => ({ ...row, Time }));
   const ofIncidents = incidents
-    .filter(({ severity }) => severity !== 'info')
+    .filter(({ severity, cause }) => severity !== 'info' || AGENT_ENDS.includes(cause))
     .map((one) => ({
       Time: utcText(one.from ?? period.since ?? isoTime(0)),
       Host: one.sites.join(', '),
