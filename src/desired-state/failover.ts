@@ -149,10 +149,10 @@ export function createFailover(
         }
       const used = detours.current().get(service_id);
       const chosen = choosePaths(exits, used, (plane, exit) => known.get(keyOf(plane, exit)));
-      // A service with `reject` is never bypassed, so it is carried as soon as its exit answers.
+      // The hold-down prolongs a bypass, and never begins one. A service with `reject` has none.
       const { exit, fault } = chosen.tcp;
-      const isBack =
-        fault && refusing.has(service_id) && outages.answers(exit) && kindOf('tcp', exit) === 'active';
+      const isBypassed = used?.tcp.fault && !refusing.has(service_id);
+      const isBack = fault && !isBypassed && outages.answers(exit) && kindOf('tcp', exit) === 'active';
       const paths = isBack ? { ...chosen, tcp: { exit, skipped: [], fault: null } } : chosen;
       const answers = tunnels.peers.some(
         ({ peerId, phase }) => peerId === paths.tunnel.exit && phase === 'up',

@@ -24,7 +24,7 @@ const CALM_MOST = 300_000;
 const LASTING = 10;
 
 interface Standing {
-  /** Since when the path is up. */
+  /** When the path came up, unless it has been down since. */
   answersSince: number | undefined;
   isOut: boolean;
   calm: number;
@@ -45,12 +45,14 @@ export function createOutages({ clock, engine, sessionFault }: OutagesDependenci
       backAt: Number.NEGATIVE_INFINITY,
     };
     peers.set(peerId, peer);
-    peer.answersSince = phase === 'up' ? (peer.answersSince ?? now) : undefined;
+    // A switch of the path or port is no outage, even soon after one.
+    if (phase === 'up') peer.answersSince ??= now;
+    else if (phase === 'down' || phase === undefined) peer.answersSince = undefined;
     if (!peer.isOut && phase === 'down') {
       peer.isOut = true;
       const soon = now - peer.backAt < LASTING * peer.calm;
       peer.calm = soon ? Math.min(CALM_MOST, 2 * peer.calm) : CALM_LEAST;
-    } else if (peer.isOut && peer.answersSince !== undefined && now - peer.answersSince >= peer.calm) {
+    } else if (peer.isOut && phase === 'up' && now - (peer.answersSince ?? now) >= peer.calm) {
       peer.isOut = false;
       peer.backAt = now;
     }

@@ -252,3 +252,11 @@ t.test('a service takes its next exit, and returns once the first has been well 
   t.strictSame(await exitsAfter(1), [rome, rome], 'the service outlives its target');
   t.equal(stateOf(web)?.status.firewall.state, 'applied');
 });
+
+t.test('the hold-down begins no bypass of an exit that answers', async (t) => {
+  const { clock, down, bypassed, events } = createWorld();
+  down.tcp.add(paris);
+  down.answering.add(paris);
+  await clock.advance(3_000);
+  t.same([bypassed().tcp, events], [[], []]);
+});

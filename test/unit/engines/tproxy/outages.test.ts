@@ -88,3 +88,17 @@ t.test(
     t.equal(until(false), 5);
   },
 );
+
+t.test('a switch of the path during the hold-down is no new outage', async (t) => {
+  const { outages, links, until, up, pass } = world();
+  up(false);
+  until(true);
+  up(true);
+  pass(2);
+  links.phase = 'suspect';
+  pass(4);
+  t.ok(outages.answers('peer'));
+  t.equal(until(true), 0, 'a suspect path is not trusted');
+  up(true);
+  t.equal(until(false), 0);
+});
