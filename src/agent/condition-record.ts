@@ -11,6 +11,7 @@ import { isDrift } from '../../events/text/deviation-text.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import { createWallTime, MIN_STEP_MS } from '../../events/time/wall-time.ts';
 import type { Finding } from '../health/contract.ts';
+import { MIN_PAUSE_MS } from './time-watch.ts';
 
 /** An ordinary change passes through conditions that end sooner. Counted traffic is recorded at once. */
 const CONFIRM_MS = 5_000;
@@ -80,6 +81,7 @@ export function createConditionRecord(host: string, clock: Pick<Clock, 'now' | '
   const episodes = new Map<string, Episode>();
   /** By key: the monotonic time at which the whole burst is available again. */
   const spentUntil = new Map<string, number>();
+  let reviewedAt = clock.monotonic();
 
   const subjectOf = ({ finding: { deviation } }: Episode) =>
     ({
@@ -153,6 +155,9 @@ export function createConditionRecord(host: string, clock: Pick<Clock, 'now' | '
     /** Takes all findings that hold now. */
     review(findings: readonly Finding[]): readonly AnyNewEvent[] {
       const now = clock.monotonic();
+      // Nothing shows that a condition lasted through a pause of the agent.
+      const endedAt = now - reviewedAt >= MIN_PAUSE_MS ? reviewedAt : now;
+      reviewedAt = now;
       const present = new Map(worthRecording(findings).map((one) => [keyOf(one), one]));
       const events: AnyNewEvent[] = [];
       for (const [key, spent] of spentUntil) if (spent <= now) spentUntil.delete(key);
@@ -160,7 +165,7 @@ export function createConditionRecord(host: string, clock: Pick<Clock, 'now' | '
         // Two runs begin many seconds apart. One run may seem to move a little when the wall clock steps.
         const shiftMs = (runOf(present.get(key))?.since ?? 0) - (episode.run?.since ?? 0);
         if (!present.has(key) || Math.abs(shiftMs) > 2 * MIN_STEP_MS)
-          episode.until ??= episode.run?.last ?? now;
+          episode.until ??= episode.run?.last ?? endedAt;
         if (episode.until === undefined || (episode.isRecorded && !mayEnd(key, episode, now))) continue;
         if (episode.isRecorded) events.push(ended(episode, episode.until));
         episodes.delete(key);

@@ -12,7 +12,7 @@ import { MIN_STEP_MS } from '../../events/time/wall-time.ts';
 /** The failover polls at the same times, so this watch adds no wake-up. */
 const TICK_MS = 1_000;
 /** As long as the shortest outage of an exit. Clients outlast a shorter pause with a retransmission. */
-const MIN_PAUSE_MS = 5_000;
+export const MIN_PAUSE_MS = 5_000;
 
 export interface TimeWatchDeps {
   readonly clock: Clock;

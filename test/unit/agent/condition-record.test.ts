@@ -41,7 +41,10 @@ function scene() {
       now += 1_000;
       return record.review(findings(now));
     }).flat();
-  return { pass, finish: record.finish };
+  const freeze = (seconds: number): void => {
+    now += seconds * 1_000;
+  };
+  return { pass, freeze, finish: record.finish };
 }
 const second = (n: number) => new Date(n * 1_000).toISOString();
 
@@ -180,3 +183,13 @@ for (const stepMs of [-600_000, 600_000])
       1: { type: 'drift.traffic_ended', data: { since, until, traffic: { count: 7 } } },
     });
   });
+
+t.test('a condition that is gone after a pause of the agent ends at its last sight', async (t) => {
+  const { pass, freeze } = scene();
+  pass(40, () => [warning('a'), warning('b')]);
+  freeze(60);
+  t.match(
+    pass(1, () => [warning('b')]),
+    { length: 1, 0: { data: { subject: 'a', until: second(40) } } },
+  );
+});
