@@ -25,6 +25,8 @@ const STAGGER_MS = 250;
 const STANDBY_AFTER_MS = 1_250;
 /** The same for an uplink with all strikes, ms. A portal answers for every address, so the peer's other addresses must get their turn. */
 const STRUCK_AFTER_MS = 3_500;
+/** After a standby has won, it waits no longer than any other uplink for this time, ms. */
+const SHORT_DELAY_FOR_MS = 5_000;
 /** While a standby has connections, the active uplinks are tried so often, ms. */
 const LEAVE_EVERY_MS = 20_000;
 /** An uplink with so many strikes comes behind the standbys. A lost request is one strike, and a foreign answer is all of them. */
@@ -67,6 +69,8 @@ export function createUplinkRace<C extends Connection>({ clock, contenders, deto
   const failures = new Map<string, number>();
   /** The uplink that has last delivered starts first, so that a dead one delays only one connection. */
   let favourite: number | undefined;
+  /** The addresses to which a standby has lately won despite its delay. A new session takes three dials, and only one should wait. */
+  const wonByStandby = new Set<string>();
 
   function after(ms: number, run: () => void): () => void {
     const cancel = clock.after(ms, () => timers.delete(cancel) && run());
@@ -93,7 +97,11 @@ export function createUplinkRace<C extends Connection>({ clock, contenders, deto
       );
   }
 
-  function race(order: ReturnType<typeof inOrder>, open: Open<C>): Promise<[C, Contender]> {
+  function race(
+    order: ReturnType<typeof inOrder>,
+    open: Open<C>,
+    standbyAfterMs = STANDBY_AFTER_MS,
+  ): Promise<[C, Contender]> {
     return new Promise((resolve, reject) => {
       const waiting = [...order];
       const running = new Set<AbortController>();
@@ -104,7 +112,10 @@ export function createUplinkRace<C extends Connection>({ clock, contenders, deto
         cancel();
         const next = waiting[0]?.tier;
         if (next === undefined || isWon) return;
-        cancel = after(next === tier ? STAGGER_MS : next < 2 ? STANDBY_AFTER_MS : STRUCK_AFTER_MS, startNext);
+        cancel = after(next === tier ? STAGGER_MS : next < 2 ? standbyAfterMs : STRUCK_AFTER_MS, startNext);
+      };
+      const abortAll = (): void => {
+        for (const attempt of running) attempt.abort();
       };
       const startNext = (): void => {
         cancel();
@@ -119,13 +130,17 @@ export function createUplinkRace<C extends Connection>({ clock, contenders, deto
             if (isWon) return void connection.destroy();
             isWon = true;
             cancel();
-            for (const other of running) other.abort();
+            abortAll();
             resolve([connection, one]);
           },
           (error: unknown) => {
             running.delete(attempt);
             first ??= error;
-            if (!isWon && (running.size === 0 || waiting[0]?.tier === one.tier)) startNext();
+            if (isWon) return;
+            if (running.size === 0 || waiting[0]?.tier === one.tier) startNext();
+            // This uplink is known to work, so the peer has refused. A dead uplink must not delay the next try by its whole timeout.
+            else if (waiting.length === 0 && one.mark === favourite && one.mark !== order[0]?.mark)
+              cancel = after(STANDBY_AFTER_MS, abortAll);
           },
         );
       };
@@ -167,6 +182,7 @@ export function createUplinkRace<C extends Connection>({ clock, contenders, deto
       if (winner !== undefined) {
         destination.strikes.delete(winner.mark);
         favourite = winner.mark;
+        wonByStandby.delete(address);
         close(destination, ({ standby, isPooled }) => standby && isPooled);
       }
       leaveStandbys(host, address, destination, open);
@@ -217,7 +233,16 @@ export function createUplinkRace<C extends Connection>({ clock, contenders, deto
       failures.delete(address);
       failures.set(address, failed + 1);
       if (failures.size > DEAD.kept) failures.delete(failures.keys().next().value ?? address);
-      const [connection, winner] = await race(order, open);
+      const [connection, winner] = await race(
+        order,
+        open,
+        wonByStandby.has(address) ? STAGGER_MS : undefined,
+      );
+      if (!winner.standby) wonByStandby.delete(address);
+      else if (!wonByStandby.has(address)) {
+        wonByStandby.add(address);
+        after(SHORT_DELAY_FOR_MS, () => wonByStandby.delete(address));
+      }
       failures.delete(address);
       const destination = destinationOf(host);
       bindings.set(connection, { ...winner, host, address, isPooled });

@@ -144,6 +144,33 @@ t.test('a standby serves while nothing else works, and is left within a minute',
   t.equal((await dial())?.mark, 2);
 });
 
+t.test('a dead active uplink delays neither the further dials over a standby, nor a refusal', async (t) => {
+  const { race, clock } = raceOn([]);
+  async function msToDial(isRefused = false): Promise<number> {
+    const open = (mark: number, signal: AbortSignal) =>
+      new Promise<Connection>((resolve, reject) => {
+        signal.addEventListener('abort', () => reject(signal.reason));
+        if (mark < 3) clock.after(5_000, () => reject(new Error('timeout')));
+        else if (isRefused) reject(new Error('refused'));
+        else resolve(Object.assign(new Connection(), { mark }));
+      });
+    const [began, done] = [clock.monotonic(), { at: 0 }];
+    void race
+      .open('peer', '192.0.2.1', open, true)
+      .then(
+        (connection) => race.judge(connection, 'peer'),
+        ({ message }) => t.equal(message, 'refused'),
+      )
+      .then(() => Object.assign(done, { at: clock.monotonic() }));
+    while (done.at === 0) await clock.advance(50);
+    return done.at - began;
+  }
+  t.equal(await msToDial(true), 5_250, 'an unproven uplink may be a portal');
+  t.same([await msToDial(), await msToDial(), await msToDial(true)], [1_500, 500, 1_750]);
+  await clock.advance(5_000);
+  t.equal(await msToDial(), 1_500, 'a slow active uplink gets its chance again');
+});
+
 t.test('a modem that accepts connections for a dead line loses its place', async (t) => {
   const { request } = raceOn([1, Infinity, 50]);
   t.same([await request('none'), await request('none'), await request('none')], [[1], [1], [3]]);
