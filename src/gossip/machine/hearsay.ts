@@ -34,7 +34,7 @@ export interface Hearsay {
 }
 
 export function createHearsay(
-  { clock, identity, views }: Pick<MachineDeps, 'clock' | 'identity' | 'views'>,
+  { clock, identity, log, views }: Pick<MachineDeps, 'clock' | 'identity' | 'log' | 'views'>,
   deps: {
     readonly links: ReadonlyMap<PeerId, Link>;
     readonly ways: Pick<Ways, 'canHold' | 'isOpen'>;
@@ -44,14 +44,22 @@ export function createHearsay(
   },
   heartbeat: number,
 ): Hearsay {
-  /** The peers that a third member has reached for this host in this run. */
-  const wasVouched = new WeakSet<Link>();
+  /** The peers that a third member has reached for this host in this run. True if this host has never had a session with the peer. */
+  const isStranger = new WeakMap<Link, boolean>();
+  const hasMet = ({ peer }: Link): boolean =>
+    log.read({ entity: peer, types: ['handshake.succeeded'], limit: 1 }).length > 0;
   const { links, ways, history } = deps;
   let misses: PeerId[] = [];
   /** The links without a way of their own. */
   let closed: Link[] = [];
   const isHeard = ({ heardAt }: Link): boolean =>
     heardAt !== undefined && clock.monotonic() - heardAt < contactLifetime(heartbeat, links.size);
+
+  /** The members still vouch for a peer that died just before this agent started. */
+  const isMissedSinceStart = (link: Link): boolean =>
+    isStranger.get(link) === false &&
+    link.heardAt === undefined &&
+    clock.monotonic() - (link.awaitedAt ?? 0) < contactLifetime(heartbeat, links.size);
 
   /** Empty while this host does not know. */
   const answerAbout = (peer: string): [string, boolean][] => {
@@ -111,10 +119,10 @@ export function createHearsay(
         // The members' next word must come before their last one expires.
         if (link.isVouched && !isOpen && through.length === 0) deps.rest.wakeAll();
         link.isVouched = through.length > 0;
-        if (link.isVouched) wasVouched.add(link);
+        if (link.isVouched && !isStranger.has(link)) isStranger.set(link, !hasMet(link));
         if (link.isVouched) link.vouchedUntil = now + wayLifetime(heartbeat);
         // This host heard the peer itself until it fell silent, and now the members have lost it too.
-        else if (deps.isSuspect(link) && isHeard(link)) link.vouchedUntil = 0;
+        else if ((deps.isSuspect(link) && isHeard(link)) || isMissedSinceStart(link)) link.vouchedUntil = 0;
         if (link.isVouched || isOpen || now >= link.vouchedUntil) link.through = through;
         if (!link.isVouched && link.state === 'unreachable' && misses.length < MOST_MISSED)
           misses.push(link.peer);
@@ -172,6 +180,6 @@ export function createHearsay(
     isUnrelated: (link) =>
       (isLimited(views, identity.peerId)
         ? isLimited(views, link.peer)
-        : wasVouched.has(link) && link.recorded === undefined) && !servedPeers().has(link.peer),
+        : isStranger.get(link) === true && link.recorded === undefined) && !servedPeers().has(link.peer),
   };
 }

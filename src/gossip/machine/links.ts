@@ -18,6 +18,8 @@ export interface Link {
   /** Wall and monotonic time of the last authentic word of the peer. */
   lastSeenAt: number | undefined;
   heardAt: number | undefined;
+  /** Monotonic time of this run's first try. The silence of a peer that was never heard counts from then. */
+  awaitedAt: number | undefined;
   /** Monotonic time of the last request that the peer itself opened: proof that it can reach this host. */
   inboundAt: number | undefined;
   /** Monotonic time of the first offer that the peer has taken since then. */
@@ -107,6 +109,7 @@ export const createLink = (peer: PeerId): Link => ({
   reason: null,
   lastSeenAt: undefined,
   heardAt: undefined,
+  awaitedAt: undefined,
   inboundAt: undefined,
   offeredAt: undefined,
   direct: false,

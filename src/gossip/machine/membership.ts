@@ -149,7 +149,7 @@ export function createMembership(
     link.gap = undefined;
     if (link.state === 'unreachable') return;
     if (link.state === 'pending' && [...links.values()].some((one) => one !== link && !one.lost))
-      link.undecidedUntil = clock.monotonic() + wayLifetime(heartbeat);
+      link.undecidedUntil = Math.min(clock.monotonic() + wayLifetime(heartbeat), silence.firstWordDue(link));
     // The members have given up on it too.
     if (link.state === 'suspect' && !link.isVouched) link.vouchedUntil = 0;
     link.state = 'unreachable';
@@ -294,7 +294,7 @@ export function createMembership(
         deps.rest.wakeAll();
       },
       giveUp(link, silentMs) {
-        link.lastSeenAt = Math.round(clock.now() - silentMs);
+        if (link.heardAt !== undefined) link.lastSeenAt = Math.round(clock.now() - silentMs);
         setUnreachable(link, link.dialFault ?? peerReason('timeout'));
       },
     },
@@ -322,6 +322,7 @@ export function createMembership(
 
   const ping = (link: Link, done: (call: CallResult) => void): void => {
     link.pinging = true;
+    link.awaitedAt ??= clock.monotonic();
     deps.exchange.compare(link, (outcome, call) => {
       link.pinging = false;
       const first = !link.attempted;
@@ -403,6 +404,7 @@ export function createMembership(
   const shake = (link: Link, done: () => void): void => {
     const intent = isForgotten(link) ? 'join' : 'member';
     link.shaking = true;
+    link.awaitedAt ??= clock.monotonic();
     deps.ways.attempt(link, (endpoints, settle) =>
       initiate(
         { endpoints, intent, expected: link.peer, timeoutMs: options.handshakeTimeout },

@@ -18,6 +18,8 @@ export interface Silence {
   isSuspect(link: Link): boolean;
   /** This host stood still for so long, ms. That time does not count as probing. */
   stalled(ms: number): void;
+  /** The monotonic time at which a peer that this run has never heard is unreachable. */
+  firstWordDue(link: Link): number;
   review(link: Link): void;
 }
 
@@ -43,7 +45,14 @@ export function createSilence(deps: SilenceDeps, heartbeat: number): Silence {
   /** In all, and the end of the last stall. */
   let [stalledMs, resumedAt] = [0, Number.NEGATIVE_INFINITY];
 
+  const limitsOf = (link: Link) => silenceLimits(heartbeat, links.size, deps.localPeer < link.peer);
+  function firstWordDue(link: Link): number {
+    const { overdue, unreachable } = limitsOf(link);
+    return Math.max(link.awaitedAt ?? Number.POSITIVE_INFINITY, resumedAt) + overdue + unreachable;
+  }
+
   return {
+    firstWordDue,
     heardInTunnel: (link, agoMs) => void tunnelHeardAt.set(link, clock.monotonic() - agoMs),
     isProbing: (link) => link.state !== 'unreachable' && probes.has(link),
     isSuspect: (link) => link.state !== 'active' && probes.get(link)?.isSuspect === true,
@@ -52,14 +61,16 @@ export function createSilence(deps: SilenceDeps, heartbeat: number): Silence {
       resumedAt = clock.monotonic();
     },
     review(link) {
-      if (link.heardAt === undefined || link.state === 'unreachable') return;
+      const since = link.heardAt ?? link.awaitedAt;
+      if (since === undefined || link.state === 'unreachable') return;
       const now = clock.monotonic();
-      const { overdue, suspect, unreachable } = silenceLimits(
-        heartbeat,
-        links.size,
-        deps.localPeer < link.peer,
-      );
-      const aliveAt = Math.max(link.heardAt, tunnelHeardAt.get(link) ?? 0);
+      if (link.state === 'pending') {
+        // The handshakes are its probes, and a refusal is a sign of life.
+        if (link.attempted && !link.refused && now >= firstWordDue(link)) deps.giveUp(link, now - since);
+        return;
+      }
+      const { overdue, suspect, unreachable } = limitsOf(link);
+      const aliveAt = Math.max(since, tunnelHeardAt.get(link) ?? 0);
       // A peer that another member still reaches is not dead.
       if (now - aliveAt < overdue || (link.vouchedAt ?? 0) > aliveAt + overdue || !deps.isWatched(link))
         return void probes.delete(link);
