@@ -50,7 +50,9 @@ function falseEpisodes(life: Case, episode: Episode): readonly Span[] {
 function recordable({ model, began, blurred, within }: Case, site: Site, { must }: Truth) {
   const { confirm, settle, look } = manual.RECORD;
   const starts = plus(union(model.absent(site).may, [{ from: began - 1, until: began }]), settle - look);
-  return without(moved(without(within(must), starts, model.down(site).may), look, -confirm), blurred(site));
+  const seen = moved(without(within(must), starts, model.down(site).may), look, -confirm);
+  // An episode ends at the date of a crash, as a period does.
+  return without(seen, blurred(site), moved(model.had(`killed ${site}`).may, -manual.ALIVE_MARK, 0));
 }
 
 export const ALARM_RULES: Rules = {

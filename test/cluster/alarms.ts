@@ -290,12 +290,14 @@ function ofHost(model: Model, host: Site): Alarms {
   const forked = plus(had(`forked ${host}`).may, manual.GOSSIP);
   const full = plus(through(had(`disk full ${host}`).may, down(host).may), manual.GOSSIP);
   const skewed = plus(offHub(model, host).may, CLOCK_STEP_MS['clock far off'] + manual.GOSSIP);
+  // how-it-works.md: a branch compares its clock with those of the full members.
+  const aheadOfHub = host === HUB ? [] : (ofPeer(model, host, HUB)[`peer-clock-skew ${HUB}`]?.may ?? []);
   const misled = plus(had(...plan.sites.map((site) => `misled ${site}` as const)).may, manual.IDLE_PATH);
   return {
     'agent.crashed': maybe(had(`killed ${host}`, `rebuilt ${host}`).may),
     'drift.found': maybe(model.tampered(host)),
     drift: maybe(model.tampered(host)),
-    'changes-refused': maybe(rebuilt, forked, full, skewed, asking),
+    'changes-refused': maybe(rebuilt, forked, full, skewed, asking, aheadOfHub),
     'guard-kept': maybe(rebuilt),
     'own-history-forked': maybe(forked),
     'origin.quarantined': maybe(forked),
