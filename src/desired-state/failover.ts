@@ -38,7 +38,8 @@ function tunnelFault({ port, peers }: TunnelStats, exit: PeerId, tcpIsDown: bool
   const peer = peers.find(({ peerId }) => peerId === exit);
   if (peer === undefined) return null;
   const silent = tcpIsDown && (peer.heardAgoMs ?? Number.POSITIVE_INFINITY) >= SILENT_WITH_TCP_MS;
-  const [, host = 'the exit', at = port] = /^(.+):(\d+)$/.exec(peer.endpoint ?? '') ?? [];
+  const [, host = 'the exit'] = /^(.+):\d+$/.exec(peer.endpoint ?? '') ?? [];
+  const at = peer.listenPort ?? port;
   if (peer.phase === 'down' && peer.isTooNarrow) return `only small packets reach UDP port ${at} of ${host}`;
   return silent || peer.phase === 'down' ? `UDP port ${at} of ${host} does not respond` : null;
 }

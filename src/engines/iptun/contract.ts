@@ -83,6 +83,8 @@ export interface TunnelPeerStats {
   readonly aead: TunnelAead;
   /** Where the peer was last heard from, or is expected; `address:port`. */
   readonly endpoint: string | null;
+  /** The peer's `TUNNEL_PORT`. `endpoint` may have a NAT's port, or a temporary one. */
+  readonly listenPort?: number | undefined;
   /** Milliseconds since an authenticated datagram came, to the engine's tick; null for never. */
   readonly heardAgoMs: number | null;
   readonly phase: Phase;

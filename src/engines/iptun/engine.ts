@@ -176,6 +176,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     epoch: state.keyring.epoch,
     aead: aegis && totals?.opensAegis === 1 ? AEGIS_128L : keyringOptions.aead,
     endpoint: state.paths.endpoint(totals),
+    listenPort: state.config?.endpoint?.port,
     paths: state.paths.reports(state.peerId, clock.monotonic()),
     heardAt: state.heardAt,
     phase: state.paths.phase,

@@ -19,6 +19,7 @@ export interface PeerFacts {
   /** Of the three of snapshot.ts. */
   readonly aead: number;
   readonly endpoint: { readonly address: string; readonly port: number } | undefined;
+  readonly listenPort?: number | undefined;
   readonly heardAt: number | undefined;
   readonly phase: TunnelPeerStats['phase'];
   readonly isTooNarrow?: boolean;
@@ -38,6 +39,7 @@ export function statsOf(facts: PeerFacts, totals: PeerTotals | undefined, now: n
       endpoint === undefined
         ? null
         : `${endpoint.address.includes(':') ? `[${endpoint.address}]` : endpoint.address}:${endpoint.port}`,
+    listenPort: facts.listenPort,
     heardAgoMs: heardAt === undefined ? null : now - heardAt,
     phase: facts.phase,
     ...(facts.isTooNarrow && { isTooNarrow: true }),

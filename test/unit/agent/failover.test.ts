@@ -48,7 +48,8 @@ function createWorld({ answersProbes = true } = {}) {
   }).start();
   const statsOf = ({ peerId, end }: (typeof tunnels)[number]) => ({
     peerId,
-    endpoint: '192.0.2.2:4500',
+    endpoint: '192.0.2.2:52968',
+    listenPort: 4500,
     heardAgoMs: clock.monotonic() - (end.heardAt ?? 0),
     phase: end.paths.phase,
   });
@@ -71,7 +72,7 @@ function createWorld({ answersProbes = true } = {}) {
         for (const { peerId, end } of tunnels)
           end.role = exits.has(peerId) ? (answersProbes ? 'exit' : 'mute') : 'other';
       },
-      stats: () => ({ port: 4500, peers: tunnels.map(statsOf) }) as never,
+      stats: () => ({ port: 51_840, peers: tunnels.map(statsOf) }) as never,
     },
     record: (recorded) => events.push(...recorded.map(({ type }) => type)),
   });

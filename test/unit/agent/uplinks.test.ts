@@ -158,7 +158,7 @@ t.test('a dead active uplink delays neither the further dials over a standby, no
     void race
       .open('peer', '192.0.2.1', open, true)
       .then(
-        (connection) => race.judge(connection, 'peer'),
+        (connection) => race.judge(connection as Connection, 'peer'),
         ({ message }) => t.equal(message, 'refused'),
       )
       .then(() => Object.assign(done, { at: clock.monotonic() }));
