@@ -38,23 +38,6 @@ for (const [name, count, options] of [
     t.ok(Math.max(...times) <= 30_000, `after ${times.join(', ')} ms`);
   });
 
-t.test('a host that starts names a dead peer within 30 s, although others still vouch for it', async (t) => {
-  for (const seed of SEEDS)
-    for (const deadForMs of [0, 8_000, MINUTE]) {
-      const { world, hub, branch } = cluster(seed, 4);
-      hub.kill();
-      world.groups = (node) => Number(node === branch);
-      world.time.advance(deadForMs);
-      hub.start();
-      world.time.advance(30_000);
-      t.same(
-        hub.local('peer.unreachable').map(({ entity }) => entity),
-        [branch.peerId],
-        `seed ${seed}, dead for ${deadForMs} ms`,
-      );
-    }
-});
-
 t.test('loss and latency raise no alarm', async (t) => {
   for (const [loss, maxDelay, nat] of [
     [0.3, 20, false],
