@@ -20,12 +20,12 @@ t.teardown(() => {
 const whole = createSimulator(builder);
 
 /** One run is chaotic, so the mean of several counts. A seed alone would not vary a line without loss or jitter. */
-function measure(simulator: Simulator, { line, keeps: [figure], noisy }: Rule): number {
+function measure(simulator: Simulator, { line, keeps: [figure], runs = 4 }: Rule): number {
   const scenario = parse(line);
-  const lines = Array.from({ length: noisy ? 20 : 4 }, (_, run) => ({
+  const lines = Array.from({ length: runs }, (_, run) => ({
     ...scenario,
     seed: Number(scenario['seed']) + 1_000 * run,
-    rtt: scenario.rtt + (run % 4),
+    rtt: scenario.rtt + (run % 4) + Math.floor(run / 20) / 5,
   }));
   return lines.reduce((sum, one) => sum + figuresOf(simulator.run(one), one)[figure], 0) / lines.length;
 }

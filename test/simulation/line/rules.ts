@@ -7,8 +7,8 @@ export interface Rule {
   /** A scenario that needs the rule. */
   readonly line: string;
   readonly keeps: readonly [figure: keyof ReturnType<typeof figuresOf>, side: '<' | '>', bound: number];
-  /** Its runs differ by more than the rule's effect, so it needs more of them. */
-  readonly noisy?: true;
+  /** More than the usual four, if they differ by more than the rule's effect. */
+  readonly runs?: number;
 }
 
 export const RULES: Readonly<Record<string, Rule>> = {
@@ -51,7 +51,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
     code: ['model.cc', '2000 + 2 * PacketTime()', '0L'],
     line: 'seed=98 down=4.48 up=0.693 rtt=466 flows=8 seconds=25 queue=16.1',
     keeps: ['use', '>', 0.81],
-    noisy: true,
+    runs: 20,
   },
   "the peer's clock tells the two queues apart": {
     code: ['delay.h', 'if (feedback.one_way_us) {', 'if (std::optional<uint32_t>()) {'],
@@ -92,6 +92,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
     code: ['model.cc', 'std::clamp(rate_ / known - 1.03, 0.0, 1.0)', '0'],
     line: 'seed=101 down=2.48 up=1.78 rtt=511 flows=1 seconds=40 queue=29.1 loss=0.349 burst=1 steps=499:0,448:0.35,234:0,902:0.41,1298:0.46,259:0.14 lossThen=0 cubics=0 longer=45.7 rerouteAt=2.63 calmAt=20 lossAt=20 cubicsUntil=20 from=35',
     keeps: ['use', '>', 1.004],
+    runs: 100,
   },
   'an empty queue under the recent rate speeds up': {
     code: ['model.cc', 'recovers ? 0.4 : 0', '0.0'],
@@ -157,7 +158,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
     code: ['model.cc', 'delay_.queue() < (rivals_.foreign() + UsualTarget()) * 9 / 8', 'true'],
     line: 'seed=29 down=3.08 up=1.19 rtt=524 flows=1 seconds=35 queue=500 cubics=1 begin=0 from=10',
     keeps: ['use', '>', 0.424],
-    noisy: true,
+    runs: 20,
   },
   'arrivals measure the limit': {
     code: ['model.cc', 'arriving == 0', 'true'],
@@ -203,6 +204,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
     code: ['ceiling.h', 'headroom = confirmed ?', 'headroom = false ?'],
     line: 'seed=126 down=8.82 up=1.41 rtt=27.9 flows=1 seconds=35 police=31.1 cubics=1 begin=0 from=10',
     keeps: ['others', '>', 0.0972],
+    runs: 100,
   },
   "loss under a proven rate is the line's own": {
     code: ['model.cc', 'ceiling_.measured() && ceiling_.Reduced(delay_.rtt())', 'false'],
@@ -218,7 +220,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
     code: ['model.cc', 'ceiling_.Yielded()', 'false'],
     line: 'seed=59 down=3.83 up=0.882 rtt=77.1 flows=1 seconds=35 queue=277 lossAt=8 lossThen=10.5 from=10',
     keeps: ['use', '>', 0.664],
-    noisy: true,
+    runs: 20,
   },
   'gross loss means another line': {
     code: ['ceiling.h', 'alarm.loss > alarm.own_loss + 0.15', 'false'],
@@ -274,7 +276,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
     code: ['rivals.h', 'std::exchange(last_rest_, pause_.rest)', 'pause_.rest'],
     line: 'seed=26 down=7.06 up=3.52 rtt=466 flows=8 seconds=30 queue=559 jitter=20 loss=0.0395 burst=1 agents=3 apart=2 from=12',
     keeps: ['median', '<', 126.0],
-    noisy: true,
+    runs: 20,
   },
   "other users' queue is not ours": {
     code: ['model.cc', 'std::min(rivals_.foreign(), own)', '0'],
@@ -290,6 +292,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
     code: ['model.cc', 'rivals_.Pauses(sent_at)', 'false'],
     line: 'seed=29 down=3.08 up=1.19 rtt=524 flows=1 seconds=35 queue=500 cubics=1 begin=0 from=10',
     keeps: ['use', '>', 0.446],
+    runs: 100,
   },
   'a pause ends when the queue is empty': {
     code: ['rivals.h', 'IsEmpty(pause_.rest, sight)) pause_', 'false) pause_'],
@@ -375,7 +378,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
     code: ['model.cc', 'Adopt(found->own_loss)', 'Adopt(Count{})'],
     line: 'seed=15 down=7.47 up=5.34 rtt=583 flows=8 seconds=35 way=tcp queue=353 loss=0.457 burst=3 lossAt=8 lossThen=4.91 from=10',
     keeps: ['use', '>', 0.764],
-    noisy: true,
+    runs: 20,
   },
   'a trial that carries more shows a longer path': {
     code: ['model.cc', 'found->longer_us > 0', 'false'],
