@@ -20,7 +20,7 @@ t.test(
     writeFileSync(settings, `DATA_DIR=${lab.agents[0]?.dataDir}\n${tls}\n`);
     for (const path of [lab.directory, directory]) chmodSync(path, 0o755);
     const examine = async (when: string) => {
-      const env = { CONFIG_DIR: config, HOME: '/nonexistent' };
+      const env = { PATH: process.env['PATH'] ?? '', CONFIG_DIR: config, HOME: '/nonexistent' };
       const { code, stdout } = await lab.exec(
         'exit',
         [...AS_NOBODY, ...arcticCommand(), 'doctor', '--json'],
