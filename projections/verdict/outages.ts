@@ -153,7 +153,10 @@ export function outagesOf({ members, services, accounts }: ClusterEvidence, repo
   for (const loss of losses.toSorted(
     (a, b) => Number(b.isSilent) - Number(a.isSilent) || startOf(a) - startOf(b) || 0,
   )) {
-    const known = outages.findLast((one) => explains(one, loss));
+    // A peer that is down explains more than the host's own restart just before.
+    const known =
+      outages.findLast((one) => distance(one, loss) === 0 && explains(one, loss)) ??
+      outages.findLast((one) => explains(one, loss));
     const sites = known?.sites ?? blame(loss);
     const outage = extend(known ?? at(sites, loss), sites, loss);
     outage.losses.push(loss);

@@ -191,3 +191,22 @@ t.test('an outage stays in the story when an earlier fault takes one of its cons
   );
   t.match(incidents.at(-1), { cause: 'exit_down', from: time(118), until: null });
 });
+
+t.test('a dead exit is to blame, although the entry has restarted just before', async (t) => {
+  const down = (cause: string, from: number, until?: number) => ({
+    cause,
+    from: time(from),
+    until: end(until),
+  });
+  const { incidents } = story({
+    hq: { downtimes: [down('agent_stopped', 85, 86), down('agent_crashed', 100)] },
+    depot: {
+      downtimes: [down('agent_stopped', 87, 88)],
+      periods: [failed('mail', 100, 110), period('mail', 'exit_down', 112)],
+    },
+  });
+  t.same(
+    incidents.filter((one) => one.services.some(({ name }) => name === 'mail')).flatMap(({ sites }) => sites),
+    ['hq'],
+  );
+});
