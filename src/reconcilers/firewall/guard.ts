@@ -55,7 +55,7 @@ import {
   noteSyn,
 } from './direct-answers.ts';
 import { BEFORE_GUARD, base } from './hooks.ts';
-import { checkCaptured, checkInner, compileInner, labelDial } from './inner-networks.ts';
+import { checkInner, compileInner, labelDial } from './inner-networks.ts';
 import {
   checkClients,
   knownClientChains,
@@ -65,6 +65,13 @@ import {
   noteUntracked,
 } from './known-clients.ts';
 import { forKernel } from './labels.ts';
+import {
+  checkLostAddress,
+  lostAddressChains,
+  lostAddressSets,
+  noteDialAddress,
+  noteRepliedAddress,
+} from './lost-addresses.ts';
 import {
   accept,
   arrivals,
@@ -224,13 +231,17 @@ const evidenceChains = ({ hasLabels, isExit }: Shape): readonly NftChain[] => [
   {
     name: 'received',
     base: base('filter', 'prerouting', BEHIND_CONNTRACK),
-    rules: [{ comment: 'out of a tunnel', expressions: [...fromTunnel, goTo('from_tunnel')] }],
+    rules: [
+      { comment: 'out of a tunnel', expressions: [...fromTunnel, goTo('from_tunnel')] },
+      ...(isExit ? noteRepliedAddress : []),
+    ],
   },
   {
     name: 'sent',
     base: base('filter', 'output', BEHIND_CONNTRACK),
     rules: [
       ...(hasLabels && isExit ? [labelDial] : []),
+      ...(isExit ? noteDialAddress : []),
       {
         comment: 'the TCP engine speaks for another host',
         expressions: [...tcp, ...fromAgent, ...matchLocalSource('!='), goTo('from_engine')],
@@ -258,9 +269,13 @@ const evidenceChains = ({ hasLabels, isExit }: Shape): readonly NftChain[] => [
   { name: 'from_engine', rules: [...(hasLabels ? labelSender : []), ...(isExit ? noteDial : [])] },
   {
     name: 'from_outside',
-    rules: [checkCaptured, cameDirectly, ...(hasLabels ? [...releaseSender, noteSyn] : [])],
+    rules: [
+      ...(isExit ? checkLostAddress : []),
+      cameDirectly,
+      ...(hasLabels ? [...releaseSender, noteSyn] : []),
+    ],
   },
-  ...(isExit ? forKernel(knownClientChains, hasLabels) : []),
+  ...(isExit ? forKernel([...knownClientChains, ...lostAddressChains], hasLabels) : []),
 ];
 
 const verdictChains = (shape: Shape): readonly NftChain[] => [
@@ -330,6 +345,7 @@ export function compileGuard(
       ),
       ...directAnswerSets,
       ...inner.sets,
+      ...(isExit ? lostAddressSets : []),
       { name: UNTRACKED, keyTypes: ['inet_service'], timeoutMs: IDLE_CONNECTION_MS, elements: [] },
       ...(shape.hasInterfaces ? [interfacesMap(interfaces, ({ mark }) => mark)] : []),
       ...(isExit ? knownClientSets(peers.filter((peer) => peer.is_entry).map(({ mark }) => mark)) : []),

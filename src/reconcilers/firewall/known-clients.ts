@@ -54,7 +54,7 @@ export const LASTING_SETS = FAMILIES.flatMap((family) =>
 
 /** The tunnels to the entries of services with `reject`. */
 const ENTRIES = 'entries';
-const fromEntry = [loadMeta('iifname'), lookupSet(ENTRIES)];
+export const fromEntry = [loadMeta('iifname'), lookupSet(ENTRIES)];
 const udp = matchL4Protocol(17);
 const notUdp = [loadMeta('l4proto'), compare('!=', '11')];
 const tcp = matchL4Protocol(IPPROTO_TCP);
@@ -149,6 +149,20 @@ export const noteDial: readonly NftRule[] = [
 /** For a packet that answers nothing, as far as conntrack knows. It is dropped if it may answer a known client. */
 export const checkClients: NftRule = { comment: 'to a known client', expressions: [jumpTo('to_client')] };
 
+/** These packets cannot be answers. */
+export const passOpeners: readonly NftRule[] = [
+  { comment: 'a new connection', expressions: [...tcp, ...matchSyn('=='), back] },
+  ...FAMILIES.map((family) => ({
+    comment: `a ping, ${family}`,
+    expressions: [
+      ...matchL4Protocol(ICMP[family].protocol),
+      loadPayload('transport', 0, 1),
+      compare('==', ICMP[family].echoRequest),
+      back,
+    ],
+  })),
+];
+
 const toClient: NftChain = {
   name: 'to_client',
   rules: [
@@ -159,19 +173,8 @@ const toClient: NftChain = {
       verdict('drop'),
     ]),
     { comment: 'a direct connection', expressions: [...tcp, ...matchCtState('established'), back] },
-    { comment: 'a new connection', expressions: [...tcp, ...matchSyn('=='), back] },
-    ...FAMILIES.flatMap((family) => [
-      {
-        comment: `a ping, ${family}`,
-        expressions: [
-          ...matchL4Protocol(ICMP[family].protocol),
-          loadPayload('transport', 0, 1),
-          compare('==', ICMP[family].echoRequest),
-          back,
-        ],
-      },
-      ...ifIcmpError(family, [goTo('error_to_client')]),
-    ]),
+    ...passOpeners,
+    ...FAMILIES.flatMap((family) => ifIcmpError(family, [goTo('error_to_client')])),
     ...forEachSet(['server_ports', 'client_ports', 'protocols'], 'server', (set, key) => [
       ...key,
       lookupSet(set),

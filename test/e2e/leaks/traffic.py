@@ -17,7 +17,8 @@ def make(address, kind, protocol=0, port=0):
     family = socket.AF_INET6 if ':' in address else socket.AF_INET
     s = socket.socket(family, kind | socket.SOCK_NONBLOCK, protocol)
     if port: s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-    s.bind((address, port))
+    # The host may have lost the address for a moment.
+    while attempt(lambda: s.bind((address, port)) or True) is None: time.sleep(TICK)
     return s
 
 

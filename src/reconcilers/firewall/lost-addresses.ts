@@ -1,0 +1,88 @@
+/**
+ * The guard's record of this exit's own addresses that servers have seen. Pure.
+ *
+ * When the exit loses such an address, the servers' replies keep arriving and look like traffic to forward. The default route would
+ * take them out unencrypted. A wide route back would take them to a peer, which would do the same.
+ */
+import { MARK } from '../../../projections/desired/contract.ts';
+import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
+import {
+  jumpTo,
+  lookupSet,
+  matchCtLabel,
+  matchCtState,
+  matchFamily,
+  matchLocalDestination,
+  matchLocalSource,
+  renewInSet,
+  verdict,
+} from '../../kernel/nft/expressions.ts';
+import { BEHIND_FILTERS, base } from './hooks.ts';
+import { isDial } from './inner-networks.ts';
+import { fromEntry, passOpeners } from './known-clients.ts';
+import { LABEL } from './labels.ts';
+import { isOriginal, isReply, matchCtKind } from './packets.ts';
+import { FAMILIES, loadAddress } from './select.ts';
+
+/** Servers give up on a silent client sooner. The address may have a new owner, so the record must end. */
+const REMEMBER_MS = 3_600_000;
+
+const setName = (family: IpFamily): string => `own_addresses_${family}`;
+
+const note = (comment: string, side: 'source' | 'dest', when: readonly NftExpression[]): readonly NftRule[] =>
+  FAMILIES.map((family) => ({
+    comment: `${comment}, ${family}`,
+    expressions: [...matchFamily(family), ...when, loadAddress(family, side), renewInSet(setName(family))],
+  }));
+
+/** For output, before the chains of other programs can change the mark. */
+export const noteDialAddress = note('the address of a dial', 'source', [
+  ...isDial,
+  ...matchLocalSource('=='),
+]);
+
+/** For prerouting, before NAT. The client of a stream may be silent. */
+export const noteRepliedAddress = note('a reply to a masqueraded client', 'dest', [
+  ...matchCtKind(MARK.tunnel),
+  ...isReply,
+  ...matchLocalDestination(),
+]);
+
+/** For prerouting, behind NAT. */
+export const checkLostAddress: readonly NftRule[] = FAMILIES.map((family) => ({
+  comment: `to an address that this host has lost, ${family}`,
+  expressions: [
+    ...matchFamily(family),
+    loadAddress(family, 'dest'),
+    lookupSet(setName(family)),
+    ...matchLocalDestination('!='),
+    jumpTo('to_lost_address'),
+  ],
+}));
+
+export const lostAddressChains: readonly NftChain[] = [
+  {
+    name: 'masqueraded',
+    base: base('filter', 'postrouting', BEHIND_FILTERS),
+    rules: note('a masqueraded client', 'source', [...fromEntry, ...isOriginal, ...matchLocalSource('==')]),
+  },
+  {
+    name: 'to_lost_address',
+    rules: [
+      { comment: 'a reply to a dial', expressions: [...matchCtLabel(LABEL.dial), verdict('drop')] },
+      {
+        comment: 'a flow of its new owner',
+        expressions: [...matchCtState('established', 'related'), verdict('return')],
+      },
+      ...passOpeners,
+      { comment: 'it may be a reply', expressions: [verdict('drop')] },
+    ],
+  },
+];
+
+export const lostAddressSets: readonly NftSet[] = FAMILIES.map((family) => ({
+  name: setName(family),
+  keyTypes: [`${family}_addr`],
+  timeoutMs: REMEMBER_MS,
+  elements: [],
+}));
