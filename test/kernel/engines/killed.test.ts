@@ -71,3 +71,26 @@ for (const side of ['entry', 'exit'] as const) {
     t.equal(await failure(end), 'ECONNRESET');
   });
 }
+
+t.test('an exit that is killed during a handshake is not taken for a full one', async (t) => {
+  const lab = await startLab();
+  t.teardown(() => lab.stop());
+  await lab.restart('entry', { pool: { warm: 1 } });
+  const [open] = await middle(lab, 5_005);
+  const links = await lab.spaces.exit.exec('ss', '-Htn', 'state', 'established', 'sport', '=', '61000');
+  const ports = [...links.matchAll(/:(\d+) *$/gm)].map(([, port]) => port);
+  // The kernel closes the sockets of a dead process one after another. Here the ends of the old links arrive last.
+  await lab.spaces.exit.exec(
+    'nft',
+    `table inet late { chain ends { type filter hook output priority filter; tcp dport { ${ports} } tcp flags rst drop; }; }`,
+  );
+  process.kill(lab.exit.pid, 'SIGSTOP');
+  const ends = [open, ...Array.from({ length: 4 }, () => lab.dial(SERVER.v4, 5_005))].map(failure);
+  const backlog = () => lab.spaces.exit.exec('ss', '-Hltn', 'sport', '=', '61000');
+  await until(async () => /LISTEN +[3-9]/.test(await backlog()), 'new links wait for the exit');
+  await lab.exit.kill();
+  await lab.spaces.exit.exec('nft', 'delete table inet late');
+  await Promise.all(ends);
+  const { services } = await lab.entry.stats();
+  t.equal(services[SERVICES.plain.id]?.full, undefined);
+});

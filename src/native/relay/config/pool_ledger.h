@@ -38,7 +38,7 @@ class PoolLedger {
   void EndBackoff();
   void ResetBackoff() { backoff_us_.store(0, std::memory_order_relaxed); }
 
-  // When the peer last had no room for a link.
+  // When the peer last had no room for a link, or 0 if a dial has failed for another reason since.
   std::atomic<int64_t> full_at{0};
   // Each open call counts as a dial.
   Calls calls;

@@ -158,7 +158,11 @@ void Pool::FailCalls(Path* path, int64_t before, size_t most, bool full) {
 
 void Pool::NoteFailed(Stock& stock, size_t count, bool full, int64_t begun_at, path::Cause cause) {
   stock.path->counters->failed += count;
-  if (!full) return stock.path->tcp->OnFailed(thread_.now(), begun_at, cause);
+  if (!full) {
+    // A peer that dies also closes new links while others still stand. Only the next dial tells the two apart.
+    stock.ledger->full_at = 0;
+    return stock.path->tcp->OnFailed(thread_.now(), begun_at, cause);
+  }
   stock.path->counters->turned_away += count;
   stock.path->tcp->OnReached();
 }
