@@ -2,10 +2,8 @@ import type { PeerId } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { supports } from '../../../events/features.ts';
 import { type PeerReason, peerReason } from '../../../events/reasons/peer.ts';
-import { isBehindNat } from '../../../projections/desired/site-networks.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import type { PeerView } from '../../../projections/views.ts';
-import type { PeerObservation } from '../contract.ts';
 import type { HandshakeFailure } from '../failures.ts';
 import { isHeldEndpoint } from '../held/endpoint.ts';
 import type { Request } from '../messages.ts';
@@ -21,13 +19,10 @@ import {
   PUSH_ALL_LIMIT,
   RENEW_AFTER,
   RENEW_GRACE,
-  redialPause,
   requestTimeout,
   retryUnknown,
   retryUnreachable,
-  SKEW_LIMIT,
   UNKNOWN_TRIES,
-  wayLifetime,
   yieldToSmaller,
 } from '../parameters.ts';
 import { newSession, type Session, type Sessions } from '../sessions.ts';
@@ -40,9 +35,9 @@ import { type Agreement, initiate } from './handshake.ts';
 import type { Hearsay } from './hearsay.ts';
 import type { History } from './history.ts';
 import { createLink, endpointsOf, isPartner, joinedAt, type Link, partners } from './links.ts';
+import { createPeerStates, type PeerStates } from './peer-states.ts';
 import type { Rest } from './rest.ts';
 import { createSilence, type Silence } from './silence.ts';
-import { nextSkew, type Skew, type SkewBounds } from './skew.ts';
 import type { Ways } from './ways.ts';
 
 export interface MembershipDeps {
@@ -61,12 +56,10 @@ export interface MembershipDeps {
   readonly joining: ReadonlySet<PeerId>;
 }
 
-/**
- * Who is there: sessions kept alive and renewed, silence noticed (detection.ts), and the state of each peer as this host sees
- * it. Only transitions become events.
- */
+/** Keeps a session with every peer: handshakes, renewals and pings. Their outcomes decide the states of peer-states.ts. */
 export interface Membership
   extends Pick<Detection, 'vouched' | 'suspectedBy'>,
+    Pick<PeerStates, 'heard' | 'reportSkew' | 'stateOf'>,
     Pick<Silence, 'heardInTunnel' | 'isSuspect'> {
   /** A timer of this host came this much after its time, ms. */
   late(ms: number): void;
@@ -76,8 +69,6 @@ export interface Membership
   /** Looks at the views again: those gone lose their sessions at once. True when somebody may be new, whom `tick` greets. */
   review(): boolean;
   tick(): void;
-  /** An authentic word of the peer came in. */
-  heard(link: Link, skew: SkewBounds): void;
   /** The outcome of any request to the peer. */
   observe(link: Link, result: CallResult): void;
   /** A finished handshake becomes a session; a responder's waits for the initiator to use it. */
@@ -96,23 +87,9 @@ export interface Membership
   patience(link: Link): number;
   /** The peer said that it stops. */
   stopped(link: Link): void;
-  reportSkew(peer: PeerId, ms: number): void;
-  /** The state that operators see. */
-  stateOf(link: Link): Pick<PeerObservation, 'state' | 'reason' | 'reason_code'>;
 }
 
 const reasonFor = ({ reason, text }: HandshakeFailure): PeerReason => ({ code: reason.code, text });
-
-const BEFORE_RESTORE: readonly PeerReason['code'][] = ['not_bootstrapped', 'invalid_signature'];
-
-/** A NAT, or another host with the same private address, fails a dial in these ways. */
-const DIAL_FAULTS: readonly PeerReason['code'][] = [
-  'refused',
-  'reset',
-  'no_route',
-  'not_arctic',
-  'unverified',
-];
 
 /** How long a contact waits for one under way to end, ms. */
 const BUSY_PAUSE = 50;
@@ -136,134 +113,10 @@ export function createMembership(
     return session !== undefined && session.id !== link.stale ? session : undefined;
   };
 
-  const setUnreachable = (link: Link, reason: PeerReason, failure?: HandshakeFailure): void => {
-    // A final refusal is not authenticated either, so it does not silence a peer for ever.
-    // An empty agent, or one with another key, often stands at a peer's address just before the peer is restored there.
-    const isFinal = failure?.retry === false && !BEFORE_RESTORE.includes(reason.code);
-    const pause = retryUnreachable(heartbeat) * (isFinal ? 10 : 1);
-    // A spoke of a star would otherwise dial every other spoke twice a minute.
-    const rarely = isIndirect(link) ? redialPause(heartbeat, Math.max(0, link.tries - HANDSHAKE_TRIES)) : 0;
-    link.nextTryAt = clock.monotonic() + jitter(Math.max(pause, rarely));
-    link.suspectSince = undefined;
-    link.reason = reason;
-    link.gap = undefined;
-    if (link.state === 'unreachable') return;
-    if (link.state === 'pending' && [...links.values()].some((one) => one !== link && !one.lost))
-      link.undecidedUntil = Math.min(clock.monotonic() + wayLifetime(heartbeat), silence.firstWordDue(link));
-    // The members have given up on it too.
-    if (link.state === 'suspect' && !link.isVouched) link.vouchedUntil = 0;
-    link.state = 'unreachable';
-    link.direct = false;
-    // The other members are asked about it in heartbeats.
-    deps.rest.wakeAll();
-    judge(link, failure);
-  };
-
-  const isIndirect = (link: Link): boolean =>
-    clock.monotonic() < link.vouchedUntil && deps.hearsay.mayBeIndirect(link);
-
-  /** Two sites behind NAT can have the same private address. This host then dials itself, and the peer's key is not at fault. */
-  const reasonOf = (link: Link): PeerReason | null => {
-    const [{ reason, lastWay }, view] = [link, viewOf(link)];
-    if (reason === null || view === undefined) return reason;
-    const isUndialable = lastWay ? lastWay.by === 'held' : isBehindNat(view);
-    if (isUndialable && DIAL_FAULTS.includes(reason.code)) return peerReason('silent');
-    return reason.code === 'invalid_signature' &&
-      view.address === views.peers.get(identity.peerId)?.address &&
-      [...links.values()].some(({ holds }) => holds)
-      ? peerReason('same_private_address')
-      : reason;
-  };
-
-  const setFound = (link: Link): void => {
-    link.lost = false;
-    if (link.recorded !== 'loss') return;
-    link.recorded = 'contact';
-    record([{ type: 'peer.reachable', entity: link.peer, data: { peer_id: link.peer } }]);
-    report('info', 'peer is reachable again', { peer: link.peer });
-  };
-
-  /** Records an unreachable peer as lost, unless a third member reaches it or may still say so. */
-  const judge = (link: Link, failure?: HandshakeFailure): void => {
-    const undecided =
-      !link.lost && clock.monotonic() < link.undecidedUntil && deps.hearsay.mayBeIndirect(link);
-    const lost = !undecided && !isIndirect(link);
-    if (!lost) {
-      if (!link.lost) return;
-      // A member hears it again, so this host may too.
-      link.nextTryAt = link.nextPingAt = 0;
-      setFound(link);
-      return;
-    }
-    // A new service needs a session with the peer.
-    if (!link.lost && link.isVouched) link.nextTryAt = 0;
-    link.lost = true;
-    if (link.recorded === 'loss' || deps.hearsay.isUnrelated(link)) return;
-    link.recorded = 'loss';
-    const reason = (reasonOf(link) ?? peerReason('silent')).text;
-    const address = viewOf(link)?.address ?? null;
-    record([
-      ...(failure === undefined
-        ? []
-        : [
-            {
-              type: 'handshake.failed',
-              entity: link.peer,
-              data: { peer_id: link.peer, address, reason },
-            } satisfies AnyNewEvent,
-          ]),
-      { type: 'peer.unreachable', entity: link.peer, data: { peer_id: link.peer, reason } },
-    ]);
-    report('warn', 'peer is unreachable', { peer: link.peer, reason });
-  };
-
-  const heard: Membership['heard'] = (link, skew) => {
-    link.lastSeenAt = clock.now();
-    link.heardAt = clock.monotonic();
-    link.suspectSince = undefined;
-    link.tries = 0;
-    link.refused = false;
-    if (link.state !== 'active') {
-      if (link.state === 'unreachable') {
-        link.nextTryAt = 0;
-        // The engines seldom probe a dead standby. A new session makes them try at once.
-        link.renew ||= [identity.peerId, link.peer].some(
-          (id) => views.peers.get(id)?.standby_uplinks?.length,
-        );
-      }
-      link.state = 'active';
-      link.reason = null;
-      link.vouchedUntil = 0;
-      link.undecidedUntil = 0;
-      if (link.lost) setFound(link);
-    }
-    noteSkew(link, skew);
-  };
-
-  /** The late requests of skew.ts, and the peers whose skew has been reported. */
-  const [lateRequests, skewReported] = [new WeakMap<Link, Skew['late']>(), new WeakSet<Link>()];
-  const noteSkew = (link: Link, bounds: SkewBounds): void => {
-    const { ms, late } = nextSkew({ ms: link.skew, late: lateRequests.get(link) }, bounds, clock.monotonic());
-    if (late !== undefined && !lateRequests.has(link)) {
-      deps.rest.wake(link);
-      link.nextPingAt = 0;
-    }
-    link.skew = ms;
-    if (late === undefined) lateRequests.delete(link);
-    else lateRequests.set(link, late);
-    const skew = ms ?? 0;
-    const excessive = Math.abs(skew) > SKEW_LIMIT;
-    if (excessive && !skewReported.has(link)) reportSkew(link.peer, skew);
-    skewReported[excessive ? 'add' : 'delete'](link);
-  };
-
-  const reportSkew: Membership['reportSkew'] = (peer, ms) => {
-    record([{ type: 'clock.skew_detected', entity: peer, data: { peer_id: peer, skew_ms: Math.round(ms) } }]);
-    report('warn', 'clocks differ by more than 60 s; synchronize them (chrony, systemd-timesyncd)', {
-      peer,
-      skew_ms: Math.round(ms),
-    });
-  };
+  const { heard, isIndirect, judge, reportSkew, setUnreachable, stateOf } = createPeerStates(
+    { ...deps, jitter, firstWordDue: (link): number => silence.firstWordDue(link) },
+    heartbeat,
+  );
 
   const detection = createDetection(
     {
@@ -529,13 +382,7 @@ export function createMembership(
     revive,
     hurry,
     reportSkew,
-    stateOf(link) {
-      const [{ state }, reason] = [link, reasonOf(link)];
-      const why = { reason: reason?.text ?? null, reason_code: reason?.code };
-      if (state === 'active' || state === 'suspect') return { state: 'active', ...why };
-      if (link.lost) return { state, ...why };
-      return isIndirect(link) ? { state: 'active', reason: null } : { state: 'pending', ...why };
-    },
+    stateOf,
     confirmed(link, session) {
       if (session.confirmed) return;
       sessions.confirm(session);
