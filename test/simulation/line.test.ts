@@ -151,6 +151,26 @@ scene(
   }),
 );
 
+t.test('a long line learns a detour that is shorter than its target', async (t) => {
+  for (const [rtt, longer] of [
+    [300, 28],
+    [500, 40],
+    [650, 60],
+  ] as const) {
+    const scenario = { down: 10, rtt, queue: 300, longer, rerouteAt: 3, from: 25, seconds: 35 };
+    const { use, callMedian, model } = run(scenario);
+    t.ok(Math.abs(model.rtt - rtt - longer) < 3, `${words(scenario)}: the new round trip`, model);
+    const steady = run({ ...scenario, rtt: rtt + longer, longer: 0 }).callMedian;
+    t.ok(use > 0.97 && callMedian < steady + 5, 'the queue of a steady line', { use, callMedian, steady });
+  }
+});
+
+t.test('an agent gets its share of a long buffer that a download has filled first', async (t) => {
+  const line = { down: 4, up: 3.3, flows: 1, seconds: 35, queue: 177, cubics: 1, begin: 5, from: 10 };
+  const uses = [0, 1, 2, 3].map((at) => run({ ...line, seed: 88 + 1_000 * at, rtt: 190 + at }).use);
+  t.ok(uses.reduce((sum, one) => sum + one) / uses.length > 0.475, 'in the mean of four runs', { uses });
+});
+
 scene(
   'the rate follows a mobile line',
   {

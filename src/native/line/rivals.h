@@ -39,7 +39,7 @@ class Rivals {
     if (sight.sent_at < pause_.until) return 0;
     pause_.open = false;
     Judge(sight);
-    return TakeSteady(sight.now);
+    return TakeSteady(sight.now, sight.packet);
   }
 
   // The queue of others.
@@ -72,6 +72,8 @@ class Rivals {
   static constexpr int64_t kEveryUs = 2'000'000;
   // A delay that pauses leave unchanged for this long belongs to the path.
   static constexpr int64_t kSteadyUs = 7'000'000;
+  // A long line's target hides a path that has grown by this much, and the sender would queue twice as much on top.
+  static constexpr int64_t kMinDetourUs = 8000;
 
   // A user who fills the queue does not let it run empty for this long.
   static constexpr int64_t kEmptyHoldsUs = 2'500'000;
@@ -118,8 +120,9 @@ class Rivals {
   }
 
   // A queue varies, and a path only has its jitter.
-  int64_t TakeSteady(int64_t now_us) {
-    if (!crowded_ || std::abs(pause_.rest - steady_rest_) > 4000 + steady_rest_ / 30) {
+  int64_t TakeSteady(int64_t now_us, int64_t packet) {
+    const bool remains = crowded_ || pause_.rest > kMinDetourUs + 2 * packet;
+    if (!remains || std::abs(pause_.rest - steady_rest_) > 4000 + steady_rest_ / 30) {
       steady_rest_ = pause_.rest;
       steady_since_ = now_us;
     }

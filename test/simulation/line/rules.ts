@@ -280,8 +280,9 @@ export const RULES: Readonly<Record<string, Rule>> = {
   },
   "other users' queue is not ours": {
     code: ['model.cc', 'std::min(rivals_.foreign(), own)', '0'],
-    line: 'seed=88 down=4 up=3.3 rtt=190 flows=1 seconds=35 queue=177 cubics=1 begin=5 from=10',
-    keeps: ['use', '>', 0.475],
+    line: 'seed=1 down=4 rtt=100 queue=40 cubics=4 begin=3 from=6 seconds=20',
+    keeps: ['use', '>', 0.3],
+    runs: 100,
   },
   "a shorter queue lowers the estimate of the others' queue": {
     code: ['model.cc', 'Shorten(delay_.queue())', 'Shorten(INT64_MAX)'],
