@@ -291,7 +291,13 @@ function ofHost(model: Model, host: Site): Alarms {
   const full = plus(through(had(`disk full ${host}`).may, down(host).may), manual.GOSSIP);
   const skewed = plus(offHub(model, host).may, CLOCK_STEP_MS['clock far off'] + manual.GOSSIP);
   // how-it-works.md: a branch compares its clock with those of the full members.
-  const aheadOfHub = host === HUB ? [] : (ofPeer(model, host, HUB)[`peer-clock-skew ${HUB}`]?.may ?? []);
+  const aheadOfHub =
+    host === HUB
+      ? []
+      : plus(
+          through(had(`clock far behind ${HUB}`).may, plus(model.apart(host, HUB).may, manual.GOSSIP)),
+          manual.GOSSIP,
+        );
   const misled = plus(had(...plan.sites.map((site) => `misled ${site}` as const)).may, manual.IDLE_PATH);
   return {
     'agent.crashed': maybe(had(`killed ${host}`, `rebuilt ${host}`).may),

@@ -10,6 +10,8 @@ export type EffectName =
   /** `tampered`: another program deleted a kernel object of the agent. `forgotten`: a NAT or conntrack lost its entries. */
   | `${'tampered' | 'forgotten' | 'filtered' | 'intruded' | 'misled' | 'redeclared'} ${Site}`
   | `${'no UDP' | 'no carrier port' | 'disk full' | 'clock off' | 'clock far off'} ${Site}`
+  /** Beside `clock far off`, if the step went back. */
+  | `clock far behind ${Site}`
   /** A `lossy` line flaps or loses most packets, and a `worn` one few or only long ones. A `partial` one passes only TCP. */
   | `${'cut' | 'lossy' | 'worn' | 'partial'} ${Line}`
   /** Of a service. `flipped`: its entry has the other `on_failure`. `changing`: not all ends have the last change. */

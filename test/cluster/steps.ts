@@ -143,7 +143,8 @@ export const STEPS: Steps = {
     run(world, site) {
       const size = world.pick(['clock off', 'clock far off'] as const);
       const ms = world.pick([1, -1]) * CLOCK_STEP_MS[size];
-      return whileFault(world, [`${size} ${site}`], () => world.acts.stepClock(site, ms));
+      const behind = size === 'clock far off' && ms < 0 ? [`clock far behind ${site}` as const] : [];
+      return whileFault(world, [`${size} ${site}`, ...behind], () => world.acts.stepClock(site, ms));
     },
   },
   'fill the disk': {
