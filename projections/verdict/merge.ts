@@ -8,6 +8,7 @@ import { atHubs } from './hubs.ts';
 import {
   AFTERMATH,
   byStart,
+  distance,
   type Evidence,
   groupsOf,
   type Item,
@@ -143,14 +144,14 @@ export function storyOf(evidence: ClusterEvidence): Story {
   const open = new Set(reportsOf(evidence, ends).toSorted(byStart));
   const take = (wanted: (report: Report) => unknown): readonly Report[] =>
     [...open].filter((report) => wanted(report) && open.delete(report));
-  /** Gives each open report to the newest incident that explains it. */
+  /** Gives each open report to the newest incident that explains it, and prefers one that it overlaps. */
   const absorb = (drafts: readonly Draft[], explains: (draft: Draft, report: Report) => boolean): void => {
     const newestFirst = drafts
       .map((draft) => ({ draft, span: spanOver([draft, ...draft.reports]) }))
       .sort((a, b) => byStart(b.draft, a.draft));
     for (const report of open) {
-      const { draft } =
-        newestFirst.find((one) => mayFollow(one.span, report) && explains(one.draft, report)) ?? {};
+      const fitting = newestFirst.filter((one) => mayFollow(one.span, report) && explains(one.draft, report));
+      const { draft } = fitting.find(({ span }) => distance(span, report) === 0) ?? fitting[0] ?? {};
       if (draft && open.delete(report)) draft.reports.push(report);
     }
   };

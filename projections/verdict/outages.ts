@@ -32,8 +32,8 @@ interface Outage {
 
 /** All hosts notice and record one fault within this time. */
 export const MAX_ONSET_MS = 60_000;
-/** The causes of a time in which a host had no working agent. */
-export const AGENT_ENDS = ['agent_stopped', 'agent_crashed', 'agent_paused'];
+/** The causes of a time in which a host had no working agent, the gravest first. */
+export const AGENT_ENDS = ['agent_crashed', 'agent_paused', 'agent_stopped'];
 
 export function spanOver(all: readonly Span[]): Span {
   const [from = null] = all.flatMap((one) => one.from ?? []).sort();
@@ -47,6 +47,16 @@ export const mayFollow = (cause: Span, effect: Span): boolean =>
 
 const beginTogether = (a: Span, b: Span): boolean =>
   a.from === null || b.from === null || Math.abs(startOf(a) - startOf(b)) <= MAX_ONSET_MS;
+
+const isNear = (a: number, b: number): boolean => a === b || Math.abs(a - b) <= DETECTION_SPREAD_MS;
+const endTogether = (a: Span, b: Span): boolean => isNear(endOf(a), endOf(b));
+
+/** Gossip and the traffic notice a fault at different times, so either start counts. */
+const coincide = (a: Loss, b: Loss): boolean =>
+  beginTogether(a, b) &&
+  (endTogether(a, b) ||
+    isNear(startOf(a), startOf(b)) ||
+    isNear(startOf(a.report.root), startOf(b.report.root)));
 
 /** The report has a period of a hub, which that hub's own account does not confirm. */
 const isHearsay = ({ host, root }: Report): boolean => (root.period?.hub?.name ?? host) !== host;
@@ -91,10 +101,33 @@ export function outagesOf({ members, services, accounts }: ClusterEvidence, repo
   const partners = groupBy(pairs, ([site]) => site);
   const partnersOf = (site: string): readonly string[] =>
     partners.get(site)?.map(([, other]) => other) ?? members.filter((one) => one !== site);
-  const lossesAround = ({ from, until }: Span): readonly Loss[] => {
-    const onset = { from, until: from === null ? until : from };
-    return losses.filter((one) => distance(one, onset) <= MAX_ONSET_MS);
-  };
+  const downtimes = [
+    ...accounts.flatMap(({ host, downtimes = [] }) => downtimes.map((one) => ({ ...one, host, own: [] }))),
+    ...reports
+      .filter((one) => isDowntime(one) && !isHearsay(one))
+      .map((one) => ({ ...one.root, host: one.host, own: [one] })),
+  ].sort((a, b) => startOf(a) - startOf(b));
+  /** The peer came back when its agent did, so the loss says nothing about the host's own uplinks. */
+  const isOfDownPeer = (loss: Loss): boolean =>
+    downtimes.some(
+      (one) =>
+        AGENT_ENDS.includes(one.cause) &&
+        loss.peers.includes(one.host) &&
+        mayFollow(one, loss) &&
+        endTogether(one, loss),
+    );
+  /** A site that reached a partner in the middle of a loss was not isolated. */
+  function lossesAround(loss: Loss): readonly Loss[] {
+    const onset = { from: loss.from, until: loss.from ?? loss.until };
+    const middle = (startOf(loss.report.root) + endOf(loss)) / 2;
+    const holdsThen = (one: Loss) => startOf(one) <= middle && middle <= endOf(one);
+    // Gossip may notice a short outage only near its end.
+    const isNoticedLate = (one: Loss) =>
+      endTogether(one, loss) && (one.isSilent || one.until === null || isNear(startOf(one), startOf(loss)));
+    return losses.filter(
+      (one) => distance(one, onset) <= MAX_ONSET_MS && (holdsThen(one) || isNoticedLate(one)),
+    );
+  }
   const isIsolated = (site: string, around: readonly Loss[]): boolean => {
     const lost = othersIn(around, site);
     return partnersOf(site).every((one) => lost.has(one) || !(answered.has(site) || answered.has(one)));
@@ -103,7 +136,7 @@ export function outagesOf({ members, services, accounts }: ClusterEvidence, repo
   /** The isolated end is at fault. Of two such ends, it is the one that lost more peers at once, and then the one that is gone. */
   function blame(loss: Loss): readonly string[] {
     const around = lossesAround(loss);
-    const together = around.filter((one) => beginTogether(one, loss));
+    const together = around.filter((one) => coincide(one, loss) && !isOfDownPeer(one));
     const scoreOf = (site: string): number =>
       isGone(site) || (answered.has(site) && isIsolated(site, around))
         ? othersIn(together, site).size + (isGone(site) ? 0.5 : 0)
@@ -129,12 +162,6 @@ export function outagesOf({ members, services, accounts }: ClusterEvidence, repo
       (one) => one.sites.toSorted().join() === sites.toSorted().join() && mayFollow(one, span),
     );
 
-  const downtimes = [
-    ...accounts.flatMap(({ host, downtimes = [] }) => downtimes.map((one) => ({ ...one, host, own: [] }))),
-    ...reports
-      .filter((one) => isDowntime(one) && !isHearsay(one))
-      .map((one) => ({ ...one.root, host: one.host, own: [one] })),
-  ].sort((a, b) => startOf(a) - startOf(b));
   for (const { host, cause, from, until, own } of downtimes) {
     const outage = extend(at([host], { from, until }), [host], { from, until });
     outage.downtimes.push({ cause, from, until });
@@ -146,7 +173,9 @@ export function outagesOf({ members, services, accounts }: ClusterEvidence, repo
     if (!outage.sites.every(isEnd) || !mayFollow(outage, loss)) return false;
     if (outage.downtimes.length > 0)
       return !outage.sites.includes(loss.host) || (!loss.isSilent && beginTogether(outage, loss));
-    if (loss.isSilent) return false;
+    // Both ends of a link tell of the same outage.
+    const isMirror = (one: Loss) => loss.peers.includes(one.host) && one.peers.includes(loss.host);
+    if (loss.isSilent) return outage.losses.some((one) => isMirror(one) && distance(one, loss) === 0);
     const lost = othersIn(outage.losses, loss.host);
     return !outage.sites.includes(loss.host) || loss.peers.some((peer) => lost.has(peer));
   }
@@ -175,7 +204,7 @@ export function outagesOf({ members, services, accounts }: ClusterEvidence, repo
     const { sites, downtimes, losses: own } = outage;
     const [site = '', other] = sites;
     const silent = own.filter(({ isSilent }) => isSilent);
-    const [end] = downtimes.filter(({ cause }) => AGENT_ENDS.includes(cause));
+    const [end] = AGENT_ENDS.flatMap((cause) => downtimes.filter((one) => one.cause === cause));
     const [downtime = end] = end ? [] : downtimes;
     const span = spanOver(end || own.length === 0 ? downtimes : own);
     const until = end || silent.length === 0 ? span.until : spanOver(silent).until;

@@ -55,6 +55,15 @@ export const BUNDLE_RULES: Rules = {
       }),
   ),
 
+  'the merged report calls no site cut off whose uplinks worked': ofBundle(({ plan, model }, { report }) =>
+    [...report.matchAll(/"([\w-]+) was cut off from [^"]*? from (.{19}) UTC to (.{19}) UTC/g)].flatMap(
+      ([text, site = '', from, until]) => {
+        const span = { from: Date.parse(`${from}Z`), until: Date.parse(`${until}Z`) };
+        return plan.sites.includes(site) && touches(model.offline(site).may, span) ? [] : text.slice(1);
+      },
+    ),
+  ),
+
   'the merged report has every period, and an incident for every stopped host': ofBundle(
     (life, { report }) => {
       const rows = report.split('\r\n');

@@ -5,6 +5,7 @@ import { storyOf } from '../../../projections/verdict/merge.ts';
 import { storyFromOnset } from '../../../projections/verdict/onset.ts';
 import type { Account, ServicePlan } from '../../../projections/verdict/story.ts';
 import { fateLines, headlineOf } from '../../../projections/verdict/story-text.ts';
+import { seededRandom } from '../../simulation/virtual-clock.ts';
 
 const members = ['hq', 'shop', 'depot', 'dr'];
 const services: readonly ServicePlan[] = [
@@ -30,6 +31,11 @@ const failed = (service: string, from: number, until?: number) =>
 const condition = (code: string, subject: string | null, from: number, until?: number) =>
   ({ code, subject, severity: 'warning', text: `${code}.`, since: time(from), until: end(until) }) as const;
 const lost = (peer: string, from: number, until?: number) => condition('peer-unreachable', peer, from, until);
+const down = (cause: string, from: number, until?: number) => ({
+  cause,
+  from: time(from),
+  until: end(until),
+});
 
 function story(given: Record<string, Partial<Account>>) {
   const accounts = Object.entries(given).map(([host, one]) => ({
@@ -193,11 +199,6 @@ t.test('an outage stays in the story when an earlier fault takes one of its cons
 });
 
 t.test('a dead exit is to blame, although the entry has restarted just before', async (t) => {
-  const down = (cause: string, from: number, until?: number) => ({
-    cause,
-    from: time(from),
-    until: end(until),
-  });
   const { incidents } = story({
     hq: { downtimes: [down('agent_stopped', 85, 86), down('agent_crashed', 100)] },
     depot: {
@@ -209,4 +210,44 @@ t.test('a dead exit is to blame, although the entry has restarted just before', 
     incidents.filter((one) => one.services.some(({ name }) => name === 'mail')).flatMap(({ sites }) => sites),
     ['hq'],
   );
+  t.match(incidents[0], { sites: ['hq'], cause: 'agent_crashed' }, 'the restart does not hide the crash');
+});
+
+t.test('a dead tunnel belongs to the outage of its time, not to the next', async (t) => {
+  const { incidents } = story({
+    hq: { downtimes: [down('agent_crashed', 100, 130)] },
+    depot: {
+      downtimes: [down('agent_stopped', 135, 136)],
+      periods: [period('mail', 'tunnel_blocked', 105, 130, { protocols: 'non_tcp' })],
+    },
+  });
+  t.same(
+    incidents.filter((one) => one.services.length > 0).flatMap(({ sites }) => sites),
+    ['hq'],
+  );
+});
+
+/** The sites of the incidents, after each given site has lost its uplinks for a time. Two branches do not watch each other. */
+function blamedFor(cuts: Record<string, readonly [number, number]>, chance: () => number) {
+  const watched = { hq: ['shop', 'depot', 'dr'], shop: ['hq', 'dr'], depot: ['hq'], dr: ['hq', 'shop'] };
+  const accounts = Object.entries(watched).map(([host, peers]) => {
+    const conditions = peers.flatMap((peer) => {
+      const cut = cuts[host] ?? cuts[peer];
+      return cut ? lost(peer, cut[0] + 25 + 4 * chance(), cut[1] + 4 * chance()) : [];
+    });
+    return [host, { conditions }];
+  });
+  return story(Object.fromEntries(accounts)).incidents.map(({ sites }) => sites.toSorted().join());
+}
+
+t.test('two branches that fail within a minute are two incidents, and the hub alone is one', async (t) => {
+  for (let seed = 1; seed <= 200; seed += 1) {
+    const chance = seededRandom(seed).fraction;
+    const [length, later] = [35 + 100 * chance(), 20 + 40 * chance()];
+    const [first, second] = chance() < 0.5 ? ['shop', 'depot'] : ['depot', 'shop'];
+    const blamed = blamedFor({ [first]: [0, length], [second]: [later, later + length] }, chance);
+    // While shop is gone too, depot and hq have each lost all their partners.
+    t.match(blamed.sort().join(' '), /^depot(,hq)? shop$/, `seed ${seed}`);
+    t.same(blamedFor({ hq: [0, length] }, chance), ['hq'], `seed ${seed}`);
+  }
 });
