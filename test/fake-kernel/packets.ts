@@ -149,6 +149,7 @@ export function pass(state: KernelState, packet: Packet, listenPort?: number): P
         const address = data.flags & 1 ? packet.source : packet.destination;
         if (data.result === 3) return word(isLocal(state, address) ? RTN.local : RTN.unicast);
         const oif = routeOf(state, { destination: address, mark: 0 })?.oif ?? 0;
+        if (data.result === 2) return nameOf(state.links.find(({ index }) => index === oif));
         return word(data.flags & 8 && oif !== arrival.index ? 0 : oif);
       }
       default:

@@ -181,6 +181,16 @@ export function matchHairpin(): NftExpression[] {
   ];
 }
 
+const NFT_FIB_RESULT_OIFNAME = 2;
+
+/** `fib saddr oifname NAME`, in prerouting: the route to the packet's sender leads through this interface. */
+export function matchRouteToSource(name: string): NftExpression[] {
+  return [
+    expression('fib', { dreg: register(0), result: NFT_FIB_RESULT_OIFNAME, flags: FIB_FLAGS.source }),
+    compare('==', interfacePattern(name)),
+  ];
+}
+
 /** Loads a constant, hex. */
 export function loadImmediate(value: string, slot = 0): NftExpression {
   return expression('immediate', { dreg: register(slot), data: { value } });

@@ -55,7 +55,7 @@ import {
   noteSyn,
 } from './direct-answers.ts';
 import { BEFORE_GUARD, base } from './hooks.ts';
-import { checkInner, compileInner, labelDial } from './inner-networks.ts';
+import { checkCaptured, checkInner, compileInner, labelDial } from './inner-networks.ts';
 import {
   checkClients,
   knownClientChains,
@@ -270,6 +270,7 @@ const evidenceChains = ({ hasLabels, isExit }: Shape): readonly NftChain[] => [
   {
     name: 'from_outside',
     rules: [
+      checkCaptured,
       ...(isExit ? checkLostAddress : []),
       cameDirectly,
       ...(hasLabels ? [...releaseSender, noteSyn] : []),

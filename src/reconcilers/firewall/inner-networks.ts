@@ -16,6 +16,7 @@ import {
   matchLocalSource,
   matchMark,
   matchOutputInterface,
+  matchRouteToSource,
   setCtLabel,
   verdict,
 } from '../../kernel/nft/expressions.ts';
@@ -36,6 +37,15 @@ export const labelDial: NftRule = {
 
 /** For a packet that leaves by no tunnel. */
 export const checkInner: NftRule = { comment: 'to an inner network', expressions: [jumpTo('inner')] };
+
+/**
+ * For prerouting, behind the capture. A server may reply to an address that this host has lost. A wide route would take that reply to
+ * a peer, which would send it back across the WAN.
+ */
+export const checkCaptured: NftRule = {
+  comment: 'captured in an inner network',
+  expressions: [...matchMark(MARK.service, MARK.ours), jumpTo('within_inner')],
+};
 
 /** One set for each family and prefix length, because a gateway may have hundreds of VLANs. */
 const setOf = ({ cidr, behind }: InnerNetwork): string =>
@@ -101,6 +111,20 @@ export function compileInner(networks: readonly InnerNetwork[]): { sets: NftSet[
               ...matchOutputInterface(name),
               ...inSetOf(one, 'dest'),
               jumpTo(one.behind ? 'misrouted_beyond' : 'misrouted'),
+            ],
+          })),
+        ),
+      },
+      {
+        name: 'within_inner',
+        rules: connected.flatMap((one) =>
+          one.outer.map((name) => ({
+            comment: `${setOf(one)} is lost, and now routed through ${name}`,
+            expressions: [
+              ...inSetOf(one, 'source'),
+              ...matchInputInterface(name, '!='),
+              ...matchRouteToSource(name),
+              drop,
             ],
           })),
         ),
