@@ -168,6 +168,13 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     test: 'test/e2e/leaks/ways-out.test.ts',
   },
   {
+    name: 'guard-passes-replies-to-a-lost-address',
+    file: 'src/reconcilers/firewall/lost-addresses.ts',
+    text: '...matchCtLabel(LABEL.dial, false),',
+    replacement: '',
+    test: 'test/kernel/reconcilers/lost-address.test.ts',
+  },
+  {
     name: 'limited-member-shows-the-networks-of-others',
     file: 'projections/desired/kept-sources.ts',
     text: 'views.peers.get(site)?.role === undefined',

@@ -17,8 +17,7 @@ import type { GuardFacts } from '../health/facts.ts';
 import type { Kernel } from '../kernel/contract.ts';
 import { hostWord } from '../kernel/nft/expressions.ts';
 import { wholeTable } from '../reconcilers/firewall/difference.ts';
-import { compileGuard } from '../reconcilers/firewall/guard.ts';
-import { LASTING_SETS } from '../reconcilers/firewall/known-clients.ts';
+import { compileGuard, LASTING_SETS } from '../reconcilers/firewall/guard.ts';
 import { routeMaps } from '../reconcilers/firewall/route-maps.ts';
 import { withTimedKeys } from '../reconcilers/firewall/tables.ts';
 import { hasGuard, loadSavedGuard, readSavedGuard, saveGuard } from './saved-guard.ts';
@@ -34,7 +33,7 @@ export interface GuardKeeperDeps {
   readonly logger: { warn(fields: object, text: string): void };
 }
 
-/** Between two looks at the clients that an exit has come to know, and between two tries of a failed write. */
+/** Between two looks at the addresses that an exit has come to know, and between two tries of a failed write. */
 const REVIEW_MS = 10_000;
 /** A change reaches the kernel first. */
 const AFTER_CHANGE_MS = 50;
@@ -88,11 +87,11 @@ export function createGuardKeeper(configDir: string, deps: GuardKeeperDeps) {
     ];
     const compiled = compileGuard(firewall, hasLabels);
     const frame = compiled && (await withTimedKeys(kernel.nft, compiled, LASTING_SETS));
-    const clients = frame?.sets.filter(({ name }) => LASTING_SETS.includes(name)) ?? [];
-    facts = { ...facts, full: clients.some(({ elements }) => elements.length >= NEARLY_FULL) };
-    if (clients.length > 0) reviewAfter(REVIEW_MS);
+    const records = frame?.sets.filter(({ name }) => LASTING_SETS.includes(name)) ?? [];
+    facts = { ...facts, full: records.some(({ elements }) => elements.length >= NEARLY_FULL) };
+    if (records.length > 0) reviewAfter(REVIEW_MS);
     const content = frame
-      ? [digest, ...clients.map(({ elements }) => elements.map(({ key }) => key))].join()
+      ? [digest, ...records.map(({ elements }) => elements.map(({ key }) => key))].join()
       : '';
     if (content === saved) return;
     const marks = new Map(firewall.services.map(({ service_id, mark }) => [service_id, hostWord(mark)]));

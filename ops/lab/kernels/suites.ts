@@ -13,6 +13,7 @@ export const KERNEL_SUITES: readonly string[] = [
   'test/kernel/reconcilers/uplinks.test.ts',
   'test/kernel/reconcilers/foreign-marks.test.ts',
   'test/kernel/reconcilers/guard-marks.test.ts',
+  'test/kernel/reconcilers/lost-address.test.ts',
   'test/kernel/line-counts.test.ts',
   'test/kernel/iptun/border.test.ts',
   'test/kernel/iptun/paths.test.ts',

@@ -60,6 +60,7 @@ import {
   checkClients,
   knownClientChains,
   knownClientSets,
+  LASTING_CLIENT_SETS,
   noteDial,
   noteHelped,
   noteUntracked,
@@ -320,6 +321,9 @@ const verdictChains = (shape: Shape): readonly NftChain[] => [
   { name: 'on_link', rules: staysOnLink },
   { name: 'decide', rules: decideRules },
 ];
+
+/** The sets that packets fill, and that the guard still needs after a boot. */
+export const LASTING_SETS = [...LASTING_CLIENT_SETS, ...lostAddressSets.map(({ name }) => name)];
 
 /** Undefined if no service of this host has `reject`. `hasLabels`: the kernel has conntrack labels. */
 export function compileGuard(

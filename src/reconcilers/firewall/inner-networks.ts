@@ -22,17 +22,17 @@ import {
 } from '../../kernel/nft/expressions.ts';
 import { DEVICES } from '../iptun/desired.ts';
 import { LABEL } from './labels.ts';
-import { fromAgent, isOriginal, sentByThisHost } from './packets.ts';
+import { fromAgent, sentByThisHost } from './packets.ts';
 import { ADDRESSES, loadAddress, matchDestination } from './select.ts';
 
 const drop = verdict('drop');
 
 export const isDial = [...matchMark(MARK.dial, (MARK.kindMask | MARK.numberMask) >>> 0), ...sentByThisHost];
 
-/** For output, before the chains of other programs can change the mark. */
+/** For output, before the chains of other programs can change the mark. After a flush, conntrack may take the server for the opener. */
 export const labelDial: NftRule = {
   comment: 'a dial to a server',
-  expressions: [...isDial, ...isOriginal, ...setCtLabel(LABEL.dial)],
+  expressions: [...isDial, ...setCtLabel(LABEL.dial)],
 };
 
 /** For a packet that leaves by no tunnel. */
@@ -80,7 +80,7 @@ export function compileInner(networks: readonly InnerNetwork[]): { sets: NftSet[
     { comment: 'a dial to a server', expressions: [...isDial, drop] },
     {
       comment: 'the same, with the mark of another program',
-      expressions: [...matchCtLabel(LABEL.dial), ...isOriginal, drop],
+      expressions: [...matchCtLabel(LABEL.dial), drop],
     },
     { comment: 'out of a tunnel', expressions: [...matchInputInterface(DEVICES), drop] },
     {

@@ -48,7 +48,7 @@ type RecordName = keyof typeof RECORDS;
 type Sender = 'client' | 'server';
 
 const setName = (record: RecordName, family: IpFamily): string => `${record}_${family}`;
-export const LASTING_SETS = FAMILIES.flatMap((family) =>
+export const LASTING_CLIENT_SETS = FAMILIES.flatMap((family) =>
   (['clients', 'protocols', 'server_ports'] as const).map((record) => setName(record, family)),
 );
 

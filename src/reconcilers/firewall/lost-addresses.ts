@@ -69,10 +69,14 @@ export const lostAddressChains: readonly NftChain[] = [
   {
     name: 'to_lost_address',
     rules: [
-      { comment: 'a reply to a dial', expressions: [...matchCtLabel(LABEL.dial), verdict('drop')] },
+      // Without labels such a flow looks like a dial, and is dropped.
       {
         comment: 'a flow of its new owner',
-        expressions: [...matchCtState('established', 'related'), verdict('return')],
+        expressions: [
+          ...matchCtState('established', 'related'),
+          ...matchCtLabel(LABEL.dial, false),
+          verdict('return'),
+        ],
       },
       ...passOpeners,
       { comment: 'it may be a reply', expressions: [verdict('drop')] },

@@ -5,7 +5,7 @@
 import { constants } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
-import { loseLan } from './disturbances.ts';
+import { DISTURBANCES, loseLan } from './disturbances.ts';
 import { createSite } from './site.ts';
 
 const routesTo = (...networks: string[]) =>
@@ -57,5 +57,9 @@ for (const back of ['direct', 'reject', undefined] as const)
       const { stdout } = await site.lab.exec('server', ['python3', '-c', dial]);
       t.equal(Number(stdout), constants.errno.ECONNREFUSED, 'the next owner of the address answers');
       t.same(site.leaks(), [], 'and gets no reply that was meant for the exit');
+
+      await DISTURBANCES.reboot(site, 'exit');
+      await sleep(2_000);
+      t.same(site.leaks(), [], 'not after a boot either');
     },
   );
