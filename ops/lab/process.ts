@@ -1,6 +1,7 @@
 /** Programs inside a lab host. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { namespacePath } from './namespaces.ts';
 
 export interface Ended {
@@ -31,6 +32,8 @@ export interface LabProcess {
   readonly running: boolean;
   /** Everything it has written to stdout and stderr. */
   output(): string;
+  /** Waits until the output matches, and throws after 10 s. A program may log an action after its effect is visible. */
+  prints(pattern: RegExp): Promise<void>;
   kill(signal?: NodeJS.Signals): void;
   /** SIGTERM, then SIGKILL after `grace` milliseconds (10,000 by default). */
   stop(grace?: number): Promise<Ended>;
@@ -107,6 +110,17 @@ export function spawnIn(
   end.catch(() => {});
   const running = (): boolean => child.exitCode === null && child.signalCode === null;
 
+  const output = (): string => readFileSync(log, 'utf8');
+
+  async function prints(pattern: RegExp): Promise<void> {
+    const deadline = Date.now() + 10_000;
+    while (!pattern.test(output())) {
+      if (Date.now() > deadline)
+        throw new Error(`${pattern} is not in the output, which ends with:\n${output().slice(-2_000)}`);
+      await sleep(20);
+    }
+  }
+
   async function stop(grace = 10_000): Promise<Ended> {
     if (running()) child.kill('SIGTERM');
     const timer = setTimeout(() => child.kill('SIGKILL'), grace);
@@ -125,7 +139,8 @@ export function spawnIn(
     get running() {
       return running();
     },
-    output: () => readFileSync(log, 'utf8'),
+    output,
+    prints,
     kill: (signal = 'SIGKILL') => {
       if (running()) child.kill(signal);
     },

@@ -99,8 +99,10 @@ for (const FIREWALL_OWNER of ['1', '0'])
       await gives('ECONNREFUSED', 'tcp');
       await gives('EPERM', 'udp', undefined, 'entry');
       await nothingLeaked('license suspended');
-      t.match(lab.agents.at(-1)?.process.output(), /the license is suspended: traffic is bypassed/);
-      await lab.agents.at(-1)?.stop();
+      const latest = lab.agents.at(-1);
+      if (latest === undefined) throw new Error('no agent was started');
+      await t.resolves(latest.process.prints(/the license is suspended: traffic is bypassed/));
+      await latest.stop();
       await lab.startAgent('entry', { env: envOf('entry') });
       await nothingLeaked('restarted with a suspended license');
     },

@@ -94,8 +94,11 @@ t.test('a cluster as an operator uses it', { timeout: 280_000 }, async (t) => {
     const refused = await cli(north, 'peers', 'add', `${south.agent.host.address.ipv4}:9`);
     t.match(refused.stderr, /^Error: handshake failed: connection refused$/m);
     t.not(refused.code, 0, refused.stderr);
-    t.match(north.agent.process.output(), /handshake failed: connection refused.*try=1/);
-    t.match(north.agent.process.output(), /handshake failed: connection refused.*try=2/, 'three tries');
+    await t.resolves(north.agent.process.prints(/handshake failed: connection refused.*try=1/));
+    await t.resolves(
+      north.agent.process.prints(/handshake failed: connection refused.*try=2/),
+      'three tries',
+    );
 
     // An agent whose license is of another customer has the place of the fifth host.
     const alien = cluster.member(4).agent;
@@ -178,7 +181,7 @@ t.test('a cluster as an operator uses it', { timeout: 280_000 }, async (t) => {
       { check: false },
     );
     t.match(through.stdout, /forwarded/, through.stderr);
-    t.match(south.agent.process.output(), /level=warn .*the recovery token was used/);
+    await t.resolves(south.agent.process.prints(/level=warn .*the recovery token was used/));
     const used = await south.agent.request('GET', '/v1/events?type=recovery.used', {
       headers: { 'x-arctic-recovery': recovery },
     });

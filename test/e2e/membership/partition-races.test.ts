@@ -106,9 +106,8 @@ t.test('races, clocks and removals', { timeout: 280_000 }, async (t) => {
         now.conditions.some(({ code, text }) => code === 'peer-set-aside' && /set aside/.test(text)),
         'cluster status says so',
       );
-      t.match(
-        member.agent.process.output(),
-        /level=warn .*peer is set aside: it joined last.*name=west/,
+      await t.resolves(
+        member.agent.process.prints(/level=warn .*peer is set aside: it joined last.*name=west/),
         'and the log',
       );
     }
@@ -128,7 +127,7 @@ t.test('races, clocks and removals', { timeout: 280_000 }, async (t) => {
       );
       return states.every((state) => state === 'active');
     });
-    t.match(north.agent.process.output(), /peer is within the license's node limit again.*name=west/);
+    await t.resolves(north.agent.process.prints(/peer is within the license's node limit again.*name=west/));
   });
 
   await t.test('clocks more than 60 s apart are reported on both sides', async (t) => {
@@ -144,9 +143,8 @@ t.test('races, clocks and removals', { timeout: 280_000 }, async (t) => {
       });
       const events = await call(by, 'GET', '/v1/events?type=clock.skew_detected');
       t.match(events.text, of.identity.peer_id, 'as a local event');
-      t.match(
-        by.agent.process.output(),
-        /level=warn .*clocks differ by more than 60 s.*chrony/,
+      await t.resolves(
+        by.agent.process.prints(/level=warn .*clocks differ by more than 60 s.*chrony/),
         'and in the log',
       );
     }

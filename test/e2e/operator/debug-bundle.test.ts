@@ -39,8 +39,8 @@ clusters:
   const made = await run('debug', 'bundle', '--file', file, '--for', '1s', '--json');
   t.equal(made.code, 0, made.stderr);
   t.equal(statSync(file).mode & 0o777, 0o600);
-  t.match(agent.process.output(), /level=info msg="log level changed temporarily" log_level=debug /);
-  t.match(agent.process.output(), /level=debug /, 'what happened meanwhile is in the log in full');
+  await t.resolves(agent.process.prints(/level=info msg="log level changed temporarily" log_level=debug /));
+  await t.resolves(agent.process.prints(/level=debug /), 'what happened meanwhile is in the log in full');
 
   const unpacked = join(lab.directory, 'bundle');
   mkdirSync(unpacked);

@@ -125,7 +125,9 @@ s.sendall(b'POST /v1/peer/gossip HTTP/1.1\\r\\nhost: x\\r\\ncontent-type: a/b\\r
 for _ in range(1000): s.sendall(b'1\\r\\na\\r\\n' * 20000)`;
     const { stderr } = await lab.exec('client', ['python3', '-c', flood], { check: false });
     t.match(stderr, /ConnectionResetError|BrokenPipeError/);
-    t.match(entry.agent.process.output(), /too much traffic without a credential.* network=10\.91\.1\.77/);
+    await t.resolves(
+      entry.agent.process.prints(/too much traffic without a credential.* network=10\.91\.1\.77/),
+    );
   });
 
   await t.test('replayed, forged, truncated', async (t) => {
@@ -195,7 +197,7 @@ for _ in range(1000): s.sendall(b'1\\r\\na\\r\\n' * 20000)`;
     t.equal(await write('under-fire'), 201);
     await arrived('under-fire');
     for (const { agent } of cluster.members) t.equal((await agent.request('GET', '/livez')).status, 200);
-    t.match(entry.agent.process.output(), /level=warn .*too many connections from one network/);
+    await t.resolves(entry.agent.process.prints(/level=warn .*too many connections from one network/));
     if (!LONG) drip.kill();
     await drip.ended;
     if (LONG) t.equal(last()?.open, 0, 'whoever drips is cut off');

@@ -134,7 +134,7 @@ t.test("the exit's own ports are as open as its firewall says", async (t) => {
   const { stdout } = await operator({ lab, member }, 1)('doctor', '--json');
   t.match(stdout, /cannot evaluate rule 4 of the chain in in table inet host\. [^"]* TCP 73 of this host/);
   t.equal(await ask(V4.exit, 73), 'EHOSTUNREACH', 'also on a route for exactly that address');
-  t.match(member(1).agent.process.output(), /cannot tell whether the firewall allows it/);
+  await t.resolves(member(1).agent.process.prints(/cannot tell whether the firewall allows it/));
 });
 
 t.test('the same holds over KCP', async (t) => {

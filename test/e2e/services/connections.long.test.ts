@@ -83,7 +83,7 @@ t.test(
     await eventually('another program has the queue', async () => holder.output().includes('ready'));
     const agent = await lab.startAgent('entry');
     await eventually('it is carried', async () => (await ask(SERVER, 80)) === EXIT, 60_000);
-    t.match(agent.process.output(), /cannot bind the packet queue/);
+    await t.resolves(agent.process.prints(/cannot bind the packet queue/));
     for (const server of [SERVER, 'fd91:3::2'])
       for (const host of ['client', 'entry'])
         t.same(
