@@ -1,12 +1,6 @@
 /**
- * Runs tests with agents whose native parts are built with AddressSanitizer and UndefinedBehaviorSanitizer:
- *
- *   node --import=tsx ops/lab/asan.ts                                              most tests of test/e2e
- *   node --import=tsx ops/lab/asan.ts test/e2e/services/flows.test.ts test/e2e/services/kcp.test.ts
- *
- * One after the other, in a copy of this tree, so that nothing here is touched. ARCTIC_LAB_RUNTIME=dist takes the built program.
- * Prints a line for each file, and of those that fail the end of what they said. Needs g++ with libasan and libubsan, and root as the tests do; installs patchelf with
- * apt-get when it is missing.
+ * `asan.ts FILE...` runs test files with add-ons that have AddressSanitizer and UndefinedBehaviorSanitizer, and prints their TAP.
+ * The test runner calls it. The files run in a copy of this tree. Needs g++ with libasan and libubsan; installs patchelf if it is missing.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import {
@@ -23,7 +17,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { basename, dirname, join, relative } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { compileProgram } from './compiler.ts';
 import { installPackages } from './packages.ts';
@@ -117,35 +111,12 @@ function takeReports(directory: string): string {
     .join('\n');
 }
 
-/** These tests run other builds or a browser, or search many cases. */
-const UNSANITIZED = [
-  'console',
-  'leaks',
-  'never-silent',
-  'outlive',
-  'package',
-  'release',
-  'restart',
-  'transparency',
-  'witness',
-];
+/** Waits for the write, because the next test blocks this process. */
+const print = (text: string) => new Promise((written) => process.stdout.write(`${text}\n`, written));
 
-/** Of the long tests only these run. */
-const LONG = ['compose-interrupted', 'placement-faults', 'setup-interrupted'];
-
-const everyTest = (): string[] =>
-  readdirSync(join(ROOT, 'test', 'e2e'), { recursive: true, encoding: 'utf8' })
-    .filter((name) => name.endsWith('.test.ts'))
-    .filter((name) => !name.endsWith('.long.test.ts') || LONG.includes(basename(name, '.long.test.ts')))
-    .filter((name) => !UNSANITIZED.includes(dirname(name)))
-    .map((name) => join('test', 'e2e', name));
-
-const named = process.argv.slice(2).map((path) => relative(ROOT, join(process.cwd(), path)));
-const tests = named.length > 0 ? named : everyTest();
 const scratch = mkdtempSync(join(tmpdir(), 'arctic-asan-'));
 const tree = join(scratch, basename(ROOT));
 const reports = join(scratch, 'reports');
-const failed: string[] = [];
 try {
   if (spawnSync('patchelf', ['--version']).status !== 0) {
     installPackages(['patchelf']);
@@ -156,7 +127,9 @@ try {
   chmodSync(scratch, 0o755);
   copyTree(tree);
   const node = sanitizedNode(join(scratch, 'node'), join(reports, 'report'));
-  for (const test of tests) {
+  for (const test of process.argv.slice(2)) {
+    const name = `${test} with sanitizers`;
+    await print(`# Subtest: ${name}`);
     const begun = Date.now();
     const { status, stdout, stderr } = spawnSync(node, ['--import=tsx', test], {
       cwd: tree,
@@ -170,18 +143,12 @@ try {
       },
     });
     const report = takeReports(reports);
-    const clean = status === 0 && report === '';
-    console.log(`${clean ? 'ok    ' : 'FAIL  '}${test} (${((Date.now() - begun) / 1000).toFixed(0)} s)`);
-    if (clean) continue;
-    failed.push(test);
-    console.log(report === '' ? `${stdout.slice(-SHOWN)}${stderr.slice(-SHOWN)}` : report.slice(0, SHOWN));
+    const verdict = status === 0 && report === '' ? 'ok' : 'not ok';
+    if (verdict !== 'ok') console.error(report.slice(0, SHOWN) || stderr.slice(-SHOWN));
+    await print(stdout.replaceAll(/^/gm, '    '));
+    await print(`${verdict} 1 - ${name} # time=${Date.now() - begun}ms`);
+    if (verdict !== 'ok') process.exitCode = 1;
   }
 } finally {
   rmSync(scratch, { recursive: true, force: true });
 }
-console.log(
-  failed.length === 0
-    ? `nothing was found in ${tests.length} files`
-    : `${failed.length} of ${tests.length} files failed: ${failed.join(', ')}`,
-);
-process.exitCode = failed.length === 0 && tests.length > 0 ? 0 : 1;

@@ -37,7 +37,7 @@ export function readCandidate(root: string, tag?: string): Candidate {
 }
 
 /**
- * The passed result of every check, test file and stage for this tree, with all seeds. The variables of the caller do not count, so a
+ * The passed result of every check, test file and variant for this tree, with all seeds. The variables of the caller do not count, so a
  * run that they narrowed proves nothing. Throws if a result is missing, stale or failed.
  */
 export function demandResults(root: string, record: readonly Result[]): Result[] {
@@ -64,7 +64,9 @@ export function demandResults(root: string, record: readonly Result[]): Result[]
 }
 
 const groupOf = (name: string): string =>
-  name.endsWith('.test.ts') ? `${tierOf(name).replace('all', 'long')} tier` : name;
+  name.endsWith('.test.ts')
+    ? `${tierOf(name).replace('all', 'long')} tier`
+    : name.replace(/^\S+\.test\.ts /, '');
 const minutes = (ms: number): string => `${(ms / 60_000).toFixed(1)} min`;
 
 /** The text of TESTED.txt. Files run side by side, so their sum is more than the time of the run. */

@@ -37,8 +37,8 @@ function digestOf(file: string): string {
 const isTest = (path: string): boolean => path.endsWith('.test.ts');
 
 /**
- * Reads the tree, and gives the digest for a test file or a stage. A test may start or read any file, so its inputs are the whole
- * tree except for the other tests. A stage, and a test of the toolchain, reads those too.
+ * Reads the tree, and gives the digest for the name of a result. A test may start or read any file, so its inputs are the whole
+ * tree except for the other tests. A check, and a test of the toolchain, reads those too.
  */
 export function readInputs(root: string, environment: NodeJS.ProcessEnv): (name: string) => string {
   const digests = new Map(treeFiles(root).map((path) => [path, digestOf(join(root, path))]));
@@ -48,8 +48,9 @@ export function readInputs(root: string, environment: NodeJS.ProcessEnv): (name:
   const over = (files: readonly unknown[]): string => hash('sha256', JSON.stringify([settings, files]));
   const [whole, shared] = [over([...digests]), over([...digests].filter(([path]) => !isTest(path)))];
   return (name) => {
+    const [file = ''] = name.split(' ');
     const own =
-      isTest(name) && !name.startsWith('test/unit/toolchain/') ? [shared, digests.get(name)] : whole;
+      isTest(file) && !file.startsWith('test/unit/toolchain/') ? [shared, digests.get(file)] : whole;
     return hash('sha256', JSON.stringify([name, own]));
   };
 }

@@ -4,7 +4,7 @@ import { release } from 'node:os';
 import { dirname } from 'node:path';
 
 export interface Result {
-  /** A test file or a stage. */
+  /** A check, a test file, or a test file with its variant. */
   readonly name: string;
   /** The digest of inputs.ts. */
   readonly inputs: string;

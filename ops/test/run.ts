@@ -4,11 +4,11 @@
  *   npm test                        the checks, the quick tests of every room, and the main job on real agents
  *   npm run test:slow               the other unit, simulation, kernel and end-to-end tests
  *   npm run test:long               fault, fuzz and *.long.test.ts, with a few seeds
- *   npm run test:long -- --all      every file with all its seeds, and at the end the end-to-end tests once more with the native parts under
- *                                   sanitizers (ops/lab/asan.ts), and the kernel suites on Debian's kernels in an emulator (ops/lab/kernels)
- *   npm run test:long -- --continue skips the files and stages that have passed with the same inputs (inputs.ts); for any tier
+ *   npm run test:long -- --all      every file with all its seeds, and then the variants (variants.ts)
+ *   npm run test:long -- --continue skips the files that have passed with the same inputs (inputs.ts); for any tier
  *   npm run test:long -- --all --part=2/6   one of six parts, so that several hosts can share the work
  *   npm test -- --kernel=6.1        the kernel suites, or the files given, on that kernel
+ *   npm test -- --sanitizers        most of test/e2e, or the files given, with sanitizers in the add-ons
  *   npm test -- test/unit/events    the quick and slow files whose path begins so
  *
  * The last line is `N passed, N failed`, with `, N skipped` if any. The exit code is 0 only when nothing failed and
@@ -20,7 +20,6 @@ import { availableParallelism, tmpdir } from 'node:os';
 import { basename, join, relative } from 'node:path';
 import { createInterface } from 'node:readline';
 import { pruneCache } from '../lab/cache.ts';
-import { KERNEL_SUITES, KERNELS } from '../lab/kernels/suites.ts';
 import { startTimeOf, sweepDeadLabs } from '../lab/namespaces.ts';
 import { CHECKS, ROOT } from './checks.ts';
 import { COMPILED_VARIABLE, compile, compiledPath, withSourcePositions } from './compile.ts';
@@ -28,23 +27,17 @@ import { readInputs } from './inputs.ts';
 import { RUN_VARIABLE, removeLeftovers } from './leftovers.ts';
 import { childrenCpuMs, idleCores, runPool } from './pool.ts';
 import { openResults } from './results.ts';
-import {
-  filesOfTests,
-  kernelStage,
-  partOf,
-  RESULTS_FILE,
-  runnerSettings,
-  SANITIZERS,
-  wholeSuite,
-} from './suite.ts';
+import { filesOfTests, partOf, RESULTS_FILE, runnerSettings, wholeSuite } from './suite.ts';
 import { createTapReader, type FileReport } from './tap-report.ts';
 import { runsAlone, tierOf } from './tiers.ts';
+import { onKernel, resultName, VARIANTS, type Variant, WITH_SANITIZERS } from './variants.ts';
 
 /** Rooms of test/ that make network namespaces. */
 const NEED_NAMESPACES = ['kernel', 'e2e', 'fault'];
 
 const SCRATCH = join(ROOT, '.lab');
 
+const STOP_GRACE_MS = 15_000;
 const SHOWN_FAILURES = 10;
 const RECAP_WIDTH = 240;
 
@@ -55,15 +48,22 @@ const slow = options.includes('--slow');
 const optionOf = (name: string) =>
   options.findLast((option) => option.startsWith(`--${name}=`))?.split('=')[1];
 const kernel = optionOf('kernel');
-const part = new Set(partOf(wholeSuite(ROOT), optionOf('part') ?? '1/1'));
+const onlyVariants = [
+  ...(kernel === undefined ? [] : [onKernel(kernel)]),
+  ...(options.includes('--sanitizers') ? [WITH_SANITIZERS] : []),
+];
+const part = optionOf('part');
+const ofPart = part === undefined ? undefined : new Set(partOf(wholeSuite(ROOT), part));
+const isInPart = (name: string): boolean => ofPart?.has(name) ?? true;
 const wanted = options
   .filter((option) => !option.startsWith('-'))
   .map((path) => relative(ROOT, join(ROOT, path)));
 /** Of one file. The crash points of the long tier need more than half an hour. */
 const LIMIT_S = long ? 10_800 : 600;
-/** Of all files on one emulated kernel. */
-const EMULATED_LIMIT_S = 7_200;
-const total = { passed: 0, failed: 0, skipped: 0, assertions: 0, files: 0 };
+/** So many files of a variant share a boot or a build. */
+const BATCH = 8;
+const BATCH_LIMIT_S = 7_200;
+const total = { passed: 0, failed: 0, skipped: 0, assertions: 0, files: 0, earlier: 0 };
 /** One line for each failed test. They are repeated at the end, because CI cuts the middle of a long output. */
 const recap: string[] = [];
 const begun = Date.now();
@@ -75,8 +75,6 @@ mkdirSync(SCRATCH, { recursive: true });
 const SETTINGS = { ...process.env, ...runnerSettings(all) };
 const inputsOf = readInputs(ROOT, SETTINGS);
 const results = openResults(RESULTS_FILE);
-const hasPassed = (name: string): boolean =>
-  options.includes('--continue') && results.hasPassed(inputsOf(name));
 /** The CPU time of the children that have been accounted for. */
 let accountedMs = childrenCpuMs();
 
@@ -102,6 +100,24 @@ function isChosen(file: string): boolean {
   if (wanted.length === 0) return all || tier === (long ? 'long' : slow ? 'slow' : 'quick');
   return (long || tier === 'quick' || tier === 'slow') && wanted.some((path) => file.startsWith(path));
 }
+
+/** The files that this run must test. Counts the others as passed earlier or as skipped. */
+function pending(files: readonly string[], nameOf = (file: string) => file): string[] {
+  const own = files.filter((file) => isInPart(nameOf(file)));
+  const open = own.filter(
+    (file) => !(options.includes('--continue') && results.hasPassed(inputsOf(nameOf(file)))),
+  );
+  const earlier = own.length - open.length;
+  total.earlier += earlier;
+  if (earlier > 0) say(`ok    ${nameOf(`${earlier} files`)} passed earlier with the same inputs`);
+  if (process.env['ARCTIC_WITHOUT_NAMESPACES'] !== '1') return open;
+  const possible = open.filter((file) => !NEED_NAMESPACES.includes(file.split('/')[1] ?? ''));
+  total.skipped += open.length - possible.length;
+  say(`skip  ${open.length - possible.length} test files that need network namespaces`);
+  return possible;
+}
+
+const isProof = ({ passed, failed, skipped }: FileReport): boolean => passed > 0 && failed + skipped === 0;
 
 function reportFile(report: FileReport, cpuMs?: number): void {
   const { file, passed, failed, skipped, assertions, milliseconds } = report;
@@ -144,12 +160,12 @@ async function runCheck(name: string): Promise<void> {
 }
 
 /** Tests with real agents wait more than they compute, and the long ones most of the time. */
-function sideBySide(jobs: readonly (() => Promise<void>)[]): Promise<void> {
+function sideBySide(jobs: readonly (() => Promise<void>)[], mostlyWait = long): Promise<void> {
   const min = availableParallelism();
-  return runPool(jobs, { min, max: long ? 3 * min : min + 2, idleCores });
+  return runPool(jobs, { min, max: mostlyWait ? 3 * min : min + 2, idleCores });
 }
 
-/** A stopped run still removes what it made: the stage ends, then the end of this file is reached. */
+/** A stopped run still removes what it made: its tests end, then the end of this file is reached. */
 function stopOnSignals(): void {
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
     process.on(signal, () => {
@@ -159,6 +175,10 @@ function stopOnSignals(): void {
       }
       stopped = true;
       for (const child of running) endGroup(child, 'SIGTERM');
+      // A search that never yields cannot handle the signal.
+      setTimeout(() => {
+        for (const child of running) endGroup(child, 'SIGKILL');
+      }, STOP_GRACE_MS).unref();
     });
   }
 }
@@ -220,7 +240,7 @@ async function runFile(file: string, compiled: string, environment: NodeJS.Proce
   reader.end();
   for (const report of reports) {
     reportFile(report, cpuMs);
-    const passed = end === 0 && report.failed + report.skipped === 0;
+    const passed = end === 0 && isProof(report);
     results.note({ name: file, inputs: inputsOf(file), passed, ms: report.milliseconds, cpuMs });
   }
 }
@@ -248,49 +268,47 @@ async function buildOthers(environment: NodeJS.ProcessEnv): Promise<void> {
   say(`${end === 0 ? 'ok   ' : 'FAIL '} the other builds (${seconds(Date.now() - at)})`);
 }
 
-/** A file that fails is one that failed; what a sanitizer found is printed with it. */
-async function runSanitized(environment: NodeJS.ProcessEnv): Promise<void> {
-  const script = join(ROOT, 'ops', 'lab', 'asan.ts');
-  const before = total.failed;
-  const { end: code } = await runNode(['--import=tsx', script], environment, (line) => {
-    const verdict = /^(ok|FAIL) {2}/.exec(line)?.[1];
-    if (verdict !== undefined) countOne(verdict !== 'FAIL', `${line.slice(6)} with sanitizers`);
-    say(verdict === undefined ? indent(line) : `${line} with sanitizers`);
-  });
-  if (code === 0 || total.failed > before) return;
-  countOne(false, 'ops/lab/asan.ts');
-  say(`FAIL  ops/lab/asan.ts ended with ${code}`);
-}
-
-async function runEmulated(
-  version: string,
+/** One process runs all the files, so its CPU time is divided by their durations. */
+async function runBatch(
+  variant: Variant,
   files: readonly string[],
   environment: NodeJS.ProcessEnv,
 ): Promise<void> {
-  if (files.length === 0) return;
-  say(`booting Linux ${version} in an emulator`);
-  const script = join(ROOT, 'ops', 'lab', 'kernels', 'guest.ts');
-  const reader = createTapReader((report) => reportFile(report));
-  const { end } = await runNode(
-    ['--import=tsx', script, version, ...files],
-    environment,
-    reader.line,
-    EMULATED_LIMIT_S,
-  );
+  if (stopped) return;
+  const done: { name: string; passed: boolean; ms: number }[] = [];
+  const start = Date.now();
+  let at = start;
+  const reader = createTapReader((report) => {
+    reportFile(report);
+    const [file = ''] = report.file.split(' ');
+    done.push({ name: resultName(file, variant), passed: isProof(report), ms: Date.now() - at });
+    at = Date.now();
+  });
+  const argv = ['--import=tsx', ...variant.command, ...files];
+  const { end, cpuMs } = await runNode(argv, environment, reader.line, BATCH_LIMIT_S);
   reader.end();
-  if (end === 0) return;
-  countOne(false, `the emulator of Linux ${version}`);
-  say(`FAIL  the emulator of Linux ${version} ended with ${end} before its last test`);
+  for (const one of done)
+    results.note({ ...one, inputs: inputsOf(one.name), cpuMs: Math.round((cpuMs * one.ms) / (at - start)) });
+  if (done.length === files.length && (end === 0 || done.some(({ passed }) => !passed))) return;
+  const text = `${variant.command.join(' ')} ended with ${end} after ${done.length} of ${files.length} files`;
+  countOne(false, text);
+  say(`FAIL  ${text}`);
 }
 
-/** Stages run one at a time, so every failure meanwhile is this stage's. */
-async function runStage(name: string, run: () => Promise<void>): Promise<void> {
-  if (!part.has(name)) return;
-  if (hasPassed(name)) return say(`ok    ${name} passed earlier with the same inputs`);
-  const [unproven, at, cpuMs] = [total.failed + total.skipped, Date.now(), accountedMs];
-  await run();
-  const passed = total.failed + total.skipped === unproven && !stopped;
-  results.note({ name, inputs: inputsOf(name), passed, ms: Date.now() - at, cpuMs: accountedMs - cpuMs });
+async function runVariants(variants: readonly Variant[], environment: NodeJS.ProcessEnv): Promise<void> {
+  const shared: (() => Promise<void>)[] = [];
+  const alone: typeof shared = [];
+  for (const variant of variants) {
+    const chosen = filesOfTests(ROOT, '.test.ts').filter(wanted.length > 0 ? isChosen : variant.needs);
+    const files = pending(chosen, (file) => resultName(file, variant));
+    if (files.length > 0) say(`running ${resultName(`${files.length} files`, variant)}`);
+    const jobOf = (batch: readonly string[]) => () => runBatch(variant, batch, environment);
+    const rest = files.filter((file) => !runsAlone(file));
+    while (rest.length > 0) shared.push(jobOf(rest.splice(0, BATCH)));
+    alone.push(...files.filter(runsAlone).map((file) => jobOf([file])));
+  }
+  await sideBySide(shared, false);
+  for (const job of alone) await job();
 }
 
 /** Removes the directories of runs that were killed. */
@@ -320,37 +338,20 @@ async function main(): Promise<void> {
     [RUN_VARIABLE]: run,
     TAP_TIMEOUT: String(LIMIT_S),
   };
-  let earlier = 0;
   try {
-    const everything = wanted.length === 0 && kernel === undefined;
+    const everything = wanted.length === 0 && onlyVariants.length === 0;
     if (everything && (all || !(slow || long)))
       await sideBySide(
-        CHECKS.filter(({ name }) => part.has(name)).map(
+        CHECKS.filter(({ name }) => isInPart(name)).map(
           ({ name }) =>
             () =>
               runCheck(name),
         ),
       );
     if (everything && (slow || long)) await buildOthers(environment);
-    const chosen = filesOfTests(ROOT, '.test.ts').filter((file) => part.has(file) && isChosen(file));
-    let files = chosen.filter((file) => !hasPassed(file));
-    earlier = chosen.length - files.length;
-    if (earlier > 0) say(`ok    ${earlier} files passed earlier with the same inputs`);
-    if (process.env['ARCTIC_WITHOUT_NAMESPACES'] === '1') {
-      const possible = files.filter((file) => !NEED_NAMESPACES.includes(file.split('/')[1] ?? ''));
-      total.skipped += files.length - possible.length;
-      say(`skip  ${files.length - possible.length} test files that need network namespaces`);
-      files = possible;
-    }
-    if (kernel !== undefined)
-      await runEmulated(kernel, wanted.length > 0 ? files : KERNEL_SUITES, environment);
-    else if (files.length > 0) await runFiles(files, environment);
-    const namespaces = process.env['ARCTIC_WITHOUT_NAMESPACES'] !== '1';
-    if (all && everything && namespaces) {
-      await runStage(SANITIZERS, () => runSanitized(environment));
-      for (const version of Object.keys(KERNELS))
-        await runStage(kernelStage(version), () => runEmulated(version, KERNEL_SUITES, environment));
-    }
+    const files = onlyVariants.length > 0 ? [] : pending(filesOfTests(ROOT, '.test.ts').filter(isChosen));
+    if (files.length > 0) await runFiles(files, environment);
+    await runVariants(all && everything ? VARIANTS : onlyVariants, environment);
     const left = await removeLeftovers(run, directory, started);
     countOne(left.length === 0, `left behind: ${left[0]}`);
     say(
@@ -362,7 +363,7 @@ async function main(): Promise<void> {
 
   const stale = results.withdrawStale(readInputs(ROOT, SETTINGS));
   if (stale > 0) say(`The tree was edited during the run, so --continue will repeat ${stale} of its files.`);
-  if (total.assertions === 0 && earlier === 0) {
+  if (total.assertions === 0 && total.earlier === 0) {
     countOne(false, 'no test was executed');
     say('FAIL  no test was executed');
   }

@@ -2,13 +2,10 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { CACHE } from '../lab/cache.ts';
-import { KERNELS } from '../lab/kernels/suites.ts';
 import { CHECKS } from './checks.ts';
+import { resultName, VARIANTS } from './variants.ts';
 
 export const RESULTS_FILE = join(CACHE, 'results.jsonl');
-
-export const SANITIZERS = 'the sanitizers';
-export const kernelStage = (version: string): string => `Linux ${version}`;
 
 /** The variables that the runner sets for every test. `all` gives each search all its seeds. */
 export const runnerSettings = (all: boolean): NodeJS.ProcessEnv => ({
@@ -23,13 +20,14 @@ export const filesOfTests = (root: string, ending: string): string[] =>
     .map((name) => join('test', name))
     .sort();
 
-/** The stages come first and in a row, so that each part of the suite gets at most one. */
-export const wholeSuite = (root: string): string[] => [
-  SANITIZERS,
-  ...Object.keys(KERNELS).map(kernelStage),
-  ...CHECKS.map(({ name }) => name),
-  ...filesOfTests(root, '.test.ts'),
-];
+export function wholeSuite(root: string): string[] {
+  const files = filesOfTests(root, '.test.ts');
+  return [
+    ...CHECKS.map(({ name }) => name),
+    ...files,
+    ...VARIANTS.flatMap((variant) => files.filter(variant.needs).map((file) => resultName(file, variant))),
+  ];
+}
 
 /** `part`: such as `2/6`. The parts of one count have each name exactly once. */
 export function partOf(names: readonly string[], part: string): string[] {

@@ -3,6 +3,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { appendFileSync, existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
+import { KERNEL_SUITES } from '../../../ops/lab/kernels/suites.ts';
 import { put } from '../../../ops/package/tree.ts';
 import { demandResults, readCandidate, testedList } from '../../../ops/release/gate.ts';
 import { ROOT } from '../../../ops/test/checks.ts';
@@ -10,6 +11,8 @@ import { readInputs } from '../../../ops/test/inputs.ts';
 import { partOf, runnerSettings, wholeSuite } from '../../../ops/test/suite.ts';
 import { temporaryDirectory } from '../events/given-log.ts';
 
+const GATEWAY = 'test/e2e/firewalls/gateway.test.ts';
+const VARIANTS = ['on Linux 5.10', 'on Linux 6.1', 'on Linux 6.12', 'with sanitizers'];
 const FILES = {
   'package.json': '{"version": "2.1.0"}',
   'CHANGELOG.md': '# Changelog\n\n## 2.1.0\n\n### Upgrade steps\n\n- None.\n\n## 2.0.0\n\n- Older.\n',
@@ -17,6 +20,7 @@ const FILES = {
   'test/unit/a.test.ts': '',
   'test/fuzz/b.test.ts': '',
   'test/e2e/package/arm64.long.test.ts': '',
+  [GATEWAY]: '',
 };
 const COMMIT = 'git add -A; git -c user.name=test -c user.email=test@example.com commit -qm change';
 const sh = (cwd, script) => execFileSync('sh', ['-ec', script], { cwd, encoding: 'utf8' }).trim();
@@ -41,7 +45,12 @@ t.test('the gate passes with every result, and lists them', async (t) => {
   const list = testedList(candidate, demandResults(root, passes(root)));
   t.match(list, `Arctic 2.1.0, commit ${sh(root, 'git rev-parse HEAD')}\n`);
   t.match(list, '\nlong tier: 2 passed, 2.0 min, 1.0 min of CPU\n');
-  for (const name of ['types', 'the sanitizers', 'Linux 5.10', 'Linux 6.12', ...Object.keys(FILES).slice(3)])
+  for (const label of VARIANTS) t.match(list, `\n${label}: 1 passed, 1.0 min`);
+  for (const name of [
+    'types',
+    ...VARIANTS.map((label) => `${GATEWAY} ${label}`),
+    ...Object.keys(FILES).slice(3),
+  ])
     t.match(list, `\n${name}\t60.0 s\ta host\n`);
 });
 
@@ -60,6 +69,26 @@ t.test('the gate refuses a missing, failed, stale or narrowed result', async (t)
   refuses(passes(root, { ...runnerSettings(true), TAP_GREP: '/one/' }), everything);
   appendFileSync(join(root, 'src/main.ts'), ' ');
   refuses(all, everything);
+});
+
+t.test("an edit of a test outdates its own variants, and not another test's", async (t) => {
+  const root = repository(t);
+  const outdatedBy = (file) => {
+    const before = passes(root);
+    appendFileSync(join(root, file), ' ');
+    return passes(root).flatMap(({ name, inputs }, at) =>
+      inputs !== before[at].inputs && name.startsWith('test/') ? name : [],
+    );
+  };
+  t.same(outdatedBy('test/unit/a.test.ts'), ['test/unit/a.test.ts']);
+  t.same(outdatedBy(GATEWAY), [GATEWAY, ...VARIANTS.map((label) => `${GATEWAY} ${label}`)]);
+});
+
+t.test('every file of the kernel suites exists', async (t) => {
+  t.same(
+    KERNEL_SUITES.filter((file) => !existsSync(join(ROOT, file))),
+    [],
+  );
 });
 
 t.test('a candidate is a clean commit with its changelog and its tag', async (t) => {

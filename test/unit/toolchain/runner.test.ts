@@ -10,7 +10,7 @@ import { runPool } from '../../../ops/test/pool.ts';
 import { openResults } from '../../../ops/test/results.ts';
 import { temporaryDirectory } from '../events/given-log.ts';
 
-const NAMES = ['test/a.test.ts', 'test/b.test.ts', 'test/unit/toolchain/c.test.ts', 'Linux 6.1'];
+const NAMES = ['test/a.test.ts', 'test/b.test.ts', 'test/unit/toolchain/c.test.ts', 'types'];
 
 function tree(t) {
   const root = temporaryDirectory(t);
