@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import type { AnyEvent } from '../../events/envelope.ts';
 import type { Examination } from '../../events/log/receive.ts';
 import { type ChainHead, linkFault } from '../../events/proof/chain.ts';
-import type { Signer } from '../../events/proof/ed25519.ts';
+import { isPublicKey, type Signer } from '../../events/proof/ed25519.ts';
 import type { HybridClock } from '../../events/time/hlc.ts';
 import type { Channel } from '../../src/gossip/machine/channel-contract.ts';
 import type { Agreement, MachineDeps } from '../../src/gossip/machine/core.ts';
@@ -23,7 +23,9 @@ const digest = (...parts: readonly Uint8Array[]): Uint8Array => {
 };
 
 export const lightSigner = (index: number): Signer => {
-  const publicKey = digest(Buffer.from(`light ${index}`)).subarray(0, 32);
+  let publicKey = digest(Buffer.from(`light ${index}`)).subarray(0, 32);
+  // A host relies on its own key being a point of the curve.
+  while (!isPublicKey(publicKey)) publicKey = digest(publicKey).subarray(0, 32);
   return { publicKey, sign: (message) => digest(publicKey, message) };
 };
 
