@@ -154,9 +154,11 @@ void Resumption::Review() {
       FollowTransport(flow);
     }
   }
+  std::set<std::string> missed;
   for (const auto& [id, peer] : directory_.peers()) {
     pool_.Beat(peer.get());
     for (auto& [number, path] : peer->paths) {
+      if (pool_.HasWaiting(&path) && peer->TcpPhase() != path::Phase::kUp) missed.insert(id);
       if (path.tcp->Hurried(thread_.now())) {
         lines_.Hurry(&path);
         entry_.Redirect(peer.get());
@@ -164,6 +166,25 @@ void Resumption::Review() {
       }
       if (Link* link = peer->roster->has_lost() ? pool_.AnyIdle(&path) : nullptr; link != nullptr && link->resumes()) {
         for (const uint64_t lost : peer->roster->TakeLost()) SendLost(link, lost);
+      }
+    }
+  }
+  if (!missed.empty()) WatchFallbacks(missed);
+}
+
+// This host's own line may be down. An idle fallback would show that only after the service had moved to it.
+void Resumption::WatchFallbacks(const std::set<std::string>& missed) {
+  const int64_t now = thread_.now();
+  for (const auto& [id, service] : directory_.entries()) {
+    if (missed.count(service->config->peer) == 0) continue;
+    for (const std::string& exit : service->config->standby) {
+      const Peer* fallback = directory_.PeerOf(exit);
+      const bool works = fallback->BestRank(now) == path::Rank::kWorks;
+      for (Path* path : fallback->configured_paths) {
+        if (works && path->standby) continue;
+        path->tcp->watched.Note(now);
+        path->tcp->moved.Note(now);
+        if (!works && !path->tcp->reached()) path->tcp->awaited.Note(now);
       }
     }
   }

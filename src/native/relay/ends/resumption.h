@@ -1,6 +1,8 @@
 // Brings suspended flows and new links together, also across threads, and ends the flows that have waited in vain.
 #pragma once
 
+#include <set>
+
 #include "entry.h"
 #include "exit.h"
 
@@ -38,6 +40,8 @@ class Resumption {
   void Route(const Roster::Place& place, FlowNews news);
   Flow* FindHere(const FlowNews& news);
   void CloseLinkOf(Flow* flow, const char* reason);
+  // `missed`: the exits that do not answer while flows wait for them.
+  void WatchFallbacks(const std::set<std::string>& missed);
   void ReviewWaiting(Flow* flow);
   void FollowTransport(Flow* flow);
   void SendLost(Link* link, uint64_t id);

@@ -19,6 +19,7 @@ class Pool {
   // The flow stops waiting.
   void Withdraw(Flow* flow);
   std::deque<Flow*> Waiting(Path* path) { return StockOf(path).waiting; }
+  bool HasWaiting(Path* path) { return !StockOf(path).waiting.empty(); }
   bool WasFullSince(Path* path, int64_t since) { return StockOf(path).ledger->full_at >= since; }
 
   void OnDialed(Link* link);
