@@ -151,6 +151,14 @@ function lackOf(
   return pathFault(lost.some(({ transport }) => transport === 'tcp') ? 'no_tcp' : 'no_udp');
 }
 
+/** The path works again, or one of its transports does. */
+function hasRecovered({ path, verdict, last }: Look): boolean {
+  if (!verdict || last === undefined) return false;
+  const isUpNow = ({ transport }: Report): boolean =>
+    path.reports.some((one) => one.transport === transport && isUp(one));
+  return last.state === 'down' || last.reports.filter(isDown).some(isUpNow);
+}
+
 export function track(
   before: readonly Tracked[],
   sight: Sight,
@@ -158,7 +166,7 @@ export function track(
 ): Tracked[] {
   const looks = looksOf(before, sight);
   const isReached = looks.some(({ verdict }) => verdict);
-  const returned = looks.filter(({ verdict, last }) => verdict && last?.state === 'down');
+  const returned = looks.filter(hasRecovered);
   const paths = looks.map((look): Tracked => {
     const { path, last } = look;
     const state = stateOf(look, looks);

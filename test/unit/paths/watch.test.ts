@@ -228,6 +228,34 @@ t.test("a standby's old failure blames no line after the far line has returned",
   t.strictSame(down(), ['lte0'], 'a new try has failed');
 });
 
+t.test("a standby's old lack of a protocol blames no line after the far line has it again", async (t) => {
+  for (const [lost, code] of [
+    ['tunnel', 'no_udp'],
+    ['tcp', 'no_tcp'],
+  ]) {
+    const { during, watch } = scene('1.8.0', {}, { uplinks: ['dsl', 'fibre'] });
+    const path = (own: number, theirs: number, phase: Phase, sentBytes = 0) =>
+      (['tcp', 'tunnel'] as const).map((transport) =>
+        report(own, transport === lost ? phase : 'up', own === 1, {
+          number: pathNumber(own, theirs),
+          transport,
+          sentBytes,
+          receivedBytes: 1,
+        }),
+      );
+    const faults = async (dsl: Phase, standby: Phase, sentBytes = 0) => {
+      await during(5_000, ...path(1, 1, dsl), ...path(1, 2, 'up'), ...path(2, 1, standby, sentBytes));
+      return watch
+        .uplinksOf('site')
+        .flatMap(({ name, reason_code }) => (reason_code ? `${name} ${reason_code}` : []));
+    };
+    await faults('up', 'up');
+    t.strictSame(await faults('down', 'down'), []);
+    t.strictSame(await faults('up', 'down'), [], 'the standby has not been tried again');
+    t.strictSame(await faults('up', 'down', 80), [`lte0 ${code}`], 'a new try has failed');
+  }
+});
+
 t.test('a line that only receives is no witness against the standby of a peer', async (t) => {
   const { during, watch } = scene(
     '1.7.0',
