@@ -39,7 +39,7 @@ export interface Tracked extends Path {
   readonly faultyAt: number | undefined;
   /** The ends that are at fault. They stay so until a path through them returns, even if the peer dies meanwhile. */
   readonly blamed: readonly Side[];
-  /** Monotonic: when such a path last returned. An earlier try is out of date, and the next one takes minutes on a standby. */
+  /** Monotonic: when such a path last returned, even from a gap. An earlier try is out of date, and the next one takes minutes on a standby. */
   readonly returnedAt: number | undefined;
 }
 
@@ -152,11 +152,11 @@ function lackOf(
 }
 
 /** The path works again, or one of its transports does. */
-function hasRecovered({ path, verdict, last }: Look): boolean {
+function hasRecovered({ path, verdict, last }: Look, hadFault: (report: Report) => boolean): boolean {
   if (!verdict || last === undefined) return false;
   const isUpNow = ({ transport }: Report): boolean =>
     path.reports.some((one) => one.transport === transport && isUp(one));
-  return last.state === 'down' || last.reports.filter(isDown).some(isUpNow);
+  return last.state === 'down' || last.reports.filter(hadFault).some(isUpNow);
 }
 
 export function track(
@@ -166,13 +166,16 @@ export function track(
 ): Tracked[] {
   const looks = looksOf(before, sight);
   const isReached = looks.some(({ verdict }) => verdict);
-  const returned = looks.filter(hasRecovered);
+  const returned = looks.filter((one) => hasRecovered(one, isDown));
+  // A short gap ends no blame, but it may have caused another path's last failure.
+  const steadied = looks.filter((one) => hasRecovered(one, ({ phase }) => isFailing(phase)));
   const paths = looks.map((look): Tracked => {
     const { path, last } = look;
     const state = stateOf(look, looks);
     const failed = path.reports.filter(isDown);
     const isBack = (side: Side): boolean => returned.some((one) => one.path[side] === path[side]);
-    const returnedAt = SIDES.some(isBack) ? time.monotonic : last?.returnedAt;
+    const sharesEnd = (one: Look): boolean => SIDES.some((side) => one.path[side] === path[side]);
+    const returnedAt = steadied.some(sharesEnd) ? time.monotonic : last?.returnedAt;
     const isOutdated = ({ triedAgo = 0 }: Report): boolean =>
       time.monotonic - triedAgo <= (returnedAt ?? -Infinity);
     const evidence = { ...sight, isReached, visit: sight.visitOf(path.number) };

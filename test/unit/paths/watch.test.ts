@@ -256,6 +256,24 @@ t.test("a standby's old lack of a protocol blames no line after the far line has
   }
 });
 
+t.test('a try of a standby proves nothing while the far line loses packets', async (t) => {
+  const { during, watch } = scene('1.8.0', {}, { uplinks: ['dsl'] });
+  const isBlamed = async (active: Phase, standby: Phase, sentBytes = 0) => {
+    await during(
+      3_000,
+      report(1, active, true, { number: pathNumber(1, 1) }),
+      report(2, standby, false, { number: pathNumber(2, 1), sentBytes }),
+    );
+    return watch.uplinksOf('site')[1]?.state === 'down';
+  };
+  await isBlamed('up', 'up');
+  await isBlamed('suspect', 'down');
+  t.notOk(await isBlamed('up', 'down'), 'the active path was in doubt too');
+  t.ok(await isBlamed('up', 'down', 80), 'a new try has failed');
+  await isBlamed('suspect', 'down', 80);
+  t.ok(await isBlamed('up', 'down', 80), 'a later gap does not end the alarm');
+});
+
 t.test('a line that only receives is no witness against the standby of a peer', async (t) => {
   const { during, watch } = scene(
     '1.7.0',
