@@ -3,6 +3,7 @@ import type { Answer } from '../../cli/answers.ts';
 import { alarmOf, claimOf, saidIn, whichPath } from './ask-present.ts';
 import type { Cluster, Service, Site, Span } from './contract.ts';
 import type { Effect } from './effects.ts';
+import { COUNT_END, READING } from './manual.ts';
 import { endsOf, HUB, servicesOf, workloadOf } from './plan.ts';
 import type { Episode, Past, Period, Said } from './record.ts';
 import { FOREVER, instant } from './spans.ts';
@@ -95,6 +96,18 @@ async function reportOf(cluster: Cluster, site: Site, since: number): Promise<Pa
   });
 }
 
+/** A period of counted traffic is closed only after a quiet time, and then ends at its last packet, which may lie within the life. */
+async function settledPeriods(cluster: Cluster, site: Site, service: string, life: Span): Promise<Period[]> {
+  const path = `/v1/history?of=${service}&since=${iso(life.from)}&limit=1000`;
+  for (;;) {
+    const isLate = cluster.now() >= life.until + COUNT_END + 2 * READING;
+    const { periods } = await call<History>(cluster, site, 'GET', path);
+    const found = periods.map((one) => ({ site, service, ...claimOf(one), ...spanOf(one.from, one.until) }));
+    if (isLate || !found.some(({ isCounted, until }) => isCounted && until === FOREVER)) return found;
+    await cluster.sleep(READING);
+  }
+}
+
 /** `depth`: the number of moments of each service about which the other questions are asked. */
 export async function askPast(
   cluster: Cluster,
@@ -116,8 +129,7 @@ export async function askPast(
       past.episodes.push({ site, alarm: alarmOf(one), times: one.times, ...spanOf(one.since, one.until) });
     past.events.push(...(await eventsAt(cluster, site, life.from)));
     for (const { name: service } of servicesOf(plan).filter((one) => endsOf(one).includes(site)))
-      for (const one of (await get<History>(`/v1/history?of=${service}&since=${since}&limit=1000`)).periods)
-        past.periods.push({ site, service, ...claimOf(one), ...spanOf(one.from, one.until) });
+      past.periods.push(...(await settledPeriods(cluster, site, service, life)));
     past.reported.push(...(await reportOf(cluster, site, life.from)));
     for (const { name, began, ending } of effects) {
       if (name !== `stopped ${site}` && name !== `killed ${site}`) continue;
