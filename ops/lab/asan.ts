@@ -114,6 +114,11 @@ function takeReports(directory: string): string {
 /** Waits for the write, because the next test blocks this process. */
 const print = (text: string) => new Promise((written) => process.stdout.write(`${text}\n`, written));
 
+const tests = process.argv.slice(2);
+if (tests.length === 0) {
+  console.error("no test file was given. To run the usual files, use 'npm test -- --sanitizers'.");
+  process.exit(2);
+}
 const scratch = mkdtempSync(join(tmpdir(), 'arctic-asan-'));
 const tree = join(scratch, basename(ROOT));
 const reports = join(scratch, 'reports');
@@ -127,7 +132,7 @@ try {
   chmodSync(scratch, 0o755);
   copyTree(tree);
   const node = sanitizedNode(join(scratch, 'node'), join(reports, 'report'));
-  for (const test of process.argv.slice(2)) {
+  for (const test of tests) {
     const name = `${test} with sanitizers`;
     await print(`# Subtest: ${name}`);
     const begun = Date.now();
