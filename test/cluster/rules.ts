@@ -9,8 +9,9 @@ import { STORY_RULES } from './story-rules.ts';
 import { TRAFFIC_RULES } from './traffic-rules.ts';
 import { VERDICT_RULES } from './verdict-rules.ts';
 
-const HUB_UPLINK = ['10.91.21.1', 'fd91:21::1'];
-/** An error has 214 to 254 bytes, and the rules are back within 2 s. */
+/** Its first uplink, and its LAN: IPv6 takes the address nearest to the destination if the route leads into a tunnel. */
+const HUB_ERROR_SOURCES = ['10.91.21.1', 'fd91:21::1', 'fd91:3::1'];
+/** An error has about 250 bytes, and the rules are back within 2 s. */
 const MAX_REFUSAL_BYTES = 10_000;
 
 /** behavior.md: the calls between two addresses count for one service, even if each end has its own. */
@@ -36,11 +37,11 @@ function wrongUsage(life: Case, usage: Usage): string[] {
   // The tunnel counts an intruder's packet before the kernel refuses it.
   const isIntruded = effects.some(({ name }) => name.startsWith('intruded'));
   const claimed = isIntruded ? [13, 2].flatMap((host) => addressesAt(plan, HUB, host)) : [];
-  // reject.md: a hub without its routing rules refuses the servers' replies, with ICMP errors from its first uplink.
+  // reject.md: a hub without its routing rules refuses the servers' replies, with ICMP errors of its own.
   const refuses =
     serviceNamed(plan, service).entry === HUB && effects.some(({ name }) => name === `tampered ${HUB}`);
   const isRefusal = (key: string) =>
-    refuses && HUB_UPLINK.includes(key) && (clients[key] ?? 0) < MAX_REFUSAL_BYTES;
+    refuses && HUB_ERROR_SOURCES.includes(key) && (clients[key] ?? 0) < MAX_REFUSAL_BYTES;
   // behavior.md: a killed agent loses its last measurements. Several exits share the traffic.
   const isWhole =
     !had('killed', 'disk full', 'clock off', 'clock far off') &&
