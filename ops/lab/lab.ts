@@ -9,7 +9,6 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, writeFileSync } from 'no
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import {
   type AgentOptions,
@@ -33,6 +32,7 @@ import {
 } from './namespaces.ts';
 import { type ExecOptions, type ExecResult, execIn, type LabProcess, spawnIn } from './process.ts';
 import { type HostPlan, type LabHost, type LinkPlan, planTopology, type TopologyPlan } from './topology.ts';
+import { until } from './until.ts';
 import { filterSources } from './uplinks.ts';
 
 export type { AgentOptions, LabAgent } from './agent.ts';
@@ -141,17 +141,7 @@ function freePrefix(): string {
   }
 }
 
-export async function until(
-  what: string,
-  limit: number,
-  probe: () => boolean | Promise<boolean>,
-): Promise<void> {
-  const deadline = Date.now() + limit;
-  while (!(await probe())) {
-    if (Date.now() > deadline) throw new Error(`${what}: not within ${limit} ms`);
-    await sleep(10);
-  }
-}
+export { until };
 
 function connects(path: string): Promise<boolean> {
   return new Promise((resolve) => {

@@ -1,8 +1,8 @@
 /** Programs inside a lab host. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { namespacePath } from './namespaces.ts';
+import { until } from './until.ts';
 
 export interface Ended {
   readonly code: number | null;
@@ -112,14 +112,10 @@ export function spawnIn(
 
   const output = (): string => readFileSync(log, 'utf8');
 
-  async function prints(pattern: RegExp): Promise<void> {
-    const deadline = Date.now() + 10_000;
-    while (!pattern.test(output())) {
-      if (Date.now() > deadline)
-        throw new Error(`${pattern} is not in the output, which ends with:\n${output().slice(-2_000)}`);
-      await sleep(20);
-    }
-  }
+  const prints = (pattern: RegExp): Promise<void> =>
+    until(`${pattern} in the output`, 10_000, () => pattern.test(output())).catch((error: Error) => {
+      throw new Error(`${error.message}. The output ends with:\n${output().slice(-2_000)}`);
+    });
 
   async function stop(grace = 10_000): Promise<Ended> {
     if (running()) child.kill('SIGTERM');
