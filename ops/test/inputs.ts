@@ -2,6 +2,7 @@
 import { hash } from 'node:crypto';
 import { lstatSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { join } from 'node:path';
+import { helperFinder, isHelper, isTest } from './helpers.ts';
 
 const GENERATED = /(^|\/)(\.git|\.lab|\.tap|build|coverage|dist|node_modules)$|\.(log|tsbuildinfo)$/;
 
@@ -34,23 +35,25 @@ function digestOf(file: string): string {
   return `${stats.mode & 0o100} ${hash('sha256', content)}`;
 }
 
-const isTest = (path: string): boolean => path.endsWith('.test.ts');
-
 /**
  * Reads the tree, and gives the digest for the name of a result. A test may start or read any file, so its inputs are the whole
- * tree except for the other tests. A check, and a test of the toolchain, reads those too.
+ * tree except for the other tests and their helpers. A check, and a test of the toolchain, reads those too.
  */
 export function readInputs(root: string, environment: NodeJS.ProcessEnv): (name: string) => string {
-  const digests = new Map(treeFiles(root).map((path) => [path, digestOf(join(root, path))]));
+  const tree = treeFiles(root);
+  const digests = new Map(tree.map((path) => [path, digestOf(join(root, path))]));
   const settings = Object.entries(environment)
     .filter(([name]) => isSetting(name))
     .sort();
-  const over = (files: readonly unknown[]): string => hash('sha256', JSON.stringify([settings, files]));
-  const [whole, shared] = [over([...digests]), over([...digests].filter(([path]) => !isTest(path)))];
+  const over = (files: readonly string[]): string =>
+    hash('sha256', JSON.stringify([settings, files.map((path) => [path, digests.get(path)])]));
+  const helpersOf = helperFinder(root, tree);
+  const withHelpers = (files: readonly string[]): string => over([...files, ...helpersOf(files)]);
+  const [whole, shared] = [over(tree), withHelpers(tree.filter((path) => !isTest(path) && !isHelper(path)))];
   return (name) => {
     const [file = ''] = name.split(' ');
     const own =
-      isTest(file) && !file.startsWith('test/unit/toolchain/') ? [shared, digests.get(file)] : whole;
+      isTest(file) && !file.startsWith('test/unit/toolchain/') ? [shared, withHelpers([file])] : whole;
     return hash('sha256', JSON.stringify([name, own]));
   };
 }

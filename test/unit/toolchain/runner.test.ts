@@ -16,7 +16,7 @@ function tree(t) {
   const root = temporaryDirectory(t);
   execFileSync('mkdir', ['-p', 'src', 'dist', 'test/unit/toolchain'], { cwd: root });
   for (const path of [...NAMES.slice(0, 3), 'test/helper.ts', 'src/main.ts', 'README.md'])
-    writeFileSync(join(root, path), path);
+    writeFileSync(join(root, path), path.endsWith('.test.ts') ? "import './helper.ts';" : path);
   return root;
 }
 
