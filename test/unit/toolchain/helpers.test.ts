@@ -25,7 +25,7 @@ const TREE = [
   ['test/c/served.ts', '', [A, B]],
   ['ops/bench.ts', "import '../test/c/benched.ts';", [A, B]],
   ['test/c/benched.ts', '', [A, B]],
-];
+] as const;
 
 t.test('an edit outdates the tests that can load the file, and no others', async (t) => {
   const root = temporaryDirectory(t);
@@ -58,7 +58,7 @@ t.test('every helper that the bundler loads in this tree is found', async (t) =>
   const loads = Object.entries(metafile.inputs)
     .filter(([file]) => file !== '<stdin>')
     .flatMap(([file, { imports }]) =>
-      imports.filter(({ path }) => isHelper(path)).map(({ path }) => [file, path]),
+      imports.filter(({ path }) => isHelper(path)).map(({ path }) => [file, path] as const),
     );
   t.ok(loads.length > 500);
   t.same(
