@@ -158,7 +158,7 @@ void Resumption::Review() {
   for (const auto& [id, peer] : directory_.peers()) {
     pool_.Beat(peer.get());
     for (auto& [number, path] : peer->paths) {
-      if (pool_.HasWaiting(&path) && peer->TcpPhase() != path::Phase::kUp) missed.insert(id);
+      if (IsMissed(&path)) missed.insert(id);
       if (path.tcp->Hurried(thread_.now())) {
         lines_.Hurry(&path);
         entry_.Redirect(peer.get());
@@ -170,6 +170,14 @@ void Resumption::Review() {
     }
   }
   if (!missed.empty()) WatchFallbacks(missed);
+}
+
+// A standby counts as up until it has been tried. The time limit keeps lasting PINGs off a metered line.
+bool Resumption::IsMissed(Path* path) {
+  const Peer* peer = path->peer;
+  const int64_t now = thread_.now();
+  if (peer->TcpPhase() != path::Phase::kUp) return pool_.HasWaiting(path);
+  return path->tcp->cut() && now - peer->worked_at < path::kDownUs && peer->BestRank(now) == path::Rank::kStandby;
 }
 
 // This host's own line may be down. An idle fallback would show that only after the service had moved to it.

@@ -40,7 +40,8 @@ class Resumption {
   void Route(const Roster::Place& place, FlowNews news);
   Flow* FindHere(const FlowNews& news);
   void CloseLinkOf(Flow* flow, const char* reason);
-  // `missed`: the exits that do not answer while flows wait for them.
+  bool IsMissed(Path* path);
+  // `missed`: the exits that may have lost all their paths.
   void WatchFallbacks(const std::set<std::string>& missed);
   void ReviewWaiting(Flow* flow);
   void FollowTransport(Flow* flow);
