@@ -49,8 +49,13 @@ export function createRecovery({ desired, relay, tunnels }: RecoveryDeps): Watch
 
   return (growth) => {
     const before = { coverage: coverage(desired(), growth), passed: passed(growth) };
+    let wasMoot = false;
     return {
-      isMoot: () => coverage(desired(), growth) < Math.max(1, before.coverage),
+      isMoot() {
+        // A route that returns does not bring its fault back.
+        wasMoot ||= coverage(desired(), growth) < Math.max(1, before.coverage);
+        return wasMoot;
+      },
       hasPassed: () => passed(growth) !== before.passed,
     };
   };

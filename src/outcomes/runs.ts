@@ -50,7 +50,9 @@ export function createRuns(clock: Pick<Clock, 'now' | 'monotonic'>): Runs {
         sample: growth.sample ?? before.sample,
         suspect: growth.suspect ?? before.suspect,
       };
-      runs.set(key, { run, grewAt: clock.monotonic(), remains: remains ?? known?.remains });
+      // Growth that is reported late must still stay long enough to be recorded.
+      const grewAt = Math.max(growth.last, clock.monotonic() - QUIET_MS / 2);
+      runs.set(key, { run, grewAt, remains: remains ?? known?.remains });
     },
     async review() {
       for (const [key, known] of runs) {

@@ -232,6 +232,34 @@ t.test('failed dials end with their route, also if it goes before they are repor
   }
 });
 
+t.test('failed dials end 10 s after the last one, also if their deleted route returns', async (t) => {
+  for (const goneMs of [1_000, 4_000, 7_000]) {
+    const { clock, desired, watchRecovery } = watch();
+    const flow = { source: '10.1.0.2', destination: '172.16.1.7', port: 443 };
+    const dials = { count: 3, firstAgoMs: 3_200, lastAgoMs: 3_000, flow, reason: '', isUnanswered: true };
+    const failures = [{ serviceId: SERVICE, side: 'entry', ...dials } as const];
+    const engine = { takeFailures: () => failures.splice(0), forgetFailedDials: () => {} };
+    const source = createFailedOutcomes({ clock, engine, watchRecovery });
+    desired.firewall = { ...firewall, classes: [] };
+    source.start();
+    await clock.advance(goneMs);
+    t.equal(source.deviations().length, 1);
+    desired.firewall = firewall;
+    await clock.advance(8_500 - goneMs);
+    t.strictSame(source.deviations(), [], 'in time');
+    await clock.advance(60_000);
+    t.strictSame(source.deviations(), [], 'for good');
+  }
+});
+
+t.test('growth that is reported very late is still shown', async (t) => {
+  const runs = createRuns({ now: () => 1_000_000, monotonic: () => 60_000 });
+  const counted = { service_id: SERVICE, side: 'entry', outcome: 'failed', count: 1 } as const;
+  runs.add({ ...counted, since: 1_000, last: 1_000, sample: null, suspect: null });
+  await runs.review();
+  t.equal(runs.deviations().length, 1);
+});
+
 t.test('a step of the wall clock moves a run as a whole', async (t) => {
   let now = 1_000_000;
   const runs = createRuns({ now: () => now, monotonic: () => 5_000 });
