@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto';
 import { lstatSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { helperFinder, isHelper, isTest } from './helpers.ts';
+import { helperFinder, isHelper, isTest } from './loaded-modules.ts';
 
 const GENERATED = /(^|\/)(\.git|\.lab|\.tap|build|coverage|dist|node_modules)$|\.(log|tsbuildinfo)$/;
 

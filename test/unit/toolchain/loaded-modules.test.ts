@@ -5,8 +5,8 @@ import { build } from 'esbuild';
 import t from 'tap';
 import { put } from '../../../ops/package/tree.ts';
 import { ROOT } from '../../../ops/test/checks.ts';
-import { helperFinder, isHelper } from '../../../ops/test/helpers.ts';
 import { readInputs, treeFiles } from '../../../ops/test/inputs.ts';
+import { helperFinder, isHelper } from '../../../ops/test/loaded-modules.ts';
 import { temporaryDirectory } from '../events/given-log.ts';
 
 const [A, B] = ['test/a/one.test.ts', 'test/b/two.test.ts'];
