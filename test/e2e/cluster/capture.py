@@ -2,10 +2,14 @@
 
 A packet is readable if it holds the mark of traffic.py, or if it is a SYN to one of the servers in the arguments.
 KIND is `syn`, `tcp` (a repeated SYN too), `udp` or `other`. Like packets are printed ten times a second at most.
+
+The guard lets a server answer a connection that arrived unencrypted. If the entry then blocks the client's ACKs, the server
+retransmits for minutes. Those bytes are printed only the first time.
 """
 import socket, sys, time
 
 MARK = b'READABLE'
+SYN_ACK = 0x12
 SERVERS = set(sys.argv[1:])
 ALL_PROTOCOLS, SOL_PACKET, PACKET_IGNORE_OUTGOING, SO_RCVBUFFORCE = 3, 263, 23, 33
 
@@ -13,7 +17,24 @@ tap = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(ALL_PROTOC
 tap.setsockopt(SOL_PACKET, PACKET_IGNORE_OUTGOING, 1)
 tap.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 32 << 20)
 print('ready', flush=True)
-printed, syns = {}, set()
+printed, syns, answered = {}, set(), {}
+
+
+def is_repeated_answer(ends, segment):
+    """`answered` has the next sequence number of each server whose SYN-ACK was readable."""
+    flow, sequence = (ends, segment[:4]), int.from_bytes(segment[4:8], 'big')
+    if segment[13] & SYN_ACK == SYN_ACK:
+        answered[flow] = sequence + 1
+        return False
+    if flow not in answered:
+        return False
+    end = sequence + len(segment) - (segment[12] >> 4) * 4
+    if (answered[flow] - end) % 2**32 < 2**31:
+        return True
+    answered[flow] = end
+    return False
+
+
 while True:
     packet, (_, ethertype, *_) = tap.recvfrom(65536)
     if ethertype == 0x0800:
@@ -21,6 +42,8 @@ while True:
     elif ethertype == 0x86dd:
         family, protocol, ends, body = socket.AF_INET6, packet[6], (packet[8:24], packet[24:40]), packet[40:]
     else:
+        continue
+    if protocol == 6 and len(body) >= 20 and is_repeated_answer(ends, body):
         continue
     at = body.find(MARK)
     is_syn = protocol == 6 and body[13:14] == b'\x02'
