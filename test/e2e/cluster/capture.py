@@ -21,18 +21,14 @@ printed, syns, answered = {}, set(), {}
 
 
 def is_repeated_answer(ends, segment):
-    """`answered` has the next sequence number of each server whose SYN-ACK was readable."""
-    flow, sequence = (ends, segment[:4]), int.from_bytes(segment[4:8], 'big')
+    """`answered` has the segments of each server whose SYN-ACK was readable. A carried connection may reuse the ports."""
+    flow, content = (ends, segment[:4]), (segment[4:8], segment[(segment[12] >> 4) * 4:])
     if segment[13] & SYN_ACK == SYN_ACK:
-        answered[flow] = sequence + 1
-        return False
-    if flow not in answered:
-        return False
-    end = sequence + len(segment) - (segment[12] >> 4) * 4
-    if (answered[flow] - end) % 2**32 < 2**31:
-        return True
-    answered[flow] = end
-    return False
+        answered[flow] = set()
+    seen = answered.get(flow, set())
+    is_repeated = content in seen
+    seen.add(content)
+    return is_repeated
 
 
 while True:
