@@ -33,7 +33,6 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: node ops/setup/prepare.mjs lint
       - run: npm run release -- --gather "--tag=$GITHUB_REF_NAME" --part=${{ matrix.part }}/${{ strategy.job-total }}
       - uses: actions/upload-artifact@v4
         with:

@@ -16,8 +16,12 @@ import { demandResults, readCandidate, testedList } from './gate.ts';
 function gather(part: string | undefined): number {
   const options = ['--all', '--continue', ...(part === undefined ? [] : [`--part=${part}`])];
   const env = withoutSettings(process.env);
+  const statusOf = (program: string, ...argv: string[]): number =>
+    spawnSync(program, argv, { cwd: ROOT, env, stdio: 'inherit' }).status ?? 1;
+  // Without the linters their check is skipped, and the gate accepts no skipped result.
   return (
-    spawnSync('npm', ['run', 'test:long', '--', ...options], { cwd: ROOT, env, stdio: 'inherit' }).status ?? 1
+    statusOf(process.execPath, 'ops/setup/prepare.mjs', 'lint') ||
+    statusOf('npm', 'run', 'test:long', '--', ...options)
   );
 }
 
