@@ -24,6 +24,8 @@ interface Activity {
 /** `carriers`, `kcp`, `lines` and `activity` have the keys of `pathKey`. Path 0 has no activity. */
 export interface RelayStats extends Omit<TproxyStats, 'paths'> {
   readonly activity?: Readonly<Record<string, Activity>>;
+  /** The keys of the paths that were in use within the last 5 s. */
+  readonly recent?: readonly string[];
 }
 
 export function endsOfKey(key: string): { readonly peerId: string; readonly number: number } {
@@ -55,7 +57,10 @@ const KCP_COUNTS = [
 const freshBits = (line: Line | undefined, way: keyof Line): number =>
   line?.[way]?.fresh ? line[way].rateBits : 0;
 
-export function statsByPeer({ activity = {}, ...relay }: RelayStats, config: TproxyConfig): TproxyStats {
+export function statsByPeer(
+  { activity = {}, recent = [], ...relay }: RelayStats,
+  config: TproxyConfig,
+): TproxyStats {
   if (Object.keys(activity).length === 0) return { ...relay, paths: [] };
   const [carriers, kcp, lines] = [{}, {}, {}] as [
     Record<string, Carrier>,
@@ -63,8 +68,9 @@ export function statsByPeer({ activity = {}, ...relay }: RelayStats, config: Tpr
     Record<string, Line>,
   ];
   const paths = config.peers.flatMap(({ peerId, paths = [] }) =>
-    paths.flatMap(({ number }) => reportsOn(peerId, number, { ...relay, activity }, config)),
+    paths.flatMap(({ number }) => reportsOn(peerId, number, { ...relay, activity, recent }, config)),
   );
+  const lately = new Set(recent);
   const keysOf = new Map<string, string[]>();
   for (const key of Object.keys({ ...relay.carriers, ...relay.lines })) {
     const { peerId } = endsOfKey(key);
@@ -94,11 +100,13 @@ export function statsByPeer({ activity = {}, ...relay }: RelayStats, config: Tpr
       );
       const up = current.map((key) => relay.carriers[key]).filter((one) => one?.phase === 'up');
       const apiLinks = links.reduce((sum, one) => sum + (one.apiLinks ?? 0), 0);
+      // A former path counts until the new ones have had time to be tried. They may still be down from an earlier outage.
+      const judged = [...current, ...known.filter((key) => lately.has(key))];
       carriers[peerId] = {
         ...sumsOf(links, LINK_COUNTS),
         calledBack: up.length > 0 ? up.every((one) => one?.calledBack) : links.some((one) => one.calledBack),
         ...(apiLinks > 0 && { apiLinks }),
-        phase: best(current.map((key) => relay.carriers[key]?.phase)),
+        phase: best(judged.map((key) => relay.carriers[key]?.phase)),
         path: { rttMs: 0, leastRttMs: 0, ...measured, ...bytes },
       };
     }

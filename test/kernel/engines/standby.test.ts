@@ -106,3 +106,24 @@ scene('it does not carry when a wrong declaration is taken back', async (t) => {
     seen.add((await reportOn(lab.entry, 1, 'tcp'))?.carries);
   t.same([...seen], [false]);
 });
+
+for (const dialsOut of [false, true])
+  scene(
+    `${dialsOut ? 'a calling' : 'an'} exit that moves to a path with old failures is not down at once`,
+    async (t) => {
+      const lab = await echoLab(t, 'tcp', true, dialsOut, true);
+      const isDown = async () => Object.values((await lab.entry.stats()).carriers)[0]?.phase === 'down';
+      const socket = await connected(lab);
+      await lineOf(lab).kill(1);
+      while (((await reportOn(lab.entry, 1, 'tcp'))?.failingFor ?? 0) < 12_000) {
+        await echo(socket);
+        await sleep(200);
+      }
+      const moved = performance.now();
+      await declare(lab, (paths) => paths.slice(1));
+      while (!(await isDown())) await sleep(20);
+      const ms = performance.now() - moved;
+      // 5 s, counted from the relay's last beat.
+      t.ok(ms >= 4_500, `down after ${ms.toFixed(0)} ms`);
+    },
+  );

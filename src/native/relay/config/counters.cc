@@ -201,9 +201,10 @@ Json Counters::Stats(int64_t now_us) const {
     }
     services.Set(id, {{"entry", entry}, {"exit", exit}});
   }
-  Json activity = Json::Object();
+  Json activity = Json::Object(), recent = Json::Array();
   for (const auto& [id, counters] : peers_) {
     carriers.Set(id, CarrierStats(*counters));
+    if (counters->in_use != 0 && now_us - counters->in_use < path::kDownUs) recent.Push(id);
     if (id.find('/') != std::string::npos) activity.Set(id, PathActivity(*counters, now_us));
   }
   for (const auto& [id, counters] : lines_) kcp.Set(id, KcpStats(*counters, peers_.at(id)->kcp.phase()));
@@ -223,7 +224,8 @@ Json Counters::Stats(int64_t now_us) const {
           {"carriers", carriers},
           {"kcp", kcp},
           {"lines", lines},
-          {"activity", activity}};
+          {"activity", activity},
+          {"recent", recent}};
 }
 
 }  // namespace arctic::relay

@@ -80,6 +80,8 @@ struct PathCounters {
   path::PortChoice port;
   // The peer's last new session, or its return from an outage of all paths. Earlier failures say nothing about the present.
   Latest renewed;
+  // The last beat at which new flows could take this path.
+  Latest in_use;
   // These count only beside other paths.
   std::atomic<uint64_t> received{0};
   std::atomic<bool> carries{false};

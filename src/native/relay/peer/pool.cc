@@ -173,6 +173,7 @@ void Pool::Beat(Peer* peer) {
     // A dial or call may be lost without a word, and takes as long to time out as a new flow waits.
     if (!StockOf(&path).waiting.empty()) Await(&path);
     if (!thread_.first() || !peer->wanted || (!path.configured && peer->configured)) continue;
+    if (path.configured) path.counters->in_use.Note(now);
     if (!peer->configured || peer->current == nullptr) path.tcp->OnFailed(now, now, path::Cause::kSilent);
     if (path.counters->idle > 0) path.tcp->OnIdleLinks(now);
     path.tcp->rivalled = peer->HasOtherUp(&path);
