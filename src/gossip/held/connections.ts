@@ -26,6 +26,7 @@ import {
   secure,
   sendConnect,
   WAKE,
+  wasClosed,
 } from './sockets.ts';
 import { createSpares, type Spares } from './spares.ts';
 
@@ -237,10 +238,13 @@ export function createHeldConnections(
     connector: (direct) => (target, callback) => {
       const held = parseHeldHost(target.hostname);
       if (held === undefined) return direct(target, callback);
-      open(held.peer, held.through).then(
-        (socket) => callback(null, socket),
-        (error: Error) => callback(error, null),
-      );
+      // A site that leaves its standby closes the connections on it, also one that was just taken. No request has left yet.
+      open(held.peer, held.through)
+        .catch((error: Error) => (wasClosed(error) ? open(held.peer, held.through) : Promise.reject(error)))
+        .then(
+          (socket) => callback(null, socket),
+          (error: Error) => callback(error, null),
+        );
     },
     close() {
       closed = true;

@@ -11,7 +11,12 @@ const HEADER = 'arctic-sealed';
 export const WAKE = Buffer.of(1);
 
 /** The code tells HTTP clients that no request has left. */
-export const noWay = (reason: string): Error => Object.assign(new Error(reason), { code: 'EHOSTUNREACH' });
+export const noWay = (reason: string, options?: ErrorOptions): Error =>
+  Object.assign(new Error(reason, options), { code: 'EHOSTUNREACH' });
+
+/** Whether `secure` failed because the other end closed the connection. */
+export const wasClosed = ({ cause }: Error): boolean =>
+  cause instanceof Error && 'code' in cause && (cause.code === 'ECONNRESET' || cause.code === 'EPIPE');
 
 export const sealedOf = ({ headers }: IncomingMessage): Buffer =>
   Buffer.from(String(headers[HEADER] ?? ''), 'base64');
@@ -61,8 +66,10 @@ export function awaitWake(socket: Socket, done: (woken: boolean) => void): void 
 export function secure(socket: Socket, certificate: string): Promise<Socket> {
   return new Promise((resolve, reject) => {
     const secured = connectTls({ socket, rejectUnauthorized: false });
-    const failed = (): void => reject(noWay('its TLS handshake failed'));
-    secured.on('error', failed).once('close', failed);
+    secured.on('error', (cause: NodeJS.ErrnoException) =>
+      reject(noWay(`its TLS handshake failed (${cause.code ?? cause.message})`, { cause })),
+    );
+    secured.once('close', () => reject(noWay('its TLS handshake failed')));
     secured.once('secureConnect', () => {
       if (secured.getPeerX509Certificate()?.fingerprint256 === certificate) return resolve(secured);
       reject(noWay('its certificate is not the one that it announced'));

@@ -78,7 +78,7 @@ async function star(t: Test) {
     rows.set(id, row);
     const get = async (endpoint: string) =>
       (await request(endpoint, { dispatcher, reset: true })).body.text();
-    return { id, sessions, held, port, url, row, get };
+    return { id, sessions, held, server, port, url, row, get };
   }
 
   const [hub, east, west] = [await host('hub'), await host('east'), await host('west')];
@@ -208,4 +208,25 @@ t.test('a request that waits on a dead spare takes one of the next generation', 
   east.held.park(hub.id, hub.url, SECOND, () => {});
   t.equal(await answer, 'east held');
   t.equal(await rest, '');
+});
+
+t.test('a spare that the site closes during the TLS handshake is replaced once', async (t) => {
+  const { hub, east, west, park } = await star(t);
+  let cuts = 0;
+  west.held.serveWith((socket) => {
+    void park();
+    if (cuts-- > 0) socket.once('data', () => socket.destroy());
+    else west.server.emit('connection', socket);
+  });
+  void park();
+  while (hub.held.generationOf(west.id) === undefined) await new Promise(setImmediate);
+  for (const get of [
+    () => hub.get(heldEndpoint(west.id, FIRST)),
+    () => east.get(splicedEndpoint(west.id, hub.id)),
+  ]) {
+    cuts = 1;
+    t.equal(await get(), 'west held');
+    cuts = 2;
+    await t.rejects(get(), { code: 'EHOSTUNREACH', message: 'its TLS handshake failed (ECONNRESET)' });
+  }
 });
