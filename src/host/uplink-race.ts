@@ -12,6 +12,7 @@ export interface Contender {
 }
 
 interface Connection {
+  readonly bytesWritten: number;
   destroy(): unknown;
   once(event: 'close', listener: () => void): unknown;
 }
@@ -29,6 +30,8 @@ const STRUCK_AFTER_MS = 3_500;
 const SHORT_DELAY_FOR_MS = 5_000;
 /** While a standby has connections, the active uplinks are tried so often, ms. */
 const LEAVE_EVERY_MS = 20_000;
+/** Once an active uplink delivers, a request on a standby has so long to finish, ms. */
+const DRAIN_MS = 10_000;
 /** An uplink with so many strikes comes behind the standbys. A lost request is one strike, and a foreign answer is all of them. */
 const STRIKES = 2;
 /** The strikes towards a host are forgotten so long after the last one, ms. */
@@ -50,6 +53,9 @@ interface Binding extends Contender {
   readonly host: string;
   readonly address: string;
   readonly isPooled: boolean;
+  /** The bytes that were sent before the last judged answer. A connection that has sent no more since then is idle. */
+  answered?: number;
+  isDraining?: boolean;
 }
 
 export interface UplinkRaceDeps {
@@ -189,13 +195,27 @@ export function createUplinkRace<C extends Connection>({ clock, contenders, deto
     });
   }
 
+  /** Gossip repeats a request that was cut off, but a forwarded change cannot be repeated. */
+  function drainStandbys(destination: Destination<C>): void {
+    for (const connection of [...destination.open]) {
+      const binding = bindings.get(connection);
+      if (!binding?.standby) continue;
+      const end = (): void => close(destination, (other) => other === binding);
+      if (binding.isPooled || binding.answered === connection.bytesWritten) end();
+      else if (!binding.isDraining) {
+        binding.isDraining = true;
+        after(DRAIN_MS, end);
+      }
+    }
+  }
+
   function delivered({ host, mark, standby }: Binding): void {
     favourite = mark;
     const destination = destinations.get(host);
     if (destination === undefined) return;
     // An uplink that delivers after its strikes shows that the peer was at fault.
     if (destination.strikes.has(mark)) destination.strikes.clear();
-    if (!standby) close(destination, (binding) => binding.standby);
+    if (!standby) drainStandbys(destination);
     forgetIfIdle(host, destination);
   }
 
@@ -258,6 +278,7 @@ export function createUplinkRace<C extends Connection>({ clock, contenders, deto
     judge(connection: C, delivery: Delivery): boolean {
       const binding = bindings.get(connection);
       if (binding === undefined) return false;
+      binding.answered = connection.bytesWritten;
       const wasStruck = (destinations.get(binding.host)?.strikes.get(binding.mark) ?? 0) >= STRIKES;
       if (delivery === 'peer') delivered(binding);
       else strike(binding, delivery === 'foreign' ? STRIKES : 1);

@@ -238,7 +238,7 @@ export function createHeldConnections(
     connector: (direct) => (target, callback) => {
       const held = parseHeldHost(target.hostname);
       if (held === undefined) return direct(target, callback);
-      // A site that leaves its standby closes the connections on it, also one that was just taken. No request has left yet.
+      // A host that leaves its standby closes the idle connections on it, and a new splice is idle until TLS starts. No request has left yet.
       open(held.peer, held.through)
         .catch((error: Error) => (wasClosed(error) ? open(held.peer, held.through) : Promise.reject(error)))
         .then(

@@ -70,6 +70,7 @@ t.test('paths', async (t) => {
 class Connection extends EventEmitter {
   isOpen = true;
   mark = 0;
+  bytesWritten = 0;
   destroy(): void {
     this.isOpen = false;
     this.emit('close');
@@ -91,8 +92,8 @@ function raceOn(trips: number[]) {
       clock.after(trips[mark - 1] ?? 0, () => resolve(Object.assign(new Connection(), { mark })));
       clock.after(5_000, () => reject(new Error('timeout')));
     });
-  async function dial(): Promise<Connection | undefined> {
-    const dialed = race.open('peer', '192.0.2.1', open, true).catch(() => undefined);
+  async function dial(isPooled = true): Promise<Connection | undefined> {
+    const dialed = race.open('peer', '192.0.2.1', open, isPooled).catch(() => undefined);
     await clock.advance(7_000);
     return dialed;
   }
@@ -142,6 +143,24 @@ t.test('a standby serves while nothing else works, and is left within a minute',
   await clock.advance(30_000);
   t.equal(connection?.isOpen, false);
   t.equal((await dial())?.mark, 2);
+});
+
+t.test('a request on a standby may finish when an active uplink delivers', async (t) => {
+  const trips = [Infinity, Infinity, 50];
+  const { dial, clock, race, request } = raceOn(trips);
+  const [spare, taken, forwarded] = [await dial(false), await dial(false), await dial(false)];
+  if (!spare || !taken || !forwarded) throw new Error('the standby did not connect');
+  race.judge(spare, 'peer');
+  race.judge(taken, 'peer');
+  taken.bytesWritten += 1;
+  const open = () => [spare, taken, forwarded].map(({ isOpen }) => isOpen);
+  trips[0] = 30;
+  await request();
+  t.same(open(), [false, true, true]);
+  await request();
+  t.same(open(), [false, true, true]);
+  await clock.advance(3_000);
+  t.same(open(), [false, false, false], 'a stream does not stay on the standby');
 });
 
 t.test('a dead active uplink delays neither the further dials over a standby, nor a refusal', async (t) => {
