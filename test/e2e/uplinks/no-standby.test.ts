@@ -14,6 +14,8 @@ const STANDBY = 'entry/wan1';
 const PORTS = { tcp: 9100, kcp: 9101 };
 const DOWNLOAD_BYTES_A_SECOND = 200_000;
 const WATCHED_MS = 4_000;
+const MOST_BYTES = DOWNLOAD_BYTES_A_SECOND / 10;
+const API_PORT = 8080;
 const EXIT_ADDRESS = '10.91.3.1';
 /** The entry accepts a connection to a destination that has worked before, and then resets it. */
 const CONNECT = `
@@ -88,12 +90,26 @@ t.test('no payload takes the standby, and open connections wait', { timeout: 300
   });
   for (const port of Object.values(PORTS))
     t.match((await lab.exec('client', ['python3', '-Sc', CONNECT, server, String(port)])).stdout, /^ECONN/);
-  // Gossip's move to the standby costs about 13 kB, once.
   await site.forwards();
-  const before = metered();
-  await sleep(WATCHED_MS);
-  t.comment(`standby: ${metered() - before} bytes at rest, ${metered() - atCut} since the cut`);
-  t.ok(metered() - before < DOWNLOAD_BYTES_A_SECOND / 10, 'the standby has only probes and gossip');
+  // Gossip's move to the standby costs about 13 kB, once and at no fixed time. So the ports that can carry payload have their own counter.
+  await lab.exec('core', [
+    'nft',
+    `table inet data { counter both {}; chain watch { type filter hook forward priority -500; tcp sport ${API_PORT} return; tcp dport ${API_PORT} return; iifname ${provider} counter name both; oifname ${provider} counter name both; }; }`,
+  ]);
+  const totals: number[] = [];
+  while (totals.length < 3) {
+    const before = metered();
+    await sleep(WATCHED_MS);
+    totals.push(metered() - before);
+    const { stdout } = await lab.exec('core', ['nft', 'reset counter inet data both']);
+    const bytes = Number(/bytes (\d+)/.exec(stdout)?.[1]);
+    t.ok(bytes > 0 && bytes < MOST_BYTES, `beside gossip, the standby has only probes: ${bytes} bytes`);
+  }
+  t.comment(`standby: ${metered() - atCut} bytes since the cut`);
+  t.ok(
+    totals.filter((bytes) => bytes >= MOST_BYTES).length <= 1,
+    `the standby has only probes and gossip: ${totals.join(', ')} bytes`,
+  );
   t.same(answers(), stalled, 'no client has had a reply');
   const status = await arctic('status');
   t.comment(status);
