@@ -23,6 +23,7 @@ const SLOW = [
   'kernel/engines/resume-storm',
   'kernel/engines/simulated',
   'kernel/engines/standby',
+  'kernel/engines/starved-path',
   'kernel/engines/stops',
   'kernel/engines/threads',
   'kernel/engines/wrong-answers',

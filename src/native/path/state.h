@@ -217,6 +217,12 @@ class Tcp : private Transport {
     fault_at_ = now;
     OnFailingFor(now - failing_since_);
   }
+  // New flows have waited since then, while another path has idle links. A lost dial or call would fail only when their time is
+  // up, too. This is no fault yet, and the next link ends it.
+  void OnStarved(int64_t now, int64_t since, int64_t rtt_us) {
+    const std::lock_guard lock(mutex_);
+    if (now - std::max<int64_t>(since, made_at_) >= kAloneUs + 3 * rtt_us) OnSilence();
+  }
   // Idle links stand. They count once one has answered, and no dial has failed for long.
   void OnIdleLinks(int64_t now) {
     if (!reached() && proven_ > fault_at_ && now - fault_at_ >= kForgottenUs) OnReached();

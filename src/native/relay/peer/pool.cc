@@ -50,6 +50,7 @@ void Pool::Publish(Stock& stock) {
 void Pool::Lease(Path* path, Flow* flow) {
   Stock& stock = StockOf(path);
   if (stock.idle.empty() || !stock.waiting.empty()) {
+    if (stock.waiting.empty()) stock.waiting_since = thread_.now();
     flow->waits_for = path;
     path->rest->Wake(thread_.now());
     // Resuming counts as a move, but a flow that has only resumed must not overtake those that still wait.
@@ -170,8 +171,7 @@ void Pool::NoteFailed(Stock& stock, size_t count, bool full, int64_t begun_at, p
 void Pool::Beat(Peer* peer) {
   const int64_t now = thread_.now();
   for (auto& [number, path] : peer->paths) {
-    // A dial or call may be lost without a word, and takes as long to time out as a new flow waits.
-    if (!StockOf(&path).waiting.empty()) Await(&path);
+    if (const Stock& stock = StockOf(&path); !stock.waiting.empty()) ReviewQueue(stock);
     if (!thread_.first() || !peer->wanted || (!path.configured && peer->configured)) continue;
     if (path.configured) path.counters->in_use.Note(now);
     if (!peer->configured || peer->current == nullptr) path.tcp->OnFailed(now, now, path::Cause::kSilent);
@@ -182,6 +182,19 @@ void Pool::Beat(Peer* peer) {
   if (!thread_.first() || !peer->wanted) return;
   const path::Phase phase = peer->TcpPhase();
   if (std::exchange(peer->told_tcp, phase) != phase) thread_.Emit("phase", {{"peer", peer->id}, {"state", NameOf(phase)}});
+}
+
+// A dial or call may be lost without a word, and takes as long to time out as a new flow waits.
+void Pool::ReviewQueue(const Stock& stock) {
+  Path* path = stock.path;
+  Await(path);
+  // Load is no reason to use a standby.
+  if (stock.ledger->full_at >= stock.waiting_since || path->counters->leased >= thread_.limits().most_links) return;
+  const std::vector<Path*>& all = path->peer->configured_paths;
+  const auto has_link = [path](const Path* other) { return other != path && other->counters->idle > 0; };
+  const auto is_new = [](const Flow* flow) { return !flow->suspended(); };
+  if (std::any_of(all.begin(), all.end(), has_link) && std::any_of(stock.waiting.begin(), stock.waiting.end(), is_new))
+    path->tcp->OnStarved(thread_.now(), stock.waiting_since, static_cast<int64_t>(path->counters->rtt_us));
 }
 
 // A standby rests unless it carries flows, or may have to.

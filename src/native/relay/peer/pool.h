@@ -64,6 +64,8 @@ class Pool {
     // The link that was used last is at the end.
     std::deque<Link*> idle;
     std::deque<Flow*> waiting;
+    // Since when the queue has not been empty.
+    int64_t waiting_since = 0;
     Timer backoff;
     int64_t backoff_at = 0;
     bool changed = false;
@@ -80,6 +82,7 @@ class Pool {
   void BackOff(Stock& stock);
   // `full`: either host has no room.
   void NoteFailed(Stock& stock, size_t count, bool full, int64_t begun_at, path::Cause cause);
+  void ReviewQueue(const Stock& stock);
   void ReviewStandbys(Peer* peer);
   bool Exchange(Stock& stock);
   bool Send(Stock& stock, Place place, size_t to);
