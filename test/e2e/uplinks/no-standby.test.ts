@@ -14,7 +14,7 @@ const STANDBY = 'entry/wan1';
 const PORTS = { tcp: 9100, kcp: 9101 };
 const DOWNLOAD_BYTES_A_SECOND = 200_000;
 const WATCHED_MS = 4_000;
-const MOST_BYTES = DOWNLOAD_BYTES_A_SECOND / 10;
+const MAX_BYTES = DOWNLOAD_BYTES_A_SECOND / 10;
 const API_PORT = 8080;
 const EXIT_ADDRESS = '10.91.3.1';
 /** The entry accepts a connection to a destination that has worked before, and then resets it. */
@@ -91,7 +91,7 @@ t.test('no payload takes the standby, and open connections wait', { timeout: 300
   for (const port of Object.values(PORTS))
     t.match((await lab.exec('client', ['python3', '-Sc', CONNECT, server, String(port)])).stdout, /^ECONN/);
   await site.forwards();
-  // Gossip's move to the standby costs about 13 kB, once and at no fixed time. So the ports that can carry payload have their own counter.
+  // Gossip's move to the standby costs about 13 kB, once. The data ports are judged from now on, and the whole line in the last window.
   await lab.exec('core', [
     'nft',
     `table inet data { counter both {}; chain watch { type filter hook forward priority -500; tcp sport ${API_PORT} return; tcp dport ${API_PORT} return; iifname ${provider} counter name both; oifname ${provider} counter name both; }; }`,
@@ -103,11 +103,11 @@ t.test('no payload takes the standby, and open connections wait', { timeout: 300
     totals.push(metered() - before);
     const { stdout } = await lab.exec('core', ['nft', 'reset counter inet data both']);
     const bytes = Number(/bytes (\d+)/.exec(stdout)?.[1]);
-    t.ok(bytes > 0 && bytes < MOST_BYTES, `beside gossip, the standby has only probes: ${bytes} bytes`);
+    t.ok(bytes > 0 && bytes < MAX_BYTES, `beside gossip, the standby has only probes: ${bytes} bytes`);
   }
   t.comment(`standby: ${metered() - atCut} bytes since the cut`);
   t.ok(
-    totals.filter((bytes) => bytes >= MOST_BYTES).length <= 1,
+    Number(totals.at(-1)) < MAX_BYTES,
     `the standby has only probes and gossip: ${totals.join(', ')} bytes`,
   );
   t.same(answers(), stalled, 'no client has had a reply');
