@@ -301,6 +301,8 @@ function ofHost(model: Model, host: Site): Alarms {
   const misled = plus(had(...plan.sites.map((site) => `misled ${site}` as const)).may, manual.IDLE_PATH);
   return {
     'agent.crashed': maybe(had(`killed ${host}`, `rebuilt ${host}`).may),
+    // On a new host, the wizard starts the agent before it joins.
+    'not-bootstrapped': maybe(common(had(`replaced ${host}`).may, had(`killed ${host}`).may)),
     'drift.found': maybe(model.tampered(host)),
     drift: maybe(model.tampered(host)),
     'changes-refused': maybe(rebuilt, forked, full, skewed, asking, aheadOfHub),

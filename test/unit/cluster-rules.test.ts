@@ -2,7 +2,10 @@
 import { readFileSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
 import t from 'tap';
+import { alarmsOf } from '../cluster/alarms.ts';
+import type { Effect, EffectName } from '../cluster/effects.ts';
 import { sharesOfLies } from '../cluster/lies.ts';
+import { modelOf } from '../cluster/model.ts';
 import type { Life } from '../cluster/record.ts';
 import { judge } from '../cluster/rules.ts';
 import { STEPS } from '../cluster/steps.ts';
@@ -70,6 +73,17 @@ t.test('missing evidence and wrong answers break a rule', async (t) => {
     },
   };
   for (const [rule, changed] of Object.entries(changes)) t.ok(broken(changed).includes(rule), rule);
+});
+
+t.test('only a new host may lack a cluster, and only until its setup ends', async (t) => {
+  const effect = (name: EffectName, until: number) => ({ name, from: 0, began: 0, ending: until, until });
+  const restored = [effect('killed dr', 40_000), effect('rebuilt dr', 50_000)];
+  const replaced = [...restored, effect('replaced dr', 50_000)];
+  const allowed = (effects: Effect[], site: string) =>
+    alarmsOf(modelOf(life.plan, effects), site)['not-bootstrapped']?.may;
+  t.strictSame(allowed(replaced, 'dr'), [{ from: 0, until: 40_001 }]);
+  t.strictSame(allowed(replaced, 'hq'), []);
+  t.strictSame(allowed(restored, 'dr'), []);
 });
 
 t.test('a start that ends too early breaks a rule', async (t) =>
