@@ -4,6 +4,7 @@
  */
 import type { Server } from 'node:http';
 import type { Socket } from 'node:net';
+import { Server as TlsServer } from 'node:tls';
 import type { Clock } from '../../../events/clock.ts';
 import { networkOf } from '../../identity/network.ts';
 
@@ -22,6 +23,10 @@ const LIMITS = {
   openBytes: 64 * 1_048_576,
 };
 const TICK_MS = 100;
+/** Strangers are stalling the event loop if it has had no tick for so long, and they have sent so much meanwhile. */
+const STALL = { ms: 500, bytes: 262_144 } as const;
+/** The overhead of a TLS 1.3 record, which may hold a single byte. */
+const RECORD_BYTES = 22;
 /** A network that has stopped is served again after this time at the latest. */
 const MAX_PENALTY_MS = 30_000;
 /** Longer than the pause between two heartbeats, and than that between two dials of a held peer. */
@@ -56,6 +61,7 @@ export function limitStrangers(
   const vouched = new Map<string, number>();
   const burstSpanMs = limits.burstMs / limits.share;
   let cancelTick: (() => void) | undefined;
+  let sinceTick = { from: 0, bytes: 0, hasShed: false };
   let reportedAt = Number.NEGATIVE_INFINITY;
 
   const isVouched = (network: string): boolean => (vouched.get(network) ?? 0) > clock.monotonic();
@@ -66,7 +72,12 @@ export function limitStrangers(
     const now = clock.monotonic();
     const at = Math.max(now, settledAt.get(network) ?? 0) + costMs / limits.share;
     settledAt.set(network, Math.min(at, now + burstSpanMs + MAX_PENALTY_MS));
-    cancelTick ??= clock.after(TICK_MS, tick);
+    cancelTick ??= scheduleTick();
+  }
+
+  function scheduleTick(): () => void {
+    sinceTick = { from: clock.monotonic(), bytes: 0, hasShed: false };
+    return clock.after(TICK_MS, tick);
   }
 
   function meter(socket: Socket): void {
@@ -99,7 +110,23 @@ export function limitStrangers(
       held -= bytes;
     }
     for (const [network, at] of settledAt) if (at <= clock.monotonic()) settledAt.delete(network);
-    cancelTick = open.size + settledAt.size > 0 ? clock.after(TICK_MS, tick) : undefined;
+    cancelTick = open.size + settledAt.size > 0 ? scheduleTick() : undefined;
+  }
+
+  /**
+   * Node reads up to 2 MiB from every ready socket before it runs a timer, so the tick alone can come minutes late. The network that
+   * has spent most loses its connections first. If the stall goes on, all do, because any of them may have data waiting.
+   */
+  function noteRead(bytes: number): void {
+    sinceTick.bytes += bytes + RECORD_BYTES;
+    if (sinceTick.bytes < STALL.bytes || clock.monotonic() - sinceTick.from < STALL.ms) return;
+    const suspects = [...open].filter(([, { network }]) => !isVouched(network));
+    for (const [socket] of suspects) meter(socket);
+    const debtOf = (network: string): number => settledAt.get(network) ?? 0;
+    const most = Math.max(...suspects.map(([, { network }]) => debtOf(network)));
+    for (const [socket, { network }] of suspects)
+      if (sinceTick.hasShed || debtOf(network) === most) refuse(socket, network);
+    sinceTick = { ...sinceTick, bytes: 0, hasShed: true };
   }
 
   server.on('connection', (socket: Socket) => {
@@ -111,6 +138,13 @@ export function limitStrangers(
     socket.once('close', () => {
       meter(socket);
       open.delete(socket);
+    });
+  });
+  server.on(server instanceof TlsServer ? 'secureConnection' : 'connection', (socket: Socket) => {
+    const network = networkBehind(socket);
+    if (isExempt(socket) || isVouched(network)) return;
+    socket.on('data', ({ length }: Buffer) => {
+      if (!socket.destroyed && !isVouched(network)) noteRead(length);
     });
   });
   server.prependListener('request', ({ socket }) => {

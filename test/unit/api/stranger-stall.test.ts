@@ -1,0 +1,83 @@
+/** A flood ends even if it keeps the event loop from running timers. */
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { createServer as createTlsServer } from 'node:https';
+import { type AddressInfo, connect, type Socket } from 'node:net';
+import { setImmediate as turn } from 'node:timers/promises';
+import { connect as connectTls } from 'node:tls';
+import t, { type Test } from 'tap';
+import { sharePort } from '../../../src/api/http/plain-http.ts';
+import { limitStrangers } from '../../../src/api/limits/strangers.ts';
+
+const HEAD = 'POST / HTTP/1.1\r\nhost: x\r\ntransfer-encoding: chunked\r\n\r\n';
+const PIECES = '1\r\na\r\n'.repeat(10_000);
+const SENDERS = 40;
+const PSK = Buffer.alloc(32, 1);
+const TLS = { ciphers: 'PSK', maxVersion: 'TLSv1.2', checkServerIdentity: () => undefined } as const;
+
+/** Only reading takes time here, and no timer ever runs. */
+async function stalledServer(t: Test, mode: string, msPerByte = 0.001) {
+  const accepted: Socket[] = [];
+  const read = () => accepted.reduce((sum, { bytesRead }) => sum + bytesRead, 0);
+  const clock = { now: () => 0, monotonic: () => read() * msPerByte, after: () => () => {} };
+  const server = mode === 'plain' ? createServer() : createTlsServer({ ...TLS, pskCallback: () => PSK });
+  if (mode !== 'plain') sharePort(server, clock, 1_000);
+  server.on('request', (_, response) => response.end());
+  server.keepAliveTimeout = 0;
+  const { vouch } = limitStrangers(server, { clock, warn() {}, isExempt: () => false });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  t.teardown(() => server.close().closeAllConnections());
+  const { port } = server.address() as AddressInfo;
+
+  /** The server has answered, and discards the rest of the body. */
+  async function open(host: number) {
+    const socket = connect({ port, host: '127.0.0.1', localAddress: `127.0.0.${host}` });
+    const pskCallback = () => ({ psk: PSK, identity: 'x' });
+    const client = mode === 'TLS' ? connectTls({ ...TLS, socket, pskCallback }) : socket;
+    client.on('error', () => {}).write(HEAD);
+    const [[end]] = await Promise.all([once(server, 'connection'), once(client, 'data')]);
+    accepted.push(end);
+    return { client, end: end as Socket };
+  }
+
+  /** Returns the number of connections that the server has closed. */
+  async function flood(hostOf: (index: number) => number): Promise<number> {
+    const all: Awaited<ReturnType<typeof open>>[] = [];
+    for (let index = 0; index < SENDERS; index += 1) all.push(await open(hostOf(index)));
+    for (const { client } of all) client.write(PIECES);
+    while (!all.every(({ end }) => end.destroyed || end.bytesRead > PIECES.length)) await turn();
+    return all.filter(({ end }) => end.destroyed).length;
+  }
+  return { open, flood, read, vouch };
+}
+
+for (const mode of ['plain', 'TLS', 'plain on a port with TLS']) {
+  t.test(`${mode}: one network loses only its own connections`, async (t) => {
+    const { open, flood, read } = await stalledServer(t, mode);
+    const other = await open(3);
+    t.equal(await flood(() => 2), SENDERS);
+    t.ok(read() < 600_000, `${read()} bytes were read`);
+    t.notOk(other.end.destroyed);
+  });
+
+  t.test(`${mode}: many networks are stopped too, and a member stays`, async (t) => {
+    const { open, flood, read, vouch } = await stalledServer(t, mode);
+    const member = await open(3);
+    vouch(member.end);
+    t.equal(await flood((index) => 10 + index), SENDERS);
+    t.ok(read() < 1_000_000, `${read()} bytes were read`);
+    t.notOk(member.end.destroyed);
+  });
+}
+
+t.test('bytes that are read quickly are no stall', async (t) => {
+  const { flood } = await stalledServer(t, 'plain', 0.0001);
+  t.equal(await flood(() => 2), 0);
+});
+
+t.test("a member's bytes close no connection", async (t) => {
+  const { open, flood, vouch } = await stalledServer(t, 'plain');
+  const other = await open(3);
+  vouch({ remoteAddress: '127.0.0.2' });
+  t.same([await flood(() => 2), other.end.destroyed], [0, false]);
+});
