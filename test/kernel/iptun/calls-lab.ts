@@ -175,7 +175,8 @@ export async function makeCallsLab(t: Test, shape: Shape) {
 
   return {
     gateways,
-    send: (end: End, kind: 'call' | 'poll' | 'tcp' = 'call') => tell(`send ${end} ${kind}`),
+    send: (end: End, kind: 'call' | 'poll' | 'tcp' = 'call', name = '') =>
+      tell(`send ${end} ${kind} ${name}`),
     connect: (end: End) => tell(`connect ${end}`),
     answerPolls: () => tell('answer'),
     look: () => tell('look'),

@@ -1,7 +1,8 @@
 """Both ends of some flows, and a capture of the line between them. Each line of input is a command, and gets a line of JSON.
 
 usage: calls.py CLIENT_NETNS SERVER_NETNS EXIT_NETNS LINE_NETNS
-send END KIND   that end sends one packet in each flow of the kind: `call` (opened by the client), `poll` (by the server) or `tcp`
+send END KIND   that end sends one packet in each flow of the kind: `call` (opened by the client), `poll` (by the server) or `tcp`.
+                A third word selects the flows of that name
 answer          the client's host answers the polls that have arrived since the last look
 connect END     that end opens a TCP connection
 look            gives the packets that arrived, and those that were readable on the line, since the last look
@@ -81,7 +82,7 @@ for line in sys.stdin:
     verb, *words = line.split()
     if verb == 'connect': connect(*words)
     for end in ends if verb == 'send' else ():
-        if [end.side, end.kind] == words: end.send()
+        if [end.side, end.kind, *end.name.split()][:len(words)] == words: end.send()
     for end in ends if verb == 'answer' else ():
         if end.side == 'client' and f'server poll {end.name}' in arrived and end.kind == 'poll': end.send()
     settle()

@@ -182,7 +182,12 @@ t.test('a call counts for its own service when a restarted entry hears the serve
   t.strictSame(await exchangeUntil(lab, 'call', CALL_PACKETS, 0), 'right');
   await lab.kill('entry');
   await lab.start('entry');
-  for (let packet = 0; packet < 10; packet += 1) await lab.send('server');
+  // Only these flows' ports show which end is the server. The entry may hear any packet of a burst first.
+  const heard = new Set<string>();
+  for (const until = performance.now() + DEADLINE_MS; heard.size < 2 && performance.now() < until; )
+    for (const one of (await lab.send('server', 'call', 'udp')).arrived) heard.add(one);
+  t.strictSame([...heard].sort(), ['server call udp ipv4', 'server call udp ipv6']);
+  await lab.send('server');
   t.strictSame(await exchangeUntil(lab, 'call', CALL_PACKETS, 0), 'right');
   const counted = (await lab.payload('entry')).map(([service, , , , , client]) => `${service} ${client}`);
   t.strictSame(counted.sort(), ['svc_entry 10.71.1.2', 'svc_entry fd71:1::2', 'svc_entry null']);
