@@ -27,6 +27,8 @@ const TICK_MS = 100;
 const STALL = { ms: 500, bytes: 262_144 } as const;
 /** The overhead of a TLS 1.3 record, which may hold a single byte. */
 const RECORD_BYTES = 22;
+/** What a new TLS secret counts for in a stall. A TLS 1.3 handshake derives five. */
+const SECRET_BYTES = COST.connection / 5 / COST.byte;
 /** A network that has stopped is served again after this time at the latest. */
 const MAX_PENALTY_MS = 30_000;
 /** Longer than the pause between two heartbeats, and than that between two dials of a held peer. */
@@ -67,6 +69,12 @@ export function limitStrangers(
   const isVouched = (network: string): boolean => (vouched.get(network) ?? 0) > clock.monotonic();
   const isSpent = (network: string): boolean =>
     (settledAt.get(network) ?? 0) > clock.monotonic() + burstSpanMs;
+
+  /** Takes a TCP socket, or the TLS socket on top of one. */
+  function isStranger(socket: Socket & { readonly _parent?: Socket | null }): boolean {
+    const one = open.get(socket._parent ?? socket);
+    return one !== undefined && !isVouched(one.network);
+  }
 
   function charge(network: string, costMs: number): void {
     const now = clock.monotonic();
@@ -114,11 +122,12 @@ export function limitStrangers(
   }
 
   /**
-   * Node reads up to 2 MiB from every ready socket before it runs a timer, so the tick alone can come minutes late. The network that
+   * Node reads up to 2 MiB from every ready socket before it runs a timer, so the tick alone can come far too late. The network that
    * has spent most loses its connections first. If the stall goes on, all do, because any of them may have data waiting.
    */
-  function noteRead(bytes: number): void {
-    sinceTick.bytes += bytes + RECORD_BYTES;
+  function noteWork(sender: Socket, bytes: number): void {
+    if (!isStranger(sender)) return;
+    sinceTick.bytes += bytes;
     if (sinceTick.bytes < STALL.bytes || clock.monotonic() - sinceTick.from < STALL.ms) return;
     const suspects = [...open].filter(([, { network }]) => !isVouched(network));
     for (const [socket] of suspects) meter(socket);
@@ -141,12 +150,11 @@ export function limitStrangers(
     });
   });
   server.on(server instanceof TlsServer ? 'secureConnection' : 'connection', (socket: Socket) => {
-    const network = networkBehind(socket);
-    if (isExempt(socket) || isVouched(network)) return;
-    socket.on('data', ({ length }: Buffer) => {
-      if (!socket.destroyed && !isVouched(network)) noteRead(length);
-    });
+    if (isStranger(socket))
+      socket.on('data', ({ length }: Buffer) => noteWork(socket, length + RECORD_BYTES));
   });
+  // Handshakes and key updates deliver no data, and Node reports them nowhere else. The secret is not read or kept.
+  server.on('keylog', (_secret: unknown, socket: Socket) => noteWork(socket, SECRET_BYTES));
   server.prependListener('request', ({ socket }) => {
     const network = networkBehind(socket);
     if (settledAt.has(network) && !isVouched(network)) charge(network, COST.request);

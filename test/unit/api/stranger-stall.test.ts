@@ -1,26 +1,29 @@
 /** A flood ends even if it keeps the event loop from running timers. */
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import { type AddressInfo, connect, type Socket } from 'node:net';
+import { Duplex } from 'node:stream';
 import { setImmediate as turn } from 'node:timers/promises';
 import { connect as connectTls } from 'node:tls';
 import t, { type Test } from 'tap';
 import { sharePort } from '../../../src/api/http/plain-http.ts';
 import { limitStrangers } from '../../../src/api/limits/strangers.ts';
+import { keyUpdates, SUITE } from './key-updates.ts';
 
 const HEAD = 'POST / HTTP/1.1\r\nhost: x\r\ntransfer-encoding: chunked\r\n\r\n';
 const PIECES = '1\r\na\r\n'.repeat(10_000);
 const SENDERS = 40;
-const PSK = Buffer.alloc(32, 1);
-const TLS = { ciphers: 'PSK', maxVersion: 'TLSv1.2', checkServerIdentity: () => undefined } as const;
+const [cert, key] = ['crt', 'key'].map((kind) => readFileSync(`${import.meta.dirname}/tls/test.${kind}`));
+const TLS = { ciphers: SUITE, rejectUnauthorized: false };
 
 /** Only reading takes time here, and no timer ever runs. */
 async function stalledServer(t: Test, mode: string, msPerByte = 0.001) {
   const accepted: Socket[] = [];
   const read = () => accepted.reduce((sum, { bytesRead }) => sum + bytesRead, 0);
   const clock = { now: () => 0, monotonic: () => read() * msPerByte, after: () => () => {} };
-  const server = mode === 'plain' ? createServer() : createTlsServer({ ...TLS, pskCallback: () => PSK });
+  const server = mode === 'plain' ? createServer() : createTlsServer({ cert, key });
   if (mode !== 'plain') sharePort(server, clock, 1_000);
   server.on('request', (_, response) => response.end());
   server.keepAliveTimeout = 0;
@@ -29,15 +32,24 @@ async function stalledServer(t: Test, mode: string, msPerByte = 0.001) {
   t.teardown(() => server.close().closeAllConnections());
   const { port } = server.address() as AddressInfo;
 
+  async function dial(host: number) {
+    const socket = connect({ port, host: '127.0.0.1', localAddress: `127.0.0.${host}` }).on(
+      'error',
+      () => {},
+    );
+    t.teardown(() => socket.destroy());
+    const [end] = await once(server, 'connection');
+    accepted.push(end);
+    return { socket, end: end as Socket };
+  }
+
   /** The server has answered, and discards the rest of the body. */
   async function open(host: number) {
-    const socket = connect({ port, host: '127.0.0.1', localAddress: `127.0.0.${host}` });
-    const pskCallback = () => ({ psk: PSK, identity: 'x' });
-    const client = mode === 'TLS' ? connectTls({ ...TLS, socket, pskCallback }) : socket;
+    const { socket, end } = await dial(host);
+    const client = mode === 'TLS' ? connectTls({ ...TLS, socket }) : socket;
     client.on('error', () => {}).write(HEAD);
-    const [[end]] = await Promise.all([once(server, 'connection'), once(client, 'data')]);
-    accepted.push(end);
-    return { client, end: end as Socket };
+    await once(client, 'data');
+    return { client, end };
   }
 
   /** Returns the number of connections that the server has closed. */
@@ -48,7 +60,7 @@ async function stalledServer(t: Test, mode: string, msPerByte = 0.001) {
     while (!all.every(({ end }) => end.destroyed || end.bytesRead > PIECES.length)) await turn();
     return all.filter(({ end }) => end.destroyed).length;
   }
-  return { open, flood, read, vouch };
+  return { server, dial, open, flood, read, vouch };
 }
 
 for (const mode of ['plain', 'TLS', 'plain on a port with TLS']) {
@@ -69,6 +81,39 @@ for (const mode of ['plain', 'TLS', 'plain on a port with TLS']) {
     t.notOk(member.end.destroyed);
   });
 }
+
+t.test('TLS hellos that arrive together are stopped', async (t) => {
+  const hello = await new Promise<Buffer>((write) =>
+    connectTls({ ...TLS, socket: new Duplex({ read() {}, write }) }),
+  );
+  const { dial } = await stalledServer(t, 'TLS', 5 / hello.length);
+  const all: Awaited<ReturnType<typeof dial>>[] = [];
+  for (let index = 0; index < 400; index += 1) all.push(await dial(10 + (index % 8)));
+  for (const { socket } of all) socket.write(hello.subarray(0, 1));
+  while (!all.every(({ end }) => end.bytesRead > 0)) await turn();
+  for (const { socket } of all) socket.resume().write(hello.subarray(1));
+  while (!all.every(({ socket }) => socket.destroyed || socket.bytesRead > 0)) await turn();
+  const answered = all.filter(({ socket }) => socket.bytesRead > 0).length;
+  t.ok(answered > 50 && answered < 200, `${answered} of 400 were answered`);
+});
+
+for (const isMember of [false, true])
+  t.test(`TLS key updates of ${isMember ? 'a member go on' : 'a stranger are stopped'}`, async (t) => {
+    const { server, dial, vouch } = await stalledServer(t, 'TLS', 0.01);
+    const { socket, end } = await dial(2);
+    let secret = '';
+    connectTls({ ...TLS, socket: Duplex.from({ readable: socket, writable: socket }) })
+      .on('error', () => {})
+      .on('keylog', (line) => {
+        secret ||= /^CLIENT_TRAFFIC_SECRET_0 \w+ (\w+)/.exec(String(line))?.[1] ?? '';
+      });
+    await once(server, 'secureConnection');
+    if (isMember) vouch(end);
+    const updates = keyUpdates(Buffer.from(secret, 'hex'), 8_000);
+    socket.write(updates);
+    while (!end.destroyed && end.bytesRead < updates.length) await turn();
+    t.equal(end.bytesRead >= updates.length, isMember, `${end.bytesRead} bytes were read`);
+  });
 
 t.test('bytes that are read quickly are no stall', async (t) => {
   const { flood } = await stalledServer(t, 'plain', 0.0001);
