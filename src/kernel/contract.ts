@@ -515,7 +515,7 @@ export interface Kernel {
   start(): Promise<void>;
   /** Closes every socket and stops every poll; leaves rules and interfaces as they are. */
   stop(): Promise<void>;
-  /** Probes once, without lasting effect. */
+  /** Probes without lasting effect, and nftables only once. */
   features(): Promise<KernelFeatures>;
   /** The tables of iptables-legacy, and the packet queues that programs serve (undefined if the kernel does not tell). */
   otherFilters(): Promise<{

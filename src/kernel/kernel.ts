@@ -36,6 +36,8 @@ export function createKernel(options: KernelOptions = {}): Kernel {
   const listeners = new Set<(notice: KernelNotice) => void>();
   let services: { readonly nft: NftService; readonly rt: RtnetlinkService } | undefined;
   let watch: Watch | undefined;
+  /** Each of its ten rehearsals waits for the kernel, and holds up every commit meanwhile. */
+  let probed: Awaited<ReturnType<NftService['probe']>> | undefined;
 
   let stopPolling = (): void => undefined;
 
@@ -178,7 +180,7 @@ export function createKernel(options: KernelOptions = {}): Kernel {
 
     features: async (): Promise<KernelFeatures> => {
       const { nft: tables, rt: links } = running();
-      const probed = await tables.probe();
+      probed ??= await tables.probe();
       loadBbr(addon);
       const controls = (await sysctl.read('net.ipv4.tcp_available_congestion_control')) ?? '';
       return {

@@ -148,6 +148,18 @@ t.test("only Arctic's ports count, for the peers that have the address", async (
   t.strictSame([await counts.take([]), await nft('list tables'), state.warnings], [null, '', []]);
 });
 
+t.test('the first bytes to the first peer count, although the kernel is slow to probe', async (t) => {
+  const { kernel, place, state, counts, echo, sent, nft, ipv4 } = await scene(t);
+  state.places = [];
+  await counts.follow();
+  kernel.features = () => new Promise(() => {});
+  state.places = [place];
+  void counts.follow();
+  await eventually('the table', async () => (await nft('list tables')).includes('arctic_lines'));
+  await echo('entry', ipv4, THEIRS);
+  t.strictSame(await sent(), [['b', 1]]);
+});
+
 t.test('the counts follow the ports of the peers and the uplinks, and lose nothing', async (t) => {
   const { place, state, counts, echo, sent, ipv4 } = await scene(t);
   state.devices = [];

@@ -68,9 +68,8 @@ const configurationOf = ({ chains, sets }: NftTable) => [
 export function createLineCounts(options: LineCountsOptions, deps: LineCountsDeps) {
   const { clock, kernel, logger } = deps;
   const { nft } = kernel;
-  let table:
-    | { held: NftTable; inputs: string; owned: boolean; grow: Growth; growDevices: Growth }
-    | undefined;
+  let table: { held: NftTable; inputs: string; grow: Growth; growDevices: Growth } | undefined;
+  let owned: boolean | undefined;
   /** The generation of nftables at the last comparison. */
   let checkedAt: number | undefined;
   let owners: Owners = new Map();
@@ -109,9 +108,11 @@ export function createLineCounts(options: LineCountsOptions, deps: LineCountsDep
   }
 
   async function follow(): Promise<void> {
-    if (table?.owned === false && !(await isIntact(table.held))) [table, hasGap] = [undefined, true];
+    if (table !== undefined && !owned && !(await isIntact(table.held))) [table, hasGap] = [undefined, true];
     const now = clock.monotonic();
     if (last !== undefined || (failure !== undefined && now - failure.at < RETRY_MS)) return;
+    // Before the first peer, whose links carry megabytes as soon as it has joined.
+    owned ??= options.firewallOwner && (await kernel.features()).nftOwner;
     owners = ownersOf(deps.places(), owners, now);
     const peers = [...owners.values()].map(({ address, ports }) => ({ address, ports }));
     const devices = deps.devices();
@@ -124,12 +125,10 @@ export function createLineCounts(options: LineCountsOptions, deps: LineCountsDep
       if (changes.length > 0) await nft.changeTable(wanted, changes);
       Object.assign(table, { held: wanted, inputs });
     } else if (owners.size > 0) {
-      const owned = options.firewallOwner && (await kernel.features()).nftOwner;
       await nft.replaceTable({ ...wanted, owned });
       table = {
         held: wanted,
         inputs,
-        owned,
         grow: createGrowth((hex) => deps.mtuTo(textOfAddress(hex) ?? '') ?? USUAL_MTU),
         growDevices: createGrowth(() => USUAL_MTU),
       };
