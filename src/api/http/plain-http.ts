@@ -5,10 +5,9 @@ import { TLSSocket } from 'node:tls';
 import type { Clock } from '../../../events/clock.ts';
 import { ArcticError } from '../../../events/errors.ts';
 import { HOP_HEADER } from '../auth/hop.ts';
+import { hasWholeHello, MAX_HELLO_BYTES, TLS_HANDSHAKE } from './client-hello.ts';
 import { errorBody } from './error-answers.ts';
 
-/** The content type of a TLS connection's first record (RFC 8446 5.1). No HTTP method begins with it. */
-const TLS_HANDSHAKE = 22;
 const PUBLIC_PATHS = new Set(['/livez', '/readyz', '/v1/cluster/identity']);
 const SECRET_HEADERS = ['authorization', 'x-arctic-recovery'];
 
@@ -22,6 +21,9 @@ export interface SharedPort {
 /**
  * Lets a new HTTPS server take plain connections too, told apart by their first byte. Both kinds reach the same HTTP parser,
  * so the server's limits hold for both.
+ *
+ * Node has no event for the signature that answers a TLS 1.2 hello. So TLS starts only once the hello is whole, right after the
+ * server's event `clientHello`, whose listeners may close the socket.
  */
 export function sharePort(server: Server, clock: Pick<Clock, 'after'>, firstByteMs: number): SharedPort {
   const startTls = server.listeners('connection');
@@ -39,12 +41,18 @@ export function sharePort(server: Server, clock: Pick<Clock, 'after'>, firstByte
       open.delete(socket);
       silent.delete(socket);
     });
-    socket.once('data', (first: Buffer) => {
-      cancel();
+    let first = Buffer.alloc(0);
+    socket.on('data', function begin(more: Buffer) {
       silent.delete(socket);
-      socket.pause().unshift(first);
-      if (first[0] === TLS_HANDSHAKE) {
-        for (const listener of startTls) listener.call(server, socket);
+      first = Buffer.concat([first, more]);
+      const isTls = first[0] === TLS_HANDSHAKE;
+      if (isTls && !hasWholeHello(first)) return first.length > MAX_HELLO_BYTES ? drop() : undefined;
+      cancel();
+      socket.off('data', begin).pause().unshift(first);
+      first = Buffer.alloc(0);
+      if (isTls) {
+        server.emit('clientHello', socket);
+        if (!socket.destroyed) for (const listener of startTls) listener.call(server, socket);
       } else {
         server.emit('secureConnection', socket);
         socket.resume();

@@ -1,4 +1,5 @@
 /** The API's TLS options, for the first certificate and for each renewed one. */
+import { constants } from 'node:crypto';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
 
 /**
@@ -20,5 +21,7 @@ function isAvailable(ecdhCurve: string): boolean {
 export const tlsOptionsOf = (pair: SecureContextOptions): SecureContextOptions => ({
   ...pair,
   minVersion: 'TLSv1.2',
+  // A second hello would cost a signature that no limit counts.
+  secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
   ecdhCurve: GROUPS.filter(isAvailable).join(':'),
 });

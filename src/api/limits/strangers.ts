@@ -27,7 +27,7 @@ const TICK_MS = 100;
 const STALL = { ms: 500, bytes: 262_144 } as const;
 /** The overhead of a TLS 1.3 record, which may hold a single byte. */
 const RECORD_BYTES = 22;
-/** What a new TLS secret counts for in a stall. A TLS 1.3 handshake derives five. */
+/** What a TLS hello or a new secret counts for in a stall. A TLS 1.3 handshake derives five secrets. */
 const SECRET_BYTES = COST.connection / 5 / COST.byte;
 /** A network that has stopped is served again after this time at the latest. */
 const MAX_PENALTY_MS = 30_000;
@@ -155,6 +155,8 @@ export function limitStrangers(
   });
   // Handshakes and key updates deliver no data, and Node reports them nowhere else. The secret is not read or kept.
   server.on('keylog', (_secret: unknown, socket: Socket) => noteWork(socket, SECRET_BYTES));
+  // From `sharePort`. TLS 1.2 signs before it has any secret.
+  server.on('clientHello', (socket: Socket) => noteWork(socket, SECRET_BYTES));
   server.prependListener('request', ({ socket }) => {
     const network = networkBehind(socket);
     if (settledAt.has(network) && !isVouched(network)) charge(network, COST.request);

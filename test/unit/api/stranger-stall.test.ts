@@ -6,14 +6,16 @@ import { createServer as createTlsServer } from 'node:https';
 import { type AddressInfo, connect, type Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { setImmediate as turn } from 'node:timers/promises';
-import { connect as connectTls } from 'node:tls';
+import { connect as connectTls, type SecureVersion } from 'node:tls';
 import t, { type Test } from 'tap';
 import { sharePort } from '../../../src/api/http/plain-http.ts';
+import { tlsOptionsOf } from '../../../src/api/http/tls-options.ts';
 import { limitStrangers } from '../../../src/api/limits/strangers.ts';
 import { keyUpdates, SUITE } from './key-updates.ts';
 
 const HEAD = 'POST / HTTP/1.1\r\nhost: x\r\ntransfer-encoding: chunked\r\n\r\n';
 const PIECES = '1\r\na\r\n'.repeat(10_000);
+const ALERT_BYTES = 7;
 const SENDERS = 40;
 const [cert, key] = ['crt', 'key'].map((kind) => readFileSync(`${import.meta.dirname}/tls/test.${kind}`));
 const TLS = { ciphers: SUITE, rejectUnauthorized: false };
@@ -22,8 +24,12 @@ const TLS = { ciphers: SUITE, rejectUnauthorized: false };
 async function stalledServer(t: Test, mode: string, msPerByte = 0.001) {
   const accepted: Socket[] = [];
   const read = () => accepted.reduce((sum, { bytesRead }) => sum + bytesRead, 0);
-  const clock = { now: () => 0, monotonic: () => read() * msPerByte, after: () => () => {} };
-  const server = mode === 'plain' ? createServer() : createTlsServer({ cert, key });
+  let untimed = 0;
+  const restartClock = () => {
+    untimed = read();
+  };
+  const clock = { now: () => 0, monotonic: () => (read() - untimed) * msPerByte, after: () => () => {} };
+  const server = mode === 'plain' ? createServer() : createTlsServer(tlsOptionsOf({ cert, key }));
   if (mode !== 'plain') sharePort(server, clock, 1_000);
   server.on('request', (_, response) => response.end());
   server.keepAliveTimeout = 0;
@@ -60,7 +66,7 @@ async function stalledServer(t: Test, mode: string, msPerByte = 0.001) {
     while (!all.every(({ end }) => end.destroyed || end.bytesRead > PIECES.length)) await turn();
     return all.filter(({ end }) => end.destroyed).length;
   }
-  return { server, dial, open, flood, read, vouch };
+  return { server, dial, open, flood, read, restartClock, vouch };
 }
 
 for (const mode of ['plain', 'TLS', 'plain on a port with TLS']) {
@@ -82,19 +88,57 @@ for (const mode of ['plain', 'TLS', 'plain on a port with TLS']) {
   });
 }
 
-t.test('TLS hellos that arrive together are stopped', async (t) => {
-  const hello = await new Promise<Buffer>((write) =>
-    connectTls({ ...TLS, socket: new Duplex({ read() {}, write }) }),
-  );
-  const { dial } = await stalledServer(t, 'TLS', 5 / hello.length);
-  const all: Awaited<ReturnType<typeof dial>>[] = [];
-  for (let index = 0; index < 400; index += 1) all.push(await dial(10 + (index % 8)));
-  for (const { socket } of all) socket.write(hello.subarray(0, 1));
-  while (!all.every(({ end }) => end.bytesRead > 0)) await turn();
-  for (const { socket } of all) socket.resume().write(hello.subarray(1));
-  while (!all.every(({ socket }) => socket.destroyed || socket.bytesRead > 0)) await turn();
-  const answered = all.filter(({ socket }) => socket.bytesRead > 0).length;
-  t.ok(answered > 50 && answered < 200, `${answered} of 400 were answered`);
+const helloOf = (maxVersion: SecureVersion) =>
+  new Promise<Buffer>((write) => connectTls({ maxVersion, socket: new Duplex({ read() {}, write }) }));
+
+function inRecords(hello: Buffer, size: number): Buffer {
+  const parts: Buffer[] = [];
+  for (let at = 5; at < hello.length; at += size) {
+    const part = hello.subarray(at, at + size);
+    parts.push(Buffer.of(22, 3, 1, part.length >> 8, part.length), part);
+  }
+  return Buffer.concat(parts);
+}
+
+for (const [version, size, count, most] of [
+  ['TLSv1.3', 16_384, 400, 200],
+  ['TLSv1.2', 16_384, 800, 600],
+  ['TLSv1.2', 3, 800, 600],
+] as const)
+  t.test(`${version} hellos in records of ${size} bytes that end together are stopped`, async (t) => {
+    const hello = inRecords(await helloOf(version), size);
+    const { dial, restartClock } = await stalledServer(t, 'TLS', 5);
+    const all: Awaited<ReturnType<typeof dial>>[] = [];
+    for (let index = 0; index < count; index += 1) all.push(await dial(10 + (index % 8)));
+    for (const { socket } of all) socket.write(hello.subarray(0, -1));
+    while (!all.every(({ end }) => end.bytesRead === hello.length - 1)) await turn();
+    restartClock();
+    for (const { socket } of all) socket.resume().write(hello.subarray(-1));
+    while (!all.every(({ socket }) => socket.destroyed || socket.bytesRead > 0)) await turn();
+    const answered = all.filter(({ socket }) => socket.bytesRead > ALERT_BYTES).length;
+    t.ok(answered > 50 && answered < most, `${answered} of ${count} were answered`);
+  });
+
+t.test('a hello without an end is not kept', async (t) => {
+  const { dial } = await stalledServer(t, 'TLS');
+  for (const endless of [
+    Buffer.alloc(20_000, Buffer.of(22, 3, 1, 0, 0)),
+    inRecords(Buffer.alloc(20_000, 1), 1_000),
+  ]) {
+    const { socket, end } = await dial(2);
+    socket.write(endless);
+    while (!end.destroyed && end.bytesRead < endless.length) await turn();
+    t.ok(end.destroyed);
+  }
+});
+
+t.test('TLS 1.2 works, but a second hello gets no signature', async (t) => {
+  const { socket } = await (await stalledServer(t, 'TLS')).dial(2);
+  const client = connectTls({ rejectUnauthorized: false, maxVersion: 'TLSv1.2', socket });
+  client.write(HEAD);
+  t.match(String(await once(client, 'data')), /^HTTP\/1.1 200/);
+  const outcome = await new Promise((end) => client.on('error', end).renegotiate({}, end));
+  t.match(outcome, { code: 'ERR_SSL_NO_RENEGOTIATION' });
 });
 
 for (const isMember of [false, true])
