@@ -138,6 +138,19 @@ export async function witness(t: Test, { seed, link, transport, killed, waits }:
     return figures;
   }
 
+  /** Tells a wrong count from bytes that the line, the tunnel or the kernel has dropped. */
+  async function losses(): Promise<string> {
+    const ofHosts = HOSTS.map(async (host, at) => {
+      const metrics = await callerOf({ ...member(at), agent: agentOf(host) })('GET', '/metrics');
+      const { stdout } = await lab.exec(host, ['nstat', '-as', '*Errors', '*Discards', '*NoPorts']);
+      return [
+        `${host}: line ${JSON.stringify(lines[host]())}, kernel ${stdout.match(/^\w+ +\d+/gm) ?? 'none'}`,
+        ...(metrics.match(/^arctic_tunnel_\w*(dropped|lost|stray|refused).* [1-9]\d*$/gm) ?? []),
+      ];
+    });
+    return (await Promise.all(ofHosts)).flat().join('\n');
+  }
+
   /** `losable`: the figures that a kill may have lost. */
   async function agrees(host: Host, when: string, losable: Figures = {}): Promise<void> {
     const compare = async () => {
@@ -153,11 +166,8 @@ export async function witness(t: Test, { seed, link, transport, killed, waits }:
       () => undefined,
     );
     const rows = await compare();
-    t.strictSame(
-      rows.filter(({ isRight }) => !isRight),
-      [],
-      `${host}, ${when}`,
-    );
+    const wrong = rows.filter(({ isRight }) => !isRight);
+    t.strictSame(wrong, [], `${host}, ${when}`, wrong.length > 0 ? { losses: await losses() } : {});
     t.comment(rows.map(({ key, truth, figure }) => `${key}: ${figure} of ${truth}`).join('\n'));
   }
 
