@@ -82,7 +82,10 @@ createServer((request, response) => request.pipe(response)).listen(8000, '::', (
     const { route_count, status } = answer.json<ServiceAnswer>();
     return route_count === 1 && status['tproxy']?.state === 'applied';
   });
-  await eventually('it is carried over KCP', async () => (await service(id)).carried_by?.transport === 'kcp');
+  await eventually('it is captured, and carried over KCP', async () => {
+    const { status, carried_by } = await service(id);
+    return status['firewall']?.state === 'applied' && carried_by?.transport === 'kcp';
+  });
 
   await t.test('both ways, whole', async (t) => {
     t.equal(await roundTrip(), sum);
