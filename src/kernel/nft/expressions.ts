@@ -269,7 +269,12 @@ export function countInSet(set: string): NftExpression {
   return { name: 'dynset', data: { ...renewInSet(set).data, expression: counter() } };
 }
 
-/** Removes the key in the first register. The kernel demands a register for the value, and does not use it. */
+/** Removes the key in the first register. */
+export function deleteFromSet(set: string): NftExpression {
+  return expression('dynset', { set, op: 2, sreg: register(0) });
+}
+
+/** Like `deleteFromSet`. The kernel demands a register for the value, and does not use it. */
 export function deleteFromMap(map: string, slot: number): NftExpression {
   return expression('dynset', { set: map, op: 2, sreg: register(0), sregData: register(slot) });
 }
@@ -404,12 +409,16 @@ export function matchCtState(...states: readonly (keyof typeof CT_STATE_BITS)[])
 const CT_STATUS_BITS = {
   expected: 1 << 0,
   answered: 1 << 1,
+  assured: 1 << 2,
   confirmed: 1 << 3,
   snat: 1 << 4,
   dnat: 1 << 5,
 } as const;
 
-/** `ct status`: `confirmed` from the second packet of a connection on; `dnat`: it goes elsewhere than it was sent to; `expected`: by a helper. */
+/**
+ * `ct status`: `confirmed` from the second packet of a connection on; `assured`: its handshake is complete; `dnat`: it goes elsewhere
+ * than it was sent to; `expected`: by a helper.
+ */
 export function matchCtStatus(
   wanted: Partial<Record<keyof typeof CT_STATUS_BITS, boolean>>,
 ): NftExpression[] {

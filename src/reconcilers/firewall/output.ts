@@ -16,6 +16,7 @@ import {
 import { matchAccepted } from './admission.ts';
 import { BEFORE_GUARD, BEHIND_FILTERS, base } from './hooks.ts';
 import { LABEL } from './labels.ts';
+import { noteRepeatedSyn } from './late-answers.ts';
 import {
   accept,
   carried,
@@ -104,6 +105,7 @@ export const outputChain = (ipv4Only: boolean, transparentExit: boolean): NftCha
     ...ifSigned(accept),
     redirected,
     ...newByFamily,
+    { comment: 'a repeated SYN', expressions: [...matchKind(MARK.service), ...noteRepeatedSyn] },
     { comment: 'carried', expressions: [...matchKind(MARK.service), ...setCtLabel(LABEL.carried)] },
     {
       comment: 'claimed by a route',

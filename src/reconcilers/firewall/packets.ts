@@ -76,18 +76,18 @@ export const pairsSet = (
 const TCP_FLAGS = 13;
 const FIN_SYN_RST_ACK = '17';
 const SYN = '02';
+const SYN_ACK = '12';
 /** LOOPBACK_IFINDEX (net/net_namespace.h): in every namespace. Four bytes to compare, where its name has sixteen. */
 const LOOPBACK_INDEX = 1;
 /** The register behind the one a mark is held in. */
 const AFTER_MARK = 4;
 
+const loadFlags = [loadPayload('transport', TCP_FLAGS, 1), maskRegister(FIN_SYN_RST_ACK)];
+
 export const accept = verdict('accept');
 /** The first packet of a connection, or not. */
-export const matchSyn = (operator: '==' | '!='): NftExpression[] => [
-  loadPayload('transport', TCP_FLAGS, 1),
-  maskRegister(FIN_SYN_RST_ACK),
-  compare(operator, SYN),
-];
+export const matchSyn = (operator: '==' | '!='): NftExpression[] => [...loadFlags, compare(operator, SYN)];
+export const matchSynAck: readonly NftExpression[] = [...loadFlags, compare('==', SYN_ACK)];
 /** Ends the rule's work for whatever is not the first packet of a connection. */
 export const onlySyn: NftRule = { comment: 'only new connections', expressions: [...matchSyn('!='), accept] };
 /** Rules for signed connections (BGP). Only the two ends have the key, so no proxy can accept one. */

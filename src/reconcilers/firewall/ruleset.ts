@@ -36,6 +36,7 @@ import { noteSyn } from './direct-answers.ts';
 import { compileGuard } from './guard.ts';
 import { BEFORE_RAW, BEHIND_FILTERS, base, FIRST, PRIORITY } from './hooks.ts';
 import { forKernel, LABEL } from './labels.ts';
+import { dropAnsweredSyn, lateAnswerChains, lateAnswerSets, noteRepeatedSyn } from './late-answers.ts';
 import { agentChains, outputChain } from './output.ts';
 import {
   accept,
@@ -144,6 +145,7 @@ export function compileRuleset(
     sets: [
       ...arrivalMaps,
       ...admission.sets,
+      ...lateAnswerSets,
       ...counts.sets,
       ...(resting.length === 0 ? [] : [restingSet(marksOf(resting))]),
     ],
@@ -158,6 +160,7 @@ export function compileRuleset(
         outputChain(options.ipv4Only === true, desired.transparent_exit),
         ...agentChains,
         ...admission.chains,
+        ...lateAnswerChains,
         ...filteredChains(interfaces.length > 0, options),
         ...(options.stampsSyns ? [earlyAnswersChain] : []),
         ...selectChains(classes, notToSelf, resting.length > 0 ? pastResting : undefined),
@@ -308,6 +311,8 @@ const applyChain = (listenPort: number): NftChain => ({
   name: 'apply',
   rules: [
     dropStaleAttempt,
+    dropAnsweredSyn,
+    { comment: 'a repeated SYN', expressions: [...matchLoopback('!='), ...noteRepeatedSyn] },
     { comment: 'carried', expressions: setCtLabel(LABEL.carried) },
     {
       comment: 'to the TCP engine',
