@@ -22,8 +22,8 @@ import { LABEL } from './labels.ts';
 import { matchSyn, matchSynAck } from './packets.ts';
 import { ADDRESSES, FAMILIES, loadAddress } from './select.ts';
 
-/** Longer than a client's pause between its first few SYNs. */
-const WAIT_MS = 10_000;
+/** A Linux server repeats its answer for 31 s. In that time a client pauses for up to 16 s between two SYNs. */
+const WAIT_MS = 20_000;
 
 const tcp = matchL4Protocol(IPPROTO_TCP);
 const setName = (family: IpFamily): string => `repeated_syns_${family}`;
