@@ -1,27 +1,13 @@
-/**
- * `arctic setup` off the usual way, at 80x24: changed defaults, wrong answers, Ctrl-C, NAT and the wrong license.
- *
- * ARCTIC_WRITE_SCREENS=1 writes the screens of fixtures/screens/ anew.
- */
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+/** `arctic setup` off the usual way, at 80x24: changed defaults, wrong answers, Ctrl-C, NAT and the wrong license. */
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import t, { type Test } from 'tap';
+import { matchSnapshot } from '../../snapshot.ts';
 import { bareHosts } from '../scenes/bare-hosts.ts';
 import { type Operator, operate, placeAndTest, SUMMARY, setUpFirst } from './usual-way.ts';
 
 t.setTimeout(900_000);
-
-const SCREENS = fileURLToPath(new URL('../../../fixtures/screens/', import.meta.url));
 
 /** Compares the screen from its last empty line before the question on. */
 async function compare(t: Test, name: string, person: Operator, place: string): Promise<void> {
@@ -30,12 +16,7 @@ async function compare(t: Test, name: string, person: Operator, place: string): 
     .replaceAll(place, '#'.repeat(place.length))
     .replace(/\d{4}-\d{2}-\d{2}/g, '####-##-##')
     .replace(`Name       ${hostname().split('.')[0]}\n`, 'Name       {host}\n');
-  const path = join(SCREENS, `${name}.txt`);
-  if (process.env['ARCTIC_WRITE_SCREENS'] === '1') {
-    mkdirSync(SCREENS, { recursive: true });
-    writeFileSync(path, screen);
-  }
-  t.equal(screen, readFileSync(path, 'utf8'), `the screen of ${name}`);
+  matchSnapshot(t, name, screen);
 }
 
 async function interrupt(t: Test, person: Operator, key: 'interrupt' | 'close' = 'interrupt'): Promise<void> {
