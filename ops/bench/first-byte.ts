@@ -1,5 +1,5 @@
 /**
- * Time from connect(2) to the first byte of a small answer: directly, through the release and through this tree, in turns.
+ * Time from connect(2) to the first byte of a small answer: directly, through the last release and through this tree, in turns.
  * Run as root after `npm run build`: `node --import=tsx ops/bench/first-byte.ts`.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -8,7 +8,7 @@ import { siteOf } from '../../test/e2e/scenes/routed-site.ts';
 import { arcticCommand } from '../lab/agent.ts';
 import { compileTool } from '../lab/build-tools.ts';
 import type { Lab, LabOptions } from '../lab/lab.ts';
-import { releaseCommand } from '../lab/release.ts';
+import { LAST_RELEASE, releaseCommand } from '../lab/release.ts';
 import { describeMachine } from './machine.ts';
 import { median } from './statistics.ts';
 
@@ -22,7 +22,7 @@ const LINKS: readonly (LabOptions & { readonly name: string; readonly fetches: n
 const [ROUTED, DIRECT] = ['10.94.0', '10.94.1'];
 
 const tool = await compileTool('loadtool');
-const programs = [await releaseCommand('1.6.0'), arcticCommand()];
+const programs = [await releaseCommand(LAST_RELEASE), arcticCommand()];
 
 /** The median, in milliseconds. */
 async function fetch(lab: Lab, address: string, count: number): Promise<number> {

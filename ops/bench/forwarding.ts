@@ -7,7 +7,7 @@ import { siteOf } from '../../test/e2e/scenes/routed-site.ts';
 import { arcticCommand } from '../lab/agent.ts';
 import { compileTool } from '../lab/build-tools.ts';
 import type { Lab } from '../lab/lab.ts';
-import { releaseCommand } from '../lab/release.ts';
+import { LAST_RELEASE, releaseCommand } from '../lab/release.ts';
 import { describeMachine } from './machine.ts';
 import { median } from './statistics.ts';
 
@@ -23,7 +23,7 @@ const WORKS = [
 
 const labs: Lab[] = [];
 try {
-  for (const program of [await releaseCommand('1.6.0'), arcticCommand()]) {
+  for (const program of [await releaseCommand(LAST_RELEASE), arcticCommand()]) {
     const { lab, member } = await createCluster({ programOf: async () => program });
     labs.push(lab);
     await siteOf(lab, member(0), member(1)).route(['10.99.0.0/16', 'fd99::/64']);
@@ -38,7 +38,7 @@ try {
     lab.spawn('server', [udp, 'serve', '7700']);
     await eventually('the server answers', () => lab.exec('client', [tcp, 'get', FAR, '80', '1', '1']));
   }
-  console.log(`${describeMachine()}\n\n| work | 1.6.0 | this tree | ratio |\n|---|---|---|---|`);
+  console.log(`${describeMachine()}\n\n| work | ${LAST_RELEASE} | this tree | ratio |\n|---|---|---|---|`);
   for (const { name, argv, field } of WORKS) {
     const rounds: number[][] = [];
     for (let round = 0; round < ROUNDS; round += 1) {

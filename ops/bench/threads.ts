@@ -10,7 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { INSIDE, makeLab } from '../../test/kernel/iptun/lab.ts';
 import { compileTool } from '../lab/build-tools.ts';
-import { releaseCommand } from '../lab/release.ts';
+import { LAST_RELEASE, releaseCommand } from '../lab/release.ts';
 import { cpuSecondsOf, LEAST_SHARE, threadsOf, withQuota } from './cpu-quota.ts';
 import { describeMachine } from './machine.ts';
 import { median, spread } from './statistics.ts';
@@ -199,7 +199,7 @@ async function compare(
 /** The works of `tcp.ts` on a clean link. */
 async function besideRelease(): Promise<void> {
   const labs = [];
-  for (const programs of [{ program: await releaseCommand('1.6.0'), threads: 1 }, { threads: 1 }]) {
+  for (const programs of [{ program: await releaseCommand(LAST_RELEASE), threads: 1 }, { threads: 1 }]) {
     const lab = await createTcpLab([], undefined, ['tcp'], programs);
     teardowns.push(lab.destroy);
     labs.push(lab);

@@ -4,6 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { createLab, type ExecResult } from '../../../ops/lab/lab.ts';
+import { readVersion } from '../../../src/version.ts';
 import { createIssuer, eventually } from '../scenes/cluster.ts';
 import { HOST_COMMANDS, PAGE, pageCommands, pageHost } from './operator-page.ts';
 
@@ -119,7 +120,7 @@ t.test('every command of the troubleshooting page', { timeout: 580_000 }, async 
       public_key: /=$/,
       license_id: /^lic_/,
       cluster_id: /^clu_/,
-      version: 'v1.9.0',
+      version: readVersion(),
     });
     await shows('curl http://REMOTE_IP:8080/livez', /"ok"/);
     await shows('ssh user@REMOTE_IP curl http://LOCAL_IP:8080/livez', /"ok"/);
@@ -174,7 +175,7 @@ t.test('every command of the troubleshooting page', { timeout: 580_000 }, async 
     await listens();
     await eventually('the first pass', async () => (await page('nft list table inet arctic')).code === 0);
     await shows('nft list table inet arctic', /10\.91\.1\.0 \. 10\.91\.3\.0/);
-    await shows('arctic version', /^arctic v1\.9\.0 /);
+    await shows('arctic version', new RegExp(`^arctic ${readVersion()} `));
     await shows('journalctl -u arctic -n 100', /^time=/m);
     await shows('journalctl -u arctic --since "10 minutes ago"', /^time=/m);
   });

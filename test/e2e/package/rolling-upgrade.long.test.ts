@@ -1,4 +1,4 @@
-/** The script of upgrading.md, as it stands, takes a cluster of the last release over ssh to this version. */
+/** The script of upgrading.md, as it stands, takes a cluster of 1.6.0 over ssh to this version. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';

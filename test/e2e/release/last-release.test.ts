@@ -1,4 +1,7 @@
 import t from 'tap';
+import { LAST_RELEASE } from '../../../ops/lab/release.ts';
 import { mainJobBeside } from './main-job.ts';
 
-t.test('the main job beside 1.8.0', { timeout: 600_000 }, (t) => mainJobBeside(t, '1.8.0', 'exit'));
+t.test(`the main job beside ${LAST_RELEASE}`, { timeout: 600_000 }, (t) =>
+  mainJobBeside(t, LAST_RELEASE, 'exit'),
+);

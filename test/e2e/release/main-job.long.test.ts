@@ -1,9 +1,9 @@
 import t from 'tap';
-import { RELEASES } from '../../../ops/lab/release.ts';
+import { FIRST_RELEASE, LAST_RELEASE, RELEASES } from '../../../ops/lab/release.ts';
 import { mainJobBeside } from './main-job.ts';
 
-// last-release.test.ts has 1.8.0 as the exit.
-for (const release of RELEASES)
+// first-release.long.test.ts has the first release, and last-release.test.ts has the last one as the exit.
+for (const release of RELEASES.filter((one) => one !== FIRST_RELEASE))
   for (const role of ['entry', 'exit'] as const)
-    if (release !== '1.8.0' || role !== 'exit')
+    if (release !== LAST_RELEASE || role !== 'exit')
       t.test(`${release} as ${role}`, { timeout: 1_200_000 }, (t) => mainJobBeside(t, release, role));
