@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import type { LabProcess } from '../../../ops/lab/process.ts';
+import { applied } from '../scenes/barrier.ts';
 import { callerOf, createCluster, eventually, type TestCluster } from '../scenes/cluster.ts';
 
 const ECHO = `import { createServer } from 'node:net';
@@ -49,25 +50,14 @@ async function serve(t: Test, name: string, from: 'entry' | 'exit') {
   const target_peer_id = cluster.member(target).identity.peer_id;
   const { id } = JSON.parse(await call('POST', '/v1/services', { name, target_peer_id })) as { id: string };
   const address = cluster.lab.host('server').address.ipv4;
-  /** Waits until both agents have applied the service with so many routes. */
-  const applied = (count: number): Promise<unknown> =>
-    Promise.all(
-      cluster.members.map((member) =>
-        eventually('the service is applied', async () => {
-          const { routes, status } = JSON.parse(await callerOf(member)('GET', `/v1/services/${id}`));
-          const parts = [status.firewall, status.tproxy, status.iptun];
-          return routes.length === count && parts.every(({ state }) => state === 'applied');
-        }),
-      ),
-    );
-  return { cluster, call, id, address, applied };
+  return { cluster, call, id, address };
 }
 
 t.test(
   'established connections are kept, or reset where that is asked for',
   { timeout: 120_000 },
   async (t) => {
-    const { cluster, call, id, address, applied } = await serve(t, 'echo', 'entry');
+    const { cluster, call, id, address } = await serve(t, 'echo', 'entry');
     const add = async (dest: string): Promise<number> => {
       const text = await call('POST', `/v1/services/${id}/routes`, {
         routes: [{ priority: 100, dest_cidr: dest }],
@@ -85,7 +75,7 @@ t.test(
       });
 
     const route = await add(`${address}/32`);
-    await applied(1);
+    await applied(cluster.members);
     const kept = await connect();
     await call('DELETE', `/v1/services/${id}/routes/${route}`);
     await goesOn(kept);
@@ -93,7 +83,7 @@ t.test(
 
     const again = await add(`${address}/32`);
     const other = await add('203.0.113.0/24');
-    await applied(2);
+    await applied(cluster.members);
     await call('DELETE', `/v1/services/${id}/routes/${other}?reset_flows=true`);
     await goesOn(kept);
     t.notMatch(kept.output(), /ended|closed/, 'one of another route is left alone');
@@ -109,7 +99,7 @@ t.test(
     t.notMatch(direct.output(), /ended|closed/, 'whoever comes back goes directly');
 
     await add(`${address}/32`);
-    await applied(1);
+    await applied(cluster.members);
     const last = await connect();
     await call('DELETE', `/v1/services/${id}?reset_flows=true`);
     await eventually('reset', async () => last.output().includes('closed'));
@@ -123,11 +113,11 @@ t.test(
   'a service with source and target in the wrong order does not go round',
   { timeout: 60_000 },
   async (t) => {
-    const { cluster, call, id, address, applied } = await serve(t, 'wrong', 'exit');
+    const { cluster, call, id, address } = await serve(t, 'wrong', 'exit');
     await call('POST', `/v1/services/${id}/routes`, {
       routes: [{ priority: 100, dest_cidr: `${address}/32` }],
     });
-    await applied(1);
+    await applied(cluster.members);
     const taken = async (): Promise<number | undefined> => {
       const { services } = JSON.parse(await call('GET', '/v1/traffic')) as {
         services: { service_id: string; connections: number }[];
