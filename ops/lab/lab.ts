@@ -21,6 +21,7 @@ import { compileTool } from './build-tools.ts';
 import { createDescriptorStores } from './descriptor-store.ts';
 import { type ApiClient, createApiClient } from './http.ts';
 import {
+  addNamespaces,
   arcticNamespaces,
   ipBatch,
   namespacePath,
@@ -28,7 +29,6 @@ import {
   startTimeOf,
   sweepDeadLabs,
   writeRecord,
-  writeSysctls,
 } from './namespaces.ts';
 import { type ExecOptions, type ExecResult, execIn, type LabProcess, spawnIn } from './process.ts';
 import { type HostPlan, type LabHost, type LinkPlan, planTopology, type TopologyPlan } from './topology.ts';
@@ -115,14 +115,10 @@ export interface Lab {
 const RELAY = fileURLToPath(new URL('./relay.mjs', import.meta.url));
 
 // Set before a link exists, so that its devices inherit them. No duplicate address detection: it would hold every new
-// IPv6 address back for a second. rp_filter as a router between asymmetric links needs it.
+// IPv6 address back for a second.
 const SYSCTLS = {
-  'net.ipv6.conf.all.disable_ipv6': '0',
-  'net.ipv6.conf.default.disable_ipv6': '0',
   'net.ipv6.conf.all.accept_dad': '0',
   'net.ipv6.conf.default.accept_dad': '0',
-  'net.ipv4.conf.all.rp_filter': '0',
-  'net.ipv4.conf.default.rp_filter': '0',
 };
 const FORWARDING = {
   'net.ipv4.ip_forward': '1',
@@ -171,10 +167,12 @@ async function buildNetwork(
   namespaceOf: (host: string) => string,
   skip: readonly LinkPlan[],
 ): Promise<void> {
-  await ipBatch(plan.hosts.map(({ name }) => `netns add ${namespaceOf(name)}`));
-  await Promise.all(
-    plan.hosts.map(({ name, forwards }) =>
-      writeSysctls(namespaceOf(name), { ...SYSCTLS, ...(forwards ? FORWARDING : {}) }),
+  await addNamespaces(
+    Object.fromEntries(
+      plan.hosts.map(({ name, forwards }) => [
+        namespaceOf(name),
+        { ...SYSCTLS, ...(forwards && FORWARDING) },
+      ]),
     ),
   );
   const wires = plan.links.filter((link) => !skip.includes(link));

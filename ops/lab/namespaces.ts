@@ -8,6 +8,7 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import { RESET_SYSCTLS } from './sysctl-baseline.ts';
 
 const NAMESPACES = '/run/netns';
 const RECORDS = '/run/arctic-lab';
@@ -72,15 +73,25 @@ export async function ipBatch(commands: readonly string[], namespace?: string): 
   if (code !== 0) throw new Error(`ip ${argv.join(' ')} failed: ${complaint.trim()}\n${commands.join('\n')}`);
 }
 
+type Sysctls = Readonly<Record<string, string>>;
+
+const writesOf = (settings: Sysctls): string[] =>
+  Object.entries(settings).map(([key, value]) => `echo ${value} > /proc/sys/${key.replaceAll('.', '/')}`);
+
 /** Writes sysctls of a namespace: `net.ipv4.ip_forward=1`. */
-export async function writeSysctls(
-  namespace: string,
-  settings: Readonly<Record<string, string>>,
-): Promise<void> {
-  const script = Object.entries(settings)
-    .map(([key, value]) => `echo ${value} > /proc/sys/${key.replaceAll('.', '/')}`)
-    .join(' && ');
-  const child = spawn('nsenter', [`--net=${namespacePath(namespace)}`, 'sh', '-c', script], {
+export const writeSysctls = (namespace: string, settings: Sysctls): Promise<void> =>
+  runSysctlScript(namespace, writesOf(settings));
+
+/** Makes namespaces by name. Each has the baseline of sysctl-baseline.ts, and then its own settings. */
+export async function addNamespaces(settings: Readonly<Record<string, Sysctls>>): Promise<void> {
+  await ipBatch(Object.keys(settings).map((name) => `netns add ${name}`));
+  await Promise.all(
+    Object.entries(settings).map(([name, own]) => runSysctlScript(name, [RESET_SYSCTLS, ...writesOf(own)])),
+  );
+}
+
+async function runSysctlScript(namespace: string, lines: readonly string[]): Promise<void> {
+  const child = spawn('nsenter', [`--net=${namespacePath(namespace)}`, 'sh', '-ec', lines.join('\n')], {
     stdio: ['ignore', 'ignore', 'pipe'],
   });
   let complaint = '';

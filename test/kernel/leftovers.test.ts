@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
 import { ROOT } from '../../ops/lab/lab.ts';
-import { arcticNamespaces, ipBatch, removeLab, writeRecord } from '../../ops/lab/namespaces.ts';
+import { addNamespaces, arcticNamespaces, removeLab, writeRecord } from '../../ops/lab/namespaces.ts';
 import { removeLeftovers } from '../../ops/test/leftovers.ts';
 
 t.test('kept labs of others stay until they are removed by name', async (t) => {
@@ -18,7 +18,7 @@ t.test('kept labs of others stay until they are removed by name', async (t) => {
     const directory = join(label === 'own' ? run : tmpdir(), prefix);
     writeRecord({ prefix, directory, pid, startTime: '', kept: true });
     t.teardown(() => removeLab({ prefix, directory }));
-    await ipBatch([`netns add ${prefix}-host`]);
+    await addNamespaces({ [`${prefix}-host`]: {} });
   }
   const standing = () =>
     arcticNamespaces()

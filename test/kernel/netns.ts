@@ -5,7 +5,7 @@
 import { execFile, execFileSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { promisify } from 'node:util';
-import { keptLabs, sweepDeadLabs } from '../../ops/lab/namespaces.ts';
+import { addNamespaces, keptLabs, sweepDeadLabs } from '../../ops/lab/namespaces.ts';
 
 const run = promisify(execFile);
 const RUN_NETNS = '/run/netns';
@@ -91,8 +91,8 @@ export async function makeNetns(label: string): Promise<Netns> {
   hook();
   count += 1;
   const name = `${PREFIX}${process.pid}-${label}-${count}`;
-  await run('ip', ['netns', 'add', name]);
   alive.add(name);
+  await addNamespaces({ [name]: {} });
   const prefix = ['netns', 'exec', name];
   await run('ip', ['-n', name, 'link', 'set', 'lo', 'up']);
   return {

@@ -71,6 +71,7 @@ const OWN_STEPS: Steps<RealCluster> = {
     ...onKernel,
     lengths,
     async run(world, site) {
+      await sh(world, site, 'sysctl -qew net.bridge.bridge-nf-call-iptables=1');
       await sh(world, site, 'ip link add docker0 up type bridge; ip address add 172.17.0.1/16 dev docker0');
       const chain = 'type filter hook forward priority 0; oifname docker0 drop';
       await whileFault(world, [], () => addTable(world, site, 'containers', chain));

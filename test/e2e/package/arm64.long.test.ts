@@ -4,6 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
+import { IN_NEW_NETWORK_QUOTED } from '../../../ops/lab/sysctl-baseline.ts';
 import { ARCHITECTURES, compilerRoot, releaseBinaries } from '../../../ops/package/binaries.ts';
 import { debianRoot, runInRoot } from '../../../ops/package/debian-root.ts';
 import { cached } from '../../../ops/package/steps.ts';
@@ -42,7 +43,7 @@ t.test('user-mode emulation loads the program and its binaries', LONG, async (t)
   const arctic =
     'qemu-aarch64 -L /guest -E LD_LIBRARY_PATH=arctic/runtime arctic/runtime/node arctic/dist/cli/main.js';
   t.match(inGuestDirectory(`${arctic} version`), 'linux arm64');
-  const { areas } = JSON.parse(inGuestDirectory(`unshare --net ${arctic} doctor --json || true`));
+  const { areas } = JSON.parse(inGuestDirectory(`${IN_NEW_NETWORK_QUOTED} ${arctic} doctor --json || true`));
   t.equal(areas.find(({ area }: { area: string }) => area === 'installation').state, 'ok');
 });
 

@@ -1,8 +1,10 @@
 /** A bare Debian, booted with systemd-nspawn in the place of a lab host. Every boot gets a fresh network namespace. */
-import { mkdirSync, readFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecResult, Lab, LabProcess } from '../../../ops/lab/lab.ts';
+import { RESET_SYSCTLS } from '../../../ops/lab/sysctl-baseline.ts';
 import { type DebianRelease, debianRoot } from '../../../ops/package/debian-root.ts';
+import { put } from '../../../ops/package/tree.ts';
 import { RUN_VARIABLE } from '../../../ops/test/leftovers.ts';
 import { eventually } from '../scenes/cluster.ts';
 
@@ -30,7 +32,7 @@ const LIMIT_MS = 240_000;
 const BOOT = `
   name=$1 image=$2 tools=$3 state=$4; shift 4
   mount -t tmpfs none /run
-  mount -t cgroup2 none /sys/fs/cgroup
+  [ "$(stat -f -c %T /sys/fs/cgroup)" = cgroup2fs ] || mount -t cgroup2 none /sys/fs/cgroup
   mount -t overlay -o "lowerdir=$image,upperdir=$state/upper,workdir=$state/work" none "$state/root"
   group=/sys/fs/cgroup$(sed -n 's/^0:://p' /proc/self/cgroup)/$name
   mkdir "$group"
@@ -42,6 +44,24 @@ const BOOT = `
       --boot --private-network --register=no --keep-unit --link-journal=no --console=read-only \\
       --machine="$name" --directory="$state/root" "$@"
   )`;
+
+/** systemd-nspawn makes the network namespace itself, so the machine resets it at boot, before its own settings apply. */
+const BASELINE_UNIT = `[Unit]
+DefaultDependencies=no
+Before=systemd-sysctl.service systemd-tmpfiles-setup.service sysinit.target
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart=/bin/sh /usr/lib/lab-baseline.sh
+`;
+
+function installBaseline(root: string): void {
+  const units = join(root, 'usr/lib/systemd/system');
+  put(join(root, 'usr/lib/lab-baseline.sh'), RESET_SYSCTLS);
+  put(join(units, 'lab-baseline.service'), BASELINE_UNIT);
+  mkdirSync(join(units, 'sysinit.target.wants'));
+  symlinkSync('../lab-baseline.service', join(units, 'sysinit.target.wants/lab-baseline.service'));
+}
 
 export interface Machine {
   /** Runs a shell script as root and returns its stdout. Throws if it fails. */
@@ -71,6 +91,7 @@ export async function createMachine(
   ]);
   const host = lab.host(name);
   for (const part of ['upper', 'work', 'root']) mkdirSync(join(host.directory, part), { recursive: true });
+  installBaseline(join(host.directory, 'upper'));
   const routes = (await lab.exec(name, ['ip', 'route', 'show', 'scope', 'global'])).stdout.trim().split('\n');
   for (const device of host.interfaces) await lab.exec(name, ['ip', 'address', 'flush', device.name]);
   const argv = [

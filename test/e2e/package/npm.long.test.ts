@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path';
 import t from 'tap';
 import { cached } from '../../../ops/lab/cache.ts';
 import { requirePrograms } from '../../../ops/lab/packages.ts';
+import { IN_NEW_NETWORK, IN_NEW_NETWORK_QUOTED } from '../../../ops/lab/sysctl-baseline.ts';
 import { hostBinaries } from '../../../ops/package/binaries.ts';
 import { ROOT, run } from '../../../ops/package/steps.ts';
 import { treeFiles } from '../../../ops/test/inputs.ts';
@@ -70,7 +71,7 @@ function withNpm(wanted: string) {
 t.test('a registry that is out of reach ends the build', { timeout }, async (t) => {
   const env = { npm_config_registry: 'http://127.0.0.1:9', npm_config_cache: join(directory, 'cache') };
   t.throws(
-    () => run(['unshare', '--net', 'npm', 'run', 'build'], { cwd: clone, env: { ...process.env, ...env } }),
+    () => run([...IN_NEW_NETWORK, 'npm', 'run', 'build'], { cwd: clone, env: { ...process.env, ...env } }),
     /installing node_modules \.\.\..*the npm registry is out of reach/s,
   );
 });
@@ -82,7 +83,7 @@ for (const wanted of ['latest', '11', '10']) {
     const arctic = join(prefix, 'bin/arctic');
     sh(clone, `${pack}; ${install}`, NO_COMPILER);
     t.throws(
-      () => sh(clone, `DATA_DIR=${prefix}/data unshare --net ${arctic} agent`),
+      () => sh(clone, `DATA_DIR=${prefix}/data ${IN_NEW_NETWORK_QUOTED} ${arctic} agent`),
       /'npm run postinstall'/,
     );
     sh(clone, compile);

@@ -109,8 +109,11 @@ t.test('rules that follow a change of the host are no drift', async (t) => {
   history.route(peer(1), 1, history.service(peer(1), 1, peer(1), peer(2)), null, '172.16.0.0/16');
   append();
   await reconcilers.sync();
+  const filter = 'net.bridge.bridge-nf-call-iptables';
+  const hasModule = (await lab.kernel.sysctl.read(filter)) !== undefined;
+  if (hasModule) await lab.kernel.sysctl.write(filter, '1');
   for (const [change, shown] of [
-    ['ip link add br0 type bridge', /out_of_bridge/],
+    ['ip link add br0 type bridge', hasModule ? /out_of_bridge/ : /chain apply/],
     ['ip rule add priority 50 from 10.9.9.9 lookup 7', /^4\d:.*lookup 4100/m],
     ['ip rule add priority 1000 fwmark 1/1 lookup 100', /^999:.*goto/m],
   ] as const) {

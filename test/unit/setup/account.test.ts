@@ -23,6 +23,7 @@ import { obstacleToUser } from '../../../cli/setup/account.ts';
 import { systemClock, systemRandom } from '../../../events/clock.ts';
 import { openLog, openLogReader } from '../../../events/log/log.ts';
 import { accountOver } from '../../../events/log/owner.ts';
+import { IN_NEW_NETWORK } from '../../../ops/lab/sysctl-baseline.ts';
 import { ACCOUNT_SCRIPT, LAB_USER } from '../../../ops/lab/unit-limits.ts';
 import { readSavedGuard } from '../../../src/host/saved-guard.ts';
 import { loadOrCreatePeerKey, readPeerKey } from '../../../src/identity/peer-key.ts';
@@ -58,7 +59,13 @@ function host(t: Test) {
   const sh = (script: string, env: Record<string, string> = {}) =>
     spawnSync(
       'unshare',
-      ['-mn', 'sh', '-ec', `for d in /run /dev/net /etc/systemd; do mount -t tmpfs none $d; done; ${script}`],
+      [
+        '-m',
+        ...IN_NEW_NETWORK,
+        'sh',
+        '-ec',
+        `for d in /run /dev/net /etc/systemd; do mount -t tmpfs none $d; done; ${script}`,
+      ],
       {
         cwd: base,
         env: { PATH: `${base}:${process.env['PATH']}`, DATA_DIR: dataDir, CONFIG_DIR: configDir, ...env },

@@ -18,6 +18,7 @@ import { mergeEnvironment, parseEnvironmentFile } from '../../../cli/config/envi
 import { parseSettings } from '../../../cli/setup/install.ts';
 import { renderUnit } from '../../../cli/setup/unit.ts';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
+import { IN_NEW_NETWORK } from '../../../ops/lab/sysctl-baseline.ts';
 import { readSettings } from '../../../src/settings.ts';
 import { createHome } from '../cli/run-cli.ts';
 
@@ -233,7 +234,7 @@ esac
       "$@" agent install --set CONFIG_DIR=/run/etc && "$@" agent uninstall --yes && "$@" agent uninstall --purge --yes`;
     const { status, stdout, stderr } = spawnSync(
       'unshare',
-      ['-mn', 'sh', '-c', script, 'sh', ...arcticCommand()],
+      ['-m', ...IN_NEW_NETWORK, 'sh', '-c', script, 'sh', ...arcticCommand()],
       {
         env: { PATH: `${bin}:${process.env['PATH']}`, HOME: home.directory },
         encoding: 'utf8',
