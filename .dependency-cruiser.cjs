@@ -144,6 +144,13 @@ module.exports = {
       to: { path: ['\\.node$', '^(node:)?module$'] },
     },
     {
+      name: 'properties-have-a-seed',
+      comment: 'import fast-check from test/properties.ts, which sets its seed',
+      severity: 'error',
+      from: { pathNot: '^test/properties\\.ts$' },
+      to: { path: 'node_modules/fast-check/' },
+    },
+    {
       name: 'no-cycles',
       comment: 'a cycle has no order to be read in',
       severity: 'error',

@@ -124,8 +124,9 @@ const ONLY_WITH_ALL = [
 
 /** These need every core, and would starve the tests beside them or be starved by them. */
 const ALONE = [
+  'e2e/cluster/every-step.long',
+  'e2e/cluster/found.long',
   'e2e/cluster/seeds',
-  'e2e/cluster/seeds.long',
   'e2e/history/why-slow.long',
   'e2e/membership/convergence-crowd.long',
 ];

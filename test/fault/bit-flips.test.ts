@@ -9,6 +9,7 @@ import { verifyLog } from '../../events/proof/verify.ts';
 import { createWitness } from '../../events/proof/witness.ts';
 import { foldAll } from '../../projections/history/replay.ts';
 import { createProjections } from '../../projections/runner.ts';
+import { firstSeed } from '../seeds.ts';
 import {
   agentStarted,
   openHost,
@@ -22,7 +23,7 @@ import {
 } from '../unit/events/given-log.ts';
 
 const FLIPS = process.env['ARCTIC_LONG'] === '1' ? 1_000 : 200;
-const SEED = Number(process.env['ARCTIC_SEED'] ?? Date.now() % 1_000_000);
+const SEED = firstSeed(1);
 const clock = setClock();
 t.setTimeout(1_800_000);
 

@@ -12,6 +12,7 @@ import t from 'tap';
 import { systemClock } from '../../events/clock.ts';
 import { openLogReader } from '../../events/log/log.ts';
 import { describeFault, verifyLog } from '../../events/proof/verify.ts';
+import { firstSeed } from '../seeds.ts';
 import {
   agentStarted,
   openHost,
@@ -35,7 +36,7 @@ const TIMEOUT = LONG ? 3_600_000 : 900_000;
 
 const here = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
 /** A run that fails can be repeated with its seed. */
-const SEED = Number(process.env['ARCTIC_SEED'] ?? Date.now() % 1_000_000);
+const SEED = firstSeed(1);
 const random = seededRandom(SEED * 2 + 1);
 const drawBelow = (limit: number): number => 1 + Math.floor(random.fraction() * Math.max(1, limit));
 

@@ -1,17 +1,18 @@
 /**
  * A member gone bad: it holds genuine session keys, so whatever it says opens. It says recorded requests with their insides
  * changed. Nothing it says may throw, take long, or put anything into the log that its origin did not sign; the honest members
- * still agree afterwards. FUZZ_SECONDS and FUZZ_SEED set how long and from where.
+ * still agree afterwards. FUZZ_SECONDS sets how long.
  */
 import t from 'tap';
 import { atOnce } from '../../events/slices.ts';
 import { GOSSIP_PATH } from '../../src/gossip/messages.ts';
 import { open, seal, sealedHeader } from '../../src/gossip/seal.ts';
+import { firstSeed } from '../seeds.ts';
 import { seededRandom } from '../simulation/virtual-clock.ts';
 import { type Node, World } from '../simulation/world.ts';
 
 const seconds = Number(process.env['FUZZ_SECONDS'] ?? 10);
-const seed = Number(process.env['FUZZ_SEED'] ?? 1);
+const seed = firstSeed(1);
 const { fraction } = seededRandom(seed);
 const below = (count: number): number => Math.floor(fraction() * count);
 const pick = <T>(items: readonly T[]): T => items[below(items.length)] as T;

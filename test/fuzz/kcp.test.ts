@@ -1,7 +1,7 @@
 /**
  * Builds the KCP core without sockets with AddressSanitizer and UndefinedBehaviorSanitizer and lets it live under a virtual
  * clock: code and field against their definitions, flows over links that lose, reorder and repeat, members that say
- * anything, strangers, paths that drop what is long. FUZZ_SECONDS and FUZZ_SEED set how long (CPU time) and from where.
+ * anything, strangers, paths that drop what is long. FUZZ_SECONDS sets how long (CPU time).
  */
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
@@ -10,12 +10,13 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import t from 'tap';
 import { compileProgram } from '../../ops/lab/compiler.ts';
+import { firstSeed } from '../seeds.ts';
 
 const HERE = dirname(fileURLToPath(import.meta.url));
 const NATIVE = join(HERE, '..', '..', 'src', 'native');
 const HEADERS = join(dirname(dirname(process.execPath)), 'include', 'node');
 const seconds = process.env['FUZZ_SECONDS'] ?? '5';
-const seed = process.env['FUZZ_SEED'] ?? '1';
+const seed = String(firstSeed(1));
 
 t.test('the core keeps to its memory and its promises', { timeout: 900_000 }, async (t) => {
   const directory = mkdtempSync(join(tmpdir(), 'arctic-fuzz-'));

@@ -1,17 +1,18 @@
 /**
  * The native relay under AddressSanitizer and UndefinedBehaviorSanitizer: the kept corpora, then new inputs by libFuzzer
- * where there is clang, and a member that misbehaves on purpose. FUZZ_SECONDS and FUZZ_SEED set how long and from where.
+ * where there is clang, and a member that misbehaves on purpose. FUZZ_SECONDS sets how long.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import t, { type Test } from 'tap';
+import { firstSeed } from '../seeds.ts';
 import { ASSOCIATIONS, corpusOf, createBuilder, DECODERS, hasClang, RELAY } from './relay/build.ts';
 
 t.setTimeout(3_600_000);
 const seconds = process.env['FUZZ_SECONDS'] ?? '10';
-const seed = process.env['FUZZ_SEED'] ?? '1';
+const seed = String(firstSeed(1));
 const builder = createBuilder();
 t.teardown(() => builder.remove());
 

@@ -1,7 +1,7 @@
 /**
  * Builds the tunnel's core with AddressSanitizer and UndefinedBehaviorSanitizer, lets it mutate datagrams, frames, policies and
  * snapshots, and reads what it writes with the reference codec; plays the kept corpus and lets libFuzzer go on from it where there
- * is clang; and runs the threads with ThreadSanitizer. FUZZ_SECONDS and FUZZ_SEED set how long and from where.
+ * is clang; and runs the threads with ThreadSanitizer. FUZZ_SECONDS sets how long.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
 import { loadAddon } from '../../src/native/addon.ts';
+import { firstSeed } from '../seeds.ts';
 import { aegisSeal } from '../unit/engines/iptun/reference-aegis.ts';
 import { decodeRecords, nonceOf, sealBody } from '../unit/engines/iptun/reference-codec.ts';
 import { hasClang } from './relay/build.ts';
@@ -18,7 +19,7 @@ const SANITIZERS = 'address,undefined';
 
 t.setTimeout(3_600_000);
 const seconds = process.env['FUZZ_SECONDS'] ?? '5';
-const seed = process.env['FUZZ_SEED'] ?? '1';
+const seed = String(firstSeed(1));
 const builder = createBuilder();
 t.teardown(() => builder.remove());
 

@@ -8,12 +8,13 @@ import { openLog } from '../../events/log/log.ts';
 import { atOnce } from '../../events/slices.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import { createChanges } from '../../projections/history/change.ts';
+import { seeds } from '../seeds.ts';
 import { verified } from '../unit/events/audit-lab.ts';
 import { agentStarted, operator, temporaryDirectory } from '../unit/events/given-log.ts';
 import { type Node, World } from './world.ts';
 
 t.setTimeout(600_000);
-const SEEDS = Number(process.env['AUDIT_SEEDS'] ?? 12);
+const SEEDS = seeds('1-12');
 
 /** Keeps a real log in step with a simulated host: it stores the same changes at the same times, and local events of its own. */
 function mirror(world: World, node: Node, path: string): Log {
@@ -137,7 +138,7 @@ t.test('a series holds every change exactly once', async (t) => {
   const directory = temporaryDirectory(t);
   const faultsOf = (files: readonly File[]) => checkSeries(files, (id) => id).faults;
   let late = 0;
-  for (let seed = 1; seed <= SEEDS; seed += 1) {
+  for (const seed of SEEDS) {
     const { converged, series, byTimes, all } = live(seed, directory);
     t.ok(converged, `seed ${seed}`);
     t.same(series.flatMap(({ changes }) => changes).sort(), all.toSorted(), `seed ${seed}: --after`);

@@ -1,14 +1,14 @@
 /**
  * A full line is shared between classes, and then between clients, over real KCP associations and the tunnel's shaper under a virtual clock.
- * The bytes that arrive are the witness. CLIENT_SEEDS=FIRST,COUNT draws other clients.
+ * The bytes that arrive are the witness.
  */
 import { execFileSync } from 'node:child_process';
 import t from 'tap';
 import { CLASS_NUMBER } from '../../src/engines/contract.ts';
 import { createBuilder } from '../fuzz/relay/build.ts';
+import { seeds } from '../seeds.ts';
 import { seededRandom } from './virtual-clock.ts';
 
-const [FIRST = 1, COUNT = 12] = process.env['CLIENT_SEEDS']?.split(',').map(Number) ?? [];
 const [KCP, OTHER_KCP, TUNNEL] = [0, 1, 2];
 const FOREVER = 99;
 /** As the manual gives them. */
@@ -116,7 +116,7 @@ judge('a client gains nothing from three senders', {
   ...LINE,
   flows: [...[KCP, OTHER_KCP, TUNNEL].flatMap((sender) => flowsOf(1, sender, 4)), ...flowsOf(2, KCP, 1)],
 });
-for (let seed = FIRST; seed < FIRST + COUNT; seed += 1) judge(`seed ${seed}`, draw(seed));
+for (const seed of seeds('1-12')) judge(`seed ${seed}`, draw(seed));
 
 const eightClients = (sender: number): Flow[] =>
   [1, 2, 3, 4, 5, 6, 7, 8].flatMap((client) => flowsOf(client, sender, 1));
@@ -142,7 +142,7 @@ judge('the low class gets the line when the others have ended', {
     ...inClass('high', flowsOf(9, OTHER_KCP, 2, 0, 8)),
   ],
 });
-for (let seed = FIRST; seed < FIRST + COUNT; seed += 1) {
+for (const seed of seeds('1-12')) {
   const { flows, ...line } = draw(seed);
   const classOf = ({ client, sender }: Flow) => CLASSES[(seed + client + sender) % CLASSES.length] as Class;
   judge(`seed ${seed} with classes`, {

@@ -1,19 +1,15 @@
 import t from 'tap';
+import { hasOtherSeeds, seeds } from '../seeds.ts';
 import { runCrowdLife } from './crowd-life.ts';
 
-/** `ARCTIC_SEED=17 ARCTIC_HOSTS=1000` repeats one life; `ARCTIC_LONG=1` lives those of 200 and 1,000 hosts (1.5 GB, minutes each). */
-const only = process.env['ARCTIC_SEED'];
-const long = process.env['ARCTIC_LONG'] === '1';
-const LIVES: readonly (readonly [hosts: number, lives: number])[] =
-  only !== undefined
-    ? [[Number(process.env['ARCTIC_HOSTS'] ?? 50), 1]]
-    : long
-      ? [
-          [50, 50],
-          [200, 20],
-          [1_000, 2],
-        ]
-      : [[50, 2]];
+/** A life of 1,000 hosts takes 3 GB and minutes. */
+const LIVES =
+  process.env['ARCTIC_LONG'] === '1'
+    ? ([
+        [200, seeds('1-2')],
+        [1_000, seeds('1')],
+      ] as const)
+    : ([[50, seeds('1-2')]] as const);
 t.setTimeout(14_400_000);
 
 for (const [hosts, lives] of LIVES) {
@@ -21,10 +17,9 @@ for (const [hosts, lives] of LIVES) {
     let slowest = 0;
     let writes = 0;
     const met = new Map<string, number>();
-    for (let i = 0; i < lives; i += 1) {
-      const seed = only === undefined ? i + 1 : Number(only);
+    for (const seed of lives) {
       const { story, ...outcome } = runCrowdLife(hosts, seed);
-      if (only !== undefined) t.comment([...story, `writes ${outcome.writes}`].join('; '));
+      if (hasOtherSeeds) t.comment([...story, `writes ${outcome.writes}`].join('; '));
       slowest = Math.max(slowest, outcome.healedInMs);
       writes += outcome.writes;
       for (const line of story) {
@@ -35,10 +30,10 @@ for (const [hosts, lives] of LIVES) {
         met.set(kind, (met.get(kind) ?? 0) + 1);
       }
       if (outcome.converged && outcome.wrong.length === 0) continue;
-      t.fail(`seed ${seed}; repeat it with ARCTIC_SEED=${seed} ARCTIC_HOSTS=${hosts}`, { ...outcome, story });
+      t.fail(`seed ${seed}`, { ...outcome, story });
     }
     t.comment(
-      `${lives} lives, ${writes} writes; the slowest healed within ${slowest} ms of virtual time after peace`,
+      `${lives.length} lives, ${writes} writes; the slowest healed within ${slowest} ms of virtual time after peace`,
     );
     t.comment([...met].map(([kind, times]) => `${kind}: ${times}`).join(', '));
     t.ok(writes > 0);

@@ -1,14 +1,13 @@
 import t from 'tap';
+import { seeds } from '../seeds.ts';
 import { Crowd } from './crowd.ts';
 import { compareDetection, HEARTBEAT } from './detection.ts';
 
-const only = process.env['ARCTIC_SEED'];
-const long = process.env['ARCTIC_LONG'] === '1';
-const seeds = only === undefined ? Array.from({ length: long ? 20 : 1 }, (_, i) => i + 1) : [Number(only)];
-t.setTimeout(long ? 3_600_000 : 600_000);
+const SEEDS = seeds('1');
+t.setTimeout(600_000);
 
 t.test('slow hosts are given up no more often than by memberlist with Lifeguard', async (t) => {
-  const { hosts, slow, hours, ours, healthy, theirs, theirHealthy } = compareDetection(seeds);
+  const { hosts, slow, hours, ours, healthy, theirs, theirHealthy } = compareDetection(SEEDS);
   t.comment(
     `${hosts} hosts, ${slow} slow, ${hours.toFixed(2)} h: Arctic ${ours} (${healthy} of healthy hosts), ` +
       `memberlist ${theirs} (${theirHealthy} of healthy hosts)`,
@@ -18,7 +17,7 @@ t.test('slow hosts are given up no more often than by memberlist with Lifeguard'
 });
 
 t.test('and one that is dead is noticed all the same', async (t) => {
-  const crowd = new Crowd(40, seeds[0] ?? 1, { heartbeat: HEARTBEAT });
+  const crowd = new Crowd(40, SEEDS[0] ?? 1, { heartbeat: HEARTBEAT });
   const dead = crowd.member(7);
   crowd.kill(dead);
   const at = crowd.time.now;

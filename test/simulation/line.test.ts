@@ -1,9 +1,9 @@
 /**
  * The model of a line, under real KCP associations or TCP links and a virtual clock. The simulated wire is the witness.
- * LINE_SEEDS=FIRST,COUNT draws other lines.
  */
 import { readFileSync } from 'node:fs';
 import t from 'tap';
+import { seeds } from '../seeds.ts';
 import { createSimulator, drawLine, drawMobile, parse, type Scenario, use, words } from './line/scenarios.ts';
 import { AIMS, type AimName } from './line/search.ts';
 
@@ -11,7 +11,8 @@ const DSL = { down: 30, up: 6, rtt: 30, queue: 300 };
 const SHALLOW = { down: 50, rtt: 80, queue: 10 };
 const POLICED = { down: 30, rtt: 60, police: 200 };
 const GEO = { down: 30, up: 3, rtt: 600, jitter: 10, loss: 0.3, queue: 400 };
-const [FIRST = 1, COUNT = 40] = process.env['LINE_SEEDS']?.split(',').map(Number) ?? [];
+const SEEDS = seeds('1-40');
+const FEW_SEEDS = SEEDS.slice(0, Math.ceil(SEEDS.length / 4));
 
 t.setTimeout(3_600_000);
 const simulator = createSimulator();
@@ -44,7 +45,7 @@ scene('a long buffer stays short', { ...DSL, flows: 8 }, ({ use, call, terminal,
 }));
 
 t.test('a steady line gets a short queue', async (t) => {
-  for (let seed = FIRST; seed < FIRST + COUNT / 4; seed += 1) {
+  for (const seed of FEW_SEEDS) {
     const { down, rtt } = drawLine(seed);
     // Loss makes the measured rate swing, which a long round trip turns into a need for more queue.
     const scenario = { seed, down, rtt, queue: 200, loss: rtt < 200 ? seed % 2 : 0, from: 8, seconds: 16 };
@@ -259,7 +260,7 @@ for (const searchesUntil of [0.25, 0.5])
 
 t.test('a line that jumps and pauses carries nearly as much as under BBR, with half its delay', async (t) => {
   const rates: number[] = [];
-  for (let seed = FIRST; seed < FIRST + COUNT / 4; seed += 1) {
+  for (const seed of FEW_SEEDS) {
     const scenario = { ...drawMobile(seed), flows: 8, seconds: 30 };
     const [ours, direct] = [run(scenario), run({ ...scenario, way: 'bbr' })];
     rates.push(ours.rate / direct.rate);
@@ -280,7 +281,7 @@ t.test('the worst lines that the search has found get no worse', async (t) => {
 
 t.test('no line at random is starved or flooded', async (t) => {
   const uses: number[] = [];
-  for (let seed = FIRST; seed < FIRST + COUNT; seed += 1) {
+  for (const seed of SEEDS) {
     const scenario = { ...drawLine(seed), from: 10, seconds: 25 };
     const { down, rtt, jitter = 0, loss = 0 } = scenario as Record<string, number> & Scenario;
     const outcome = run(scenario);
@@ -292,5 +293,5 @@ t.test('no line at random is starved or flooded', async (t) => {
     t.ok(kept, words(scenario), { outcome });
     uses.push(outcome.use);
   }
-  t.ok(uses.filter((one) => one > 0.9).length >= 0.85 * COUNT, 'most are over nine tenths full');
+  t.ok(uses.filter((one) => one > 0.9).length >= 0.85 * SEEDS.length, 'most are over nine tenths full');
 });

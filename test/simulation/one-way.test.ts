@@ -1,12 +1,10 @@
-/** Clusters whose hosts can dial each other in one direction only. `ARCTIC_SEED=17` repeats one seed. */
+/** Clusters whose hosts can dial each other in one direction only. */
 import t from 'tap';
 import { sample } from '../../src/gossip/machine/links.ts';
 import { PULL_EVENTS } from '../../src/gossip/parameters.ts';
+import { seeds } from '../seeds.ts';
 import { type Node, World } from './world.ts';
 
-const only = process.env['ARCTIC_SEED'];
-const count = process.env['ARCTIC_LONG'] === '1' ? 1_000 : 25;
-const seeds = only === undefined ? Array.from({ length: count }, (_, at) => at + 1) : [Number(only)];
 t.setTimeout(3_600_000);
 
 function allowOnly(world: World, dials: readonly (readonly Node[])[]): void {
@@ -62,7 +60,7 @@ function failingRound(seed: number): number | undefined {
 }
 
 t.test('every change reaches every host while the one-way paths change', async (t) => {
-  for (const seed of seeds) t.equal(failingRound(seed), undefined, `seed ${seed}`);
+  for (const seed of seeds('1-25')) t.equal(failingRound(seed), undefined, `seed ${seed}`);
 });
 
 t.test('a long history that the peer refuses does not hold up the other origins', async (t) => {

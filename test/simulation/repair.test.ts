@@ -1,12 +1,12 @@
 /**
  * The tunnel's repair on simulated lines (test/simulation/repair). The sender's own record of each packet is the witness.
- * REPAIR_SEED draws other losses.
  */
 import { execFileSync } from 'node:child_process';
 import t from 'tap';
 import { createBuilder } from '../fuzz/tunnel/build.ts';
+import { firstSeed } from '../seeds.ts';
 
-const SEED = Number(process.env['REPAIR_SEED'] ?? 1);
+const SEED = firstSeed(1);
 const SCENE = {
   // The line. `loss` and `reordered` are percentages, and `burst` is the mean length of a run of losses. Its router serves EF first.
   ...{ mbit: 20, rtt: 100, jitterMs: 0, loss: 0, burst: 1, queueMs: 100, bucketKb: 0, reordered: 0 },

@@ -9,6 +9,7 @@ import { settled } from '../../projections/history/replay.ts';
 import { decideAdmission } from '../../src/commands/invitations.ts';
 import { decideLeave } from '../../src/commands/peers.ts';
 import { decideCreateService } from '../../src/commands/services.ts';
+import { seeds } from '../seeds.ts';
 import { limitOn, REACH, rolesScene } from './roles-scene.ts';
 import type { Node } from './world.ts';
 
@@ -59,8 +60,7 @@ t.test('the types that count for a limited member are these, and no new one', as
   );
 });
 
-const [FIRST_SEED = 1, SEEDS = 2] = process.env['ROLE_SEEDS']?.split(',').map(Number) ?? [];
-for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed += 1)
+for (const seed of seeds('1-2'))
   t.test(
     `seed ${seed}: events of every type, with any date and under partitions, gain nothing`,
     async (t) => {

@@ -1,4 +1,5 @@
 import t from 'tap';
+import { firstSeed } from '../seeds.ts';
 import { Crowd } from './crowd.ts';
 import { measureSpread, quantile } from './spread.ts';
 
@@ -15,7 +16,7 @@ const SERF_MS: ReadonlyMap<number, number> = new Map([
 ]);
 
 t.setTimeout(600_000);
-const seed = Number(process.env['ARCTIC_SEED'] ?? 1);
+const seed = firstSeed(1);
 const long = process.env['ARCTIC_LONG'] === '1';
 
 for (const [count, serf] of SERF_MS) {

@@ -1,13 +1,13 @@
-/** The choice of `auto` on lines that throttle one protocol, under a virtual clock. THROTTLE_SEEDS=FIRST,COUNT draws other lines. */
+/** The choice of `auto` on lines that throttle one protocol, under a virtual clock. */
 import t from 'tap';
 import type { Phase } from '../../src/engines/contract.ts';
 import { THROTTLE_HOLDS_MS } from '../../src/engines/kcp/compare.ts';
 import { createSelection } from '../../src/engines/kcp/selection.ts';
 import type { Line } from '../../src/engines/line/contract.ts';
+import { seeds } from '../seeds.ts';
 import { direction } from '../unit/engines/line/direction.ts';
 import { seededRandom, VirtualTime } from './virtual-clock.ts';
 
-const [FIRST = 1, COUNT = 12] = process.env['THROTTLE_SEEDS']?.split(',').map(Number) ?? [];
 const STEP_MS = 500;
 const MINUTE = 60_000;
 
@@ -107,7 +107,7 @@ function pair(seed: number) {
 function onEveryLine(name: string, holds: (one: ReturnType<typeof pair>) => Record<string, boolean>): void {
   t.test(name, async (t) => {
     const broken: string[] = [];
-    for (let seed = FIRST; seed < FIRST + COUNT; seed += 1) {
+    for (const seed of seeds('1-12')) {
       for (const [promise, kept] of Object.entries(holds(pair(seed))))
         if (!kept) broken.push(`seed ${seed}: ${promise}`);
     }

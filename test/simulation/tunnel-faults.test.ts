@@ -1,4 +1,5 @@
 /** The tunnel on lines that fail in other ways than by losing all packets. */
+import t from 'tap';
 import { BOTH, FOREVER, onEveryPair } from './tunnel/pairs.ts';
 import type { Line } from './tunnel/site.ts';
 
@@ -8,6 +9,7 @@ const ANSWERS_DRAWN_AWAY = [8];
 for (const older of [false, true])
   for (const deafTo of BOTH)
     onEveryPair(
+      t,
       `a line that drops all from the ${deafTo} fails${older ? ', with an older exit' : ''}`,
       (draw) => {
         const [first, second] = [draw.line(), draw.line({ standby: draw.between(0, 1) < 0.5 })];
@@ -32,7 +34,7 @@ for (const older of [false, true])
       ANSWERS_DRAWN_AWAY,
     );
 
-onEveryPair('a narrow line is fitted, and narrows the tunnel only while it carries', (draw) => {
+onEveryPair(t, 'a narrow line is fitted, and narrows the tunnel only while it carries', (draw) => {
   const [wide, narrow] = [draw.line(), draw.line({ standby: true, mtu: 1_420 })];
   const site = draw.site({ lines: [wide, narrow] });
   site.run(10_000, BOTH);
@@ -51,7 +53,7 @@ onEveryPair('a narrow line is fitted, and narrows the tunnel only while it carri
 
 for (const mtu of [600, 1_300])
   for (const when of ['from the start', 'under traffic'] as const)
-    onEveryPair(`a line that passes only ${mtu} bytes ${when} fails by its size`, (draw) => {
+    onEveryPair(t, `a line that passes only ${mtu} bytes ${when} fails by its size`, (draw) => {
       const near = draw.line({ rttMs: 10, loss: 0, ...(when === 'from the start' && { mtu }) });
       const far = draw.line({ rttMs: 80, standby: draw.between(0, 1) < 0.5 });
       const site = draw.site({ lines: [near, far] });
@@ -70,7 +72,7 @@ for (const mtu of [600, 1_300])
     });
 
 for (const older of [false, true])
-  onEveryPair(`the last line moves to a fresh port${older ? ', also to an older exit' : ''}`, (draw) => {
+  onEveryPair(t, `the last line moves to a fresh port${older ? ', also to an older exit' : ''}`, (draw) => {
     const lines = [draw.line(), draw.line({ standby: draw.between(0, 1) < 0.5 })] as const;
     const site = draw.site({ lines, older });
     site.run(10_000, BOTH);
@@ -80,7 +82,7 @@ for (const older of [false, true])
     return { [`the pause is ${pause} ms`]: pause < 5_000 };
   });
 
-onEveryPair('a path that has never answered is down at both ends', (draw) => {
+onEveryPair(t, 'a path that has never answered is down at both ends', (draw) => {
   const dead = draw.line({ deadUntil: FOREVER, standby: draw.between(0, 1) < 0.5 });
   const site = draw.site({ lines: [draw.line(), dead] });
   site.run(6_000);
@@ -94,7 +96,7 @@ onEveryPair('a path that has never answered is down at both ends', (draw) => {
   };
 });
 
-onEveryPair('after an outage of all paths, none is down before it has failed again', (draw) => {
+onEveryPair(t, 'after an outage of all paths, none is down before it has failed again', (draw) => {
   const lines = [draw.line(), draw.line()] as const;
   const site = draw.site({ lines });
   site.run(10_000);
@@ -109,7 +111,7 @@ onEveryPair('after an outage of all paths, none is down before it has failed aga
   return { [first]: first === 'up,up,probing,probing', [phases()]: phases() === 'up,up,down,down' };
 });
 
-onEveryPair('a standby does not carry because the exit restarts', (draw) => {
+onEveryPair(t, 'a standby does not carry because the exit restarts', (draw) => {
   const [active, standby] = [draw.line({ rttMs: 80 }), draw.line({ standby: true, rttMs: 10 })];
   const site = draw.site({ lines: [active, standby] });
   site.run(10_000, BOTH);

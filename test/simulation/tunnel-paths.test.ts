@@ -1,4 +1,5 @@
 /** The tunnel's choice among several paths, on seeded pairs of lines. */
+import t from 'tap';
 import { BOTH, DAY_MS, FOREVER, onEveryPair } from './tunnel/pairs.ts';
 import type { Line } from './tunnel/site.ts';
 
@@ -12,7 +13,7 @@ for (const shape of [
   'two lines at each end',
   'an older exit',
 ] as const)
-  onEveryPair(`a silent death pauses a call for under a second: ${shape}`, (draw) => {
+  onEveryPair(t, `a silent death pauses a call for under a second: ${shape}`, (draw) => {
     const first = draw.line();
     const second = draw.line({
       standby: shape === 'a standby',
@@ -39,7 +40,7 @@ for (const shape of [
     };
   });
 
-onEveryPair('the exit stays reachable when the line in use dies at rest', (draw) => {
+onEveryPair(t, 'the exit stays reachable when the line in use dies at rest', (draw) => {
   const site = draw.site({ lines: [draw.line(), draw.line({ standby: draw.between(0, 1) < 0.5 })] });
   site.run(draw.between(3_000, 60_000));
   (site.lineOf('site') as Line).deadUntil = FOREVER;
@@ -49,7 +50,7 @@ onEveryPair('the exit stays reachable when the line in use dies at rest', (draw)
 });
 
 for (const older of [false, true])
-  onEveryPair(`a call begins on any one line${older ? ', also to an older exit' : ''}`, (draw) => {
+  onEveryPair(t, `a call begins on any one line${older ? ', also to an older exit' : ''}`, (draw) => {
     const standby = draw.between(0, 1) < 0.5;
     const lines = [draw.line({ deadUntil: FOREVER }), draw.line({ standby, rttMs: draw.between(10, 600) })];
     const site = draw.site({ lines, older });
@@ -57,7 +58,7 @@ for (const older of [false, true])
     return { 'both ends hear it': site.run(5_000, BOTH).pause < 400 };
   });
 
-onEveryPair('gaps of 100 to 300 ms cause no flapping', (draw) => {
+onEveryPair(t, 'gaps of 100 to 300 ms cause no flapping', (draw) => {
   const lines = [draw.line(), draw.line({ standby: draw.between(0, 1) < 0.3 })];
   const site = draw.site({ lines });
   site.run(20_000, BOTH);
@@ -72,7 +73,7 @@ onEveryPair('gaps of 100 to 300 ms cause no flapping', (draw) => {
   return { 'every path stays up': sound, [`${moves} moves`]: moves <= 2 };
 });
 
-onEveryPair('a line of 600 ms, or one whose queue jumps to 2 s, is not taken for dead', (draw) => {
+onEveryPair(t, 'a line of 600 ms, or one whose queue jumps to 2 s, is not taken for dead', (draw) => {
   const slow = draw.line({ rttMs: draw.between(0, 1) < 0.5 ? 600 : 90 });
   const spare = draw.line({ standby: true });
   const site = draw.site({ lines: [slow, spare] });
@@ -97,7 +98,7 @@ for (const [name, worse, size] of [
   ['more loss', { loss: 0.08 }, 200],
   ['too low a rate for video', { mbit: 0.5, rttMs: 10 }, 1_000],
 ] as const)
-  onEveryPair(`a call leaves a line with ${name}, and stays away`, (draw) => {
+  onEveryPair(t, `a call leaves a line with ${name}, and stays away`, (draw) => {
     const lines = [draw.line(), draw.line()];
     const site = draw.site({ lines });
     site.run(5_000);
@@ -108,6 +109,7 @@ for (const [name, worse, size] of [
   });
 
 onEveryPair(
+  t,
   'a standby costs under 1 MB a day, and its death is noticed at rest',
   (draw) => {
     const standby = draw.line({ standby: true, loss: draw.between(0, 0.02) });
@@ -134,7 +136,7 @@ onEveryPair(
   FIRST_ANSWER_LOST,
 );
 
-onEveryPair("probes hardly move an older exit's return path", (draw) => {
+onEveryPair(t, "probes hardly move an older exit's return path", (draw) => {
   const lines = [draw.line(), draw.line()] as const;
   const site = draw.site({ lines, older: true });
   site.run(10_000);

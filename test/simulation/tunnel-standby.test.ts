@@ -130,6 +130,7 @@ t.test('an exit that has spent its credit in short outages reports the result of
 });
 
 onEveryPair(
+  t,
   'after any outages and restarts, no end newly blames a sound standby',
   (draw) => {
     const [active, standby] = [draw.line({ loss: 0 }), draw.line({ standby: true, loss: 0 })];

@@ -19,6 +19,7 @@ import { createDamper } from '../../src/agent/damper.ts';
 import { servicesNow } from '../../src/api/verdicts.ts';
 import { createFailover } from '../../src/desired-state/failover.ts';
 import type { UplinkPath } from '../../src/desired-state/standby-only.ts';
+import { seeds } from '../seeds.ts';
 import {
   agentStarted,
   keyOf,
@@ -30,7 +31,6 @@ import {
 import { VirtualClock } from '../unit/reconcilers/virtual-clock.ts';
 
 /** Seed 14 damps the switch of an exit, and not the end of the outage that it follows. Every third seed has standby uplinks. */
-const [FIRST = 14, COUNT = 2] = (process.env['VERDICT_SEEDS'] ?? '').split(',').filter(Boolean).map(Number);
 const STEPS = 70;
 
 const ENTRY = peerIdOf(keyOf(1));
@@ -244,7 +244,7 @@ function createEntry(t: Test, seed: number) {
   };
 }
 
-for (let seed = FIRST; seed < FIRST + COUNT; seed += 1)
+for (const seed of seeds('14-15'))
   t.test(`seed ${seed}`, async (t) => {
     const { log, clock, below, step, now } = createEntry(t, seed);
     const wrong: string[] = [];
@@ -320,7 +320,7 @@ for (let seed = FIRST; seed < FIRST + COUNT; seed += 1)
         }
       }
     }
-    t.same(wrong.slice(0, 3), [], `VERDICT_SEEDS=${seed},1 repeats it`);
+    t.same(wrong.slice(0, 3), [], `seed ${seed}`);
     t.ok(
       new Set(moments.flatMap(({ then }) => then.map(({ status }) => status))).size >= 4,
       'the seed meets several verdicts',

@@ -2,13 +2,12 @@
 import t from 'tap';
 import type { ClientId } from '../../events/brand.ts';
 import { isLimited } from '../../projections/roles.ts';
+import { seeds } from '../seeds.ts';
 import type { Disk } from './node.ts';
 import { rightsIn } from './rights.ts';
 import { holds, starScene } from './star.ts';
 import { type Node, SYSTEM_CONTEXT } from './world.ts';
 
-/** `DAY_SEEDS=3,200` lives 200 other lives. */
-const [first = 1, count = 2] = process.env['DAY_SEEDS']?.split(',').map(Number) ?? [];
 t.setTimeout(3_600_000);
 
 function live(seed: number) {
@@ -80,9 +79,9 @@ function live(seed: number) {
 
 t.test('any host of a star returns from any backup or snapshot', async (t) => {
   let rewinds = 0;
-  for (let seed = first; seed < first + count; seed += 1) {
+  for (const seed of seeds('1-2')) {
     const { fault, story } = live(seed);
-    t.equal(fault, undefined, `DAY_SEEDS=${seed},1`, { story });
+    t.equal(fault, undefined, `seed ${seed}`, { story });
     if (story.includes('rewind')) rewinds += 1;
   }
   t.ok(first > 1 || rewinds > 0, 'forks were met');

@@ -1,12 +1,12 @@
 /** OAuth libraries, a generated client, PyYAML and nginx against real agents. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
 import t from 'tap';
 import { parse } from 'yaml';
 import { toYaml } from '../../../cli/output/yaml-writer.ts';
 import { ROOT } from '../../../ops/lab/lab.ts';
 import { installPackages } from '../../../ops/lab/packages.ts';
+import fc from '../../properties.ts';
 import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 import { installClients, recipe, unpackDaemon } from './programs.ts';
 

@@ -2,7 +2,6 @@
  * Plays schedules on the wizard's cluster. A life leaves its record in `.lab/cluster-NAME`, and a failed one the hosts' logs too.
  *
  *   CLUSTER_SCHEDULES=a,b   plays other schedules of fixtures/schedules
- *   CLUSTER_SEEDS=7,8       draws schedules
  *   CLUSTER_ONLY=cut|kill   draws only the steps with these words
  *   CLUSTER_STEPS=2,5       keeps only these steps of a schedule
  */
@@ -23,21 +22,27 @@ import { REAL_STEPS } from './steps.ts';
 const SHOWN = 8;
 const DRAWN_STEPS = 10;
 
-function chosen(names: readonly string[]): (readonly [string, Schedule])[] {
-  const { CLUSTER_SCHEDULES, CLUSTER_SEEDS, CLUSTER_ONLY = '.', CLUSTER_STEPS } = process.env;
+type Named = readonly [name: string, schedule: Schedule];
+
+const { CLUSTER_SCHEDULES, CLUSTER_ONLY = '.', CLUSTER_STEPS } = process.env;
+
+export const stored = (names: readonly string[]): Named[] =>
+  (CLUSTER_SCHEDULES?.split(',') ?? names).map((name) => [name, storedSchedule(name)]);
+
+export function drawn(seed: number): Named {
   const steps = Object.fromEntries(Object.entries(REAL_STEPS).filter(([name]) => name.match(CLUSTER_ONLY)));
-  const all =
-    CLUSTER_SEEDS?.split(',').map(
-      (seed) => [seed, drawSchedule(Number(seed), DRAWN_STEPS, WIZARD_PLAN, steps)] as const,
-    ) ?? (CLUSTER_SCHEDULES?.split(',') ?? names).map((name) => [name, storedSchedule(name)] as const);
+  return [String(seed), drawSchedule(seed, DRAWN_STEPS, WIZARD_PLAN, steps)];
+}
+
+function narrowed(all: readonly Named[]): Named[] {
   return all.map(([name, schedule]) => {
     const kept = schedule.filter((_, index) => CLUSTER_STEPS?.split(',').includes(String(index + 1)) ?? true);
     return [name, kept.map((one) => ({ ...one, at: one.at - (kept[0]?.at ?? 0) }))];
   });
 }
 
-export function testSchedules(t: Test, names: readonly string[]): void {
-  for (const [name, schedule] of chosen(names))
+export function testSchedules(t: Test, all: readonly Named[]): void {
+  for (const [name, schedule] of narrowed(all))
     t.test(`schedule ${name}`, { timeout: 1_200_000 }, async (t) => {
       const kept = join(ROOT, '.lab', `cluster-${name}`);
       rmSync(kept, { recursive: true, force: true });

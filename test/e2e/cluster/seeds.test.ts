@@ -1,5 +1,7 @@
 import t from 'tap';
-import { testSchedules } from './life.ts';
+import { hasOtherSeeds, seeds } from '../../seeds.ts';
+import { drawn, stored, testSchedules } from './life.ts';
 
-t.setTimeout(900_000);
-testSchedules(t, ['ci']);
+const schedules = hasOtherSeeds ? seeds('1').map(drawn) : stored(['ci']);
+t.setTimeout(900_000 * schedules.length);
+testSchedules(t, schedules);

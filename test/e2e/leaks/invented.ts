@@ -1,11 +1,12 @@
 /**
  * Invents a site and its troubles from a seed, and searches the line for plaintext.
- * `LEAK_SEEDS=7,8` runs other seeds, and `LEAK_RELEASE=1.5.0` runs them on that release.
+ * `LEAK_RELEASE=1.5.0` runs the search on that release.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Test } from 'tap';
 import { type Release, releaseCommand } from '../../../ops/lab/release.ts';
 import { cutLines } from '../../../ops/lab/uplinks.ts';
+import { seeds } from '../../seeds.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
 import { eventually } from '../scenes/cluster.ts';
 import type { Topology } from '../topologies/table.ts';
@@ -13,7 +14,8 @@ import { DISTURBANCES, throughHub } from './disturbances.ts';
 import { createSite, type Gateway, ROUTES, type Shape } from './site.ts';
 
 const GATEWAYS = ['entry', 'exit'] as const;
-const FIRST_WITH_KEPT_SOURCE = 100;
+/** The seeds 100 to 199, 300 to 399, and so on. */
+const keepsSource = (seed: number): boolean => seed % 200 >= 100;
 type Step = readonly [keyof typeof DISTURBANCES, Gateway];
 
 /** Every disturbance occurs once, in rounds of up to three at a time. */
@@ -27,7 +29,7 @@ function invent(seed: number) {
     owner: pick([true, true, false]),
     back: pick([undefined, undefined, 'direct', 'reject'] as const),
     hub: seed % 3 === 1,
-    ...(seed >= FIRST_WITH_KEPT_SOURCE && { keepsSource: true, transparent: false }),
+    ...(keepsSource(seed) && { keepsSource: true, transparent: false }),
   };
   const left = Object.keys(DISTURBANCES) as Step[0][];
   const rounds: Step[][] = [];
@@ -82,9 +84,9 @@ export async function findLeaks(t: Test, seed: number, release?: Release, topolo
   return found;
 }
 
-export function testSeeds(t: Test, seeds: readonly number[]): void {
-  const { LEAK_SEEDS, LEAK_RELEASE } = process.env;
-  for (const seed of LEAK_SEEDS?.split(',').map(Number) ?? seeds)
+export function testSeeds(t: Test, usual: string): void {
+  const { LEAK_RELEASE } = process.env;
+  for (const seed of seeds(usual))
     t.test(`seed ${seed}: ${JSON.stringify(invent(seed).shape)}`, { timeout: 400_000 }, async (t) => {
       t.strictSame(await findLeaks(t, seed, LEAK_RELEASE as Release | undefined), {});
     });

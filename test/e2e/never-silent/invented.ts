@@ -1,10 +1,11 @@
 /**
  * Gives both gateways the rules of other programs, invented from a seed. The agents must carry the traffic, or say what happens to it.
- * `SILENT_SEEDS=7,8` runs other seeds, and `SILENT_RELEASE=1.6.0` runs them on that release.
+ * `SILENT_RELEASE=1.6.0` runs the search on that release.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Test } from 'tap';
 import { type Release, releaseCommand } from '../../../ops/lab/release.ts';
+import { seeds } from '../../seeds.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
 import { eventually } from '../scenes/cluster.ts';
 import { type Dice, type Foreign, HARMFUL, HARMLESS, scriptOf } from './foreign.ts';
@@ -113,9 +114,9 @@ export async function findSilence(t: Test, seed: number, harmful: number, releas
   return found;
 }
 
-export function testSeeds(t: Test, seeds: readonly number[], harmful: number): void {
-  const { SILENT_SEEDS, SILENT_RELEASE } = process.env;
-  for (const seed of SILENT_SEEDS?.split(',').map(Number) ?? seeds)
+export function testSeeds(t: Test, usual: string, harmful: number): void {
+  const { SILENT_RELEASE } = process.env;
+  for (const seed of seeds(usual))
     t.test(`seed ${seed}`, { timeout: 1_800_000 }, async (t) => {
       t.strictSame(await findSilence(t, seed, harmful, SILENT_RELEASE as Release | undefined), {});
     });

@@ -8,4 +8,4 @@ t.test('the search finds the faults of 1.6.0', { timeout: 900_000 }, async (t) =
   t.not(Object.keys(await findSilence(t, 1, harmful, '1.6.0')).length, 0);
 });
 
-testSeeds(t, process.env['ARCTIC_LONG'] === '1' ? [1, 2, 3, 4, 5, 6] : [5, 6], harmful);
+testSeeds(t, '5,6', harmful);

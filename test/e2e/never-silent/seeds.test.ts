@@ -1,4 +1,4 @@
 import t from 'tap';
 import { testSeeds } from './invented.ts';
 
-testSeeds(t, [1], 2);
+testSeeds(t, '1', 2);

@@ -3,11 +3,11 @@ import { spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
 import t, { type Test } from 'tap';
 import { GROUPS } from '../../../cli/table.ts';
 import { EXIT } from '../../../events/errors.ts';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
+import fc from '../../properties.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'arctic-input-'));
 t.teardown(() => rmSync(directory, { recursive: true, force: true }));

@@ -1,10 +1,10 @@
 /** The reader and the writer of arctic.env against the systemd of Debian 12 and 13. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
 import t from 'tap';
 import { mergeEnvironment, parseEnvironmentFile } from '../../../cli/config/environment-file.ts';
 import { hostBinaries } from '../../../ops/package/binaries.ts';
+import fc from '../../properties.ts';
 import { anyFile, anyValue, CASES } from '../../unit/setup/environment-cases.ts';
 import { createSite } from './site.ts';
 

@@ -5,6 +5,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import t from 'tap';
 import { createBuilder } from '../../fuzz/relay/build.ts';
+import { firstSeed } from '../../seeds.ts';
 import { failure } from '../../unit/engines/tproxy/stream-ends.ts';
 import { runCompliance } from './compliance.ts';
 import { SERVER, startLab } from './lab.ts';
@@ -51,7 +52,7 @@ const reports = (): string[] =>
     .filter((name) => name.startsWith('report'))
     .map((name) => readFileSync(join(folder, name), 'utf8'));
 
-let seed = Number(process.env['RESUME_SEED'] ?? 20);
+let seed = firstSeed(20);
 for (const threads of ['1', '4']) {
   process.env['RELAY_THREADS'] = threads;
   for (const transport of TRANSPORTS) {

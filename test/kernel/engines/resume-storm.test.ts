@@ -1,7 +1,8 @@
 import t from 'tap';
+import { firstSeed } from '../../seeds.ts';
 import { runStorm } from './resume-storm.ts';
 
-const seed = Number(process.env['RESUME_SEED'] ?? 1);
+const seed = firstSeed(1);
 
 t.setTimeout(400_000);
 await t.test('over TCP, with four threads', { timeout: 180_000 }, (t) => {

@@ -3,15 +3,14 @@ import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
+import { seeds } from '../../seeds.ts';
 import { until } from '../../unit/engines/tproxy/stream-ends.ts';
 import { createRandom } from './compliance.ts';
 import { type Lab, SERVER, startLab } from './lab.ts';
 import { whenWarm } from './quiet.ts';
 
-const [FIRST = 1, COUNT = 0] = process.env['STOP_SEEDS']?.split(',').map(Number) ?? [];
 /** These include a connection older than its session, one over KCP, and a long gap at either end. */
-const USUAL = [1, 2, 3, 7, 15, 28, 36, 56];
-const SEEDS = COUNT === 0 ? USUAL : Array.from({ length: COUNT }, (_, at) => FIRST + at);
+const SEEDS = seeds('1-3,7,15,28,36,56');
 
 function sceneOf(seed: number) {
   const random = createRandom(seed * 7_919);

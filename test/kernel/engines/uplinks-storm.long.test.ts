@@ -1,9 +1,10 @@
 /** The storm of resumed flows on two lines, each of which also dies alone. */
 import t from 'tap';
+import { firstSeed } from '../../seeds.ts';
 import { runStorm } from './resume-storm.ts';
 
 t.setTimeout(2_400_000);
-let seed = Number(process.env['RESUME_SEED'] ?? 40);
+let seed = firstSeed(40);
 for (const transport of ['tcp', 'kcp'] as const)
   for (const dialsOut of [false, true])
     await t.test(`${transport}${dialsOut ? ', an exit behind NAT' : ''}`, { timeout: 600_000 }, (t) => {

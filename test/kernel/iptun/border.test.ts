@@ -1,6 +1,6 @@
 /**
  * An exit writes seeded packets into its tunnel. Captures behind the entry must see only those that a route permits, and the answers
- * to the entry's own flows. `BORDER_SEED=8` draws others.
+ * to the entry's own flows.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,6 +11,7 @@ import { until } from '../../../ops/lab/lab.ts';
 import { encodeChoice } from '../../../projections/desired/engine-choice.ts';
 import type { TunnelStats } from '../../../src/engines/iptun/contract.ts';
 import { type DesiredTunnels, deviceName } from '../../../src/reconcilers/iptun/desired.ts';
+import { firstSeed } from '../../seeds.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
 import { tableOf } from '../../unit/projections/route-tables.ts';
 import { joinByVeth, makeSpaces, mayMakeNamespaces, type Netns } from '../netns.ts';
@@ -153,7 +154,7 @@ for (const [isTwoWay, isTracked] of [
     `${isTwoWay ? 'two services' : 'one service'}, ${isTracked ? 'with' : 'without'} conntrack`,
     async (t) => {
       const scene = await makeScene(t, isTwoWay, isTracked);
-      const random = seededRandom(Number(process.env['BORDER_SEED'] ?? 7));
+      const random = seededRandom(firstSeed(7));
       // An error with that port quotes the name server's answer.
       const isPermitted = ({ kind, dest, port }: Packet) =>
         isTwoWay &&

@@ -1,9 +1,10 @@
 /**
  * Calls stay encrypted whichever end sends first after conntrack has lost them. A seed draws the order of the troubles, their hosts
- * and each first sender, and a capture of the line is the witness. `CALL_SEEDS=7,8` runs other seeds.
+ * and each first sender, and a capture of the line is the witness.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
+import { seeds } from '../../seeds.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
 import { mayMakeNamespaces } from '../netns.ts';
 import { type CallsLab, type End, type Gateway, makeCallsLab, type Shape } from './calls-lab.ts';
@@ -106,7 +107,7 @@ async function exchangeUntil(lab: CallsLab, kind: 'call' | 'poll', arrived: numb
   }
 }
 
-for (const seed of (process.env['CALL_SEEDS'] ?? '0,2').split(',').map(Number)) {
+for (const seed of seeds('0,2')) {
   const shape = SHAPES[seed % SHAPES.length] as Shape;
   t.test(`seed ${seed}: ${JSON.stringify(shape)}`, { timeout: 240_000 }, async (t) => {
     const random = seededRandom(seed);

@@ -2,7 +2,6 @@
 
 import { spawn } from 'node:child_process';
 import { createServer, isIPv6 } from 'node:net';
-import fc from 'fast-check';
 import ipaddr from 'ipaddr.js';
 import t, { type Test } from 'tap';
 import { prefixLength } from '../../../events/net/cidr.ts';
@@ -10,6 +9,7 @@ import { MARK } from '../../../projections/desired/contract.ts';
 import { compareRoutes } from '../../../projections/desired/precedence.ts';
 import { loadAddon } from '../../../src/native/addon.ts';
 import { openListener } from '../../../src/native/transparent.ts';
+import fc from '../../properties.ts';
 import { mayMakeNamespaces } from '../netns.ts';
 import { desiredOf, firewallOf, LISTEN_PORT, makeLab, type RouteSpec, routeViews } from './lab.ts';
 

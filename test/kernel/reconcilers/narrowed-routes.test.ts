@@ -1,11 +1,8 @@
 /**
  * `which` and the kernel choose the same route, for random routes and packets, and the effect of a change is the kernel's. The
  * tables follow the log change by change.
- *
- *   ROUTE_SEEDS=7,8 npm test -- test/kernel/reconcilers/narrowed-routes.test.ts
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import fc from 'fast-check';
 import ipaddr from 'ipaddr.js';
 import t, { type Test } from 'tap';
 import type { Cidr } from '../../../events/brand.ts';
@@ -34,6 +31,7 @@ import { canonicalFrame } from '../../../src/reconcilers/firewall/table-frame.ts
 import { createTables } from '../../../src/reconcilers/firewall/tables.ts';
 import { marksOfServices } from '../../../src/reconcilers/iptun/desired.ts';
 import { compileTunnelRuleset, SECOND_LOOK, TUNNEL_TABLE } from '../../../src/reconcilers/iptun/ruleset.ts';
+import fc from '../../properties.ts';
 import { changesOf, UNLIMITED } from '../../unit/projections/effect-flows.ts';
 import { History, id, peer } from '../../unit/projections/history.ts';
 import { MemoryLog } from '../../unit/projections/memory-log.ts';
@@ -42,7 +40,7 @@ import { VirtualClock } from '../../unit/reconcilers/virtual-clock.ts';
 import { firewallOf, makeLab, WORLD } from './lab.ts';
 import { errorAboutAnswer, type Flow, firstPacket, numberOf, UNTRACKED_HOPS } from './packets.ts';
 
-const SEEDS = (process.env['ROUTE_SEEDS'] ?? '1').split(',').map(Number);
+const SEEDS = seeds('1');
 const [ROUNDS, CHANGES, PACKETS] = [5, 12, 400];
 const SERVICES = [2, 3, 4, 5];
 const HERE = peer(1);
@@ -61,6 +59,8 @@ sockets = {4: socket.socket(socket.AF_INET, socket.SOCK_RAW, 255), 6: socket.soc
 for start, length in (word.split(',') for word in sys.argv[1:]):
     packet = bytes.fromhex(start).ljust(int(length), bytes(1))
     sockets[packet[0] >> 4].sendto(packet, ('10.1.0.1' if packet[0] >> 4 == 4 else 'fd01::1', 0))`;
+
+import { seeds } from '../../seeds.ts';
 
 /** Addresses and networks differ in their last 10 bits, so that routes overlap. */
 const addressIn = (v6: boolean, side: 'sources' | 'dests', n: number): string => {

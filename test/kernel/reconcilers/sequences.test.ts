@@ -3,13 +3,13 @@
  * independent reader (`nft -j`, `ip -j`) sees it. ARCTIC_SEQUENCES=1000 plays more of them.
  */
 
-import fc from 'fast-check';
 import t, { type Test } from 'tap';
 import { systemClock } from '../../../events/clock.ts';
 import { MARK } from '../../../projections/desired/contract.ts';
 import { createProjections, type Projections } from '../../../projections/runner.ts';
 import { type Kernel, KernelError } from '../../../src/kernel/contract.ts';
 import { createKernel } from '../../../src/kernel/kernel.ts';
+import fc from '../../properties.ts';
 import { deriveOne } from '../../unit/projections/derived.ts';
 import { foldOf, History, id, peer } from '../../unit/projections/history.ts';
 import { MemoryLog } from '../../unit/projections/memory-log.ts';

@@ -9,6 +9,7 @@ import { isFilteredForItsAddress } from '../../../src/host/shared-address.ts';
 import { createKernel } from '../../../src/kernel/kernel.ts';
 import { NO_UPLINKS } from '../../../src/reconcilers/uplinks/contract.ts';
 import { createUplinksReconciler } from '../../../src/reconcilers/uplinks.ts';
+import { firstSeed } from '../../seeds.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
 import { makeSpaces, mayMakeNamespaces } from '../netns.ts';
 
@@ -292,7 +293,7 @@ t.test('drift is named and repaired', async (t) => {
 
 t.test('the tables follow random changes, and never lead to the other uplink', async (t) => {
   const { ip, pass, by, uplinks } = await createHost(t, []);
-  const random = seededRandom(Number(process.env['UPLINK_SEED'] ?? 1));
+  const random = seededRandom(firstSeed(1));
   const below = (limit: number) => Math.floor(random.fraction() * limit);
   const FAULTS = [/no interface/, /is down/, /no carrier/, /no address/, /no default route/];
   const lines = [1, 2].map((number) => ({ number, name: `wan${number}`, state: 0, way: 'nowhere' }));

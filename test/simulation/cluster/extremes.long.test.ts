@@ -1,5 +1,6 @@
 /** The lives that real hosts cannot afford. */
 import t from 'tap';
+import { seeds } from '../../seeds.ts';
 import { star } from './plans.ts';
 import { checkScreens } from './screens.ts';
 import { checkLife, checkSeeds } from './seeds.ts';
@@ -13,7 +14,7 @@ await t.test(`a fault after ${QUIET_HOURS} quiet hours`, (t) =>
     { name: 'kill the agent', target: 'hq', at: 1, seconds: 60, seed: 2 },
   ]),
 );
-await t.test('30 sites', (t) => checkSeeds(t, star(29), 1, 1));
+await t.test('30 sites', (t) => checkSeeds(t, star(29), seeds('1')));
 await t.test('a dead branch and a dead head office among 30 sites', (t) =>
   checkScreens(t, star(29), 'branch-1'),
 );

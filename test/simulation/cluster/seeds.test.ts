@@ -1,8 +1,9 @@
 import t from 'tap';
 import { WIZARD_PLAN } from '../../cluster/plan.ts';
 import { storedSchedule } from '../../cluster/stored.ts';
+import { hasOtherSeeds, seeds } from '../../seeds.ts';
 import { checkLife, checkSeeds } from './seeds.ts';
 
-if (!process.env['SIMULATED_SEEDS'])
+if (!hasOtherSeeds)
   await t.test('the schedule of the real cluster', (t) => checkLife(t, WIZARD_PLAN, 1, storedSchedule('ci')));
-await checkSeeds(t, WIZARD_PLAN, 1, 2);
+await checkSeeds(t, WIZARD_PLAN, seeds('1-2'));

@@ -1,9 +1,6 @@
 /**
  * Plays schedules on the simulated cluster, and shrinks those that break a rule.
- *
- *   SIMULATED_SEEDS=100,50   runs 50 seeds from 100 on
- *   CLUSTER_STEPS=2,5        keeps only these steps of a schedule
- *
+ * CLUSTER_STEPS=2,5 keeps only these steps of a schedule.
  * A failed schedule leaves the agents' output and the record of its life in `.lab/simulated-SEED`.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
@@ -64,7 +61,7 @@ export async function checkLife(t: Test, plan: Plan, seed: number, whole: Schedu
   t.fail(`seed ${seed}: ${rule}`, {
     stack: '',
     at: null,
-    repeat: `SIMULATED_SEEDS=${seed} CLUSTER_STEPS=${schedule.map((one) => whole.indexOf(one) + 1)}`,
+    repeat: `SEEDS=${seed} CLUSTER_STEPS=${schedule.map((one) => whole.indexOf(one) + 1)}`,
     schedule: schedule.map((one) => plannedText(one, whole.indexOf(one))),
     breaches: Object.fromEntries(
       Object.entries(result.breaches).map(([name, all]) => [name, all.slice(0, SHOWN)]),
@@ -73,14 +70,10 @@ export async function checkLife(t: Test, plan: Plan, seed: number, whole: Schedu
 }
 
 /** Ends at the first failure, because shrinking takes long. */
-export async function checkSeeds(
-  t: Test,
-  plan: Plan,
-  ...usual: [first: number, count: number]
-): Promise<void> {
-  const [first, count = 1] = process.env['SIMULATED_SEEDS']?.split(',').map(Number) ?? usual;
-  for (let seed = first; seed < first + count && t.passing(); seed += 1)
-    await t.test(`seed ${seed}`, (t) =>
-      checkLife(t, plan, seed, drawSchedule(seed, DRAWN_STEPS, plan, SHORT_STEPS)),
-    );
+export async function checkSeeds(t: Test, plan: Plan, lives: readonly number[]): Promise<void> {
+  for (const seed of lives)
+    if (t.passing())
+      await t.test(`seed ${seed}`, (t) =>
+        checkLife(t, plan, seed, drawSchedule(seed, DRAWN_STEPS, plan, SHORT_STEPS)),
+      );
 }

@@ -1,10 +1,10 @@
-/** Seeded pairs of lines. PATH_SEEDS=first,count draws others. */
-import t from 'tap';
+/** Seeded pairs of lines. */
+import type { Test } from 'tap';
+import { seeds } from '../../seeds.ts';
 import { seededRandom } from '../virtual-clock.ts';
 import { createSite, type Line, type SiteOptions } from './site.ts';
 
-const [FIRST = 1, COUNT = 3] = process.env['PATH_SEEDS']?.split(',').map(Number) ?? [];
-t.setTimeout(120_000 * COUNT);
+const SEEDS = seeds('1-3');
 export const BOTH = ['site', 'exit'] as const;
 export const FOREVER = Number.POSITIVE_INFINITY;
 export const DAY_MS = 86_400_000;
@@ -29,18 +29,17 @@ export function draws(seed: number) {
 }
 
 export function onEveryPair(
+  t: Test,
   name: string,
   holds: (draw: ReturnType<typeof draws>) => Record<string, boolean>,
   kept: readonly number[] = [],
 ): void {
-  t.test(name, async (t) => {
-    const broken = Array.from({ length: COUNT }, (_, n) => FIRST + n)
-      .concat(kept)
-      .flatMap((seed) =>
-        Object.entries(holds(draws(seed))).flatMap(([promise, held]) =>
-          held ? [] : `seed ${seed}: ${promise}`,
-        ),
-      );
+  t.test(name, { timeout: 120_000 * SEEDS.length }, async (t) => {
+    const broken = SEEDS.concat(kept).flatMap((seed) =>
+      Object.entries(holds(draws(seed))).flatMap(([promise, held]) =>
+        held ? [] : `seed ${seed}: ${promise}`,
+      ),
+    );
     t.same(broken, []);
   });
 }

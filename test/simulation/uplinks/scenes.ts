@@ -1,6 +1,6 @@
 /** Real KCP bundles on seeded pairs of lines under a virtual clock, beside each line alone. The receiver checks every byte. */
 import { execFileSync } from 'node:child_process';
-import t from 'tap';
+import type { Test } from 'tap';
 import { createBuilder } from '../../fuzz/relay/build.ts';
 
 type Load = Record<'both' | 'better' | 'sum' | 'echo' | 'betterEcho', number>;
@@ -17,7 +17,7 @@ const TERMINAL = {
 };
 
 /** `found`: further seeds by scene, which have shown a fault. */
-export function judgePairs(first: number, count: number, found: Record<string, number[]> = {}): void {
+export function judgePairs(t: Test, usual: string, found: Record<string, number[]> = {}): void {
   t.setTimeout(3_600_000);
   const builder = createBuilder();
   t.teardown(builder.remove);
@@ -25,8 +25,7 @@ export function judgePairs(first: number, count: number, found: Record<string, n
 
   function scene<Outcome>(name: string, word: string, promises: Record<string, (one: Outcome) => boolean>) {
     void t.test(name, async (t) => {
-      const seeds = [...Array.from({ length: count }, (_, at) => first + at), ...(found[word] ?? [])];
-      const outcomes = seeds.map((seed) => ({
+      const outcomes = [...seeds(usual), ...(found[word] ?? [])].map((seed) => ({
         seed,
         ...(JSON.parse(execFileSync(program, [word, `${seed}`], { encoding: 'utf8' })) as Outcome),
       }));

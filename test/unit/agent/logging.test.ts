@@ -1,7 +1,7 @@
 import { fstatSync } from 'node:fs';
-import fc from 'fast-check';
 import t from 'tap';
 import { createLogger, toLogfmt, writesToJournal } from '../../../src/agent/logging.ts';
+import fc from '../../properties.ts';
 
 const capture = (format: 'logfmt' | 'json', level: 'info' | 'debug' = 'info') => {
   const lines: string[] = [];

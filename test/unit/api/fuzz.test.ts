@@ -1,5 +1,5 @@
-import fc from 'fast-check';
 import t from 'tap';
+import fc from '../../properties.ts';
 import { createHarness } from './harness.ts';
 
 const PATHS = [

@@ -2,7 +2,6 @@
 import { type AddressInfo, connect } from 'node:net';
 import { Readable } from 'node:stream';
 import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises';
-import fc from 'fast-check';
 import Fastify, { type FastifyError, type FastifyReply } from 'fastify';
 import { pino } from 'pino';
 import t, { type Test } from 'tap';
@@ -13,6 +12,7 @@ import { createLanes } from '../../../src/api/limits/lanes.ts';
 import { createPacing } from '../../../src/api/limits/pacing.ts';
 import { LANES, MOST_WAITING } from '../../../src/api/schemas/lanes.ts';
 import { acknowledgedBytes } from '../../../src/native/acknowledged-bytes.ts';
+import fc from '../../properties.ts';
 import { VirtualClock } from '../reconcilers/virtual-clock.ts';
 
 const { slots, waitSeconds } = LANES.list;

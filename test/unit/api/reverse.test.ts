@@ -1,8 +1,8 @@
 import { BlockList } from 'node:net';
-import fc from 'fast-check';
 import t, { type Test } from 'tap';
 import { checkNetwork, withoutNetworks } from '../../../events/net/cidr.ts';
 import type { LocalNetwork } from '../../../projections/desired/local-networks.ts';
+import fc from '../../properties.ts';
 import { createHarness } from './harness.ts';
 
 /** `own`: the entry's networks, by interface. The exit lies behind wan0. */

@@ -1,11 +1,11 @@
 import { mkdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import fc from 'fast-check';
 import t from 'tap';
 import type { Config } from '../../../cli/config/config.ts';
 import { configPath, readConfig, updateConfig } from '../../../cli/config/config-file.ts';
 import { parseConfig, renderConfig } from '../../../cli/config/config-schema.ts';
 import { Failure } from '../../../cli/failure.ts';
+import fc from '../../properties.ts';
 import { createHome } from './run-cli.ts';
 
 const text = fc.stringMatching(/^[ -~]{1,20}$/).filter((one) => one.trim() === one);

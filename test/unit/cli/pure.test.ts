@@ -1,4 +1,3 @@
-import fc from 'fast-check';
 import t from 'tap';
 import { maskBody, maskHeader, maskValue } from '../../../cli/client/masking.ts';
 import { readServerSentEvents } from '../../../cli/client/server-sent-events.ts';
@@ -14,6 +13,7 @@ import { GROUPS } from '../../../cli/table.ts';
 import { millisecondsText } from '../../../cli/text/figures.ts';
 import { EXIT } from '../../../events/errors.ts';
 import { distance, nearest } from '../../../events/text/suggest.ts';
+import fc from '../../properties.ts';
 import { moveTo } from './scene.ts';
 
 const commands = GROUPS.flatMap((group) => group.commands);

@@ -1,6 +1,6 @@
-import fc from 'fast-check';
 import t from 'tap';
 import { largeToYaml, toYaml } from '../../../cli/output/yaml-writer.ts';
+import fc from '../../properties.ts';
 
 t.test('large data is written as the library writes it', async (t) => {
   const { tree } = fc.letrec((tie) => ({

@@ -1,9 +1,9 @@
 import { isIPv6 } from 'node:net';
-import fc from 'fast-check';
 import t from 'tap';
 import { ArcticError } from '../../../events/errors.ts';
 import { isCidr, widerNetworks } from '../../../events/net/cidr.ts';
 import { interfaceCidr, networkCidr } from '../../../src/commands/cidr.ts';
+import fc from '../../properties.ts';
 
 const refusal = (run: () => unknown): ArcticError => {
   try {

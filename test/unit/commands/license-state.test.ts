@@ -1,6 +1,6 @@
-import fc from 'fast-check';
 import t from 'tap';
 import { licenseStateAt, nextLicenseChange } from '../../../src/commands/license-state.ts';
+import fc from '../../properties.ts';
 
 const DAY = 86_400_000;
 const EXPIRY = Date.parse('2027-01-01T00:00:00Z');

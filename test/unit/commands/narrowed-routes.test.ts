@@ -1,6 +1,5 @@
 /** Decisions on narrowed routes, and the view that an older agent has of their events. */
 import { deepStrictEqual, ok } from 'node:assert/strict';
-import fc from 'fast-check';
 import t from 'tap';
 import type { PeerId, ServiceId } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
@@ -13,6 +12,7 @@ import type { Views } from '../../../projections/views.ts';
 import { type Change, decideChanges } from '../../../src/commands/changes.ts';
 import type { DecisionContext } from '../../../src/commands/decision.ts';
 import type { RouteSettings } from '../../../src/commands/routes.ts';
+import fc from '../../properties.ts';
 import { foldOf, History, id, peer } from '../projections/history.ts';
 import { OPERATOR } from './given.ts';
 

@@ -1,5 +1,5 @@
 /** Random clusters and files, small enough that names, addresses and routes meet. */
-import fc from 'fast-check';
+
 import type { ClusterState, ServiceState } from '../../../cli/compose/cluster-state.ts';
 import {
   type ClusterSpec,
@@ -9,6 +9,7 @@ import {
   type ServiceSpec,
 } from '../../../cli/compose/spec.ts';
 import type { Cidr } from '../../../events/brand.ts';
+import fc from '../../properties.ts';
 
 /** What NameField allows: anything printable, also what YAML, variables and shells read as something else. */
 const anyName = fc.oneof(

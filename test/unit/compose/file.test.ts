@@ -1,6 +1,5 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: the notation of the file
 import { readFileSync } from 'node:fs';
-import fc from 'fast-check';
 import t from 'tap';
 import { Compile } from 'typebox/compile';
 import { parse } from 'yaml';
@@ -13,6 +12,7 @@ import { Failure } from '../../../cli/failure.ts';
 import { EXIT } from '../../../events/errors.ts';
 import { ClusterFile, clusterSchema } from '../../../ops/schema/cluster.ts';
 import { SCHEMA_FILE } from '../../../ops/schema/generate.ts';
+import fc from '../../properties.ts';
 import { anySpec } from './arbitrary.ts';
 
 t.setTimeout(180_000);

@@ -1,4 +1,3 @@
-import fc from 'fast-check';
 import t from 'tap';
 import type { ClusterState, RouteState, ServiceState } from '../../../cli/compose/cluster-state.ts';
 import { renderFile, specOf } from '../../../cli/compose/export.ts';
@@ -12,6 +11,7 @@ import { Failure } from '../../../cli/failure.ts';
 import { createStyle } from '../../../cli/output/style.ts';
 import type { Cidr } from '../../../events/brand.ts';
 import { exactly } from '../../patterns.ts';
+import fc from '../../properties.ts';
 import { anySpec, stateOf, twoSpecs } from './arbitrary.ts';
 
 t.setTimeout(180_000);

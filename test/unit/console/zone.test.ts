@@ -1,7 +1,7 @@
-import fc from 'fast-check';
 import t from 'tap';
 import { momentOf } from '../../../events/time/moment.ts';
 import { zoneOf } from '../../../src/console/zone.ts';
+import fc from '../../properties.ts';
 
 const local = zoneOf('local');
 const read = (typed: string, now: string) => {

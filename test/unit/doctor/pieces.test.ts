@@ -1,6 +1,5 @@
 import { createServer } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import fc from 'fast-check';
 import t from 'tap';
 import { urlHere } from '../../../cli/config/agent-settings.ts';
 import { holdsOurTables, portFacts } from '../../../cli/doctor/host-facts.ts';
@@ -10,6 +9,7 @@ import { createScrub } from '../../../cli/doctor/scrub.ts';
 import { holderOf, parseSockets, readListeners } from '../../../cli/doctor/sockets.ts';
 import { readTar, type TarEntry, writeTar } from '../../../cli/files/tar.ts';
 import { readSettings } from '../../../src/settings.ts';
+import fc from '../../properties.ts';
 
 t.test('listening sockets are read from /proc/net', async (t) => {
   const head =

@@ -1,5 +1,4 @@
 import { Readable } from 'node:stream';
-import fc from 'fast-check';
 import t from 'tap';
 import { readLines } from '../../../cli/files/line-reader.ts';
 import { closeLine, eventCore, FIRST_LINK, splitLink } from '../../../events/audit/format.ts';
@@ -8,6 +7,7 @@ import { canonicalJson, eventPreimage } from '../../../events/proof/canonical.ts
 import { hashPreimage } from '../../../events/proof/chain.ts';
 import { createChanges } from '../../../projections/history/change.ts';
 import { exactly } from '../../patterns.ts';
+import fc from '../../properties.ts';
 import { keyOf, openHost, operator, routeAdded, temporaryDirectory } from './given-log.ts';
 
 t.setTimeout(240_000);

@@ -1,6 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
 import canonicalize from 'canonicalize';
-import fc from 'fast-check';
 import t from 'tap';
 import {
   canonicalJson,
@@ -8,6 +7,7 @@ import {
   type HashedFields,
   parsedCopy,
 } from '../../../events/proof/canonical.ts';
+import fc from '../../properties.ts';
 
 const serialize = canonicalize as unknown as (value: unknown) => string | undefined;
 const text = fc.string({ unit: 'binary' });

@@ -1,4 +1,3 @@
-import fc from 'fast-check';
 import t from 'tap';
 import type { Hlc } from '../../../events/brand.ts';
 import { createIds, isPeerId, newEventId } from '../../../events/ids.ts';
@@ -13,6 +12,7 @@ import {
   timeOf,
   ZERO_HLC,
 } from '../../../events/time/hlc.ts';
+import fc from '../../properties.ts';
 import { seededRandom, setClock } from './given-log.ts';
 
 t.test('ticks grow strictly whatever the wall clock and the peers do, and over restarts', async (t) => {

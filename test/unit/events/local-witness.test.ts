@@ -1,7 +1,5 @@
 /**
  * Peers witness local events, and an auditor finds a history that its host has changed.
- *
- *   WITNESS_SEEDS=5,100   runs 100 other seeds
  */
 import { hash } from 'node:crypto';
 import t from 'tap';
@@ -14,11 +12,11 @@ import { cosignedKey, heldKey } from '../../../events/proof/local-checkpoint.ts'
 import { EMPTY_FRONTIER, extend, rootOf } from '../../../events/proof/merkle.ts';
 import { createWitness } from '../../../events/proof/witness.ts';
 import { isoTime } from '../../../events/time/hlc.ts';
+import { seeds } from '../../seeds.ts';
 import { relinked } from './audit-lab.ts';
 import { agentStarted, agentStopped, keyOf, routeAdded, seededRandom, seedOf } from './given-log.ts';
 import { audited, type Script, witnessedHosts } from './witnessed-hosts.ts';
 
-const [FIRST_SEED = 1, SEEDS = 4] = process.env['WITNESS_SEEDS']?.split(',').map(Number) ?? [];
 const some = (count: number, label = 'x'): AnyNewEvent[] =>
   Array.from({ length: count }, (_, at) => agentStopped(`${label}${at}`));
 
@@ -195,7 +193,7 @@ const FORGERIES: Readonly<Record<string, (script: Script, at: number) => Script>
   'with an insertion': (script, at) => script.toSpliced(at, 0, [script[at]?.[0] ?? 0, some(1, 'forged')]),
 };
 
-for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed += 1) {
+for (const seed of seeds('1-4')) {
   const [name, forge] = Object.entries(FORGERIES)[seed % 4] ?? [];
   t.test(`seed ${seed}: the verifier finds a history that its host has signed again, ${name}`, async (t) => {
     const random = seededRandom(seed * 7_919);

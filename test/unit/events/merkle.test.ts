@@ -1,5 +1,4 @@
 import { createHash } from 'node:crypto';
-import fc from 'fast-check';
 import t from 'tap';
 import {
   decodeFrontier,
@@ -9,6 +8,7 @@ import {
   type Frontier,
   rootOf,
 } from '../../../events/proof/merkle.ts';
+import fc from '../../properties.ts';
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
 

@@ -1,6 +1,6 @@
-import fc from 'fast-check';
 import t from 'tap';
 import { momentOf, momentText, spanOf } from '../../../events/time/moment.ts';
+import fc from '../../properties.ts';
 
 const NOW = Date.parse('2026-03-01T09:00:00Z');
 

@@ -1,5 +1,4 @@
 import { join } from 'node:path';
-import fc from 'fast-check';
 import t from 'tap';
 import type { Hlc, PeerId } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
@@ -9,6 +8,7 @@ import { verifyLog } from '../../../events/proof/verify.ts';
 import { atOnce } from '../../../events/slices.ts';
 import { formatHlc } from '../../../events/time/hlc.ts';
 import { exactly } from '../../patterns.ts';
+import fc from '../../properties.ts';
 import {
   agentStarted,
   keyOf,

@@ -1,9 +1,9 @@
 /** The checksum of a row is in every database there is: it must stay what zlib makes of these bytes. */
 import { crc32 } from 'node:zlib';
-import fc from 'fast-check';
 import t from 'tap';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { type EventRow, isIntact, rowOf } from '../../../events/log/rows.ts';
+import fc from '../../properties.ts';
 
 t.test('the checksum is the CRC-32 of position, time, hash, signature and body', async (t) => {
   const text = fc.string({ unit: 'binary', maxLength: 200 });

@@ -1,7 +1,7 @@
-import fc from 'fast-check';
 import t from 'tap';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { draftFaults } from '../../../events/schema-check.ts';
+import fc from '../../properties.ts';
 
 const ID = 'evt_01JD0000000000000000000000';
 

@@ -1,4 +1,3 @@
-import fc from 'fast-check';
 import t from 'tap';
 import { createSigner, publicKeyObject } from '../../../events/proof/ed25519.ts';
 import {
@@ -10,6 +9,7 @@ import {
   verifyAuthor,
   verifyCosignature,
 } from '../../../events/proof/signed-note.ts';
+import fc from '../../properties.ts';
 import { seedOf } from './given-log.ts';
 
 const keyOf = (raw: Uint8Array) => ({ raw, object: publicKeyObject(raw) });

@@ -1,6 +1,5 @@
 /** Whatever somebody on the path makes of the four messages of a handshake: it fails, or both ends believe what the other said. */
 import { isDeepStrictEqual } from 'node:util';
-import fc from 'fast-check';
 import t from 'tap';
 import type { MachineDeps, PostOutcome } from '../../../src/gossip/machine/core.ts';
 import {
@@ -16,6 +15,7 @@ import {
 } from '../../../src/gossip/machine/handshake.ts';
 import { parseJson, readConfirm, readHello } from '../../../src/gossip/messages.ts';
 import { verifyRaw } from '../../../src/identity/handshake-keys.ts';
+import fc from '../../properties.ts';
 import { FORGED_SIGNATURE, type Node, World } from '../../simulation/world.ts';
 
 /** `ARCTIC_LONG=1`: the full number of cases. */

@@ -1,7 +1,7 @@
-import fc from 'fast-check';
 import t from 'tap';
 import { atOnce } from '../../../events/slices.ts';
 import { GOSSIP_PATH, HANDSHAKE_PATH } from '../../../src/gossip/messages.ts';
+import fc from '../../properties.ts';
 import { World } from '../../simulation/world.ts';
 
 /** `ARCTIC_LONG=1`: the full number of cases. */

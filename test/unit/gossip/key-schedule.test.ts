@@ -1,4 +1,3 @@
-import fc from 'fast-check';
 import t from 'tap';
 import type { PeerId } from '../../../events/brand.ts';
 import { createSigner } from '../../../events/proof/ed25519.ts';
@@ -11,6 +10,7 @@ import {
   verifyTranscript,
 } from '../../../src/identity/handshake-keys.ts';
 import { createEphemeral, derivePairKeys } from '../../../src/identity/key-schedule.ts';
+import fc from '../../properties.ts';
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
 const unhex = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, 'hex'));

@@ -1,10 +1,10 @@
 import { createCipheriv, randomBytes } from 'node:crypto';
 import { deflateRawSync } from 'node:zlib';
-import fc from 'fast-check';
 import t from 'tap';
 import { MAX_BODY } from '../../../src/gossip/parameters.ts';
 import { createReplayWindow } from '../../../src/gossip/replay-window.ts';
 import { open, type SealContext, seal, sealedHeader } from '../../../src/gossip/seal.ts';
+import fc from '../../properties.ts';
 
 /** `ARCTIC_LONG=1`: the full number of cases. */
 const numRuns = process.env['ARCTIC_LONG'] === '1' ? 100_000 : 5_000;

@@ -1,5 +1,4 @@
 import { isDeepStrictEqual } from 'node:util';
-import fc from 'fast-check';
 import t from 'tap';
 import {
   decodeAttributes,
@@ -12,6 +11,7 @@ import {
 } from '../../../src/kernel/netlink/codec.ts';
 import { NetlinkWriter } from '../../../src/kernel/netlink/writer.ts';
 import { ruleSchema } from '../../../src/kernel/nft/schema.ts';
+import fc from '../../properties.ts';
 
 const schema = {
   byte: [1, 'u8'],

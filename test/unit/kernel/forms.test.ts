@@ -1,5 +1,4 @@
 import { isIPv6 } from 'node:net';
-import fc from 'fast-check';
 import t from 'tap';
 import { KernelError, type NftTable } from '../../../src/kernel/contract.ts';
 import { refusal } from '../../../src/kernel/netlink/error-text.ts';
@@ -12,6 +11,7 @@ import { sysctlPath } from '../../../src/kernel/sysctl.ts';
 import { newGenerationFilter } from '../../../src/kernel/watch.ts';
 import { errnoName } from '../../../src/native/addon.ts';
 import { addressBytes, addressText, decodeSockaddr, encodeSockaddr } from '../../../src/native/sockaddr.ts';
+import fc from '../../properties.ts';
 
 t.test('addresses: text to bytes and back, as RFC 5952 writes them', async (t) => {
   for (const text of [

@@ -1,4 +1,3 @@
-import fc from 'fast-check';
 import t from 'tap';
 import { KernelError, type NftElement, type NftSet } from '../../../src/kernel/contract.ts';
 import { decodeAttributes } from '../../../src/kernel/netlink/codec.ts';
@@ -8,6 +7,7 @@ import { elementsPerMessage, readElements, writeElements } from '../../../src/ke
 import { matchFamily, verdict } from '../../../src/kernel/nft/expressions.ts';
 import { elementsSchema } from '../../../src/kernel/nft/schema.ts';
 import { Transaction } from '../../../src/kernel/nft/transaction.ts';
+import fc from '../../properties.ts';
 
 const ROUTES: NftSet = {
   name: 'routes4',

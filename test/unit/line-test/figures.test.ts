@@ -1,10 +1,10 @@
-import fc from 'fast-check';
 import t from 'tap';
 import { type LineTest, lineTestSummary } from '../../../cli/text/line-test.ts';
 import { figuresText, gainOf, type Measured, type Transfer, verdictOf } from '../../../events/line-test.ts';
 import { LINE_FIGURES } from '../../../fixtures/histories/samples.ts';
 import { limitOf, lossOf, mbpsOf, median, type Span } from '../../../src/line-test/figures.ts';
 import type { Counters } from '../../../src/line-test/messages.ts';
+import fc from '../../properties.ts';
 
 /** One sample every 100 ms of a transfer whose rate at each time is given. */
 function samplesOf(seconds: number, mbpsAt: (ms: number) => number) {

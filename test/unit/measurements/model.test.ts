@@ -1,13 +1,13 @@
-/** The answers against a plain list of readings, over restarts, kills, gaps and jumps of the clock. MEASUREMENT_SEEDS=1,200 tries others. */
+/** The answers against a plain list of readings, over restarts, kills, gaps and jumps of the clock. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import t, { type Test } from 'tap';
 import { NO_FLOWS, NO_STATS } from '../../../src/engines/tproxy/contract.ts';
 import type { Counted } from '../../../src/measurements/contract.ts';
 import { DAY_MS, floorTo, HOUR_MS, MINUTE_MS } from '../../../src/measurements/interval.ts';
+import { seeds } from '../../seeds.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
 import { createHost, NOTHING, START } from './host.ts';
 
-const [FIRST_SEED = 1, SEEDS = 3] = (process.env['MEASUREMENT_SEEDS'] ?? '1,3').split(',').map(Number);
 const ZONE = 'America/New_York';
 const dateOf = (time: number) => new Date(time).toLocaleDateString('sv', { timeZone: ZONE });
 
@@ -152,5 +152,4 @@ async function play(t: Test, seed: number): Promise<void> {
   t.strictSame(host.warnings, []);
 }
 
-for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed += 1)
-  t.test(`seed ${seed}`, (t) => play(t, seed));
+for (const seed of seeds('1-3')) t.test(`seed ${seed}`, (t) => play(t, seed));

@@ -1,9 +1,9 @@
-import fc from 'fast-check';
 import t from 'tap';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { atOnce } from '../../../events/slices.ts';
 import { Fold } from '../../../projections/fold.ts';
 import { stateOf } from '../../../projections/history/replay.ts';
+import fc from '../../properties.ts';
 import { foldOf, History, id, peer, serviceSettings } from './history.ts';
 
 /** One random step of one peer; a few peers, services and routes, so that they meet often. */

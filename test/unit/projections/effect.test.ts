@@ -1,10 +1,8 @@
 /**
  * The effect of a change. The seeded test compares it with the tables and the hubs' decisions of each host's desired state;
  * test/kernel/reconcilers/narrowed-routes.test.ts compares it with the kernel.
- *
- *   EFFECT_SEEDS=3,10 npm test -- test/unit/projections/effect.test.ts
  */
-import fc from 'fast-check';
+
 import t from 'tap';
 import type { PeerId } from '../../../events/brand.ts';
 import type { Effect, Fate } from '../../../events/effect.ts';
@@ -26,6 +24,8 @@ import { Fold } from '../../../projections/fold.ts';
 import { createProjections } from '../../../projections/runner.ts';
 import { choiceData } from '../../../src/commands/narrowed-routes.ts';
 import { observed } from '../../../src/desired-state/observed.ts';
+import fc from '../../properties.ts';
+import { seeds } from '../../seeds.ts';
 import { desiredIn } from '../reconcilers/kernel-reconcilers.ts';
 import { VirtualClock } from '../reconcilers/virtual-clock.ts';
 import { changesOf, hostCidr, type SampleFlow, UNLIMITED } from './effect-flows.ts';
@@ -34,7 +34,6 @@ import { MemoryLog } from './memory-log.ts';
 
 t.setTimeout(300_000);
 
-const [FIRST_SEED = 1, SEEDS = 1] = (process.env['EFFECT_SEEDS'] ?? '1,2').split(',').map(Number);
 const HOSTS = [1, 2, 3, 4];
 const AUTHOR = peer(1);
 
@@ -300,7 +299,7 @@ const pathText = ({ outcome, hops }: Fate): string =>
     ? outcome
     : hops.map(({ exits, on_failure }) => [on_failure, ...exits.map(({ id }) => id)]).join(' ');
 
-for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed += 1)
+for (const seed of seeds('1-2'))
   t.test(`the effect names exactly the flows whose fate differs, at every entry, seed ${seed}`, async (t) => {
     const sample = <Value>(of: fc.Arbitrary<Value>, numRuns: number, round: number) =>
       fc.sample(fc.noBias(of), { seed: seed * 100 + round, numRuns });

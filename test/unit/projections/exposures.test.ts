@@ -9,6 +9,7 @@ import { peerIdOf } from '../../../events/proof/peer-id.ts';
 import { atOnce } from '../../../events/slices.ts';
 import { type PeriodQuestion, periodsOf } from '../../../projections/history/periods.ts';
 import { problemsIn } from '../../../projections/history/problems.ts';
+import { seeds } from '../../seeds.ts';
 import {
   agentStarted,
   FIRST_PASSES,
@@ -125,8 +126,7 @@ t.test('a typo, a narrowed route and a deleted service each have a period', asyn
   t.same(problemsAt(301), [], 'a network that never gets a route again is no lasting problem');
 });
 
-const [FIRST_SEED = 1, SEEDS = 6] = (process.env['EXPOSURE_SEEDS'] ?? '1,6').split(',').map(Number);
-for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed += 1)
+for (const seed of seeds('1-6'))
   t.test(`seed ${seed}: an address has a period exactly while a flow to it has lost its route`, async (t) => {
     const { at, periods } = createEntry(t);
     const random = seededRandom(seed);

@@ -1,4 +1,3 @@
-import fc from 'fast-check';
 import t from 'tap';
 import type { PeerId, ServiceId } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
@@ -6,6 +5,7 @@ import { atOnce } from '../../../events/slices.ts';
 import { Fold } from '../../../projections/fold.ts';
 import { replay, settled, stateOf } from '../../../projections/history/replay.ts';
 import { createProjections } from '../../../projections/runner.ts';
+import fc from '../../properties.ts';
 import { openHost, operator, routeAdded, temporaryDirectory } from '../events/given-log.ts';
 import { History, id, peer } from './history.ts';
 import { MemoryLog } from './memory-log.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
 import t from 'tap';
 import type { RouteKey, ServiceId } from '../../../events/brand.ts';
 import { Fold } from '../../../projections/fold.ts';
+import fc from '../../properties.ts';
 import { History, id, peer } from './history.ts';
 
 const NUMBERS = [1, 2, 3, 4];

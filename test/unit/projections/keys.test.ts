@@ -1,9 +1,9 @@
-import fc from 'fast-check';
 import t from 'tap';
 import { createSigner } from '../../../events/proof/ed25519.ts';
 import { peerIdOf } from '../../../events/proof/peer-id.ts';
 import { Fold } from '../../../projections/fold.ts';
 import { settled } from '../../../projections/history/replay.ts';
+import fc from '../../properties.ts';
 import { foldOf, given, type History, id, peer } from './history.ts';
 
 const KEYS = Array.from({ length: 10 }, (_, n) =>

@@ -1,9 +1,9 @@
-import fc from 'fast-check';
 import t from 'tap';
 import type { LicenseId } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { Fold } from '../../../projections/fold.ts';
 import type { Trusts } from '../../../projections/folds/license.ts';
+import fc from '../../properties.ts';
 import { History, peer } from './history.ts';
 
 const foreign: Trusts = ({ license_id }) => !license_id.startsWith('lic_foreign');

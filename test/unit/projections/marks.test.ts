@@ -1,7 +1,7 @@
-import fc from 'fast-check';
 import t from 'tap';
 import { MARK } from '../../../projections/desired/contract.ts';
 import { assignNumbers } from '../../../projections/desired/marks.ts';
+import fc from '../../properties.ts';
 
 t.test('each id has a number of its own, which it keeps when younger ones come', async (t) => {
   const ids = fc.integer({ min: 2, max: 2_000 }).chain((count) =>

@@ -1,4 +1,3 @@
-import fc from 'fast-check';
 import ipaddr from 'ipaddr.js';
 import t from 'tap';
 import type { Cidr, Hlc, RouteKey, ServiceId } from '../../../events/brand.ts';
@@ -7,6 +6,7 @@ import { atOnce } from '../../../events/slices.ts';
 import { listClasses } from '../../../projections/desired/firewall.ts';
 import { compareRoutes } from '../../../projections/desired/precedence.ts';
 import type { RouteView } from '../../../projections/views.ts';
+import fc from '../../properties.ts';
 import { hlcAt, id } from './history.ts';
 
 const network = (address: string, length: number): Cidr => {

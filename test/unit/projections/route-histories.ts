@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import fc from '../../properties.ts';
 import { History, id, peer } from './history.ts';
 
 const step = fc.record({

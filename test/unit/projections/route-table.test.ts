@@ -1,4 +1,3 @@
-import fc from 'fast-check';
 import t from 'tap';
 import type { Cidr } from '../../../events/brand.ts';
 import { addressHex } from '../../../events/net/cidr.ts';
@@ -9,6 +8,7 @@ import {
   RouteTableEditor,
 } from '../../../projections/desired/route-table.ts';
 import { addressText } from '../../../src/native/sockaddr.ts';
+import fc from '../../properties.ts';
 
 function rowOf(n: number): Spared {
   const prefixes = { source_cidr: null, dest_cidr: `10.${n >> 8}.${n & 255}.0/24` as Cidr };

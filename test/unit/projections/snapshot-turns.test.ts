@@ -1,7 +1,8 @@
 /** A snapshot that is written while events come tells how things stood when it was begun. */
-import fc from 'fast-check';
+
 import t from 'tap';
 import { Fold } from '../../../projections/fold.ts';
+import fc from '../../properties.ts';
 import { History, id, peer } from './history.ts';
 
 const ROUTES = 4_500;

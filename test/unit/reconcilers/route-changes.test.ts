@@ -1,6 +1,5 @@
 /** Kernel and engines follow the routes change by change. */
 import { deepStrictEqual } from 'node:assert/strict';
-import fc from 'fast-check';
 import t from 'tap';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { atOnce } from '../../../events/slices.ts';
@@ -19,6 +18,7 @@ import { countOf } from '../../../src/reconcilers/journal.ts';
 import { passable } from '../../../src/reconcilers/pass.ts';
 import { createTproxyReconciler } from '../../../src/reconcilers/tproxy.ts';
 import { createFakeKernel } from '../../fake-kernel/kernel.fake.ts';
+import fc from '../../properties.ts';
 import { History, id, peer } from '../projections/history.ts';
 import { MemoryLog } from '../projections/memory-log.ts';
 import { routeHistories } from '../projections/route-histories.ts';

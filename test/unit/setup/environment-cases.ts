@@ -1,5 +1,5 @@
 /** Settings files, one byte to a character. test/e2e/package/settings.long.test.ts gives them to systemd too. */
-import fc from 'fast-check';
+import fc from '../../properties.ts';
 
 export const CASES: readonly (readonly [text: string, values: Record<string, string>])[] = [
   ['A=1\r\nB="x y"\r\n', { A: '1', B: 'x y' }],

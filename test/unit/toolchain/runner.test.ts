@@ -38,7 +38,7 @@ t.test('a result is void after a change of anything that the test could read', a
   t.same(voidedBy(edit('test/a.test.ts')), NAMES.toSpliced(1, 1));
   t.same(voidedBy(edit('dist/main.js')), []);
   t.same(
-    voidedBy(() => {}, { ROLE_SEEDS: '3,50' }),
+    voidedBy(() => {}, { SEEDS: '3+' }),
     NAMES,
   );
   t.same(

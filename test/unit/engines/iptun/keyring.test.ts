@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
-import fc from 'fast-check';
 import t from 'tap';
 import { Keyring } from '../../../../src/engines/iptun/keyring.ts';
 import { AES_256_GCM } from '../../../../src/engines/iptun/snapshot.ts';
+import fc from '../../../properties.ts';
 
 const REKEY = 1_000;
 const options = { rekeyAfterMs: REKEY, rekeyAfterDatagrams: 2 ** 40, aead: AES_256_GCM };

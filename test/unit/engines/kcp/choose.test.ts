@@ -1,4 +1,3 @@
-import fc from 'fast-check';
 import t from 'tap';
 import { carriageOf } from '../../../../src/engines/kcp/carriage.ts';
 import {
@@ -13,6 +12,7 @@ import {
   type PathMeasure,
 } from '../../../../src/engines/kcp/choose.ts';
 import { createSelection } from '../../../../src/engines/kcp/selection.ts';
+import fc from '../../../properties.ts';
 import { createVirtualClock } from '../tproxy/virtual-clock.ts';
 
 const path = fc.record({
