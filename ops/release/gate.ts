@@ -1,11 +1,10 @@
-/** Decides whether a tree may be released, and lists what was tested. */
+/** Decides whether a tree may be released. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { run } from '../package/steps.ts';
 import { readInputs } from '../test/inputs.ts';
 import type { Result } from '../test/results.ts';
-import { runnerSettings, wholeSuite } from '../test/suite.ts';
-import { tierOf } from '../test/tiers.ts';
+import { gateSuite, RUNNER_SETTINGS } from '../test/suite.ts';
 
 export interface Candidate {
   readonly version: string;
@@ -37,14 +36,14 @@ export function readCandidate(root: string, tag?: string): Candidate {
 }
 
 /**
- * The passed result of every check, test file and variant for this tree, with all seeds. The variables of the caller do not count, so a
- * run that they narrowed proves nothing. Throws if a result is missing, stale or failed.
+ * The passed result of every test of the gate for this tree. The variables of the caller do not count, so a run that they narrowed
+ * proves nothing. Throws if a result is missing, stale or failed.
  */
 export function demandResults(root: string, record: readonly Result[]): Result[] {
-  const inputsOf = readInputs(root, runnerSettings(true));
+  const inputsOf = readInputs(root, RUNNER_SETTINGS);
   const last = new Map(record.map((result) => [result.inputs, result]));
   const known = new Set(record.map(({ name }) => name));
-  const suite = wholeSuite(root);
+  const suite = gateSuite(root);
   const proof: Result[] = [];
   const lacks: string[] = [];
   for (const name of suite) {
@@ -59,23 +58,6 @@ export function demandResults(root: string, record: readonly Result[]): Result[]
   if (lacks.length === 0) return proof;
   throw new Error(
     `${lacks.length} of ${suite.length} results are missing for this tree:${listed(lacks)}\n` +
-      "Run 'npm run release -- --gather'. It keeps the results that it has, so you can stop and repeat it.",
+      "'npm run release' runs only the missing tests, so you can stop and repeat it.",
   );
-}
-
-const groupOf = (name: string): string =>
-  name.endsWith('.test.ts')
-    ? `${tierOf(name).replace('all', 'long')} tier`
-    : name.replace(/^\S+\.test\.ts /, '');
-const minutes = (ms: number): string => `${(ms / 60_000).toFixed(1)} min`;
-
-/** The text of TESTED.txt. Files run side by side, so their sum is more than the time of the run. */
-export function testedList({ version, commit }: Candidate, proof: readonly Result[]): string {
-  const groups = [...new Set(proof.map(({ name }) => groupOf(name)))].map((group) => {
-    const own = proof.filter(({ name }) => groupOf(name) === group);
-    const sum = (field: 'ms' | 'cpuMs'): string => minutes(own.reduce((all, one) => all + one[field], 0));
-    return `${group}: ${own.length} passed, ${sum('ms')}, ${sum('cpuMs')} of CPU`;
-  });
-  const lines = proof.map(({ name, ms, host }) => `${name}\t${(ms / 1_000).toFixed(1)} s\t${host}`);
-  return [`Arctic ${version}, commit ${commit}`, '', ...groups, '', ...lines, ''].join('\n');
 }

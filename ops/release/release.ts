@@ -1,8 +1,8 @@
 /**
- *   npm run release                          builds the artifacts into build/, if every test has passed for this commit's tree
- *   npm run release -- --tag=v1.9.0          also demands that the tag fits the version
- *   npm run release -- --gather              runs the tests that have no result yet, and builds nothing
- *   npm run release -- --gather --part=2/6   only one part of them
+ *   npm run release                   runs the gate's tests that have no result for this tree, then builds the artifacts into build/
+ *   npm run release -- --tag=v2.0.0   also demands that the tag fits the version
+ *   npm run release -- --gather       only runs the tests
+ *   npm run release -- --no-tests     only builds, from the results that this host has. No test then runs beside the signing key
  */
 import { spawnSync } from 'node:child_process';
 import { parseArgs } from 'node:util';
@@ -11,33 +11,37 @@ import { ROOT } from '../package/steps.ts';
 import { withoutSettings } from '../test/inputs.ts';
 import { readResults } from '../test/results.ts';
 import { RESULTS_FILE } from '../test/suite.ts';
-import { demandResults, readCandidate, testedList } from './gate.ts';
+import { demandResults, readCandidate } from './gate.ts';
+import { testedList } from './tested.ts';
 
-function gather(part: string | undefined): number {
-  const options = ['--all', '--continue', ...(part === undefined ? [] : [`--part=${part}`])];
+function gather(): number {
   const env = withoutSettings(process.env);
   const statusOf = (program: string, ...argv: string[]): number =>
     spawnSync(program, argv, { cwd: ROOT, env, stdio: 'inherit' }).status ?? 1;
   // Without the linters their check is skipped, and the gate accepts no skipped result.
   return (
     statusOf(process.execPath, 'ops/setup/prepare.mjs', 'lint') ||
-    statusOf('npm', 'run', 'test:long', '--', ...options)
+    statusOf('npm', 'test', '--silent', '--', '--gate', '--continue')
   );
 }
 
 function main(): number {
   const { values } = parseArgs({
-    options: { gather: { type: 'boolean' }, part: { type: 'string' }, tag: { type: 'string' } },
+    options: { gather: { type: 'boolean' }, 'no-tests': { type: 'boolean' }, tag: { type: 'string' } },
   });
+  if (values.gather && values['no-tests']) throw new Error('--gather and --no-tests exclude each other.');
   const candidate = readCandidate(ROOT, values.tag);
-  if (values.gather) return gather(values.part);
-  const prove = () => demandResults(ROOT, readResults(RESULTS_FILE));
-  prove();
+  const status = values['no-tests'] ? 0 : gather();
+  if (status !== 0) return status;
+  demandResults(ROOT, readResults(RESULTS_FILE));
+  if (values.gather) return 0;
   const sums = writeArtifacts(['x64', 'arm64'], () => {
-    // The build takes minutes, and reads the tree all the while.
+    // The tests and the build take long, and read the tree all the while.
     if (readCandidate(ROOT).commit !== candidate.commit)
-      throw new Error('another commit was checked out during the build. Run this again.');
-    return { 'TESTED.txt': testedList(candidate, prove()), 'NOTES.md': candidate.notes };
+      throw new Error('another commit was checked out meanwhile. Run this again.');
+    const record = readResults(RESULTS_FILE);
+    const tested = testedList(ROOT, candidate, demandResults(ROOT, record), record);
+    return { 'TESTED.txt': tested, 'NOTES.md': candidate.notes };
   });
   process.stdout.write(sums);
   return 0;

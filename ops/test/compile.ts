@@ -7,6 +7,7 @@ import { SourceMap } from 'node:module';
 import { dirname, join, relative, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build, type Plugin } from 'esbuild';
+import { isTest } from './sources.ts';
 
 /** Where the tests' own programs (ops/lab/program.ts) are found compiled. */
 export const COMPILED_VARIABLE = 'ARCTIC_TEST_COMPILED';
@@ -36,15 +37,28 @@ export function withSourcePositions(root: string, text: string): string {
     .replaceAll(/^.*node_modules\/.*:\d+:\d+\)?\n+/gm, '');
 }
 
-/** A module finds fixtures and programs by its own place, which stays that of the source. */
+const ROOT_TEST = /^import t(?:, \{[^}]*\})? from 'tap';/m;
+
+/**
+ * A module finds fixtures and programs by its own place, which stays that of the source. A test file's `t` is the subtest that
+ * batch.ts has made for it, if any. Neither edit moves a line.
+ */
 const places: Plugin = {
   name: 'places',
   setup({ onLoad }) {
     onLoad({ filter: /\.ts$/ }, ({ path }) => {
-      const text = readFileSync(path, 'utf8');
-      if (!text.includes('import.meta.') || path.includes('/node_modules/')) return undefined;
+      if (path.includes('/node_modules/')) return undefined;
+      let contents = readFileSync(path, 'utf8');
+      if (isTest(path))
+        contents = contents.replace(
+          ROOT_TEST,
+          "import rootTest from 'tap'; const t = globalThis.testOfFile ?? rootTest;",
+        );
       const place = `const MODULE_URL = ${JSON.stringify(pathToFileURL(path).href)}, MODULE_DIRECTORY = ${JSON.stringify(dirname(path))};`;
-      return { loader: 'ts', contents: `${place} ${text}` };
+      return {
+        loader: 'ts',
+        contents: contents.includes('import.meta.') ? `${place} ${contents}` : contents,
+      };
     });
   },
 };

@@ -2,7 +2,8 @@
 import { hash } from 'node:crypto';
 import { lstatSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { helperFinder, isHelper, isTest } from './loaded-modules.ts';
+import { CASES_FILE } from './cases.ts';
+import { isDocument, isHelper, isTest, readSources } from './sources.ts';
 
 const GENERATED = /(^|\/)(\.git|\.lab|\.tap|build|coverage|dist|node_modules)$|\.(log|tsbuildinfo)$/;
 
@@ -35,9 +36,13 @@ function digestOf(file: string): string {
   return `${stats.mode & 0o100} ${hash('sha256', content)}`;
 }
 
+/** A check, and a test of the toolchain, reads every file. */
+export const readsWholeTree = (file: string): boolean =>
+  !isTest(file) || file.startsWith('test/unit/toolchain/');
+
 /**
  * Reads the tree, and gives the digest for the name of a result. A test may start or read any file, so its inputs are the whole
- * tree except for the other tests and their helpers. A check, and a test of the toolchain, reads those too.
+ * tree except for the other tests and their helpers, the stored cases, and the documents if it names none.
  */
 export function readInputs(root: string, environment: NodeJS.ProcessEnv): (name: string) => string {
   const tree = treeFiles(root);
@@ -47,13 +52,21 @@ export function readInputs(root: string, environment: NodeJS.ProcessEnv): (name:
     .sort();
   const over = (files: readonly string[]): string =>
     hash('sha256', JSON.stringify([settings, files.map((path) => [path, digests.get(path)])]));
-  const helpersOf = helperFinder(root, tree);
-  const withHelpers = (files: readonly string[]): string => over([...files, ...helpersOf(files)]);
-  const [whole, shared] = [over(tree), withHelpers(tree.filter((path) => !isTest(path) && !isHelper(path)))];
+  const { loadedBy, readsDocuments } = readSources(root, tree);
+  const withHelpers = (files: readonly string[]): string =>
+    over([...files, ...loadedBy(files).filter(isHelper)]);
+  const isShared = (path: string) =>
+    !(isTest(path) || isHelper(path) || isDocument(path) || path === CASES_FILE);
+  const [whole, shared, documents] = [
+    over(tree),
+    withHelpers(tree.filter(isShared)),
+    over(tree.filter(isDocument)),
+  ];
   return (name) => {
     const [file = ''] = name.split(' ');
-    const own =
-      isTest(file) && !file.startsWith('test/unit/toolchain/') ? [shared, withHelpers([file])] : whole;
+    const own = readsWholeTree(file)
+      ? whole
+      : [shared, withHelpers([file]), readsDocuments(file) && documents];
     return hash('sha256', JSON.stringify([name, own]));
   };
 }

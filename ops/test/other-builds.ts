@@ -1,7 +1,6 @@
-/** Builds the other agents that the slow or long tests run. A compiler beside those tests would take their CPU. */
+/** `other-builds.ts RELEASE...` builds these releases, and the binaries for the package's Node. */
 import { RELEASES, releaseCommand } from '../lab/release.ts';
 import { hostBinaries } from '../package/binaries.ts';
 
-const releases = process.argv.includes('--long') ? RELEASES : RELEASES.slice(-1);
-for (const version of releases) await releaseCommand(version);
+for (const version of RELEASES) if (process.argv.includes(version)) await releaseCommand(version);
 hostBinaries();

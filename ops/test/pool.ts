@@ -3,6 +3,12 @@ import { readFileSync } from 'node:fs';
 import { cpus } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 
+export interface Job {
+  run(): Promise<void>;
+  /** It needs every core. */
+  readonly alone?: boolean;
+}
+
 export interface Limits {
   readonly min: number;
   readonly max: number;
@@ -40,13 +46,20 @@ function widthFor({ min, max }: Limits, running: number, idle: number): number {
   return Math.max(min, Math.min(max, running + step));
 }
 
-/** Starts the jobs in their order. */
-export async function runPool(jobs: readonly (() => Promise<void>)[], limits: Limits): Promise<void> {
+/** Starts the jobs in their order. It asks for the next job only when it has room for one. */
+export async function runPool(jobs: Iterable<Job>, limits: Limits): Promise<void> {
   const running = new Set<Promise<unknown>>();
   const errors: unknown[] = [];
   let width = limits.min;
   let watch: Promise<void> | undefined;
   for (const job of jobs) {
+    if (job.alone) await Promise.all(running);
+    const run: Promise<unknown> = job
+      .run()
+      .catch((error) => errors.push(error))
+      .finally(() => running.delete(run));
+    running.add(run);
+    if (job.alone) await run;
     while (running.size >= width) {
       watch ??= limits.idleCores().then((idle) => {
         width = widthFor(limits, running.size, idle);
@@ -54,10 +67,6 @@ export async function runPool(jobs: readonly (() => Promise<void>)[], limits: Li
       });
       await Promise.race([watch, ...running]);
     }
-    const run: Promise<unknown> = job()
-      .catch((error) => errors.push(error))
-      .finally(() => running.delete(run));
-    running.add(run);
   }
   await Promise.all(running);
   if (errors.length > 0) throw errors[0];

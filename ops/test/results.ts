@@ -14,12 +14,18 @@ export interface Result {
   readonly passed: boolean;
   readonly ms: number;
   readonly cpuMs: number;
+  /** The time at which it ended, in ISO 8601. */
+  readonly at?: string;
 }
+
+/** The inputs of a run that was stopped. It proves nothing, except that the test takes longer than it had. */
+export const STOPPED = 'stopped';
 
 const THIS_HOST = `Linux ${release()} ${process.arch}, Node ${process.version}, uid ${process.getuid?.()}`;
 
 /** About 20 runs of every tier. */
 const KEPT = 15_000;
+const UNKNOWN_MS = 86_400_000;
 
 function parsed(line: string): readonly Result[] {
   try {
@@ -34,6 +40,8 @@ function parsed(line: string): readonly Result[] {
 const linesOf = (file: string): string[] => (existsSync(file) ? readFileSync(file, 'utf8').split('\n') : []);
 
 export const readResults = (file: string): Result[] => linesOf(file).flatMap(parsed);
+
+export type Results = ReturnType<typeof openResults>;
 
 export function openResults(file: string, host = THIS_HOST) {
   mkdirSync(dirname(file), { recursive: true });
@@ -50,13 +58,17 @@ export function openResults(file: string, host = THIS_HOST) {
   return {
     /** The last result for these inputs decides, and must be from a system like this one. */
     hasPassed: (inputs: string): boolean => verdicts.get(inputs) === true,
-    /** By the last pass. A file without one comes first, because it may be the longest. */
-    longestFirst(names: readonly string[]): string[] {
-      const costOf = (name: string): number => costs.get(name) ?? Number.MAX_SAFE_INTEGER;
-      return names.toSorted((a, b) => costOf(b) - costOf(a));
+    /** By the last pass. A group with a file that has none comes first, because it may be the longest. */
+    longestFirst(groups: readonly (readonly string[])[]): (readonly string[])[] {
+      const costOf = (group: readonly string[]): number =>
+        Math.min(
+          UNKNOWN_MS,
+          group.reduce((sum, name) => sum + (costs.get(name) ?? UNKNOWN_MS), 0),
+        );
+      return groups.toSorted((a, b) => costOf(b) - costOf(a));
     },
-    note(given: Omit<Result, 'host'>): void {
-      const result = { ...given, host };
+    note(given: Omit<Result, 'host' | 'at'>): void {
+      const result = { ...given, host, at: new Date().toISOString() };
       own.push(result);
       append(result);
     },

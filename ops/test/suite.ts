@@ -1,17 +1,19 @@
-/** Everything that `npm run test:long -- --all` runs, by the names that its results have. */
+/** The tests of `.ci/run`, of the release gate and of the soak, by the names that their results have. */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { CACHE } from '../lab/cache.ts';
+import { storedCases } from './cases.ts';
 import { CHECKS } from './checks.ts';
-import { resultName, VARIANTS } from './variants.ts';
+import { GATE_LIST } from './gate-list.ts';
+import { readsWholeTree } from './inputs.ts';
+import { isTest, type Sources } from './sources.ts';
+import { tierOf } from './tiers.ts';
+import { AT_FULL_SIZE, resultName, SYSTEMS } from './variants.ts';
 
 export const RESULTS_FILE = join(CACHE, 'results.jsonl');
 
-/** The variables that the runner sets for every test. `all` gives each search all its seeds. */
-export const runnerSettings = (all: boolean): NodeJS.ProcessEnv => ({
-  ARCTIC_LAB_RUNTIME: 'dist',
-  ...(all ? { ARCTIC_LONG: '1' } : {}),
-});
+/** The variables that the runner sets for every test. */
+export const RUNNER_SETTINGS: NodeJS.ProcessEnv = { ARCTIC_LAB_RUNTIME: 'dist' };
 
 /** The files below test/ whose name ends so, as sorted paths from the root. */
 export const filesOfTests = (root: string, ending: string): string[] =>
@@ -20,18 +22,34 @@ export const filesOfTests = (root: string, ending: string): string[] =>
     .map((name) => join('test', name))
     .sort();
 
-export function wholeSuite(root: string): string[] {
-  const files = filesOfTests(root, '.test.ts');
-  return [
-    ...CHECKS.map(({ name }) => name),
-    ...files,
-    ...VARIANTS.flatMap((variant) => files.filter(variant.needs).map((file) => resultName(file, variant))),
-  ];
-}
+export const ciSuite = (root: string): string[] => [
+  ...CHECKS.map(({ name }) => name),
+  ...filesOfTests(root, '.test.ts').filter((file) => tierOf(file) !== 'long'),
+];
 
-/** `part`: such as `2/6`. The parts of one count have each name exactly once. */
-export function partOf(names: readonly string[], part: string): string[] {
-  const [, number = 0, count = 0] = /^(\d+)\/(\d+)$/.exec(part)?.map(Number) ?? [];
-  if (number < 1 || number > count) throw new Error(`--part=${part} is not a part such as 2/6.`);
-  return names.filter((_, at) => at % count === number - 1);
+export const gateSuite = (root: string): string[] => [
+  ...new Set([...ciSuite(root), ...GATE_LIST, ...storedCases(root)]),
+];
+
+const testsOf = ({ tree }: Sources): string[] => tree.filter((file) => isTest(file) && !readsWholeTree(file));
+
+/** The test files that load this module. */
+export const usersOf = (sources: Sources, module: string): string[] =>
+  testsOf(sources).filter((file) => sources.loadedBy([file]).includes(module));
+
+/** The files that take other seeds. */
+export const searches = (sources: Sources): string[] => usersOf(sources, 'test/seeds.ts');
+
+/** The long files, and the variants of all files. */
+export function soakSuite(sources: Sources): string[] {
+  const files = testsOf(sources);
+  const grows = (file: string): boolean =>
+    sources
+      .loadedBy([file])
+      .some((one) => one.startsWith('test/') && /ARCTIC_LONG|releasesToTest\(/.test(sources.codeOf(one)));
+  return [
+    ...files.filter((file) => tierOf(file) === 'long'),
+    ...files.filter(grows).map((file) => resultName(file, AT_FULL_SIZE)),
+    ...SYSTEMS.flatMap((system) => files.filter(system.suits).map((file) => resultName(file, system))),
+  ];
 }

@@ -1,5 +1,5 @@
-/** The command that runs a test file: `npm test` (quick), `npm run test:slow`, `npm run test:long`, or only that with `--all`. */
-export type Tier = 'quick' | 'slow' | 'long' | 'all';
+/** `npm test` runs the quick files, and `.ci/run` adds the slow ones. The soak runs the long ones, and the release gate a few of them. */
+export type Tier = 'quick' | 'slow' | 'long';
 
 /** The main job on real agents. Every other end-to-end test is slow. */
 const QUICK_END_TO_END = [
@@ -113,15 +113,6 @@ const SLOW = [
   'unit/toolchain/checks',
 ];
 
-/** These emulate a machine, or compile the add-ons once more. */
-const ONLY_WITH_ALL = [
-  'e2e/package/arm64.long',
-  'e2e/package/npm.long',
-  'e2e/package/real-boot.long',
-  'kernel/engines/races.long',
-  'kernel/engines/resume-storm.long',
-];
-
 /** These need every core, and would starve the tests beside them or be starved by them. */
 const ALONE = [
   'e2e/cluster/every-step.long',
@@ -133,13 +124,12 @@ const ALONE = [
 
 const pathOf = (name: string): string => `test/${name}.test.ts`;
 
-export const LISTED_FILES = [...QUICK_END_TO_END, ...SLOW, ...ONLY_WITH_ALL, ...ALONE].map(pathOf);
+export const LISTED_FILES = [...QUICK_END_TO_END, ...SLOW, ...ALONE].map(pathOf);
 
 export const runsAlone = (file: string): boolean => ALONE.map(pathOf).includes(file);
 
 /** `file`: a path from the root. */
 export function tierOf(file: string): Tier {
-  if (ONLY_WITH_ALL.map(pathOf).includes(file)) return 'all';
   if (/^test\/(fault|fuzz)\/|\.long\.test\.ts$/.test(file)) return 'long';
   if (file.startsWith('test/e2e/')) return QUICK_END_TO_END.map(pathOf).includes(file) ? 'quick' : 'slow';
   return SLOW.map(pathOf).includes(file) ? 'slow' : 'quick';

@@ -5,21 +5,28 @@ import { join } from 'node:path';
 import t from 'tap';
 import { KERNEL_SUITES } from '../../../ops/lab/kernels/suites.ts';
 import { put } from '../../../ops/package/tree.ts';
-import { demandResults, readCandidate, testedList } from '../../../ops/release/gate.ts';
+import { demandResults, readCandidate } from '../../../ops/release/gate.ts';
+import { testedList } from '../../../ops/release/tested.ts';
+import { storeCase } from '../../../ops/test/cases.ts';
 import { ROOT } from '../../../ops/test/checks.ts';
 import { readInputs } from '../../../ops/test/inputs.ts';
-import { partOf, runnerSettings, wholeSuite } from '../../../ops/test/suite.ts';
+import { isTest } from '../../../ops/test/sources.ts';
+import { ciSuite, gateSuite, RUNNER_SETTINGS } from '../../../ops/test/suite.ts';
+import { parseName } from '../../../ops/test/variants.ts';
 import { temporaryDirectory } from '../events/given-log.ts';
 
 const GATEWAY = 'test/e2e/firewalls/gateway.test.ts';
-const VARIANTS = ['on Linux 5.10', 'on Linux 6.1', 'on Linux 6.12', 'with sanitizers'];
+const SEARCH = 'test/simulation/search.test.ts';
+const CASE = `${SEARCH} with SEEDS=5000+`;
 const FILES = {
   'package.json': '{"version": "2.1.0"}',
   'CHANGELOG.md': '# Changelog\n\n## 2.1.0\n\n### Upgrade steps\n\n- None.\n\n## 2.0.0\n\n- Older.\n',
   'src/main.ts': '',
   'test/unit/a.test.ts': '',
   'test/fuzz/b.test.ts': '',
-  'test/e2e/package/arm64.long.test.ts': '',
+  'test/seeds.ts': '',
+  [SEARCH]: "import '../seeds.ts';",
+  'ops/test/cases.txt': '# None.\n',
   [GATEWAY]: '',
 };
 const COMMIT = 'git add -A; git -c user.name=test -c user.email=test@example.com commit -qm change';
@@ -32,26 +39,42 @@ function repository(t) {
   return root;
 }
 
-function passes(root, environment = runnerSettings(true)) {
+function passes(root, names = gateSuite(root), environment = RUNNER_SETTINGS) {
   const inputsOf = readInputs(root, environment);
-  const cost = { ms: 60_000, cpuMs: 30_000, host: 'a host' };
-  return wholeSuite(root).map((name) => ({ name, inputs: inputsOf(name), passed: true, ...cost }));
+  const cost = { ms: 60_000, cpuMs: 30_000, host: 'a host', at: '2030-01-02T03:04:05.000Z' };
+  return names.map((name) => ({ name, inputs: inputsOf(name), passed: true, ...cost }));
 }
 
-t.test('the gate passes with every result, and lists them', async (t) => {
+t.test('TESTED.txt tells what the gate has proved from what only the soak covers', async (t) => {
   const root = repository(t);
   const candidate = readCandidate(root, 'v2.1.0');
   t.equal(candidate.notes, '### Upgrade steps\n\n- None.\n');
-  const list = testedList(candidate, demandResults(root, passes(root)));
+  const [search, older, failed] = passes(root, [CASE, 'test/fuzz/b.test.ts', `${GATEWAY} on Linux 6.1`]);
+  const record = [
+    search,
+    { ...older, inputs: 'another tree' },
+    { ...failed, passed: false },
+    ...passes(root),
+  ];
+  const list = testedList(root, candidate, demandResults(root, record), record);
   t.match(list, `Arctic 2.1.0, commit ${sh(root, 'git rev-parse HEAD')}\n`);
-  t.match(list, '\nlong tier: 2 passed, 2.0 min, 1.0 min of CPU\n');
-  for (const label of VARIANTS) t.match(list, `\n${label}: 1 passed, 1.0 min`);
-  for (const name of [
-    'types',
-    ...VARIANTS.map((label) => `${GATEWAY} ${label}`),
-    ...Object.keys(FILES).slice(3),
-  ])
-    t.match(list, `\n${name}\t60.0 s\ta host\n`);
+  t.match(list, '\n  on Linux 5.10: 4 passed, 4.0 min, 2.0 min of CPU\n');
+  t.match(list, '\n  with new seeds: 1 passed on this code\n');
+  const [gate, soak] = list
+    .split('\nRelease gate\n')[1]
+    .split('\nSoak\n')
+    .map((part) => part.trimEnd().split('\n'));
+  t.strictSame(
+    gate,
+    gateSuite(root).map((name) => `${name}\t60.0 s\ta host`),
+  );
+  t.strictSame(soak, [
+    `${SEARCH} with new seeds\tpassed on this code\t2030-01-02`,
+    'test/fuzz/b.test.ts\tpassed on other code\t2030-01-02',
+    `${GATEWAY} on Linux 6.1\tfailed\t2030-01-02`,
+    `${GATEWAY} on Linux 6.12\tnever ran`,
+    `${GATEWAY} with sanitizers\tnever ran`,
+  ]);
 });
 
 t.test('the gate refuses a missing, failed, stale or narrowed result', async (t) => {
@@ -65,10 +88,24 @@ t.test('the gate refuses a missing, failed, stale or narrowed result', async (t)
     refuses([...all, { ...one, passed: false }], { message: `${one.name}: failed` });
   }
   const everything = new RegExp(`^${all.length} of ${all.length} .*another tree or with other seeds`, 's');
-  refuses(passes(root, runnerSettings(false)), everything);
-  refuses(passes(root, { ...runnerSettings(true), TAP_GREP: '/one/' }), everything);
+  for (const narrowed of [{ SEEDS: '1' }, { TAP_GREP: '/one/' }, { ARCTIC_WRITE_SCREENS: '1' }])
+    refuses(passes(root, undefined, { ...RUNNER_SETTINGS, ...narrowed }), everything);
   appendFileSync(join(root, 'src/main.ts'), ' ');
   refuses(all, everything);
+});
+
+t.test('the gate replays a stored case, which outdates no other test', async (t) => {
+  const root = repository(t);
+  const before = passes(root);
+  for (const failure of ['seed 5001:\nlost', 'again']) storeCase(root, CASE, failure);
+  t.equal(readFileSync(join(root, 'ops/test/cases.txt'), 'utf8'), `# None.\n\n# seed 5001: lost\n${CASE}\n`);
+  const checks = passes(
+    root,
+    ciSuite(root).filter((name) => !isTest(name)),
+  );
+  t.throws(() => demandResults(root, [...before, ...checks]), {
+    message: `this tree:\n  ${CASE}: never ran\n'`,
+  });
 });
 
 t.test("an edit of a test outdates its own variants, and not another test's", async (t) => {
@@ -81,12 +118,14 @@ t.test("an edit of a test outdates its own variants, and not another test's", as
     );
   };
   t.same(outdatedBy('test/unit/a.test.ts'), ['test/unit/a.test.ts']);
-  t.same(outdatedBy(GATEWAY), [GATEWAY, ...VARIANTS.map((label) => `${GATEWAY} ${label}`)]);
+  t.same(outdatedBy(GATEWAY), [GATEWAY, `${GATEWAY} on Linux 5.10`]);
+  t.same(outdatedBy('CHANGELOG.md'), []);
 });
 
-t.test('every file of the kernel suites exists', async (t) => {
+t.test('every file of the gate and of the kernel suites exists', async (t) => {
+  const files = gateSuite(ROOT).flatMap((name) => (name.startsWith('test/') ? parseName(name).file : []));
   t.same(
-    KERNEL_SUITES.filter((file) => !existsSync(join(ROOT, file))),
+    [...files, ...KERNEL_SUITES].filter((file) => !existsSync(join(ROOT, file))),
     [],
   );
 });
@@ -98,12 +137,6 @@ t.test('a candidate is a clean commit with its changelog and its tag', async (t)
   t.throws(() => readCandidate(root), /Commit or remove.*src\/new\.ts/s);
   sh(root, `sed -i s/2.1.0/2.2.0/ package.json; ${COMMIT}`);
   t.throws(() => readCandidate(root), /must begin with a section '## 2\.2\.0'/);
-});
-
-t.test('the parts of the suite have each name once', async (t) => {
-  const suite = wholeSuite(ROOT);
-  t.same([1, 2, 3].flatMap((number) => partOf(suite, `${number}/3`)).sort(), suite.toSorted());
-  for (const part of ['0/3', '4/3', '2', '']) t.throws(() => partOf(suite, part), /is not a part/);
 });
 
 /** Runs a script of the workflow with a stand-in for one program, and gives the stand-in's output too. */

@@ -1,4 +1,5 @@
 /** The runner's record of results, its pool, and the cache of builds. */
+import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { appendFileSync, chmodSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -29,8 +30,9 @@ t.test('a result is void after a change of anything that the test could read', a
     return NAMES.filter((name) => before(name) !== after(name));
   }
   const edit = (path) => () => appendFileSync(join(root, path), '.');
-  for (const path of ['src/main.ts', 'src/new.ts', 'test/helper.ts', 'README.md'])
+  for (const path of ['src/main.ts', 'src/new.ts', 'test/helper.ts'])
     t.same(voidedBy(edit(path)), NAMES, path);
+  t.same(voidedBy(edit('README.md')), NAMES.slice(2));
   t.same(
     voidedBy(() => chmodSync(join(root, 'src/main.ts'), 0o755)),
     NAMES,
@@ -87,7 +89,7 @@ t.test('the last result decides, and the longest file starts first', async (t) =
     ['short', 'long'],
   );
   t.notOk(openResults(file, 'another kernel').hasPassed('of long'));
-  t.same(second.longestFirst(names), names.toReversed());
+  t.same(second.longestFirst(names.map((name) => [name])).flat(), names.toReversed());
 });
 
 t.test('the pool adds jobs only while cores are idle', async (t) => {
@@ -104,16 +106,34 @@ t.test('the pool adds jobs only while cores are idle', async (t) => {
       for (let left = 20; left > 0; left -= 1) await turn();
       now -= 1;
     });
-    await runPool(jobs, { min: 2, max: 5, idleCores: () => turn(idle) });
+    await runPool(
+      jobs.map((run) => ({ run })),
+      { min: 2, max: 5, idleCores: () => turn(idle) },
+    );
     t.same([most, now, started], [expected, 0, [...jobs.keys()]]);
   }
+});
+
+t.test('a job that needs every core runs with no other', async (t) => {
+  const log = [];
+  const job = (name, alone) => ({
+    alone,
+    async run() {
+      log.push(`+${name}`);
+      await turn();
+      log.push(`-${name}`);
+    },
+  });
+  await runPool([job('a'), job('b', true), job('c'), job('d')], { min: 3, max: 3, idleCores: () => turn(0) });
+  t.equal(log.join(' '), '+a -a +b -b +c +d -c -d');
 });
 
 t.test('the cache compiles a source again only after a change, and drops unused entries', async (t) => {
   const directory = temporaryDirectory(t);
   const cache = join(directory, 'cache');
   process.env['ARCTIC_CACHE'] = cache;
-  const { cached, pruneCache } = await import('../../../ops/lab/cache.ts');
+  const { CACHE, cached, pruneCache } = await import('../../../ops/lab/cache.ts');
+  assert.equal(CACHE, cache, "this test must not prune the host's cache");
   const { compileProgram } = await import('../../../ops/lab/compiler.ts');
   const entries = () => readdirSync(cache).filter((name) => !name.endsWith('.lock')).length;
   writeFileSync(

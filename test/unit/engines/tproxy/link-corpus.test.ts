@@ -1,10 +1,11 @@
 /**
  * The link state machine of the relay as it is built: a member plays every kept script, then for a moment what mutation makes of
- * them, other ones in each run. test/fuzz/relay.test.ts goes on for longer, and with sanitizers.
+ * them. test/fuzz/relay.test.ts goes on for longer, and with sanitizers.
  */
 import { spawnSync } from 'node:child_process';
 import t from 'tap';
 import { corpusOf, createBuilder } from '../../../fuzz/relay/build.ts';
+import { firstSeed } from '../../../seeds.ts';
 
 t.test('no script of a member breaks the relay or its rules', { timeout: 300_000 }, async (t) => {
   const builder = createBuilder();
@@ -17,7 +18,7 @@ t.test('no script of a member breaks the relay or its rules', { timeout: 300_000
   t.equal(status, 0, stderr.slice(-2_000));
   t.equal(stdout, `${corpus.length} inputs\n`);
 
-  const seed = String(Date.now() % 2 ** 31);
+  const seed = String(firstSeed(1));
   const mutated = spawnSync(program, ['1', seed, ...corpus], options);
   t.equal(mutated.status, 0, `seed ${seed}\n${mutated.stderr.slice(-2_000)}`);
   t.match(mutated.stdout, /^\d+ inputs$/m);

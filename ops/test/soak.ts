@@ -1,0 +1,70 @@
+/**
+ * `npm run soak -- --minutes=N [PATH...]` searches for faults, in all tests or in those whose path begins so. It draws new seeds, and runs
+ * the long files and the variants that have waited longest. It stores each failure in cases.txt, and then exits with 1.
+ */
+import { parseArgs } from 'node:util';
+import { RELEASES } from '../lab/release.ts';
+import { CASES_FILE, storeCase } from './cases.ts';
+import { ROOT } from './checks.ts';
+import { treeFiles, withoutSettings } from './inputs.ts';
+import { say } from './report.ts';
+import { readResults } from './results.ts';
+import { runTests } from './runner.ts';
+import { chooseRuns, newSeeds, type Queue } from './soak-choice.ts';
+import { readSources } from './sources.ts';
+import { RESULTS_FILE, searches, soakSuite } from './suite.ts';
+import { commandOf } from './variants.ts';
+
+/** It has found more faults than all other tests of the soak together. */
+const SIMULATED_CLUSTER = 'test/simulation/cluster/seeds.test.ts';
+/** A timer cannot wait longer than 24 days. */
+const MAX_MINUTES = 30_000;
+
+async function main(): Promise<boolean> {
+  const { values, positionals } = parseArgs({
+    options: { minutes: { type: 'string' } },
+    allowPositionals: true,
+  });
+  const minutes = Number(values.minutes);
+  if (!(minutes > 0 && minutes <= MAX_MINUTES))
+    throw new Error(
+      `give the time to search, as in 'npm run soak -- --minutes=60'. The limit is ${MAX_MINUTES}.`,
+    );
+  if (process.env['ARCTIC_WITHOUT_NAMESPACES'] === '1')
+    throw new Error('it needs network namespaces. Run it as root.');
+  const isWanted = (name: string) =>
+    positionals.length === 0 || positionals.some((path) => name.startsWith(path));
+  const sources = readSources(ROOT, treeFiles(ROOT));
+  const [seeded, others] = [searches(sources).filter(isWanted), soakSuite(sources).filter(isWanted)];
+  if (seeded.length + others.length === 0)
+    throw new Error(`it has no test below ${positionals.join(' or ')}.`);
+  const queues: Queue[] = [
+    { share: 2, subjects: others },
+    { share: 1, subjects: seeded.filter((file) => file === SIMULATED_CLUSTER).map(newSeeds) },
+    { share: 1, subjects: seeded.filter((file) => file !== SIMULATED_CLUSTER).map(newSeeds) },
+  ];
+  const ms = minutes * 60_000;
+  const end = Date.now() + ms;
+  const names = chooseRuns(queues, {
+    random: Math.random,
+    msLeft: () => end - Date.now(),
+    record: () => readResults(RESULTS_FILE),
+  });
+  return runTests({
+    names: [...seeded, ...others],
+    environment: withoutSettings(process.env),
+    ...(positionals.length === 0 && { releases: RELEASES }),
+    search: { names, ms },
+    onFailure(name, failure) {
+      storeCase(ROOT, name, failure);
+      say(`   -> stored in ${CASES_FILE}. To repeat it: ${commandOf(name)}`);
+    },
+  });
+}
+
+try {
+  process.exitCode = (await main()) ? 0 : 1;
+} catch (error) {
+  process.stderr.write(`soak: ${error instanceof Error ? error.message : error}\n`);
+  process.exitCode = 2;
+}
