@@ -153,7 +153,8 @@ export async function startLabAgent(
   if (options.wait === false) return agent;
 
   // Thirty agents that start at once on two busy cores take a minute.
-  const deadline = Date.now() + 120_000;
+  const begun = Date.now();
+  const deadline = begun + 120_000;
   for (;;) {
     const alive = await agent.request('GET', '/livez', { timeout: 2_000 }).catch(() => undefined);
     if (alive?.status === 200) return agent;
@@ -168,6 +169,7 @@ export async function startLabAgent(
         `the agent on ${host.name} ${end}; the end of ${process.log}:\n${process.output().slice(-4000)}`,
       );
     }
-    await sleep(20);
+    // Each try costs CPU time that a slow start lacks.
+    await sleep(Math.min(Math.max(50, (Date.now() - begun) / 20), 500));
   }
 }

@@ -1,5 +1,9 @@
 /** HTTP to a server inside a namespace, through a unix socket that a relay there serves. */
-import { Agent, request } from 'undici';
+import http from 'node:http';
+import https from 'node:https';
+import { createRequire } from 'node:module';
+import { text as readText } from 'node:stream/consumers';
+import type { Agent } from 'undici';
 
 export interface ApiRequest {
   /** Sent as JSON, unless it is a string (sent as it is) or URLSearchParams (sent as a form). */
@@ -35,35 +39,54 @@ function encode(body: unknown): { readonly type?: string; readonly content?: str
   return { type: 'application/json', content: typeof body === 'string' ? body : JSON.stringify(body) };
 }
 
+/** Closes an idle connection before the server does, so that no request meets a closing one. */
+const IDLE_MS = 4_000;
+
+/** `request` uses Node's own client, because undici compiles its parser in every process, at half a CPU second. */
 export function createApiClient(socketPath: string, origin: string): ApiClient {
+  const protocol = origin.startsWith('https:') ? https : http;
   // The lab's certificates are self-signed.
-  const dispatcher = new Agent({ connect: { socketPath, rejectUnauthorized: false } });
+  const connect = { socketPath, rejectUnauthorized: false };
+  const agent = new protocol.Agent({ keepAlive: true, timeout: IDLE_MS });
+  let dispatcher: Agent | undefined;
   return {
     socketPath,
-    dispatcher,
+    get dispatcher() {
+      const undici: typeof import('undici') = createRequire(import.meta.url)('undici');
+      dispatcher ??= new undici.Agent({ connect });
+      return dispatcher;
+    },
     async request(method, path, options = {}) {
       const { type, content } = encode(options.body);
-      const limit = options.timeout ?? 30_000;
-      const response = await request(new URL(path, origin), {
-        method: method as 'GET',
-        dispatcher,
-        headers: {
-          ...(type === undefined ? {} : { 'content-type': type }),
-          ...(options.token === undefined ? {} : { authorization: `Bearer ${options.token}` }),
-          ...options.headers,
-        },
-        ...(content === undefined ? {} : { body: content }),
-        headersTimeout: limit,
-        bodyTimeout: limit,
-      });
-      const text = await response.body.text();
-      return {
-        status: response.statusCode,
-        headers: response.headers,
-        text,
-        json: <T>() => JSON.parse(text) as T,
+      const timeout = options.timeout ?? 30_000;
+      const url = new URL(path, origin);
+      const headers = {
+        host: url.host,
+        ...(type === undefined ? {} : { 'content-type': type }),
+        ...(content === undefined ? {} : { 'content-length': Buffer.byteLength(content) }),
+        ...(options.token === undefined ? {} : { authorization: `Bearer ${options.token}` }),
+        ...options.headers,
       };
+      return new Promise((resolve, reject) => {
+        const sent = protocol.request(url, { ...connect, agent, method, headers, timeout }, (response) =>
+          readText(response).then(
+            (text) =>
+              resolve({
+                status: response.statusCode ?? 0,
+                headers: response.headers,
+                text,
+                json: <T>() => JSON.parse(text) as T,
+              }),
+            reject,
+          ),
+        );
+        sent.on('timeout', () => sent.destroy(new Error(`${method} ${url}: no answer for ${timeout} ms`)));
+        sent.on('error', reject).end(content);
+      });
     },
-    close: () => dispatcher.destroy(),
+    async close() {
+      agent.destroy();
+      await dispatcher?.destroy();
+    },
   };
 }

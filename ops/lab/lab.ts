@@ -6,7 +6,6 @@
  * the agent's namespace: no extra interface, so the hosts see only the topology, and no network but the lab's.
  */
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
-import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -112,7 +111,7 @@ export interface Lab {
   destroy(): Promise<void>;
 }
 
-const RELAY = fileURLToPath(new URL('./relay.mjs', import.meta.url));
+const RELAY = fileURLToPath(new URL('./relay.py', import.meta.url));
 
 // Set before a link exists, so that its devices inherit them. No duplicate address detection: it would hold every new
 // IPv6 address back for a second.
@@ -138,17 +137,6 @@ function freePrefix(): string {
 }
 
 export { until };
-
-function connects(path: string): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect(path);
-    socket.once('connect', () => {
-      socket.destroy();
-      resolve(true);
-    });
-    socket.once('error', () => resolve(false));
-  });
-}
 
 function addressing(host: HostPlan): string[] {
   return [
@@ -315,10 +303,10 @@ export async function createLab(options: LabOptions = {}): Promise<Lab> {
 
   async function openHttp(name: string, address: string, port: number, scheme: string): Promise<ApiClient> {
     const path = join(host(name).directory, `${address.replaceAll(':', '_')}-${port}.${scheme}`);
-    const relay = spawn(name, [process.execPath, RELAY, path, address, String(port)]);
-    await until(`relay on ${name}`, 10_000, () => {
+    const relay = spawn(name, ['python3', '-S', RELAY, path, address, String(port)]);
+    await until(`relay on ${name}`, 60_000, () => {
       if (!relay.running) throw new Error(`the relay on ${name} ended:\n${relay.output()}`);
-      return existsSync(path) && connects(path);
+      return existsSync(path);
     });
     const shown = address.includes(':') ? `[${address}]` : address;
     return createApiClient(path, `${scheme}://${shown}:${port}`);

@@ -137,7 +137,8 @@ export function removeNamespaces(names: readonly string[]): void {
       return pids.length > 0;
     });
   }
-  for (const name of ours) spawnSync('ip', ['netns', 'delete', name], { stdio: 'ignore' });
+  const input = ours.map((name) => `netns delete ${name}\n`).join('');
+  if (input !== '') spawnSync('ip', ['-force', '-batch', '-'], { input });
 }
 
 function recordPath(prefix: string): string {

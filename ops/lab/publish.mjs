@@ -1,4 +1,4 @@
-// `publish.mjs SOCKET`: the reverse of relay.mjs. Offers a unix socket of a lab on a free loopback port, prints that address,
+// `publish.mjs SOCKET`: the reverse of relay.py. Offers a unix socket of a lab on a free loopback port, prints that address,
 // and ends when the lab is removed.
 import { existsSync } from 'node:fs';
 import { createConnection, createServer } from 'node:net';
