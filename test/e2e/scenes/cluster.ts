@@ -100,13 +100,14 @@ export async function bootstrap(agent: LabAgent, license: unknown, name: string)
 }
 
 /**
- * Repeats the probe until it gives a value; an error after `limit` ms. A probe that starts a program would keep a core busy, so the
- * pause grows with the probe's duration, up to a fifth of the time waited.
+ * Repeats the probe until it gives a value; an error after `limit` ms. A probe that asks an agent or starts a program would keep a
+ * core busy, so the pause grows with the probe's duration, up to a fifth of the time waited.
+ * The limit only guards against a hang. By default it ends before the agent's periodic pass could hide a missed change.
  */
 export async function eventually<T>(
   what: string,
   probe: () => Promise<T | undefined | false>,
-  limit = 15_000,
+  limit = 30_000,
 ): Promise<T> {
   const begun = Date.now();
   const deadline = begun + limit;
@@ -124,7 +125,9 @@ export async function eventually<T>(
       throw new Error(`${what}: not within ${limit} ms${last instanceof Error ? ` (${last.message})` : ''}`);
     }
     const now = Date.now();
-    await sleep(Math.max(20, Math.min(2 * (now - askedAt), (now - begun) / 5, 2_000, deadline - now)));
+    const took = now - askedAt;
+    const pause = Math.max(Math.min(10 * took, 500), Math.min(2 * took, 2_000));
+    await sleep(Math.max(20, Math.min(pause, (now - begun) / 5, deadline - now)));
   }
 }
 
