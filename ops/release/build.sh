@@ -1,5 +1,6 @@
 #!/bin/sh
-# build.sh TAG RESULTS: runs the gate on the results that other hosts have gathered, and signs with the key in SIGNING_SECRET_KEY.
+# build.sh TAG RESULTS: checks the record of results that another host has gathered, and signs with the key in SIGNING_SECRET_KEY.
+# It runs no test, so no test can read the key.
 set -eu
 tag=$1 results=$2
 if [ -z "${SIGNING_SECRET_KEY:-}" ]; then
@@ -17,5 +18,5 @@ export SIGNING_KEY
 
 mkdir -p "$ARCTIC_CACHE"
 # Each line of a record begins with its newline, so records can be joined.
-cat "$results"/*/results.jsonl >>"$ARCTIC_CACHE/results.jsonl"
-npm run --silent release -- "--tag=$tag"
+cat "$results" >>"$ARCTIC_CACHE/results.jsonl"
+npm run --silent release -- --no-tests "--tag=$tag"

@@ -150,7 +150,7 @@ function runScript(directory, [script, ...argv], [program, body], variables) {
   return { status, stderr, calls: existsSync(calls) ? readFileSync(calls, 'utf8') : '' };
 }
 
-t.test('the build joins the results, and signs only with the given key', async (t) => {
+t.test('the build takes the results, runs no test, and signs only with the given key', async (t) => {
   const directory = temporaryDirectory(t);
   const gpg = 'gpg --batch --quiet --homedir keys';
   const key = sh(
@@ -158,7 +158,7 @@ t.test('the build joins the results, and signs only with the given key', async (
     `mkdir -m 700 keys; ${gpg} --passphrase= --quick-generate-key test ed25519 sign never
     ${gpg} --armor --export-secret-keys; gpgconf --homedir keys --kill all`,
   );
-  for (const part of ['a', 'b']) put(join(directory, 'results', part, 'results.jsonl'), `\n${part}`);
+  put(join(directory, 'results'), '\na\nb');
   const signs = 'gpg --batch -u "$SIGNING_KEY" -a -o - -b /dev/null; env';
   const build = (SIGNING_SECRET_KEY) =>
     runScript(directory, ['build.sh', 'v2.1.0', 'results'], ['npm', signs], {
@@ -168,7 +168,7 @@ t.test('the build joins the results, and signs only with the given key', async (
   t.match(build(''), { status: 1, stderr: /SIGNING_SECRET_KEY is not set/, calls: /^$/ });
   const { status, calls } = build(key);
   t.equal(status, 0);
-  t.match(calls, /^run --silent release -- --tag=v2\.1\.0\n-+BEGIN PGP SIGNATURE/);
+  t.match(calls, /^run --silent release -- --no-tests --tag=v2\.1\.0\n-+BEGIN PGP SIGNATURE/);
   t.notMatch(calls, 'PRIVATE KEY');
   t.notOk(existsSync(/^GNUPGHOME=(.+)/m.exec(calls)[1]), 'the keyring is gone');
   t.equal(readFileSync(join(directory, 'cache/results.jsonl'), 'utf8'), '\na\nb');
