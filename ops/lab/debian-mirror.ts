@@ -1,4 +1,7 @@
-import { spawnSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 
 const variableOf = (suite: string): string => `DEBIAN_MIRROR_${suite.toUpperCase()}`;
 
@@ -18,11 +21,40 @@ export function debianMirror(suite: string): string {
   return mirror;
 }
 
-/** Runs a download from the suite's mirror. Mirrors drop a suite after the end of its support, so a failure says where to turn. */
-export function fromMirror<T>(suite: string, download: (mirror: string) => T): T {
+/** Whether apt failed because the mirror lacks a file. After any other failure the mirror may well have it. */
+export const isNotFound = (failure: unknown): boolean =>
+  /\s(404|410) {2}|File not found/.test(String(failure));
+
+/** apt does the request, so that the host's proxy settings apply. */
+function exists(url: string): boolean {
+  const directory = mkdtempSync(join(tmpdir(), 'arctic-mirror-'));
+  try {
+    const argv = ['-oAPT::Sandbox::User=root', 'download-file', url, join(directory, 'file')];
+    execFileSync('/usr/lib/apt/apt-helper', argv, { env: { ...process.env, LC_ALL: 'C' }, stdio: 'pipe' });
+    return true;
+  } catch (failure) {
+    if (isNotFound(failure)) return false;
+    throw failure;
+  } finally {
+    rmSync(directory, { recursive: true });
+  }
+}
+
+/** The URL of the repository with a suite or its security updates. Mirrors of Debian's archive keep it below `debian-archive/`. */
+export function findRepository(suite: string, name: 'debian' | 'debian-security'): string | undefined {
+  const mirror = debianMirror(suite);
+  const release = `dists/${name === 'debian' ? suite : `${suite}-security`}/Release`;
+  return [`${mirror}/${name}`, `${mirror}/debian-archive/${name}`].find((url) => exists(`${url}/${release}`));
+}
+
+/** Runs a download from the suite's repository. Mirrors drop a suite after the end of its support, so a failure says where to turn. */
+export function fromMirror<T>(suite: string, download: (repository: string) => T): T {
   const mirror = debianMirror(suite);
   try {
-    return download(mirror);
+    const repository = findRepository(suite, 'debian');
+    if (repository === undefined) throw new Error(`Debian ${suite} was not found.`);
+    process.stderr.write(`using Debian ${suite} of ${repository}\n`);
+    return download(repository);
   } catch (cause) {
     throw new Error(
       `${cause instanceof Error ? cause.message.trimEnd() : cause}\n` +

@@ -40,10 +40,10 @@ export function debianRoot(release: DebianRelease, packages: readonly string[] =
       run(['cp', '-a', `${debianRoot(release)}/.`, root]);
       run(['cp', '/etc/hosts', '/etc/resolv.conf', join(root, 'etc')]);
       const install = 'apt-get install -y --no-install-recommends -o DPkg::Options::=--force-unsafe-io';
-      fromMirror(SUITES[release], (mirror) => {
+      fromMirror(SUITES[release], (repository) => {
         // The cached base names the mirror of its own day.
-        writeFileSync(join(root, 'etc/apt/sources.list'), `deb ${mirror}/debian ${SUITES[release]} main\n`);
-        runInRoot(root, `apt-get update; ${install} ${packages.join(' ')}; apt-get clean`);
+        writeFileSync(join(root, 'etc/apt/sources.list'), `deb ${repository} ${SUITES[release]} main\n`);
+        runInRoot(root, `apt-get update --error-on=any; ${install} ${packages.join(' ')}; apt-get clean`);
       });
       return;
     }
@@ -61,8 +61,8 @@ export function debianRoot(release: DebianRelease, packages: readonly string[] =
       SUITES[release],
       root,
     ];
-    fromMirror(SUITES[release], (mirror) =>
-      run([...ISOLATED, '--mount-proc', ...command, `${mirror}/debian`], {
+    fromMirror(SUITES[release], (repository) =>
+      run([...ISOLATED, '--mount-proc', ...command, repository], {
         env: { ...process.env, DEBOOTSTRAP_DIR: `${tools}/share/debootstrap` },
       }),
     );
