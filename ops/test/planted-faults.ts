@@ -188,4 +188,32 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     replacement: '...shown.ifSource(accept)',
     test: 'test/e2e/services/keep-source.test.ts',
   },
+  {
+    name: 'a-chain-passes-with-another-hash-than-its-pin',
+    file: 'src/gossip/machine/pinned-chain.ts',
+    text: 'reached.hash === end.hash',
+    replacement: 'true',
+    test: 'test/unit/gossip/parts.test.ts',
+  },
+  {
+    name: 'a-bundle-with-lost-events-verifies',
+    file: 'cli/audit/verify-bundle.ts',
+    text: '...lossFaults(losses, period, name), ',
+    replacement: '',
+    test: 'test/unit/events/local-witness.test.ts',
+  },
+  {
+    name: 'a-failed-pass-on-the-exit-is-ignored',
+    file: 'projections/verdict/verdict.ts',
+    text: "counted || cause === 'pass_failed'",
+    replacement: 'counted',
+    test: 'test/unit/api/verdicts.test.ts',
+  },
+  {
+    name: 'icmp-errors-leave-towards-a-lost-lan',
+    file: 'src/reconcilers/firewall/inner-networks.ts',
+    text: "...matchCtState('related'), drop]",
+    replacement: "...matchCtState('related')]",
+    test: 'test/kernel/reconcilers/guard-marks.test.ts',
+  },
 ];

@@ -123,3 +123,39 @@ t.test('a captured packet within the LAN passes only while the host has that LAN
   t.notMatch(await lab.router.exec('nft', 'list chain inet host before'), 'packets 0 ');
   t.match(await lab.router.exec('nft', 'list chain inet host behind'), 'packets 0 ');
 });
+
+t.test('an ICMP error for a lost LAN does not quote its packet on the uplink', async (t) => {
+  const lab = await makeLab(t);
+  const lans = ['10.1.0.0/24', 'fd01::/64'];
+  await firewallOf(lab).pass({
+    ...desiredOf([]),
+    guarded_exit: true,
+    inner_networks: lans.map((cidr) => ({ cidr: cidr as Cidr, outer: ['wan0'], routed: [] })),
+  });
+  const errors = 'icmp type destination-unreachable counter; icmpv6 type destination-unreachable counter;';
+  for (const [host, hook] of [
+    [lab.router, 'output'],
+    [lab.server, 'prerouting'],
+  ] as const)
+    await host.exec(
+      'nft',
+      `table inet host { chain errors { type filter hook ${hook} priority -500; ${errors} }; }`,
+    );
+  for (const cidr of lans) await lab.router.exec('ip', 'route', 'del', cidr);
+  for (const [own, far] of [
+    ['10.2.0.1', '10.2.0.2'],
+    ['fd02::1', 'fd02::2'],
+  ]) {
+    // The router has no route back, so the client could not resolve its address.
+    const mac = (await lab.router.exec('cat', '/sys/class/net/lan0/address')).trim();
+    const gateway = own.includes(':') ? 'fd01::1' : '10.1.0.1';
+    await lab.client.exec('ip', 'neighbour', 'replace', gateway, 'lladdr', mac, 'dev', 'uplink');
+    await lab.client.exec('bash', '-c', `echo secret > /dev/udp/${own}/9`);
+    // The kernel sends the error before it opens this connection.
+    t.equal(await lab.ask(lab.router, own, far), 'direct');
+  }
+  const counts = async (host: typeof lab.router) =>
+    (await host.exec('nft', 'list chain inet host errors')).match(/(?<=packets )\d+/g);
+  t.same(await counts(lab.router), ['1', '1'], 'the router makes the errors');
+  t.same(await counts(lab.server), ['0', '0'], 'none leaves');
+});

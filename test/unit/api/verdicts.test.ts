@@ -3,6 +3,7 @@ import t from 'tap';
 import { Fold } from '../../../projections/fold.ts';
 import { rejectingServices } from '../../../projections/verdict/facts.ts';
 import { verdictIn } from '../../../projections/verdict/older.ts';
+import { joinVerdicts, verdictFrom } from '../../../projections/verdict/verdict.ts';
 import { servicesNow } from '../../../src/api/verdicts.ts';
 import { History, peer } from '../projections/history.ts';
 
@@ -71,4 +72,22 @@ t.test('a starting agent judges by the guard that it found', async (t) => {
         })(service).verdict.traffic,
     );
   t.strictSame([fates(new Set()), fates(rejectingServices(views))], [['direct'], ['refused']]);
+});
+
+t.test("an exit adds its failed pass to the entry's verdict, but not its view of the line", async (t) => {
+  const carried = verdictFrom({ faults: [], exits: { tcp: exit, tunnel: exit, fallback: null } });
+  for (const [cause, joined] of [
+    ['pass_failed', { traffic: 'unknown', cause: 'pass_failed' }],
+    ['exit_down', { traffic: 'carried', cause: null }],
+  ] as const) {
+    const fault = {
+      traffic: 'unknown',
+      protocols: 'all',
+      cause,
+      detail: null,
+      on_failure: 'direct',
+      since: null,
+    } as const;
+    t.hasStrict(joinVerdicts(carried, [verdictFrom({ faults: [fault], exits: null })]), joined, cause);
+  }
 });

@@ -13,8 +13,11 @@ import { EMPTY_FRONTIER, extend, rootOf } from '../../../events/proof/merkle.ts'
 import { createWitness } from '../../../events/proof/witness.ts';
 import { isoTime } from '../../../events/time/hlc.ts';
 import { seeds } from '../../seeds.ts';
-import { relinked } from './audit-lab.ts';
+import { createHome } from '../cli/run-cli.ts';
+import { id } from '../projections/history.ts';
+import { base64, relinked } from './audit-lab.ts';
 import { agentStarted, agentStopped, keyOf, routeAdded, seededRandom, seedOf } from './given-log.ts';
+import { sealedBundle } from './sealed-bundle.ts';
 import { audited, type Script, witnessedHosts } from './witnessed-hosts.ts';
 
 const some = (count: number, label = 'x'): AnyNewEvent[] =>
@@ -67,6 +70,44 @@ t.test('an event is witnessed within two minutes, and then nothing is sent or wr
   );
   offline.clear();
   t.match(audited(exported(), 2), { broken: { length: 0 }, faults: { length: 0 }, witnesses: { length: 2 } });
+});
+
+t.test('a bundle does not verify once its member has lost events', async (t) => {
+  const { host, start, pass, clock, exported } = cluster(t);
+  const home = createHome();
+  t.teardown(() => home.remove());
+  const [peer_id, cluster_id, public_key] = [host.log.origin, id('clu', 1), base64(keyOf(1))];
+  const place = { address: '192.0.2.1:8080', endpoints: ['http://192.0.2.1:8080'], api_access: 'open' };
+  const peer = {
+    peer_id,
+    public_key,
+    name: 'hq',
+    cluster_id,
+    license_id: 'lic_test',
+    version: '1.9.0',
+    ...place,
+  };
+  host.write(
+    {
+      type: 'cluster.created',
+      entity: cluster_id,
+      data: { cluster_id, customer_id: 'cust_test', name: null, description: null },
+    },
+    { type: 'peer.registered', entity: peer_id, data: peer },
+  );
+  const verified = async () => {
+    const bundle = await sealedBundle(home.directory, exported({}, false), isoTime(clock.now()));
+    const { code, stdout } = await home.run(['audit', 'verify', bundle, '--json']);
+    const { sound, members } = JSON.parse(stdout);
+    return { code, sound, losses: members[0]?.losses.length };
+  };
+  const snapshot = [...host.script];
+  host.write(...some(3));
+  pass(2);
+  t.same(await verified(), { code: 0, sound: true, losses: 0 });
+  start(1, snapshot).write(agentStarted);
+  pass(5);
+  t.same(await verified(), { code: 1, sound: false, losses: 1 });
 });
 
 t.test('a host that went back records the loss once, however late each witness tells it', async (t) => {

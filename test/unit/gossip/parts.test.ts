@@ -1,6 +1,7 @@
 import t from 'tap';
 import { MAX_TRANSACTION } from '../../../events/log/contract.ts';
 import { joinParts } from '../../../src/gossip/machine/parts.ts';
+import { joinPinned } from '../../../src/gossip/machine/pinned-chain.ts';
 import { PULL_EVENTS } from '../../../src/gossip/parameters.ts';
 import { World } from '../../simulation/world.ts';
 
@@ -85,4 +86,18 @@ t.test('parts without an end are dropped', async (t) => {
   t.equal(countUntilDropped(PULL_EVENTS, ''), MAX_TRANSACTION / PULL_EVENTS + 1);
   t.equal(countUntilDropped(128, 'x'.repeat(2 ** 13)), 31);
   t.equal(countUntilDropped(1, ''), 1);
+});
+
+t.test("the parts of a former member's chain count only if they end in the pinned hash", async (t) => {
+  const event = (seq: number, hash = `h${seq}`) => ({ seq, hash, prev_hash: `h${seq - 1}` });
+  const pin = { end: { seq: 3, hash: 'h3' }, head: { seq: 1, hash: 'h1' } };
+  const { kind, unproven } = joinPinned('former', [event(2)], pin);
+  t.equal(kind, 'waiting');
+  for (const [last, wanted] of [
+    [event(3), { kind: 'ready', events: [event(2), event(3)] }],
+    [event(3, 'signed later'), { kind: 'false' }],
+  ]) {
+    t.strictSame(joinPinned('former', [event(2), last], pin), wanted, 'in one message');
+    t.strictSame(joinPinned('former', [last], { ...pin, earlier: unproven }), wanted, 'in two');
+  }
 });
