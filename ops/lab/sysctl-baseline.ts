@@ -35,7 +35,7 @@ const PER_DEVICE = {
 };
 
 /** Paths below /proc/sys/net, in the order of writing. */
-export const SYSCTL_BASELINE: Readonly<Record<string, string | number>> = {
+const SYSCTL_BASELINE: Readonly<Record<string, string | number>> = {
   ...Object.fromEntries(
     Object.entries(PER_DEVICE).flatMap(([family, settings]) =>
       Object.entries(settings).flatMap(([name, value]) =>
