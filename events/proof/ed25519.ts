@@ -91,9 +91,23 @@ const SMALL_ORDER = new Set([
 const P = Buffer.from('edffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff7f', 'hex');
 const L = Buffer.from('edd3f55c1a631258d69cf7a2def9de1400000000000000000000000000000010', 'hex');
 
+/** Room for the keys of the largest cluster, in under 1 MB. Strangers can send keys, so the oldest one makes room. */
+const MAX_ACCEPTED_KEYS = 4_096;
+/** In hex. The check of a point is slow JavaScript, and every use of a key asks for it. */
+const acceptedKeys = new Set<string>();
+
 /** A point of the curve in its one canonical encoding, and not of small order. */
 export function isPublicKey(raw: Uint8Array): boolean {
   if (raw.length !== PUBLIC_KEY_BYTES) return false;
+  const hex = Buffer.from(raw).toString('hex');
+  if (acceptedKeys.has(hex)) return true;
+  if (!isAcceptablePoint(raw)) return false;
+  if (acceptedKeys.size === MAX_ACCEPTED_KEYS) acceptedKeys.delete(acceptedKeys.values().next().value ?? '');
+  acceptedKeys.add(hex);
+  return true;
+}
+
+function isAcceptablePoint(raw: Uint8Array): boolean {
   const y = Buffer.from(raw);
   y[31] = (y[31] ?? 0) & 0x7f;
   if (!below(y, P) || SMALL_ORDER.has(y.toString('hex'))) return false;

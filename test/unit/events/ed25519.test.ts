@@ -104,3 +104,10 @@ t.test('keys that prove nothing are refused', async (t) => {
     verify(publicKeyObject(publicKeyOfSeed(new Uint8Array(32))), new Uint8Array(1), new Uint8Array(63)),
   );
 });
+
+t.test('a key is remembered by its bytes, and only if it was accepted', async (t) => {
+  const key = publicKeyOfSeed(randomBytes(32));
+  t.same([isPublicKey(key), isPublicKey(key)], [true, true]);
+  key.fill(0);
+  t.same([isPublicKey(key), isPublicKey(key)], [false, false]);
+});
