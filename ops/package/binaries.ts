@@ -133,28 +133,34 @@ function stripped(directory: string, architecture: Architecture, files = '*.node
   });
 }
 
-/** For tests: the package's Node, with add-ons from this host's compiler. At -O1, the lowest level with FORTIFY, SQLite compiles sooner. */
+/**
+ * For tests: the package's Node with this clone's add-ons, which use N-API and so load in every Node. Only SQLite is tied to
+ * the ABI. It is compiled here at -O1, the lowest level with FORTIFY.
+ */
 export function hostBinaries(): Binaries {
   const architecture = process.arch === 'arm64' ? 'arm64' : 'x64';
   const node = packagedNode(architecture);
   // Without a package.json of their own, SQLite's build scripts would count as ES modules, like ours.
-  const script = (gyp: string) => `cd project
+  const script = `cd project
     echo {} >package.json
     export CFLAGS=-O1 CXXFLAGS="-idirafter '$2/ops/package/include'"
-    node "$2/node_modules/node-gyp/bin/node-gyp.js" rebuild --loglevel=warn --jobs=max --nodedir="$1" ${gyp}
+    node "$2/node_modules/node-gyp/bin/node-gyp.js" rebuild --loglevel=warn --jobs=max --nodedir="$1" ${HARDEN_SQLITE}
     cp build/Release/*.node ..`;
   // npm's variables would name the headers of the Node that runs the tests.
   const env = { PATH: `${node}/bin:${process.env['PATH']}`, HOME: process.env['HOME'] };
-  const compileHere = (name: string, project: string, gyp = '') =>
-    compiled(`${name}-host`, join(ROOT, project), [NODE_VERSION, script(gyp)], (cwd) => {
-      run(['sh', '-ec', script(gyp), 'sh', node, ROOT], { cwd, env });
-    });
   return {
     architecture,
     runtime: [join(node, 'bin/node'), run(['g++', '-print-file-name=libatomic.so.1']).trim()],
     components: nodeComponents(node),
-    sqlite: compileHere('sqlite', 'node_modules/better-sqlite3', HARDEN_SQLITE),
-    addons: compileHere('add-ons', 'src/native'),
+    sqlite: compiled(
+      'sqlite-host',
+      join(ROOT, 'node_modules/better-sqlite3'),
+      [NODE_VERSION, script],
+      (cwd) => {
+        run(['sh', '-ec', script, 'sh', node, ROOT], { cwd, env });
+      },
+    ),
+    addons: join(ROOT, 'src/native/build/Release'),
   };
 }
 
