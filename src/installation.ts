@@ -9,7 +9,7 @@ export const DEBIAN_ROOT = '/usr/lib/arctic';
 /** The directory of package.json. Sources are one level below it, the bundle is in dist/cli. */
 export function installationRoot(): string {
   const directory = dirname(fileURLToPath(import.meta.url));
-  return directory.replace(/[\\/](src|dist[\\/]cli([\\/]chunks)?)$/, '');
+  return directory.replace(/[\\/](src|dist[\\/]cli)$/, '');
 }
 
 export const installedPath = (path: string): string => join(installationRoot(), path);

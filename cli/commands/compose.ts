@@ -19,10 +19,8 @@ export { rollback } from '../compose/rollback.ts';
 
 /** The JSON Schema beside the program, for editors; undefined in an installation without it. */
 function schemaPath(): string | undefined {
-  const places = ['../../ops/schema/cluster.schema.json', '../../../ops/schema/cluster.schema.json'];
-  return places
-    .map((place) => fileURLToPath(new URL(place, import.meta.url)))
-    .find((path) => existsSync(path));
+  const path = fileURLToPath(new URL('../../ops/schema/cluster.schema.json', import.meta.url));
+  return existsSync(path) ? path : undefined;
 }
 
 /**

@@ -2,6 +2,7 @@
 import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import type { Architecture, Binaries } from './binaries.ts';
+import { writeCodeCache } from './code-cache.ts';
 import { licenseTexts, npmComponent, sbom, sqliteComponent } from './components.ts';
 import { filesOf, ROOT } from './steps.ts';
 
@@ -29,7 +30,7 @@ export function assembleTree(directory: string, binaries: Binaries): Tree {
     for (const file of filesOf(from))
       if (wanted.test(file)) write(join(place, file), readFileSync(join(from, file)));
   };
-  copy('dist', /^(?!\.|(build|files)\.json).*(?<!\.map)$/);
+  copy('dist', /^(?!\.|(build|files)\.json).*(?<!\.map|\.cache)$/);
   copy('ops/systemd', /./);
   copy('ops/dashboards', /\.(json|yaml)$/);
   copy('ops/schema', /\.json$/);
@@ -43,6 +44,8 @@ export function assembleTree(directory: string, binaries: Binaries): Tree {
   write('package.json', `${JSON.stringify({ name: 'arctic', version, type: 'module' }, null, 2)}\n`);
   const sizes = filesOf(directory).map((file) => [file, statSync(join(directory, file)).size]);
   write('dist/files.json', JSON.stringify(Object.fromEntries(sizes)));
+  // Not in the list, because an installation without its cache is not broken.
+  writeCodeCache(directory, binaries.architecture);
 
   const product = { ...npmComponent('.'), purl: `pkg:generic/arctic@${version}` };
   const all = [...binaries.components, sqliteComponent(), ...[...UNBUNDLED, ...packages].map(npmComponent)];

@@ -1,9 +1,9 @@
-// Makes the program that is installed: `bundle.mjs DIRECTORY BUILD` writes cli/main.js and its chunks below it. An agent loads
-// some 1,700 modules; looking each up and reading it took most of a start, and a start is how long a host whose agent
-// was restarted goes without its transport. Commands stay chunks of their own, so that one loads no other's code.
+// Makes the program that is installed: `bundle.mjs DIRECTORY BUILD` writes the entry cli/main.js and the bundles that it loads.
+// An agent has some 1,700 modules. Finding and reading each took most of a start, during which a restarted host has no transport.
+// A module in the bundle still runs only when it is first imported, so the command line loads no native code.
 
-import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import process from 'node:process';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
@@ -15,37 +15,7 @@ if (described === undefined) throw new Error('usage: node ops/setup/bundle.mjs D
 const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
 const BUILD = { version, ...JSON.parse(described) };
 
-/** A lazily imported CommonJS package has only a default export in a bundle, which no type check sees. */
-const lazyCommonJs = {
-  name: 'lazy-commonjs',
-  setup({ onResolve, resolve }) {
-    onResolve({ filter: /^[^.]/ }, async ({ path, kind, importer, pluginData, resolveDir }) => {
-      if (kind !== 'dynamic-import' || pluginData === lazyCommonJs || path.startsWith('node:'))
-        return undefined;
-      const found = await resolve(path, { kind, importer, resolveDir, pluginData: lazyCommonJs });
-      if (found.errors.length > 0 || found.external || !isCommonJs(found.path)) return found;
-      return {
-        errors: [
-          {
-            text: `${path} is CommonJS: re-export what is needed of it from a module of ours, and import that lazily`,
-          },
-        ],
-      };
-    });
-  },
-};
-
-/** By the nearest package.json (https://nodejs.org/api/packages.html#determining-module-system). */
-function isCommonJs(file) {
-  if (/\.[cm]js$/.test(file)) return file.endsWith('.cjs');
-  for (let directory = dirname(file); directory !== dirname(directory); directory = dirname(directory)) {
-    const manifest = join(directory, 'package.json');
-    if (existsSync(manifest)) return JSON.parse(readFileSync(manifest, 'utf8')).type !== 'module';
-  }
-  return true;
-}
-
-// The entry shares no chunk with the program, and Debian 11's Node can parse it.
+// Debian 11's Node can parse the entry.
 await build({
   absWorkingDir: ROOT,
   entryPoints: ['cli/main.ts'],
@@ -56,41 +26,71 @@ await build({
   target: 'node12.22',
   plugins: [
     {
-      name: 'program-stays-outside',
+      name: 'load-the-bundle',
       setup: ({ onResolve }) =>
-        onResolve({ filter: /^\.\/program\.ts$/ }, () => ({ path: './program.js', external: true })),
+        onResolve({ filter: /^\.\/program\.ts$/ }, () => ({
+          path: join(ROOT, 'ops/setup/bundled-program.mjs'),
+        })),
     },
   ],
   logLevel: 'warning',
 });
 
-const { metafile } = await build({
-  absWorkingDir: ROOT,
-  entryPoints: ['cli/program.ts'],
-  define: { ARCTIC_BUILD: JSON.stringify(BUILD) },
-  metafile: true,
-  outdir: join(directory, 'cli'),
-  chunkNames: 'chunks/[name]-[hash]',
-  bundle: true,
-  splitting: true,
-  format: 'esm',
-  platform: 'node',
-  target: 'node20.18',
-  // Holds a binary of its own, which it finds beside itself.
-  external: ['better-sqlite3'],
-  // Its build for Node reads the environment for every token, and prints the file, secrets included, if LOG_STREAM is set.
-  alias: { yaml: './node_modules/yaml/browser/index.js' },
-  // CommonJS packages in the bundle ask for Node's own modules by require().
-  banner: {
-    js: "import { createRequire as requireFrom } from 'node:module'; const require = requireFrom(import.meta.url);",
+/** Writes a script for code-cache.mjs, because Node has no code cache for ES modules. */
+async function buildScript(entry, name, plugins = []) {
+  const outfile = join(directory, 'cli', name);
+  const { metafile } = await build({
+    absWorkingDir: ROOT,
+    entryPoints: [entry],
+    outfile,
+    metafile: true,
+    bundle: true,
+    format: 'cjs',
+    platform: 'node',
+    target: 'node20.18',
+    // A script has neither import() nor import.meta.
+    supported: { 'dynamic-import': false },
+    logOverride: { 'empty-import-meta': 'error' },
+    define: {
+      ARCTIC_BUILD: JSON.stringify(BUILD),
+      'import.meta.url': 'BUNDLE_URL',
+      'import.meta.resolve': 'resolveUrl',
+    },
+    // One function, which is both the value of the file as a script and its export as a module.
+    banner: {
+      js: `(typeof module === 'object' ? module : {}).exports = function (module, require, BUNDLE_URL) { 'use strict';
+const resolveUrl = (name) => require('node:url').pathToFileURL(require.resolve(name)).href;`,
+    },
+    footer: { js: 'return module.exports; };' },
+    // Holds a binary of its own, which it finds beside itself.
+    external: ['better-sqlite3'],
+    // Its build for Node reads the environment for every token, and prints the file, secrets included, if LOG_STREAM is set.
+    alias: { yaml: './node_modules/yaml/browser/index.js' },
+    plugins,
+    sourcemap: true,
+    sourcesContent: false,
+    // The notices of the packages within stay with what is distributed.
+    legalComments: 'linked',
+    logLevel: 'warning',
+  });
+  // The loader needs ASCII. esbuild escapes other characters, except in comments and regular expressions.
+  const escaped = (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  writeFileSync(outfile, readFileSync(outfile, 'utf8').replace(/[\u0080-\uffff]/g, escaped));
+  return metafile;
+}
+
+const metafile = await buildScript('ops/setup/bundle-entry.mjs', 'program.cjs');
+
+// Loading the whole bundle takes longer than printing help. Of the lazy imports, help needs only the one that prints an error.
+await buildScript('cli/program.ts', 'help.cjs', [
+  {
+    name: 'without-commands',
+    setup: ({ onResolve }) =>
+      onResolve({ filter: /./ }, ({ kind, path }) =>
+        kind === 'dynamic-import' && path !== './output/output.ts' ? { external: true } : undefined,
+      ),
   },
-  plugins: [lazyCommonJs],
-  sourcemap: true,
-  sourcesContent: false,
-  // The notices of the packages within stay with what is distributed.
-  legalComments: 'linked',
-  logLevel: 'warning',
-});
+]);
 
 const browser = await buildConsole(ROOT, directory);
 

@@ -21,6 +21,7 @@ import {
 import { createRequire } from 'node:module';
 import { basename, dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { cacheOf } from './code-cache.mjs';
 import { describeCommit } from './commit.mjs';
 import { gypEnvironment } from './node-headers.mjs';
 import { findProgram, installPrograms, missingPrograms, PROGRAMS_OF_MODE, systemPath } from './programs.mjs';
@@ -36,6 +37,7 @@ const ADDONS = ['arctic_native.node', 'arctic_relay.node'].map((name) =>
 );
 const DIST = join(ROOT, 'dist');
 const BUNDLER = join(ROOT, 'ops', 'setup', 'bundle.mjs');
+const BUNDLE = join(DIST, 'cli', 'program.cjs');
 const { engines } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
 const OLDEST_NODE = engines.node
   .replace(/^\^| .*/g, '')
@@ -281,6 +283,18 @@ const ADDONS_STEP = {
   },
 };
 
+/** npm packs no cache. The host that installs the result makes one for its own Node. */
+const CODE_CACHE_STEP = {
+  doing: 'making the code cache',
+  modes: WHOLE_BUILD,
+  needed: () => existsSync(BUNDLE) && !existsSync(cacheOf(BUNDLE)),
+  // Flags in NODE_OPTIONS would give a cache that the agent cannot use.
+  act: () =>
+    run(process.execPath, [join(ROOT, 'ops', 'setup', 'make-code-cache.mjs'), BUNDLE], {
+      env: { ...process.env, NODE_OPTIONS: '' },
+    }),
+};
+
 const LATER_STEPS = [
   {
     doing: 'compiling SQLite',
@@ -321,6 +335,7 @@ const LATER_STEPS = [
       renameSync(next, DIST);
     },
   },
+  CODE_CACHE_STEP,
   {
     doing: 'building the test runner',
     modes: ['test'],
@@ -412,6 +427,8 @@ export async function prepareOrExplain(mode) {
 
 /** The command line works without the binaries, so their absence does not fail npm's installation. */
 async function prepareBinaries() {
+  // The command line needs the cache on a host without a compiler too, and runs without it if this fails.
+  await take([CODE_CACHE_STEP], 'build').catch(() => {});
   const possible = process.platform === 'linux' && missingPrograms('build').length === 0;
   if (!possible || (await prepareOrExplain('binaries')) !== 0)
     say('installed the command line only; the agent needs Linux, g++, make and python3');

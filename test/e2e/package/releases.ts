@@ -28,7 +28,7 @@ const VARIANTS = {
 export function variantOf(tree: Tree, version: string, kind: keyof typeof VARIANTS): Tree {
   const directory = `${tree.directory}-${version}`;
   cpSync(tree.directory, directory, { recursive: true });
-  for (const file of filesOf(directory).filter((name) => /^dist\/cli\/.*\.js$/.test(name)))
+  for (const file of filesOf(directory).filter((name) => /^dist\/cli\/.*\.cjs$/.test(name)))
     edit(join(directory, file), (text) =>
       text.replace(`version: "${tree.version}", commit`, `version: "${version}", commit`),
     );

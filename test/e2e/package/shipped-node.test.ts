@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
 import { hostBinaries, NODE_VERSION } from '../../../ops/package/binaries.ts';
-import { run } from '../../../ops/package/steps.ts';
+import { ROOT, run } from '../../../ops/package/steps.ts';
 import { assembleTree } from '../../../ops/package/tree.ts';
 import { unprotected } from '../../unit/setup/protections.ts';
 import { callerOf, eventually } from '../scenes/cluster.ts';
@@ -15,9 +15,16 @@ import { clusterThatCarries } from './main-job.ts';
 const directory = mkdtempSync(join(tmpdir(), 'arctic-shipped-'));
 t.teardown(() => rmSync(directory, { recursive: true }));
 
+function usesCodeCache(tree: string): boolean {
+  const script = `import('./ops/setup/code-cache.mjs').then(({ loadBundle }) => console.log(loadBundle(process.argv[1]).isCached))`;
+  const argv = [join(tree, 'runtime/node'), '--eval', script, join(tree, 'dist/cli/program.cjs')];
+  return run(argv, { cwd: ROOT, env: { LD_LIBRARY_PATH: join(tree, 'runtime') } }) === 'true\n';
+}
+
 t.test('two agents carry traffic and replicate a large write', { timeout: 600_000 }, async (t) => {
   assembleTree(directory, hostBinaries());
   t.strictSame(unprotected(directory), [], 'the binaries are hardened');
+  t.ok(usesCodeCache(directory), "the package's Node accepts the code cache");
   const said = JSON.parse(run([join(directory, 'bin/arctic'), 'version', '--json']));
   const { components } = JSON.parse(readFileSync(join(directory, 'sbom.cdx.json'), 'utf8'));
   for (const name of ['node', 'openssl', 'sqlite'])

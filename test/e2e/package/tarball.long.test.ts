@@ -73,7 +73,7 @@ t.test('it carries traffic, and explains itself when it is broken', async (t) =>
   const missing = /^3 Error: this installation of Arctic is broken: .* is missing\. .* again\. $/;
   for (const argv of [['agent'], ['log', 'verify'], ['backup', join(directory, 'backup')]])
     t.match(await without(SQLITE_BINARY, argv), missing, argv.join(' '));
-  for (const file of ['dist/cli/program.js', 'runtime/node', 'src/native/build/Release/arctic_native.node'])
+  for (const file of ['dist/cli/program.cjs', 'runtime/node', 'src/native/build/Release/arctic_native.node'])
     t.match(await without(file, ['agent']), missing, file);
   t.match(
     await without(SQLITE_BINARY, ['doctor'], Buffer.alloc(9)),
