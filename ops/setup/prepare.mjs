@@ -24,6 +24,7 @@ import { fileURLToPath } from 'node:url';
 import { cacheOf } from './code-cache.mjs';
 import { describeCommit } from './commit.mjs';
 import { gypEnvironment } from './node-headers.mjs';
+import { recordObjects, removeStaleObjects } from './object-files.mjs';
 import { findProgram, installPrograms, missingPrograms, PROGRAMS_OF_MODE, systemPath } from './programs.mjs';
 
 export const ROOT = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
@@ -32,9 +33,8 @@ const LOG = join(SCRATCH, 'prepare.log');
 const NATIVE_LOG = join(SCRATCH, 'prepare-add-ons.log');
 const MODULES = join(ROOT, 'node_modules');
 const NATIVE = join(ROOT, 'src', 'native');
-const ADDONS = ['arctic_native.node', 'arctic_relay.node'].map((name) =>
-  join(NATIVE, 'build', 'Release', name),
-);
+const NATIVE_BUILD = join(NATIVE, 'build');
+const ADDONS = ['arctic_native.node', 'arctic_relay.node'].map((name) => join(NATIVE_BUILD, 'Release', name));
 const DIST = join(ROOT, 'dist');
 const BUNDLER = join(ROOT, 'ops', 'setup', 'bundle.mjs');
 const BUNDLE = join(DIST, 'cli', 'program.cjs');
@@ -108,7 +108,8 @@ function readStamp(file) {
 // What a compiled add-on is tied to beside its sources.
 const RUNTIME = [process.version, process.versions.modules, process.platform, process.arch];
 
-const nativeDigest = () => digestOf(filesBelow(['src'], /\.(cc|cpp|c|h|hpp|S|gyp|gypi)$/), RUNTIME);
+const nativeSources = () => filesBelow(['src'], /\.(cc|cpp|c|h|hpp|S|gyp|gypi)$/);
+const nativeDigest = () => digestOf(nativeSources(), RUNTIME);
 const lockDigest = () => digestOf([join(ROOT, 'package-lock.json')]);
 const tapDigest = () => digestOf([join(ROOT, '.taprc'), join(MODULES, 'tap', 'package.json')]);
 const sourcesDigest = () =>
@@ -185,7 +186,7 @@ async function npmInstall(more, limits = {}) {
 
 const MODULES_STAMP = join(MODULES, '.arctic-prepared');
 const TAP_STAMP = join(MODULES, '.arctic-tap-built');
-const NATIVE_STAMP = join(NATIVE, 'build', '.arctic-sources');
+const NATIVE_STAMP = join(NATIVE_BUILD, '.arctic-sources');
 const DIST_STAMP = join(DIST, '.arctic-sources');
 
 /** npm's copy, which is there before node_modules is, and in a package without development dependencies. */
@@ -198,7 +199,7 @@ const OWN_NODE_GYP = join(MODULES, 'node-gyp', 'bin', 'node-gyp.js');
 async function nodeGyp(commands, directory, { variables = {}, logFile = LOG, early = false, gyp = [] }) {
   const program = !early && existsSync(OWN_NODE_GYP) ? OWN_NODE_GYP : NPM_NODE_GYP;
   const env = gypEnvironment({ ...process.env, ...variables, PATH: systemPath() });
-  if (env.npm_config_nodedir === undefined && !commands.includes('build'))
+  if (env.npm_config_nodedir === undefined && commands[0] !== 'build')
     say(`this host has no headers for Node ${process.version} (Debian: libnode-dev); downloading them`);
   const argv = [program, ...commands, '--release', '--jobs=max', '-C', directory, '--', ...gyp];
   await run(process.execPath, argv, { env, logFile });
@@ -212,20 +213,36 @@ const STANDARD_HEADERS =
  * The machine code is the same. Only the demo uses it, because it would hide a missing #include from the tests.
  */
 async function compileWithStandardHeaders(options) {
-  const build = join(NATIVE, 'build');
-  await nodeGyp(['clean', 'configure'], NATIVE, options);
-  writeFileSync(join(build, 'standard.h'), STANDARD_HEADERS.replaceAll(/(\w+) ?/g, '#include <$1>\n'));
+  await nodeGyp(['configure'], NATIVE, options);
+  writeFileSync(join(NATIVE_BUILD, 'standard.h'), STANDARD_HEADERS.replaceAll(/(\w+) ?/g, '#include <$1>\n'));
   const flags = '$(DEFS_Release) $(CFLAGS_Release) $(CFLAGS_CC_Release) $(CPPFLAGS) $(CXXFLAGS)';
   // The compiler picks the file in this directory that fits its flags.
-  mkdirSync(join(build, 'standard.h.gch'));
+  mkdirSync(join(NATIVE_BUILD, 'standard.h.gch'));
   for (const target of ADDONS.map((file) => basename(file, '.node'))) {
     const rule = `headers: ; $(CXX) ${flags} -x c++-header standard.h -o standard.h.gch/${target}`;
-    const argv = ['-C', build, '-f', `${target}.target.mk`, `--eval=${rule}`, 'headers'];
+    const argv = ['-C', NATIVE_BUILD, '-f', `${target}.target.mk`, `--eval=${rule}`, 'headers'];
     await run('make', argv, { logFile: options.logFile });
   }
   const variables = { CXXFLAGS: `${process.env.CXXFLAGS ?? ''} -include standard.h` };
   await nodeGyp(['build'], NATIVE, { ...options, variables });
-  rmSync(join(build, 'standard.h.gch'), { recursive: true });
+  rmSync(join(NATIVE_BUILD, 'standard.h.gch'), { recursive: true });
+}
+
+/** Compiles only the files that an edit concerns. make itself notices other flags in the environment. */
+async function compileChanged(options) {
+  const compiler = spawnSync('sh', ['-c', `${process.env.CXX ?? 'g++'} --version`], {
+    encoding: 'utf8',
+  }).stdout;
+  const inputs = {
+    toolchain: digestOf(filesBelow(['src'], /\.gypi?$/), RUNTIME, compiler),
+    sources: Object.fromEntries(nativeSources().map((file) => [relative(NATIVE, file), digestOf([file])])),
+  };
+  removeStaleObjects(NATIVE_BUILD, inputs);
+  try {
+    await nodeGyp(['configure', 'build'], NATIVE, options);
+  } finally {
+    recordObjects(NATIVE_BUILD, inputs);
+  }
 }
 
 /** Undefined if npm left the optional dependency out. */
@@ -271,14 +288,18 @@ const MODULES_STEP = {
 };
 
 const ADDONS_STEP = {
-  doing: 'compiling the native add-ons, about a minute',
+  doing: 'compiling the native add-ons, up to four minutes of CPU time',
   modes: [...WHOLE_BUILD, 'binaries'],
   needed: () => !ADDONS.every(existsSync) || readStamp(NATIVE_STAMP) !== nativeDigest(),
   async act(mode, early) {
     const digest = nativeDigest();
     const options = { logFile: NATIVE_LOG, early };
-    if (mode === 'demo' && process.env.CXX === undefined) await compileWithStandardHeaders(options);
-    else await nodeGyp(['rebuild'], NATIVE, options);
+    // After a failure the add-ons fit no sources, not even those of the last stamp.
+    rmSync(NATIVE_STAMP, { force: true });
+    const isFirst = !existsSync(NATIVE_BUILD);
+    if (mode === 'demo' && isFirst && process.env.CXX === undefined)
+      await compileWithStandardHeaders(options);
+    else await compileChanged(options);
     writeFileSync(NATIVE_STAMP, `${digest}\n`);
   },
 };
