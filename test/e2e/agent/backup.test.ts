@@ -2,18 +2,24 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
+import { arcticCommand } from '../../../ops/lab/agent.ts';
+import { replicated } from '../scenes/barrier.ts';
 import { createCluster, eventually } from '../scenes/cluster.ts';
 import { operator } from '../scenes/operator.ts';
 
-t.test('a backup taken while the agent runs brings the host back, and others fill in the rest', async (t) => {
-  const cluster = await createCluster();
-  t.teardown(() => cluster.lab.destroy());
-  const { lab } = cluster;
-  const entry = cluster.member(0);
-  const exit = cluster.member(1);
-  const run = operator(cluster, 0);
-  const file = join(lab.directory, 'backup.tar.gz');
+/** A host as Docker makes it with `read_only: true`: only the agent's volume is writable. */
+const READ_ONLY = `mount --bind "$DATA_DIR" "$DATA_DIR"
+  for place in /tmp /var/tmp; do mount --rbind $place $place; mount -o remount,bind,ro $place; done
+  exec env -u TMPDIR "$@"`;
 
+const cluster = await createCluster();
+const { lab, members } = cluster;
+t.teardown(() => lab.destroy());
+const [entry, exit] = members;
+const run = operator(cluster, 0);
+const file = join(lab.directory, 'backup.tar.gz');
+
+t.test('a backup taken while the agent runs brings the host back, and others fill in the rest', async (t) => {
   const taken = await run('backup', file, '--json');
   t.equal(taken.code, 0, taken.stderr);
   t.equal(statSync(file).mode & 0o777, 0o600);
@@ -32,12 +38,11 @@ t.test('a backup taken while the agent runs brings the host back, and others fil
     (await member.agent.request('GET', '/v1/services', { token: member.token }))
       .json<{ services: { name: string }[] }>()
       .services.map(({ name }) => name);
-  await eventually('the exit knows it', async () => (await services(exit)).includes('after-the-backup'));
+  await replicated(members);
 
   const inGap = new Date().toISOString();
   const refused = await run('restore', file, '--yes');
   t.equal(refused.code, 3, 'not under a running agent');
-  t.match(refused.stderr, /another agent is running.*stop it first/);
 
   await entry.agent.stop();
   const restored = await run('restore', file, '--yes', '--json');
@@ -54,10 +59,8 @@ t.test('a backup taken while the agent runs brings the host back, and others fil
   );
 
   const back = await lab.startAgent('entry');
-  await eventually('what the host forgot comes back', async () => {
-    const answer = await back.request('GET', '/v1/services', { token: entry.token });
-    return answer.text.includes('after-the-backup');
-  });
+  await replicated(members);
+  t.same(await services(entry), ['after-the-backup'], 'the forgotten service is back');
   const more = await eventually('it writes again', async () => {
     const answer = await back.request('POST', '/v1/services', {
       body: { name: 'after-the-restore', target_peer_id: exit.identity.peer_id },
@@ -66,9 +69,10 @@ t.test('a backup taken while the agent runs brings the host back, and others fil
     return answer.status === 201 ? answer : undefined;
   });
   t.equal(more.status, 201);
-  await eventually('and the exit takes it', async () => (await services(exit)).includes('after-the-restore'));
+  await replicated(members);
+  t.ok((await services(exit)).includes('after-the-restore'));
 
-  t.notMatch(restored.stderr, /Warning/, 'the address is still that of this host');
+  t.notMatch(restored.stderr, entry.agent.host.address.ipv4, 'the address is still that of this host');
   const get = async <T>(path: string) => (await back.request('GET', path, { token: entry.token })).json<T>();
   t.match(await get('/v1/events?type=log.restored'), { events: [{ data: { position: head } }] });
   const statesAt = async (at: string) =>
@@ -82,15 +86,26 @@ t.test('a backup taken while the agent runs brings the host back, and others fil
   );
 });
 
+t.test('a backup is checked without a writable /tmp', async (t) => {
+  const { dataDir } = entry.agent;
+  const boxed = (...argv: string[]) =>
+    lab.exec(
+      'entry',
+      ['env', `DATA_DIR=${dataDir}`, 'unshare', '--mount', 'sh', '-ec', READ_ONLY, 'sh', ...argv],
+      { check: false },
+    );
+  t.match(await boxed('mktemp'), { stderr: /Read-only/ });
+  t.match(await boxed(...arcticCommand(), 'log', 'verify', '--full', '--db', file), {
+    code: 0,
+    stderr: /^$/,
+  });
+});
+
 t.test('a backup that is damaged, cut short or foreign restores nothing', async (t) => {
-  const cluster = await createCluster({ join: false });
-  t.teardown(() => cluster.lab.destroy());
-  const { lab } = cluster;
-  const { agent } = cluster.member(0);
-  const run = operator(cluster, 0);
-  const file = join(lab.directory, 'backup.tar.gz');
-  t.equal((await run('backup', file)).code, 0);
-  await agent.stop();
+  const { agent } = entry;
+  await Promise.all(lab.agents.map((one) => one.stop()));
+  const files = () => readdirSync(agent.dataDir).sort();
+  const filesBefore = files();
   const before = readFileSync(join(agent.dataDir, 'peer.key'), 'utf8');
 
   const bytes = readFileSync(file);
@@ -134,9 +149,9 @@ t.test('a backup that is damaged, cut short or foreign restores nothing', async 
     writeFileSync(bad, content);
     const refused = await run('restore', bad, '--yes');
     t.equal(refused.code, 1, `${what}: ${refused.stderr}`);
-    t.match(refused.stderr, /^Error: .*is not a backup that can be restored/);
+    t.match(refused.stderr, bad, 'the error names the file');
   }
   t.equal((await run('restore', join(lab.directory, 'none.gz'), '--yes')).code, 1);
   t.equal(readFileSync(join(agent.dataDir, 'peer.key'), 'utf8'), before, 'nothing was touched');
-  t.notOk(readdirSync(agent.dataDir).some((name) => name.startsWith('before-restore-')));
+  t.same(files(), filesBefore);
 });

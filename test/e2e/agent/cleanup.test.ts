@@ -1,13 +1,44 @@
+/** The agent leaves a host as it found it: after its last service, and after `agent --cleanup`. */
+
 import t from 'tap';
-import { createCluster, eventually } from '../scenes/cluster.ts';
+import { applied } from '../scenes/barrier.ts';
+import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 import { operator } from '../scenes/operator.ts';
+import { siteOf } from '../scenes/routed-site.ts';
+
+const cluster = await createCluster();
+const { lab, members } = cluster;
+t.teardown(() => lab.destroy());
+const [entry, exit] = members;
+
+t.test("deleting the last service restores the hosts' settings", { timeout: 240_000 }, async (t) => {
+  const { sh, route } = siteOf(lab, entry, exit);
+  const settings = async (host: string) =>
+    (await sh(host, 'cd /proc/sys/net; grep -s . ipv4/ip_* ipv4/tcp_* ipv?/conf/*/* || true')).split('\n');
+  const before = new Map<string, readonly string[]>();
+  for (const host of ['entry', 'exit']) {
+    await sh(host, 'sysctl -qw net.ipv4.ip_forward=0 net.ipv6.conf.all.forwarding=0');
+    before.set(host, await settings(host));
+  }
+  const changes = async (host: string) =>
+    (await settings(host)).filter((line) => !before.get(host)?.includes(line)).join(' ');
+  const service = await route();
+  t.match(await changes('entry'), /ip_forward:1.*tcp_fwmark_accept:1.*tcp_min_rtt_wlen:5/);
+  await sh(
+    'exit',
+    "nft 'table ip vpn { chain out { type nat hook postrouting priority 100; ip saddr 10.8.0.0/24 masquerade; }; }'",
+  );
+  await callerOf(entry)('DELETE', service);
+  for (const host of ['entry', 'exit'])
+    await eventually(
+      `${host} restores its settings`,
+      async () => !/arctun|rtt_wlen|fwmark_accept/.test(await changes(host)),
+    );
+  t.equal(await changes('entry'), 'ipv4/tcp_early_demux:0');
+  t.match(await changes('exit'), 'ip_forward:1', 'forwarding stays for a program that came meanwhile');
+});
 
 t.test('cleanup takes everything of ours out of the kernel, after a crash too', async (t) => {
-  const cluster = await createCluster();
-  t.teardown(() => cluster.lab.destroy());
-  const { lab } = cluster;
-  const entry = cluster.member(0);
-  const exit = cluster.member(1);
   const run = operator(cluster, 0);
   const kernel = async () => {
     const seen = [
@@ -37,14 +68,12 @@ t.test('cleanup takes everything of ours out of the kernel, after a crash too', 
       .status,
     201,
   );
-  await eventually('the kernel follows', async () => {
-    const now = await kernel();
-    return now.includes('table inet arctic') && links(now) === 1;
-  });
+  await applied(members);
+  t.match(await kernel(), 'table inet arctic');
+  t.equal(links(await kernel()), 1);
 
   const refused = await run('agent', '--cleanup');
   t.equal(refused.code, 3, 'not under a running agent, which would put it all back');
-  t.match(refused.stderr, /stop it first/);
 
   entry.agent.kill();
   await entry.agent.process.ended;

@@ -1,7 +1,8 @@
 /** Strict firewalls on both hosts: doctor's commands let the service work, and open no port of either host. */
+
 import t from 'tap';
-import type { Finding } from '../../../src/health/contract.ts';
 import { commandOf } from '../../kernel/firewalls/survey.ts';
+import { findingsOf } from '../scenes/answers.ts';
 import { createCluster } from '../scenes/cluster.ts';
 import { operator } from '../scenes/operator.ts';
 import { siteOf } from '../scenes/routed-site.ts';
@@ -23,27 +24,29 @@ const LEGACY = [
   .map((rule) => `iptables-legacy -w ${rule}`)
   .join('\n');
 
+const UNDO = `nft delete table ip host || true
+  for table in raw nat filter; do iptables-legacy -w -t $table -F; done; iptables-legacy -w -P FORWARD ACCEPT`;
+
+const cluster = await createCluster();
+const { lab, member } = cluster;
+t.teardown(() => lab.destroy());
+const { sh, route } = siteOf(lab, member(0), member(1));
+const { ask, gives } = await serve(lab);
+await sh('exit', 'ip address add 10.91.3.9/24 dev lan0');
+// A UDP server answers from the address that the route to its client names.
+await sh('exit', 'ip route change 10.91.1.0/24 via 10.91.2.1 src 10.91.3.1');
+await route(['10.91.3.0/24']);
+for (const host of ['entry', 'exit']) await serve(lab, host);
+
 for (const [name, scripts] of [
   ['nft on the entry', [NFT, LEGACY]],
   ['iptables on the entry', [LEGACY, NFT]],
 ] as const)
   t.test(name, { timeout: 240_000 }, async (t) => {
-    const cluster = await createCluster();
-    const { lab, member } = cluster;
-    t.teardown(() => lab.destroy());
-    const { sh, route } = siteOf(lab, member(0), member(1));
-    const { ask, gives } = await serve(lab);
-    await sh('exit', 'ip address add 10.91.3.9/24 dev lan0');
-    // A UDP server answers from the address that the route to its client names.
-    await sh('exit', 'ip route change 10.91.1.0/24 via 10.91.2.1 src 10.91.3.1');
-    await route(['10.91.3.0/24']);
-    for (const host of ['entry', 'exit']) await serve(lab, host);
+    t.teardown(() => Promise.all(['entry', 'exit'].map((host) => sh(host, UNDO))));
     for (const address of ['10.91.1.1', '10.91.3.1']) await gives('10.91.1.2', 'udp', address);
     for (const [index, host] of ['entry', 'exit'].entries()) {
-      const obstacles = async (): Promise<Finding[]> =>
-        JSON.parse((await operator(cluster, index)('doctor', '--json')).stdout).findings.filter(
-          ({ code }: Finding) => code === 'host-firewall-obstructs',
-        );
+      const obstacles = () => findingsOf(operator(cluster, index), 'host-firewall-obstructs');
       await sh(host, scripts[index] ?? '');
       const commands = (await obstacles()).map(commandOf).join('\n');
       await sh(host, commands);

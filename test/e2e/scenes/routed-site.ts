@@ -1,9 +1,11 @@
 /** One service from the entry to the exit of a lab, with sockets on each of its hosts. */
+
 import type { Socket } from 'node:net';
 import { type Lab, SERVER_NETWORK } from '../../../ops/lab/lab.ts';
 import { namespacePath } from '../../../ops/lab/namespaces.ts';
 import { dial, outcome, serve } from '../../kernel/tcp-ends.ts';
-import { callerOf, eventually, type Member } from './cluster.ts';
+import { applied } from './barrier.ts';
+import { callerOf, type Member } from './cluster.ts';
 
 export function siteOf(lab: Lab, entry: Member, exit: Member) {
   const path = (host: string): string => namespacePath(lab.host(host).namespace);
@@ -31,14 +33,7 @@ export function siteOf(lab: Lab, entry: Member, exit: Member) {
       await call('POST', `${service}/routes`, {
         routes: cidrs.map((dest_cidr) => ({ priority: 100, dest_cidr })),
       });
-      for (const member of [entry, exit]) {
-        const isApplied = async (): Promise<boolean> => {
-          const { status, routes } = JSON.parse(await callerOf(member)('GET', service));
-          const parts = [status.tproxy, status.iptun, ...(member === entry ? [status.firewall] : [])];
-          return routes.length === cidrs.length && parts.every(({ state }) => state === 'applied');
-        };
-        await eventually('the service is applied', isApplied, 60_000);
-      }
+      await applied([entry, exit]);
       return service;
     },
   };

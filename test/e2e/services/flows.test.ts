@@ -1,7 +1,7 @@
 /** What becomes of established connections when the route or the service that carries them changes or goes. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import t, { type Test } from 'tap';
+import t from 'tap';
 import type { LabProcess } from '../../../ops/lab/process.ts';
 import { applied } from '../scenes/barrier.ts';
 import { callerOf, createCluster, eventually, type TestCluster } from '../scenes/cluster.ts';
@@ -39,25 +39,25 @@ async function goesOn(client: LabProcess): Promise<void> {
   await eventually('more echoes', async () => echoes(client) > before + 10);
 }
 
-/** An echo server, and a service without routes from one agent to the other. */
-async function serve(t: Test, name: string, from: 'entry' | 'exit') {
-  const cluster = await createCluster();
-  t.teardown(() => cluster.lab.destroy());
+const cluster = await createCluster();
+t.teardown(() => cluster.lab.destroy());
+const address = cluster.lab.host('server').address.ipv4;
+await start(cluster, 'server', 'echo', ECHO).prints(/ready/);
+
+/** A service without routes from one agent to the other. */
+async function addService(name: string, from: 'entry' | 'exit') {
   const [source, target] = from === 'entry' ? [0, 1] : [1, 0];
-  const server = start(cluster, 'server', 'echo', ECHO);
-  await eventually('echo server', async () => server.output().includes('ready'));
   const call = callerOf(cluster.member(source));
   const target_peer_id = cluster.member(target).identity.peer_id;
   const { id } = JSON.parse(await call('POST', '/v1/services', { name, target_peer_id })) as { id: string };
-  const address = cluster.lab.host('server').address.ipv4;
-  return { cluster, call, id, address };
+  return { call, id };
 }
 
 t.test(
   'established connections are kept, or reset where that is asked for',
   { timeout: 120_000 },
   async (t) => {
-    const { cluster, call, id, address } = await serve(t, 'echo', 'entry');
+    const { call, id } = await addService('echo', 'entry');
     const add = async (dest: string): Promise<number> => {
       const text = await call('POST', `/v1/services/${id}/routes`, {
         routes: [{ priority: 100, dest_cidr: dest }],
@@ -104,6 +104,7 @@ t.test(
     await call('DELETE', `/v1/services/${id}?reset_flows=true`);
     await eventually('reset', async () => last.output().includes('closed'));
     t.notMatch(direct.output(), /ended|closed/, 'what the service did not carry is left alone');
+    await direct.stop();
     const events = await call('GET', '/v1/events?type=service.flows_reset');
     t.match(JSON.parse(events), { events: [{ entity: id }, { entity: id }, { entity: id }] });
   },
@@ -113,7 +114,7 @@ t.test(
   'a service with source and target in the wrong order does not go round',
   { timeout: 60_000 },
   async (t) => {
-    const { cluster, call, id, address } = await serve(t, 'wrong', 'exit');
+    const { call, id } = await addService('wrong', 'exit');
     await call('POST', `/v1/services/${id}/routes`, {
       routes: [{ priority: 100, dest_cidr: `${address}/32` }],
     });

@@ -1,17 +1,31 @@
 import { join } from 'node:path';
 import t from 'tap';
+import { read } from '../scenes/answers.ts';
+import { replicated } from '../scenes/barrier.ts';
 import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 
 const certificate = (kind: 'crt' | 'key') => join(import.meta.dirname, `../../unit/api/tls/test.${kind}`);
+
+const env = { HEARTBEAT_SECONDS: '1' };
+const { lab, members } = await createCluster({ env, join: false });
+t.teardown(() => lab.destroy());
+const [entry, exit] = members;
+
+t.test('an address that an operator has set stands when another peer joins', async (t) => {
+  const path = `/v1/peers/${entry.identity.peer_id}`;
+  const address = 'entry.example:8080';
+  await callerOf(entry)('PUT', path, { address });
+  await callerOf(entry)('POST', '/v1/peers', { address: exit.agent.address });
+  await replicated(members);
+  for (const one of members) t.match(await read(one, path), { address });
+  await callerOf(entry)('PUT', path, { address: entry.agent.address });
+  await replicated(members);
+});
 
 t.test(
   'an agent that is started with another ADVERTISE_ADDRESS, or with a certificate, tells the others',
   { timeout: 120_000 },
   async (t) => {
-    const env = { HEARTBEAT_SECONDS: '1' };
-    const { lab, member } = await createCluster({ env });
-    t.teardown(() => lab.destroy());
-    const [entry, exit] = [member(0), member(1)];
     const { peer_id } = exit.identity;
     const row = async () =>
       (await entry.agent.request('GET', `/v1/peers/${peer_id}`, { token: entry.token })).json<{
@@ -54,24 +68,5 @@ t.test(
       { peer_id },
       'by the way it was reached before, and with a certificate that no authority signed',
     );
-  },
-);
-
-t.test(
-  'an address that an operator has set stands when another peer joins',
-  { timeout: 120_000 },
-  async (t) => {
-    const { lab, member } = await createCluster({ join: false });
-    t.teardown(() => lab.destroy());
-    const [entry, exit] = [member(0), member(1)];
-    const path = `/v1/peers/${entry.identity.peer_id}`;
-    const address = 'entry.example:8080';
-    await callerOf(entry)('PUT', path, { address });
-    await callerOf(entry)('POST', '/v1/peers', { address: exit.agent.address });
-    for (const one of [entry, exit])
-      await eventually('it is known by that address', async () => {
-        const rows = JSON.parse(await callerOf(one)('GET', '/v1/peers')) as { peers: { address: string }[] };
-        return rows.peers.length === 2 && rows.peers.some((row) => row.address === address);
-      });
   },
 );
