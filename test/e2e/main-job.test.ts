@@ -1,14 +1,11 @@
 /** One accelerated connection through two real agents, and the kernel following the log. */
+
 import { createHash, randomBytes } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
+import { applied } from './scenes/barrier.ts';
 import { createCluster, eventually, type TestCluster } from './scenes/cluster.ts';
-
-interface ServiceAnswer {
-  readonly id: string;
-  readonly status: Record<string, { state: string; reason: string | null }>;
-}
 
 const SIZE = 8 * 1024 * 1024;
 
@@ -77,7 +74,7 @@ t.test(
       body: { name: 'to-server', target_peer_id: exit.identity.peer_id },
     });
     t.equal(created.status, 201, created.text);
-    const service = created.json<ServiceAnswer>();
+    const service = created.json<{ id: string }>();
     const routed = await entry.agent.request('POST', `/v1/services/${service.id}/routes`, {
       token: entry.token,
       body: {
@@ -88,17 +85,7 @@ t.test(
       },
     });
     t.equal(routed.status, 201, routed.text);
-    await eventually('applied', async () => {
-      const now = await entry.agent.request('GET', `/v1/services/${service.id}`, { token: entry.token });
-      const status = now.json<ServiceAnswer>().status;
-      return status['firewall']?.state === 'applied' && status['tproxy']?.state === 'applied'
-        ? status
-        : false;
-    });
-    await eventually('the exit knows the service', async () => {
-      const now = await exit.agent.request('GET', `/v1/services/${service.id}`, { token: exit.token });
-      return now.status === 200 && now.json<ServiceAnswer>().status['tproxy']?.state === 'applied';
-    });
+    await applied(cluster.members);
 
     await t.test('IPv4 and IPv6 go through both engines', async (t) => {
       const v4 = await fetchFile(cluster, `http://${server.ipv4}:8000/`);
@@ -173,10 +160,8 @@ t.test(
         token: entry.token,
       });
       t.equal(removed.status, 204, removed.text);
-      await eventually('direct', async () => {
-        const now = await fetchFile(cluster, `http://${server.ipv4}:8000/`);
-        return now.seenFrom === cluster.lab.host('client').address.ipv4;
-      });
+      await applied([entry]);
+      t.equal((await fetchFile(cluster, `http://${server.ipv4}:8000/`)).seenFrom, direct.seenFrom);
     });
 
     await t.test('a stopped agent leaves no rule that captures traffic', async (t) => {

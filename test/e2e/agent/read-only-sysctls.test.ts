@@ -1,6 +1,9 @@
 /** Agents with a container's rights: two capabilities, and a /proc/sys that they cannot write. */
+
 import t from 'tap';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
+import { conditionsOf } from '../scenes/answers.ts';
+import { applied } from '../scenes/barrier.ts';
 import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 import { READ_ONLY_SYSCTLS } from '../scenes/contained.ts';
 import { serveSourceEcho, sourceSeen } from '../scenes/source-echo.ts';
@@ -20,7 +23,9 @@ s.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_DSTOPTS, bytes([0, 0, 1, 4, 0, 0, 
 s.connect((sys.argv[1], 7006)); print(s.recv(99).decode())`;
 
 t.test('a read-only /proc/sys', { timeout: 120_000 }, async (t) => {
-  const { lab, member } = await createCluster({ programOf: async () => [...CONTAINED, ...arcticCommand()] });
+  const { lab, member, members } = await createCluster({
+    programOf: async () => [...CONTAINED, ...arcticCommand()],
+  });
   t.teardown(() => lab.destroy());
   const call = callerOf(member(0));
   const echo = await serveSourceEcho(lab);
@@ -47,12 +52,7 @@ t.test('a read-only /proc/sys', { timeout: 120_000 }, async (t) => {
     (await eventually('IPv6', () => lab.exec('client', ['python3', '-c', CLIENT, ipv6]))).stdout.trim(),
     lab.host('exit').interfaces.find(({ name }) => name === 'lan0')?.ipv6,
   );
-  const applied = { state: 'applied' };
-  t.match(JSON.parse(await call('GET', `/v1/services/${id}`)).status, {
-    network: applied,
-    firewall: applied,
-    iptun: applied,
-  });
+  await t.resolves(applied(members));
 
   await lab.exec('entry', [
     'nft',
@@ -61,11 +61,7 @@ t.test('a read-only /proc/sys', { timeout: 120_000 }, async (t) => {
   t.ok(await echo('tcp'), 'also where another program writes connection marks');
 
   const remedies = async (wanted: string): Promise<string> =>
-    JSON.parse(await call('GET', '/v1/cluster/status'))
-      .conditions.flatMap(({ code, remedy }: { code: string; remedy: string }) =>
-        code === wanted ? remedy : [],
-      )
-      .join();
+    (await conditionsOf(member(0), wanted)).map(({ remedy }) => remedy).join();
   t.match(await remedies('sysctl-not-tuned'), '--sysctl net.ipv4.tcp_min_rtt_wlen=5');
   t.match(await remedies('sysctl-not-tuned'), '--sysctl net.ipv6.conf.default.accept_ra=0');
   t.equal(await remedies('sysctl-required'), '');
@@ -85,7 +81,7 @@ t.test('a read-only /proc/sys', { timeout: 120_000 }, async (t) => {
 
   await sh('echo 0 >ip_forward');
   await eventually('the remedy names the flag', async () =>
-    (await remedies('sysctl-required')).includes("'--sysctl net.ipv4.ip_forward=1'"),
+    (await remedies('sysctl-required')).includes('--sysctl net.ipv4.ip_forward=1'),
   );
   await sh('echo 1 >ip_forward');
   await eventually('the condition ends', async () => (await remedies('sysctl-required')) === '');

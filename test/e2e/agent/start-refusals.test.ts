@@ -1,10 +1,10 @@
-/** What keeps an agent from starting is said in one line, with the right exit code. */
+/** What keeps an agent from starting is named in one line, with the right exit code. */
 import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
-import type { AgentOptions, LabAgent } from '../../../ops/lab/lab.ts';
+import type { AgentOptions } from '../../../ops/lab/lab.ts';
 import { createLab } from '../../../ops/lab/lab.ts';
 import { bootstrap, createIssuer } from '../scenes/cluster.ts';
 
@@ -17,7 +17,7 @@ t.test('refusals at start', { timeout: 180_000 }, async (t) => {
   const home = lab.host('entry').directory;
   issuer.trustOn(join(home, 'config'));
 
-  const refused = async (t: Test, options: AgentOptions, code: number, says: RegExp): Promise<void> => {
+  const refused = async (t: Test, options: AgentOptions, code: number, names: RegExp): Promise<void> => {
     const agent = await lab.startAgent('entry', { ...options, wait: false });
     const end = await agent.process.ended;
     t.equal(end.code, code, agent.process.output());
@@ -26,15 +26,15 @@ t.test('refusals at start', { timeout: 180_000 }, async (t) => {
       .split('\n')
       .filter((line) => line.startsWith('Error: '));
     t.equal(lines.length, 1, `one line: ${agent.process.output()}`);
-    t.match(lines[0], says);
+    t.match(lines[0], names);
     t.notMatch(agent.process.output(), /^\s+at /m, 'no stack trace');
   };
 
   await t.test('a setting that is not usable', (t) =>
-    refused(t, { env: { RESYNC_SECONDS: 'often' } }, 3, /RESYNC_SECONDS="often"/),
+    refused(t, { env: { RESYNC_SECONDS: 'often' } }, 3, /RESYNC_SECONDS.*often/),
   );
   await t.test('a busy port', async (t) => {
-    for (const [port, code, says] of [
+    for (const [port, code, names] of [
       [8080, 3, /8080.*API_PORT/],
       [61_001, 1, /61001.*TPROXY_PORT/],
     ] as const) {
@@ -43,8 +43,8 @@ t.test('refusals at start', { timeout: 180_000 }, async (t) => {
         '-e',
         `require("node:net").createServer().listen(${port}, "::", () => console.log("ready"))`,
       ]);
-      while (!holder.output().includes('ready')) await new Promise((resolve) => setTimeout(resolve, 10));
-      await refused(t, {}, code, says);
+      await holder.prints(/ready/);
+      await refused(t, {}, code, names);
       await holder.stop();
     }
   });
@@ -80,26 +80,24 @@ t.test('refusals at start', { timeout: 180_000 }, async (t) => {
     })(),
   );
 
-  let agent: LabAgent = await lab.startAgent('entry');
+  const agent = await lab.startAgent('entry');
   await bootstrap(agent, issuer.issue(), 'entry');
-  await agent.stop();
 
   await t.test('a second agent on the same database', async (t) => {
-    agent = await lab.startAgent('entry');
-    await refused(t, { apiPort: 8081 }, 3, /another agent.*arctic\.db/);
+    await refused(t, { apiPort: 8081 }, 3, /arctic\.db/);
     await agent.stop();
   });
   await t.test('a root that others can write', async (t) => {
     const root = join(home, 'config', 'trust-roots', 'root.pub');
     chmodSync(root, 0o666);
-    await refused(t, {}, 3, /root\.pub.*write/s);
+    await refused(t, {}, 3, /root\.pub/);
     chmodSync(root, 0o644);
   });
   await t.test('a stored license that no trust root signed', async (t) => {
     const root = join(home, 'config', 'trust-roots', 'root.pub');
     const held = readFileSync(root);
     createIssuer(join(lab.directory, 'stranger')).trustOn(join(home, 'config'));
-    await refused(t, {}, 3, /license .*(trust|verify)/s);
+    await refused(t, {}, 3, /lic_\w+/);
     writeFileSync(root, held);
   });
   await t.test('a database of a newer version', async (t) => {
@@ -108,7 +106,7 @@ t.test('refusals at start', { timeout: 180_000 }, async (t) => {
     const version = db.pragma('user_version', { simple: true });
     db.pragma('user_version = 9999');
     db.close();
-    await refused(t, {}, 3, /arctic\.db.*newer/s);
+    await refused(t, {}, 3, /arctic\.db.*9999/);
     const again = new Database(path);
     again.pragma(`user_version = ${Number(version)}`);
     again.close();

@@ -1,10 +1,18 @@
 import { readFileSync } from 'node:fs';
-import t from 'tap';
-import { createLab } from '../../../ops/lab/lab.ts';
+import { join } from 'node:path';
+import t, { type Test } from 'tap';
+import { openLogReader } from '../../../events/log/log.ts';
+import { createLab, type LabAgent } from '../../../ops/lab/lab.ts';
 import { createCluster, eventually } from '../scenes/cluster.ts';
 
-/** Before the agent gives up on stopping in order (20 s), and systemd on the agent (30 s). */
-const IN_ORDER_MS = 15_000;
+/** An agent that gives up on an orderly stop exits with 1, and records no `agent.stopped`. */
+async function stopsInOrder(t: Test, { process, dataDir }: LabAgent): Promise<void> {
+  t.match(await process.stop(30_000), { code: 0 });
+  t.notMatch(process.output(), /level=error.* part=/, 'every part has stopped');
+  const log = openLogReader({ path: join(dataDir, 'arctic.db') });
+  t.equal(log.read({ types: ['agent.stopped'] }).length, 1);
+  log.close();
+}
 
 t.test('an agent that waits for a hung peer stops in order', { timeout: 120_000 }, async (t) => {
   const { lab, member } = await createCluster({ env: { HEARTBEAT_SECONDS: '1' } });
@@ -22,21 +30,15 @@ t.test('an agent that waits for a hung peer stops in order', { timeout: 120_000 
     .catch(() => 'the connection was closed');
   // The request has arrived when one sent after it is answered.
   await entry.agent.request('GET', '/livez');
-  const since = Date.now();
-  const ended = await entry.agent.process.stop(30_000);
-  t.match(ended, { code: 0 });
-  t.ok(Date.now() - since < IN_ORDER_MS, `${Date.now() - since} ms`);
-  t.match(entry.agent.process.output(), /\bstopped\b/);
-  t.notMatch(entry.agent.process.output(), /could not shut down cleanly/);
+  await stopsInOrder(t, entry.agent);
   await forwarded;
 });
 
 t.test('an agent that is stopped while it starts ends in order', { timeout: 120_000 }, async (t) => {
   const lab = await createLab();
   t.teardown(() => lab.destroy());
-  const { process } = await lab.startAgent('entry', { wait: false });
-  const title = () => readFileSync(`/proc/${process.pid}/comm`, 'utf8');
+  const agent = await lab.startAgent('entry', { wait: false });
+  const title = () => readFileSync(`/proc/${agent.process.pid}/comm`, 'utf8');
   await eventually('the agent begins to start', async () => title() === 'arctic\n', 60_000);
-  t.match(await process.stop(30_000), { code: 0 });
-  t.match(process.output(), /\bstopped\b/);
+  await stopsInOrder(t, agent);
 });

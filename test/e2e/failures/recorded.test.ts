@@ -6,6 +6,7 @@ import { eventually } from '../scenes/cluster.ts';
 import { CARRIED, createScene } from './scene.ts';
 
 const { lab, member, ask, gives, arctic, json, get, failures, agentOf, now, hold } = await createScene(t);
+const sampleOf = (port: number) => ({ protocol: 'tcp', source: '10.91.1.2', destination: '10.91.3.2', port });
 
 t.test(
   'an exit without its route is drift at both ends, and stays in the history',
@@ -29,10 +30,9 @@ t.test(
       60_000,
     );
     t.match(fates.join(' '), /^(E[A-Z]+ ?)+$/, 'the client saw every connection fail');
-    t.match(await arctic('drift'), {
-      code: 7,
-      stdout: /connections fail.*10.91.1.2 -> 10.91.3.2 port 7000.*no route/s,
-    });
+    const drift = await arctic('drift', '--json');
+    t.equal(drift.code, 7);
+    t.match(JSON.parse(drift.stdout).traffic, [{ outcome: 'failed', sample: sampleOf(7000) }]);
     await lab.exec('exit', ['ip', 'route', 'del', 'unreachable', '10.91.3.2/32']);
     await gives(CARRIED, 'tcp');
     const isOver = async (side: number) => (await failures(side))[0].until !== null;
@@ -48,16 +48,20 @@ t.test(
         periods.find(({ entry }: { entry: string }) => entry === side),
         { traffic: 'failed', counted: { side, count: fates.length } },
       );
-    t.match((await arctic('which', '10.91.3.2', '--at', middle)).stdout, /Then: failed/);
-    t.match(
-      (await arctic('status', '--all', '--at', middle, '--details')).stdout,
-      /^2 members at (?=.*\n {4}on entry [^\n]*connections fail)(?=.*\n {4}on exit [^\n]*connections fail)/s,
-    );
+    t.match(await json('which', '10.91.3.2', '--at', middle), { verdict: { traffic: 'failed' } });
+    const { complete, story } = await json('status', '--all', '--at', middle);
+    const reporters = story.incidents
+      .flatMap(({ consequences }) => consequences)
+      .filter(({ cause }) => cause === 'failed' || cause === 'traffic-failed')
+      .map(({ host }) => host);
+    t.same([complete, new Set(reporters)], [true, new Set(['entry', 'exit'])]);
     t.equal((await arctic('drift')).code, 0);
     const copy = join(member(0).agent.dataDir, 'arctic.db');
     t.match(
-      (await arctic('status', '--at', middle, '--db', copy)).stdout,
-      /warning: .*; 1 service (is|was) affected\n {4}failing: web/,
+      (await json('status', '--at', middle, '--db', copy)).story.incidents.filter(
+        ({ services }) => services.length > 0,
+      ),
+      [{ severity: 'warning', services: [{ name: 'web' }] }],
     );
   },
 );
@@ -88,11 +92,14 @@ t.test(
     const history = await eventually(
       'the exit answers',
       async () => {
-        const { stdout } = await arctic('history', 'web', '--since', since);
-        return /ended uncleanly.* on exit/.test(stdout) && stdout;
+        const answer = await json('history', 'web', '--since', since);
+        return /agent[._]crashed/.test(JSON.stringify(answer)) && answer;
       },
       60_000,
     );
-    t.match(history, /failed: .* at the entry, such as tcp 10.91.1.2 -> 10.91.3.2 port 7001; reset: /);
+    t.match(
+      history.periods.find(({ cause }) => cause === 'failed'),
+      { counted: { side: 'entry', sample: sampleOf(7001) } },
+    );
   },
 );

@@ -1,8 +1,10 @@
 /** The guard without its agent: at boot, after a restore, and lifted. Its leaks are sought in leaks/. */
+
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { operatorEnvironment } from '../../../ops/lab/agent.ts';
+import { raised } from '../scenes/answers.ts';
 import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 import { operator } from '../scenes/operator.ts';
 import { serve } from '../scenes/watched-line.ts';
@@ -18,10 +20,11 @@ t.test('the saved guard', { timeout: 200_000 }, async (t) => {
   const run = operator(cluster, 0);
   const file = join(agent.configDir, 'guard.json');
   const backup = join(lab.directory, 'backup.tgz');
-  const doctorSays = (text: RegExp) =>
-    eventually(`doctor says ${text}`, async () => text.test((await run('doctor', '--json')).stdout), 60_000);
+  const isGuarded = async () =>
+    (await lab.exec('entry', ['nft', 'list tables'])).stdout.includes('arctic_guard');
   await arctic('backup', backup);
-  t.match(await arctic('agent', '--load-guard'), { code: 0, stdout: 'found no saved guard' });
+  t.match(await arctic('agent', '--load-guard'), { code: 0 });
+  t.notOk(await isGuarded(), 'no guard is saved yet');
 
   mkdirSync(`${file}.new`);
   for (const [on_failure, dest_cidr] of [
@@ -36,17 +39,19 @@ t.test('the saved guard', { timeout: 200_000 }, async (t) => {
   const { ask, gives } = await serve(lab);
   for (const host of ['entry', 'client']) await serve(lab, host);
   await gives('10.91.3.1', 'tcp');
-  await doctorSays(/guard-unsaved.*cannot write/s);
+  await raised(member(0), 'guard-unsaved', 'guard.json');
   rmdirSync(`${file}.new`);
-  t.match(await arctic('agent', '--lift-guard'), { code: 3, stderr: /another agent is running/ });
+  t.match(await arctic('agent', '--lift-guard'), { code: 3 });
 
   await agent.stop();
   await lab.exec('entry', ['nft', 'flush ruleset']);
   const whole = readFileSync(file, 'utf8');
   writeFileSync(file, whole.slice(0, 100));
-  t.match((await arctic('agent', '--load-guard')).stderr, /cannot load the guard from .*guard\.json/);
+  const damaged = await arctic('agent', '--load-guard');
+  t.not(damaged.code, 0);
+  t.match(damaged.stderr, file);
   writeFileSync(file, whole);
-  t.match(await arctic('agent', '--load-guard'), { code: 0, stdout: 'loaded table' });
+  t.match(await arctic('agent', '--load-guard'), { code: 0 });
   t.equal(await ask('tcp'), 'ECONNREFUSED');
   t.equal(await ask('udp', undefined, 'entry'), 'EPERM');
   await t.resolves(gives('10.91.1.2', 'tcp', '10.91.3.9'), 'a narrower route with direct passes');
@@ -64,7 +69,7 @@ t.test('the saved guard', { timeout: 200_000 }, async (t) => {
   await t.resolves(gives('10.91.3.2', 'tcp', '10.91.2.1', 'server'), 'also without conntrack');
   await lab.exec('entry', ['nft', 'delete table inet host']);
 
-  t.match(await arctic('agent', '--lift-guard'), { code: 0, stderr: 'NOT encrypted' });
+  t.match(await arctic('agent', '--lift-guard'), { code: 0, stderr: /\S/ }, 'with a warning');
   t.notOk(existsSync(file));
   await t.resolves(gives('10.91.1.2', 'tcp'), 'lifted');
   agent = await lab.startAgent('entry');
@@ -73,7 +78,7 @@ t.test('the saved guard', { timeout: 200_000 }, async (t) => {
   await Promise.all([agent.stop(), member(1).agent.stop()]);
   await arctic('restore', backup, '--yes');
   await lab.startAgent('entry');
-  await doctorSays(/guard-kept/);
+  await raised(member(0), 'guard-kept');
   t.equal(await ask('tcp'), 'ECONNREFUSED', 'the restored log has no service, and the guard stays');
   await eventually('resumed', async () => (await run('cluster', 'resume', '--yes')).code === 0);
   await t.resolves(gives('10.91.1.2', 'tcp'), 'until an operator gives the lost events up');

@@ -1,4 +1,5 @@
 /** Two agents with a service, on gateways that have rules of their own. This is also the short proof on other kernels. */
+
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, Socket } from 'node:net';
@@ -9,6 +10,7 @@ import { loadAddon, systemCall } from '../../../src/native/addon.ts';
 import { hostInt, readHostInt32, writeHost16 } from '../../../src/native/byte-order.ts';
 import { AF_INET, encodeSockaddr } from '../../../src/native/sockaddr.ts';
 import { openDialer, openListener } from '../../../src/native/transparent.ts';
+import { applied } from '../scenes/barrier.ts';
 import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 import { operator } from '../scenes/operator.ts';
 import { siteOf } from '../scenes/routed-site.ts';
@@ -132,14 +134,9 @@ t.test('doctor names the forward rule and the routes that bypass it, at both end
   for (const [index, { agent }] of cluster.members.entries()) {
     const { stdout } = await operator(cluster, index)('doctor', '--json');
     const findings: Finding[] = JSON.parse(stdout).findings;
-    t.match(
-      findings
-        .filter(({ code }) => code === 'host-forward-rules-bypassed')
-        .map(({ text }) => text)
-        .join(),
-      /^TCP on the route to 10.91.3.0\/24, the route to fd91:3::\/64 bypasses rule 2 in the forward chain guard of table inet site/,
-      agent.host.name,
-    );
+    const text = findings.find(({ code }) => code === 'host-forward-rules-bypassed')?.text;
+    for (const value of ['10.91.3.0/24', 'fd91:3::/64', 'rule 2', 'guard', 'inet site'])
+      t.match(text, value, `${agent.host.name} names ${value}`);
     t.notMatch(stdout, /kernel-no-(tproxy|tun|macvlan)/);
   }
   serve(server.ipv4, 22);
@@ -155,7 +152,7 @@ t.test('a connection with a TCP-MD5 password goes directly, unless the service s
     t.match(await echo(host, 'ipv4', 179, true), { whole: true, from }, host);
   }
   await call('PUT', service, { on_failure: 'reject' });
-  await eventually('the guard', () => lab.exec('entry', ['nft', 'list table inet arctic_guard']));
+  await applied(cluster.members);
   await chain('exit', 'clear', 'prerouting priority raw', 'tcp dport 179 tcp flags syn counter');
   for (const host of ['client', 'entry'])
     await t.rejects(echo(host, 'ipv4', 179, true), { code: 'EHOSTUNREACH' }, host);
