@@ -1,6 +1,9 @@
 /** Long connections through a service over TCP and one over KCP, and the means to disturb their line. */
+
 import { join } from 'node:path';
 import type { Test } from 'tap';
+import { read } from '../scenes/answers.ts';
+import { applied } from '../scenes/barrier.ts';
 import { type ClusterOptions, callerOf, createCluster, eventually, type Member } from '../scenes/cluster.ts';
 
 /** One address of the server for each transport. */
@@ -23,7 +26,7 @@ export const CONNECTIONS = NAMES.length;
 export const within = <T>(what: string, probe: () => Promise<T | undefined | false>): Promise<T> =>
   eventually(what, probe, 120_000);
 
-export const read = async (member: Member, path: string) => JSON.parse(await callerOf(member)('GET', path));
+export { read };
 
 interface SiteOptions extends ClusterOptions {
   readonly onFailure?: 'direct' | 'reject';
@@ -65,13 +68,7 @@ export async function createSite(t: Test, { onFailure = 'direct', ...options }: 
     paths.push(await connect(entry, hub ?? exit, transport, address));
   }
   const services = () => Promise.all(paths.map((path) => read(entry, path)));
-  const isApplied = async (by: Member, path: string) => {
-    const { routes, status } = await read(by, path);
-    return routes.length > 0 && [status.firewall, status.tproxy].every(({ state }) => state === 'applied');
-  };
-  await within('the services are applied', async () =>
-    (await Promise.all(members.flatMap((by) => paths.map((path) => isApplied(by, path))))).every(Boolean),
-  );
+  await applied(members);
   await within('each service has its transport', async () =>
     (await services()).every((one) => one.carried_by?.transport === one.transport_type),
   );

@@ -1,14 +1,17 @@
 /** A captured connection opens, or fails to, as it would directly. */
+
 import { once } from 'node:events';
 import { isIP } from 'node:net';
 import t from 'tap';
 import { dial, outcome } from '../../kernel/tcp-ends.ts';
+import { findingsOf } from '../scenes/answers.ts';
+import { applied } from '../scenes/barrier.ts';
 import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 import { operator } from '../scenes/operator.ts';
 import { siteOf } from '../scenes/routed-site.ts';
 
 t.setTimeout(240_000);
-const { lab, member } = await createCluster();
+const { lab, member, members } = await createCluster();
 t.teardown(() => lab.destroy());
 const { ask, path, route, serve, sh } = siteOf(lab, member(0), member(1));
 const FAMILIES = [
@@ -127,14 +130,11 @@ t.test("the exit's own ports are as open as its firewall says", async (t) => {
   await callerOf(member(0))('POST', `${service}/routes`, {
     routes: [{ priority: 100, dest_cidr: `${V4.exit}/32` }],
   });
-  await eventually('the exit has the route', async () =>
-    (await callerOf(member(1))('GET', service)).includes('/32'),
-  );
-  await callerOf(member(1))('POST', '/v1/cluster/sync', {});
-  const { stdout } = await operator({ lab, member }, 1)('doctor', '--json');
-  t.match(stdout, /cannot evaluate rule 4 of the chain in in table inet host\. [^"]* TCP 73 of this host/);
+  await applied(members);
+  const [undecided] = await findingsOf(operator({ lab, member }, 1), 'host-firewall-undecided');
+  for (const value of ['rule 4', 'inet host', 'TCP 73']) t.match(undecided?.text, value);
   t.equal(await ask(V4.exit, 73), 'EHOSTUNREACH', 'also on a route for exactly that address');
-  await t.resolves(member(1).agent.process.prints(/cannot tell whether the firewall allows it/));
+  await t.resolves(member(1).agent.process.prints(/level=warn.*\b73\b/), 'the log names the port');
 });
 
 t.test('the same holds over KCP', async (t) => {

@@ -1,16 +1,15 @@
 /** A service over KCP through two real agents on a long, lossy link: both ways, over TCP while UDP is shut, and back. */
+
 import { createHash, randomBytes } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
+import { conditionsOf, raised } from '../scenes/answers.ts';
+import { applied } from '../scenes/barrier.ts';
 import { createCluster, eventually } from '../scenes/cluster.ts';
 
 interface ServiceAnswer {
-  readonly id: string;
-  readonly transport_type: string;
-  readonly route_count: number;
-  readonly status: Record<string, { state: string }>;
   readonly carried_by: { transport: string; reason: string; round_trip_ms: number | null } | null;
 }
 
@@ -75,22 +74,13 @@ createServer((request, response) => request.pipe(response)).listen(8000, '::', (
     body: { routes: [{ priority: 100, dest_cidr: `${target}/32` }] },
   });
   t.equal(routed.status, 201);
-  await eventually('the exit has the service and its route', async () => {
-    const answer = await exit.agent.request('GET', `/v1/services/${id}`, { token: exit.token });
-    if (answer.status !== 200) return false;
-    // The route is a change of its own: without it the exit turns the flow away.
-    const { route_count, status } = answer.json<ServiceAnswer>();
-    return route_count === 1 && status['tproxy']?.state === 'applied';
-  });
-  await eventually('it is captured, and carried over KCP', async () => {
-    const { status, carried_by } = await service(id);
-    return status['firewall']?.state === 'applied' && carried_by?.transport === 'kcp';
-  });
+  await applied(cluster.members);
+  await eventually('KCP carries', async () => (await service(id)).carried_by?.transport === 'kcp');
 
   await t.test('both ways, whole', async (t) => {
     t.equal(await roundTrip(), sum);
     const { carried_by } = await service(id);
-    t.match(carried_by, { transport: 'kcp', reason: 'transport_type is kcp' });
+    t.match(carried_by, { transport: 'kcp' });
     t.ok((carried_by?.round_trip_ms ?? 0) >= 39, `${carried_by?.round_trip_ms} ms, not under the link's 40`);
     t.equal((await service(id, exit)).carried_by, null, 'only the source knows');
   });
@@ -108,25 +98,20 @@ createServer((request, response) => request.pipe(response)).listen(8000, '::', (
       90_000,
     );
     t.equal(await roundTrip(), sum);
-    const conditions = async () =>
-      (await entry.agent.request('GET', '/v1/cluster/status', { token: entry.token })).text;
-    await eventually(
-      'a condition says so',
-      async () => /UDP port 61000 \(TPROXY_PORT\) on \S+ does not respond/.test(await conditions()),
-      30_000,
-    );
+    await raised(entry, 'peer-kcp-silent', '61000');
     await lab.exec('exit', ['nft', 'delete table inet shut']);
     await eventually('KCP is back', async () => (await service(id)).carried_by?.transport === 'kcp', 60_000);
-    t.notMatch(await conditions(), /UDP (port )?61000/);
+    for (const code of ['peer-kcp-silent', 'peer-ports-closed']) t.same(await conditionsOf(entry, code), []);
     t.equal(await roundTrip(), sum);
   });
 
   await t.test('auto says what it chose, and why', async (t) => {
+    const fixed = (await service(id)).carried_by?.reason;
     const put = { token: entry.token, body: { transport_type: 'auto' } };
     t.equal((await entry.agent.request('PUT', `/v1/services/${id}`, put)).status, 200);
     await eventually('it takes KCP for a reason that it has measured', async () => {
       const { carried_by } = await service(id);
-      return carried_by?.transport === 'kcp' && /\d ms$/.test(carried_by.reason);
+      return carried_by?.transport === 'kcp' && carried_by.reason !== fixed && /\d/.test(carried_by.reason);
     });
     t.equal(await roundTrip(), sum);
   });

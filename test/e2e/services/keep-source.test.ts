@@ -1,5 +1,8 @@
 /** `keep_source`. The witnesses are the addresses that servers see, and a provider that routes no LAN and counts what it gets. */
+
 import t from 'tap';
+import { findingsOf, raised } from '../scenes/answers.ts';
+import { applied } from '../scenes/barrier.ts';
 import { createSites, within } from '../topologies/site.ts';
 
 const SERVER = `
@@ -49,19 +52,15 @@ t.test('services that keep the addresses of their clients', { timeout: 550_000 }
       if (seen.some((one) => one !== address)) throw new Error(`TCP and UDP: ${seen}`);
       return true;
     });
-  const run = async (site: string, line: string) => {
-    const { code, stdout, stderr } = await s.arctic(site, ...line.split(' '));
-    return { code, text: (stdout + stderr).replaceAll(/\s+/g, ' ') };
-  };
+  const run = (site: string, line: string) => s.arctic(site, ...line.split(' '));
   const must = async (site: string, line: string) => {
-    const { code, text } = await run(site, line);
-    if (code !== 0) throw new Error(`arctic ${line}: ${text}`);
-    return text;
+    const { code, stdout, stderr } = await run(site, `${line} --json`);
+    if (code !== 0) throw new Error(`arctic ${line}: ${stderr}`);
+    return JSON.parse(stdout);
   };
-  const knows = (site: string, path: string, text: string) =>
-    within(`${site} knows ${text}`, async () =>
-      JSON.stringify(await s.call(site, 'GET', path)).includes(text),
-    );
+  const peer = (site: string) => `/v1/peers/${s.idOf(site)}`;
+  const addRoute = (site: string, service: string, dest_cidr: string) =>
+    s.call(site, 'POST', `/v1/services/${service}/routes`, { routes: [{ priority: 100, dest_cidr }] });
   const servers = Object.fromEntries(
     s.names.map((site) => [site, lab.spawn(s.lanOf(site).host, ['python3', '-Sc', SERVER])]),
   );
@@ -74,25 +73,26 @@ t.test('services that keep the addresses of their clients', { timeout: 550_000 }
     `table inet provider { chain lans { type filter hook forward priority -10; ip daddr ${lans} counter drop; ip6 daddr { fd91:1::/64, fd91:3::/64 } counter drop; }; }`,
   ]);
   await s.call('hq', 'PUT', '/v1/cluster/admission', { invitation_required: true });
-  await s.call('hq', 'PUT', `/v1/peers/${s.idOf('shop')}`, {
+  await s.call('hq', 'PUT', peer('shop'), {
     role: 'limited',
     reach: [hq.network, 'fd91:3::/64'],
   });
-  await knows('shop', `/v1/peers/${s.idOf('shop')}`, '"role":"limited"');
+  await applied(s.members);
   const create =
     'services create --name voice --target-peer hq --transport kcp --on-failure reject --keep-source';
 
   await t.test('a limited member needs a grant, and cannot give itself one', async (t) => {
-    t.match((await run('shop', create)).text, /needs the client networks of shop.*--client-networks/);
-    t.match(
-      (await run('shop', `peers update shop --client-networks ${shop.network}`)).text,
-      /limited member/,
+    t.match(await run('shop', create), { code: 2, stderr: '--client-networks' });
+    await t.rejects(
+      s.call('shop', 'PUT', peer('shop'), { client_networks: [shop.network] }),
+      /403 .*"FORBIDDEN"/,
     );
     await must('hq', `peers update shop --client-networks ${shop.network},fd91:1::/64`);
-    await must('shop', create);
-    await must('shop', `routes add --service voice --priority 100 --dest-cidr ${hq.network},fd91:3::/64`);
+    const { id } = await must('shop', create);
+    for (const network of [hq.network, 'fd91:3::/64']) await addRoute('shop', id, network);
   });
   const { services } = await s.call('hq', 'GET', '/v1/services');
+  let reverse = '';
   const voice = `/v1/services/${services[0].id}`;
 
   await t.test('servers see each client, and the entry by its address in the LAN', async (t) => {
@@ -106,8 +106,8 @@ t.test('services that keep the addresses of their clients', { timeout: 550_000 }
     'another service to the same exit still hides its clients, for five quiet minutes',
     async (t) => {
       await sh(hq.host, 'ip address add 10.91.3.9/24 dev eth0');
-      await must('hq', 'services create --name web --source-peer shop --target-peer hq --on-failure reject');
-      await must('hq', 'routes add --service web --priority 100 --dest-cidr 10.91.3.9/32');
+      const web = { source_peer_id: s.idOf('shop'), target_peer_id: s.idOf('hq'), on_failure: 'reject' };
+      await addRoute('hq', (await s.call('hq', 'POST', '/v1/services', web)).id, '10.91.3.9/32');
       await sees(hq.gateway, shop.host, '10.91.3.9');
       await sees(shop.address, shop.host, hq.address);
       for (const host of ['shop', 'hq']) {
@@ -123,35 +123,33 @@ t.test('services that keep the addresses of their clients', { timeout: 550_000 }
     await sh('shop', `ip route add ${depot.address} via ${shop.address}`);
     t.same(await ask(shop.host, hq.address, depot.address), ['-', '-']);
     t.notMatch(servers['hq'].output(), depot.address);
-    await t.resolves(knows('hq', '/v1/cluster/status', `refused a connection from ${depot.address}`));
+    await t.resolves(raised(s.memberOf('hq'), 'service-source-not-kept', depot.address));
     await sh('shop', `ip route del ${depot.address}`);
     await sh(shop.host, `ip address del ${depot.address}/32 dev eth0`);
   });
 
   await t.test('with its reverse the far site speaks first', async (t) => {
-    t.match(await must('shop', 'services reverse voice'), 'Created service voice-reverse, from hq to shop');
+    const { service } = await must('shop', 'services reverse voice');
+    t.match(service, { source_peer_id: s.idOf('hq'), target_peer_id: s.idOf('shop') });
+    reverse = service.id;
     await t.resolves(sees(hq.address, hq.host, shop.address));
     await t.resolves(sees('fd91:3::2', hq.host, 'fd91:1::2'));
-    t.match(
-      (await run('shop', 'services delete voice-reverse --yes')).text,
-      'only the services whose entry is shop',
-    );
+    await t.rejects(s.call('shop', 'DELETE', `/v1/services/${reverse}`), /403 .*"FORBIDDEN"/);
   });
 
   await t.test('an exit refuses two sites with one network', async (t) => {
-    await s.call('hq', 'PUT', `/v1/peers/${s.idOf('depot')}`, { client_networks: ['10.91.1.128/25'] });
-    const { code, text } = await run(
-      'hq',
-      'services create --source-peer depot --target-peer hq --keep-source',
+    await s.call('hq', 'PUT', peer('depot'), { client_networks: ['10.91.1.128/25'] });
+    const twin = { source_peer_id: s.idOf('depot'), target_peer_id: s.idOf('hq'), keep_source: true };
+    await t.rejects(
+      s.call('hq', 'POST', '/v1/services', twin),
+      /: 4\d\d .*10\.91\.1\.128\/25.*10\.91\.1\.0\/24/,
     );
-    t.not(code, 0);
-    t.match(text, 'the client network 10.91.1.128/25 of depot overlaps 10.91.1.0/24 of shop');
     await must('hq', 'peers update depot --client-networks=');
-    await knows('depot', '/v1/events?type=peer.client_networks_set', '"client_networks":[]');
+    await applied(s.members);
   });
 
   await t.test('a hub passes on only the addresses that it has checked', async (t) => {
-    await must('hq', `routes add --service voice-reverse --priority 100 --dest-cidr ${shop.network}`);
+    await addRoute('hq', reverse, shop.network);
     const stock = await s.addService('depot', 'hq', { on_failure: 'reject' }, ['shop', 'hq']);
     await sees(hq.gateway, depot.host, hq.address);
     await sh(depot.host, 'ip address add 10.91.3.77/32 dev eth0');
@@ -162,23 +160,28 @@ t.test('services that keep the addresses of their clients', { timeout: 550_000 }
     }
     await sh(depot.host, 'ip address del 10.91.3.77/32 dev eth0');
     await s.call('depot', 'PUT', stock, { keep_source: true });
-    t.match(await s.call('depot', 'GET', `/v1/peers/${s.idOf('depot')}`), {
+    t.match(await s.call('depot', 'GET', peer('depot')), {
       client_networks: [depot.network],
     });
     await t.resolves(sees(depot.address, depot.host, shop.address));
-    await must('hq', 'peers update depot --client-networks 10.91.5.128/25');
+    await s.call('hq', 'PUT', peer('depot'), { client_networks: ['10.91.5.128/25'] });
     await t.resolves(sees('-', depot.host, hq.address), 'a network that is taken away');
   });
 
   await t.test('doctor and the line test print a missing route', async (t) => {
     const test = 'services test voice --seconds 1 --megabytes 4';
     await sees(shop.address, shop.host, hq.address);
-    t.match((await run('shop', test)).text, /The return route works at hq: replies from .*10\.91\.3\.2/);
+    t.match(
+      await run('shop', test),
+      { code: 0, stderr: hq.address },
+      'it names the server that it has tried',
+    );
     await sh(hq.host, `ip route add ${shop.network} via 10.91.3.254`);
     const route = `ip route add ${shop.network} via ${hq.gateway}`;
-    t.match((await run('shop', 'doctor')).text, route);
-    const { code, text } = await run('shop', test);
-    t.match([code, text], [6, route]);
+    const [finding] = await findingsOf((...argv) => s.arctic('shop', ...argv), 'service-no-way-back');
+    t.match(finding?.steps, [{ command: route }]);
+    const { code, stderr } = await run('shop', test);
+    t.match([code, stderr.replaceAll(/\s+/g, ' ')], [6, route]);
     await sh(hq.host, `ip route del ${shop.network}`);
   });
 

@@ -5,7 +5,6 @@ import { pipeline } from 'node:stream';
 import t from 'tap';
 import { dial } from '../../kernel/tcp-ends.ts';
 import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
-import { operator } from '../scenes/operator.ts';
 import { siteOf } from '../scenes/routed-site.ts';
 
 const [ENDLESS, TRICKLE] = [9000, 9001];
@@ -15,7 +14,7 @@ t.test('the limit of a download', { timeout: 300_000 }, async (t) => {
   const { lab, member } = cluster;
   t.teardown(() => lab.destroy());
   const site = siteOf(lab, member(0), member(1));
-  const [call, arctic] = [callerOf(member(0)), operator(cluster, 0)];
+  const call = callerOf(member(0));
   const service = await site.route();
   await call('PUT', service, { transport_type: 'auto' });
   const carriage = async () => JSON.parse(await call('GET', service)).carried_by;
@@ -54,30 +53,15 @@ t.test('the limit of a download', { timeout: 300_000 }, async (t) => {
 
   download(ENDLESS);
   await limitedBy('line');
-  const shown = (pattern: RegExp, ...argv: string[]) =>
-    eventually(
-      `${argv.join(' ')} shows ${pattern}`,
-      async () => {
-        const { stdout } = await arctic(...argv);
-        return pattern.test(stdout) && stdout;
-      },
-      60_000,
-    );
-  const peer = await shown(/^site +download +[\d.]+ Mbit\/s, limited by the link$/m, 'peers', 'get', 'exit');
-  t.match(peer, /^Base RTT +\d+ ms +\d+ ms$/m, 'both directions have a model');
   const { line } = JSON.parse(await call('GET', `/v1/peers/${member(1).identity.peer_id}`));
   t.ok(line.in.base_rtt_ms > 2 && line.in.rate_mbps > 0, JSON.stringify(line.in));
+  t.type(line.out.base_rtt_ms, 'number', 'both directions have a model');
 
   await call('PUT', service, { bandwidth_limit_mbps: 2 });
   await limitedBy('bandwidth_limit');
-  await shown(
-    /^Download: +[\d.]+ Mbit\/s, limited by its bandwidth limit\nUpload: +idle$/m,
-    'services',
-    'get',
-    'site',
-  );
+  await eventually('the upload is idle', async () => (await carriage()).upload.limited_by === 'idle');
   await eventually('the exit agrees', async () => {
-    const { stdout } = await lab.exec('exit', ['curl', '-s', 'http://127.0.0.1:8080/metrics']);
-    return /^arctic_service_limited\{.*direction="download",by="bandwidth_limit"\} 1$/m.test(stdout);
+    const { text } = await member(1).agent.request('GET', '/metrics');
+    return /^arctic_service_limited\{.*direction="download",by="bandwidth_limit"\} 1$/m.test(text);
   });
 });

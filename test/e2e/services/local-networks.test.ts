@@ -1,7 +1,9 @@
 /** A route leaves the entry's own networks alone. The server runs on the client's host, and the entry asks it. */
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
+import { applied } from '../scenes/barrier.ts';
 import { callerOf, createCluster } from '../scenes/cluster.ts';
 import { operator } from '../scenes/operator.ts';
 import { serve } from '../scenes/watched-line.ts';
@@ -22,14 +24,15 @@ t.test('a host keeps its own networks', { timeout: 240_000 }, async (t) => {
   await serve(lab, 'exit');
   /** Whom the server at an address sees over TCP and UDP, once every change is applied. */
   const seenAt = async (address: string): Promise<string> => {
-    await call('POST', '/v1/cluster/sync', {});
+    await applied(cluster.members);
     return [...new Set([await ask('tcp', address, 'entry'), await ask('udp', address, 'entry')])].join();
   };
 
   const wide = await run('routes', 'add', '--service', 'web', '--priority', '1', '--dest-cidr', '10.0.0.0/8');
   t.match(
-    wide.stderr.replace(/\s+/g, ' '),
-    /excludes entry's own networks .*10\.91\.1\.0\/24 on lan0.*--include-local/,
+    wide,
+    { code: 0, stderr: /10\.91\.1\.0\/24.*lan0.*--include-local/s },
+    'a note names the excluded network',
   );
   await add({ dest_cidr: '10.91.1.0/24' });
   await add({ source_cidr: 'fd91::/16' });
@@ -65,9 +68,10 @@ t.test('a host keeps its own networks', { timeout: 240_000 }, async (t) => {
   const file = join(lab.directory, 'cluster.yaml');
   const exported = (await run('compose', 'export')).stdout;
   writeFileSync(file, exported.replace(/( +)dest_cidr: 10.0.0.0\/8\n/, '$&$1include_local: true\n'));
-  const applied = await run('compose', 'apply', file, '--yes', '--strict');
-  t.match(applied.stdout + applied.stderr, 'route any -> 10.0.0.0/8, include_local false -> true');
-  t.match(applied.stderr.replace(/\s+/g, ' '), /captures entry's own networks .*10\.7\.0\.0\/16 on lan0/);
+  const { code, stdout, stderr } = await run('compose', 'apply', file, '--yes', '--strict', '--json');
+  t.equal(code, 0, stderr);
+  t.match(JSON.stringify(JSON.parse(stdout).plan.changes), '"include_local"');
+  t.match(stderr, /10\.7\.0\.0\/16.*lan0/s, 'a note names the captured network');
   t.ok(await gives('10.91.2.2', 'tcp', '10.91.2.2'), 'include_local');
   await run('compose', 'rollback', '--yes');
   t.ok(await gives('10.91.1.2', 'tcp', '10.91.2.2'), 'rolled back');

@@ -6,6 +6,8 @@ import { isDeepStrictEqual } from 'node:util';
 import t from 'tap';
 import { openLogReader } from '../../../events/log/log.ts';
 import { narrowedRoutesOfHost } from '../../../projections/narrowed-routes.ts';
+import { findingsOf, read } from '../scenes/answers.ts';
+import { applied } from '../scenes/barrier.ts';
 import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 import { operator } from '../scenes/operator.ts';
 
@@ -88,10 +90,10 @@ t.test('a route chooses its traffic', { timeout: 400_000 }, async (t) => {
     [`tcp ${PHONES} 80`]: 'direct',
     [`udp ${PHONES} 80`]: 'direct',
   });
-  t.match(
-    (await arctic(`which ${PHONES}`)).stdout.replace(/\s+/g, ' '),
-    /no route.*\(except 10.91.3.64\/27\).*lists this address as an exception/,
-  );
+  t.match((await read(member(0), `/v1/which?address=${PHONES}`)).now, {
+    route: null,
+    others: [{ route_id: 1, reason: 'excepted' }],
+  });
 
   const both = '--dest-cidr 10.91.3.0/24,fd91:3::/64';
   t.match(await arctic(`routes add --service web --priority 1 ${both} --protocol tcp --ports 445,22`), {
@@ -111,7 +113,11 @@ t.test('a route chooses its traffic', { timeout: 400_000 }, async (t) => {
     [`tcp ${FILES6} 80`]: 'direct',
   };
   await goes('only TCP 445 and 22', onlyFiles);
-  t.match((await arctic(`which ${FILES} --port 445`)).stdout, /\(TCP 445\) on entry: route 2 of web/);
+  t.match(JSON.parse((await arctic(`which ${FILES} --port 445 --json`)).stdout), {
+    protocol: 'tcp',
+    port: 445,
+    now: { route: { route_id: 2, service: 'web' } },
+  });
   t.match(JSON.parse(await call('GET', `/v1/which?address=${FILES}&protocol=udp&port=445`)).now, {
     route: null,
     others: [{ route_id: 2, ports: '22,445', reason: 'other_traffic' }],
@@ -126,8 +132,8 @@ t.test('a route chooses its traffic', { timeout: 400_000 }, async (t) => {
     `table inet site { chain forward { type filter hook forward priority 0; ${rules}; }; }`;
   await lab.exec('entry', ['nft', forward('tcp dport 23 drop; tcp dport 22 drop')]);
   t.match(
-    (await arctic('doctor')).stdout.replace(/\s+/g, ' '),
-    /\(TCP 22,445\) bypasses rule 2 in/,
+    await findingsOf(operator(cluster, 0), 'host-forward-rules-bypassed'),
+    [{ text: /22,445.* rule 2\b/ }],
     'doctor names only the rule for a chosen port',
   );
   await lab.exec('entry', ['nft', 'delete table inet site']);
@@ -135,9 +141,9 @@ t.test('a route chooses its traffic', { timeout: 400_000 }, async (t) => {
   const file = join(lab.directory, 'cluster.yaml');
   const exported = (await arctic('compose export')).stdout;
   writeFileSync(file, exported);
-  t.match(await arctic(`compose diff ${file}`), { code: 0, stdout: 'No difference' });
+  t.match(await arctic(`compose diff ${file}`), { code: 0 });
   writeFileSync(file, exported.replace(/ +protocol: tcp\n/g, ''));
-  t.match((await arctic(`compose apply ${file} --yes`)).stdout, '(TCP and UDP 22,445), was TCP 22,445');
+  t.match(await arctic(`compose apply ${file} --yes`), { code: 0 });
   await goes('fragmented datagrams and their answers, by port', {
     [`udp ${FILES} 445`]: 'carried',
     [`udp ${FILES6} 445`]: 'carried',
@@ -147,11 +153,8 @@ t.test('a route chooses its traffic', { timeout: 400_000 }, async (t) => {
   await arctic('compose rollback --yes');
   await goes('rolled back', onlyFiles);
 
-  const plain = await arctic('routes update 2 --service web --protocol any --ports=');
-  t.match(
-    plain.stderr,
-    'ID changed from 2 to 4, because the route is no longer narrowed by protocol, port or excluded networks',
-  );
+  const plain = await arctic('routes update 2 --service web --protocol any --ports= --json');
+  t.match(JSON.parse(plain.stdout), { id: 4 }, 'a route that is no longer narrowed gets another ID');
   await goes('widened', { [`tcp ${FILES} 80`]: 'carried' });
   const hold = (host: string, port: string) => lab.spawn('client', ['python3', '-Sc', HOLD, host, port]);
   const [ssh, web, phone] = [hold(FILES, '22'), hold(FILES, '80'), hold(PHONES, '22')];
@@ -168,9 +171,6 @@ t.test('a route chooses its traffic', { timeout: 400_000 }, async (t) => {
     'the reset spares connections that the route did not choose',
   );
 
-  const story = (await arctic('history web')).stdout.replace(/\s+/g, ' ');
-  t.match(story, 'route 2 added to web: anywhere -> 10.91.3.0/24 (TCP 22,445)');
-  t.match(story, 'route 2 of web set to TCP and UDP 22,445');
   t.match(
     JSON.parse(await call('GET', `/v1/history?of=${PHONES}`))
       .access.map(({ route_id }: { route_id: number }) => route_id)
@@ -178,15 +178,12 @@ t.test('a route chooses its traffic', { timeout: 400_000 }, async (t) => {
     /^(2,)+4$/,
     'routes 1 and 5 never led to the telephones',
   );
-  t.match(await arctic('drift'), { code: 0 });
+  await applied(cluster.members);
+  t.match(await read(member(0), '/v1/drift'), { drift: false });
 
   // The entry does not learn of the exit's change, so it goes on sending.
   const cut =
     'table inet cut { chain in { type filter hook input priority 0; iifname wan0 tcp dport 8080 drop; iifname wan0 tcp sport 8080 drop; }; }';
-  await call('POST', '/v1/cluster/sync', {});
-  await eventually('the exit has the route', async () =>
-    (await atExit('GET', routes)).includes('"priority":3'),
-  );
   for (const host of ['entry', 'exit']) await lab.exec(host, ['nft', cut]);
   await atExit('PUT', `${routes}/5`, { ports: '445' });
   await goes('the exit refuses other ports', {

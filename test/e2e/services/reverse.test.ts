@@ -60,26 +60,28 @@ t.test(
     // On the exit, which has to ask the entry for the clients' networks.
     const { agent, token } = member(1);
     const reverse = () =>
-      lab.cli('exit', ['services', 'reverse', 'voice'], {
+      lab.cli('exit', ['services', 'reverse', 'voice', '--json'], {
         env: { ARCTIC_URL: agent.url, ARCTIC_TOKEN: token },
       });
     const made = await reverse();
-    t.match(
-      made.stdout,
-      /^Created service voice-reverse, from exit to entry\.\n.*10\.91\.3\.0\/24 +10\.91\.1\.0\/24/s,
-    );
+    const { created, service } = JSON.parse(made.stdout);
+    t.ok(created);
+    t.match(service, {
+      name: 'voice-reverse',
+      source_peer_id: member(1).identity.peer_id,
+      target_peer_id: member(0).identity.peer_id,
+      routes: [{ source_cidr: '10.91.3.0/24', dest_cidr: '10.91.1.0/24' }],
+    });
     t.equal(made.stderr, '');
     await clients.gives('10.91.1.1', 'tcp', undefined, 'server');
     await clients.gives('fd91:1::1', 'udp', 'fd91:1::2', 'server');
     await ring('after');
     await servers.gives('10.91.3.1', 'tcp');
     await servers.gives('10.91.3.1', 'udp');
-    t.match((await reverse()).stdout, 'Nothing was changed.');
+    t.match(JSON.parse((await reverse()).stdout), { created: false, routes_added: 0 });
 
     await call('DELETE', `/v1/services/${id}`);
-    await lab.cli('exit', ['services', 'delete', 'voice-reverse', '--yes'], {
-      env: { ARCTIC_URL: agent.url, ARCTIC_TOKEN: token },
-    });
+    await callerOf(member(1))('DELETE', `/v1/services/${service.id}`);
     await clients.gives('10.91.3.2', 'udp', undefined, 'server');
     await ring('last');
     await eventually('the capture has seen all frames until now', async () => readable('last') === 4);

@@ -1,8 +1,11 @@
 /** Services that chain through a hub. The servers' view of their clients and a counter on the line are the witnesses. */
+
 import { once } from 'node:events';
 import t from 'tap';
 import { namespacePath } from '../../../ops/lab/namespaces.ts';
 import { dial, serve } from '../../kernel/tcp-ends.ts';
+import { conditionsOf, jsonOf, raised } from '../scenes/answers.ts';
+import { applied } from '../scenes/barrier.ts';
 import { createSites, within } from './site.ts';
 
 const PROTOCOLS = ['tcp', 'udp'] as const;
@@ -39,8 +42,9 @@ t.test('through a hub', { timeout: 300_000 }, async (t) => {
     (
       await lab.exec('client', ['python3', '-c', DATAGRAM, address, String(size)], { check: false })
     ).stdout.trim();
-  const which = async (address: string) =>
-    (await s.arctic('east', 'which', address)).stdout.replaceAll(/\s+/g, ' ');
+  const json = (site: string, line: string) =>
+    jsonOf((...argv) => s.arctic(site, ...argv), ...line.split(' '));
+  const chainTo = async (address: string) => (await json('east', `which ${address}`)).chain;
   const seenFrom = (to: string, site: string) =>
     Promise.all(
       PROTOCOLS.map((protocol) =>
@@ -74,11 +78,8 @@ t.test('through a hub', { timeout: 300_000 }, async (t) => {
     t.equal(await connect(west.address, 7_001), 'ECONNREFUSED', "the client gets the server's own answer");
     await within('fragments pass', async () => (await datagram(west.address, 3_000)) === west.gateway);
     t.notMatch((await lab.exec('core', ['nft', 'list table inet watch'])).stdout, /packets [1-9]/);
-    t.match(
-      await which(west.address),
-      /service east-to-hub to hub\) Then at hub: decrypted, then encrypted over kcp.*\(service hub-to-west to west\)/,
-    );
-    t.notMatch(await which(s.lanOf('hub').address), /Then at/);
+    t.match(await chainTo(west.address), [{ hub: 'hub', way: 'carried', service: 'hub-to-west' }]);
+    t.same(await chainTo(s.lanOf('hub').address), []);
   });
 
   await t.test("--reset-flows on the hub's service ends a chained connection", async (t) => {
@@ -135,12 +136,15 @@ t.test('through a hub', { timeout: 300_000 }, async (t) => {
       ['west', third],
     ] as const)
       await addRoute(site, path, '192.0.2.0/24');
-    await within('which names it', async () =>
-      /a loop \(east -> hub -> west -> east\)/.test(await which('192.0.2.1')),
-    );
-    await within('doctor names it', async () => {
+    await applied(s.members);
+    t.match(await chainTo('192.0.2.1'), [
+      { hub: 'hub', way: 'carried' },
+      { hub: 'west', way: 'carried' },
+      { hub: 'east', way: 'loop' },
+    ]);
+    await within('the entry reports it', async () => {
       t.equal(await connect('192.0.2.1', 80), 'ECONNREFUSED');
-      return /service-loop/.test((await s.arctic('east', 'doctor', '--json')).stdout);
+      return (await conditionsOf(s.memberOf('east'), 'service-loop')).length > 0;
     });
     await lab.exec('hub', [
       'nft',
@@ -168,7 +172,7 @@ t.test('through a hub', { timeout: 300_000 }, async (t) => {
       async () => (await lab.exec('hub', ['ss', '-Htn', 'dst', '198.18.0.1'])).stdout === '',
     );
     t.ok((await dials()) < 20, `after ${await dials()} dials`);
-    t.match((await s.arctic('hub', 'doctor', '--json')).stdout, /own connection came back through the entry/);
+    await t.resolves(raised(s.memberOf('hub'), 'service-loop', '198.18.0.1'));
   });
 
   await t.test("a wide route of the hub leaves other services' traffic alone", async (t) => {
@@ -178,7 +182,7 @@ t.test('through a hub', { timeout: 300_000 }, async (t) => {
     await s.carries('hub', 'west', 'udp');
     await seenFrom('west', 'hub');
     await seenFrom('hub', 'hub');
-    t.match(await which(west.address), /Then at hub: delivered there, NOT forwarded/);
+    t.match(await chainTo(west.address), [{ hub: 'hub', way: 'kept' }]);
     await addRoute('hub', second, west.network);
     await t.resolves(seenFrom('west', 'west'), 'a narrower route carries it on');
   });
@@ -190,27 +194,35 @@ t.test('through a hub', { timeout: 300_000 }, async (t) => {
     ]);
     await seenFrom('west', 'hub');
     await callLeavesAt(lab.host('hub').address.ipv4);
-    t.match(await which(west.address), /Then at hub: delivered there; .*NOT encrypted/);
 
     const at = new Date().toISOString();
-    const says = async (...argv: string[]) =>
-      (await s.arctic('east', ...argv)).stdout.replaceAll(/\s+/g, ' ');
-    const fault = /bypassed and NOT encrypted at the hub hub \(service hub-to-west\)/;
-    const lines = [
-      'status',
-      `status --at ${at} --details`,
-      'services get east-to-hub',
-      `history east-to-hub --at ${at}`,
-      `which ${west.address}`,
-      `which ${west.address} --at ${at}`,
-      'doctor',
-    ];
-    const texts = await Promise.all(lines.map((line) => says(...line.split(' '))));
-    for (const [index, text] of texts.entries()) {
-      t.match(text, fault, `${lines[index]} follows the traffic through the hub`);
-      t.notMatch(text, /Problems: none|(Then|Now): (carried and )?encrypted/);
+    const east = (line: string) => json('east', line);
+    const fault = { traffic: 'direct', hub: { name: 'hub', service: 'hub-to-west' } };
+    const { verdict, chain } = await east(`which ${west.address}`);
+    t.match(chain, [{ hub: 'hub', way: 'bypassed' }]);
+    t.match(verdict.faults, [fault], 'which');
+    t.match((await east(`which ${west.address} --at ${at}`)).verdict.faults, [fault], 'which --at');
+    t.match((await east(`which ${s.lanOf('hub').address} --at ${at}`)).verdict, { traffic: 'carried' });
+    t.match((await east('services get east-to-hub')).verdict.faults, [fault], 'services get');
+    t.match((await east('services list')).find(({ name }) => name === 'east-to-hub').verdict, {
+      status: 'hub-direct',
+    });
+    t.match(
+      (await east(`history east-to-hub --at ${at}`)).periods.filter(({ hub }) => hub),
+      [fault],
+      'history',
+    );
+    for (const line of ['status', `status --at ${at}`]) {
+      const services = (await east(line)).story.incidents.flatMap(({ services }) => services);
+      t.match(
+        services.find(({ name }) => name === 'east-to-hub'),
+        { traffic: 'direct' },
+        line,
+      );
     }
-    t.match(await says('services', 'list'), /east-to-hub .* hub-bypassed/);
-    t.match(await says('which', s.lanOf('hub').address, '--at', at), /Then: carried and encrypted Now/);
+    t.match(
+      (await east('doctor')).findings.filter(({ code }) => code === 'service-hub-fault'),
+      [{ text: 'hub-to-west' }],
+    );
   });
 });

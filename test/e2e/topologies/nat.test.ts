@@ -1,8 +1,10 @@
 /** Agents behind port-forwarding NAT: the router `core` holds their public addresses and lets only forwarded ports in. */
 
+import { isDeepStrictEqual } from 'node:util';
 import t from 'tap';
 import type { ClosedPort } from '../../../src/gossip/contract.ts';
-import { portsReason } from '../../../src/health/closed-ports.ts';
+import { conditionsOf } from '../scenes/answers.ts';
+import { applied, replicated } from '../scenes/barrier.ts';
 import { createCluster, eventually, type Member } from '../scenes/cluster.ts';
 
 const PUBLIC = { north: '10.91.20.254', south: '10.91.21.254' } as const;
@@ -68,37 +70,32 @@ t.test(
 
     const seenBy = async (by: Member, other: Member) =>
       (await status(by)).find(({ id }) => id === other.identity.peer_id);
-    const closed = async (by: Member, other: Member) =>
-      portsReason((await seenBy(by, other))?.closed_ports ?? []);
+    const closed = async (by: Member, other: Member) => (await seenBy(by, other))?.closed_ports ?? [];
 
     await t.test('forwarded, but not all that is needed', async (t) => {
       const answer = await add(north, `${PUBLIC.south}:8080`);
       t.equal(answer.status, 201, answer.text);
       const row = answer.json<PeerRow>();
       t.equal(row.address, `${PUBLIC.south}:8080`, 'the address given is the one used');
-      const tunnel = (there: string, here: string) =>
-        `ports are closed: UDP port 51840 of the peer (${there}) for traffic from this host; ` +
-        `UDP port 51840 of this host (${here}) for traffic from the peer`;
-      t.match(portsReason(row.closed_ports), /UDP port 51840 of the peer/);
-      t.notMatch(portsReason(row.closed_ports), /61000/, 'one direction is enough for the carriers');
+      const tunnel = (there: string, here: string) => [
+        { protocol: 'udp', port: 51_840, direction: 'out', host: there },
+        { protocol: 'udp', port: 51_840, direction: 'in', host: here },
+      ];
+      t.match(row.closed_ports, [{ protocol: 'udp', port: 51_840, direction: 'out' }]);
+      t.notOk(
+        row.closed_ports.some(({ port }) => port === 61_000),
+        'one direction is enough for the carriers',
+      );
       await eventually(
         'north adopts its outside address, and both sides name the port that nobody forwards',
         async () =>
-          (await closed(north, south)) === tunnel(PUBLIC.south, PUBLIC.north) &&
-          (await closed(south, north)) === tunnel(PUBLIC.north, PUBLIC.south),
+          isDeepStrictEqual(await closed(north, south), tunnel(PUBLIC.south, PUBLIC.north)) &&
+          isDeepStrictEqual(await closed(south, north), tunnel(PUBLIC.north, PUBLIC.south)),
         60_000,
       );
       const seen = await seenBy(south, north);
       t.ok(seen?.endpoints.includes(`http://${PUBLIC.north}:8080`), 'the observed address is learned');
-      const { conditions } = (
-        await north.agent.request('GET', '/v1/cluster/status', { token: north.token })
-      ).json<{
-        conditions: { code: string; text: string }[];
-      }>();
-      t.match(
-        conditions.find(({ code }) => code === 'peer-ports-closed')?.text,
-        /UDP port 51840 of the peer/,
-      );
+      t.match(await conditionsOf(north, 'peer-ports-closed'), [{ text: '51840' }]);
     });
 
     await t.test('then all of it', async (t) => {
@@ -122,18 +119,14 @@ t.test(
         body: { name: 'north-to-south', target_peer_id: south.identity.peer_id },
       });
       t.equal(service.status, 201, service.text);
-      await eventually('the tunnel listens', async () =>
-        (await cluster.lab.exec('north', ['ss', '-Hlun', 'sport', '=', ':51840'])).stdout.includes(':51840'),
-      );
+      await applied([north]);
       const answer = await add(west, `${PUBLIC.north}:8080`);
       t.equal(answer.status, 201, answer.text);
       const row = await seenBy(west, north);
       t.equal(row?.reason, null, 'west holds connections for north');
       t.same(row?.closed_ports, [], 'and needs no open port');
-      await eventually('but what is written arrives', async () => {
-        const peers = await status(west);
-        return peers.length === 3;
-      });
+      await replicated([north, west]);
+      t.equal((await status(west)).length, 3, 'the events still arrive');
     });
 
     await t.test('nothing is forwarded to the one who is added', async (t) => {
@@ -144,8 +137,7 @@ t.test(
         code: 'HANDSHAKE_FAILED',
         details: [
           {
-            message:
-              /TCP port 8080 must be open.*inbound.*TCP port 61000, UDP port 61000, and UDP port 51840/,
+            message: /8080.*61000.*61000.*51840/,
           },
         ],
       });

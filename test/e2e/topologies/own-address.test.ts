@@ -4,7 +4,8 @@ import t from 'tap';
 import { backUpLog } from '../../../events/log/backup.ts';
 import { openLogReader } from '../../../events/log/log.ts';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
-import { callerOf, createCluster, eventually, type Member } from '../scenes/cluster.ts';
+import { conditionsOf, raised, read } from '../scenes/answers.ts';
+import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 import { learns, renumber } from '../scenes/renumber.ts';
 
 t.test('an agent follows its address, and a clone does not', { timeout: 200_000 }, async (t) => {
@@ -12,7 +13,6 @@ t.test('an agent follows its address, and a clone does not', { timeout: 200_000 
   const { lab, member } = await createCluster({ env });
   t.teardown(() => lab.destroy());
   const [entry, exit] = [member(0), member(1)];
-  const status = (of: Member) => callerOf(of)('GET', '/v1/cluster/status');
   await callerOf(exit)('POST', '/v1/services', {
     target_peer_id: entry.identity.peer_id,
     requires_interface: true,
@@ -35,18 +35,16 @@ t.test('an agent follows its address, and a clone does not', { timeout: 200_000 
   };
   const copied = head();
   const clone = { ...exit, agent: await lab.startAgent('server', { env }) };
-  await eventually('the clone knows', async () =>
-    (await status(clone)).includes(`original runs at ${moved}`),
-  );
-  t.match(await status(exit), `a clone of this host runs at ${address.ipv4}`);
-  await t.rejects(callerOf(clone)('POST', '/v1/credentials', {}), /503 .*this host is a clone/);
+  await raised(clone, 'host-is-clone', moved);
+  t.match(await conditionsOf(exit, 'host-has-clone'), [{ text: address.ipv4 }]);
+  await t.rejects(callerOf(clone)('POST', '/v1/credentials', {}), /503 .*"UNAVAILABLE"/);
   const interfaces = async () => (await lab.exec('server', ['ip', 'link', 'show', 'type', 'macvlan'])).stdout;
   await callerOf(clone)('POST', '/v1/cluster/sync');
   t.equal(await interfaces(), '', 'the clone has not created the interface of the service');
   await clone.agent.stop();
   t.equal(head(), copied, 'the clone has written no event');
   t.match(
-    JSON.parse(await status(entry)).peers[1],
+    (await read(entry, '/v1/cluster/status')).peers[1],
     { address: moved, state: 'active' },
     'the members saw nothing',
   );

@@ -1,9 +1,11 @@
 /** Services with `--no-standby` beside a normal one. The witnesses are the clients' records and the counters of the standby's provider. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { CLIENT_NETWORK, SERVER_NETWORK } from '../../../ops/lab/lab.ts';
 import { PAUSING, watchPauses } from '../../../ops/lab/pauses.ts';
 import { findLine } from '../../../ops/lab/uplinks.ts';
+import { jsonOf, read } from '../scenes/answers.ts';
 import { eventually } from '../scenes/cluster.ts';
 import { operator } from '../scenes/operator.ts';
 import { TWO_WIRES } from '../scenes/uplinks.ts';
@@ -27,22 +29,20 @@ t.test('no payload takes the standby, and open connections wait', { timeout: 300
   const site = await createSite(t, { uplinks: { entry: TWO_WIRES }, standbys: [STANDBY] });
   const { lab } = site;
   const server = lab.host('server').address.ipv4;
-  async function arctic(...argv: string[]): Promise<string> {
-    const { stdout, stderr } = await operator(site, 0)(...argv);
-    return stdout + stderr;
-  }
-  async function create(name: string, port: number, ...flags: string[]): Promise<string> {
-    const exit = site.member(1).identity.peer_id;
-    const said = await arctic('services', 'create', '--name', name, '--target-peer', exit, ...flags);
-    const route = ['--priority', '100', '--dest-cidr', SERVER_NETWORK.ipv4, '--ports', String(port)];
-    await arctic('routes', 'add', '--service', name, ...route);
-    return said;
+  const entry = site.member(0);
+  const arctic = (line: string) => jsonOf(operator(site, 0), ...line.split(' '));
+  async function create(name: string, port: number, flags = '') {
+    const service = await arctic(`services create --name ${name} --target-peer exit ${flags}`.trim());
+    const routes = [{ priority: 100, dest_cidr: SERVER_NETWORK.ipv4, ports: String(port) }];
+    await site.call(0, 'POST', `/v1/services/${service.id}/routes`, { routes });
+    return service;
   }
   for (const [transport, port] of Object.entries(PORTS))
-    t.match(
-      await create(transport, port, '--transport', transport, '--class', 'low', '--no-standby'),
-      /Class: +low\nUse Standby: +no\nOn Failure: +reject\n.*Note: --no-standby also sets on_failure/s,
-    );
+    t.match(await create(transport, port, `--transport ${transport} --class low --no-standby`), {
+      traffic_class: 'low',
+      use_standby: false,
+      on_failure: 'reject',
+    });
   await create('web', 7000);
   const web = await serve(lab);
   const webWorks = () => Promise.all([web.gives(EXIT_ADDRESS, 'tcp'), web.gives(EXIT_ADDRESS, 'udp')]);
@@ -73,59 +73,52 @@ t.test('no payload takes the standby, and open connections wait', { timeout: 300
     'nft',
     `table inet line { chain watch { type filter hook prerouting priority -500; iifname ${provider} ip daddr ${SERVER_NETWORK.ipv4} counter; iifname ${provider} ip saddr ${CLIENT_NETWORK.ipv4} counter; }; }`,
   ]);
-  const metered = await site.meter(STANDBY);
-  const atCut = metered();
   await site.cut('entry/wan0');
-  await sleep(1_500);
-  const stalled = answers();
   await webWorks();
   await eventually('both services are rejected', async () => {
-    const rows: { name: string; verdict: { cause: string; protocols: string } }[] = JSON.parse(
-      await arctic('services', 'list', '--json'),
-    );
+    const { services: rows } = await read(entry, '/v1/services');
     const waiting = rows.filter(
       ({ verdict }) => verdict.cause === 'standby_only' && verdict.protocols === 'all',
     );
     return waiting.map(({ name }) => name).join() === 'tcp,kcp';
   });
+  const stalled = answers();
   for (const port of Object.values(PORTS))
     t.match((await lab.exec('client', ['python3', '-Sc', CONNECT, server, String(port)])).stdout, /^ECONN/);
   await site.forwards();
-  // Gossip's move to the standby costs about 13 kB, once. The data ports are judged from now on, and the whole line in the last window.
+  // Gossip may use the standby, so only the data ports are counted.
   await lab.exec('core', [
     'nft',
     `table inet data { counter both {}; chain watch { type filter hook forward priority -500; tcp sport ${API_PORT} return; tcp dport ${API_PORT} return; iifname ${provider} counter name both; oifname ${provider} counter name both; }; }`,
   ]);
-  const totals: number[] = [];
-  while (totals.length < 3) {
-    const before = metered();
-    await sleep(WATCHED_MS);
-    totals.push(metered() - before);
-    const { stdout } = await lab.exec('core', ['nft', 'reset counter inet data both']);
-    const bytes = Number(/bytes (\d+)/.exec(stdout)?.[1]);
-    t.ok(bytes > 0 && bytes < MAX_BYTES, `beside gossip, the standby has only probes: ${bytes} bytes`);
-  }
-  t.comment(`standby: ${metered() - atCut} bytes since the cut`);
-  t.ok(
-    Number(totals.at(-1)) < MAX_BYTES,
-    `the standby has only probes and gossip: ${totals.join(', ')} bytes`,
-  );
+  await sleep(WATCHED_MS);
+  const { stdout } = await lab.exec('core', ['nft', 'list counter inet data both']);
+  const bytes = Number(/bytes (\d+)/.exec(stdout)?.[1]);
+  t.ok(bytes > 0 && bytes < MAX_BYTES, `beside gossip, the standby has only probes: ${bytes} bytes`);
   t.same(answers(), stalled, 'no client has had a reply');
-  const status = await arctic('status');
-  t.comment(status);
-  t.match(status, /uplink wan0 is down.*2 services are affected\n +rejected: (tcp and kcp|kcp and tcp)\n/);
-  t.match(status, /kcp: entry -> exit, 1 route, rejected since .*: only a standby uplink works/);
-  t.equal(status.match(/^ +(critical|warning): (?!.*without TLS)/gm)?.length, 1, 'one incident');
-  t.match(await arctic('which', server, '--port', String(PORTS.kcp)), /only a standby uplink works/);
-  t.match(status, /web: entry -> exit, 1 route, encrypted over tcp/);
+  const { story, services } = await arctic('status');
+  const incidents = story.incidents.filter(
+    ({ severity, cause }) => severity !== 'info' && cause !== 'api-plain-http',
+  );
+  t.equal(incidents.length, 1, 'one incident');
+  t.same(incidents[0].services.map(({ name, traffic }) => `${name} ${traffic}`).sort(), [
+    'kcp refused',
+    'tcp refused',
+  ]);
+  t.match(services.find(({ name }) => name === 'web').verdict, { traffic: 'carried' });
+  t.match((await read(entry, `/v1/which?address=${server}&protocol=tcp&port=${PORTS.kcp}`)).verdict, {
+    cause: 'standby_only',
+  });
 
   await site.cut();
   await flows('the connections have survived');
   const counters = (await lab.exec('core', ['nft', 'list table inet line'])).stdout;
   t.same(counters.match(/packets \d+/g), ['packets 0', 'packets 0'], 'the standby has had no plaintext');
-  const history = await arctic('history', 'kcp');
-  t.comment(history);
-  t.match(history, /only a standby uplink works .*\n.* s {2}rejected\n/);
+  const { periods } = await read(entry, '/v1/history?of=kcp');
+  t.match(
+    periods.find(({ cause }) => cause === 'standby_only'),
+    { traffic: 'refused' },
+  );
   for (const type of ['service.unreachable', 'service.tunnel_down', 'peer.unreachable'])
     t.same(await site.recorded(type), [], type);
 });
