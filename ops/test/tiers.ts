@@ -28,7 +28,6 @@ const SLOW = [
   'kernel/engines/threads',
   'kernel/engines/wrong-answers',
   'kernel/firewalls/invented',
-  'kernel/iptun/agents',
   'kernel/iptun/border',
   'kernel/iptun/changes',
   'kernel/iptun/connection-tracking',
