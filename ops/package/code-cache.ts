@@ -4,9 +4,12 @@ import { ARCHITECTURES, type Architecture } from './binaries.ts';
 import { debianRoot, runInRoot } from './debian-root.ts';
 import { ROOT, run } from './steps.ts';
 
-/** With a fixed seed for V8's hash tables, equal bundles give equal caches. The program still draws its own seed. */
+/**
+ * The flags make the cache reproducible: its bytes depend on V8's hash seed and on the timing of garbage collection. The
+ * package's Node accepts the cache without these flags, and then draws its own seed.
+ */
 const script = (tree: string, setup: string, emulator = ''): string =>
-  `LD_LIBRARY_PATH="${tree}/runtime" ${emulator} "${tree}/runtime/node" --random-seed=1 \\
+  `LD_LIBRARY_PATH="${tree}/runtime" ${emulator} "${tree}/runtime/node" --random-seed=1 --predictable \\
     "${setup}/make-code-cache.mjs" "${tree}/dist/cli/program.cjs"`;
 
 export function writeCodeCache(tree: string, architecture: Architecture): void {

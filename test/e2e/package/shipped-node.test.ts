@@ -5,7 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
 import { hostBinaries, NODE_VERSION } from '../../../ops/package/binaries.ts';
-import { ROOT, run } from '../../../ops/package/steps.ts';
+import { writeCodeCache } from '../../../ops/package/code-cache.ts';
+import { ROOT, run, sha256 } from '../../../ops/package/steps.ts';
 import { assembleTree } from '../../../ops/package/tree.ts';
 import { unprotected } from '../../unit/setup/protections.ts';
 import { callerOf, eventually } from '../scenes/cluster.ts';
@@ -22,9 +23,13 @@ function usesCodeCache(tree: string): boolean {
 }
 
 t.test('two agents carry traffic and replicate a large write', { timeout: 600_000 }, async (t) => {
-  assembleTree(directory, hostBinaries());
+  const { architecture } = assembleTree(directory, hostBinaries());
   t.strictSame(unprotected(directory), [], 'the binaries are hardened');
   t.ok(usesCodeCache(directory), "the package's Node accepts the code cache");
+  const cache = () => sha256(readFileSync(join(directory, `dist/cli/program.cjs.v${NODE_VERSION}.cache`)));
+  const first = cache();
+  writeCodeCache(directory, architecture);
+  t.equal(cache(), first, 'the code cache is reproducible');
   const said = JSON.parse(run([join(directory, 'bin/arctic'), 'version', '--json']));
   const { components } = JSON.parse(readFileSync(join(directory, 'sbom.cdx.json'), 'utf8'));
   for (const name of ['node', 'openssl', 'sqlite'])
