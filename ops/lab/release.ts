@@ -16,7 +16,7 @@ export const RELEASES_BEFORE_1_7: readonly Release[] = [...RELEASES_BEFORE_1_6, 
 /** For tests of a feature that came with 1.8. */
 export const RELEASES_BEFORE_1_8: readonly Release[] = [...RELEASES_BEFORE_1_7, '1.7.0'];
 
-/** A feature is tested beside the newest of these releases, and with `--all` beside each of them. */
+/** A feature is tested beside the newest of these releases, and with ARCTIC_LONG=1 beside each of them. */
 export const releasesToTest = (releases: readonly Release[] = RELEASES): readonly Release[] =>
   process.env['ARCTIC_LONG'] === '1' ? releases : releases.slice(-1);
 

@@ -48,11 +48,12 @@ t.test('user-mode emulation loads the program and its binaries', LONG, async (t)
 });
 
 // User-mode QEMU has no netlink sockets for nftables, so the agent needs an emulated kernel too.
-t.test('two agents carry traffic on an emulated machine', LONG, async (t) => {
-  // With -icount the guest's clock counts instructions, so time limits hold however slow the emulation is.
-  const output = inGuestDirectory(`find init arctic bin lib | cpio --quiet -o -H newc >initramfs
+if (process.env['ARCTIC_LONG'] === '1')
+  t.test('two agents carry traffic on an emulated machine', LONG, async (t) => {
+    // With -icount the guest's clock counts instructions, so time limits hold however slow the emulation is.
+    const output = inGuestDirectory(`find init arctic bin lib | cpio --quiet -o -H newc >initramfs
     timeout 1500 qemu-system-aarch64 -M virt -cpu cortex-a72 -m 2048 -nodefaults -no-reboot -display none -serial stdio \\
       -icount shift=0,sleep=off -kernel /kernel/boot/vmlinuz-* -initrd initramfs \\
       -append 'console=ttyAMA0 quiet panic=-1 mitigations=off cryptomgr.notests init_on_alloc=0 norandmaps'`);
-  t.match(output, /^TCP is carried.*^ICMP is carried/ms);
-});
+    t.match(output, /^TCP is carried.*^ICMP is carried/ms);
+  });

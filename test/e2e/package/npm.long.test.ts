@@ -1,4 +1,4 @@
-/** The manual's ways to install with npm, on the package's Node with each major version of npm. Needs the registry. */
+/** The manual's ways to install with npm, on the package's Node with the newest npm, or at full size with the older ones. Needs the registry. */
 import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -17,7 +17,7 @@ const timeout = 1_800_000;
 const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
 const [node = ''] = hostBinaries().runtime;
 const NO_COMPILER = { CC: 'false', CXX: 'false' };
-// All six installations compile the same sources.
+// All installations compile the same sources.
 requirePrograms({ ccache: 'ccache' });
 const COMPILER = {
   CC: 'ccache gcc',
@@ -76,7 +76,7 @@ t.test('a registry that is out of reach ends the build', { timeout }, async (t) 
   );
 });
 
-for (const wanted of ['latest', '11', '10']) {
+for (const wanted of process.env['ARCTIC_LONG'] === '1' ? ['11', '10'] : ['latest']) {
   t.test(`npm ${wanted}, a tarball`, { timeout }, async (t) => {
     const { prefix, sh } = withNpm(wanted);
     const [pack = '', install = '', compile = ''] = recipe('npm');
