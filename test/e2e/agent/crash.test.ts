@@ -110,7 +110,7 @@ t.test('a signal during a large write leaves all of it or none', { timeout: 600_
     await sleep(3 * round ** 2);
     agent.kill(signal);
     t.match(await agent.process.ended, signal === 'SIGTERM' ? { code: 0 } : { signal });
-    t.notMatch(agent.process.output(), /"level":(50|"error")/);
+    t.notMatch(agent.process.output(), /level=error/);
     const isDue = (await answer)?.status === 201 || signal === 'SIGTERM';
     agent = await lab.startAgent('entry');
     const stored = (await writes()) - round;

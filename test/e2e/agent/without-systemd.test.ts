@@ -10,8 +10,8 @@ t.test('a host without systemd', { timeout: 400_000 }, async (t) => {
   const { run, start } = await bootMachines(lab, {});
   async function servesHttps(host: string, command: string, port = 8080) {
     const agent = start(host, `exec ${command}`);
-    await eventually('the agent runs', async () => agent.output().includes('the agent is running'), 60_000);
-    await t.resolves(run(host, `curl -skf https://localhost:${port}/livez`), `${host}: ${command}`);
+    const answers = () => run(host, `curl -skf https://localhost:${port}/livez`);
+    await t.resolves(eventually('the agent answers', answers, 60_000), `${host}: ${command}`);
     return agent;
   }
   await run('entry', 'arctic setup --unattended --parent-interface wan0; systemctl stop arctic');
@@ -31,6 +31,6 @@ t.test('a host without systemd', { timeout: 400_000 }, async (t) => {
     'exit',
     'ssh entry cat arctic-root/first-backup.tar.gz >backup; arctic restore backup --yes',
   );
-  await servesHttps('exit', /start it with '(.+)'/.exec(stdout)?.[1] ?? 'false');
+  await servesHttps('exit', /'([^']*arctic agent)'/.exec(stdout)?.[1] ?? 'false');
   await t.resolves(run('exit', 'arctic peers list --recovery-token-file /etc/arctic/recovery.token'));
 });

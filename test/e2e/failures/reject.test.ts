@@ -1,6 +1,6 @@
 /** The invariant of `on_failure: reject`: the line between the agents carries no unencrypted packet. */
 import t from 'tap';
-import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
+import { callerOf, createCluster } from '../scenes/cluster.ts';
 import { SERVER_ROUTES, serve, watchLine } from '../scenes/watched-line.ts';
 
 t.test('no packet leaks while agents stop, die and start', { timeout: 240_000 }, async (t) => {
@@ -31,7 +31,7 @@ t.test('no packet leaks while agents stop, die and start', { timeout: 240_000 },
   }
 
   member(0).agent.kill();
-  await eventually('the entry is dead', async () => !member(0).agent.process.running);
+  await member(0).agent.process.ended;
   await nothingLeaked('entry killed');
   t.equal(await ask('tcp'), 'ECONNREFUSED');
   t.equal(await ask('tcp', undefined, 'entry'), 'ECONNREFUSED');

@@ -37,7 +37,7 @@ t.test(
     const agent = await lab.startAgent('entry', { wait: false });
     const end = await agent.process.ended;
     t.equal(end.code, 3, agent.process.output());
-    t.match(agent.process.output(), /^Error: .* table ip mangle .* ALLOW_XTABLES=1/m);
+    t.match(agent.process.output(), /^Error: .*ip mangle.*ALLOW_XTABLES=1/m);
 
     const allowed = await lab.startAgent('entry', { env: { ALLOW_XTABLES: '1' } });
     t.equal((await allowed.request('GET', '/livez')).status, 200);

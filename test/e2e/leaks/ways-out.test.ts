@@ -1,11 +1,13 @@
 /** The ways out that no route of a service shows: helpers, destination NAT and lost networks. `LEAK_RELEASE=1.8.0` tries a release. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { ROOT } from '../../../ops/lab/lab.ts';
 import { type Release, releaseCommand } from '../../../ops/lab/release.ts';
+import { raised } from '../scenes/answers.ts';
 import { eventually } from '../scenes/cluster.ts';
 import { DISTURBANCES, loseLan } from './disturbances.ts';
-import { createSite, type Gateway } from './site.ts';
+import { createSite } from './site.ts';
 
 const release = process.env['LEAK_RELEASE'] as Release | undefined;
 const TRAFFIC = `${ROOT}/test/e2e/leaks/traffic.py`;
@@ -18,13 +20,6 @@ const SHAPE = {
 } as const;
 const site = await createSite(t, SHAPE, release && (await releaseCommand(release)));
 await site.flows();
-
-const shows = (host: Gateway, text: string) =>
-  eventually(
-    `the ${host} says: ${text}`,
-    async () => (await site.call(Number(host === 'exit'), 'GET', '/v1/cluster/status')).includes(text),
-    60_000,
-  );
 
 t.test('a flow that a helper expects follows its parent', async (t) => {
   const undos = [await DISTURBANCES.helper(site, 'exit')];
@@ -57,7 +52,7 @@ t.test('destination NAT leads nothing past the guard, and the refusal is reporte
   const undo = await DISTURBANCES['destination NAT'](site, 'entry');
   await sleep(1_000);
   t.same(site.leaks(), []);
-  await t.resolves(shows('entry', 'matches a DNAT or notrack rule'));
+  await t.resolves(raised(site.members[0], 'traffic-dropped'));
   await undo?.();
   await site.flows();
 });
@@ -75,7 +70,7 @@ for (const [host, how] of [
     if (how === 'addresses') {
       await site.agents[host].stop();
       await site.startAgent(host);
-      await t.resolves(shows(host, 'lost its network 10.91.3.0/24 on lan0'));
+      await t.resolves(raised(site.members[1], 'guard-network-lost', '10.91.3.0/24'));
       await sleep(2_000);
       t.same(site.leaks(), [], 'the next agent remembers the network');
 

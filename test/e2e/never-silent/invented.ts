@@ -11,9 +11,10 @@ import { eventually } from '../scenes/cluster.ts';
 import { type Dice, type Foreign, HARMFUL, HARMLESS, scriptOf } from './foreign.ts';
 import { createSite, GATEWAYS, type Site } from './site.ts';
 
-/** Generous, for a busy machine. The history's own dates must meet NOTICED_MS. */
+/** Guards against a hang. test/unit/outcomes/counted.test.ts judges the delays. */
 const PATIENCE_MS = 60_000;
-const NOTICED_MS = 15_000;
+/** A release that stays silent is given up sooner. */
+const RELEASE_PATIENCE_MS = 15_000;
 /** A flow without an answer for so long counts as lost, where the rules may stop it. */
 const LOST_MS = 8_000;
 const ALARMS = ['traffic-unencrypted', 'traffic-dropped', 'traffic-failed'];
@@ -54,23 +55,17 @@ async function codesOf(site: Site): Promise<string[]> {
     .filter((code) => code.startsWith('traffic-'));
 }
 
-async function periodsOf(site: Site, since: number): Promise<{ from: string; cause: string }[]> {
-  const { stdout } = await site.arctic(
-    'entry',
-    'history',
-    'web',
-    '--since',
-    new Date(since).toISOString(),
-    '--json',
-  );
-  return JSON.parse(stdout).periods;
+async function hasPeriod(site: Site, since: number): Promise<boolean> {
+  const path = `/v1/history?of=web&since=${new Date(since).toISOString()}`;
+  const answers = await Promise.all(GATEWAYS.map((host) => site.call(host, 'GET', path)));
+  return answers.some(({ periods }) => periods.length > 0);
 }
 
 /** Gives the faults of each round that had any. */
 export async function findSilence(t: Test, seed: number, harmful: number, release?: Release) {
   const { settings, rounds } = invent(seed, harmful);
   const site = await createSite(t, settings, release && (await releaseCommand(release)));
-  const patience = release ? NOTICED_MS : PATIENCE_MS;
+  const patience = release ? RELEASE_PATIENCE_MS : PATIENCE_MS;
   const holds = (probe: () => Promise<boolean>) =>
     eventually('', () => sleep(500).then(probe), patience).catch(() => false);
   const isCarried = async () => Object.values(await site.watch(patience)).flat().length === 0;
@@ -92,9 +87,7 @@ export async function findSilence(t: Test, seed: number, harmful: number, releas
       for (const fate of fates)
         if (!(await holds(async () => (await codesOf(site)).some((code) => SAYS[fate].includes(code)))))
           faults.push(`${fate}, and status says ${await codesOf(site)}`);
-      const hasPeriod = async () =>
-        (await periodsOf(site, began)).some(({ from }) => Date.parse(from) < began + NOTICED_MS);
-      if (!(await holds(hasPeriod))) faults.push('the history has no period');
+      if (!(await holds(() => hasPeriod(site, began)))) faults.push('the history has no period');
     }
     t.comment(`${name} on the ${foreign.host}: ${fates.join(', ') || 'carried'}; ${await codesOf(site)}`);
     // nft must be able to read the agent's tables, with their elements.

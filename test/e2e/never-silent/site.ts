@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Test } from 'tap';
-import { arcticCommand, operatorEnvironment } from '../../../ops/lab/agent.ts';
+import { arcticCommand } from '../../../ops/lab/agent.ts';
 import { ROOT, SERVER_NETWORK } from '../../../ops/lab/lab.ts';
 import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 
@@ -60,10 +60,6 @@ export async function createSite(
     id,
     call,
     sh: (host: string, script: string) => lab.exec(host, ['sh', '-ec', script]),
-    async arctic(host: Gateway, ...argv: string[]) {
-      const env = { ...operatorEnvironment(lab.host(host)), ARCTIC_TOKEN: memberOf(host).token };
-      return lab.exec(host, [...program, ...argv], { env, check: false });
-    },
     /** Watches until every flow has had three answers from now on, or for so long. */
     async watch(limitMs: number) {
       const [since, captured] = [Date.now(), capture.output().length];

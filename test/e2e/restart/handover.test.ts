@@ -25,7 +25,7 @@ t.test('restarts keep connections, and a stop resets them', { timeout: 300_000 }
     if (!t.same(faults, [], `${hosts.join(' and ')} restarted`, { logs })) return;
     for (const host of hosts) {
       const log = site.agentOf(host).process.output();
-      t.match(log, new RegExp(`took over.* connections=${connections}\\b`), `${host} counts them`);
+      t.match(log, new RegExp(`engine=tproxy.* connections=${connections}\\b`), `${host} counts them`);
       t.notMatch(log, /drift|level=error|arctic_gap/, `${host} finds nothing wrong`);
     }
   }

@@ -1,7 +1,9 @@
 /** Two agents with descriptor stores, a service of each kind, and witnesses on every link. */
+
 import { fileURLToPath } from 'node:url';
 import type { Test } from 'tap';
 import { CLIENT_NETWORK, type LabAgent, type LabProcess, SERVER_NETWORK } from '../../../ops/lab/lab.ts';
+import { applied } from '../scenes/barrier.ts';
 import { type ClusterOptions, callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 
 const TRAFFIC = ['python3', '-S', fileURLToPath(new URL('./traffic.py', import.meta.url))];
@@ -20,10 +22,9 @@ export const linesOf = (programs: readonly LabProcess[], start: RegExp): string[
   programs.flatMap((one) => one.output().split('\n')).filter((line) => start.test(line));
 
 export async function createSite(t: Test, services: readonly Service[], options: ClusterOptions = {}) {
-  const { lab, member } = await createCluster({ ...options, descriptorStore: true });
+  const { lab, member, members } = await createCluster({ ...options, descriptorStore: true });
   t.teardown(() => lab.destroy());
   const call = callerOf(member(0));
-  const created = new Map<string, number>();
   for (const service of services) {
     const target = { target_peer_id: member(1).identity.peer_id, ...service.settings };
     const { id } = JSON.parse(await call('POST', '/v1/services', target));
@@ -32,7 +33,6 @@ export async function createSite(t: Test, services: readonly Service[], options:
       dest_cidr: `${address}/${address.includes(':') ? 128 : 32}`,
     }));
     await call('POST', `/v1/services/${id}/routes`, { routes });
-    created.set(id, routes.length);
   }
   const addresses = services.flatMap(addressesOf);
   for (const address of addresses.filter((one) => !/[.:][12]$/.test(one)))
@@ -48,19 +48,7 @@ export async function createSite(t: Test, services: readonly Service[], options:
     return program;
   }
   const servers = await Promise.all(['server', 'exit'].map((host) => start(host, 'serve')));
-  for (const one of [member(0), member(1)])
-    for (const [id, routes] of created)
-      await eventually(
-        `${one.agent.host.name} has applied ${id}`,
-        async () => {
-          const service = JSON.parse(await callerOf(one)('GET', `/v1/services/${id}`));
-          return (
-            service.route_count === routes &&
-            ['network', 'firewall', 'tproxy'].every((name) => service.status[name].state === 'applied')
-          );
-        },
-        LIMIT_MS,
-      );
+  await applied(members);
   const networks = [CLIENT_NETWORK, SERVER_NETWORK].flatMap(Object.values);
   const captures = await Promise.all([
     start('exit', 'capture', 'wan0', ...networks),

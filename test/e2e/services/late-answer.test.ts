@@ -1,5 +1,7 @@
 /** A connection attempt that began directly, and whose repeated SYN meets a new route. It must reach the server one way or the other. */
+
 import t from 'tap';
+import { applied } from '../scenes/barrier.ts';
 import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 
 const SERVER = `for (let port = 7000; port < 7010; port += 1)
@@ -33,12 +35,7 @@ t.test('late answers', { timeout: 240_000 }, async (t) => {
       await call('DELETE', `/v1/services/${id}/routes/${route.id}`);
     for (const dest_cidr of networks)
       await call('POST', `/v1/services/${id}/routes`, { routes: [{ priority: 100, dest_cidr }] });
-    for (const member of cluster.members)
-      await eventually('the service is applied', async () => {
-        const { routes, status } = JSON.parse(await callerOf(member)('GET', `/v1/services/${id}`));
-        const parts = [status.firewall, status.tproxy];
-        return routes.length === networks.length && parts.every(({ state }) => state === 'applied');
-      });
+    await applied(cluster.members);
   }
 
   let tables = 0;

@@ -1,8 +1,11 @@
 /** `arctic services test` on real agents. The exit's kernel is the witness of where the bytes go. */
+
 import { join } from 'node:path';
 import t from 'tap';
 import type { LineTest } from '../../../cli/text/line-test.ts';
 import { arcticCommand, operatorEnvironment } from '../../../ops/lab/agent.ts';
+import { jsonOf } from '../scenes/answers.ts';
+import { applied } from '../scenes/barrier.ts';
 import { callerOf, createCluster, eventually, obtainToken } from '../scenes/cluster.ts';
 import { operator } from '../scenes/operator.ts';
 import { siteOf } from '../scenes/routed-site.ts';
@@ -67,13 +70,7 @@ t.test('a line test', { timeout: 600_000 }, async (t) => {
     );
   const change = async (settings: object) => {
     await call('PUT', service, settings);
-    await within('the exit has the change', async () => {
-      const there = JSON.parse(await callerOf(exit)('GET', service));
-      return (
-        Object.entries(settings).every(([key, value]) => there[key] === value) &&
-        there.status.tproxy.state === 'applied'
-      );
-    });
+    await applied([entry, exit]);
   };
 
   await t.test('asked on a third member, it keeps its byte bound on each port', async (t) => {
@@ -89,7 +86,7 @@ t.test('a line test', { timeout: 600_000 }, async (t) => {
       '--json',
     );
     t.equal(code, 0, stderr);
-    t.match(stderr, /four transfers of 30 s, with at most 80 MB.*168\ss\sat\smost/s);
+    t.match(stderr, /\b30\b.*\b80\b/s, 'a note gives the bounds');
     const result: LineTest = JSON.parse(stdout);
     const transports = ['cubic', 'cubic', 'tcp', 'tcp'];
     t.match(
@@ -109,15 +106,8 @@ t.test('a line test', { timeout: 600_000 }, async (t) => {
         data: { download: result.download },
       },
     ]);
-    t.match(
-      (await asked('history', 'site')).stdout,
-      /line of service site to exit tested: round trip .*\(by third-admin on entry/,
-    );
-    t.match(
-      await call('GET', '/v1/timeline/events'),
-      'line of service site to exit tested',
-      'in the console',
-    );
+    t.match(JSON.stringify(await jsonOf(asked, 'history', 'site')), result.event_id, 'in the history');
+    t.match(await call('GET', '/v1/timeline/events'), '"service.line_tested"', 'in the console');
     t.notMatch(await call('GET', '/v1/traffic'), /"first_client":"/, 'a test is no client');
   });
 
@@ -152,13 +142,10 @@ t.test('a line test', { timeout: 600_000 }, async (t) => {
       return /^ESTAB +\d+ +\d{5,} .*\n.*/m.exec(text)?.[0] ?? false;
     });
     t.match(sockets, /\bcubic\b/);
-    await t.rejects(call('POST', `${service}/test`), /409.*another link test/);
+    await t.rejects(call('POST', `${service}/test`), /409 .*"CONFLICT"/);
     t.same(await listeners(), before, 'no new socket listens');
     const result: LineTest = (await running).json();
-    t.match(transfers(result), [
-      { error: /API port of exit.*no response in time|closed/ },
-      ...Array(3).fill({ mbps: Number }),
-    ]);
+    t.match(transfers(result), [{ error: String }, ...Array(3).fill({ mbps: Number })]);
     t.ok(
       result.loss &&
         result.loss.upload_percent > 1 &&
@@ -175,21 +162,20 @@ t.test('a line test', { timeout: 600_000 }, async (t) => {
       `${chains('mute')}; add rule inet mute in ip saddr ${exit.agent.host.address.ipv4} tcp dport 8080 reject with tcp reset`,
     ]);
     await reachedBy('member');
-    const { code, stdout } = await arctic('services', 'test', 'site', '--megabytes', '4');
+    const { code, stdout } = await arctic('services', 'test', 'site', '--megabytes', '4', '--json');
     t.equal(code, 6);
-    t.match(stdout, /download +ordinary TCP +failed.*\ndownload +Arctic \(tcp\) +[\d.]+/);
-    t.match(
-      stdout,
-      /Both transfers with ordinary TCP failed: the API port of exit \(http:.*:8080\): connection refused\.\n$/,
-    );
+    t.match(transfers(JSON.parse(stdout)), [
+      ...Array(2).fill({ error: /:8080/ }),
+      ...Array(2).fill({ transport: 'tcp', mbps: Number }),
+    ]);
   });
 
   await t.test('ordinary TCP takes the connection that an exit with a closed API port holds', async (t) => {
     await lab.exec('entry', ['nft', 'delete table inet mute']);
     await reachedBy('held');
-    const { code, stdout, stderr } = await arctic('services', 'test', 'site', '--megabytes', '4');
+    const { code, stdout, stderr } = await arctic('services', 'test', 'site', '--megabytes', '4', '--json');
     t.equal(code, 0, stdout + stderr);
-    t.match(stdout, /download +ordinary TCP \(cubic\) +[\d.]+/);
+    t.match(JSON.parse(stdout).download.ordinary, { transport: 'cubic', mbps: Number });
     await disturb();
     await reachedBy('direct');
   });

@@ -1,6 +1,8 @@
 /** Two branches use the same addresses and share an exit. Each client's own record shows whose answers it got. */
+
 import t from 'tap';
 import { type Release, releaseCommand } from '../../../ops/lab/release.ts';
+import { applied } from '../scenes/barrier.ts';
 import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 
 /** Answers once two branches have asked, so that the flows overlap. */
@@ -50,7 +52,7 @@ t.test('each branch gets its own datagrams', { timeout: 200_000 }, async (t) => 
     await call('POST', `/v1/services/${id}/routes`, {
       routes: networks.map((dest_cidr) => ({ priority: 1, dest_cidr })),
     });
-    for (const one of [from, to]) await callerOf(member(one))('POST', '/v1/cluster/sync', {});
+    await applied([member(from), member(to)]);
   }
   for (const branch of [0, 2]) await addService(branch, 1, '10.91.3.0/24', 'fd91:3::/64');
   for (const host of BRANCHES)

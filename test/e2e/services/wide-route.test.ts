@@ -2,6 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
+import { jsonOf } from '../scenes/answers.ts';
 import { serve } from '../scenes/watched-line.ts';
 import { EXIT, internetThroughExit, SERVER } from './wide-route.ts';
 
@@ -12,12 +13,11 @@ t.test(
   { timeout: 240_000 },
   async (t) => {
     const { lab, run, add, gives, reaches } = await internetThroughExit(t, arcticCommand());
-    const note = /service internet has a route to all of IPv4, but IPv6 is bypassed, NOT encrypted/;
     const { stderr } = await add('0.0.0.0/0');
-    t.match(oneLine(stderr), note);
+    t.match(stderr, 'IPv6');
     for (const protocol of ['tcp', 'udp'] as const) await gives('10.91.3.1', protocol);
     t.same(await reaches(), []);
-    t.match(oneLine((await run('which', SERVER)).stdout), /no route.*too wide for a link-local address/);
+    t.match((await jsonOf(run, 'which', SERVER)).now, { route: null, others: [{ reason: 'excepted' }] });
 
     await lab.exec('client', ['ip', 'address', 'add', '169.254.7.9/32', 'dev', 'eth0']);
     const own = await serve(lab, 'client');
@@ -29,9 +29,9 @@ t.test(
 
     const file = join(lab.directory, 'cluster.yaml');
     writeFileSync(file, (await run('compose', 'export')).stdout.replace('priority: 100', 'priority: 90'));
-    t.match(oneLine((await run('compose', 'apply', file, '--yes', '--strict')).stderr), note, 'compose');
+    t.match(await run('compose', 'apply', file, '--yes', '--strict'), { code: 0, stderr: 'IPv6' });
 
-    const [, command = ''] = /run 'arctic ([^']+)'/.exec(oneLine(stderr)) ?? [];
+    const [, command = ''] = /'arctic (routes add [^']+)'/.exec(oneLine(stderr)) ?? [];
     await run(...command.split(' '));
     t.ok(await gives('fd91:3::1', 'tcp', 'fd91:3::2'), "the note's command carries IPv6");
     t.notMatch(

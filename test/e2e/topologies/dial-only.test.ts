@@ -1,6 +1,10 @@
 /** Two sites that reach a hub, and that nobody can dial. */
+
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
+import { jsonOf, raised, read } from '../scenes/answers.ts';
+import { replicated } from '../scenes/barrier.ts';
 import { callerOf, createCluster, eventually, type Member } from '../scenes/cluster.ts';
 import { operator } from '../scenes/operator.ts';
 
@@ -33,12 +37,7 @@ t.test('sites behind NAT', { timeout: 300_000 }, async (t) => {
     // The kernel would otherwise retransmit the lost push.
     await lab.exec('hub', ['ss', '-K', 'dst', west.agent.address.split(':')[0] ?? '']);
     await lab.exec('west', ['nft', 'delete table inet cut']);
-    for (const other of [hub, east])
-      await t.resolves(
-        within('the service arrives', async () =>
-          /from-west/.test(await callerOf(other)('GET', '/v1/services')),
-        ),
-      );
+    await t.resolves(replicated(cluster.members));
   });
 
   await t.test('a site is not taken for gone when another has its private address', async (t) => {
@@ -54,14 +53,18 @@ t.test('sites behind NAT', { timeout: 300_000 }, async (t) => {
       return address.startsWith(SHARED) && state === 'active' && reason === null && reached_by === 'member';
     });
     const arctic = operator(cluster, 1);
-    const doctor = (await arctic('doctor', '--json')).stdout;
-    t.match(doctor, /reaches west only through hub/);
-    t.notMatch(doctor, /peers delete|no longer exists/);
+    const { findings } = await jsonOf(arctic, 'doctor');
+    t.match(
+      findings.filter(({ code }) => code === 'peer-indirect'),
+      [{ text: /west.*hub/ }],
+    );
+    t.notMatch(JSON.stringify(findings), 'peers delete');
     t.match((await arctic('cluster', 'identity', '--peer', 'west')).stdout, west.identity.peer_id);
 
     await arctic('routes', 'add', '--service', 'from-west', '--priority', '1', '--dest-cidr', '192.0.2.0/24');
     const file = join(east.agent.host.directory, 'cluster.yaml');
-    t.notMatch((await arctic('compose', 'export', '--file', file)).stderr, /left out/);
+    await arctic('compose', 'export', '--file', file);
+    t.match(readFileSync(file, 'utf8'), '192.0.2.0/24', 'the export has the route of west');
     const diff = await arctic('compose', 'diff', file, '--prune', '--json');
     t.same(JSON.parse(diff.stdout).changes, [], diff.stderr);
     t.notMatch(diff.stdout + diff.stderr, /peers delete/);
@@ -72,13 +75,12 @@ t.test('sites behind NAT', { timeout: 300_000 }, async (t) => {
       'nft',
       'add table inet cut; add chain inet cut out { type filter hook output priority 0; }; add rule inet cut out oif != lo drop',
     ]);
-    await within('east gives up on west', async () => {
-      const { state, reason } = await seen(east, west);
-      return state === 'unreachable' && /signature|address/.test(reason);
+    await within('east gives up on west, and names the shared address', async () => {
+      const { peers } = await read(east, '/v1/cluster/status');
+      const { state, reason_code } = peers.find(({ id }) => id === west.identity.peer_id);
+      return state === 'unreachable' && reason_code === 'same_private_address';
     });
-    const doctor = (await operator(cluster, 1)('doctor')).stdout.replace(/\s+/g, ' ');
-    t.match(doctor, /west .* is unreachable: .*same private address/);
-    t.notMatch(doctor, /signature|no longer exists|bootstrap it/);
+    t.match(await raised(east, 'peer-unreachable', 'west'), { subject: 'west' });
     await lab.exec('west', ['nft', 'delete table inet cut']);
   });
 

@@ -1,10 +1,11 @@
 /** Sites with uplinks and a `reject` service between them. The witnesses are the client's own record and the providers' counters. */
+
 import type { Test } from 'tap';
 import { watchLine } from '../../../ops/lab/line-counters.ts';
 import { PAUSING, watchPauses } from '../../../ops/lab/pauses.ts';
 import { cutLines, findLine } from '../../../ops/lab/uplinks.ts';
+import { applied, replicated } from '../scenes/barrier.ts';
 import { callerOf, eventually } from '../scenes/cluster.ts';
-import { operator } from '../scenes/operator.ts';
 import { createUplinkCluster, type UplinkOptions } from '../scenes/uplinks.ts';
 import { SERVER_ROUTES } from '../scenes/watched-line.ts';
 
@@ -26,12 +27,7 @@ export async function createSite(t: Test, options: UplinkOptions) {
     renames += 1;
     for (const side of [0, 1])
       await call(side, 'PUT', `/v1/peers/${idOf(side)}`, { name: `p${side}-${renames}` });
-    for (const side of [0, 1])
-      await eventually(
-        `change ${renames} of ${member(side).agent.host.name} arrives`,
-        async () => (await call(1 - side, 'GET', `/v1/peers/${idOf(side)}`)).name === `p${side}-${renames}`,
-        PATIENCE,
-      );
+    await replicated([member(0), member(1)], PATIENCE);
   }
 
   /** Starts a terminal, a download and a call. They have to last until the test ends. */
@@ -39,15 +35,7 @@ export async function createSite(t: Test, options: UplinkOptions) {
     const service = { name: 'web', target_peer_id: idOf(1), transport_type, on_failure: 'reject', ...more };
     const path = `/v1/services/${(await call(0, 'POST', '/v1/services', service)).id}`;
     await call(0, 'POST', `${path}/routes`, { routes: SERVER_ROUTES });
-    for (const side of [0, 1])
-      await eventually(
-        'the service is applied',
-        async () =>
-          Object.values<{ state: string }>((await call(side, 'GET', path)).status).every(
-            ({ state }) => state === 'applied',
-          ),
-        PATIENCE,
-      );
+    await applied([member(0), member(1)], PATIENCE);
     const pauses = await watchPauses(lab, DOWNLOAD_BYTES_A_SECOND);
     /** More answers than any buffer held. */
     async function flows(when: string): Promise<void> {
@@ -82,13 +70,10 @@ export async function createSite(t: Test, options: UplinkOptions) {
         await eventually(
           'a request is forwarded',
           async () => {
-            const { code, stderr } = await operator(cluster, side)(
-              'services',
-              'list',
-              '--peer',
-              idOf(1 - side),
-            );
-            if (code !== 0) throw new Error(stderr);
+            const { agent, token } = member(side);
+            const headers = { 'x-arctic-peer': idOf(1 - side) };
+            const { status, text } = await agent.request('GET', '/v1/services', { token, headers });
+            if (status !== 200) throw new Error(text);
             return true;
           },
           PATIENCE,
