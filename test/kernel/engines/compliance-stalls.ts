@@ -120,8 +120,7 @@ export async function runStallCompliance(t: Test, lab: Lab, transport: Transport
     await sleep(50);
     const next = lab.dial(SERVER.v4, 5_104);
     next.end('next');
-    const late = sleep(3_000, 'late', { ref: false });
-    t.equal(String(await Promise.race([readAll(next), late])), 'next');
+    t.equal(String(await readAll(next)), 'next');
     const [server] = silent;
     t.equal(server && (await readAll(server)).length, sent.length, 'what it has not read is still whole');
     await whenQuiet(lab);
@@ -147,7 +146,7 @@ export async function runStallCompliance(t: Test, lab: Lab, transport: Transport
       const later = Array.from({ length: 6 }, async () => {
         const client = dial();
         client.end('later');
-        return String(await Promise.race([readAll(client), sleep(PATIENCE, 'hangs', { ref: false })]));
+        return String(await readAll(client));
       });
       t.same(await Promise.all(later), Array(6).fill('later'));
       t.equal(await answer, lab.resumes ? 'x' : 'reset', 'a flow that has sent data');

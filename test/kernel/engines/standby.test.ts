@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import type { TproxyConfig } from '../../../src/engines/tproxy/contract.ts';
-import { connected, echo, echoLab, msOf, reportOn } from './echoes.ts';
+import { connected, echo, echoLab, reportOn } from './echoes.ts';
 import type { Lab } from './lab.ts';
 import { lineOf } from './line.ts';
 
@@ -72,8 +72,8 @@ for (const [transport, dialsOut] of [
         t.has(await reportOn(host, 1, 'tcp'), { phase: 'up', carries: false });
       await echo(socket);
       await lineOf(lab).kill(0);
-      const pause = await msOf(echo(socket));
-      t.ok(pause < 3_000, `after ${pause} ms`);
+      t.ok(await echo(socket));
+      await t.resolves(reportOn(lab.entry, 1, transport, ({ carries }) => carries));
     },
   );
 

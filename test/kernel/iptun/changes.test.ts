@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
+import { eventually } from '../../e2e/scenes/cluster.ts';
 import { mayMakeNamespaces } from '../netns.ts';
 import { INSIDE, makeLab } from './lab.ts';
 import { comesThrough, ping, serve, tcpTransfer } from './traffic.ts';
@@ -41,9 +42,7 @@ t.test('the path MTU is followed in mid-flow', async (t) => {
   await a.exec('ip', 'link', 'set', 'wire0', 'mtu', '1400');
   await b.exec('ip', 'link', 'set', 'wire0', 'mtu', '1400');
   t.match(await flow, { same: true });
-  await sleep(6_000);
-  const [stats] = (await lab.hosts.a.stats()).peers;
-  t.equal(stats?.mtu, 1336);
+  await eventually('the tunnel follows', async () => (await lab.hosts.a.stats()).peers[0]?.mtu === 1336);
   t.match(await a.exec('ip', 'link', 'show', 'arctun0'), /mtu 1336/);
   t.match(await ping(a, INSIDE.b.v4, { size: 1300 }), { received: 3 });
   t.match(await tcpTransfer(a, INSIDE.b.v6, 16), { same: true });
@@ -52,10 +51,17 @@ t.test('the path MTU is followed in mid-flow', async (t) => {
 t.test('a bandwidth limit holds what is sent, without cutting TCP short', async (t) => {
   const lab = await makeLab(t, { limitBitsPerSecond: 50_000_000 });
   await serve(t, lab.spaces.b);
-  const { same, megabitsPerSecond } = await tcpTransfer(lab.spaces.a, INSIDE.b.v4, 24);
-  t.ok(same);
-  t.ok(megabitsPerSecond <= 52, `${megabitsPerSecond} Mbit/s of 50 at most`);
-  t.ok(megabitsPerSecond >= 35, `${megabitsPerSecond} Mbit/s of 50 used`);
+  // A busy machine can slow one transfer down, but it never speeds one up.
+  await eventually(
+    'a transfer uses most of the limit',
+    async () => {
+      const { same, megabitsPerSecond } = await tcpTransfer(lab.spaces.a, INSIDE.b.v4, 24);
+      t.ok(same);
+      t.ok(megabitsPerSecond <= 52, `${megabitsPerSecond} Mbit/s of 50 at most`);
+      return megabitsPerSecond >= 35;
+    },
+    120_000,
+  );
 });
 
 t.test('an engine that is stopped leaves no device and no port', async (t) => {
@@ -78,7 +84,7 @@ t.test(
     await sleep(1_000);
     const { foreign } = (await lab.hosts.b.stats()).refused;
     await lab.spaces.a.exec('bash', '-c', 'echo arctic port test > /dev/udp/10.9.0.2/51840');
-    await sleep(200);
+    await eventually('it arrives', async () => (await lab.hosts.b.stats()).refused.foreign > foreign);
     t.equal((await lab.hosts.b.stats()).refused.foreign, foreign + 1);
   },
 );

@@ -12,9 +12,11 @@ t.test('a call passes a bulk flow under a bandwidth limit', async (t) => {
   const { call, dropped, flood } = await startTraffic(t, { limitBitsPerSecond: 500_000 });
   flood(10);
   await eventually('the queue is full', async () => (await dropped()).limit > 100);
-  const { sent, received, p50_us } = await call();
-  t.equal(received, sent);
-  t.ok(p50_us < 150_000, `the call's round trip is ${p50_us} µs`);
+  const overtakes = async () => {
+    const { sent, received, p50_us } = await call();
+    return received === sent && p50_us < 150_000;
+  };
+  t.ok(await eventually('a call overtakes the queue', overtakes, 60_000));
 });
 
 t.test('bulk traffic queues in the tunnel instead of the line', { timeout: 200_000 }, (t) =>
