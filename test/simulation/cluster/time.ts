@@ -48,10 +48,16 @@ export async function inVirtualTime<T>(time: VirtualTime, job: () => Promise<T>)
   const { _transform: transform } = zlibStream;
   // Node lists no work of zlib among its active resources.
   let compressing = 0;
-  function counted(this: unknown, chunk: unknown, encoding: unknown, done: (error?: Error) => void) {
+  function counted(this: Gzip, chunk: unknown, encoding: unknown, done: (error?: Error) => void) {
     compressing += 1;
+    const end = () => {
+      if (this.listeners('close').includes(end)) compressing -= 1;
+      this.off('close', end);
+    };
+    // A stream with damaged input closes without calling back.
+    this.on('close', end);
     transform.call(this, chunk, encoding, (error?: Error) => {
-      compressing -= 1;
+      end();
       done(error);
     });
   }
