@@ -16,7 +16,9 @@ import { World } from './world.ts';
 
 const PATIENCE_MS = 240_000;
 
-async function found(world: World, plan: Plan, directory: string): Promise<Cluster> {
+type Role = 'limited' | 'full';
+
+async function found(world: World, plan: Plan, directory: string, role: Role): Promise<Cluster> {
   const { random, time } = world;
   const clock = time.clock();
   const root = createLicenseRoot(random);
@@ -93,8 +95,9 @@ async function found(world: World, plan: Plan, directory: string): Promise<Clust
   for (const host of world.hosts) await host.boot();
   await setUp('hq');
   const reach = Object.values(plan.lan).flatMap((lan) => [`10.91.${lan}.0/24`, `fd91:${lan}::/64`]);
+  const invitation = role === 'limited' ? { role, reach } : { role };
   for (const site of plan.sites.filter((one) => one !== 'hq'))
-    await setUp(site, (await call('hq', 'POST', '/v1/invitations', { role: 'limited', reach })).token);
+    await setUp(site, (await call('hq', 'POST', '/v1/invitations', invitation)).token);
   for (const { services, to } of plan.workloads)
     for (const { name, entry, exits, policy } of services) {
       const [target_peer_id, ...fallback_peer_ids] = exits.map((exit) => peers[exit]);
@@ -127,11 +130,12 @@ async function found(world: World, plan: Plan, directory: string): Promise<Clust
   };
 }
 
-/** Everything in the job follows from the plan and the seed. */
+/** Everything in the job follows from the plan and the seed. `role`: of every site but the head office. */
 export async function withSimulatedCluster<T>(
   plan: Plan,
   seed: number,
   job: (cluster: Cluster, world: World) => Promise<T>,
+  role: Role = 'limited',
 ): Promise<T> {
   const directory = mkdtempSync(join(tmpdir(), 'arctic-cluster-'));
   const world = new World(plan, seed, directory);
@@ -139,7 +143,7 @@ export async function withSimulatedCluster<T>(
   const ends = [connectOperators(world), replace([systemRandom, 'bytes', world.random.bytes])];
   try {
     return await inVirtualTime(world.time, () =>
-      found(world, plan, directory)
+      found(world, plan, directory, role)
         .then((cluster) => job(cluster, world))
         .finally(() => Promise.allSettled(world.hosts.map((host) => host.kill()))),
     );

@@ -5,6 +5,8 @@ import t, { type Test } from 'tap';
 import { chooseTarget } from '../../../cli/client/target.ts';
 import { judgeCertificate, parseFingerprint } from '../../../cli/client/trust.ts';
 import type { ConfigCluster } from '../../../cli/config/config.ts';
+import { matchSnapshot } from '../../snapshot.ts';
+import { createTranscript } from '../../transcript.ts';
 import { startFakeApi } from './fake-api.ts';
 import { createHome } from './run-cli.ts';
 import { CLUSTER, LOCAL, peers, SECRET, ULID, writeConfig } from './scene.ts';
@@ -160,6 +162,21 @@ t.test('a certificate that the system trusts needs no question and no pin', asyn
     code: 0,
   });
   t.match(config(), SERVED, 'the next shell may lack the variable');
+});
+
+t.test('the messages about certificates', async (t) => {
+  const { home, login, config } = await laptop(t);
+  const plain = await laptop(t, 'http');
+  const transcript = createTranscript();
+  const show = async (...argv: string[]) =>
+    transcript.add(`$ arctic ${argv.join(' ')}`, await home.run(argv, { stdin: SECRET }));
+  await show(...login, '--fingerprint', ANOTHER);
+  await show(...login, '--fingerprint', SERVED);
+  writeFileSync(home.configPath, config().replace(SERVED, ANOTHER));
+  await show('peers', 'list');
+  await show('login', plain.api.url, '--client-id', ID, '--fingerprint', SERVED);
+  await show('logout', '--yes');
+  matchSnapshot(t, 'login', transcript.take());
 });
 
 const base = 'https://agent.example:8080';

@@ -1,5 +1,6 @@
 import t from 'tap';
 import { clientStep, guessPlacement } from '../../../cli/setup/placement.ts';
+import { matchSnapshot } from '../../snapshot.ts';
 
 const FAR = '10.2.0.0/24';
 const LAN = { device: 'eth1', address: '10.1.0.10', cidr: '10.1.0.0/24' };
@@ -48,4 +49,13 @@ t.test('the step leaves half of the screen to the verdict', async (t) => {
     const lines = clientStep(site('eth1', LAN, LAN6), placement, { destinations: [FAR, ...destinations] });
     t.ok(lines.length <= 12 && lines.every((line) => line.length <= 80), lines.join('\n'));
   }
+});
+
+t.test('the step of each placement', async (t) => {
+  const steps = (['gateway', 'beside', 'self'] as const).map((placement) =>
+    [`[${placement}]`, ...clientStep(site('eth0', PUBLIC, LAN), placement, { destinations: [FAR] }), ''].join(
+      '\n',
+    ),
+  );
+  matchSnapshot(t, 'setup/client-steps', steps.join('\n'));
 });

@@ -9,7 +9,9 @@ import { agreeOnHost } from '../../../cli/setup/interview.ts';
 import { type Line, summaryOf } from '../../../cli/setup/summary.ts';
 import type { World } from '../../../cli/setup/world.ts';
 import { SETUP } from '../../../cli/table/setup.ts';
+import { EXIT } from '../../../events/errors.ts';
 import { readSettings } from '../../../src/settings.ts';
+import { matchSnapshot } from '../../snapshot.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'arctic-setup-'));
 t.teardown(() => rmSync(directory, { recursive: true }));
@@ -114,6 +116,28 @@ t.test('flags that contradict each other are refused', async (t) => {
     [{ 'max-nodes': '0' }, /--max-nodes: it must be 1 or more/],
   ] as const)
     await t.rejects(unattended(flags), fault);
+});
+
+t.test('a missing or wrong flag is named', async (t) => {
+  const lines = [];
+  for (const flags of [
+    {},
+    { 'license-file': '/nowhere' },
+    { customer: 'a b' },
+    ...[
+      { name: '' },
+      { 'parent-interface': 'nope0' },
+      { 'tls-cert': '/nowhere', 'tls-key': 'x' },
+      { 'license-expires': '2001-01-01' },
+      { 'advertise-address': 'a b' },
+      { 'license-file': 'x' },
+    ].map((one) => ({ customer: 'acme', ...one })),
+  ]) {
+    const refusal = await planIn(worldOf(flags, undefined, undefined)).catch((error) => error);
+    t.equal(refusal.exit, EXIT.usage, JSON.stringify(flags));
+    lines.push(`${JSON.stringify(flags)}\n  ${refusal.message}\n`);
+  }
+  matchSnapshot(t, 'setup/wrong-flags', lines.join(''));
 });
 
 t.test('a token comes from a file or stdin, and a refusal shows none of the text', async (t) => {

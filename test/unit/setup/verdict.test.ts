@@ -2,6 +2,7 @@ import t from 'tap';
 import { concerning, isUndecided, type Outcome, verdictOf } from '../../../cli/setup/verdict.ts';
 import { remedyText, step } from '../../../events/remedy.ts';
 import type { Finding } from '../../../src/health/contract.ts';
+import { matchSnapshot } from '../../snapshot.ts';
 
 const finding = (area: Finding['area'], severity: Finding['severity'], subject?: string): Finding => ({
   code: 'any',
@@ -73,4 +74,15 @@ t.test('a failed test fails the verdict; a warning or a test that did not run do
     works: true,
     text: /Review the warning/,
   });
+});
+
+t.test('the last lines of setup', async (t) => {
+  const outcomes = [
+    { peers: 1, service: undefined },
+    {},
+    { service: { ...service, onFailure: 'reject', hasReverse: false, leftOut: ['fd02::/64'] } },
+    { service: { ...service, onFailure: 'reject' }, findings: [finding('peers', 'critical', 'london')] },
+    { obstacle: finding('services', 'critical', 'web') },
+  ];
+  matchSnapshot(t, 'setup/verdicts', outcomes.map((one) => `${said(one).text}\n`).join('\n'));
 });
