@@ -1,104 +1,127 @@
-/** Paris answers for sydney and london, which carry the traffic. */
+/** Paris answers for sydney and london, which carry the traffic. test/simulation/cluster/outage.test.ts has the screens. */
 import t from 'tap';
 import { readVersion } from '../../../src/version.ts';
+import { applied } from '../scenes/barrier.ts';
 import { eventually, obtainToken } from '../scenes/cluster.ts';
 import { createSite } from './three-hosts.ts';
 
+const byName = (rows) => Object.fromEntries(rows.map((row) => [row.name, row]));
+
 t.test('any host answers for the cluster', { timeout: 300_000 }, async (t) => {
-  const { lab, agents, arctic, call, filter, start } = await createSite(t);
+  const { lab, agents, members, arctic, call, filter, start } = await createSite(t);
   const paris = async (line: string) => {
-    const result = await arctic('paris', ...line.split(' '));
-    t.comment(`$ arctic ${line}\n${result.stdout}${result.stderr}exit ${result.code}`);
-    return result;
+    const { code, stdout, stderr } = await arctic('paris', ...line.split(' '), '--json');
+    if (stdout === '') throw new Error(`arctic ${line}: ${stderr}`);
+    return { code, json: JSON.parse(stdout) };
   };
-  const shows = (line: string, pattern: RegExp) =>
+  const trafficOf = (services) => services.map(({ verdict }) => verdict.traffic).join();
+  const untilTraffic = (wanted: string) =>
     eventually(
-      `${line} shows ${pattern}`,
-      async () => {
-        const result = await paris(line);
-        return pattern.test(result.stdout) && result;
-      },
+      `the traffic at sydney is ${wanted}`,
+      async () => trafficOf((await call('sydney', 'GET', '/v1/services')).services) === wanted,
       90_000,
     );
-  await shows('services list', /web .* applied\n.*payroll .* applied\n/);
-  await lab.exec('sydney', ['ip', 'rule', 'del', 'pref', '92']);
-  // A packet of the client may meet the gap. The traffic then differs for some seconds after the repair.
-  const repaired = /Host sydney\n(.*no difference\n)+ +Repaired since[\s\S]*ip rule 92[\s\S]*london: no diff/;
-  t.match(await shows('drift --all', repaired), {
-    code: 0,
-    stdout: /^Host paris: no difference\n/,
-  });
-  t.match(await paris('drift'), { code: 0, stdout: /^Host paris\n/ });
+  const ofRule = ({ item }) => item.startsWith('ip rule 92');
 
-  await agents.london.stop();
+  await applied(members);
+  await untilTraffic('carried,carried');
+  t.equal(trafficOf((await paris('services list')).json), 'carried,carried');
+  await lab.exec('sydney', ['sh', '-c', 'nft add table inet docker & ip rule del pref 92; wait']);
   await eventually(
-    'sydney notices',
-    async () => (await call('sydney', 'GET', '/v1/services')).services[0].unreachable ?? false,
+    'the repair',
+    async () => (await call('sydney', 'GET', '/v1/drift')).repaired.some(ofRule),
     60_000,
   );
+  await applied(members);
+  // A packet of the client may meet the gap. The traffic then differs for some seconds after the repair.
+  const all = await eventually(
+    'no host differs',
+    async () => {
+      if ((await call('sydney', 'GET', '/v1/drift')).drift) return false;
+      const { code, json } = await paris('drift --all');
+      return code === 0 && json;
+    },
+    90_000,
+  );
+  t.has(all, { drift: false, complete: true });
+  t.equal(byName(all.members).sydney.answer.repaired.find(ofRule).by, null, 'nft is not blamed for a rule');
+  t.has(await paris('drift'), { code: 0, json: { host: 'paris', repaired_count: 0 } });
+
+  await agents.london.stop();
+  await untilTraffic('direct,refused');
   const { client_id, client_secret } = await call('paris', 'POST', '/v1/credentials', {
     scopes: ['services.read'],
   });
   const narrow = await obtainToken(agents.paris, client_id, client_secret);
-  await shows(`services list --token ${narrow}`, /web .* bypassed\n.*payroll .* rejected\n/);
-  t.match(await paris('services get web'), {
+  await eventually('sydney knows the credential', () => obtainToken(agents.sydney, client_id, client_secret));
+  t.equal(trafficOf((await paris(`services list --token ${narrow}`)).json), 'direct,refused');
+  t.has(await paris('services get web'), {
     code: 0,
-    stdout: /Traffic: +bypassed and NOT encrypted since .*: exit down/,
+    json: { verdict: { traffic: 'direct', cause: 'exit_down' } },
   });
-  t.match(await paris('history payroll --since 2m'), {
-    code: 0,
-    stdout: /\nIncidents\n[\s\S]* and ongoing, .* (rejected: exit down|exit down .*\n(.*\n)*.* rejected\n)/,
-  });
-  t.match(await paris('status --all'), {
-    code: 4,
-    stdout:
-      /critical: london is down since [\s\S]*rejected: payroll[\s\S]*web: sydney -> london, 1 route, bypassed and NOT encrypted[\s\S]*on sydney: ip rule 92/,
-  });
-  const version = readVersion();
-  t.match(
-    (await paris('status --all')).stdout,
-    new RegExp(`^Versions:\\n +${version}: (\\w+, ){2}\\w+$`, 'm'),
+  t.has(
+    (await paris('history payroll --since 2m')).json.periods.find(
+      ({ traffic, until }) => traffic === 'refused' && until === null,
+    ),
+    { cause: 'exit_down' },
   );
-  t.match((await paris('peers list')).stdout, new RegExp(` london .* ${version}$`, 'm'));
-  t.match(
-    (await paris('peers get london')).stdout,
-    new RegExp(`^Version: +${version}\\nRevision: +\\d+$`, 'm'),
+  const status = await paris('status --all');
+  t.equal(status.code, 4);
+  t.has(
+    status.json.story.incidents.find(({ sites }) => sites.includes('london')),
+    { severity: 'critical', until: null },
   );
-  const recovery = `--recovery-token-file ${agents.paris.configDir}/recovery.token`;
-  t.match(await paris(`services list ${recovery}`), {
-    code: 0,
-    stdout: /web .* unknown\n/,
-    stderr: 'valid on one host only',
-  });
-  t.notMatch(agents.sydney.process.output(), 'recovery token was refused', 'the token stays on its host');
-  t.match(await paris('history web --since 1'), {
-    code: 0,
-    stdout: 'Unknown at sydney: a log position is specific to one host',
-  });
+  const { sydney } = byName(status.json.members);
+  t.equal(trafficOf(sydney.answer.services), 'direct,refused');
+  t.ok(sydney.answer.activity.repaired.some(ofRule));
+  t.same(
+    status.json.cluster.peers.map(({ agent_version }) => agent_version),
+    Array(3).fill(readVersion()),
+    'also of the host that is down',
+  );
+  const alone = await paris(`services list --recovery-token-file ${agents.paris.configDir}/recovery.token`);
+  t.same([alone.code, trafficOf(alone.json)], [0, 'unknown,unknown']);
+  t.notMatch(
+    agents.sydney.process.output(),
+    /level=warn .* path=\/v1\/services/,
+    'the token stays on its host',
+  );
+  const byPosition = await paris('history web --since 1');
+  t.match(
+    byPosition,
+    { code: 0, json: { entries: [{ name: 'sydney', error: /\w/ }] } },
+    "a position is one host's",
+  );
 
   agents.sydney.kill();
   await agents.sydney.stop();
   await start('sydney');
-  t.match(
-    (await paris('history web')).stdout,
-    /exit down[\s\S]*bypassed and NOT encrypted[\s\S]*agent crashed\n.*unknown, probably NOT encrypted\n/,
+  const { periods } = (await paris('history web')).json;
+  for (const [traffic, cause] of [
+    ['direct', 'exit_down'],
+    ['unknown', 'agent_crashed'],
+  ])
+    t.ok(
+      periods.some((one) => one.traffic === traffic && one.cause === cause),
+      cause,
+    );
+  t.ok(
+    (await paris('history sydney --peer sydney')).json.events.some(({ type }) => type === 'agent.crashed'),
   );
-  t.match((await paris('history sydney --peer sydney')).stdout, 'ended uncleanly; last known alive at');
 
   await filter('drop');
-  const silent = /sydney.*(no response within|not reachable)/;
   const [list, history, drift] = await Promise.all(
-    ['services list --json', 'history 10.91.3.2', 'drift --all --json'].map(paris),
+    ['services list', 'history 10.91.3.2', 'drift --all'].map(paris),
   );
-  t.match(list, { code: 0, stderr: silent });
-  t.match(JSON.parse(list?.stdout ?? ''), [
-    { status: { firewall: { state: 'applied' } }, entry: { name: 'sydney', state: null } },
-  ]);
-  t.match(history, { code: 0, stdout: silent });
-  t.equal(drift?.code, 4);
-  t.match(JSON.parse(drift?.stdout ?? ''), {
-    drift: false,
-    complete: false,
-    members: [{ error: null }, { answer: null }, { answer: null }],
+  t.match(list, {
+    code: 0,
+    json: [
+      { status: { firewall: { state: 'applied' } }, entry: { name: 'sydney', state: null, error: /\w/ } },
+    ],
+  });
+  t.match(history, { code: 0, json: { entries: [{ name: 'sydney', error: /\w/ }] } });
+  t.match(drift, {
+    code: 4,
+    json: { drift: false, complete: false, members: [{ error: null }, { answer: null }, { answer: null }] },
   });
 });

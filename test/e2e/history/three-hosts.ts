@@ -22,7 +22,7 @@ while True:
 export async function createSite(t: Test) {
   const program = arcticCommand();
   const env = { HEARTBEAT_SECONDS: '1' };
-  const { lab, member } = await createCluster({ agents: HOSTS, env });
+  const { lab, member, members } = await createCluster({ agents: HOSTS, env });
   t.teardown(() => lab.destroy());
   const memberOf = (host: Host) => member(HOSTS.indexOf(host));
   const agents = Object.fromEntries(HOSTS.map((host) => [host, memberOf(host).agent])) as Record<
@@ -51,6 +51,7 @@ export async function createSite(t: Test) {
   return {
     lab,
     agents,
+    members,
     call,
     async start(host: Host) {
       agents[host] = await lab.startAgent(host, { env, program });
