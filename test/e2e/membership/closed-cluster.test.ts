@@ -50,13 +50,21 @@ t.test('a closed cluster', { timeout: 300_000 }, async (t) => {
         { ...operatorEnvironment(host), ARCTIC_TOKEN: hub.token },
         host.directory,
       );
-      t.match(
-        await person.sees(/\[y\/N\]/),
-        /peer other .*left.*credential visitor .*admin.*service left-behind/s,
-      );
+      const screen = await person.sees(/\[y\/N\]/);
+      for (const name of [other.identity.peer_id, visitor.client_id, 'left-behind']) t.match(screen, name);
       person.type(`${word}\r`);
       return person.leaves();
     };
+    const { brings } = await post(hub, '/v1/peers/preview', { address: visited.agent.address });
+    for (const [kind, name] of [
+      ['peer', 'other'],
+      ['credential', 'visitor'],
+      ['service', 'left-behind'],
+    ])
+      t.ok(
+        brings.some((one) => one.kind === kind && one.name === name),
+        name,
+      );
     t.equal(await answer('n'), 1);
     await t.rejects(visit(), /401/);
     t.notMatch(await callerOf(visited)('GET', '/v1/peers'), hub.identity.peer_id);
@@ -68,14 +76,19 @@ t.test('a closed cluster', { timeout: 300_000 }, async (t) => {
     const author = await post(hub, '/v1/credentials', { name: 'ann', scopes: ['peers.write'] });
     const { id, token } = await post(await atHub(author), '/v1/invitations');
     await call('DELETE', `/v1/credentials/${author.client_id}`);
-    t.match((await operator(cluster, 3)('peers', 'add', token)).stderr, /was\s+revoked/);
-    t.match((await arctic('peers', 'invitations')).stdout, /revoked .* ann$/m);
+    t.not((await operator(cluster, 3)('peers', 'add', token)).code, 0);
+    t.notMatch(await call('GET', '/v1/peers'), clean.identity.peer_id);
+    const { invitations } = JSON.parse(await call('GET', '/v1/invitations'));
+    t.has(
+      invitations.find((one) => one.id === id),
+      { state: 'revoked', client_name: 'ann' },
+    );
     t.match(await revocations(), id);
   });
 
   await t.test('gives a script a note, and ends the invitations of a removed peer', async (t) => {
-    await post(clean, '/v1/credentials', { name: 'monitor' });
-    t.match(await arctic('peers', 'add', clean.agent.address), { code: 0, stderr: /credential monitor/ });
+    const monitor = await post(clean, '/v1/credentials', { name: 'monitor' });
+    t.match(await arctic('peers', 'add', clean.agent.address), { code: 0, stderr: monitor.client_id });
     const { id } = await post(await atHub(clean.identity), '/v1/invitations');
     await call('DELETE', `/v1/peers/${clean.identity.peer_id}`);
     t.match(await revocations(), id);

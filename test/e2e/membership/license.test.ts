@@ -3,6 +3,7 @@ import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { createMovableClock, type MovableClock } from '../../../ops/lab/movable-clock.ts';
+import { applied } from '../scenes/barrier.ts';
 import { createCluster, createIssuer, eventually, obtainToken, onceClocksAgree } from '../scenes/cluster.ts';
 
 const DAY = 86_400_000;
@@ -59,7 +60,8 @@ t.test('a license from its first day to its replacement', { timeout: 200_000 }, 
   const service = first.json<{ id: string }>().id;
   const routes = `/v1/services/${service}/routes`;
   t.equal((await call('POST', routes, { routes: [{ priority: 1, dest_cidr: '10.91.3.0/24' }] })).status, 201);
-  await eventually('the rule is in the kernel', redirected);
+  await applied(cluster.members);
+  t.ok(await redirected());
 
   await t.test('valid: the caps hold', async (t) => {
     await inState('valid');
@@ -129,12 +131,15 @@ t.test('a license from its first day to its replacement', { timeout: 200_000 }, 
     ] as const) {
       const answer = await call(method, path, body);
       t.equal(answer.status, 422, `${method} ${path}: ${answer.text}`);
-      t.match(answer.json(), { code: 'LICENSE_SUSPENDED', error: /arctic license install FILE/ });
+      t.match(answer.json(), { code: 'LICENSE_SUSPENDED' });
     }
     t.equal((await entry.agent.request('GET', '/livez')).status, 200);
     const ready = await entry.agent.request('GET', '/readyz');
     t.equal(ready.status, 503);
-    t.match(ready.text, /suspended/);
+    t.has(
+      ready.json().checks.find(({ name }) => name === 'license'),
+      { ok: false },
+    );
     t.equal((await entry.agent.request('GET', '/metrics')).status, 200);
     t.match(
       (await call('GET', '/v1/cluster/status')).text,
@@ -197,10 +202,7 @@ t.test('a license from its first day to its replacement', { timeout: 200_000 }, 
     await eventually('the first host tells of it', async () =>
       (await call('GET', '/v1/cluster/status')).text.includes('"license-untrusted"'),
     );
-    t.match(
-      (await call('GET', '/v1/cluster/status')).text,
-      new RegExp(`${license.license_id}.*installed by exit`),
-    );
+    t.match((await call('GET', '/v1/cluster/status')).text, license.license_id);
     t.same([await maxNodes(entry), await maxNodes(exit)], [3, 9]);
     await entry.agent.stop();
     await cluster.lab.startAgent('entry', { env: { HEARTBEAT_SECONDS: '1', ...clocks[0]?.env } });
@@ -217,6 +219,6 @@ t.test('a license from its first day to its replacement', { timeout: 200_000 }, 
     const agent = await cluster.lab.startAgent('exit', { wait: false, env: { ...clocks[1]?.env } });
     const { code } = await agent.process.ended;
     t.equal(code, 3, agent.process.output());
-    t.match(agent.process.output(), /Error: .*license/i);
+    t.match(agent.process.output(), /license/i);
   });
 });

@@ -3,6 +3,7 @@ import { cpSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
+import { replicated } from '../scenes/barrier.ts';
 import { createCluster, eventually, obtainToken } from '../scenes/cluster.ts';
 
 t.test(
@@ -37,7 +38,7 @@ t.test(
         .json<{ services: { name: string }[] }>()
         .services.map((service) => service.name)
         .sort();
-    await eventually('the service arrives', async () => (await names()).includes('before'));
+    await replicated([entry, { ...exit, agent, token }]);
 
     await agent.stop();
     // As behind NAT: a member that could dial this host would return the events by itself.
@@ -53,12 +54,13 @@ t.test(
       body: { scopes: ['peers.read'] },
     });
     t.equal(refused.status, 503, refused.text);
-    t.match(refused.text, /are missing.*arctic peers add/);
+    t.match((await agent.request('GET', '/v1/cluster/status', { token })).text, '"changes-refused"');
 
     const again = await agent.request('POST', '/v1/peers', { token, body: { address } });
     t.equal(again.status, 201, again.text);
     await eventually('changes are taken again', async () => (await write('after')).status === 201, 60_000);
-    await eventually('both hold both', async () => (await names()).join() === 'after,before');
+    await replicated([entry, { ...exit, agent, token }]);
+    t.same(await names(), ['after', 'before']);
     const forks = await entry.agent.request('GET', '/v1/events?type=origin.quarantined', {
       token: entry.token,
     });

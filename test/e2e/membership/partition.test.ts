@@ -3,8 +3,8 @@ import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
+import { applied } from '../scenes/barrier.ts';
 import { createCluster, eventually, type Member } from '../scenes/cluster.ts';
-import { operator } from '../scenes/operator.ts';
 
 interface Status {
   readonly projection_digest: string;
@@ -20,18 +20,19 @@ t.test('three agents heal after everything that goes wrong', { timeout: 400_000 
 
   const statusOf = async ({ agent, token }: Member): Promise<Status> =>
     (await agent.request('GET', '/v1/cluster/status', { token })).json<Status>();
-  const agree = (limit = 60_000) =>
-    eventually(
-      'the same digest everywhere, everybody active',
-      async () => {
-        const states = await Promise.all(all.map(statusOf));
-        return (
-          new Set(states.map((one) => one.projection_digest)).size === 1 &&
-          states.every(({ peers }) => peers.length === 3 && peers.every((peer) => peer.state === 'active'))
-        );
-      },
-      limit,
+  async function agree(): Promise<void> {
+    await applied(all);
+    const digests = (await Promise.all(all.map(statusOf))).map((one) => one.projection_digest);
+    t.equal(new Set(digests).size, 1, 'the same events give the same state');
+    await eventually(
+      'every peer is active everywhere',
+      async () =>
+        (await Promise.all(all.map(statusOf))).every(
+          ({ peers }) => peers.length === 3 && peers.every(({ state }) => state === 'active'),
+        ),
+      60_000,
     );
+  }
   const write = async (member: Member, target: Member): Promise<number> => {
     count += 1;
     const answer = await member.agent.request('POST', '/v1/services', {
@@ -75,54 +76,17 @@ t.test('three agents heal after everything that goes wrong', { timeout: 400_000 
       );
     }
 
-    // Both hosts say of the write that lost which one won and why: north, where it was first, and west, where it came too late.
+    // Both hosts say of the write that lost which one won: north, where it was first, and west, where it came too late.
     const renames = (
       await north.agent.request('GET', `/v1/events?type=service.updated&entity=${id}`, { token: north.token })
     ).json<{ events: { id: string; origin: string }[] }>().events;
     const lost = renames.find(({ origin }) => origin === north.identity.peer_id)?.id ?? '';
     const won = renames.find(({ origin }) => origin === west.identity.peer_id)?.id ?? '';
-    for (const index of [0, 2]) {
-      const arctic = operator(cluster, index);
-      const [loser, winner] = await Promise.all([
-        arctic('events', 'get', lost),
-        arctic('events', 'get', won),
-      ]);
-      t.match(
-        loser.stdout,
-        new RegExp(`name lost to ${won} \\(written later\\): .*name=of-west`),
-        loser.stderr,
-      );
-      t.match(winner.stdout, /name in force/, winner.stderr);
-    }
-    const onWest = operator(cluster, 2);
-    const lines = await Promise.all([
-      onWest('events', 'list', '--entity', id),
-      onWest('events', 'tail', '--after', '0', '--type', 'service.updated'),
-    ]);
-    for (const { stdout, stderr } of lines) {
-      t.match(
-        stdout,
-        /name=of-north \(name lost to event \d+, service of-west updated: name=of-west: written later\)/,
-        stderr,
-      );
-      t.notMatch(stdout, /name=of-west \(.*lost/, 'and nothing of the one that won');
-    }
-    const onNorth = operator(cluster, 0);
-    for (const args of [
-      ['list', '--entity', id],
-      ['tail', '--after', '0', '--type', 'service.updated'],
-    ]) {
-      const { stdout, stderr } = await onNorth('events', ...args);
-      t.match(
-        stdout,
-        /name=of-north \(name changed again by event \d+, service of-west updated: name=of-west\)/,
-        `where the loser was first, its line names the winner: ${stderr}`,
-      );
-      t.match(
-        stdout,
-        /name=of-west \(overrides name of event \d+, service of-west updated: name=of-north\)/,
-        'and the line of the winner, which a follower sees arrive, names the loser',
-      );
+    for (const { agent, token } of [north, west]) {
+      const outcomeOf = async (event: string) =>
+        (await agent.request('GET', `/v1/events/${event}`, { token })).json().outcome;
+      t.has(await outcomeOf(lost), [{ field: 'name', stands: false, winner: won }]);
+      t.has(await outcomeOf(won), [{ field: 'name', stands: true }]);
     }
   });
 

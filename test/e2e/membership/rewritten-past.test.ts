@@ -14,6 +14,7 @@ import { publicKeyObject } from '../../../events/proof/ed25519.ts';
 import { parseNote, verifyAuthor } from '../../../events/proof/signed-note.ts';
 import { verifyLog } from '../../../events/proof/verify.ts';
 import { readPeerKey } from '../../../src/identity/peer-key.ts';
+import { replicated } from '../scenes/barrier.ts';
 import { createCluster, eventually } from '../scenes/cluster.ts';
 
 const ENV = { HEARTBEAT_SECONDS: '1' };
@@ -62,9 +63,7 @@ t.test('a rewritten past of the same length is caught by the other host', { time
     body: { name: 'original', target_peer_id: entry.identity.peer_id },
   });
   t.equal(made.status, 201, made.text);
-  await eventually('the service arrives', async () =>
-    (await entry.agent.request('GET', '/v1/services', { token: entry.token })).text.includes('original'),
-  );
+  await replicated(cluster.members);
 
   const { dataDir } = exit.agent;
   await exit.agent.stop();
@@ -97,7 +96,10 @@ t.test('a rewritten past of the same length is caught by the other host', { time
     body: { name: 'after', target_peer_id: entry.identity.peer_id },
   });
   t.equal(next.status, 503, next.text);
-  t.match(next.text, /signed two histories/);
+  t.match(
+    (await again.request('GET', '/v1/cluster/status', { token: exit.token })).text,
+    '"own-history-forked"',
+  );
   const services = await entry.agent.request('GET', '/v1/services', { token: entry.token });
   t.notMatch(services.text, /rewritten|after/, 'nothing of it reaches the other host');
   await eventually('its health says so', async () => {

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import t from 'tap';
 import { request } from 'undici';
+import { replicated } from '../scenes/barrier.ts';
 import { createCluster, eventually, type Member } from '../scenes/cluster.ts';
 
 const ATTACKER = fileURLToPath(new URL('./attacker.mjs', import.meta.url));
@@ -67,8 +68,10 @@ t.test('hostile traffic has no effect', { timeout: 240_000 }, async (t) => {
   t.equal(joined.status, 201, joined.text);
   const write = async (name: string) =>
     (await call(exit, 'POST', '/v1/services', { name, target_peer_id: entry.identity.peer_id })).status;
-  const arrived = (name: string) =>
-    eventually(`${name} arrives`, async () => (await call(entry, 'GET', '/v1/services')).text.includes(name));
+  async function arrived(name: string): Promise<void> {
+    await replicated(cluster.members);
+    t.match((await call(entry, 'GET', '/v1/services')).text, name);
+  }
   for (const name of ['one', 'two', 'three']) t.equal(await write(name), 201);
   await arrived('three');
   await eventually('the path was listened to', async () => existsSync(recording));
@@ -109,10 +112,7 @@ t.test('hostile traffic has no effect', { timeout: 240_000 }, async (t) => {
       .filter((type) => !ofWays.test(type) && !/^(reconcile\.applied|condition\..+)$/.test(type));
     return { types, projection_digest, peers: peers.map(({ state, reason }) => ({ state, reason })) };
   };
-  await eventually(
-    'the exit has every change',
-    async () => (await stateOf(entry)).projection_digest === (await stateOf(exit)).projection_digest,
-  );
+  await replicated(cluster.members);
   for (const member of [entry, exit]) await call(member, 'POST', '/v1/cluster/sync');
   const before = [await stateOf(entry), await stateOf(exit)];
   const memory = memoryOf(entry.agent.process.pid);
@@ -125,9 +125,7 @@ s.sendall(b'POST /v1/peer/gossip HTTP/1.1\\r\\nhost: x\\r\\ncontent-type: a/b\\r
 for _ in range(1000): s.sendall(b'1\\r\\na\\r\\n' * 20000)`;
     const { stderr } = await lab.exec('client', ['python3', '-c', flood], { check: false });
     t.match(stderr, /ConnectionResetError|BrokenPipeError/);
-    await t.resolves(
-      entry.agent.process.prints(/too much traffic without a credential.* network=10\.91\.1\.77/),
-    );
+    await t.resolves(entry.agent.process.prints(/level=warn .* network=10\.91\.1\.77/));
   });
 
   await t.test('replayed, forged, truncated', async (t) => {
@@ -197,7 +195,7 @@ for _ in range(1000): s.sendall(b'1\\r\\na\\r\\n' * 20000)`;
     t.equal(await write('under-fire'), 201);
     await arrived('under-fire');
     for (const { agent } of cluster.members) t.equal((await agent.request('GET', '/livez')).status, 200);
-    await t.resolves(entry.agent.process.prints(/level=warn .*too many connections from one network/));
+    await t.resolves(entry.agent.process.prints(/level=warn .* network=10\.91\.1\.2\b.* connections=\d+/));
     if (!LONG) drip.kill();
     await drip.ended;
     if (LONG) t.equal(last()?.open, 0, 'whoever drips is cut off');

@@ -1,9 +1,14 @@
-/** Root on a branch tries to take over a closed cluster with ordinary commands and the API. */
+/**
+ * Root on a branch tries to take over a closed cluster with ordinary commands and the API.
+ * test/simulation/cluster/members.test.ts has the sentences of the refusals.
+ */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { SERVER_NETWORK } from '../../../ops/lab/lab.ts';
 import { OPERATIONS } from '../../../src/api/schemas/operations.ts';
+import { jsonOf } from '../scenes/answers.ts';
+import { replicated } from '../scenes/barrier.ts';
 import { callerOf, createCluster, eventually, type Member, obtainToken } from '../scenes/cluster.ts';
 import { operator } from '../scenes/operator.ts';
 import { serveSourceEcho } from '../scenes/source-echo.ts';
@@ -17,7 +22,7 @@ t.test('a limited member', { timeout: 300_000 }, async (t) => {
     join: false,
     env: { HEARTBEAT_SECONDS: '1' },
   });
-  const { lab, member } = cluster;
+  const { lab, member, members } = cluster;
   t.teardown(() => lab.destroy());
   const [branch, hq, shop] = [member(0), member(1), member(2)];
   const [branchId, hqId, shopId] = [branch, hq, shop].map(({ identity }) => identity.peer_id) as [
@@ -31,16 +36,8 @@ t.test('a limited member', { timeout: 300_000 }, async (t) => {
   const isCarried = await serveSourceEcho(lab);
 
   await ask(hq, 'PUT', '/v1/cluster/admission', { invitation_required: true });
-  const invited = await atHq(
-    'peers',
-    'invite',
-    '--role',
-    'limited',
-    '--reach',
-    SERVER_NETWORK.ipv4,
-    '--json',
-  );
-  t.match(await atBranch('peers', 'add', JSON.parse(invited.stdout).token), { code: 0 });
+  const invited = await jsonOf(atHq, 'peers', 'invite', '--role', 'limited', '--reach', SERVER_NETWORK.ipv4);
+  t.match(await atBranch('peers', 'add', invited.token), { code: 0 });
   const file = join(hq.agent.host.directory, 'cluster.yaml');
   const peers = [
     { name: 'entry', address: branch.agent.address },
@@ -51,9 +48,12 @@ t.test('a limited member', { timeout: 300_000 }, async (t) => {
   const services = [{ name: 'till', source_peer: 'shop', target_peer: 'exit', routes }];
   writeFileSync(file, JSON.stringify({ version: 'v1', peers, services }));
   t.match(await atHq('compose', 'apply', file, '--yes', '--url', hq.agent.url), { code: 0 });
-  t.match(
-    (await atHq('compose', 'export')).stdout,
-    /name: entry.*role: limited.*10\.91\.3\.0.*name: shop.*role: limited/s,
+  t.has(
+    (await jsonOf(atHq, 'compose', 'export')).peers.filter(({ role }) => role === 'limited'),
+    [
+      { name: 'entry', reach: [SERVER_NETWORK.ipv4] },
+      { name: 'shop', reach: ['10.7.0.0/16'] },
+    ],
   );
   const till = (await ask(hq, 'GET', '/v1/services')).services[0].id;
 
@@ -63,12 +63,16 @@ t.test('a limited member', { timeout: 300_000 }, async (t) => {
     const route = ['--service', 'own', '--priority', '100', '--dest-cidr', SERVER_NETWORK.ipv4];
     t.match(await atBranch('routes', 'add', ...route), { code: 0 });
     t.ok(await isCarried('tcp'));
-    t.match(await atBranch('history', 'own'), { code: 0, stdout: /created.*by entry-admin on exit/s });
+    t.has(
+      (await ask(branch, 'GET', '/v1/history?of=own')).events[0],
+      { type: 'service.created', actor_name: 'entry-admin', origin_name: 'exit' },
+      'the head office wrote it in the name of the branch',
+    );
     t.match(await atBranch('drift'), { code: 0 });
-    const { stderr } = await atBranch('which', '10.91.3.2', '--at', 'now');
-    t.match(stderr, /on a full member with --peer entry\.\n$/, 'which says where the exit can be asked');
-    const there = await atHq('which', '10.91.3.2', '--at', 'now', '--peer', 'entry');
-    t.match(there, { code: 0, stderr: /^Note: --at now is [^\n]*\n$/ }, 'and there nothing is missing');
+    t.has(await jsonOf(atHq, 'which', '10.91.3.2', '--at', 'now', '--peer', 'entry'), {
+      host: 'entry',
+      past: { route: { service: 'own' } },
+    });
   });
   await t.test('follows only its own traffic through the hub', async (t) => {
     const onward = await ask(hq, 'POST', '/v1/services', { name: 'onward', target_peer_id: shopId });
@@ -78,24 +82,17 @@ t.test('a limited member', { timeout: 300_000 }, async (t) => {
       [back, '10.7.1.0/24'],
     ])
       await ask(hq, 'POST', `/v1/services/${id}/routes`, { routes: [{ priority: 100, dest_cidr }] });
-    const which = async () =>
-      (await atBranch('which', '10.91.3.200', '--at', 'now')).stdout.replaceAll(/\s+/g, ' ');
-    await eventually('the hub answers', async () =>
-      /Then: carried and encrypted, through the hub exit \(service onward\)/.test(await which()),
-    );
-    const servicesFor = async ({ agent, token }: Member) => {
-      const answer = await agent.request('GET', '/v1/hubs?since=now', {
-        token,
-        headers: { 'x-arctic-peer': hqId },
-      });
-      return answer.json<{ transits: { service: string }[] }>().transits.map(({ service }) => service);
+    await replicated(members);
+    const transitsFor = async ({ agent, token }: Member) => {
+      const headers = { 'x-arctic-peer': hqId };
+      return (await agent.request('GET', '/v1/hubs?since=now', { token, headers })).json().transits;
     };
+    await eventually('the hub answers', async () => (await transitsFor(branch)).length > 0, 60_000);
+    t.has(await transitsFor(branch), [{ hub: 'exit', onward_service: 'onward' }]);
+    const servicesFor = async (by: Member) => (await transitsFor(by)).map(({ service }) => service);
     t.same([await servicesFor(branch), await servicesFor(hq)], [['own'], ['till', 'own']]);
     for (const { id } of [onward, back]) await ask(hq, 'DELETE', `/v1/services/${id}`);
-    await eventually(
-      'the branch knows',
-      async () => (await ask(branch, 'GET', '/v1/services')).services.length === 2,
-    );
+    await replicated(members);
   });
   const own = (await ask(branch, 'GET', '/v1/services')).services.at(-1).id;
   const stateOfHq = async () => {
@@ -109,28 +106,16 @@ t.test('a limited member', { timeout: 300_000 }, async (t) => {
   const before = await stateOfHq();
 
   await t.test('gains nothing by commands with its recovery token', async (t) => {
-    const attempts: readonly (readonly [string[], RegExp])[] = [
-      [
-        ['routes', 'add', '--service', 'own', '--priority', '1', '--dest-cidr', '10.99.0.0/16'],
-        /peers update \S+ --reach/,
-      ],
-      [
-        ['services', 'create', '--name', 'grab', '--source-peer', 'shop', '--target-peer', 'entry'],
-        /whose entry is entry/,
-      ],
-      [
-        ['routes', 'add', '--service', 'till', '--priority', '1', '--dest-cidr', '0.0.0.0/0'],
-        /which excludes till\./,
-      ],
-      [['services', 'update', 'till', '--target-peer', 'entry'], /which excludes till\./],
-      [['credentials', 'revoke', hq.identity.client_id, '--yes'], /arctic credentials revoke cli_/],
-      [['peers', 'delete', 'exit', '--yes'], /arctic peers delete peer_/],
-    ];
-    for (const [argv, remedy] of attempts) {
-      const { code, stderr } = await atBranch(...argv, '--recovery-token-file', recoveryFile);
-      t.not(code, 0, argv.join(' '));
-      t.match(stderr.replace(/\s+/g, ' '), /entry is a limited member.* on a full member \(exit\)/);
-      t.match(stderr.replace(/\s+/g, ' '), remedy);
+    for (const line of [
+      'routes add --service own --priority 1 --dest-cidr 10.99.0.0/16',
+      'services create --name grab --source-peer shop --target-peer entry',
+      'routes add --service till --priority 1 --dest-cidr 0.0.0.0/0',
+      'services update till --target-peer entry',
+      `credentials revoke ${hq.identity.client_id} --yes`,
+      'peers delete exit --yes',
+    ]) {
+      const answer = await atBranch(...line.split(' '), '--recovery-token-file', recoveryFile, '--trace');
+      t.match(answer, { code: 5, stderr: '"code": "FORBIDDEN"' }, line);
     }
   });
 
@@ -179,6 +164,8 @@ t.test('a limited member', { timeout: 300_000 }, async (t) => {
       initCluster: [['/v1/cluster/init', { force: true }]],
       bootstrap: [['/v1/bootstrap', { license }]],
     };
+    // These two are refused for a full member, too.
+    const otherCodes = { bootstrap: 'ALREADY_BOOTSTRAPPED', setAdmission: 'INVALID_REQUEST' };
     const ofItself = ['leaveCluster', 'createCredential', 'resumeChanges', 'rewindHistory', 'writeAsPeer'];
     for (const [name, operation] of Object.entries(OPERATIONS)) {
       const [method = ''] = name.split(' ');
@@ -190,18 +177,15 @@ t.test('a limited member', { timeout: 300_000 }, async (t) => {
         for (const way of ways) {
           const { status, text } = await branch.agent.request(method, path, { ...way, body });
           t.match(
-            `${status} ${text}`,
-            /^(400|403|409) .*(limited member|ALREADY_BOOTSTRAPPED)/,
-            `${method} ${path}`,
+            JSON.parse(text).code,
+            new RegExp(`^(FORBIDDEN|${otherCodes[operation.id] ?? 'FORBIDDEN'})$`),
+            `${method} ${path}: ${status} ${text}`,
           );
         }
       }
     }
     await ask(hq, 'POST', '/v1/cluster/lock', {});
-    await eventually(
-      'the branch knows the lock',
-      async () => (await ask(branch, 'GET', '/v1/cluster/lock')).lock !== null,
-    );
+    await replicated(members);
     t.match(await branch.agent.request('DELETE', '/v1/cluster/lock?force=true', { headers: recovery }), {
       status: 403,
     });
@@ -220,15 +204,14 @@ t.test('a limited member', { timeout: 300_000 }, async (t) => {
   await t.test('has credentials for its own site only, and gets no other', async (t) => {
     const made = await ask(branch, 'POST', '/v1/credentials', { scopes: ['admin'] });
     const token = await obtainToken(branch.agent, made.client_id, made.client_secret);
-    await eventually('the others list it', async () =>
-      (await callerOf(hq)('GET', '/v1/credentials')).includes(made.client_id),
-    );
-    await t.rejects(obtainToken(hq.agent, made.client_id, made.client_secret), /works only on that member/);
+    await replicated(members);
+    t.match(await callerOf(hq)('GET', '/v1/credentials'), made.client_id);
+    await t.rejects(obtainToken(hq.agent, made.client_id, made.client_secret), /^no token: 401/);
     for (const other of [hq, shop])
       t.match(await other.agent.request('GET', '/v1/peers', { token }), { status: 401 });
     await t.rejects(
       obtainToken(branch.agent, hq.identity.client_id, hq.identity.client_secret),
-      /only its own/,
+      /^no token: 401/,
     );
     t.match(await branch.agent.request('GET', '/v1/peers', { token: hq.token }), { status: 401 });
 
@@ -242,7 +225,10 @@ t.test('a limited member', { timeout: 300_000 }, async (t) => {
     });
 
     t.match(await atHq('credentials', 'create', '--update-config', '--url', hq.agent.url), { code: 0 });
-    t.match((await atHq('peers', 'list')).stdout, /ROLE.*entry .* limited/s);
+    t.has(
+      (await jsonOf(atHq, 'peers', 'list')).find(({ id }) => id === branchId),
+      { role: 'limited' },
+    );
     const config = readFileSync(join(hq.agent.host.directory, 'home/.config/arctic/config.yaml'), 'utf8');
     t.match(config, hqId);
     for (const id of [branchId, shopId])
@@ -253,10 +239,12 @@ t.test('a limited member', { timeout: 300_000 }, async (t) => {
     for (const [scope, status] of Object.entries({ 'services.read': 403, 'history.read': 200 })) {
       const made = await ask(hq, 'POST', '/v1/credentials', { scopes: [scope] });
       const token = await obtainToken(hq.agent, made.client_id, made.client_secret);
-      const atBranch = () =>
-        hq.agent.request('GET', '/v1/usage?by=client', { token, headers: { 'x-arctic-peer': branchId } });
-      await eventually('the branch knows the credential', async () => (await atBranch()).status !== 401);
-      t.match(await atBranch(), { status, text: status === 200 ? branchId : 'needs the scope history.read' });
+      await replicated(members);
+      const headers = { 'x-arctic-peer': branchId };
+      t.match(await hq.agent.request('GET', '/v1/usage?by=client', { token, headers }), {
+        status,
+        text: status === 200 ? branchId : 'history.read',
+      });
     }
     const upward = { token: branch.token, headers: { 'x-arctic-peer': hqId } };
     t.match(await branch.agent.request('GET', '/v1/usage?by=client', upward), { status: 403 });
@@ -271,7 +259,7 @@ t.test('a limited member', { timeout: 300_000 }, async (t) => {
       ['drift'],
       ['replay', '--diff-with', '1'],
     ])
-      t.notMatch((await atHq(...argv, '--token', token)).stderr, /scope/, argv.join(' '));
+      t.notMatch((await atHq(...argv, '--token', token, '--trace')).stderr, /^< 40[13]$/m, argv.join(' '));
     const { signature } = await ask(hq, 'GET', '/v1/license');
     for (const path of ['/v1/replay', '/v1/replay?diff_with=0'])
       t.notOk((await callerOf({ ...hq, token })('GET', path)).includes(signature), path);
@@ -279,11 +267,8 @@ t.test('a limited member', { timeout: 300_000 }, async (t) => {
   });
 
   await t.test('a change that crosses a limit is refused everywhere, and shown', async (t) => {
-    t.match(await atHq('peers', 'update', 'shop', '--role', 'full'), { code: 0, stdout: /Role:? +full/ });
-    await eventually(
-      'the shop is full',
-      async () => (await ask(shop, 'GET', `/v1/peers/${shopId}`)).role === 'full',
-    );
+    t.has(await jsonOf(atHq, 'peers', 'update', 'shop', '--role', 'full'), { role: 'full' });
+    await replicated(members);
     await lab.setInterface('shop', 'wan0', 'down');
     await ask(shop, 'PUT', `/v1/services/${till}`, { name: 'taken' });
     await ask(hq, 'PUT', `/v1/peers/${shopId}`, { role: 'limited' });
@@ -301,9 +286,13 @@ t.test('a limited member', { timeout: 300_000 }, async (t) => {
       'the shop agrees',
       async () => (await ask(shop, 'GET', `/v1/services/${till}`)).name === 'till',
     );
-    const refusal = /service\.updated of till.*refused: its host is a limited member/s;
-    t.match((await atHq('history', 'till')).stdout.replace(/\s+/g, ' '), refusal);
-    t.match(await callerOf(hq)('GET', '/v1/timeline/events'), refusal);
+    const refused = (await ask(hq, 'GET', `/v1/events?origin=${shopId}&type=service.updated`)).events.at(-1);
+    t.equal(refused.evidence, 'refused');
+    for (const path of ['/v1/history?of=till', '/v1/timeline/events'])
+      t.ok(
+        (await ask(hq, 'GET', path)).events.some(({ position }) => position === refused.position),
+        path,
+      );
     t.match(
       await callerOf(hq)('GET', '/v1/audit?format=report'),
       /taken.*refused: its host is a limited member/,
@@ -318,10 +307,13 @@ t.test('a limited member', { timeout: 300_000 }, async (t) => {
   });
 
   await t.test("the manual's recipe for a stolen host", async (t) => {
-    t.match(await atHq('peers', 'delete', 'shop', '--yes'), { code: 0, stdout: shop.identity.client_id });
-    t.match(
-      (await atHq('events', 'list', '--origin', shopId)).stdout.replace(/\s+/g, ' '),
-      /refused: its host/,
+    t.has(await jsonOf(atHq, 'peers', 'delete', 'shop', '--yes'), {
+      revoked_credentials: [shop.identity.client_id],
+    });
+    t.ok(
+      (await jsonOf(atHq, 'events', 'list', '--origin', shopId)).some(
+        ({ evidence }) => evidence === 'refused',
+      ),
     );
     t.match(await atHq('history', 'till'), { code: 0 });
     t.match(await atHq('services', 'delete', 'till', '--yes'), { code: 0 });

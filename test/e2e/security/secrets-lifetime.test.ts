@@ -4,6 +4,7 @@
  */
 import t from 'tap';
 import { createMovableClock, type MovableClock } from '../../../ops/lab/movable-clock.ts';
+import { replicated } from '../scenes/barrier.ts';
 import { createCluster, eventually, type Member, obtainToken, onceClocksAgree } from '../scenes/cluster.ts';
 
 const HOUR = 3_600_000;
@@ -32,6 +33,7 @@ t.test('tokens, secrets and session keys have their time', { timeout: 200_000 },
   let secret = firstSecret;
   const call = (of: Member, method: string, path: string, token: string, body?: unknown) =>
     onceClocksAgree(() => of.agent.request(method, path, { token, ...(body === undefined ? {} : { body }) }));
+  const everywhere = () => replicated(cluster.members.map((member) => ({ ...member, token: admin })));
   const headOf = async (of: Member) =>
     (await call(of, 'GET', '/v1/cluster/status', admin)).json<{ log_head: number }>().log_head;
 
@@ -40,10 +42,8 @@ t.test('tokens, secrets and session keys have their time', { timeout: 200_000 },
     t.equal(created.status, 201, created.text);
     const { client_id, client_secret } = created.json<{ client_id: string; client_secret: string }>();
     const tokens: string[] = [];
-    for (const { agent } of cluster.members)
-      tokens.push(
-        await eventually('a token of each member', () => obtainToken(agent, client_id, client_secret)),
-      );
+    await everywhere();
+    for (const { agent } of cluster.members) tokens.push(await obtainToken(agent, client_id, client_secret));
     for (const member of cluster.members)
       for (const token of tokens) {
         t.equal((await call(member, 'GET', '/v1/services', token)).status, 200);
@@ -51,11 +51,8 @@ t.test('tokens, secrets and session keys have their time', { timeout: 200_000 },
       }
     t.equal((await call(entry, 'DELETE', `/v1/credentials/${client_id}`, admin)).status, 204);
     for (const token of tokens) t.equal((await call(entry, 'GET', '/v1/services', token)).status, 401);
-    await eventually('the other member has the tombstone', async () =>
-      (await Promise.all(tokens.map((token) => call(exit, 'GET', '/v1/services', token)))).every(
-        ({ status }) => status === 401,
-      ),
-    );
+    await everywhere();
+    for (const token of tokens) t.equal((await call(exit, 'GET', '/v1/services', token)).status, 401);
     for (const { agent } of cluster.members)
       await t.rejects(obtainToken(agent, client_id, client_secret), /401/, 'no new token either');
     t.notMatch((await call(exit, 'GET', '/v1/credentials', admin)).text, client_id);
@@ -121,18 +118,30 @@ t.test('tokens, secrets and session keys have their time', { timeout: 200_000 },
       for (let i = 0; i < 5; i += 1) await write(exit, entry);
     }
     await eventually('new keys', async () => handshakes() >= before + 6);
-    await eventually('every change on both', async () => {
-      for (const member of cluster.members) {
-        const { services } = (await call(member, 'GET', '/v1/services?limit=500', admin)).json<{
-          services: { name: string }[];
-        }>();
-        const held = new Set(services.map(({ name }) => name));
-        if (names.some((name) => !held.has(name))) return false;
-      }
-      return true;
-    });
+    await everywhere();
+    for (const member of cluster.members) {
+      const { services } = (await call(member, 'GET', '/v1/services?limit=500', admin)).json();
+      t.same(services.map(({ name }) => name).sort(), names.toSorted(), 'every change is on both');
+    }
     t.same([await noticed(entry), await noticed(exit)], unreachable, 'nobody was given up');
     for (const { agent } of cluster.members)
       t.notMatch(agent.process.output(), /events of a peer were refused|does not verify/);
+  });
+
+  await t.test('root on a removed host has no way back through the API', async (t) => {
+    const { client_id, client_secret, peer_id } = exit.identity;
+    const remembered = await obtainToken(entry.agent, client_id, client_secret);
+    t.equal((await call(entry, 'GET', '/v1/events', remembered)).status, 200);
+    t.match((await call(entry, 'DELETE', `/v1/peers/${peer_id}`, admin)).json(), {
+      deleted: peer_id,
+      revoked_credentials: [client_id],
+      kept_credential: null,
+    });
+    await t.rejects(obtainToken(entry.agent, client_id, client_secret), /401/);
+    t.equal(
+      (await call(entry, 'POST', '/v1/peers', remembered, { address: exit.agent.address })).status,
+      401,
+    );
+    t.match((await call(entry, 'GET', `/v1/peers/${peer_id}`, admin)).json(), { state: 'removed' });
   });
 });

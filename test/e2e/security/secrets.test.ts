@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { parse } from 'yaml';
 import { createLab } from '../../../ops/lab/lab.ts';
-import { createIssuer, eventually } from '../scenes/cluster.ts';
+import { createIssuer } from '../scenes/cluster.ts';
 
 /** All forms in which a secret could come to light. */
 function forms(secret: string): readonly Buffer[] {
@@ -90,9 +90,6 @@ t.test('no secret of a run is in anything an operator hands on', { timeout: 240_
   if (entry === undefined || exit === undefined) throw new Error('two agents were started');
 
   await run('entry', ['peers', 'add', exit.address]);
-  await eventually('the join', async () =>
-    (await lab.cli('entry', ['peers', 'list', '--json'])).stdout.includes('"active"'),
-  );
   const created = await run('entry', ['credentials', 'create', '--json'], { givesSecret: true });
   secrets.set('created client secret', /"(sec_[^"]+)"/.exec(created)?.[1] ?? '');
   await run('entry', ['credentials', 'rotate', '--update-config', '--json'], {
