@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
-import type { Placement } from '../../../cli/setup/placement.ts';
+import { PLACEMENTS, type Placement } from '../../../cli/setup/placement.ts';
 import { createLab } from '../../../ops/lab/lab.ts';
 import { namespacePath } from '../../../ops/lab/namespaces.ts';
 import { dial, outcome, serve } from '../../kernel/tcp-ends.ts';
@@ -43,14 +43,18 @@ async function throughWizard(t: Test, placement: Placement, ...flags: string[]) 
       const script = step.split('\n').filter((line) => line.startsWith('  '));
       return (await lab.exec('client', ['sh', '-ec', script.join('\n')])).stdout;
     },
-    /** Stops the exit, and gives the service's line of `status` once it tells of the outage. */
-    async loseExit() {
+    /** Stops the exit, and waits until the entry reports this fate for new connections. */
+    async loseExit(fate: string) {
       process.kill(Number(readFileSync(join(exit.directory, 'data', 'agent.pid'), 'utf8')), 'SIGTERM');
-      const status = async () =>
-        (await lab.cli('entry', ['status'], { env: entry.env, check: false })).stdout;
-      return eventually(
-        'status tells',
-        async () => /^ {2}entry-exit: (?!.*older direct).* since .*/m.exec(await status())?.[0],
+      await eventually(
+        `the traffic is ${fate}`,
+        async () => {
+          const { stdout } = await lab.cli('entry', ['services', 'get', 'entry-exit', '--json'], {
+            env: entry.env,
+          });
+          const { traffic, cause } = JSON.parse(stdout).verdict;
+          return traffic === fate && cause === 'exit_down';
+        },
         60_000,
       );
     },
@@ -61,36 +65,36 @@ async function throughWizard(t: Test, placement: Placement, ...flags: string[]) 
 
 t.test('beside the router', { timeout: 400_000 }, async (t) => {
   const { at, person, offered, seenAs, runStep, loseExit, settlesOn } = await throughWizard(t, 'beside');
-  t.match(offered, 'next to their router');
+  t.match(offered, PLACEMENTS.beside);
   t.equal(await seenAs('client'), at.client, 'before the step, the client goes directly');
   t.equal(await seenAs('entry'), at.exit);
   await person.sees(/Waiting for the first client/);
   await runStep();
   t.equal(await seenAs('client'), at.exit);
   t.equal(await person.leaves(), 0);
-  t.match(person.screen(), `has carried its first client, ${at.client}.`);
-  t.match(await loseExit(), 'bypassed and NOT encrypted');
+  t.match(person.screen().trimEnd().split('\n').at(-1), at.client, 'the last line names the first client');
+  await loseExit('direct');
   await settlesOn('client', at.client);
 });
 
 t.test('as the gateway', { timeout: 400_000 }, async (t) => {
   const way = await throughWizard(t, 'gateway', '--on-failure', 'reject');
-  t.match(way.offered, 'gateway');
-  t.match(await way.runStep(), /prints "([^"]+)"/.exec(way.step)?.[1]);
+  t.match(way.offered, PLACEMENTS.gateway);
+  t.match(await way.runStep(), /via [\d.]+/.exec(way.step)?.[0]);
   await way.person.sees(/Waiting for the first client/);
   way.person.press('enter');
   t.equal(await way.person.leaves(), 0);
-  t.match(way.person.screen(), 'No client has used the service yet');
+  t.notMatch(way.person.screen(), way.at.client, 'it names no first client');
   t.equal(await way.seenAs('client'), way.at.exit);
-  t.match(await way.loseExit(), 'rejected since');
+  await way.loseExit('refused');
   await way.settlesOn('client', 'ECONNREFUSED');
 });
 
 t.test('for itself', { timeout: 400_000 }, async (t) => {
   const { at, person, step, seenAs, loseExit, settlesOn } = await throughWizard(t, 'self');
   t.equal(await person.leaves(), 0, 'it waits for no client');
-  t.match(step, 'own programs is carried');
+  t.notMatch(step, /^ {2}/m, 'the clients need no command');
   t.same([await seenAs('entry'), await seenAs('client')], [at.exit, at.client]);
-  t.match(await loseExit(), 'bypassed and NOT encrypted');
+  await loseExit('direct');
   await settlesOn('entry', NEAR.entry);
 });
