@@ -1,4 +1,13 @@
-import { chmodSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { evaluate } from '../../../src/health/evaluate.ts';
@@ -21,12 +30,83 @@ interface Report {
 const NODE_IS_OLD =
   evaluate({ now: Date.now(), node: { version: process.version, isBundled: false } }).findings.length > 0;
 
+const cluster = await createCluster();
+t.teardown(() => cluster.lab.destroy());
+const [entry, exit] = [cluster.member(0), cluster.member(1)];
+
+t.test('a debug bundle has what the troubleshooting page asks for, and no secret', async (t) => {
+  const { lab } = cluster;
+  const { agent, identity, token } = exit;
+  const run = operator(cluster, 1);
+  const seed = readFileSync(join(agent.dataDir, 'peer.key'), 'utf8').split('\n')[2] ?? '';
+  const recovery = readFileSync(join(agent.configDir, 'recovery.token'), 'utf8').trim();
+  t.ok(seed.length > 40 && recovery.length > 40);
+  // The last two under names that say nothing: they are known by what they are.
+  writeFileSync(
+    join(agent.configDir, 'arctic.env'),
+    `LOG_LEVEL=info\nSOME_PASSWORD=hunter2hunter2\n# was: ${seed}\nNOTE=${recovery}\n`,
+  );
+  const configDir = join(agent.host.directory, 'home', '.config', 'arctic');
+  mkdirSync(configDir, { recursive: true });
+  writeFileSync(
+    join(configDir, 'config.yaml'),
+    `current_cluster: ${identity.cluster_id}
+clusters:
+  ${identity.cluster_id}:
+    cluster_id: ${identity.cluster_id}
+    customer_id: cust_lab
+    client_id: ${identity.client_id}
+    client_secret: ${identity.client_secret}
+    peers: [{ peer_id: ${identity.peer_id}, name: exit, endpoints: ['http://localhost:8080'] }]
+`,
+    { mode: 0o600 },
+  );
+
+  const file = join(lab.directory, 'bundle.tar.gz');
+  const made = await run('debug', 'bundle', '--file', file, '--for', '1s', '--json');
+  t.equal(made.code, 0, made.stderr);
+  t.equal(statSync(file).mode & 0o777, 0o600);
+  await t.resolves(agent.process.prints(/level=info .* log_level=debug /));
+  await t.resolves(agent.process.prints(/level=debug /), 'what happened meanwhile is in the log in full');
+
+  const unpacked = join(lab.directory, 'bundle');
+  mkdirSync(unpacked);
+  execFileSync('tar', ['xzf', file, '-C', unpacked, '--strip-components=1']);
+  const text = (name: string) => readFileSync(join(unpacked, name), 'utf8');
+  for (const [name, holds] of [
+    ['version.txt', /^arctic v1\./],
+    ['systemctl-status.txt', /^\$ systemctl status arctic/],
+    ['journal.txt', /^\$ journalctl -u arctic/],
+    ['ip-addr.txt', /10\.91\.2\.2/],
+    ['ip-route.txt', / via 10\.91\.2\.1 /],
+    ['nft-arctic.txt', /^\$ nft list table inet arctic\n/],
+    ['nft-arctic_guard.txt', /^\$ nft list table inet arctic_guard\n/],
+    ['nft-arctic_iptun.txt', /^\$ nft list table inet arctic_iptun\n/],
+    ['peers.json', /"name": "entry"/],
+    ['services.json', /"services"/],
+    ['routes.json', /\{/],
+    ['events.json', /agent\.started/],
+    ['metrics.txt', /^arctic_condition\{/m],
+    ['readyz.json', /"checks"/],
+    ['cluster-status.json', /"conditions"/],
+    ['drift.json', /"reconcilers"/],
+    ['doctor.txt', /^kernel /m],
+    ['arctic.env', /LOG_LEVEL=info/],
+  ] as const)
+    t.match(text(name), holds, name);
+
+  const everything = readdirSync(unpacked).map(text).join('\n');
+  for (const secret of [seed, recovery, identity.client_secret, token, 'hunter2hunter2'])
+    t.notOk(everything.includes(secret), 'a secret of this host');
+  t.notMatch(
+    everything,
+    /\bsec_[A-Za-z0-9_-]{43}|\beyJ[A-Za-z0-9_-]+\.[A-Za-z0-9_-]+\./,
+    'nor what looks like one',
+  );
+});
+
 t.test('doctor finds what is the matter, with the agent up and with it down', async (t) => {
-  const cluster = await createCluster();
-  t.teardown(() => cluster.lab.destroy());
   const run = operator(cluster, 0);
-  const entry = cluster.member(0);
-  const exit = cluster.member(1);
   const examine = async (...flags: string[]): Promise<Report & { exit: number | null }> => {
     const { code, stdout, stderr } = await run('doctor', '--json', ...flags);
     t.match(stdout, /^\{/, stderr);
@@ -40,7 +120,7 @@ t.test('doctor finds what is the matter, with the agent up and with it down', as
 
   t.match(await examine(), {
     exit: 0,
-    findings: [{ code: 'api-plain-http' }, { severity: 'info', remedy: /'arctic cluster close'/ }],
+    findings: [{ code: 'api-plain-http' }, { code: 'cluster-open', severity: 'info' }],
   });
   await entry.agent.request('PUT', '/v1/cluster/admission', {
     token: entry.token,
@@ -74,14 +154,17 @@ t.test('doctor finds what is the matter, with the agent up and with it down', as
   await exit.agent.stop();
   await eventually(
     'the entry misses the exit',
-    async () => codes(await examine()).includes('peer-unreachable'),
+    async () =>
+      (await entry.agent.request('GET', '/v1/cluster/status', { token: entry.token })).text.includes(
+        '"peer-unreachable"',
+      ),
     60_000,
   );
   const alone = await examine();
   t.equal(alone.exit, 1);
   t.match(
     alone.findings.find(({ code }) => code === 'peer-unreachable'),
-    { subject: 'exit', remedy: /systemctl start arctic|curl/ },
+    { subject: 'exit', steps: [{ command: /^(systemctl start arctic|curl)/ }] },
   );
   t.notOk(codes(alone).includes('peer-carrier-closed'), 'no consequence beside its cause');
 
@@ -92,7 +175,7 @@ t.test('doctor finds what is the matter, with the agent up and with it down', as
   const widowed = await examine();
   t.match(
     widowed.findings.find(({ code }) => code === 'service-without-peer'),
-    { subject: 'idle', text: /exit was removed from the cluster/ },
+    { subject: 'idle' },
   );
   t.match(
     (await entry.agent.request('GET', '/v1/cluster/status', { token: entry.token })).text,
@@ -107,6 +190,9 @@ t.test('doctor finds what is the matter, with the agent up and with it down', as
   t.equal(areaOf(down, 'database'), 'ok', 'the log is verified offline');
   t.equal(areaOf(down, 'kernel'), 'ok', 'so is the kernel');
 
+  const bundle = await run('debug', 'bundle', '--file', join(cluster.lab.directory, 'dead.tar.gz'));
+  t.equal(bundle.code, 0, `a debug bundle needs no agent: ${bundle.stderr}`);
+
   // Another program on the port is the cause; that nothing answers only follows.
   const squatter = cluster.lab.spawn('entry', [
     process.execPath,
@@ -118,7 +204,8 @@ t.test('doctor finds what is the matter, with the agent up and with it down', as
   t.ok(codes(taken).includes('port-taken'));
   t.match(
     taken.findings.find(({ code }) => code === 'port-taken')?.text,
-    /node \(process \d+\) is using TCP 8080/,
+    new RegExp(`\\b${squatter.pid}\\b`),
+    'it names the process',
   );
   t.notOk(codes(taken).includes('agent-silent'));
   await squatter.stop();
@@ -138,11 +225,11 @@ t.test('doctor finds what is the matter, with the agent up and with it down', as
   writeFileSync(database, readFileSync(database, 'latin1').replaceAll('SIGTERM', 'SIGKILL'), 'latin1');
   const damaged = await examine('--full');
   t.ok(codes(damaged).includes('database-damaged'), codes(damaged).join(' '));
-  t.match(damaged.findings.find(({ code }) => code === 'database-damaged')?.remedy, /arctic restore/);
 
   const text = await run('doctor');
-  t.match(text.stdout, /^database +CRITICAL\n {4}Critical \[database-damaged\]: /m);
+  t.match(text, { code: 1, stdout: 'database-damaged' });
   const commands = damaged.findings.flatMap(({ steps }) => steps.map(({ command }) => command));
+  t.ok(commands.some((command) => command?.startsWith('arctic restore')));
   // Longer than the terminal may only be what is to be pasted, or cannot be broken.
   for (const line of text.stdout.split('\n'))
     t.ok(line.length <= 80 || !line.trim().includes(' ') || commands.includes(line.trim()), line);

@@ -137,37 +137,41 @@ t.test('what takes over a second says what it waits for, on stderr, and takes it
   const { url } = await slowAgent(t, () => delay);
   const at = place(t, [url]);
   const person = at.person(['peers', 'list', '--token', 'x']);
-  await person.sees(/waiting for http:\/\/127\.0\.0\.1:\d+ \.\.\. [12] s/);
+  await person.sees(new RegExp(url));
   t.equal(await person.leaves(), 0);
-  t.notMatch(person.screen(), 'waiting', 'the line is gone at the end');
+  t.notMatch(person.screen(), url, 'the line is gone at the end');
   const piped = await at.run(['peers', 'list', '--token', 'x']);
   t.equal(piped.stderr, '', 'and is not in a pipe');
   delay = 60_000;
   const late = await at.run(['peers', 'list', '--token', 'x', '--timeout', '300ms']);
   t.equal(late.code, 4);
-  t.match(late.stderr, /^Error: .*no response within 300 ms/);
+  t.match(late.stderr, /^Error: .*\b300 ms/);
 
   const stopped = at.person(['peers', 'list', '--token', 'x']);
-  await stopped.sees(/waiting for/);
+  await stopped.sees(new RegExp(url));
   stopped.press('interrupt');
   t.not(await stopped.leaves(), 0);
   t.notMatch(stopped.raw(), /\n\s+at /, 'Ctrl-C shows no stack');
 });
 
 t.test('a question is asked before something is destroyed, and anything but yes is no', async (t) => {
-  const { url } = await slowAgent(t, () => 0);
+  const { url, server } = await slowAgent(t, () => 0);
   const at = place(t, [url]);
-  for (const [answer, code, says] of [
-    ['n', 1, /Error: cancelled; nothing was changed\./],
-    ['', 1, /Error: cancelled/],
-    ['yes', 0, /removed/],
+  let deletions = 0;
+  server.on('request', ({ method, url }) => {
+    if (method === 'DELETE' && url?.split('?')[0] === `/v1/peers/${peer.id}`) deletions += 1;
+  });
+  for (const [answer, code, deleted] of [
+    ['n', 1, 0],
+    ['', 1, 0],
+    ['yes', 0, 1],
   ] as const) {
     const person = at.person(['peers', 'delete', `peer_${ULID}`]);
     await person.sees(/\[y\/N\]/);
     person.type(answer);
     person.press('enter');
     t.equal(await person.leaves(), code, person.screen());
-    t.match(person.screen(), says);
+    t.equal(deletions, deleted);
   }
   const gone = at.person(['peers', 'delete', `peer_${ULID}`]);
   await gone.sees(/\[y\/N\]/);
@@ -185,7 +189,7 @@ t.test('--debug and --trace say what is sent, without secrets; the next endpoint
   t.match(traced.stderr, /client_secret=\*{8}|client_secret=%2A{8}/);
   t.match(traced.stderr, /^> authorization: Bearer \*{8}$/m);
   t.match(traced.stderr, /^debug: GET http:\S+ 200 \d+ ms$/m);
-  t.match(traced.stderr, /failed \(connection refused\)/);
+  t.match(traced.stderr, /^debug: .*127\.0\.0\.1:9\//m);
   for (const secret of [SECRET, TOKEN]) t.notMatch(traced.stdout + traced.stderr, secret);
   const again = await at.run(['peers', 'list', '--debug']);
   t.notMatch(again.stderr, /:9\/|refused/, 'the endpoint that answered is asked first from then on');

@@ -2,7 +2,10 @@
  * One lab for everything that is checked about the command line: three bare agents, the third of which
  * does not trust the issuer of the license yet, and a bare host.
  */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { copyFileSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { arcticCommand, operatorEnvironment } from '../../../ops/lab/agent.ts';
 import {
@@ -12,8 +15,12 @@ import {
   type Lab,
   type LabAgent,
   type LabProcess,
+  ROOT,
 } from '../../../ops/lab/lab.ts';
+import { namespacePath } from '../../../ops/lab/namespaces.ts';
 import { createIssuer, eventually, type Issuer, type LicenseTerms, obtainToken } from '../scenes/cluster.ts';
+
+const RESIDENT = join(ROOT, 'test/e2e/operator/resident-cli.ts');
 
 export interface World {
   readonly lab: Lab;
@@ -21,6 +28,7 @@ export interface World {
   readonly issuer: Issuer;
   readonly agents: ReadonlyMap<string, LabAgent>;
   agent(host: string): LabAgent;
+  destroy(): Promise<void>;
   /** Starts the agent of a host on the data that is there. */
   start(host: string): Promise<void>;
   /** Makes the agent of a host a bare one again, as the troubleshooting page does. */
@@ -29,6 +37,8 @@ export interface World {
   later(host: string, days: number): Promise<void>;
   /** The command line on a host, with the settings of its agent. Any exit code is a result. */
   arctic(host: string, argv: readonly string[], options?: ExecOptions): Promise<ExecResult>;
+  /** The same on the entry, in one process for all commands: a start of the program costs more than most of them. */
+  entry(argv: readonly string[], env?: Readonly<Record<string, string>>): Promise<ExecResult>;
   /** A license document in a file of the lab. */
   license(name: string, terms?: LicenseTerms, issuer?: Issuer): string;
   /** A file of the lab. */
@@ -66,7 +76,40 @@ async function furnish(lab: Lab): Promise<World> {
     writeFileSync(path, text);
     return path;
   };
+  const environmentOf = (host: string) => ({
+    ...operatorEnvironment(lab.host(host)),
+    DATA_DIR: join(lab.host(host).directory, 'data'),
+    CONFIG_DIR: join(lab.host(host).directory, 'config'),
+  });
+  const resident = spawn(
+    'nsenter',
+    [
+      `--net=${namespacePath(lab.host('entry').namespace)}`,
+      '--',
+      process.execPath,
+      `--import=${import.meta.resolve('tsx')}`,
+      RESIDENT,
+    ],
+    // The loader's cache is in the temporary directory.
+    {
+      cwd: lab.directory,
+      env: { ...environmentOf('entry'), TMPDIR: tmpdir() },
+      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+    },
+  );
+  const ended = once(resident, 'exit').then(() => []);
   const world: World = {
+    async entry(argv, env) {
+      resident.send({ argv, env: { ...environmentOf('entry'), ...env } });
+      const [outcome] = await Promise.race([once(resident, 'message'), ended]);
+      if (outcome === undefined) throw new Error(`the command line ended during: ${argv.join(' ')}`);
+      return { ...outcome, signal: null };
+    },
+    async destroy() {
+      if (resident.connected) resident.disconnect();
+      await ended;
+      await lab.destroy();
+    },
     lab,
     issuer,
     agents,
@@ -100,16 +143,10 @@ async function furnish(lab: Lab): Promise<World> {
           PARENT_INTERFACE: lab.host(host).address.name,
         }),
       );
-      await eventually('it answers', async () => (await request('GET', '/livez')).status === 200);
+      await eventually('it answers', async () => (await request('GET', '/livez')).status === 200, 120_000);
     },
     arctic(host, argv, options = {}) {
-      const { directory } = lab.host(host);
-      const env = {
-        ...operatorEnvironment(lab.host(host)),
-        DATA_DIR: join(directory, 'data'),
-        CONFIG_DIR: join(directory, 'config'),
-        ...options.env,
-      };
+      const env = { ...environmentOf(host), ...options.env };
       return lab.cli(host, argv, { check: false, timeout: 90_000, cwd: lab.directory, ...options, env });
     },
     license: (name, terms, from = issuer) => file(name, JSON.stringify(from.issue(terms))),
@@ -119,7 +156,7 @@ async function furnish(lab: Lab): Promise<World> {
       copyFileSync(join(path(from), 'config.yaml'), join(path(to), 'config.yaml'));
     },
     async token(scopes) {
-      const made = await world.arctic('entry', ['credentials', 'create', '--scopes', scopes, '--json']);
+      const made = await world.entry(['credentials', 'create', '--scopes', scopes, '--json']);
       const { client_id, client_secret } = JSON.parse(made.stdout) as Record<string, string>;
       return obtainToken(agent('entry'), client_id ?? '', client_secret ?? '');
     },

@@ -27,36 +27,37 @@ function capped(script: string, text = '') {
   return { status, said: stdout + stderr };
 }
 
+/** Each with the limit that its refusal must name. test/unit/cli/refusals.test.ts has the sentences. */
 const FILES: readonly (readonly [string, RegExp])[] = [
-  [HEAD + times(50_000, (n) => service(n, 'none')), /list has more than 10000 entries/],
-  [`[${'a, '.repeat(1_500_000)}]`, /list has more than 10000 entries/],
-  [HEAD + service(0, `[${'a, '.repeat(1_500_000)}]`), /more than 300000 entries in all/],
-  [times(300_000, (n) => `k${n}: 1\n`), /mapping has more than 100 keys/],
-  ['['.repeat(200_000), /more than 32 levels/],
-  [']'.repeat(4_000_000), /not valid YAML/],
-  [`version: ${'${'.repeat(2_000_000)}`, /more than 8192 characters/],
+  [HEAD + times(50_000, (n) => service(n, 'none')), /\b10000\b/],
+  [`[${'a, '.repeat(1_500_000)}]`, /\b10000\b/],
+  [HEAD + service(0, `[${'a, '.repeat(1_500_000)}]`), /\b300000\b/],
+  [times(300_000, (n) => `k${n}: 1\n`), /\b100\b/],
+  ['['.repeat(200_000), /\b32\b/],
+  [']'.repeat(4_000_000), /YAML/],
+  [`version: ${'${'.repeat(2_000_000)}`, /\b8192\b/],
   [
     HEAD + service(0, `&r [${'{priority: 1},'.repeat(5_000)}]`) + times(500, (n) => service(n, '*r')),
-    /aliases repeat more than 8 MiB/,
+    /8 MiB/,
   ],
 ];
 
 t.test('a compose file is refused with the limit that it exceeds', async (t) => {
   for (const [text, said] of FILES)
     t.match(capped('"$@" compose validate input', text), { status: 3, said }, said.source);
-  t.match(capped('"$@" compose fmt input', FILES[3]?.[0]), { status: 3, said: /100 keys/ });
+  t.match(capped('"$@" compose fmt input', FILES[3]?.[0]), { status: 3, said: /\b100\b/ });
 });
 
 t.test('endless input ends at a limit', async (t) => {
-  t.match(capped('"$@" compose validate /dev/zero'), { status: 3, said: /larger than 8 MiB/ });
-  t.match(capped('yes | "$@" compose validate -'), { status: 3, said: /larger than 8 MiB/ });
+  t.match(capped('"$@" compose validate /dev/zero'), { status: 3, said: /8 MiB/ });
+  t.match(capped('yes | "$@" compose validate -'), { status: 3, said: /8 MiB/ });
   t.match(capped('"$@" compose validate input --env-file /dev/zero'), {
     status: 3,
-    said: /larger than 1 MiB/,
+    said: /1 MiB/,
   });
   t.match(capped('yes a,b,c | "$@" audit verify -'), {
     status: 1,
-    said: /not an audit export[^$]*after 1000 faults/,
+    said: /\b1000 /,
   });
 });
 
@@ -65,9 +66,9 @@ t.test('a valid file with many aliases is read and formatted', async (t) => {
     HEAD +
     service(0, '&r [{priority: 1, dest_cidr: 10.0.0.0/8}]') +
     times(2_000, (n) => service(n + 1, '*r'));
-  t.match(capped('"$@" compose fmt input && "$@" compose validate input', text), {
+  t.match(capped('"$@" compose fmt input && "$@" compose validate input --json', text), {
     status: 0,
-    said: /2001 routes/,
+    said: '"routes": 2001',
   });
 });
 
