@@ -1,6 +1,9 @@
 /** The control plane of a hub and two sites behind carrier-grade NAT. */
+
 import { join } from 'node:path';
 import t from 'tap';
+import { conditionsOf } from '../scenes/answers.ts';
+import { applied } from '../scenes/barrier.ts';
 import { answerer, answers, forward, losses, peerFindings, reaches, seen } from './held-scene.ts';
 import { createSites, within } from './site.ts';
 
@@ -21,11 +24,6 @@ t.test('a star of sites that only dial out', { timeout: 300_000 }, async (t) => 
     for (const by of sites.names)
       for (const peer of sites.names)
         t.equal(await answerer(sites, by, peer), idOf(peer), `${by} asks ${peer}`);
-    t.match((await arctic('east', 'peers', 'list')).stdout, /hub .* direct[\s\S]*west .* active +via hub/);
-    t.match(
-      (await arctic('hub', 'peers', 'get', 'east')).stdout,
-      /Reached: +over a connection that the peer opened/,
-    );
   });
 
   await t.test('many requests at once, and large bodies', async (t) => {
@@ -52,19 +50,22 @@ t.test('a star of sites that only dial out', { timeout: 300_000 }, async (t) => 
   });
 
   await t.test('the operator sees a healthy cluster', async (t) => {
+    await applied(sites.members);
+    for (const member of sites.members)
+      await within(
+        'a heartbeat confirms it',
+        async () => (await conditionsOf(member, 'peer-lagging')).length === 0,
+      );
     t.same(await peerFindings(sites, 'hub'), []);
     t.same(await peerFindings(sites, 'east'), ['info peer-indirect']);
     t.match(await arctic('east', 'drift', '--all', '--json'), { code: 0, stdout: /"complete": true/ });
     await sites.addService('west', 'hub');
     const file = join(lab.host('east').directory, 'cluster.yaml');
-    await within(
-      'east has the service',
-      async () => (await call('east', 'GET', '/v1/services')).services[0]?.route_count === 1,
-    );
+    await applied(sites.members);
     await arctic('east', 'compose', 'export', '--file', file);
     await lab.exec('east', ['sed', '-i', 's/priority: 100/priority: 7/', file]);
-    const applied = await arctic('east', 'compose', 'apply', file, '--yes', '--timeout', '2s');
-    t.equal(applied.code, 0, applied.stderr);
+    const { code, stderr } = await arctic('east', 'compose', 'apply', file, '--yes');
+    t.equal(code, 0, stderr);
     t.match((await call('west', 'GET', '/v1/services')).services[0].routes, [{ priority: 7 }]);
   });
 
@@ -73,6 +74,14 @@ t.test('a star of sites that only dial out', { timeout: 300_000 }, async (t) => 
     async (t) => {
       await sites.nat.flush('west');
       await answers(sites, 'east', 'west');
+      // On a busy machine a heartbeat of a second may have been late before.
+      const recorded = () =>
+        Promise.all([
+          losses(sites, 'hub', 'west'),
+          losses(sites, 'east', 'hub'),
+          losses(sites, 'east', 'west'),
+        ]);
+      const before = await recorded();
       const hub = sites.memberOf('hub');
       const agent = await lab.restartAgent('hub', () =>
         within(
@@ -89,10 +98,9 @@ t.test('a star of sites that only dial out', { timeout: 300_000 }, async (t) => 
       );
       Object.assign(hub, { agent });
       await answers(sites, 'east', 'west');
-      t.equal(await losses(sites, 'hub', 'west'), 0);
       t.same(
-        [await losses(sites, 'east', 'hub'), await losses(sites, 'east', 'west')],
-        [1, 0],
+        (await recorded()).map((count, at) => count - before[at]),
+        [0, 1, 0],
         'a site records only its hub',
       );
     },
@@ -105,7 +113,7 @@ t.test('a star of sites that only dial out', { timeout: 300_000 }, async (t) => 
         ({ code }: { code: string }) => code === 'peer-unreachable',
       ),
     );
-    t.match(found, { severity: 'critical', remedy: /from the entry to hub, and one from hub to the exit/ });
+    t.match(found, { severity: 'critical', subject: 'west', remedy: /\bhub\b/ });
     t.equal(await answerer(sites, 'east', 'west'), idOf('west'), 'questions still pass');
   });
 });

@@ -2,8 +2,10 @@
  * Calls stay encrypted whichever end sends first after conntrack has lost them. A seed draws the order of the troubles, their hosts
  * and each first sender, and a capture of the line is the witness.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
+import { eventually } from '../../e2e/scenes/cluster.ts';
 import { seeds } from '../../seeds.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
 import { mayMakeNamespaces } from '../netns.ts';
@@ -162,8 +164,12 @@ t.test('flows that the far site has begun directly stay direct, also with reject
   await lab.kill('entry');
   await lab.conntrack('entry', '-F');
   await exchange(lab, 'poll');
+  const isTracked = async (family: string) =>
+    (await lab.conntrack('entry', '-L', '-f', family)).includes('sport=5060');
+  t.ok((await isTracked('ipv4')) && (await isTracked('ipv6')));
   await lab.start('entry');
-  await sleep(200);
+  // A sweep in the background forgets the flows whose ports show no opener. It must not fall between a poll and its answer.
+  await eventually('the sweep ends', async () => !(await isTracked('ipv4')) && !(await isTracked('ipv6')));
   t.strictSame(await polls(), 'right', 'begun while no agent ran');
 });
 
