@@ -1,18 +1,10 @@
 /** The notes that commands print about routes and services. The tests on real hosts assert the same facts as JSON. */
-import t from 'tap';
-import type { Plan } from '../../cluster/contract.ts';
-import { matchSnapshot } from '../../snapshot.ts';
-import { withSimulatedCluster } from './cluster.ts';
 
-const PLAN: Plan = {
-  sites: ['hq', 'london'],
-  lan: { hq: 1, london: 2 },
-  lines: ['hq/wan0', 'london/wan0'],
-  standby: [],
-  behindNat: [],
-  workloads: [],
-};
+import t from 'tap';
+import { atDesk } from './desk.ts';
+
 const COMMANDS = [
+  'services create --name web --target-peer london --no-standby',
   'routes add --service web --priority 1 --dest-cidr 10.91.2.0/24 --protocol tcp --ports 445,22',
   'services reverse web',
   'services reverse web',
@@ -23,17 +15,12 @@ const COMMANDS = [
   'routes add --service web --priority 1 --dest-cidr 10.0.0.0/8 --include-local',
 ];
 
-t.test('the notes of routes and services', async (t) => {
-  const screens = await withSimulatedCluster(PLAN, 1, async (cluster) => {
-    async function run(line: string, showsData = true): Promise<string> {
-      await cluster.sleep(30_000);
-      const { code, stdout, stderr } = await cluster.arctic('hq', ...line.split(' '));
-      t.equal(code, 0, line);
-      return `$ arctic ${line}\n${showsData ? stdout : ''}${stderr.replaceAll(/^(?=.)/gm, '2> ')}`;
+t.test('the notes of routes and services', (t) =>
+  atDesk(t, 'full', async ({ show, settle, snapshot }) => {
+    for (const line of COMMANDS) {
+      t.equal((await show('hq', line)).code, 0, line);
+      await settle();
     }
-    const texts = [await run('services create --name web --target-peer london --no-standby', false)];
-    for (const line of COMMANDS) texts.push(await run(line));
-    return texts.join('\n');
-  });
-  matchSnapshot(t, 'traffic/routes', screens);
-});
+    snapshot('traffic/routes');
+  }),
+);
