@@ -151,7 +151,7 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     file: 'src/agent/waiting-flows.ts',
     text: 'lost.start();',
     replacement: '',
-    test: 'test/simulation/cluster/found.test.ts',
+    test: 'test/simulation/cluster/returned-exit.test.ts',
   },
   {
     name: 'guard-forgets-a-lost-network',

@@ -15,7 +15,7 @@
  */
 import { relative, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { RELEASES } from '../lab/release.ts';
+import { LAST_RELEASE, RELEASES } from '../lab/release.ts';
 import { changedSince, concernedBy } from './changed.ts';
 import { CHECKS, ROOT } from './checks.ts';
 import { treeFiles } from './inputs.ts';
@@ -26,7 +26,6 @@ import { gateSuite, usersOf } from './suite.ts';
 import { tierOf } from './tiers.ts';
 import { onKernel, parseName, resultName, WITH_SANITIZERS } from './variants.ts';
 
-const LAST = RELEASES.slice(-1);
 const FLAG = { type: 'boolean' } as const;
 const VALUE = { type: 'string' } as const;
 
@@ -86,8 +85,8 @@ async function main(): Promise<boolean> {
   }
   const isWholeTier = positionals.length === 0 && !system && !values.snapshots;
   const releases = values.gate
-    ? [RELEASES[0], ...LAST]
-    : { quick: undefined, slow: LAST, long: RELEASES }[tier];
+    ? [RELEASES[0], LAST_RELEASE]
+    : { quick: undefined, slow: [LAST_RELEASE], long: RELEASES }[tier];
   return runTests({
     names: system ? names.map((file) => resultName(file, system)) : names,
     environment: { ...process.env, ...(values.snapshots && { ARCTIC_WRITE_SCREENS: '1' }) },

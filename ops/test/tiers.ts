@@ -55,7 +55,7 @@ const SLOW = [
   'simulation/clients',
   'simulation/cluster/bundle',
   'unit/cli/audit-bundle',
-  'simulation/cluster/found',
+  'simulation/cluster/returned-exit',
   'simulation/cluster/repeats',
   'simulation/cluster/standby',
   'simulation/cluster/story',
