@@ -145,6 +145,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
     );
   const ids = createIds({ clock, random });
   const pathListeners = new Set<() => void>();
+  let isStopped = false;
   const machine: Machine = createMachine(
     {
       heartbeat,
@@ -153,7 +154,8 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
       dataPorts: options.dataPorts ?? [],
     },
     {
-      clock,
+      // The log closes after the stop, and the machine's flows leave timers behind that would read it.
+      clock: { ...clock, after: (ms, run) => clock.after(ms, () => isStopped || run()) },
       random,
       identity,
       verify: verifyRaw,
@@ -230,6 +232,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
 
   return {
     async start() {
+      isStopped = false;
       writes.finishCurrent();
       if (cloneReason() === undefined) machine.start();
       for (const begin of atStart ?? []) begin();
@@ -241,6 +244,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
       machine.stop({ keepsSessions: true });
       held?.close();
       await transport.close();
+      isStopped = true;
     },
     addPeer: (address, name, context, invitation, approved, terms) =>
       join({ address, name, context, invitation, approved, terms }),

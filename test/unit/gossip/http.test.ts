@@ -54,6 +54,8 @@ class Host {
   gossip: GossipService | undefined;
   #server: Server | undefined;
   #port = 0;
+  /** Gossip's timers that are neither due nor canceled. */
+  readonly #timers = new Set<() => void>();
 
   readonly protocols: readonly number[] | undefined;
 
@@ -107,7 +109,7 @@ class Host {
         ],
       },
       {
-        clock: systemClock,
+        clock: { ...systemClock, after: (ms, run) => this.#after(ms, run) },
         random,
         identity: {
           peerId: this.peerId,
@@ -137,6 +139,20 @@ class Host {
     if (log.head === 0) this.#bootstrap(log);
     await beforeGossip();
     await gossip.start();
+  }
+
+  #after(ms: number, run: () => void): () => void {
+    const cancel = (): void => {
+      cancelTimer();
+      this.#timers.delete(fire);
+    };
+    const fire = (): void => {
+      cancel();
+      run();
+    };
+    const cancelTimer = systemClock.after(ms, fire);
+    this.#timers.add(fire);
+    return cancel;
   }
 
   #bootstrap(log: Log): void {
@@ -189,6 +205,8 @@ class Host {
     this.projections?.stop();
     this.log?.close();
     this.gossip = undefined;
+    // A timer that outlives the stop, such as the limit of a join, must not touch the closed log.
+    for (const fire of [...this.#timers]) fire();
   }
 }
 
