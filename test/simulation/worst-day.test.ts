@@ -2,7 +2,7 @@
 import t from 'tap';
 import type { ClientId } from '../../events/brand.ts';
 import { isLimited } from '../../projections/roles.ts';
-import { seeds } from '../seeds.ts';
+import { hasOtherSeeds, seeds } from '../seeds.ts';
 import type { Disk } from './node.ts';
 import { rightsIn } from './rights.ts';
 import { holds, starScene } from './star.ts';
@@ -84,5 +84,5 @@ t.test('any host of a star returns from any backup or snapshot', async (t) => {
     t.equal(fault, undefined, `seed ${seed}`, { story });
     if (story.includes('rewind')) rewinds += 1;
   }
-  t.ok(first > 1 || rewinds > 0, 'forks were met');
+  t.ok(hasOtherSeeds || rewinds > 0, 'forks were met');
 });

@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import type { Test } from 'tap';
 import { createBuilder } from '../../fuzz/relay/build.ts';
+import { seeds } from '../../seeds.ts';
 
 type Load = Record<'both' | 'better' | 'sum' | 'echo' | 'betterEcho', number>;
 type Death = Record<'pause' | 'bytesBefore' | 'bytesAfter' | 'activeMbit' | 'leastMbit', number>;

@@ -24,7 +24,11 @@ t.test('a suite comes from the mirror, or else from its copy of the archive', { 
   t.equal(findRepository('old', 'debian-security'), `${mirror}/debian-archive/debian-security`);
 
   process.env['DEBIAN_MIRROR_OLD'] = `unknown://${directory}`;
-  t.throws(() => findRepository('old', 'debian-security'), 'a failure does not count as a missing suite');
+  t.throws(
+    () => findRepository('old', 'debian-security'),
+    /apt-helper/,
+    'a failure does not count as a missing suite',
+  );
 });
 
 t.test('only the answer of a mirror says that a file is missing', async (t) => {
