@@ -1,12 +1,13 @@
 /**
- * `batch.js DIRECTORY FILE...` runs compiled test files in one process, each as a subtest. Loading tap and the product's modules takes
- * longer than most small files do.
+ * Runs compiled test files in one process, each as a subtest. Loading tap and the product's modules takes longer than most small
+ * files do. The files are not arguments, because tap names the directory of `t.testdir` after those.
  */
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import t from 'tap';
 
-const [directory = '', ...files] = process.argv.slice(2);
+const directory = process.env['ARCTIC_TEST_COMPILED'] ?? '';
+const files = process.env['ARCTIC_TEST_BATCH']?.split(' ') ?? [];
 const timeout = Number(process.env['TAP_TIMEOUT']) * 1_000;
 const variables = { ...process.env };
 

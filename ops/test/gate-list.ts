@@ -1,4 +1,4 @@
-/** The tests that a release needs beside those of `.ci/run` and the stored cases. All have fixed seeds. */
+/** The long files and the variants that a release needs, beside the stored cases. All have fixed seeds. */
 import { onKernel, resultName, WITH_SANITIZERS } from './variants.ts';
 
 const files = (folder: string, ...names: readonly string[]): string[] =>

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import type { createChildren } from './children.ts';
 import { COMPILED_VARIABLE, compiledPath } from './compile.ts';
-import { type Report, seconds } from './report.ts';
+import { type Report, say, seconds } from './report.ts';
 import { type Results, STOPPED } from './results.ts';
 import { createTapReader, type FileReport } from './tap-report.ts';
 import { tierOf } from './tiers.ts';
@@ -86,47 +86,74 @@ export function createJobs(options: JobOptions, { children, report, results }: D
     }
   }
 
-  /** One process runs all the files, so its CPU time is divided by their durations. */
-  async function runBatch(names: readonly string[]): Promise<void> {
-    const { command, env, limit } = settingsOf(names[0] ?? '');
-    const files = names.map((name) => parseName(name).file);
-    const done = new Map<string, FileReport>();
-    const reader = createTapReader((outcome) => {
-      const name = names[files.indexOf(outcome.file.split(' ')[0] ?? '')];
-      // tap reports an error that comes after the end of its test as one more test of the batch.
-      if (name === undefined) return report.file(outcome);
-      if (children.isStopped() && outcome.failed > 0) return;
-      done.set(name, outcome);
-      report.file(outcome);
-    });
-    const script = command ? ['--import=tsx', ...command] : [compiledPath(compiled, BATCH_SCRIPT), compiled];
+  /**
+   * Runs one process that prints a subtest for each file, and reports those that `counts` accepts. Its CPU time is divided by their
+   * durations. Gives the names that are left without a result.
+   */
+  async function runTogether(
+    names: readonly string[],
+    argv: readonly string[],
+    variables: NodeJS.ProcessEnv,
+    counts: (outcome: FileReport) => boolean,
+  ) {
+    const { env, limit } = settingsOf(names[0] ?? '');
+    const all: FileReport[] = [];
+    const reader = createTapReader((outcome) => all.push(outcome));
     const at = Date.now();
-    const { end, cpuMs } = await children.runNode([...script, ...files], env, reader.line, limit);
+    const { end, cpuMs } = await children.runNode(argv, { ...env, ...variables }, reader.line, limit);
     reader.end();
-    const [ms, outcomes] = [Date.now() - at, [...done.values()]];
-    const isComplete = done.size === names.length && (end === 0 || outcomes.some(({ failed }) => failed > 0));
-    const sum = outcomes.reduce((all, { milliseconds }) => all + milliseconds + 1, 0);
-    // A batch that ends badly without a failed file has a fault that no file owns, so none of them has passed.
-    if (isComplete || done.size < names.length)
-      for (const [name, outcome] of done) {
-        const share = (outcome.milliseconds + 1) / sum;
-        noteFile(name, outcome, Math.round(ms * share), Math.round(cpuMs * share));
-      }
-    if (isComplete) return;
-    const [culprit, ...rest] = names.filter((name) => !done.has(name));
-    if (children.isStopped()) return noteStopped(culprit ?? names[0] ?? '', ms);
-    const text = `its process ended with ${end}`;
-    report.step(false, `${culprit ?? `the batch of ${names.join(', ')}`}: ${text}`);
-    if (culprit !== undefined) {
-      results.note({ name: culprit, inputs: inputsOf(culprit), passed: false, ms, cpuMs: 0 });
-      onFailure?.(culprit, text);
-    }
-    if (rest.length > 0) await runBatch(rest);
+    const ms = Date.now() - at;
+    const sum = all.reduce((total, { milliseconds }) => total + milliseconds + 1, 0);
+    const outcomes = names.map((name) => all.find(({ file }) => file.split(' ')[0] === parseName(name).file));
+    // A failure that no file owns, such as a late exception, may be that of any file.
+    const isUnexplained = end !== 0 && outcomes.every((outcome) => outcome?.failed === 0);
+    const left = names.filter((name, index) => {
+      const outcome = outcomes[index];
+      if (outcome === undefined || isUnexplained || !counts(outcome)) return true;
+      const share = (outcome.milliseconds + 1) / sum;
+      report.file(outcome, cpuMs * share);
+      noteFile(name, outcome, Math.round(ms * share), Math.round(cpuMs * share));
+      return false;
+    });
+    return { left, end, ms };
+  }
+
+  /** A file can fail for the state that another one has left in the process, so only a failure alone counts. */
+  async function runBatch(files: readonly string[]): Promise<void> {
+    const argv = [compiledPath(compiled, BATCH_SCRIPT)];
+    const { left } = await runTogether(
+      files,
+      argv,
+      { ARCTIC_TEST_BATCH: files.join(' ') },
+      ({ failed }) => failed === 0,
+    );
+    if (left.length > 0 && !children.isStopped())
+      say(`alone ${left.join(', ')}: failed or did not finish in a batch`);
+    for (const file of left) if (!children.isStopped()) await runFile(file);
+  }
+
+  async function runOnSystem(names: readonly string[], command: readonly string[]): Promise<void> {
+    const argv = ['--import=tsx', ...command, ...names.map((name) => parseName(name).file)];
+    const { left, end, ms } = await runTogether(
+      names,
+      argv,
+      {},
+      ({ failed }) => failed === 0 || !children.isStopped(),
+    );
+    const [first, ...rest] = left;
+    if (first === undefined) return;
+    if (children.isStopped()) return noteStopped(first, ms);
+    const text = `${command.join(' ')} ended with ${end}`;
+    report.step(false, `${first}: ${text}`);
+    results.note({ name: first, inputs: inputsOf(first), passed: false, ms, cpuMs: 0 });
+    onFailure?.(first, text);
+    if (rest.length > 0) await runOnSystem(rest, command);
   }
 
   function runTests(group: readonly string[]): Promise<void> {
     const [name = ''] = group;
-    return group.length > 1 || settingsOf(name).command ? runBatch(group) : runFile(name);
+    const { command } = settingsOf(name);
+    return command ? runOnSystem(group, command) : group.length > 1 ? runBatch(group) : runFile(name);
   }
 
   return { runCheck, runTests };

@@ -2,14 +2,14 @@
  *   npm test                        the checks, the quick tests of every room, and the main job on real agents
  *   npm run test:slow               the other tests of .ci/run
  *   npm run test:long               the long files: several hours
- *   npm test -- test/unit/events    the quick and slow files whose path begins so; with test:long, the long ones too
+ *   npm test -- test/unit/events    the files whose path begins so; the long ones only with test:long
  *   npm test -- FILE                that file, of any tier; also a line of cases.txt
  *   npm test -- --changed[=COMMIT]  only the tests that the changes since HEAD, or since that commit, concern
  *   npm test -- --continue          skips the files that have passed with the same inputs
  *   npm test -- --kernel=6.1        the kernel suites, or the files given, on that kernel
  *   npm test -- --sanitizers        most of test/e2e, or the files given, with sanitizers in the add-ons
  *   npm test -- --gate              the tests of the release gate
- *   npm run snapshots               rewrites the stored screens of the quick and slow tests, or of the files given
+ *   npm run snapshots               rewrites the stored screens except for those of long files, or those of the files given
  *
  * The last line is `N passed, N failed`, with `, N skipped` if any. The exit code is 0 only when nothing failed and something ran.
  */

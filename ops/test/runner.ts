@@ -126,7 +126,7 @@ export async function runTests(options: RunOptions): Promise<boolean> {
   try {
     // Tests with real agents wait more than they compute.
     const min = availableParallelism();
-    await runPool(allJobs(), { min, max: 3 * min, idleCores });
+    await runPool(allJobs(), { min, max: 2 * min + 1, idleCores });
     const left = await removeLeftovers(run, temporary, children.pids);
     // A test that was stopped could not clean up.
     if (left.length > 0 && !children.isStopped())

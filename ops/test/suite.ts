@@ -1,4 +1,4 @@
-/** The tests of `.ci/run`, of the release gate and of the soak, by the names that their results have. */
+/** The tests of the release gate and of the soak, by the names that their results have. */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { CACHE } from '../lab/cache.ts';
@@ -22,13 +22,13 @@ export const filesOfTests = (root: string, ending: string): string[] =>
     .map((name) => join('test', name))
     .sort();
 
-export const ciSuite = (root: string): string[] => [
-  ...CHECKS.map(({ name }) => name),
-  ...filesOfTests(root, '.test.ts').filter((file) => tierOf(file) !== 'long'),
-];
-
 export const gateSuite = (root: string): string[] => [
-  ...new Set([...ciSuite(root), ...GATE_LIST, ...storedCases(root)]),
+  ...new Set([
+    ...CHECKS.map(({ name }) => name),
+    ...filesOfTests(root, '.test.ts').filter((file) => tierOf(file) !== 'long'),
+    ...GATE_LIST,
+    ...storedCases(root),
+  ]),
 ];
 
 const testsOf = ({ tree }: Sources): string[] => tree.filter((file) => isTest(file) && !readsWholeTree(file));
@@ -40,7 +40,7 @@ export const usersOf = (sources: Sources, module: string): string[] =>
 /** The files that take other seeds. */
 export const searches = (sources: Sources): string[] => usersOf(sources, 'test/seeds.ts');
 
-/** The long files, and the variants of all files. */
+/** The files that `.ci/run` leaves out, and the variants of all files. */
 export function soakSuite(sources: Sources): string[] {
   const files = testsOf(sources);
   const grows = (file: string): boolean =>
@@ -48,7 +48,7 @@ export function soakSuite(sources: Sources): string[] {
       .loadedBy([file])
       .some((one) => one.startsWith('test/') && /ARCTIC_LONG|releasesToTest\(/.test(sources.codeOf(one)));
   return [
-    ...files.filter((file) => tierOf(file) === 'long'),
+    ...files.filter((file) => ['release', 'long'].includes(tierOf(file))),
     ...files.filter(grows).map((file) => resultName(file, AT_FULL_SIZE)),
     ...SYSTEMS.flatMap((system) => files.filter(system.suits).map((file) => resultName(file, system))),
   ];

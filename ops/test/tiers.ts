@@ -1,5 +1,8 @@
-/** `npm test` runs the quick files, and `.ci/run` adds the slow ones. The soak runs the long ones, and the release gate a few of them. */
-export type Tier = 'quick' | 'slow' | 'long';
+/**
+ * `npm test` runs the quick files, and `.ci/run` adds the slow ones. The release gate adds its own tier, and the long files of
+ * gate-list.ts. The soak runs all long files.
+ */
+export type Tier = 'quick' | 'slow' | 'release' | 'long';
 
 /** The main job on real agents. Every other end-to-end test is slow. */
 const QUICK_END_TO_END = [
@@ -9,20 +12,17 @@ const QUICK_END_TO_END = [
   'e2e/services/flows',
 ];
 
-/** In the other rooms a test is quick unless it is listed here. These take more than about ten seconds on two busy cores. */
+/** In the other rooms a test is quick unless it is listed. These take more than about five seconds of CPU. */
 const SLOW = [
   'kernel/engines/bounds',
   'kernel/engines/burst',
   'kernel/engines/callbacks',
   'kernel/engines/killed',
-  'kernel/engines/narrow-hop',
   'kernel/engines/native-relay',
   'kernel/engines/own-host',
   'kernel/engines/rest',
   'kernel/engines/resume',
-  'kernel/engines/resume-storm',
   'kernel/engines/simulated',
-  'kernel/engines/standby',
   'kernel/engines/starved-path',
   'kernel/engines/stops',
   'kernel/engines/threads',
@@ -39,12 +39,13 @@ const SLOW = [
   'kernel/iptun/paths',
   'kernel/iptun/queues',
   'kernel/iptun/reconciler',
-  'kernel/iptun/sockets',
   'kernel/iptun/uplinks',
   'kernel/kcp/narrow-path',
   'kernel/kcp/native-relay',
   'kernel/kcp/ports',
+  'kernel/lab',
   'kernel/reconcilers/drift',
+  'kernel/reconcilers/host-network',
   'kernel/reconcilers/killed',
   'kernel/reconcilers/narrowed-routes',
   'kernel/reconcilers/neighbours',
@@ -53,17 +54,16 @@ const SLOW = [
   'kernel/simulated-packets',
   'simulation/audit-series',
   'simulation/clients',
+  'simulation/clocks',
   'simulation/cluster/bundle',
-  'unit/cli/audit-bundle',
+  'simulation/cluster/members',
+  'simulation/cluster/outage',
+  'simulation/cluster/partition',
   'simulation/cluster/returned-exit',
-  'simulation/cluster/repeats',
-  'simulation/cluster/standby',
-  'simulation/cluster/story',
-  'simulation/silence',
+  'simulation/cluster/route-screens',
+  'simulation/cluster/seeds',
   'simulation/convergence',
-  'simulation/false-positives',
-  'simulation/far-behind',
-  'simulation/forgeries',
+  'simulation/crowds',
   'simulation/forks',
   'simulation/former-member',
   'simulation/line',
@@ -71,45 +71,104 @@ const SLOW = [
   'simulation/path',
   'simulation/repair',
   'simulation/roles',
-  'simulation/spread',
+  'simulation/silence',
+  'simulation/throttle',
+  'simulation/trimmed',
   'simulation/tunnel',
   'simulation/tunnel-faults',
+  'simulation/tunnel-paths',
   'simulation/tunnel-standby',
   'simulation/uplinks',
   'simulation/verdicts',
   'simulation/worst-day',
+  'unit/agent/condition-record',
   'unit/agent/damper',
   'unit/api/bootstrap',
   'unit/api/events',
-  'unit/api/fuzz',
+  'unit/api/large',
   'unit/api/member-answers',
+  'unit/api/plain-http',
   'unit/api/requests',
+  'unit/api/stranger-stall',
+  'unit/cli/audit-bundle',
+  'unit/cli/audit-released',
   'unit/cli/dry-run',
   'unit/cli/outcomes',
+  'unit/cli/questions',
   'unit/cluster-rules',
+  'unit/compose/colleagues',
+  'unit/engines/iptun/aead',
+  'unit/engines/iptun/corpus',
   'unit/engines/tproxy/boundary',
-  'unit/engines/tproxy/decode-corpus',
   'unit/engines/tproxy/link-corpus',
   'unit/engines/tproxy/member-rules',
+  'unit/engines/usage',
   'unit/events/audit',
+  'unit/events/audit-export',
   'unit/events/local-witness',
   'unit/events/verify',
   'unit/gossip/anti-entropy',
+  'unit/gossip/http',
+  'unit/gossip/invitations',
+  'unit/gossip/removal',
   'unit/gossip/rewind',
+  'unit/gossip/star',
   'unit/gossip/stolen-identity',
+  'unit/gossip/transport',
   'unit/measurements/clients',
-  'unit/measurements/faults',
   'unit/measurements/model',
   'unit/measurements/routes',
   'unit/projections/effect',
+  'unit/projections/exposures',
+  'unit/projections/forks',
   'unit/projections/periods',
+  'unit/projections/route-index',
   'unit/projections/waypoints',
   'unit/reconcilers/refusals',
-  'unit/reconcilers/refused-messages',
   'unit/reconcilers/route-changes',
+  'unit/setup/code-cache',
   'unit/setup/install',
-  'unit/toolchain/answer-types',
   'unit/toolchain/checks',
+];
+
+/** These wait for a release, because `.ci/run` has a cheaper test of their subject. */
+const RELEASE = [
+  'e2e/agent/crash',
+  'e2e/firewalls/advice',
+  'e2e/firewalls/invented',
+  'e2e/history/any-host',
+  'e2e/membership/closed-cluster',
+  'e2e/membership/license',
+  'e2e/membership/older-copy',
+  'e2e/membership/partition',
+  'e2e/membership/partition-races',
+  'e2e/membership/rewritten-past',
+  'e2e/operator/operator-input',
+  'e2e/operator/past-the-limits',
+  'e2e/services/clients/classes',
+  'e2e/services/limits-named',
+  'e2e/services/line-test',
+  'e2e/services/narrowed-routes',
+  'e2e/setup/placement',
+  'e2e/topologies/chain',
+  'e2e/topologies/dial-only',
+  'e2e/topologies/exit-behind-nat',
+  'e2e/topologies/star',
+  'kernel/engines/narrow-hop',
+  'kernel/engines/resume-storm',
+  'kernel/engines/standby',
+  'kernel/iptun/sockets',
+  'simulation/cluster/repeats',
+  'simulation/cluster/standby',
+  'simulation/cluster/story',
+  'simulation/false-positives',
+  'simulation/far-behind',
+  'simulation/forgeries',
+  'simulation/spread',
+  'unit/api/fuzz',
+  'unit/measurements/faults',
+  'unit/reconcilers/refused-messages',
+  'unit/toolchain/answer-types',
 ];
 
 /** These need every core, and would starve the tests beside them or be starved by them. */
@@ -123,13 +182,14 @@ const ALONE = [
 
 const pathOf = (name: string): string => `test/${name}.test.ts`;
 
-export const LISTED_FILES = [...QUICK_END_TO_END, ...SLOW, ...ALONE].map(pathOf);
+export const LISTED_FILES = [...QUICK_END_TO_END, ...SLOW, ...RELEASE, ...ALONE].map(pathOf);
 
 export const runsAlone = (file: string): boolean => ALONE.map(pathOf).includes(file);
 
 /** `file`: a path from the root. */
 export function tierOf(file: string): Tier {
   if (/^test\/(fault|fuzz)\/|\.long\.test\.ts$/.test(file)) return 'long';
+  if (RELEASE.map(pathOf).includes(file)) return 'release';
   if (file.startsWith('test/e2e/')) return QUICK_END_TO_END.map(pathOf).includes(file) ? 'quick' : 'slow';
   return SLOW.map(pathOf).includes(file) ? 'slow' : 'quick';
 }

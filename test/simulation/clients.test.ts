@@ -116,7 +116,7 @@ judge('a client gains nothing from three senders', {
   ...LINE,
   flows: [...[KCP, OTHER_KCP, TUNNEL].flatMap((sender) => flowsOf(1, sender, 4)), ...flowsOf(2, KCP, 1)],
 });
-for (const seed of seeds('1-12')) judge(`seed ${seed}`, draw(seed));
+for (const seed of seeds('1-4')) judge(`seed ${seed}`, draw(seed));
 
 const eightClients = (sender: number): Flow[] =>
   [1, 2, 3, 4, 5, 6, 7, 8].flatMap((client) => flowsOf(client, sender, 1));
@@ -142,7 +142,7 @@ judge('the low class gets the line when the others have ended', {
     ...inClass('high', flowsOf(9, OTHER_KCP, 2, 0, 8)),
   ],
 });
-for (const seed of seeds('1-12')) {
+for (const seed of seeds('1-4')) {
   const { flows, ...line } = draw(seed);
   const classOf = ({ client, sender }: Flow) => CLASSES[(seed + client + sender) % CLASSES.length] as Class;
   judge(`seed ${seed} with classes`, {

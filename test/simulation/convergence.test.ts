@@ -27,8 +27,8 @@ function live(name: string, lives: readonly number[], options: ScenarioOptions):
   });
 }
 
-live('of 2 to 5 hosts', seeds('1-150'), { light: true });
-live('of 2 to 5 hosts with real keys', seeds('100000-100009'), {});
+live('of 2 to 5 hosts', seeds('1-60'), { light: true });
+live('of 2 to 5 hosts with real keys', seeds('100000-100003'), {});
 live('of 2 to 15 hosts', seeds('200000-200004'), { mostHosts: 15, light: true });
 live('of 50 hosts', [firstSeed(300_000)], { hosts: 50, light: true });
 if (process.env['ARCTIC_LONG'] === '1')

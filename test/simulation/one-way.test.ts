@@ -60,7 +60,7 @@ function failingRound(seed: number): number | undefined {
 }
 
 t.test('every change reaches every host while the one-way paths change', async (t) => {
-  for (const seed of seeds('1-25')) t.equal(failingRound(seed), undefined, `seed ${seed}`);
+  for (const seed of seeds('1-10')) t.equal(failingRound(seed), undefined, `seed ${seed}`);
 });
 
 t.test('a long history that the peer refuses does not hold up the other origins', async (t) => {

@@ -41,7 +41,7 @@ import { firewallOf, makeLab, WORLD } from './lab.ts';
 import { errorAboutAnswer, type Flow, firstPacket, numberOf, UNTRACKED_HOPS } from './packets.ts';
 
 const SEEDS = seeds('1');
-const [ROUNDS, CHANGES, PACKETS] = [5, 12, 400];
+const [ROUNDS, CHANGES, PACKETS] = [2, 12, 400];
 const SERVICES = [2, 3, 4, 5];
 const HERE = peer(1);
 

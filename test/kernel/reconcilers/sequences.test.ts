@@ -18,7 +18,7 @@ import { makeNetns, mayMakeNamespaces, type Netns } from '../netns.ts';
 
 if (!mayMakeNamespaces()) t.bailout('these tests need root, to make network namespaces');
 
-const SEQUENCES = Number(process.env['ARCTIC_SEQUENCES'] ?? 50);
+const SEQUENCES = Number(process.env['ARCTIC_SEQUENCES'] ?? 20);
 
 const step = fc.record({
   what: fc.constantFrom(

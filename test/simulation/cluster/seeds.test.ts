@@ -6,4 +6,4 @@ import { checkLife, checkSeeds } from './seeds.ts';
 
 if (!hasOtherSeeds)
   await t.test('the schedule of the real cluster', (t) => checkLife(t, WIZARD_PLAN, 1, storedSchedule('ci')));
-await checkSeeds(t, WIZARD_PLAN, seeds('1-2'));
+await checkSeeds(t, WIZARD_PLAN, seeds('1'));

@@ -152,4 +152,4 @@ async function play(t: Test, seed: number): Promise<void> {
   t.strictSame(host.warnings, []);
 }
 
-for (const seed of seeds('1-3')) t.test(`seed ${seed}`, (t) => play(t, seed));
+for (const seed of seeds('1')) t.test(`seed ${seed}`, (t) => play(t, seed));

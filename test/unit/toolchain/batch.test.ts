@@ -15,6 +15,8 @@ const FILES = {
   ],
   fails: ["await t.test('a', async (t) => t.fail());", false],
   reads: ["t.test('a', async (t) => t.equal(process.env.ARCTIC_LEFT, undefined));", true],
+  leaks: ["globalThis.leaked = true; t.test('a', async (t) => t.pass());", true],
+  suffers: ["t.test('a', async (t) => t.notOk(globalThis.leaked));", true],
   throws: ["throw new Error('while loading');", false],
   empty: ['', false],
   exits: ["await t.test('a', async (t) => t.pass()); process.kill(process.pid, 'SIGKILL');", false],
