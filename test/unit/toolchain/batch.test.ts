@@ -17,7 +17,7 @@ const FILES = {
   reads: ["t.test('a', async (t) => t.equal(process.env.ARCTIC_LEFT, undefined));", true],
   leaks: ["globalThis.leaked = true; t.test('a', async (t) => t.pass());", true],
   suffers: ["t.test('a', async (t) => t.notOk(globalThis.leaked));", true],
-  throws: ["throw new Error('while loading');", false],
+  throws: ["(await import('node:fs')).closeSync(2); throw new Error('while loading');", false],
   empty: ['', false],
   exits: ["await t.test('a', async (t) => t.pass()); process.kill(process.pid, 'SIGKILL');", false],
   later: ["t.test('a', (t) => setTimeout(() => { t.pass(); t.end(); }, 20));", true],

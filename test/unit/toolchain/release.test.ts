@@ -10,7 +10,6 @@ import { testedList } from '../../../ops/release/tested.ts';
 import { storeCase } from '../../../ops/test/cases.ts';
 import { ROOT } from '../../../ops/test/checks.ts';
 import { readInputs } from '../../../ops/test/inputs.ts';
-import { isTest } from '../../../ops/test/sources.ts';
 import { gateSuite, RUNNER_SETTINGS } from '../../../ops/test/suite.ts';
 import { parseName } from '../../../ops/test/variants.ts';
 import { temporaryDirectory } from '../events/given-log.ts';
@@ -101,7 +100,7 @@ t.test('the gate replays a stored case, which outdates no other test', async (t)
   t.equal(readFileSync(join(root, 'ops/test/cases.txt'), 'utf8'), `# None.\n\n# seed 5001: lost\n${CASE}\n`);
   const checks = passes(
     root,
-    gateSuite(root).filter((name) => !isTest(name)),
+    gateSuite(root).filter((name) => !name.startsWith('test/')),
   );
   t.throws(() => demandResults(root, [...before, ...checks]), {
     message: `this tree:\n  ${CASE}: never ran\n'`,

@@ -58,7 +58,8 @@ t.test('every variable that a test reads counts as an input', async (t) => {
     ),
   );
   // The runner or the test itself sets these, or they only say where things are.
-  const PLACES = /^(ARCTIC_TEST_\w+|ARCTIC_CACHE|HOME|PATH|XDG_\w+|DATA_DIR|CONFIG_DIR|PARENT_INTERFACE)$/;
+  const PLACES =
+    /^(ARCTIC_TEST_\w+|ARCTIC_CACHE|DEBIAN_MIRROR\w*|HOME|PATH|TMPDIR|XDG_\w+|DATA_DIR|CONFIG_DIR|PARENT_INTERFACE)$/;
   const plain = readInputs(root, {})(NAMES[0]);
   t.same(
     [...new Set(read)].filter(
