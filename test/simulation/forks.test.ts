@@ -19,4 +19,4 @@ const live = (name: string, lives: readonly number[], light: boolean): void => {
 };
 
 live('', seeds('1-30'), true);
-live(' with real keys', seeds('1-2'), false);
+live(' with real keys', seeds('1-4'), false);

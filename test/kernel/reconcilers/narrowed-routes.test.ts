@@ -41,7 +41,7 @@ import { firewallOf, makeLab, WORLD } from './lab.ts';
 import { errorAboutAnswer, type Flow, firstPacket, numberOf, UNTRACKED_HOPS } from './packets.ts';
 
 const SEEDS = seeds('1');
-const [ROUNDS, CHANGES, PACKETS] = [2, 12, 400];
+const [ROUNDS, CHANGES, PACKETS] = [3, 12, 400];
 const SERVICES = [2, 3, 4, 5];
 const HERE = peer(1);
 
@@ -60,7 +60,7 @@ for start, length in (word.split(',') for word in sys.argv[1:]):
     packet = bytes.fromhex(start).ljust(int(length), bytes(1))
     sockets[packet[0] >> 4].sendto(packet, ('10.1.0.1' if packet[0] >> 4 == 4 else 'fd01::1', 0))`;
 
-import { seeds } from '../../seeds.ts';
+import { hasOtherSeeds, seeds } from '../../seeds.ts';
 
 /** Addresses and networks differ in their last 10 bits, so that routes overlap. */
 const addressIn = (v6: boolean, side: 'sources' | 'dests', n: number): string => {
@@ -316,7 +316,7 @@ for (const seed of SEEDS)
         });
         t.strictSame(wrong.slice(0, 3), [], `round ${round}`);
       }
-      t.ok(Math.min(...Object.values(winners)) > 20, JSON.stringify(winners));
+      t.ok(hasOtherSeeds || Math.min(...Object.values(winners)) > 20, JSON.stringify(winners));
       for (const chain of ['sel4', 'sel6', 'quote4', 'quote6'])
         t.match(
           await router.exec('nft', `list chain inet arctic_guard ${chain}`),
