@@ -9,7 +9,7 @@
  *   npm test -- --kernel=6.1        the kernel suites, or the files given, on that kernel
  *   npm test -- --sanitizers        most of test/e2e, or the files given, with sanitizers in the add-ons
  *   npm test -- --gate              the tests of the release gate
- *   npm run snapshots               rewrites the stored screens except for those of long files, or those of the files given
+ *   npm run snapshots               rewrites the stored screens of all tests, or of the files given
  *
  * The last line is `N passed, N failed`, with `, N skipped` if any. The exit code is 0 only when nothing failed and something ran.
  */
@@ -66,7 +66,7 @@ async function main(): Promise<boolean> {
     if (positionals.length > 0) return [...new Set(positionals.flatMap(namedBy))];
     if (values.gate) return gateSuite(ROOT);
     if (system) return tests.filter(system.suits);
-    if (values.snapshots) return usersOf(sources, 'test/snapshot.ts').filter(isAffordable);
+    if (values.snapshots) return usersOf(sources, 'test/snapshot.ts');
     const checks = tier === 'quick' ? CHECKS.map(({ name }) => name) : [];
     return [...checks, ...tests.filter((file) => tierOf(file) === tier)];
   }
