@@ -1,6 +1,8 @@
-/** `other-builds.ts RELEASE...` builds these releases, and the binaries for the package's Node. */
+/** `other-builds.ts NAME...` builds the releases and the package's architectures with these names, and SQLite for the package's Node. */
 import { RELEASES, releaseCommand } from '../lab/release.ts';
-import { hostBinaries } from '../package/binaries.ts';
+import { hostBinaries, releaseBinaries } from '../package/binaries.ts';
 
 for (const version of RELEASES) if (process.argv.includes(version)) await releaseCommand(version);
 hostBinaries();
+for (const architecture of ['x64', 'arm64'] as const)
+  if (process.argv.includes(architecture)) releaseBinaries(architecture);

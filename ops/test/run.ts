@@ -15,14 +15,13 @@
  */
 import { relative, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { LAST_RELEASE, RELEASES } from '../lab/release.ts';
 import { changedSince, concernedBy } from './changed.ts';
 import { CHECKS, ROOT } from './checks.ts';
 import { treeFiles } from './inputs.ts';
 import { say } from './report.ts';
 import { runTests } from './runner.ts';
 import { isTest, readSources } from './sources.ts';
-import { gateSuite, usersOf } from './suite.ts';
+import { BUILDS, gateSuite, usersOf } from './suite.ts';
 import { tierOf } from './tiers.ts';
 import { onKernel, parseName, resultName, WITH_SANITIZERS } from './variants.ts';
 
@@ -84,14 +83,12 @@ async function main(): Promise<boolean> {
     if (names.length === 0) return true;
   }
   const isWholeTier = positionals.length === 0 && !system && !values.snapshots;
-  const releases = values.gate
-    ? [RELEASES[0], LAST_RELEASE]
-    : { quick: undefined, slow: [LAST_RELEASE], long: RELEASES }[tier];
+  const builds = BUILDS[values.gate ? 'gate' : tier];
   return runTests({
     names: system ? names.map((file) => resultName(file, system)) : names,
     environment: { ...process.env, ...(values.snapshots && { ARCTIC_WRITE_SCREENS: '1' }) },
     reuse: values.continue === true,
-    ...(isWholeTier && releases && { releases }),
+    ...(isWholeTier && builds && { builds }),
   });
 }
 

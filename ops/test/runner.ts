@@ -25,10 +25,10 @@ export interface RunOptions extends Pick<JobOptions, 'onFailure'> {
   readonly environment: NodeJS.ProcessEnv;
   /** Skips the names that have passed with the same inputs. */
   readonly reuse?: boolean;
-  /** The releases to build before the tests that may start one. A test that builds one itself can run out of time. */
-  readonly releases?: readonly string[];
-  /** Yields the runs of the files in `names`, one at a time, in place of those names. The run stops after `ms`. */
-  readonly search?: { readonly names: Iterable<string>; readonly ms: number };
+  /** The builds (other-builds.ts) to make before the tests that may need one. A test that makes one itself can run out of time. */
+  readonly builds?: readonly string[];
+  /** Yields the runs of the files in `names`, one at a time, in place of those names. The run stops `ms` after the builds. */
+  readonly search?: { names(msLeft: () => number): Iterable<string>; readonly ms: number };
 }
 
 const SCRATCH = join(ROOT, '.lab');
@@ -52,7 +52,7 @@ function sweep(): void {
 
 /** True if every test has passed. */
 export async function runTests(options: RunOptions): Promise<boolean> {
-  const { reuse, releases, search, onFailure } = options;
+  const { reuse, builds, search, onFailure } = options;
   const settings = { ...options.environment, ...RUNNER_SETTINGS };
   const [children, report, results] = [createChildren(ROOT), createReport(ROOT), openResults(RESULTS_FILE)];
   const inputsOf = readInputs(ROOT, settings);
@@ -73,7 +73,7 @@ export async function runTests(options: RunOptions): Promise<boolean> {
   };
   const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
   for (const signal of signals) process.on(signal, onSignal);
-  const deadline = search && setTimeout(children.stop, search.ms);
+  let deadline: NodeJS.Timeout | undefined;
 
   sweep();
   const temporary = mkdtempSync(join(tmpdir(), `arctic-run-${process.pid}-`));
@@ -90,7 +90,7 @@ export async function runTests(options: RunOptions): Promise<boolean> {
 
   async function buildOthers(): Promise<void> {
     const at = Date.now();
-    const argv = ['--import=tsx', join('ops', 'test', 'other-builds.ts'), ...(releases ?? [])];
+    const argv = ['--import=tsx', join('ops', 'test', 'other-builds.ts'), ...(builds ?? [])];
     const { end } = await children.runNode(argv, environment, say);
     if (!children.isStopped()) report.step(end === 0, `the other builds (${seconds(Date.now() - at)})`);
   }
@@ -99,7 +99,7 @@ export async function runTests(options: RunOptions): Promise<boolean> {
     for (const name of names.filter((one) => !isTest(fileOf(one)))) yield { run: () => jobs.runCheck(name) };
     const tests = names.filter((one) => isTest(fileOf(one)));
     if (tests.length === 0) return;
-    const built = releases && tests.some(needsBuilds) ? buildOthers() : undefined;
+    const built = builds && tests.some(needsBuilds) ? buildOthers() : undefined;
     if (built) yield { run: () => built };
     // Tests start these programs beside themselves (ops/lab/program.ts).
     const programs = [BATCH_SCRIPT, ...filesOfTests(ROOT, '-process.ts')];
@@ -116,11 +116,16 @@ export async function runTests(options: RunOptions): Promise<boolean> {
     if (search === undefined) {
       const groups = results.longestFirst(groupsOf(tests));
       yield* groups.toSorted((a, b) => Number(isAlone(a)) - Number(isAlone(b))).map(jobOf);
-    } else
-      for (const name of search.names) {
-        if (children.isStopped()) return;
-        yield jobOf([name]);
-      }
+      return;
+    }
+    // This empty job waits for the builds, which can take longer than the whole search.
+    yield { alone: true, run: async () => {} };
+    const end = Date.now() + search.ms;
+    deadline = setTimeout(children.stop, search.ms);
+    for (const name of search.names(() => end - Date.now())) {
+      if (children.isStopped()) return;
+      yield jobOf([name]);
+    }
   }
 
   try {

@@ -3,7 +3,6 @@
  * the long files and the variants that have waited longest. It stores each failure in cases.txt, and then exits with 1.
  */
 import { parseArgs } from 'node:util';
-import { RELEASES } from '../lab/release.ts';
 import { CASES_FILE, storeCase } from './cases.ts';
 import { ROOT } from './checks.ts';
 import { treeFiles, withoutSettings } from './inputs.ts';
@@ -12,7 +11,7 @@ import { readResults } from './results.ts';
 import { runTests } from './runner.ts';
 import { chooseRuns, newSeeds, type Queue } from './soak-choice.ts';
 import { readSources } from './sources.ts';
-import { RESULTS_FILE, searches, soakSuite } from './suite.ts';
+import { BUILDS, RESULTS_FILE, searches, soakSuite } from './suite.ts';
 import { commandOf } from './variants.ts';
 
 /** It has found more faults than all other tests of the soak together. */
@@ -43,18 +42,15 @@ async function main(): Promise<boolean> {
     { share: 1, subjects: seeded.filter((file) => file === SIMULATED_CLUSTER).map(newSeeds) },
     { share: 1, subjects: seeded.filter((file) => file !== SIMULATED_CLUSTER).map(newSeeds) },
   ];
-  const ms = minutes * 60_000;
-  const end = Date.now() + ms;
-  const names = chooseRuns(queues, {
-    random: Math.random,
-    msLeft: () => end - Date.now(),
-    record: () => readResults(RESULTS_FILE),
-  });
+  const record = () => readResults(RESULTS_FILE);
   return runTests({
     names: [...seeded, ...others],
     environment: withoutSettings(process.env),
-    ...(positionals.length === 0 && { releases: RELEASES }),
-    search: { names, ms },
+    ...(positionals.length === 0 && { builds: BUILDS.long }),
+    search: {
+      ms: minutes * 60_000,
+      names: (msLeft) => chooseRuns(queues, { random: Math.random, msLeft, record }),
+    },
     onFailure(name, failure) {
       storeCase(ROOT, name, failure);
       say(`   -> stored in ${CASES_FILE}. To repeat it: ${commandOf(name)}`);

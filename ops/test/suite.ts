@@ -2,6 +2,7 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { CACHE } from '../lab/cache.ts';
+import { FIRST_RELEASE, LAST_RELEASE, RELEASES } from '../lab/release.ts';
 import { storedCases } from './cases.ts';
 import { CHECKS } from './checks.ts';
 import { GATE_LIST } from './gate-list.ts';
@@ -14,6 +15,14 @@ export const RESULTS_FILE = join(CACHE, 'results.jsonl');
 
 /** The variables that the runner sets for every test. */
 export const RUNNER_SETTINGS: NodeJS.ProcessEnv = { ARCTIC_LAB_RUNTIME: 'dist' };
+
+/** The other builds that these runs need. */
+export const BUILDS = {
+  quick: undefined,
+  slow: [LAST_RELEASE],
+  gate: [FIRST_RELEASE, LAST_RELEASE, 'x64', 'arm64'],
+  long: [...RELEASES, 'x64', 'arm64'],
+} as const;
 
 /** The files below test/ whose name ends so, as sorted paths from the root. */
 export const filesOfTests = (root: string, ending: string): string[] =>
