@@ -1,5 +1,5 @@
 /**
- * What an operator meets in a cluster of real agents: a handshake that fails, two clusters that become one, requests
+ * The operator's commands in a cluster of real agents: a handshake that fails, two clusters that become one, requests
  * for another member, an internal peer, the recovery token, and the lock of the cluster.
  */
 import { readFileSync } from 'node:fs';
