@@ -5,6 +5,9 @@ import { rateText, rounded } from './format.ts';
 import { Table } from './parts.tsx';
 import { useLoad, useSession } from './session.ts';
 
+/** The rest of the mark's minute, and its last reading. */
+const COMPLETE_AFTER_MS = 65_000;
+
 const megabits = (value: number) => rateText(value * 1e6);
 const LINE_ROWS = [
   ['Download rate', 'download_mbps', megabits],
@@ -15,8 +18,9 @@ const LINE_ROWS = [
 
 /** An entry before 1.7 has no such figures. */
 export function LineThen({ entry, service, at }: { entry: string; service: string; at: string }) {
-  const { api } = useSession();
-  const { data } = useLoad([entry, service, at], at, () =>
+  const { api, pulse } = useSession();
+  const isGrowing = Date.now() + pulse.skew - Date.parse(at) < COMPLETE_AFTER_MS;
+  const { data } = useLoad([entry, service, at], isGrowing ? pulse.tick : at, () =>
     api.get('/v1/measurements', { service, since: at, until: at }, { host: entry }),
   );
   if (!data?.download || !data.upload) return null;

@@ -36,7 +36,12 @@ export function createMeasurements(
       return ledger.add(until, reading.ms, flows);
     },
   });
-  const sources = (): Sources => ({ store, recent, present: recorder.present(), clientDays });
+  const sources = (): Sources => ({
+    store,
+    recent,
+    present: recorder.present() - store.overrunMs(),
+    clientDays,
+  });
 
   return {
     /** Starts in this tick. It and `read` resolve when their writes are done. */

@@ -73,6 +73,8 @@ export function createStore(
   let isDamaged = false;
   let replacedAt = Number.NEGATIVE_INFINITY;
   let unfinished: number | undefined;
+  /** The time by which a late timer ran into the next minute. It waits for a reading there, because alone it would read as idle. */
+  let overrun: (Interval & { readonly start: number }) | undefined;
   /** The hour and the newest hour of the file at the last expiry. */
   let expiredAt = '';
   /** The exact start of the first reading, if this agent found no earlier ones. */
@@ -223,14 +225,15 @@ export function createStore(
           firstOfAll = since;
         const middle = since + reading.ms / 2;
         const minute = addInterval(minuteAt(middle), reading);
-        // A timer is a little late, and that time belongs to the next minute.
+        if (overrun?.start === floorTo(MINUTE_MS, middle)) addInterval(minute, overrun);
+        overrun = undefined;
         const late = until % MINUTE_MS;
         if (late > 0 && late < 1_000 && middle < until - late) {
-          const next = minuteAt(until);
+          overrun = { ...emptyInterval(), start: until - late };
           for (const field of ['ms', 'lineMs'] as const) {
             if (reading[field] === 0) continue;
             minute[field] -= late;
-            next[field] += late;
+            overrun[field] = late;
           }
         }
         if ((minute.clients?.size ?? 0) > 2 * MOST_CANDIDATES) keepLargestClients(minute, MOST_CANDIDATES);
@@ -253,6 +256,9 @@ export function createStore(
     fault: (): StorageFault | undefined => (clock.now() < EARLIEST ? { path, cause: 'clock' } : fault),
 
     reading,
+
+    /** The end of the last reading that no minute holds yet. It is no gap. */
+    overrunMs: (): number => overrun?.ms ?? 0,
 
     /** The length of the shortest intervals that are kept of that time. */
     unitAt,

@@ -177,3 +177,16 @@ t.test('the line of a period stands beside its usual values and the other servic
   });
   t.equal(host.speed(ALWAYS).download?.limited_by, 'line', 'for most of the time');
 });
+
+t.test('a minute is unmeasured until its first reading, also after a late timer', async (t) => {
+  const host = createHost(t);
+  await host.start();
+  await host.pass(58_000, download(29e6));
+  await host.pass(2_003, download(1e6));
+  const moment = { since: START + MINUTE_MS + 500, until: START + MINUTE_MS + 501 };
+  t.match(host.speed(moment), { measured_ms: 0, download: null, upload: null, connections: null });
+  t.match(host.usage({ since: START }), { until: '2026-03-01T00:01:00.000Z', measured_ms: 60_000 }, 'no gap');
+  await host.pass(1_997, download(1e6));
+  t.match(host.speed(moment), { measured_ms: 2_000, download: { mbps: 4 } });
+  t.equal(host.speed(ALWAYS).measured_ms, 62_000);
+});
