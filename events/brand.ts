@@ -5,6 +5,7 @@ export type Brand<T, B extends string> = T & { readonly [brand]: B };
 export type PeerId = Brand<string, 'PeerId'>;
 export type ClusterId = Brand<string, 'ClusterId'>;
 export type ServiceId = Brand<string, 'ServiceId'>;
+export type SiteId = Brand<string, 'SiteId'>;
 export type ClientId = Brand<string, 'ClientId'>;
 export type LicenseId = Brand<string, 'LicenseId'>;
 export type CustomerId = Brand<string, 'CustomerId'>;

@@ -86,6 +86,7 @@ import {
   RouteDeleted,
   RouteIncludeLocalSet,
   RouteNarrowAdded,
+  RouteSiteAdded,
   RouteUpdated,
   ServiceChosenFlowsReset,
 } from './catalogue/route.ts';
@@ -103,6 +104,16 @@ import {
   ServiceUnreachable,
   ServiceUpdated,
 } from './catalogue/service.ts';
+import {
+  InvitationOverlapsConfirmed,
+  InvitationSiteAllowed,
+  PeerGatewayActivated,
+  PeerSiteSet,
+  SiteCreated,
+  SiteDeleted,
+  SiteLayoutSet,
+  SiteUpdated,
+} from './catalogue/site.ts';
 import type { Stream } from './stream.ts';
 
 /**
@@ -169,6 +180,18 @@ export const CATALOGUE = {
     1,
     ClientNetworksSet,
     'An invitation grants client networks to the new host.',
+  ),
+  'invitation.overlaps_confirmed': row(
+    'config',
+    1,
+    InvitationOverlapsConfirmed,
+    "An operator confirmed that an invitation's networks may overlap those of other sites.",
+  ),
+  'invitation.site_allowed': row(
+    'config',
+    1,
+    InvitationSiteAllowed,
+    'An invitation lets the new host become the gateway of a site.',
   ),
   'invitation.used': row('config', 1, InvitationUsed, 'A host joined with an invitation.'),
   'invitation.revoked': row('config', 1, InvitationRevoked, 'An unused invitation was revoked.'),
@@ -245,6 +268,22 @@ export const CATALOGUE = {
     PeerForked,
     "A member found two conflicting histories signed by one peer. That peer's events are ignored from the fork onward.",
   ),
+  'peer.site_set': row('config', 1, PeerSiteSet, 'A peer became a gateway of a site, or stopped being one.'),
+  'peer.gateway_activated': row(
+    'config',
+    1,
+    PeerGatewayActivated,
+    "A full member recorded that a gateway holds its site's shared address.",
+  ),
+  'site.created': row('config', 1, SiteCreated, 'A site was created.'),
+  'site.updated': row('config', 1, SiteUpdated, 'The name or the shared address of a site changed.'),
+  'site.deleted': row('config', 1, SiteDeleted, 'A site was deleted.'),
+  'site.layout_set': row(
+    'config',
+    1,
+    SiteLayoutSet,
+    'The hub of the sites was set, and whether branches reach each other.',
+  ),
   'service.created': row('config', 1, ServiceCreated, 'A service was created.'),
   'service.updated': row('config', 1, ServiceUpdated, 'Settings of a service changed.'),
   'service.fallbacks_set': row('config', 1, ServiceFallbacksSet, 'The fallback exits of a service were set.'),
@@ -281,6 +320,12 @@ export const CATALOGUE = {
     1,
     RouteNarrowAdded,
     'A narrowed route (with a protocol, ports, or exceptions) was added to a service. Older agents ignore it.',
+  ),
+  'route.site_added': row(
+    'config',
+    1,
+    RouteSiteAdded,
+    'A route that names a site was added to a service. Older agents ignore it.',
   ),
   'route.choice_set': row(
     'config',

@@ -2,6 +2,9 @@
 import { PROTOCOLS } from './net/route-choice.ts';
 import { type Description, isDefault, rowsOf, type ValueOf } from './setting.ts';
 
+/** Of a new route whose command gives none. */
+export const DEFAULT_PRIORITY = 100;
+
 /** These decide which traffic a route takes, and are in the events of the route itself. */
 const MATCH = {
   priority: {

@@ -8,6 +8,7 @@ import { type Claim, claimOf } from '../events/roles/claims.ts';
 import { cutOf, isPastEnd, meaningOf, type Signed, wasLimited } from '../events/roles/standing.ts';
 import { setsRoutes } from '../events/route-settings.ts';
 import { atOnce, type Work } from '../events/slices.ts';
+import { memoLast } from './desired/memo.ts';
 import { sha256 } from './digest.ts';
 import { Admission } from './folds/admission.ts';
 import { Cluster } from './folds/cluster.ts';
@@ -20,10 +21,12 @@ import { type RouteReader, Routes } from './folds/routes.ts';
 import { SequenceSet } from './folds/sequences.ts';
 import { Services } from './folds/services.ts';
 import { SiteCredentials } from './folds/site-credentials.ts';
+import { Sites } from './folds/sites.ts';
 import type { Stamp } from './folds/stamp.ts';
 import { VIEW_NAMES, type ViewName } from './projection-names.ts';
+import { sitesView } from './sites/view.ts';
 import { linesOf, type StampDump, StampReader, StampWriter } from './snapshots/snapshot-codec.ts';
-import type { RolesView, Views } from './views.ts';
+import type { PeerView, RolesView, SitesView, Views } from './views.ts';
 
 export { VIEW_NAMES, type ViewName };
 
@@ -37,7 +40,7 @@ export interface Touched {
 }
 
 /** Raise when the meaning of the fold changes; snapshots of another meaning are then not used. */
-const REVISION = 16;
+const REVISION = 17;
 /**
  * Version of the fold as it stands in snapshots: its revision and the versions of the events it understands, because an event
  * of a newer version is passed over until an upgrade, and has to be folded then.
@@ -60,6 +63,7 @@ interface Dump {
   readonly services: readonly unknown[];
   readonly credentials: readonly unknown[];
   readonly sites: readonly unknown[];
+  readonly siteRecords: unknown;
   readonly license: unknown;
   readonly cluster: unknown;
   readonly admission: unknown;
@@ -79,6 +83,7 @@ interface Dump {
 export class Fold implements Views {
   readonly peers: Peers;
   readonly services: Services;
+  readonly siteRecords = new Sites();
   readonly #routes: Routes;
   #frozen: FrozenRoutes | undefined;
   readonly credentials: Views['credentials'];
@@ -112,6 +117,7 @@ export class Fold implements Views {
       maxNodes: this.#licenses.inForce()?.max_nodes ?? Number.POSITIVE_INFINITY,
       forkOf: (peer) => this.#roles.standing.forks.get(peer),
       reachOf: (peer) => this.#roles.standing.terms.get(peer)?.reach,
+      hasSite: (id) => this.siteRecords.has(id),
     }));
   }
 
@@ -127,6 +133,14 @@ export class Fold implements Views {
     };
     return this.#rolesView;
   };
+  /** Every event about a site renews the list of peers too. */
+  readonly #sitesOf = memoLast((peers: readonly PeerView[]) =>
+    sitesView(this.siteRecords.records(), this.siteRecords.layout(), peers, {
+      nameOf: (id) => this.siteRecords.history(id)?.registers.values.name,
+      hasHad: (peer) => this.peers.history(peer)?.registers.stamps.site_id !== undefined,
+    }),
+  );
+  sites = (): SitesView => this.#sitesOf(this.peers.list());
   credentialsAt = (local: PeerId): Views['credentials'] => this.#sites.at(local);
   license = (): ReturnType<Views['license']> => this.#licenses.inForce();
   untrustedLicense = (): ReturnType<Views['untrustedLicense']> => this.#licenses.untrusted();
@@ -286,6 +300,10 @@ export class Fold implements Views {
       this.peers.touch();
       touched?.views.add('cluster');
       if (event.type === 'cluster.created') touched?.views.add('peers');
+    } else if (event.type.startsWith('site.')) {
+      this.siteRecords.apply(event, stamp);
+      this.peers.touch();
+      touched?.views.add('peers');
     } else {
       this.#admission.apply(event);
     }
@@ -358,6 +376,7 @@ export class Fold implements Views {
       services: this.services.dump(stamps),
       credentials: this.#credentials.dump(stamps),
       sites: this.#sites.dump(stamps),
+      siteRecords: this.siteRecords.dump(),
       license: this.#licenses.dump(),
       cluster: this.#cluster.dump(stamps),
       admission: this.#admission.dump(),
@@ -386,6 +405,7 @@ export class Fold implements Views {
     fold.peers.load(dump.peers, stamps);
     fold.#credentials.load(dump.credentials, stamps);
     fold.#sites.load(dump.sites, stamps);
+    fold.siteRecords.load(dump.siteRecords);
     fold.#licenses.load(dump.license);
     fold.#admission.load(dump.admission);
     fold.#cluster.load(dump.cluster, stamps);

@@ -11,6 +11,7 @@ import { isPause, type Work } from '../events/slices.ts';
 import { coverageOf, type LocalNetwork, sparedBy } from './desired/local-networks.ts';
 import { compareRoutes, matchesTraffic, type Ranked, rankOf, slotOf } from './desired/precedence.ts';
 import { isCarried, namedExits, relevantServices } from './desired/relevant.ts';
+import { matchesOf } from './sites/matches.ts';
 import type { RouteView, ServiceView, Views } from './views.ts';
 
 interface Match {
@@ -79,7 +80,7 @@ export function* lookUpRoute(
   const carried = views.services
     .list()
     .filter((one) => withStopped || isCarried(views, one) || refusing.has(one.id))
-    .map((service) => ({ service, routes: views.routes.ofService(service.id) }));
+    .map((service) => ({ service, routes: matchesOf(views, service.id) }));
   for (const { service, routes } of carried)
     for (const route of routes) {
       if (isPause(seen++)) yield;

@@ -5,10 +5,11 @@ import type { CredentialView, Views } from './views.ts';
 
 /** The current names of services, peers and credentials, and the numbers of routes. */
 export const namesIn =
-  (views: Pick<Views, 'services' | 'peers' | 'routes' | 'credentials'>): NameOf =>
+  (views: Pick<Views, 'services' | 'peers' | 'routes' | 'credentials' | 'sites'>): NameOf =>
   (id) => {
     if (id.startsWith('rte_')) return views.routes.numberOf(id as RouteKey)?.toString();
     if (id.startsWith('svc_')) return views.services.get(id as ServiceId)?.name;
+    if (id.startsWith('site_')) return views.sites().nameOf(id);
     if (id.startsWith('peer_')) return views.peers.get(id as PeerId)?.name;
     const credential = views.credentials.get(id as ClientId);
     if (credential?.site === undefined || credential.name === undefined)

@@ -128,6 +128,7 @@ class Runner implements Projections {
       cluster: () => fold().cluster(),
       admission: () => fold().admission(),
       roles: () => fold().roles(),
+      sites: () => fold().sites(),
       license: () => fold().license(),
       untrustedLicense: () => fold().untrustedLicense(),
       peers: collection(() => fold().peers),
@@ -373,10 +374,17 @@ class Runner implements Projections {
   }
 
   #fingerprint(): string {
-    return this.#fold.peers
+    const peers = this.#fold.peers
       .list()
-      .map(({ id, membership, role, client_networks }) => `${id} ${membership} ${role} ${client_networks}`)
-      .join('\n');
+      .map((one) => [
+        one.id,
+        one.membership,
+        one.role,
+        one.client_networks,
+        one.site_id,
+        one.is_active_gateway,
+      ]);
+    return JSON.stringify([peers, this.#fold.sites().layout]);
   }
 
   #memoised(name: ProjectionName, make: () => string): string {

@@ -9,12 +9,14 @@ import type {
   PeerId,
   RouteKey,
   ServiceId,
+  SiteId,
 } from '../events/brand.ts';
 import type { Choice } from '../events/net/route-choice.ts';
 import type { PeerSettings } from '../events/peer-settings.ts';
 import type { Signed, Standing } from '../events/roles/standing.ts';
 import type { AddedRouteSettings } from '../events/route-settings.ts';
 import type { ServiceSettings } from '../events/service-settings.ts';
+import type { BranchReach } from '../events/sites.ts';
 import type { Refusals } from './folds/roles.ts';
 
 /**
@@ -43,6 +45,10 @@ export interface PeerView extends PeerSettings {
   /** Both are absent for a full member. Not part of the digest. */
   readonly role?: 'limited';
   readonly reach?: readonly string[];
+  /** The site whose gateway it is or, for a former member, was. `client_networks` are then those of the site. */
+  readonly site_id?: SiteId;
+  /** It held the shared address of its site last. */
+  readonly is_active_gateway?: true;
   /** Has its own `peer.registered` arrived, or do we only know the admission. */
   readonly registered: boolean;
   /** Set by `peer.removed`: the last sequence number that stands, until the history is pinned (`RolesView.ends`). */
@@ -74,9 +80,45 @@ export interface RouteView extends Partial<Choice>, AddedRouteSettings<never> {
   readonly priority: number;
   readonly source_cidr: Cidr | null;
   readonly dest_cidr: Cidr | null;
+  /** In place of the network of that side. Read the traffic of such a route with sites/matches.ts. */
+  readonly source_site_id?: string;
+  readonly dest_site_id?: string;
   readonly created_at: string;
   readonly created_hlc: Hlc;
   readonly version: number;
+}
+
+/** The stored facts of a site. */
+export interface SiteRecord {
+  readonly id: SiteId;
+  /** Unique. If two hosts gave one name to two sites, the younger site has a suffix. */
+  readonly name: string;
+  /** The address that moves between its two gateways. */
+  readonly shared_address: string | null;
+}
+
+export interface SiteView extends SiteRecord {
+  /** Oldest first, without former members. A site that has lost its last gateway keeps its networks. */
+  readonly gateways: readonly PeerId[];
+  readonly networks: readonly Cidr[];
+}
+
+export interface SiteLayout {
+  readonly hub_id: SiteId;
+  readonly branches_reach: BranchReach;
+}
+
+/** Immutable. */
+export interface SitesView {
+  /** Oldest first. */
+  readonly all: readonly SiteView[];
+  /** Undefined unless the sites are connected through a hub. */
+  readonly layout: SiteLayout | undefined;
+  get(id: string | undefined): SiteView | undefined;
+  /** Also of a deleted site. */
+  nameOf(id: string): string | undefined;
+  /** Whether the peer has ever been a gateway. */
+  hasHad(peer: PeerId): boolean;
 }
 
 export interface CredentialView {
@@ -156,6 +198,10 @@ export interface InvitationView {
   /** Present if it admits the successor of this peer. */
   readonly replaces?: PeerId;
   readonly client_networks?: readonly string[];
+  /** The sites and peers whose networks those may overlap. */
+  readonly covers?: readonly string[];
+  /** Present if the host may become a gateway: of this site, or with null of a new one. */
+  readonly site_id?: SiteId | null;
   readonly used_by: PeerId | undefined;
   readonly revoked: boolean;
 }
@@ -182,6 +228,7 @@ export interface Views {
   readonly cluster: () => ClusterView;
   readonly admission: () => AdmissionView;
   readonly roles: () => RolesView;
+  readonly sites: () => SitesView;
   /** The license in force: the latest issued (ties: larger id) of those installed that this host trusts. */
   readonly license: () => LicenseDocumentView | undefined;
   /** The latest issued of all, when it is not that one. */

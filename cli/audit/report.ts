@@ -19,6 +19,7 @@ import type { AnyEvent } from '../../events/envelope.ts';
 import { isExplanation, reasonOf } from '../../events/explanation.ts';
 import type { LogReader } from '../../events/log/contract.ts';
 import { choiceSuffix } from '../../events/net/route-choice.ts';
+import { siteText } from '../../events/sites.ts';
 import { lossText } from '../../events/text/describe.ts';
 import { narrate, tellEvent } from '../../events/text/narration.ts';
 import { happenedAt } from '../../events/time/event-time.ts';
@@ -248,8 +249,8 @@ export async function routeLines(records: Records): Promise<readonly string[]> {
         name,
         route.id,
         entry,
-        route.source_cidr ?? 'any',
-        `${route.dest_cidr ?? 'any'}${choiceSuffix(route)}`,
+        siteText(route.source_site_id, fold.sites().nameOf) ?? route.source_cidr ?? 'any',
+        `${siteText(route.dest_site_id, fold.sites().nameOf) ?? route.dest_cidr ?? 'any'}${choiceSuffix(route)}`,
         ...figures,
       ].map(String);
     });

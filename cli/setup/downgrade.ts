@@ -33,7 +33,14 @@ export async function requireFitVersion(
   version: string,
   env: Readonly<Record<string, string | undefined>>,
 ): Promise<void> {
-  if (supports(version, 'serviceLocks') || env[OVERRIDE] === '1') return;
+  if (supports(version, 'sites') || env[OVERRIDE] === '1') return;
+  const toSites = await askLog((log) => narrowedRoutesOfHost(log, 'sites'));
+  if (toSites !== undefined)
+    throw configurationFailure(
+      `cannot downgrade to ${version}: it ignores routes that name sites, and this host carries ${toSites}. Their traffic would leave ` +
+        `unencrypted. Nothing was changed. First replace them with routes to addresses. To downgrade anyway, set ${OVERRIDE}=1.`,
+    );
+  if (supports(version, 'serviceLocks')) return;
   if (await askLog(hostEnforcesLocks))
     throw configurationFailure(
       `cannot downgrade to ${version}: it ignores ${FEATURES.serviceLocks.title}, so limited members ` +

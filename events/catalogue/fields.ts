@@ -12,6 +12,7 @@ const id = (prefix: string, what: string) =>
 export const PeerIdField = id('peer', 'Peer id.');
 export const ClusterIdField = id('clu', 'Cluster ID. IDs sort by age, oldest first.');
 export const ServiceIdField = id('svc', 'Service id.');
+export const SiteIdField = id('site', 'Site id.');
 export const RouteKeyField = id('rte', 'Key of a route.');
 export const ClientIdField = id('cli', 'OAuth2 client id.');
 export const InvitationIdField = id('inv', 'Invitation id.');

@@ -1,6 +1,8 @@
 import { Type } from 'typebox';
 import { MOST_IN_CHOICE } from '../net/route-choice.ts';
-import { CidrField, RouteKeyField, ServiceIdField } from './fields.ts';
+import { ALL_SITES } from '../sites.ts';
+import { CidrField, RouteKeyField, ServiceIdField, SiteIdField } from './fields.ts';
+import { OptionalSite } from './site.ts';
 
 const Priority = Type.Integer({ minimum: 0, maximum: 65_535 });
 const OptionalCidr = Type.Union([CidrField, Type.Null()]);
@@ -42,6 +44,16 @@ const choice = {
  */
 export const RouteNarrowAdded = Type.Object(
   { ...RouteAdded.properties, ...choice },
+  { additionalProperties: false },
+);
+
+/** In place of `route.added`, and ignored by older agents like a narrowed route. A change of its traffic replaces the route. */
+export const RouteSiteAdded = Type.Object(
+  {
+    ...RouteNarrowAdded.properties,
+    source_site_id: OptionalSite,
+    dest_site_id: Type.Union([SiteIdField, Type.Literal(ALL_SITES), Type.Null()]),
+  },
   { additionalProperties: false },
 );
 

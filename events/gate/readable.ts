@@ -4,6 +4,7 @@ import type { AnyEvent, StoredEvent } from '../envelope.ts';
 import { isCidr } from '../net/cidr.ts';
 import { type Choice, checkPorts, isNarrowed } from '../net/route-choice.ts';
 import { canonicalIp, faultOfUplinks } from '../net/uplinks.ts';
+import { namesSites } from '../sites.ts';
 
 /**
  * Why the data of an event must not be read. `newer`: this version does not know the type or its version, so no schema was checked.
@@ -27,6 +28,16 @@ function hasRealAddresses({ type, data }: AnyEvent): boolean {
     case 'route.narrow_added':
     case 'service.chosen_flows_reset':
       return isNetwork(data.source_cidr) && isNetwork(data.dest_cidr) && isChoice(data);
+    case 'route.site_added':
+      return (
+        namesSites(data) &&
+        isNetwork(data.source_cidr) &&
+        isNetwork(data.dest_cidr) &&
+        (data.dest_site_id === null || data.except_cidrs.length === 0) &&
+        (!isNarrowed(data) || isChoice(data))
+      );
+    case 'site.updated':
+      return data.shared_address == null || canonicalIp(data.shared_address) === data.shared_address;
     case 'route.choice_set':
       return isChoice(data);
     case 'peer.client_networks_set':

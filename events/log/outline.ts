@@ -6,12 +6,12 @@ const KEPT = 256;
 const outlines = new WeakMap<readonly StoredEvent[], readonly StoredEvent[]>();
 
 /** The types that add a route. */
-export const ADDS_ROUTE = ['route.added', 'route.narrow_added'] as const;
+export const ADDS_ROUTE = ['route.added', 'route.narrow_added', 'route.site_added'] as const;
 
 export const addsRoute = <Event extends { readonly type: string }>(
   event: Event,
 ): event is Event & { readonly type: (typeof ADDS_ROUTE)[number] } =>
-  event.type === 'route.added' || event.type === 'route.narrow_added';
+  event.type === 'route.added' || event.type === 'route.narrow_added' || event.type === 'route.site_added';
 
 /** Whether an event changes routes and nothing else. */
 export const isAboutRoutes = ({ type, entity }: StoredEvent): boolean =>

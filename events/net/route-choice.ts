@@ -94,6 +94,8 @@ export const isWithin = (inner: string, outer: string): boolean =>
   prefixLength(inner) >= prefixLength(outer) &&
   networkHex(addressHex(inner), prefixLength(outer)) === addressHex(outer);
 
+export const overlaps = (a: string, b: string): boolean => isWithin(a, b) || isWithin(b, a);
+
 /** A cloud's metadata service has such an address. Only a route whose destination lies in the range leads there. */
 export const LINK_LOCAL = { ipv4: '169.254.0.0/16' as Cidr, ipv6: 'fe80::/10' as Cidr } as const;
 

@@ -3,6 +3,7 @@ import { CATALOGUE, isKnownType } from '../catalogue.ts';
 import type { Actor, AnyEvent } from '../envelope.ts';
 import { figuresText } from '../line-test.ts';
 import { choiceSuffix, choiceText } from '../net/route-choice.ts';
+import { siteText } from '../sites.ts';
 import { utcText } from '../time/moment.ts';
 import { HEADLINES, measureText } from './deviation-text.ts';
 import { FALLBACK_TEXTS } from './fallback-text.ts';
@@ -137,6 +138,10 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
     `invitation ${entity} admits the successor of ${name(d.peer_id)}`,
   'invitation.client_networks_set': (d, entity) =>
     `invitation ${entity} grants the client networks ${d.client_networks.join(', ')}`,
+  'invitation.overlaps_confirmed': (d, entity, name) =>
+    `invitation ${entity} may overlap the networks of ${d.covers.map((id) => name(id)).join(', ')}`,
+  'invitation.site_allowed': (d, entity, name) =>
+    `invitation ${entity} admits a gateway of ${siteText(d.site_id, name) ?? 'a new site'}`,
   'invitation.used': (d, entity, name) => `invitation ${entity} used by ${name(d.peer_id)}`,
   'invitation.revoked': (_, entity) => `invitation ${entity} revoked`,
   'peer.registered': (d) => `peer ${d.name} registered at ${d.address}`,
@@ -169,6 +174,17 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
     `history of former member ${name(entity)} ends at its event ${d.last_seq} (${short(d.hash)})`,
   'peer.forked': (d, _, name) =>
     `peer ${name(d.peer_id)} signed two histories; its events are ignored from number ${d.seq} on (${d.first.id}, ${d.second.id})`,
+  'peer.site_set': (d, entity, name) =>
+    `peer ${name(entity)} is ${d.site_id === null ? 'no longer a gateway' : `a gateway of site ${name(d.site_id)}`}`,
+  'peer.gateway_activated': (d, entity, name) =>
+    `peer ${name(entity)} holds the shared address of site ${name(d.site_id)}`,
+  'site.created': (d) => `site ${d.name} created`,
+  'site.updated': (d, entity, name) => `site ${name(entity)} updated: ${settings(d, name)}`,
+  'site.deleted': (_, entity, name) => `site ${name(entity)} deleted`,
+  'site.layout_set': (d, _, name) =>
+    d.hub_id === null
+      ? 'sites disconnected'
+      : `sites connected through ${name(d.hub_id)}; branches reach ${d.branches_reach === 'all' ? 'each other' : 'only that site'}`,
   'service.created': (d, _, name) =>
     `service ${d.name} created: ${name(d.source_peer_id)} -> ${name(d.target_peer_id)} over ${d.transport_type}`,
   'service.updated': (d, entity, name) => `service ${name(entity)} updated: ${settings(d, name)}`,
@@ -188,6 +204,9 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
     `route ${d.number} added to ${name(d.service_id)}: ${cidrs(d.source_cidr, d.dest_cidr)}, priority ${d.priority}`,
   'route.narrow_added': (d, _, name) =>
     `route ${d.number} added to ${name(d.service_id)}: ${cidrs(d.source_cidr, d.dest_cidr)}${choiceSuffix(d)}, priority ${d.priority}`,
+  'route.site_added': (d, _, name) =>
+    `route ${d.number} added to ${name(d.service_id)}: ` +
+    `${cidrs(siteText(d.source_site_id, name) ?? d.source_cidr, siteText(d.dest_site_id, name) ?? d.dest_cidr)}${choiceSuffix(d)}, priority ${d.priority}`,
   'route.choice_set': (d, entity, name) =>
     `route ${name(entity)} of ${name(d.service_id)} set to ${choiceText(d)}`,
   'route.updated': (d, entity, name) =>

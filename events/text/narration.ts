@@ -4,6 +4,7 @@ import type { AnyEvent, Entry, Evidence } from '../envelope.ts';
 import { addsRoute } from '../log/outline.ts';
 import { choiceSuffix } from '../net/route-choice.ts';
 import { SETS_PEER } from '../peer-settings.ts';
+import { siteText } from '../sites.ts';
 import { describeEvent, isId, type NameOf, printable } from './describe.ts';
 
 /** The fields of a thing that an event changed; null where the thing did not exist. */
@@ -67,8 +68,10 @@ export function narrate(event: AnyEvent, change: FieldChange, nameOf: NameOf): s
   const before = toldFields(change.before);
   const after = toldFields(change.after);
   const was = (field: string): string => valueText(field, before.get(field), nameOf);
+  const side = (end: string): string =>
+    printable(siteText(before.get(`${end}_site_id`)?.toString(), nameOf) ?? was(`${end}_cidr`));
   if (event.type === 'route.deleted' && before.size > 0)
-    return `${plain}: ${was('source_cidr')} -> ${was('dest_cidr')}`;
+    return `${plain}: ${side('source')} -> ${side('dest')}`;
   const subject = after.size === 0 ? undefined : subjectOf(event, (id) => nameOf(id) ?? id);
   if (subject === undefined) return plain;
   const changes = [...after].map(
@@ -134,6 +137,7 @@ function tellingApart({ before, after }: FieldChange, nameOf: NameOf): NameOf {
 
 function subjectOf({ type, entity, data }: AnyEvent, name: (id: string) => string): string | undefined {
   if (type === 'service.updated') return `service ${name(entity)}`;
+  if (type === 'site.updated') return `site ${name(entity)}`;
   if (SETS_PEER.includes(type) && !['peer.uplinks_set', 'peer.client_networks_set'].includes(type))
     return `peer ${name(entity)}`;
   return type === 'route.updated' ? `route ${name(entity)} of ${name(data.service_id)}` : undefined;

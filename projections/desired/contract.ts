@@ -1,5 +1,6 @@
 import type { Cidr, PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
 import type { Choice } from '../../events/net/route-choice.ts';
+import type { RouteSites } from '../../events/sites.ts';
 
 /**
  * The desired state of one host, derived purely from the views and the local peer. Reconcilers make the kernel and the engines
@@ -75,7 +76,7 @@ export interface Prefixes {
   readonly dest_cidr: Cidr | null;
 }
 
-export interface ClassRoute extends Prefixes, Partial<Choice> {
+export interface ClassRoute extends Prefixes, RouteSites, Partial<Choice> {
   readonly key: RouteKey;
   readonly number: number;
   readonly service_id: ServiceId;

@@ -2,6 +2,7 @@ import type { PeerId } from '../../events/brand.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
 import { sha256 } from '../digest.ts';
 import { DESIRED_NAMES } from '../projection-names.ts';
+import { matchesOf } from '../sites/matches.ts';
 import type { Views } from '../views.ts';
 import type { DesiredName, DesiredServices, ListedState } from './contract.ts';
 import { firewallServices, listClasses } from './firewall.ts';
@@ -35,7 +36,7 @@ export function* deriving<N extends DesiredName>(name: N, views: Views, local: P
   if (name !== 'firewall') return parts[name] as ListedState[N];
   const { services, ...flags } = parts.firewall;
   function* routes() {
-    for (const { service_id } of services) yield* views.routes.eachOf(service_id);
+    for (const { service_id } of services) yield* matchesOf(views, service_id);
   }
   return { services, classes: yield* listClasses(routes()), ...flags } as ListedState[N];
 }

@@ -1,5 +1,6 @@
 import { prefixLength } from '../../events/net/cidr.ts';
 import { type AnyChoice, choiceOf, isNarrowed } from '../../events/net/route-choice.ts';
+import { sitesOfRoute } from '../../events/sites.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
 import type { RouteView } from '../views.ts';
 import {
@@ -117,5 +118,6 @@ const toClassRoute = (route: RouteView): ClassRoute => ({
   service_id: route.service_id,
   source_cidr: route.source_cidr,
   dest_cidr: route.dest_cidr,
+  ...sitesOfRoute(route),
   ...(isNarrowed(route) && { ...choiceOf(route), priority: route.priority }),
 });

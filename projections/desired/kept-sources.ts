@@ -22,8 +22,11 @@ export interface Conflict extends Claim {
 const claimsOf = ({ peers }: Sites, owner: PeerId): readonly Claim[] =>
   (peers.get(owner)?.client_networks ?? []).map((cidr) => ({ owner, cidr: cidr as Cidr }));
 
+/** The gateways of one site share their networks. */
+const siteOf = ({ peers }: Sites, peer: PeerId | undefined) => (peer && peers.get(peer)?.site_id) ?? peer;
+
 /** The result gives the entries that lead to an exit, those of the oldest services first. */
-function feedersIn(views: Sites): (exit: PeerId) => readonly PeerId[] {
+export function feedersIn(views: Sites): (exit: PeerId) => readonly PeerId[] {
   const pairs = views.services
     .list()
     .filter((service) => service.keep_source && isCarried(views, service))
@@ -37,8 +40,10 @@ export function claimsBehind(views: Sites, entry: PeerId, exit?: PeerId, feeders
   const sites = new Set([entry]);
   for (const site of sites)
     if (views.peers.get(site)?.role === undefined)
-      for (const feeder of feedersOf(site)) if (feeder !== exit) sites.add(feeder);
-  return [...sites].flatMap((site) => claimsOf(views, site));
+      for (const feeder of feedersOf(site))
+        if (siteOf(views, feeder) !== siteOf(views, exit)) sites.add(feeder);
+  const gateways = groupBy(sites, (peer) => siteOf(views, peer));
+  return [...gateways.values()].flatMap(([first]) => (first ? claimsOf(views, first) : []));
 }
 
 const widerThan = (bits: Bits): readonly Bits[] => Array.from(bits, (_, at) => bits.slice(0, at + 1));
@@ -47,8 +52,7 @@ const widerThan = (bits: Bits): readonly Bits[] => Array.from(bits, (_, at) => b
  * No two sites may have the same network, and the networks of two entries may not overlap. A hub's or the exit's own network may
  * contain that of a site. Two halves of a partition can each grant a network, and the older service then keeps it.
  */
-export function keptSourcesAt(views: Sites, exit: PeerId) {
-  const feedersOf = feedersIn(views);
+export function keptSourcesAt(views: Sites, exit: PeerId, feedersOf = feedersIn(views)) {
   const sources = new Map<PeerId, readonly Cidr[]>();
   const conflicts: Conflict[] = [];
   const known = new Map(claimsOf(views, exit).map((claim) => [claim.cidr, claim]));
@@ -61,7 +65,9 @@ export function keptSourcesAt(views: Sites, exit: PeerId) {
     const granted = claimsBehind(views, entry, exit, feedersOf).filter((claim) => {
       const same = known.get(claim.cidr);
       const overlap = claim.owner === entry ? overlapOf(bitsOf(claim.cidr)) : undefined;
-      const rival = same !== undefined && same.owner !== claim.owner ? same : overlap;
+      const rival = [same, overlap].find(
+        (one) => one && siteOf(views, one.owner) !== siteOf(views, claim.owner),
+      );
       if (rival === undefined) known.set(claim.cidr, claim);
       else conflicts.push({ ...claim, entry, rival });
       return rival === undefined;

@@ -1,20 +1,25 @@
 import type { RouteKey } from '../../events/brand.ts';
 import { type Family, prefixLength } from '../../events/net/cidr.ts';
 import { isNarrowed, LINK_LOCAL } from '../../events/net/route-choice.ts';
+import { namesSites, type RouteSites } from '../../events/sites.ts';
 import type { Prefixes } from './local-networks.ts';
 
 /**
  * Whether a route matches anything at all. Two operators who change one route at once may leave it without a prefix, or with one of
- * each family, and then it rests until somebody corrects it.
+ * each family, and then it rests until somebody corrects it. A side that names a site matches only through sites/matches.ts.
  */
 export const matchesTraffic = ({
   source_cidr: source,
   dest_cidr: dest,
-}: {
+  source_site_id,
+  dest_site_id,
+}: RouteSites & {
   readonly source_cidr: string | null;
   readonly dest_cidr: string | null;
 }): boolean =>
-  source === null || dest === null ? source !== dest : source.includes(':') === dest.includes(':');
+  source === null || dest === null
+    ? source !== dest && (source === null ? source_site_id : dest_site_id) == null
+    : source.includes(':') === dest.includes(':');
 
 /** Routes with this length of the destination are too wide to name a link-local address, and take no traffic to one. */
 export const skipsLinkLocal = ({
@@ -35,7 +40,7 @@ export interface Ranked {
   readonly key: RouteKey;
 }
 
-type Route = Prefixes & Pick<Ranked, 'priority' | 'created_hlc' | 'key'>;
+type Route = Prefixes & RouteSites & Pick<Ranked, 'priority' | 'created_hlc' | 'key'>;
 
 export const rankOf = (route: Route): Ranked => ({
   source_length: route.source_cidr === null ? null : prefixLength(route.source_cidr),
@@ -46,9 +51,13 @@ export const rankOf = (route: Route): Ranked => ({
   key: route.key,
 });
 
+/** Tells apart the matches of one route, which share its key. */
+export const matchKey = (route: Prefixes & RouteSites & Pick<Ranked, 'key'>): string =>
+  namesSites(route) ? `${route.key} ${route.source_cidr} ${route.dest_cidr}` : route.key;
+
 /** The kernel holds only the first route of each slot: one plain route for each pair of prefixes, and every narrowed route. */
 export function slotOf(route: Route): string {
-  if (isNarrowed(route)) return route.key;
+  if (isNarrowed(route)) return matchKey(route);
   return route.source_cidr === null ? (route.dest_cidr ?? '') : `${route.source_cidr} ${route.dest_cidr}`;
 }
 

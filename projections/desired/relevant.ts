@@ -12,7 +12,9 @@ export interface Relevant {
 }
 
 export interface Members {
-  readonly peers: { get(id: PeerId): Pick<PeerView, 'membership'> | undefined };
+  readonly peers: {
+    get(id: PeerId): Pick<PeerView, 'membership' | 'site_id' | 'is_active_gateway'> | undefined;
+  };
 }
 export type Ends = Pick<
   ServiceView,
@@ -27,9 +29,18 @@ export const namedExits = <Id extends string>(service: {
   readonly fallback_peer_ids?: readonly Id[];
 }): readonly Id[] => [...new Set([service.target_peer_id, ...(service.fallback_peer_ids ?? [])])];
 
-/** Those of them that are members. */
-export const exitsOf = (views: Members, service: Ends): readonly PeerId[] =>
-  namedExits(service).filter((peer) => peer !== service.source_peer_id && isMember(views, peer));
+/** Those of them that are members. Of two gateways of one site, the one with the shared address comes first. */
+export function exitsOf(views: Members, service: Ends): readonly PeerId[] {
+  const exits = namedExits(service).filter(
+    (peer) => peer !== service.source_peer_id && isMember(views, peer),
+  );
+  if (exits.length < 2) return exits;
+  const active = exits.filter((peer) => views.peers.get(peer)?.is_active_gateway);
+  const siteOf = (peer: PeerId) => views.peers.get(peer)?.site_id;
+  return [
+    ...new Set(exits.flatMap((peer) => [...active.filter((one) => siteOf(one) === siteOf(peer)), peer])),
+  ];
+}
 
 /** Whether a service runs: its source and an exit are members, and not set aside by the node cap. */
 export const isCarried = (views: Members, service: Ends): boolean =>

@@ -1,16 +1,19 @@
 import type { PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
 import { choiceOf, isNarrowed } from '../../events/net/route-choice.ts';
+import { namesSites, sitesOfRoute } from '../../events/sites.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
+import { matchesOfRoute } from '../sites/matches.ts';
 import type { RouteView, Views } from '../views.ts';
 import type { HostRoutes, TableRoute } from './contract.ts';
 import { encodeChoice } from './engine-choice.ts';
 import { classOfRoute } from './firewall.ts';
 import { routeText } from './firewall-digest.ts';
-import { compareEqualPrefixes, matchesTraffic } from './precedence.ts';
+import { compareEqualPrefixes, matchesTraffic, matchKey } from './precedence.ts';
 import { relevantServices } from './relevant.ts';
 import { addressesOf, RouteTableEditor, rowsOf } from './route-table.ts';
 
 type Editor = RouteTableEditor<TableRoute>;
+type Change = readonly [key: string, match: RouteView | undefined];
 
 interface IndexedService {
   readonly source: PeerId;
@@ -32,6 +35,7 @@ const toTableRoute = (route: RouteView): TableRoute => ({
   priority: route.priority,
   created_hlc: route.created_hlc,
   include_local: route.include_local,
+  ...(namesSites(route) && sitesOfRoute(route)),
   ...(isNarrowed(route) && {
     ...choiceOf(route),
     engine_choice: encodeChoice(route, classOfRoute(route).family),
@@ -45,7 +49,13 @@ const toTableRoute = (route: RouteView): TableRoute => ({
 export class RouteIndex {
   readonly #views: Views;
   readonly #local: PeerId;
-  readonly #rows = new Map<RouteKey, TableRoute>();
+  /** By `matchKey`. */
+  readonly #rows = new Map<string, TableRoute>();
+  /** The routes that name sites, each with the keys of its rows. */
+  readonly #following = new Map<
+    RouteKey,
+    { readonly route: RouteView; readonly keys: ReadonlySet<string> }
+  >();
   readonly #services = new Map<ServiceId, IndexedService>();
   readonly #sources = new Map<PeerId, Editor>();
   readonly #captured: Editor = new RouteTableEditor<TableRoute>({
@@ -61,7 +71,7 @@ export class RouteIndex {
     this.#local = local;
   }
 
-  /** Services or members changed. */
+  /** Services, members or sites changed. */
   servicesChanged(): void {
     this.#servicesChanged = true;
   }
@@ -73,7 +83,7 @@ export class RouteIndex {
     if (keys.size > 1_000) return ['firewall', 'tproxy'];
     const services = new Set<ServiceId>();
     for (const key of keys) {
-      const row = this.#rows.get(key);
+      const row = this.#rows.get(key) ?? this.#following.get(key)?.route;
       if (row !== undefined) services.add(row.service_id);
     }
     return [...services].map((id) =>
@@ -96,22 +106,41 @@ export class RouteIndex {
   }
 
   /** Each route that may differ from its row, read just before it is used. Ends when nothing is noted. */
-  *#changes(): Generator<readonly [RouteKey, RouteView | undefined]> {
+  *#changes(): Generator<Change> {
     while (this.#servicesChanged || this.#written.length > 0) {
       if (this.#servicesChanged) yield* this.#followServices();
       for (const keys of this.#written.splice(0))
-        for (const key of keys) yield [key, this.#views.routes.get(key)];
+        for (const key of keys) {
+          const route = this.#views.routes.get(key);
+          const follows = route !== undefined && namesSites(route);
+          if (follows || this.#following.has(key)) yield* this.#followSites(key, follows ? route : undefined);
+          yield [key, follows ? undefined : route];
+        }
     }
   }
 
-  *#followServices(): Generator<readonly [RouteKey, undefined]> {
+  /** A new network of one site adds one row to each route, and leaves the other rows as they are. */
+  *#followSites(key: RouteKey, route: RouteView | undefined): Generator<Change> {
+    const before = this.#following.get(key);
+    const isOurs = route !== undefined && this.#services.has(route.service_id);
+    const matches = new Map(
+      isOurs ? matchesOfRoute(this.#views, route).map((one) => [matchKey(one), one]) : [],
+    );
+    if (isOurs) this.#following.set(key, { route, keys: new Set(matches.keys()) });
+    else this.#following.delete(key);
+    for (const old of before?.keys ?? []) if (!matches.has(old)) yield [old, undefined];
+    for (const match of matches) if (before?.route !== route || !this.#rows.has(match[0])) yield match;
+  }
+
+  *#followServices(): Generator<Change> {
+    this.#written.push([...this.#following.keys()]);
     this.#servicesChanged = false;
     this.#exits = undefined;
     const { entries, exits, refusing } = relevantServices(this.#views, this.#local);
     const sources = new Map([...entries, ...exits, ...refusing].map((one) => [one.id, one.source_peer_id]));
     for (const [id, { source, own }] of this.#services) {
       if (sources.get(id) === source) continue;
-      for (const { blocks } of own.table) for (const { key } of rowsOf(blocks)) yield [key, undefined];
+      for (const { blocks } of own.table) for (const row of rowsOf(blocks)) yield [matchKey(row), undefined];
       this.#services.delete(id);
     }
     const options = { compareRivals: compareEqualPrefixes };
@@ -130,7 +159,7 @@ export class RouteIndex {
     for (const { key } of this.#views.routes.ofService(service)) yield key;
   }
 
-  #replace(key: RouteKey, route: RouteView | undefined): void {
+  #replace(key: string, route: RouteView | undefined): void {
     const held = this.#rows.get(key);
     if (held !== undefined) this.#edit('delete', held);
     if (route !== undefined && matchesTraffic(route)) this.#edit('add', toTableRoute(route));
@@ -139,8 +168,8 @@ export class RouteIndex {
   #edit(verb: 'add' | 'delete', row: TableRoute): void {
     const service = this.#services.get(row.service_id);
     if (service === undefined) return;
-    if (verb === 'add') this.#rows.set(row.key, row);
-    else this.#rows.delete(row.key);
+    if (verb === 'add') this.#rows.set(matchKey(row), row);
+    else this.#rows.delete(matchKey(row));
     service.own[verb](row);
     service.ofSource[verb](row);
     if (service.source !== this.#local) {

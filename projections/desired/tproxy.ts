@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import type { PeerId } from '../../events/brand.ts';
 import { choiceOf, choiceSuffix } from '../../events/net/route-choice.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
+import { matchesOf } from '../sites/matches.ts';
 import type { ServiceView, Views } from '../views.ts';
 import type { DesiredServices, DesiredTproxyService, ListedState, Prefixes } from './contract.ts';
 import { claimsBehind, keptSourcesAt } from './kept-sources.ts';
@@ -53,7 +54,7 @@ export function* listDestinations(
   const exits = [];
   for (const { has_interface, ...exit } of services.exits) {
     const destinations: Prefixes[] = has_interface ? [{ source_cidr: null, dest_cidr: null }] : [];
-    yield* forEachOf(views.routes.eachOf(exit.service_id), (route) => {
+    yield* forEachOf(matchesOf(views, exit.service_id), (route) => {
       const { source_cidr, dest_cidr } = route;
       if (matchesTraffic(route)) destinations.push({ source_cidr, dest_cidr, ...choiceOf(route) });
     });

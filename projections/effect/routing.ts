@@ -3,7 +3,8 @@ import type { Hop, Named } from '../../events/effect.ts';
 import { supports } from '../../events/features.ts';
 import { groupBy } from '../../events/group-by.ts';
 import { type Ends, exitsOf, isCarried, isHeld, type Members, namedExits } from '../desired/relevant.ts';
-import type { PeerView, RouteView } from '../views.ts';
+import { matchesAmong } from '../sites/matches.ts';
+import type { PeerView, RouteView, Views } from '../views.ts';
 
 export type RoutedRoute = Omit<RouteView, 'id' | 'service_id' | 'created_at' | 'version'> & {
   readonly id: number | null;
@@ -24,7 +25,7 @@ export interface RoutedService extends Omit<Hop, 'route'> {
 export type Routing = readonly RoutedService[];
 
 /** The views are such a state, and so is a compose file. */
-export interface RoutingState extends Members {
+export interface RoutingState extends Members, Partial<Pick<Views, 'sites'>> {
   readonly peers: {
     get(
       id: PeerId,
@@ -60,7 +61,7 @@ export function routingOf(state: RoutingState): Routing {
       ...(service.use_standby === false && { use_standby: false }),
       isChained: version === undefined || supports(version, 'chains'),
       isAtHub: hubs.has(service.source_peer_id),
-      routes: state.routes.ofService(service.id),
+      routes: matchesAmong(state.routes.ofService(service.id), state, service.source_peer_id),
     };
   });
 }

@@ -8,7 +8,14 @@ import { forEachOf, type Work } from '../../events/slices.ts';
 import { classKey, classOfRoute } from '../desired/firewall.ts';
 import { keptByClass } from '../desired/hub-networks.ts';
 import { type Coverage, type LocalNetwork, sparedBy } from '../desired/local-networks.ts';
-import { compareRoutes, matchesTraffic, type Ranked, rankOf, slotOf } from '../desired/precedence.ts';
+import {
+  compareRoutes,
+  matchesTraffic,
+  matchKey,
+  type Ranked,
+  rankOf,
+  slotOf,
+} from '../desired/precedence.ts';
 import { type Box, trafficOf } from './box.ts';
 import { BoxIndex } from './box-index.ts';
 import { inside, outside, type Region } from './region.ts';
@@ -65,7 +72,7 @@ function ruleOf(route: RoutedRoute, service: RoutedService, coverage: Coverage):
 /** @param known the table of the other state. A route that does the same in both keeps its rule, so changes show by identity. */
 export function* tableOf(services: readonly RoutedService[], coverage: Coverage, known?: Table): Work<Table> {
   const rules = new Map<string, Rule>();
-  yield* forEachOf(known?.items ?? [], (rule) => rules.set(rule.route.key, rule));
+  yield* forEachOf(known?.items ?? [], (rule) => rules.set(matchKey(rule.route), rule));
   const slots = new Map<string, Rule>();
   for (const service of services) {
     let twin: RoutedService | undefined;
@@ -76,7 +83,7 @@ export function* tableOf(services: readonly RoutedService[], coverage: Coverage,
     };
     yield* forEachOf(service.routes, (route) => {
       if (!matchesTraffic(route)) return;
-      const old = rules.get(route.key);
+      const old = rules.get(matchKey(route));
       const rule = old !== undefined && isSame(old, route) ? old : ruleOf(route, service, coverage);
       const slot = slotOf(route);
       const rival = slots.get(slot);

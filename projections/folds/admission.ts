@@ -3,15 +3,15 @@ import type { AnyEvent } from '../../events/envelope.ts';
 import type { AdmissionView, InvitationView } from '../views.ts';
 
 type Created = Omit<InvitationView, 'used_by' | 'revoked'>;
-type Dump = [
-  EventId[],
-  string[],
-  Created[],
-  [string, PeerId][],
-  string[],
-  [string, string[]][],
-  [string, PeerId][],
-  [string, string[]][],
+type Terms = Pick<InvitationView, 'reach' | 'replaces' | 'client_networks' | 'covers' | 'site_id'>;
+type Dump = [EventId[], string[], Created[], [string, PeerId][], string[], [string, Terms][]];
+
+/** The data of these events are terms of an invitation. */
+const SETS_TERMS = [
+  'invitation.limited',
+  'invitation.client_networks_set',
+  'invitation.overlaps_confirmed',
+  'invitation.site_allowed',
 ];
 
 /** Whether the cluster requires invitations, and the invitations. All sets only grow, so the order of events does not matter. */
@@ -21,9 +21,7 @@ export class Admission {
   #created: Created[] = [];
   #usedBy = new Map<string, PeerId>();
   #revoked = new Set<string>();
-  #reach = new Map<string, string[]>();
-  #replaces = new Map<string, PeerId>();
-  #clientNetworks = new Map<string, string[]>();
+  #terms = new Map<string, Terms>();
 
   view(): AdmissionView {
     return {
@@ -32,11 +30,7 @@ export class Admission {
         .toSorted((a, b) => (a.created_hlc + a.id < b.created_hlc + b.id ? -1 : 1))
         .map((one) => ({
           ...one,
-          ...(this.#reach.has(one.id) && { reach: this.#reach.get(one.id) ?? [] }),
-          ...(this.#replaces.has(one.id) && { replaces: this.#replaces.get(one.id) as PeerId }),
-          ...(this.#clientNetworks.has(one.id) && {
-            client_networks: this.#clientNetworks.get(one.id) ?? [],
-          }),
+          ...this.#terms.get(one.id),
           used_by: this.#usedBy.get(one.id),
           revoked: this.#revoked.has(one.id),
         })),
@@ -56,10 +50,10 @@ export class Admission {
         created_hlc: event.hlc,
         ...event.data,
       });
-    else if (event.type === 'invitation.limited') this.#reach.set(id, event.data.reach);
-    else if (event.type === 'invitation.replaces') this.#replaces.set(id, event.data.peer_id as PeerId);
-    else if (event.type === 'invitation.client_networks_set')
-      this.#clientNetworks.set(id, event.data.client_networks);
+    else if (SETS_TERMS.includes(event.type))
+      this.#terms.set(id, { ...this.#terms.get(id), ...(event.data as Terms) });
+    else if (event.type === 'invitation.replaces')
+      this.#terms.set(id, { ...this.#terms.get(id), replaces: event.data.peer_id as PeerId });
     else if (event.type === 'invitation.used') this.#usedBy.set(id, event.data.peer_id as PeerId);
     else if (event.type === 'invitation.revoked') this.#revoked.add(id);
   }
@@ -71,21 +65,17 @@ export class Admission {
       [...this.#created],
       [...this.#usedBy],
       [...this.#revoked],
-      [...this.#reach],
-      [...this.#replaces],
-      [...this.#clientNetworks],
+      [...this.#terms],
     ];
   }
 
   load(from: unknown): void {
-    const [closures, undone, created, usedBy, revoked, reach, replaces, clientNetworks] = from as Dump;
+    const [closures, undone, created, usedBy, revoked, terms] = from as Dump;
     this.#closures = new Set(closures);
     this.#undone = new Set(undone);
     this.#created = created;
     this.#usedBy = new Map(usedBy);
     this.#revoked = new Set(revoked);
-    this.#reach = new Map(reach);
-    this.#replaces = new Map(replaces);
-    this.#clientNetworks = new Map(clientNetworks);
+    this.#terms = new Map(terms);
   }
 }

@@ -1,6 +1,7 @@
-import type { ClusterId, EventId, PeerId } from '../../events/brand.ts';
+import type { ClusterId, EventId, PeerId, SiteId } from '../../events/brand.ts';
 import type { EventData } from '../../events/catalogue.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
+import { groupBy } from '../../events/group-by.ts';
 import { DEFAULT_PORTS } from '../../events/net/data-ports.ts';
 import { ADDED_PEER_SETTINGS, type PeerSettings, SETS_PEER } from '../../events/peer-settings.ts';
 import { mayBeKeyOf } from '../../events/proof/peer-id.ts';
@@ -25,6 +26,9 @@ interface Fields extends PeerSettings {
   inside: string;
   outside: string;
   uplink_addresses: Record<string, string[]>;
+  site_id: string | null;
+  /** The site whose shared address it took last. */
+  activated_in: string;
 }
 export const PEER_FIELDS: readonly (keyof Fields)[] = [
   'name',
@@ -38,9 +42,11 @@ export const PEER_FIELDS: readonly (keyof Fields)[] = [
   'inside',
   'outside',
   'uplink_addresses',
+  'site_id',
+  'activated_in',
 ];
 
-const UPDATES = [...SETS_PEER, 'peer.address_adopted'];
+const UPDATES = [...SETS_PEER, 'peer.address_adopted', 'peer.site_set'];
 
 /** A leave or a removal. It stands until an admission names it; no clock undoes it. */
 interface Departure {
@@ -70,6 +76,7 @@ export interface PeerContext {
   readonly forkOf: (peer: PeerId) => number | undefined;
   /** Undefined for a full member. */
   readonly reachOf: (peer: PeerId) => readonly string[] | undefined;
+  readonly hasSite: (id: string) => boolean;
 }
 
 /** Peers. Rows depend on each other (the node cap sets the youngest aside), so they are made together. */
@@ -132,6 +139,8 @@ export class Peers implements Collection<PeerId, PeerView> {
       write(entry.registers, PEER_FIELDS, { ...inside, ...event.data }, stamp);
     } else if (event.type === 'peer.uplinks_announced') {
       if (event.origin === entry.id) write(entry.registers, PEER_FIELDS, event.data, stamp);
+    } else if (event.type === 'peer.gateway_activated') {
+      write(entry.registers, PEER_FIELDS, { activated_in: event.data.site_id }, stamp);
     } else if (UPDATES.includes(event.type)) {
       write(entry.registers, PEER_FIELDS, event.data as Partial<Fields>, stamp);
     } else if (event.type === 'peer.left') {
@@ -249,7 +258,7 @@ export class Peers implements Collection<PeerId, PeerView> {
   }
 
   #makeRows(): readonly PeerView[] {
-    const { cluster, maxNodes, forkOf, reachOf } = this.#context();
+    const { cluster, maxNodes, forkOf, reachOf, hasSite } = this.#context();
     const known: { entry: Entry; created: Stamp; joined: Stamp }[] = [];
     for (const entry of this.#all.values()) {
       const created =
@@ -262,6 +271,14 @@ export class Peers implements Collection<PeerId, PeerView> {
       .filter(({ entry }) => standing(entry).length === 0)
       .sort((a, b) => compareStamps(a.joined, b.joined));
     const setAside = new Set(members.slice(maxNodes).map(({ entry }) => entry));
+    const gateways = groupBy(
+      known.map(({ entry }) => entry),
+      ({ registers }) => registers.values.site_id,
+    );
+    const siteOf = (entry: Entry): SiteFields => {
+      const { site_id } = entry.registers.values;
+      return site_id != null && hasSite(site_id) ? siteFields(entry, gateways.get(site_id) ?? []) : {};
+    };
     return known
       .sort((a, b) => compareStamps(a.created, b.created))
       .map(({ entry, created, joined }) =>
@@ -269,6 +286,7 @@ export class Peers implements Collection<PeerId, PeerView> {
           setAside: setAside.has(entry),
           forkedAt: forkOf(entry.id),
           reach: reachOf(entry.id),
+          site: siteOf(entry),
         }),
       );
   }
@@ -304,6 +322,25 @@ function uplinkAddresses({ uplinks = [], standby_uplinks = [], uplink_addresses 
   return addresses.some(([, ips]) => ips.length > 0) && { uplink_addresses: Object.fromEntries(addresses) };
 }
 
+type SiteFields = Pick<PeerView, 'site_id' | 'client_networks' | 'is_active_gateway'>;
+
+const lastToWrite = (entries: readonly Entry[], field: keyof Fields): Entry | undefined =>
+  entries
+    .filter(({ registers }) => registers.stamps[field])
+    .sort((a, b) => compareStamps(a.registers.stamps[field] as Stamp, b.registers.stamps[field] as Stamp))
+    .at(-1);
+
+/** The gateways of a site share one register of networks: the last write to any of them counts for all. */
+function siteFields(entry: Entry, gateways: readonly Entry[]): SiteFields {
+  const site_id = entry.registers.values.site_id as SiteId;
+  const activated = gateways.filter(({ registers }) => registers.values.activated_in === site_id);
+  return {
+    site_id,
+    client_networks: lastToWrite(gateways, 'client_networks')?.registers.values.client_networks ?? [],
+    ...(lastToWrite(activated, 'activated_in') === entry && { is_active_gateway: true }),
+  };
+}
+
 function toRow(
   entry: Entry,
   created: Stamp,
@@ -312,13 +349,15 @@ function toRow(
     setAside,
     forkedAt,
     reach,
+    site: { client_networks, ...site },
   }: {
     readonly setAside: boolean;
     readonly forkedAt: number | undefined;
     readonly reach: readonly string[] | undefined;
+    readonly site: SiteFields;
   },
 ): PeerView {
-  const values = entry.registers.values;
+  const values = client_networks ? { ...entry.registers.values, client_networks } : entry.registers.values;
   const departures = standing(entry);
   const removals = departures.filter((departure) => departure.kind === 'removed');
   const key = entry.keys.believed(forkedAt !== undefined);
@@ -344,6 +383,7 @@ function toRow(
     membership:
       removals.length > 0 ? 'removed' : departures.length > 0 ? 'left' : setAside ? 'set_aside' : 'member',
     ...(reach && { role: 'limited', reach }),
+    ...site,
     registered: entry.registered !== undefined,
     // Of removals made at once the most generous stands: what one member has accepted, all may have.
     last_seq: removals.length > 0 ? Math.max(...removals.map((removal) => removal.last_seq ?? 0)) : undefined,

@@ -26,8 +26,9 @@ export interface RouteEntry {
   settings: Readonly<Record<string, { readonly value: unknown; readonly stamp: Stamp }>> | undefined;
   /** The register of protocol, ports and exceptions. */
   choice: { readonly value: Choice; readonly stamp: Stamp } | undefined;
-  /** The event in `added` is a `route.narrow_added`. */
+  /** The event in `added` is a `route.narrow_added` or a `route.site_added`, so older agents lack the route. */
   isNarrowed: boolean;
+  sites: Pick<RouteView, 'source_site_id' | 'dest_site_id'> | undefined;
   /** Of the earliest event that added it; undefined while only an update has arrived. */
   added: Stamp | undefined;
   service: ServiceId | undefined;
@@ -53,6 +54,7 @@ export const newEntry = (key: RouteKey, dumped: number): RouteEntry => ({
   settings: undefined,
   choice: undefined,
   isNarrowed: false,
+  sites: undefined,
   added: undefined,
   service: undefined,
   proposed: 0,

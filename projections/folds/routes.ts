@@ -1,9 +1,10 @@
 import type { Hlc, RouteKey, ServiceId } from '../../events/brand.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import { addsRoute } from '../../events/log/outline.ts';
-import { CHOICE_FIELDS, type Choice } from '../../events/net/route-choice.ts';
+import { CHOICE_FIELDS, type Choice, choiceOf } from '../../events/net/route-choice.ts';
 import { ADDED_ROUTE_SETTINGS, type AddedRouteSettings, addedOfRoute } from '../../events/route-settings.ts';
 import { settingsIn } from '../../events/setting.ts';
+import { sitesOfRoute } from '../../events/sites.ts';
 import { atOnce, type Work } from '../../events/slices.ts';
 import { listDigest } from '../digest.ts';
 import {
@@ -150,7 +151,9 @@ export class Routes implements RouteCollection {
     let moved = true;
     if (
       entry.deleted === undefined &&
-      (event.type === 'route.narrow_added' || event.type === 'route.choice_set')
+      (event.type === 'route.narrow_added' ||
+        event.type === 'route.site_added' ||
+        event.type === 'route.choice_set')
     )
       writeChoice(entry, event.data, stamp);
     if (addsRoute(event)) {
@@ -158,7 +161,8 @@ export class Routes implements RouteCollection {
       if (entry.added === undefined || compareStamps(stamp, entry.added) < 0) {
         this.#detach(entry);
         entry.added = stamp;
-        entry.isNarrowed = event.type === 'route.narrow_added';
+        entry.isNarrowed = event.type !== 'route.added';
+        entry.sites = event.type === 'route.site_added' ? sitesOfRoute(event.data) : undefined;
         entry.service = event.data.service_id as ServiceId;
         entry.proposed = event.data.number;
         this.#attach(entry);
@@ -254,7 +258,7 @@ export class Routes implements RouteCollection {
         stamps.index(entry.added),
         stamps.index(entry.deleted),
         entry.isNarrowed || entry.choice
-          ? [entry.isNarrowed, stamps.index(entry.choice?.stamp), entry.choice?.value]
+          ? [entry.isNarrowed, stamps.index(entry.choice?.stamp), entry.choice?.value, entry.sites]
           : 0,
       );
       for (const { field } of ADDED_ROUTE_SETTINGS)
@@ -285,9 +289,10 @@ export class Routes implements RouteCollection {
       entry.proposed = from[at++] as number;
       entry.added = stamps.at(from[at++] as number);
       entry.deleted = stamps.at(from[at++] as number);
-      const narrowing = from[at++] as 0 | readonly [boolean, number, Choice];
+      const narrowing = from[at++] as 0 | readonly [boolean, number, Choice, RouteEntry['sites'] | null];
       if (narrowing !== 0) {
-        const [isNarrowed, writer, choice] = narrowing;
+        const [isNarrowed, writer, choice, sites] = narrowing;
+        entry.sites = sites ?? undefined;
         const chosen = stamps.at(writer);
         entry.isNarrowed = isNarrowed;
         entry.choice = chosen && { value: choice, stamp: chosen };
@@ -395,7 +400,8 @@ export class Routes implements RouteCollection {
       created_hlc: added.hlc as Hlc,
       version: entry.version,
       ...(entry.settings && addedOfRoute<never>(({ field }) => entry.settings?.[field]?.value ?? undefined)),
-      ...(entry.isNarrowed ? entry.choice?.value : undefined),
+      ...(entry.isNarrowed && entry.choice && choiceOf(entry.choice.value)),
+      ...entry.sites,
     };
     return entry.row;
   }
@@ -403,7 +409,9 @@ export class Routes implements RouteCollection {
 
 /** Older agents number the plain routes without the narrowed ones, and the numbers are in the digest. So plain routes come first. */
 const compareProposals = (a: RouteEntry, b: RouteEntry): number =>
-  Number(a.isNarrowed) - Number(b.isNarrowed) || compareStamps(a.added as Stamp, b.added as Stamp);
+  Number(a.isNarrowed) - Number(b.isNarrowed) ||
+  Number(a.sites !== undefined) - Number(b.sites !== undefined) ||
+  compareStamps(a.added as Stamp, b.added as Stamp);
 
 const entriesOf = (there: RouteEntry | RouteEntry[] | undefined): readonly RouteEntry[] =>
   there === undefined ? [] : Array.isArray(there) ? there : [there];

@@ -74,6 +74,17 @@ const ADDED_SINCE_1_8 = [
   'peer.client_networks_set',
   'invitation.client_networks_set',
 ];
+/** The fold of version 1.9.0. It and the earlier ones counted the events of sites, and did not read them. */
+const FOLD_OF_1_9 = 48_898_129;
+const ADDED_SINCE_1_9 = [
+  'site.created',
+  'site.updated',
+  'site.deleted',
+  'site.layout_set',
+  'peer.site_set',
+  'peer.gateway_activated',
+  'route.site_added',
+];
 
 function asIn14({ before, after }: Change, { type, entity }: WrittenEvent): Change {
   const kind = /^(license|cluster)\./.test(type) ? type.slice(0, 3) : entity.slice(0, entity.indexOf('_'));
@@ -115,7 +126,7 @@ export function createChanges(): Changes {
     },
     follow(version) {
       followed = version - (this.version - FOLD_VERSION);
-      return [...FOLDS_BEFORE_1_8, FOLD_OF_1_8, FOLD_VERSION].includes(followed);
+      return [...FOLDS_BEFORE_1_8, FOLD_OF_1_8, FOLD_OF_1_9, FOLD_VERSION].includes(followed);
     },
     nameOf: namesIn(fold),
     members: () => fold.peers.list().flatMap(({ id, membership }) => (membership === 'member' ? [id] : [])),
@@ -132,7 +143,8 @@ export function createChanges(): Changes {
       const type =
         (FOLDS_BEFORE_1_7.includes(followed) && ADDED_SINCE_1_6.includes(written.type)) ||
         (FOLDS_BEFORE_1_8.includes(followed) && ADDED_SINCE_1_7.includes(written.type)) ||
-        (followed !== FOLD_VERSION && ADDED_SINCE_1_8.includes(written.type))
+        (![FOLD_OF_1_9, FOLD_VERSION].includes(followed) && ADDED_SINCE_1_8.includes(written.type)) ||
+        (followed !== FOLD_VERSION && ADDED_SINCE_1_9.includes(written.type))
           ? 'newer'
           : written.type;
       const change = applyChange(fold, { ...written, type, data } as unknown as StoredEvent);
@@ -146,6 +158,8 @@ function viewOf(fold: Fold, { type, entity }: Pick<WrittenEvent, 'type' | 'entit
   let row: object | undefined;
   if (type.startsWith('license.')) row = fold.license();
   else if (type.startsWith('cluster.')) row = fold.cluster();
+  else if (type === 'site.layout_set') row = fold.sites().layout;
+  else if (entity.startsWith('site_')) row = fold.sites().get(entity);
   else if (entity.startsWith('rte_')) row = fold.routes.get(entity as RouteKey);
   else if (entity.startsWith('svc_')) row = fold.services.get(entity as ServiceId);
   else if (entity.startsWith('peer_')) row = fold.peers.get(entity as PeerId);

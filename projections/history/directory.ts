@@ -130,8 +130,9 @@ export function createDirectory(log: Pick<LogReader, 'pages'>, views: Views): Di
       ? [{ entity: text }]
       : owners.map(({ id }) => ({ service: id }))) {
       const pages = log.pages({ ...filter, types: ADDS_ROUTE }, { reverse: true });
-      for await (const { type, entity: id, data } of eachEvent(pages)) {
-        if (type !== 'route.added' && type !== 'route.narrow_added') continue;
+      for await (const event of eachEvent(pages)) {
+        if (!addsRoute(event)) continue;
+        const { entity: id, data } = event;
         const own = String(nameOf(id) ?? data.number);
         if (id !== text && own !== number && String(data.number) !== number) continue;
         const gone = !views.routes.get(id as RouteKey) || !views.services.get(data.service_id as ServiceId);
@@ -189,7 +190,7 @@ export function createDirectory(log: Pick<LogReader, 'pages'>, views: Views): Di
 /** The peers and credentials of a log without an agent: enough to name every actor. */
 export function directoryOf(log: Pick<LogReader, 'pages' | 'claims'>): Directory {
   const fold = new Fold(log.claims());
-  const types = Object.keys(CATALOGUE).filter((type) => /^(peer|credential)\./.test(type));
+  const types = Object.keys(CATALOGUE).filter((type) => /^(peer|site|credential)\./.test(type));
   for (const page of log.pages({ types, stream: 'config' })) for (const event of page) fold.apply(event);
   const directory = createDirectory(log, fold);
   /** A route's number depends on the other routes that were added to its service. */

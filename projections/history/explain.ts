@@ -8,6 +8,7 @@ import { SERVICE_FIELDS } from '../../events/service-settings.ts';
 import type { Fold } from '../fold.ts';
 import { PEER_FIELDS } from '../folds/peers.ts';
 import { ROUTE_FIELDS } from '../folds/routes.ts';
+import { SITE_FIELDS } from '../folds/sites.ts';
 import { compareStamps, type Stamp } from '../folds/stamp.ts';
 
 /** Whether what an event wrote to a field still stands, and if not, which event stands in its place and why. */
@@ -147,6 +148,7 @@ function historyOf(fold: Fold, event: StoredEvent): Found | undefined {
     };
   if (entity.startsWith('svc_')) return pick(fold.services.history(entity));
   if (entity.startsWith('rte_')) return pick(fold.routes.history(entity));
+  if (entity.startsWith('site_')) return pick(fold.siteRecords.history(entity));
   if (entity.startsWith('peer_')) return pick(fold.peers.history(entity));
   return undefined;
 }
@@ -154,5 +156,6 @@ function historyOf(fold: Fold, event: StoredEvent): Found | undefined {
 function fieldsOf(entity: string): readonly string[] {
   if (entity.startsWith('svc_')) return SERVICE_FIELDS;
   if (entity.startsWith('rte_')) return [...ROUTE_FIELDS, ...CHOICE_FIELDS];
+  if (entity.startsWith('site_')) return SITE_FIELDS;
   return entity.startsWith('peer_') ? PEER_FIELDS : [];
 }

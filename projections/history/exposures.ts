@@ -8,6 +8,7 @@ import { groupBy } from '../../events/group-by.ts';
 import type { LogReader } from '../../events/log/contract.ts';
 import { ADDS_ROUTE } from '../../events/log/outline.ts';
 import { bitsOf, isCidr } from '../../events/net/cidr.ts';
+import { SITE_TYPES } from '../../events/sites.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
 import { flowsText } from '../../events/text/effect-text.ts';
 import { isoTime } from '../../events/time/hlc.ts';
@@ -41,6 +42,9 @@ const REASONS: Readonly<Record<string, string>> = {
   'route.deleted': 'a route was deleted',
   'service.deleted': 'the service was deleted',
   'service.updated': 'the service got another entry',
+  'peer.client_networks_set': "a site's networks were changed",
+  'site.layout_set': 'the layout of the sites was changed',
+  'site.deleted': 'a site was deleted',
 };
 const OF_ROUTES = [...ADDS_ROUTE, 'route.updated', 'route.choice_set', 'route.deleted'];
 /** The number of flows that a period names. */
@@ -69,6 +73,8 @@ const boxTo = (cidr: string): Box => {
 
 const serviceOf = ({ entity, data }: AnyEvent): string => ('service_id' in data ? data.service_id : entity);
 
+const isOfSites = ({ type }: AnyEvent): boolean => SITE_TYPES.includes(type);
+
 const mayExpose = ({ type, data }: AnyEvent): boolean =>
   type in REASONS && (type !== 'service.updated' || 'source_peer_id' in data);
 
@@ -76,11 +82,13 @@ const mayExpose = ({ type, data }: AnyEvent): boolean =>
 function* destinationsOf(log: ExposureLog, { entering, network }: ExposureQuestion) {
   const found: Destination[] = [];
   const ofService = new Map<string, Set<RouteKey>>();
+  const following: RouteKey[] = [];
   for (const page of log.pages({ types: [...ADDS_ROUTE, 'route.updated'] })) {
     for (const event of page) {
       const [service, key] = [serviceOf(event), event.entity as RouteKey];
       const cidr = 'dest_cidr' in event.data ? event.data.dest_cidr : undefined;
       if (cidr === undefined || !entering.has(service)) continue;
+      if (event.type === 'route.site_added') following.push(key);
       for (const one of cidr === null ? ['0.0.0.0/0', '::/0'] : [cidr].filter(isCidr))
         found.push({ ...boxTo(one), key });
       ofService.set(service, (ofService.get(service) ?? new Set<RouteKey>()).add(key));
@@ -91,8 +99,10 @@ function* destinationsOf(log: ExposureLog, { entering, network }: ExposureQuesti
   const [index, byKey] = [new BoxIndex(all), groupBy(all, ({ key }) => key)];
   return {
     /** The routes whose traffic an event may change. */
-    touchedBy: ({ entity }: AnyEvent): readonly RouteKey[] =>
-      [...(ofService.get(entity) ?? [entity as RouteKey])].filter((key) => byKey.has(key)),
+    touchedBy: (event: AnyEvent): readonly RouteKey[] =>
+      [
+        ...(isOfSites(event) ? following : (ofService.get(event.entity) ?? [event.entity as RouteKey])),
+      ].filter((key) => byKey.has(key)),
     /** These routes, and all that may compete with them. */
     *around(keys: Iterable<RouteKey>): Work<ReadonlySet<RouteKey>> {
       const near = new Set<RouteKey>();
@@ -149,7 +159,9 @@ export function* exposuresOf(
   stateTypes: readonly string[],
 ): Work<readonly Period[]> {
   const { entering, wanted, network } = question;
-  const isCause = (event: AnyEvent): boolean => mayExpose(event) && wanted.has(serviceOf(event));
+  const [[siteRoute] = []] = log.pages({ types: ['route.site_added'], limit: 1 });
+  const isCause = (event: AnyEvent): boolean =>
+    mayExpose(event) && (isOfSites(event) ? siteRoute !== undefined : wanted.has(serviceOf(event)));
   const causes = new Map<string, AnyEvent>();
   for (const page of log.pages({ types: Object.keys(REASONS) })) {
     for (const event of page) if (isCause(event)) causes.set(event.entity, event);
@@ -168,6 +180,7 @@ export function* exposuresOf(
     const services = [...routes.keys()].flatMap((id: ServiceId) => fold.services.get(id) ?? []);
     return routingOf({
       peers: fold.peers,
+      sites: fold.sites,
       services: { list: () => services.filter(({ source_peer_id }) => source_peer_id === log.origin) },
       routes: { ofService: (id) => routes.get(id) ?? [] },
     });
@@ -202,7 +215,9 @@ export function* exposuresOf(
       if (region !== undefined) lost.push({ ...one, region });
     }
     for (const [id, own] of groupBy(lost, ({ rules }) => rules[0]?.service.service.id ?? '')) {
-      const cause = change.findLast((event) => isCause(event) && serviceOf(event) === id);
+      const cause = change.findLast(
+        (event) => isCause(event) && (isOfSites(event) ? wanted.has(id) : serviceOf(event) === id),
+      );
       const on_failure = own[0]?.rules[0]?.service.on_failure;
       if (cause === undefined || on_failure === undefined) continue;
       const regions = own.map(({ region }) => region);
@@ -217,7 +232,7 @@ export function* exposuresOf(
   }
 
   function* relevantPages(): Generator<readonly AnyEvent[]> {
-    for (const page of log.pages({ types: [...stateTypes, ...OF_ROUTES] }))
+    for (const page of log.pages({ types: [...new Set([...stateTypes, ...SITE_TYPES, ...OF_ROUTES])] }))
       yield page.filter(({ type, entity }) => !OF_ROUTES.includes(type) || relevant.has(entity as RouteKey));
   }
   for (const change of changesOf(relevantPages())) {
@@ -226,7 +241,7 @@ export function* exposuresOf(
     const touched =
       exposes || parts.size > 0
         ? [
-            ...change.filter((one) => entering.has(serviceOf(one))).flatMap(touchedBy),
+            ...change.filter((one) => isOfSites(one) || entering.has(serviceOf(one))).flatMap(touchedBy),
             ...(isOfMembers ? parts.keys() : []),
           ]
         : [];

@@ -1,5 +1,6 @@
 import { choiceSuffix } from '../../events/net/route-choice.ts';
 import type { DesiredIptun, ListedState } from '../desired/contract.ts';
+import { matchKey } from '../desired/precedence.ts';
 import type { ProjectionName, ReplayedState } from './replay.ts';
 
 /** One thing of a state that can be compared with itself at another moment. */
@@ -19,7 +20,7 @@ export const meaningful = (row: object): Readonly<Record<string, unknown>> =>
   Object.fromEntries(Object.entries(row).filter(([key, value]) => !NOISE.has(key) && value !== undefined));
 
 /** What any desired state may hang on beside its own service. */
-const MEMBERSHIP = ['any peer', 'any license', 'any cluster'] as const;
+const MEMBERSHIP = ['any peer', 'any site', 'any license', 'any cluster'] as const;
 
 const item = (
   projection: ProjectionName,
@@ -47,7 +48,14 @@ export function* itemsOf(state: ReplayedState, nameOf: Names): Items {
     yield item('credentials', row.client_id, `credential ${row.name ?? row.client_id}`, row, [row.client_id]);
   if (state.license)
     yield item('license', state.license.license_id, 'license', state.license, ['any license']);
-  if (state.cluster) yield item('cluster', 'cluster', 'cluster', state.cluster, ['any cluster']);
+  if (state.cluster) {
+    const { sites = [], site_layout, ...cluster } = state.cluster;
+    yield item('cluster', 'cluster', 'cluster', cluster, ['any cluster']);
+    // The changes of networks and gateways are listed with the peers.
+    for (const { id, name, shared_address } of sites)
+      yield item('cluster', id, `site ${name}`, { id, name, shared_address }, [id]);
+    if (site_layout) yield item('cluster', 'sites', 'layout of the sites', site_layout, ['sites']);
+  }
 
   const ofService = (id: string): readonly string[] => [id, `routes of ${id}`, ...MEMBERSHIP];
   for (const row of state.interfaces ?? [])
@@ -70,7 +78,7 @@ function* firewallItems(firewall: ListedState['firewall'], nameOf: Names, behind
     for (const route of routes) {
       const label = `${family} rule of route ${route.number} of ${nameOf(route.service_id)}`;
       const row = Object.assign({}, route, { family, source_length, dest_length });
-      yield item('firewall', route.key, label, row, [route.key, ...behind(route.service_id)]);
+      yield item('firewall', matchKey(route), label, row, [route.key, ...behind(route.service_id)]);
     }
   }
   const { transparent_exit } = firewall;

@@ -7,10 +7,11 @@ import { reasonOf } from '../../events/explanation.ts';
 import { isChecked, typeOf } from '../../events/gate/gate.ts';
 import type { LogReader, ReadFilter } from '../../events/log/contract.ts';
 import { lossesIn } from '../../events/log/lost-events.ts';
-import { ADDS_ROUTE } from '../../events/log/outline.ts';
+import { ADDS_ROUTE, addsRoute } from '../../events/log/outline.ts';
 import { familyOf, isCidr } from '../../events/net/cidr.ts';
 import { type Choice, choiceOf, destinationOf, isExcepted } from '../../events/net/route-choice.ts';
 import { setsRoutes } from '../../events/route-settings.ts';
+import { ALL_SITES, SITE_TYPES } from '../../events/sites.ts';
 import { forEachOf, mapping, sorting, type Work } from '../../events/slices.ts';
 import { actorName, type NameOf } from '../../events/text/describe.ts';
 import type { LateChanges } from '../../events/text/late-text.ts';
@@ -32,6 +33,7 @@ import {
 import { matchesTraffic } from '../desired/precedence.ts';
 import { isCarried, namedExits } from '../desired/relevant.ts';
 import { Fold } from '../fold.ts';
+import { matchesOfRoute } from '../sites/matches.ts';
 import type { RouteView, ServiceView, Views } from '../views.ts';
 import { applyChange } from './change.ts';
 import type { Thing } from './directory.ts';
@@ -41,6 +43,7 @@ import { lossesOf } from './losses.ts';
 import { createRemarks, type RemarkedLog, type StoryRemarks } from './remarks.ts';
 import { rewindsAbout } from './rewinds.ts';
 import { crashesAsExit } from './service-ends.ts';
+import { sitesAbout } from './sites-about.ts';
 
 export type History = RemarkedLog & Pick<LogReader, 'head' | 'read' | 'stored' | 'claims'>;
 
@@ -94,6 +97,7 @@ const MEMBERSHIP = [
   'peer.left',
   'peer.removed',
 ];
+const FOLDED = [...MEMBERSHIP, ...SITE_TYPES];
 /** Looking one entity up in the index takes about as long as reading so many rows in sequence. */
 const ROWS_A_LOOKUP = 20;
 /** A clock reading has 48 bits of milliseconds. */
@@ -130,11 +134,14 @@ export function isDefaultOfNewRoutes(log: History, stored: StoredEvent): boolean
   return added?.correlation_id === event.correlation_id;
 }
 
-/** Undefined unless the route exists and can match. */
-function pathOf(views: Views, key: RouteKey, nameOf: NameOf): RoutePath | undefined {
+/** The paths that a route of a running service opens. */
+function pathsOf(views: Views, key: RouteKey, nameOf: NameOf): readonly RoutePath[] {
   const route = views.routes.get(key);
   const service = route && views.services.get(route.service_id);
-  return route && service && matchesTraffic(route) ? pathThrough(route, service, nameOf) : undefined;
+  if (route === undefined || service === undefined || !isCarried(views, service)) return [];
+  return matchesOfRoute(views, route)
+    .filter(matchesTraffic)
+    .map((one) => pathThrough(one, service, nameOf));
 }
 
 export function pathThrough(route: RouteView, service: ServiceView, nameOf: NameOf): RoutePath {
@@ -178,19 +185,19 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
       ? event.data.routes.some((key) => entities.has(key)) && !isDefaultOfNewRoutes(log, event)
       : stored.stream === 'config' && (entities.has(stored.entity) || losses.has(stored.position));
   };
-  const matters = (event: StoredEvent): boolean => MEMBERSHIP.includes(event.type) || isTold(event);
+  const matters = (event: StoredEvent): boolean => FOLDED.includes(event.type) || isTold(event);
   const filters: readonly ReadFilter[] =
     entities.size * ROWS_A_LOOKUP > log.head
       ? [{}]
       : [
-          { types: MEMBERSHIP },
+          { types: FOLDED },
           ...[...routesOf.keys()].map((service) => ({ entity: `routes:${service}`, limit: 16 })),
           ...[...entities].map((entity) => ({ entity, stream: 'config' as const })),
         ];
   const fold = new Fold(log.claims());
   const joined = joinedAt(log);
   const periods: Period[] = [];
-  const open = new Map<RouteKey, { readonly path: string; readonly period: Period }>();
+  const open = new Map<RouteKey, ReadonlyMap<string, Period>>();
   let newest: Entry[] = [];
   let count = 0;
 
@@ -201,17 +208,16 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
   };
 
   const review = (key: RouteKey, network: Cidr, cause: Entry): void => {
-    const path = pathOf(fold, key, nameOf);
-    const service = path && fold.services.get(path.service_id as ServiceId);
-    const now = service && isCarried(fold, service) && leadsTo(path, network) ? path : undefined;
     const before = open.get(key);
-    if (before?.path === JSON.stringify(now)) return;
-    if (before !== undefined) before.period.closed = cause;
-    open.delete(key);
-    if (now === undefined) return;
-    const period = { path: now, opened: cause };
-    open.set(key, { path: JSON.stringify(now), period });
-    periods.push(period);
+    const now = new Map<string, Period>();
+    for (const path of pathsOf(fold, key, nameOf).filter((one) => leadsTo(one, network))) {
+      const text = JSON.stringify(path);
+      const period = before?.get(text) ?? { path, opened: cause };
+      if (!before?.has(text)) periods.push(period);
+      now.set(text, period);
+    }
+    for (const [text, period] of before ?? []) if (!now.has(text)) period.closed = cause;
+    open.set(key, now);
   };
 
   const rankOf = (event: StoredEvent): number => {
@@ -299,17 +305,28 @@ function* concerned(log: History, of: LifeQuestion['of']) {
   const entities = new Set(typeof of === 'string' ? [] : of.map(({ id }) => id));
   const routesOf = new Map<string, Set<RouteKey>>();
   const types = ADDS_ROUTE;
+  const { sites, changes } = yield* sitesAbout(
+    log,
+    typeof of === 'string' ? (cidr) => overlaps(cidr, of) : entities,
+  );
+  if (typeof of !== 'string') for (const site of sites) entities.add(site);
+  const isNamed = (site: string | null) => (site === ALL_SITES ? sites.size > 0 : sites.has(site ?? ''));
   const filters: readonly ReadFilter[] =
     typeof of === 'string'
       ? [{ types }, { types: ['route.updated'], setsNetwork: true }]
       : of.map(({ kind, id }) => (kind === 'service' ? { types, service: id } : { types, entity: id }));
   for (const filter of filters)
     for (const page of log.pages(filter)) {
-      for (const { type, entity, data } of page) {
-        if (type !== 'route.added' && type !== 'route.narrow_added' && type !== 'route.updated') continue;
+      for (const event of page) {
+        if (!addsRoute(event) && event.type !== 'route.updated') continue;
+        const { entity, data } = event;
+        const { source_site_id = null, dest_site_id = null } =
+          event.type === 'route.site_added' ? event.data : {};
         const wanted =
           typeof of !== 'string' ||
-          data.dest_cidr === null ||
+          ((data.dest_cidr ?? dest_site_id) === null && 'dest_cidr' in data) ||
+          isNamed(dest_site_id) ||
+          isNamed(source_site_id) ||
           overlaps(data.dest_cidr, of) ||
           overlaps(data.source_cidr, of);
         if (!wanted) continue;
@@ -321,7 +338,7 @@ function* concerned(log: History, of: LifeQuestion['of']) {
       }
       yield;
     }
-  const losses = new Set<number>();
+  const losses = new Set<number>(changes);
   for (const { kind, id } of typeof of === 'string' ? [] : of)
     if (kind === 'service') for (const { position } of yield* lossesOf(log, id)) losses.add(position);
   return { entities, routesOf, losses };

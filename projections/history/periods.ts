@@ -63,6 +63,7 @@ const NONE: Periods = { periods: [], period_count: 0 };
 const MEMBERSHIP = [
   ...['cluster.created', 'cluster.initialised', 'license.installed'],
   ...['peer.registered', 'peer.admitted', 'peer.left', 'peer.removed'],
+  ...['site.created', 'site.deleted', 'peer.site_set', 'peer.gateway_activated'],
 ];
 const SETTINGS = [
   'service.created',

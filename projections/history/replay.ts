@@ -13,6 +13,8 @@ import type {
   PeerView,
   RouteView,
   ServiceView,
+  SiteLayout,
+  SiteView,
 } from '../views.ts';
 import { advance, beginning, type EventSource, type Moment, type Past, pagesAfter, pastAt } from './past.ts';
 
@@ -26,7 +28,10 @@ export type ReplayedState = Partial<
     readonly routes: readonly RouteView[];
     readonly credentials: readonly Omit<CredentialView, 'secret_hash' | 'previous'>[];
     readonly license: LicenseDocumentView | null;
-    readonly cluster: ClusterView;
+    readonly cluster: ClusterView & {
+      readonly sites?: readonly SiteView[];
+      readonly site_layout?: SiteLayout;
+    };
   }
 >;
 
@@ -75,8 +80,15 @@ function* partOf(fold: Fold, local: PeerId, name: ProjectionName): Work<unknown>
     case 'credentials':
       return fold.credentials.list().map(({ secret_hash: _hash, previous: _previous, ...shown }) => shown);
     case 'license':
-    case 'cluster':
-      return fold[name]() ?? null;
+      return fold.license() ?? null;
+    case 'cluster': {
+      const { all, layout } = fold.sites();
+      return {
+        ...fold.cluster(),
+        ...(all.length > 0 && { sites: all }),
+        ...(layout && { site_layout: layout }),
+      };
+    }
     default:
       return yield* deriving(name, fold, local);
   }

@@ -9,6 +9,7 @@ import { coverageOf, type LocalNetwork } from '../desired/local-networks.ts';
 import { compareEqualPrefixes, matchesTraffic } from '../desired/precedence.ts';
 import { namedExits } from '../desired/relevant.ts';
 import { type Question, serviceFor } from '../lookup.ts';
+import { matchesOf } from '../sites/matches.ts';
 import type { RouteView, ServiceView, Views } from '../views.ts';
 
 export interface Transit {
@@ -53,7 +54,7 @@ const takesAll = ({ route, source }: Row, region: Region): boolean =>
 function* rowsOf(views: Views, services: readonly ServiceView[]): Work<Row[]> {
   const rows: Row[] = [];
   for (const service of services)
-    for (const route of views.routes.ofService(service.id)) {
+    for (const route of matchesOf(views, service.id)) {
       if (isPause(rows.length)) yield;
       if (!matchesTraffic(route)) continue;
       const cidr = destinationOf(route);

@@ -85,7 +85,7 @@ async function assemble(
   const engines = await startEngines(core, peering, handover);
   const measurements = measuring.start(engines, () => enforcement.classes());
   const enforcement = wireEnforcement(core, peering, engines, handover, (exit) => paths.freshTo(exit));
-  const decisions = wireDecisions(core, peering);
+  const decisions = wireDecisions(core, peering, enforcement.networks);
   const paths: ReturnType<typeof wirePaths> = wirePaths(core, peering, engines, enforcement.record);
   wireFallbacks(core, peering, engines, enforcement.record);
   const api = wireApi(core, peering, engines, enforcement, decisions, measurements, paths);

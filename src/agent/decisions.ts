@@ -1,6 +1,7 @@
 /** Wires the executor of commands, and the parts that issue commands by themselves. */
 
 import type { PeerId } from '../../events/brand.ts';
+import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { createAnnouncement, isHeard } from '../commands/announcement.ts';
 import { createExecutor } from '../commands/execute.ts';
 import { createHeldExecutor } from '../commands/held-executor.ts';
@@ -11,11 +12,15 @@ import type { Peering } from './peering.ts';
 
 export type Decisions = ReturnType<typeof wireDecisions>;
 
-export function wireDecisions(core: Core, { gossip, location, uplinks, scheme, advertise }: Peering) {
+export function wireDecisions(
+  core: Core,
+  { gossip, location, uplinks, scheme, advertise }: Peering,
+  networks: () => readonly LocalNetwork[],
+) {
   const { settings, logger, undo, writerClock: clock, random, ids, version } = core;
   const { identity, log, projections, views, licenseTrust, isClone } = core;
   const executor = createHeldExecutor(
-    createExecutor({ log, views, clock, ids, random, localPeer: identity.peerId }),
+    createExecutor({ log, views, clock, ids, random, localPeer: identity.peerId, networks }),
     gossip.requireAppendable,
     isClone.current,
   );

@@ -11,6 +11,7 @@ import { isBehindNat } from '../../projections/desired/site-networks.ts';
 import { ignoringLocks } from '../../projections/locks.ts';
 import { ignoredRoutes } from '../../projections/narrowed-routes.ts';
 import { fullMembers, limitedMembers, unreviewedRefusals, usesRoles } from '../../projections/roles.ts';
+import { matchesOf } from '../../projections/sites/matches.ts';
 import type { ServiceView, Views } from '../../projections/views.ts';
 import { liveLock } from '../commands/cluster.ts';
 import { isClosed } from '../commands/invitations.ts';
@@ -281,7 +282,7 @@ function routesWithAnySource(views: Views): RoleFacts['anySource'] {
         .map((one) => one.source_peer_id);
       const member = limitedMembers(views).find((one) => one.id === entry || feeders.includes(one.id))?.name;
       if (member === undefined) return [];
-      for (const route of views.routes.eachOf(id))
+      for (const route of matchesOf(views, id))
         if (route.source_cidr === null && route.dest_cidr !== null)
           return { service: name, id, route: route.id, member };
       return [];

@@ -98,6 +98,7 @@ export function* readingCommand(request: FastifyRequest, entity?: string, parts 
     expected: expectedOf(request, entity, parts),
     fence: fenceOf(request),
     site: request.caller.site,
+    covers: (request.body as { readonly covers?: readonly string[] } | undefined)?.covers,
     reason: givenReason(request),
     dryRun: isDryRun(request.routeOptions.url ?? ''),
   };

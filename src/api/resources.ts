@@ -4,11 +4,20 @@ import { ADDED_PEER_SETTINGS } from '../../events/peer-settings.ts';
 import { addedOfRoute } from '../../events/route-settings.ts';
 import { addedValues } from '../../events/service-settings.ts';
 import { changedIn } from '../../events/setting.ts';
+import { namesSites } from '../../events/sites.ts';
 import type { Fallback } from '../../events/text/fallback-text.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { credentialName } from '../../projections/names.ts';
-import type { CredentialView, LockView, PeerView, RouteView, ServiceView } from '../../projections/views.ts';
+import { matchesOfRoute } from '../../projections/sites/matches.ts';
+import type {
+  CredentialView,
+  LockView,
+  PeerView,
+  RouteView,
+  ServiceView,
+  Views,
+} from '../../projections/views.ts';
 import { requireLicense } from '../commands/gate.ts';
 import { licenseStateAt, nextLicenseChange } from '../commands/license-state.ts';
 import { forkedReason, isMember, setAsideReason } from '../commands/peers.ts';
@@ -58,6 +67,7 @@ export function peerResource(context: ApiContext, peer: PeerView) {
     role: peer.role ?? 'full',
     reach: peer.reach ?? null,
     ...changedIn(ADDED_PEER_SETTINGS, peer),
+    ...(peer.site_id && { site_id: peer.site_id }),
     refused_events: context.views.roles().refusals.get(peer.id)?.count ?? 0,
     last_seen_at: isLocal ? isoTime(context.clock.now()) : observed.last_seen_at,
     created_at: peer.created_at,
@@ -166,7 +176,7 @@ export function serviceResource(
     // The CLI of v1.4.0 compares this answer between hosts as text, so the fields keep their order.
     ...addedValues(service),
     route_count: context.views.routes.countOf(service.id),
-    routes: lazyList(routes, routeResource),
+    routes: lazyList(routes, (route) => routeResource(context.views, route)),
     created_at: service.created_at,
     updated_at: service.updated_at,
     version: service.version,
@@ -226,12 +236,23 @@ function tunnelTo(
   };
 }
 
-export const routeResource = (route: RouteView) => ({
+function sitesIn(views: Views, route: RouteView) {
+  const { source_site_id, dest_site_id } = route;
+  const { nameOf } = views.sites();
+  return {
+    ...(source_site_id && { source_site: nameOf(source_site_id) ?? source_site_id }),
+    ...(dest_site_id && { dest_site: nameOf(dest_site_id) ?? dest_site_id }),
+    matches: matchesOfRoute(views, route).map(({ source_cidr, dest_cidr }) => ({ source_cidr, dest_cidr })),
+  };
+}
+
+export const routeResource = (views: Views, route: RouteView) => ({
   id: route.id,
   service_id: route.service_id,
   priority: route.priority,
   source_cidr: route.source_cidr,
   dest_cidr: route.dest_cidr,
+  ...(namesSites(route) && sitesIn(views, route)),
   ...choiceOf(route),
   ...addedOfRoute(({ field }) => route[field] ?? null),
   created_at: route.created_at,

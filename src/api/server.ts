@@ -45,6 +45,7 @@ import { questionEndpoints } from './handlers/questions.ts';
 import { replayEndpoints } from './handlers/replay.ts';
 import { routeEndpoints } from './handlers/routes.ts';
 import { serviceEndpoints } from './handlers/services.ts';
+import { siteEndpoints } from './handlers/sites.ts';
 import { wayBackEndpoints } from './handlers/way-back.ts';
 import { answerError, errorBody } from './http/error-answers.ts';
 import { serialise } from './http/json.ts';
@@ -206,6 +207,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps & { readonly listen
     lineTestEndpoints(routes, context);
     wayBackEndpoints(routes, context);
     routeEndpoints(routes, context);
+    siteEndpoints(routes, context);
     changeEndpoints(routes, context);
     credentialEndpoints(routes, context);
     clusterEndpoints(routes, context);

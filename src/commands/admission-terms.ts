@@ -8,11 +8,13 @@ import { bootstrapName } from '../../events/text/describe.ts';
 import { freeName, looksReserved, shapeOf } from '../../events/text/free-name.ts';
 import { hasLocks } from '../../projections/locks.ts';
 import { isLimited } from '../../projections/roles.ts';
+import { ownedNetworks, ownersIn } from '../../projections/sites/ownership.ts';
 import type { PeerView, Views } from '../../projections/views.ts';
 import { clientNetworkEvents, requireClientNetworks } from './client-networks.ts';
 import type { AdmissionTerms } from './contract.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { requireFeature } from './features.ts';
+import { requireUnowned } from './network-owner.ts';
 import { decideAdmitPeer, isMember, type PeerCandidate, requirePeer } from './peers.ts';
 import { decideHandOver } from './replace.ts';
 import { type RoleCommand, requireReach, requireRolesPossible } from './roles.ts';
@@ -20,6 +22,7 @@ import { withPeer } from './staged-views.ts';
 
 export interface TermsCommand extends RoleCommand {
   readonly client_networks?: readonly string[] | undefined;
+  readonly covers?: readonly string[] | undefined;
   readonly replaces?: string | undefined;
 }
 
@@ -27,7 +30,7 @@ export interface TermsCommand extends RoleCommand {
 export function requireTerms(
   views: Views,
   command: TermsCommand,
-  context: Pick<DecisionContext, 'localPeer'>,
+  context: Pick<DecisionContext, 'localPeer' | 'networks'>,
 ): AdmissionTerms {
   const old = command.replaces === undefined ? undefined : requirePeer(views, command.replaces as PeerId);
   if (old?.id === context.localPeer)
@@ -38,11 +41,36 @@ export function requireTerms(
   const role = command.role ?? old?.role ?? 'full';
   const reach = requireReach({ ...command, role });
   const granted = command.client_networks?.length
-    ? { client_networks: requireClientNetworks(command.client_networks) }
+    ? {
+        client_networks: requireClientNetworks(command.client_networks),
+        ...(command.covers?.length && { covers: command.covers }),
+      }
     : {};
+  requireGrantable(views, { ...granted, replaces: old?.id }, context);
   if (role === 'full') return { ...granted, replaces: old?.id };
   requireRolesPossible(views, context);
   return { ...granted, reach: reach ?? old?.reach ?? [], replaces: old?.id };
+}
+
+/** The networks of the peer that is replaced, and of a returning gateway's site, are free for the new member. */
+function requireGrantable(
+  views: Views,
+  { client_networks = [], covers = [], replaces }: AdmissionTerms,
+  context: Pick<DecisionContext, 'localPeer' | 'networks'>,
+  returning?: PeerView,
+): void {
+  if (client_networks.length === 0) return;
+  const old = (replaces && views.peers.get(replaces)) ?? returning;
+  const owners = ownersIn(views);
+  const id = old?.site_id ?? old?.id ?? '';
+  const held = owners.find((one) => one.id === id)?.networks ?? [];
+  const networks = client_networks.filter((cidr) => !held.includes(cidr));
+  requireUnowned(
+    owners,
+    ownedNetworks([{ id, name: 'the new host', isSite: false, gateways: [], networks }]),
+    covers,
+    context,
+  );
 }
 
 /** The views without the peer that is replaced, whose name, address and node the successor may take. */
@@ -118,11 +146,24 @@ export function decideAdmitOnTerms(
     events.push({ type: 'peer.limited', entity: id, data });
   }
   const { client_networks } = terms;
+  // Another site may have got the networks since the invitation, or while their former owner was no member.
+  const returning = views.peers.get(id);
+  const former = (terms.replaces && views.peers.get(terms.replaces)) ?? returning;
+  requireGrantable(
+    views,
+    { ...terms, client_networks: client_networks ?? former?.client_networks },
+    context,
+    returning,
+  );
   events.push(...clientNetworkEvents({ id }, client_networks));
   if (terms.replaces !== undefined) {
     const [old, successor] = [
       requirePeer(views, terms.replaces),
-      { ...rowOf(named), ...(client_networks && { client_networks }) },
+      {
+        ...rowOf(named),
+        ...(client_networks && { client_networks }),
+        ...(terms.reach && { role: 'limited' as const }),
+      },
     ];
     const lastSeq = views.roles().lastSeqOf(old.id);
     events.push(

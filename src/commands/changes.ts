@@ -18,10 +18,17 @@ import {
   decideUpdateService,
   type ServiceChange,
 } from './services.ts';
-import { stageViews } from './staged-views.ts';
+import { type LayoutSettings, setLayout } from './sites/layout.ts';
+import { relink } from './sites/links.ts';
+import { createSite, deleteSite, type SiteSettings, updateSite } from './sites/sites.ts';
+import { type Transaction, transactionOn } from './staged-views.ts';
 
 /** One of several changes that are made together. */
 export type Change =
+  | { readonly kind: 'create_site'; readonly settings: SiteSettings }
+  | { readonly kind: 'update_site'; readonly id: string; readonly settings: SiteSettings }
+  | { readonly kind: 'delete_site'; readonly id: string }
+  | { readonly kind: 'connect_sites'; readonly settings: LayoutSettings }
   | { readonly kind: 'update_peer'; readonly id: PeerId; readonly settings: UpdatePeerCommand }
   | {
       readonly kind: 'create_service';
@@ -48,41 +55,53 @@ export function* decideChanges(
   changes: readonly Change[],
   context: DecisionContext,
 ): Work<Decision<null>> {
-  const staged = stageViews(views);
-  const events: AnyNewEvent[] = [];
-  function* take(decided: readonly AnyNewEvent[]): Work {
-    yield* staged.staging(decided);
-    events.push(...decided);
-  }
+  const transaction = transactionOn(views);
   for (const [index, change] of changes.entries()) {
     if (index > 0) yield;
     // Interfaces are named by the time in a service's id, to the millisecond: each gets one of its own.
     const at = { ...context, now: context.now + index };
     try {
-      yield* take(
-        yield* decideOne(staged.views, change, change.kind === 'create_service' ? at : context, take),
+      yield* transaction.add(
+        yield* decideOne(transaction, change, change.kind === 'create_service' ? at : context),
       );
     } catch (error) {
       throw error instanceof ArcticError ? located(error, index) : error;
     }
   }
-  return { events, result: null };
+  yield* relink(
+    transaction,
+    context,
+    changes.some(({ kind }) => kind === 'connect_sites'),
+  );
+  return { events: transaction.events, result: null };
 }
 
-/** @param take stages what has to be there for the rest of the same change */
+/** Returns the events that it has not added to the transaction itself. */
 function* decideOne(
-  views: Views,
+  transaction: Transaction,
   change: Change,
   context: DecisionContext,
-  take: (events: readonly AnyNewEvent[]) => Work,
 ): Work<readonly AnyNewEvent[]> {
+  const { views, add } = transaction;
   switch (change.kind) {
+    case 'create_site':
+      yield* createSite(transaction, change.settings, context);
+      return [];
+    case 'update_site':
+      yield* updateSite(transaction, change.id, change.settings, context);
+      return [];
+    case 'delete_site':
+      yield* deleteSite(transaction, change.id, context);
+      return [];
+    case 'connect_sites':
+      yield* setLayout(transaction, change.settings, context);
+      return [];
     case 'update_peer':
       return decideUpdatePeer(views, change.id, change.settings, context).events;
     case 'create_service': {
       const { events, result } = decideCreateService(views, change.settings, context);
       if (change.routes.length === 0) return events;
-      yield* take(events);
+      yield* add(events);
       return (yield* decideAddRoutes(views, result, change.routes, context)).events;
     }
     case 'update_service':

@@ -12,6 +12,8 @@ export interface AdmissionTerms {
   /** Present for a limited member. */
   readonly reach?: readonly string[] | undefined;
   readonly client_networks?: readonly string[] | undefined;
+  /** The sites and peers whose networks those may overlap. */
+  readonly covers?: readonly string[] | undefined;
   /** The peer whose place the new member takes. */
   readonly replaces?: PeerId | undefined;
 }

@@ -22,4 +22,6 @@ export interface DecisionContext {
 export interface Decision<Result> {
   readonly events: readonly AnyNewEvent[];
   readonly result: Result;
+  /** The decision has checked the rights of the limited member that asked, so site-rights.ts does not. */
+  readonly isAuthorized?: true;
 }

@@ -2,7 +2,7 @@ import type { AnyNewEvent } from '../../events/envelope.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
 import { type Routing, routingOf } from '../../projections/effect/routing.ts';
 import type { Views } from '../../projections/views.ts';
-import { stageViews } from './staged-views.ts';
+import { isStaged, stageViews } from './staged-views.ts';
 
 /** Ends a command in place of its append. It is thrown, so that no code after the command acts as if the change were made. */
 export class DryRun extends Error {
@@ -22,7 +22,7 @@ export class DryRun extends Error {
 export function* dryRunOf(views: Views, events: readonly AnyNewEvent[]): Work<DryRun> {
   const routed: AnyNewEvent[] = [];
   yield* forEachOf(events, (event) => {
-    if (/^(service\.|route\.|peer\.(updated|removed|left)$)/.test(event.type)) routed.push(event);
+    if (isStaged(event)) routed.push(event);
   });
   const staged = stageViews(views);
   yield* staged.staging(routed);

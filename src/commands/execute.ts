@@ -7,10 +7,12 @@ import { isExplanation } from '../../events/explanation.ts';
 import type { Ids } from '../../events/ids.ts';
 import type { Log } from '../../events/log/contract.ts';
 import { atOnce, calling, type Work } from '../../events/slices.ts';
+import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import type { Views } from '../../projections/views.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { dryRunOf } from './dry-run.ts';
 import { requireBelonging, revokedCredential } from './gate.ts';
+import { mayGrant, requiringOneOwner } from './network-owner.ts';
 import { explained } from './reason.ts';
 import { requireOwnFacts, requiringSiteRights } from './site-rights.ts';
 
@@ -31,6 +33,8 @@ export interface CommandRequest {
   readonly site?: Site | undefined;
   /** The operator's reason, which is signed with the change. */
   readonly reason?: string | undefined;
+  /** The sites and peers whose networks the command may overlap, by name or id. */
+  readonly covers?: readonly string[] | undefined;
   /** The executor checks the command, appends nothing, and throws `DryRun`. */
   readonly dryRun?: boolean | undefined;
 }
@@ -71,6 +75,7 @@ export function createExecutor(deps: {
   readonly ids: Ids;
   readonly random: Random;
   readonly localPeer: PeerId;
+  readonly networks?: () => readonly LocalNetwork[];
 }): Executor {
   const { log, views, clock, ids, random, localPeer } = deps;
   function* executing<Result>(request: CommandRequest, decide: Deciding<Result>): Work<Executed<Result>> {
@@ -88,13 +93,24 @@ export function createExecutor(deps: {
       };
       if (expected)
         requireVersion(expected, versionIn(views, expected.entity) ?? log.entityVersion(expected.entity));
-      const context = { now: clock.now(), actor, localPeer, ids, fraction: () => random.fraction(), fence };
-      const { events, result } = yield* decide(views, context);
+      const context = {
+        now: clock.now(),
+        actor,
+        localPeer,
+        ids,
+        fraction: () => random.fraction(),
+        fence,
+        networks: deps.networks?.() ?? [],
+      };
+      const { events, result, isAuthorized } = yield* decide(views, context);
       if (events.length === 0 && !request.dryRun) return { events: [], result };
       if (views.roles().ends.has(localPeer) && events.some(isShared)) requireBelonging(views, context);
       requireOwnFacts(views, localPeer, events);
       const transaction = explained(views, localPeer, events, request.reason);
-      if (site !== undefined) yield* requiringSiteRights(views, site.id, events);
+      if (site !== undefined && !isAuthorized)
+        yield* requiringSiteRights(views, site.id, events, context.now);
+      if (events.some(mayGrant))
+        yield* requiringOneOwner(views, events, site ? null : (request.covers ?? []), context);
       if (request.dryRun) throw yield* dryRunOf(views, events);
       site?.spend(transaction.length);
       const appended = yield* log.appending(transaction, {

@@ -12,6 +12,7 @@ import { requireFeature } from './features.ts';
 import { requireBelonging, requireChangeable, requireWritable } from './gate.ts';
 import { invitationState } from './invitation-state.ts';
 import { isMember } from './peers.ts';
+import { siteOfInvitation } from './sites/grant.ts';
 
 /** A closed cluster admits a host only with an invitation, or when an operator adds it on a member. */
 export const isClosed = (views: Pick<Views, 'admission' | 'peers'>): boolean =>
@@ -49,7 +50,11 @@ export function decideAdmission(views: Views, closed: boolean, context: Decision
 
 export function decideCreateInvitation(
   views: Views,
-  command: TermsCommand & { readonly secretHash: string; readonly lifetimeMs: number },
+  command: TermsCommand & {
+    readonly secretHash: string;
+    readonly lifetimeMs: number;
+    readonly site?: string | boolean;
+  },
   context: DecisionContext,
 ): Decision<string> {
   requireChangeable(views, context);
@@ -59,7 +64,16 @@ export function decideCreateInvitation(
     expires_at_ms: Math.trunc(context.now + command.lifetimeMs),
   };
   const events: AnyNewEvent[] = [{ type: 'invitation.created', entity, data }];
-  const { reach, client_networks, replaces } = requireTerms(views, command, context);
+  const site = siteOfInvitation(views, command);
+  const { reach, client_networks, covers, replaces } = requireTerms(
+    views,
+    site ? { ...command, role: site.role } : command,
+    context,
+  );
+  if (site !== undefined)
+    events.push({ type: 'invitation.site_allowed', entity, data: { site_id: site.id } });
+  if (covers !== undefined)
+    events.push({ type: 'invitation.overlaps_confirmed', entity, data: { covers: [...covers] } });
   if (reach !== undefined) events.push({ type: 'invitation.limited', entity, data: { reach: [...reach] } });
   if (client_networks !== undefined)
     events.push({

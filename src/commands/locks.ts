@@ -9,6 +9,7 @@ import { forEachOf, type Work } from '../../events/slices.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { takesFrom, trafficOf } from '../../projections/locks.ts';
 import { isLimited } from '../../projections/roles.ts';
+import { matchesOf, matchesOfRoute } from '../../projections/sites/matches.ts';
 import type { RouteView, ServiceView, Views } from '../../projections/views.ts';
 import { limitedRefusal } from './gate.ts';
 import { stageViews } from './staged-views.ts';
@@ -34,7 +35,9 @@ function* routesAfter(views: Views, events: readonly AnyNewEvent[]): Work<readon
   );
   const staged = stageViews(views);
   yield* staged.staging(events);
-  return [...keys].flatMap((key) => staged.views.routes.get(key as RouteKey) ?? []);
+  return [...keys]
+    .flatMap((key) => staged.views.routes.get(key as RouteKey) ?? [])
+    .flatMap((route) => matchesOfRoute(staged.views, route));
 }
 
 /** Judges the events of a site's request, which concern only its own services and routes. */
@@ -50,7 +53,7 @@ export function* requiringUnlocked(views: Views, site: PeerId, events: readonly 
   if (routes.length === 0) return;
   const most = Math.max(
     1,
-    Math.floor(MAX_COMPARISONS / locked.reduce((sum, { id }) => sum + views.routes.countOf(id), 1)),
+    Math.floor(MAX_COMPARISONS / locked.reduce((sum, { id }) => sum + matchesOf(views, id).length, 1)),
   );
   if (routes.length > most)
     throw limitedRefusal(
@@ -61,7 +64,7 @@ export function* requiringUnlocked(views: Views, site: PeerId, events: readonly 
   const guarded: { readonly service: ServiceView; readonly traffic: ReturnType<typeof trafficOf> }[] = [];
   for (const service of locked)
     yield* forEachOf(
-      views.routes.eachOf(service.id),
+      matchesOf(views, service.id),
       (route) => void guarded.push({ service, traffic: trafficOf(route) }),
     );
   for (const route of routes) {

@@ -1,9 +1,9 @@
-/** An older agent ignores a narrowed route. As an entry it would send that traffic unencrypted, and as an exit it would refuse it. */
+/** An older agent ignores a narrowed route, and one that names a site. As an entry it would send that traffic unencrypted, and as an exit it would refuse it. */
 import type { PeerId, ServiceId } from '../../events/brand.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { type AnyChoice, type Choice, checkChoice, fullChoice } from '../../events/net/route-choice.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
-import { narrowedRoutesText } from '../../projections/narrowed-routes.ts';
+import { narrowedRoutesText, ROUTE_FEATURES, type RouteFeature } from '../../projections/narrowed-routes.ts';
 import type { Views } from '../../projections/views.ts';
 import { requireFeature } from './features.ts';
 
@@ -16,8 +16,8 @@ const membersAmong = (views: Views, peers: readonly string[]) =>
     .flatMap((id) => views.peers.get(id as PeerId) ?? [])
     .filter(({ membership }) => membership !== 'left' && membership !== 'removed');
 
-export function requireNarrowing(views: Views, service: Ends): void {
-  requireFeature(membersAmong(views, endsOf(service)), 'narrowedRoutes');
+export function requireAtEnds(views: Views, service: Ends, feature: RouteFeature): void {
+  requireFeature(membersAmong(views, endsOf(service)), feature);
 }
 
 /** Refuses to give a service with narrowed routes to a peer that is too old for them. */
@@ -31,8 +31,10 @@ export function requireNarrowingAtNewEnds(
   const joining = endsOf(after).filter(
     (peer) => isNewEntry(peer) || (!namedExits(before).includes(peer) && peer !== after.source_peer_id),
   );
-  const routes = joining.length === 0 ? undefined : narrowedRoutesText(views, [before.id]);
-  if (routes !== undefined) requireFeature(membersAmong(views, joining), 'narrowedRoutes', routes);
+  for (const feature of joining.length === 0 ? [] : ROUTE_FEATURES) {
+    const routes = narrowedRoutesText(views, [before.id], feature);
+    if (routes !== undefined) requireFeature(membersAmong(views, joining), feature, routes);
+  }
 }
 
 /** `at`: the pointer of the route in the request. */

@@ -11,7 +11,7 @@ import { HandshakeError, otherReason, peerReason } from '../../events/reasons/pe
 import { isDefault, settingsIn } from '../../events/setting.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import type { PeerView, Views } from '../../projections/views.ts';
-import { decideClientNetworks } from './client-networks.ts';
+import { clientNetworkEvents } from './client-networks.ts';
 import { decideWithdrawSecrets, type Withdrawal } from './credentials.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { requireFeature } from './features.ts';
@@ -179,8 +179,7 @@ export function decideUpdatePeer(
   }
   const events = SETS_PEER.flatMap((type): readonly AnyNewEvent[] => {
     if (type === 'peer.uplinks_set') return uplinkEvents(peer, command);
-    if (type === 'peer.client_networks_set')
-      return decideClientNetworks(views, peer, command.client_networks);
+    if (type === 'peer.client_networks_set') return clientNetworkEvents(peer, command.client_networks);
     const rows = PEER_SETTINGS.filter(({ added }) => added?.event === type);
     const set = settingsIn(
       rows,

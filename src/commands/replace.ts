@@ -15,6 +15,7 @@ import { requireChangeable } from './gate.ts';
 import { absenceOf, decideRemovePeer, decideUpdatePeer, isMember, requirePeer } from './peers.ts';
 import { requireRolesPossible, roleEvents } from './roles.ts';
 import { decideUpdateService, type ServiceChange } from './services.ts';
+import { gatewayEvents } from './sites/gateways.ts';
 import { stageViews, withPeer } from './staged-views.ts';
 import { uplinkEvents } from './uplinks.ts';
 
@@ -78,7 +79,19 @@ export function* decideHandOver(
   context: DecisionContext,
 ): Work<Decision<Withdrawal>> {
   const staged = stageViews(withPeer(views, { ...old, client_networks: [] }));
-  const events = [...clientNetworkEvents(successor, successor.client_networks ?? old.client_networks)];
+  const networks = successor.client_networks ?? old.client_networks;
+  const site = old.site_id && views.sites().get(old.site_id);
+  const events = [
+    ...(site
+      ? gatewayEvents(
+          views,
+          site,
+          [...site.gateways.filter((id) => id !== old.id && id !== successor.id), successor.id],
+          networks ?? [],
+          context,
+        )
+      : clientNetworkEvents(successor, networks)),
+  ];
   yield* staged.staging(events);
   for (const service of views.services.list()) {
     if (![service.source_peer_id, ...namedExits(service)].includes(old.id)) continue;

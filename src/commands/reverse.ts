@@ -4,12 +4,17 @@ import type { ServiceId } from '../../events/brand.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { prefixLength, widerNetworks, withoutNetworks } from '../../events/net/cidr.ts';
-import { choiceText, destinationOf, isNarrowed, isWithin } from '../../events/net/route-choice.ts';
+import { choiceText, destinationOf, isNarrowed, isWithin, overlaps } from '../../events/net/route-choice.ts';
 import { addedValues } from '../../events/service-settings.ts';
+import { namesSites } from '../../events/sites.ts';
 import { isPause, type Work } from '../../events/slices.ts';
+import { shellWord } from '../../events/text/shell-word.ts';
 import { matchesTraffic } from '../../projections/desired/precedence.ts';
 import { clientNetworks } from '../../projections/desired/site-networks.ts';
-import type { PeerView, RouteView, ServiceView, Views } from '../../projections/views.ts';
+import { linkServices } from '../../projections/sites/links.ts';
+import { matchesOf } from '../../projections/sites/matches.ts';
+import { ownedNetworks, ownersIn } from '../../projections/sites/ownership.ts';
+import type { RouteView, ServiceView, Views } from '../../projections/views.ts';
 import { networkCidr } from './cidr.ts';
 import { clientNetworkEvents } from './client-networks.ts';
 import type { Decision, DecisionContext } from './decision.ts';
@@ -38,16 +43,22 @@ export function* decideReverseService(
 ): Work<Decision<ServiceId>> {
   requireChangeable(views, context);
   const service = requireService(views, id);
+  if (linkServices(views).some((link) => link.service.id === id))
+    throw new ArcticError(
+      'INVALID_REQUEST',
+      `service ${service.name} needs no reverse: it connects sites, which have both directions. If one is missing, run 'arctic sites connect'.`,
+    );
   const given = command.client_cidrs?.map((text, i) => networkCidr(text, `/client_cidrs/${i}`));
   const exit = views.peers.get(service.target_peer_id);
   const own =
     exit && service.source_peer_id === context.localPeer ? clientNetworks(context.networks ?? [], exit) : [];
-  const wanted = yield* mirroredRoutes(
+  const mirrored = yield* mirroredRoutes(
     views,
     service,
     given,
     views.peers.get(service.source_peer_id)?.client_networks ?? own,
   );
+  const wanted = service.keep_source && service.on_failure === 'reject' ? fromAnySource(mirrored) : mirrored;
 
   const name = command.name ?? reverseName(views, service);
   let reverse: ServiceView | undefined;
@@ -60,7 +71,9 @@ export function* decideReverseService(
   }
   if (reverse !== undefined) {
     const added = lacking.length > 0 && (yield* decideAddRoutes(views, reverse.id, lacking, context));
-    const granted = reverse.keep_source ? serversAsClients(exit, lacking) : [];
+    const granted = reverse.keep_source
+      ? serversAsClients(views, service, wanted === mirrored ? lacking : mirrored, context)
+      : [];
     return { events: [...(added ? added.events : []), ...granted], result: reverse.id };
   }
 
@@ -76,7 +89,7 @@ export function* decideReverseService(
   };
   const ends = { source_peer_id: service.target_peer_id, target_peer_id: service.source_peer_id };
   const staged = stageViews(views);
-  const granted = keep_source ? serversAsClients(exit, wanted) : [];
+  const granted = keep_source ? serversAsClients(views, service, mirrored, context) : [];
   yield* staged.staging(granted);
   const created = decideCreateService(
     staged.views,
@@ -88,13 +101,47 @@ export function* decideReverseService(
   return { events: [...created.events, ...added.events, ...granted], result: created.result };
 }
 
-/** The servers of a service are the clients of its reverse, so their networks join the exit's client networks. */
-function serversAsClients(exit: PeerView | undefined, routes: readonly Mirrored[]): readonly AnyNewEvent[] {
-  const known = exit?.client_networks ?? [];
-  const lacking = routes.flatMap(({ source_cidr: cidr }) =>
-    cidr === null || known.some((one) => isWithin(cidr, one)) ? [] : cidr,
-  );
-  return exit === undefined ? [] : clientNetworkEvents(exit, [...known, ...lacking]);
+/**
+ * The exit's client networks already limit the sources. A route that repeated them would miss the exit's own programs and the sites
+ * behind it, whose packets would then leave unencrypted or be dropped.
+ */
+const fromAnySource = (routes: readonly Mirrored[]): readonly Mirrored[] => [
+  ...new Map(
+    routes.map((one) => [`${one.dest_cidr} ${one.protocol}`, { ...one, source_cidr: null }]),
+  ).values(),
+];
+
+/**
+ * The servers of a service are the clients of its reverse, so their networks join the exit's client networks. Of a destination that
+ * includes other sites, the exit gets only its own LANs. A site's networks change only when an operator names them.
+ */
+function serversAsClients(
+  views: Views,
+  service: ServiceView,
+  routes: readonly Mirrored[],
+  context: DecisionContext,
+): readonly AnyNewEvent[] {
+  const [entry, exit] = [service.source_peer_id, service.target_peer_id].map((id) => views.peers.get(id));
+  if (entry === undefined || exit === undefined || exit.site_id !== undefined) return [];
+  const known = exit.client_networks ?? [];
+  const others = ownedNetworks(ownersIn(views).filter(({ id }) => id !== exit.id));
+  const lans = exit.id === context.localPeer ? clientNetworks(context.networks ?? [], entry) : [];
+  const lacking = [...new Set(routes.flatMap(({ source_cidr }) => source_cidr ?? []))].flatMap((cidr) => {
+    const other = others.find((one) => overlaps(one.cidr, cidr));
+    if (other === undefined) return cidr;
+    if (isWithin(cidr, other.cidr) || known.some((one) => overlaps(one, cidr))) return [];
+    const own = lans.filter((lan) => isWithin(lan, cidr));
+    if (own.length > 0) return own;
+    throw new ArcticError(
+      'INVALID_REQUEST',
+      `cannot reverse service ${service.name}: its destination ${cidr} includes ${other.cidr} of ${other.owner.name}, so Arctic does not know ` +
+        `which part is at ${exit.name}. First run on a full member: arctic peers update ${shellWord(exit.name)} --client-networks CIDR,...`,
+    );
+  });
+  return clientNetworkEvents(exit, [
+    ...known,
+    ...lacking.filter((cidr) => !known.some((one) => isWithin(cidr, one))),
+  ]);
 }
 
 const isOpposite = (one: ServiceView, other: ServiceView): boolean =>
@@ -140,7 +187,7 @@ function* mirroredRoutes(
       `cannot reverse service ${service.name}: ${why}`,
       pointer === undefined ? [] : [{ pointer, message: "needs the clients' networks" }],
     );
-  const routes = views.routes.ofService(service.id).filter(matchesTraffic);
+  const routes = matchesOf(views, service.id).filter(matchesTraffic);
   if (routes.length === 0) throw refusal("it has no route. Add one with 'arctic routes add'.");
   const mirrored = new Map<string, Mirrored>();
   for (const route of routes) {
@@ -174,7 +221,9 @@ function* uncovered(views: Views, id: ServiceId, routes: readonly Mirrored[]): W
     const isTaken = [route.dest_cidr, ...widerNetworks(route.dest_cidr)].some((dest) =>
       [route.source_cidr, null]
         .flatMap((source) => views.routes.withPrefixes(id, source, dest))
-        .some((other) => !isNarrowed(other) || choiceText(other) === choiceText(route)),
+        .some(
+          (other) => !namesSites(other) && (!isNarrowed(other) || choiceText(other) === choiceText(route)),
+        ),
     );
     if (!isTaken) rest.push(route);
   }

@@ -83,6 +83,11 @@ export function roleEvents(
         ? `cannot make ${peer.name} a limited member: an agent cannot give itself that role. Run the command on another full member.`
         : `cannot make ${peer.name} a limited member: it is the last full member. Give another member the full role first.`,
     );
+  if (peer.site_id !== undefined && peer.site_id === views.sites().layout?.hub_id)
+    throw invalid(
+      '/role',
+      `cannot make ${peer.name} a limited member: it is a gateway of the hub, which passes on the addresses of all sites. First choose another hub with 'arctic sites connect --hub SITE'.`,
+    );
   requireRolesPossible(views, context);
   refuseLockOut(views, peer, context);
   return [limit];

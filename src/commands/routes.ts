@@ -15,20 +15,31 @@ import {
   destinationOf,
   isNarrowed,
 } from '../../events/net/route-choice.ts';
-import { ADDED_ROUTE_SETTINGS, type AddedRouteSettings, type AddedRow } from '../../events/route-settings.ts';
+import {
+  ADDED_ROUTE_SETTINGS,
+  type AddedRouteSettings,
+  type AddedRow,
+  DEFAULT_PRIORITY,
+} from '../../events/route-settings.ts';
+import { ALL_SITES, namesSites, type RouteSites, sitesOfRoute } from '../../events/sites.ts';
 import { mapping, type Work } from '../../events/slices.ts';
 import { utcText } from '../../events/time/moment.ts';
+import { matchesOfRoute } from '../../projections/sites/matches.ts';
 import type { RouteView, ServiceView, Views } from '../../projections/views.ts';
 import { networkCidr } from './cidr.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { requireFeature } from './features.ts';
 import { type FlowEffect, flowEvents } from './flows.ts';
 import { requireChangeable } from './gate.ts';
-import { choiceData, requireChoice, requireNarrowing } from './narrowed-routes.ts';
+import { choiceData, requireAtEnds, requireChoice } from './narrowed-routes.ts';
 import { requireService } from './services.ts';
+import { invalid, requireSite } from './sites/lookup.ts';
 
 export interface RouteSettings extends AnyChoice, AddedRouteSettings {
-  readonly priority: number;
+  readonly priority?: number;
+  /** By name or id. */
+  readonly source_site?: string | null;
+  readonly dest_site?: string | null;
   readonly source_cidr?: string | null;
   readonly dest_cidr?: string | null;
 }
@@ -36,7 +47,7 @@ export interface RouteSettings extends AnyChoice, AddedRouteSettings {
 /** The number of a route in its service, or its key. */
 export type RouteName = number | RouteKey;
 
-interface Rule extends Partial<Choice> {
+interface Rule extends Partial<Choice>, RouteSites {
   readonly priority: number;
   readonly source_cidr: Cidr | null;
   readonly dest_cidr: Cidr | null;
@@ -51,8 +62,9 @@ export function* decideAddRoutes(
 ): Work<Decision<readonly number[]>> {
   requireChangeable(views, context);
   const service = requireService(views, serviceId);
-  const rules = yield* mapping(routes, (route, i) => checkRule(route, `/routes/${i}`));
-  if (rules.some(isNarrowed)) requireNarrowing(views, service);
+  const rules = yield* mapping(routes, (route, i) => checkRule(views, route, `/routes/${i}`));
+  if (rules.some(isNarrowed)) requireAtEnds(views, service, 'narrowedRoutes');
+  if (rules.some(namesSites)) requireAtEnds(views, service, 'sites');
   const asked = new Map<string, string>();
   const first = views.routes.nextNumber(serviceId);
   const events = yield* mapping(rules, (rule, i): AnyNewEvent => {
@@ -87,6 +99,13 @@ export function* decideAddRoutes(
 function addition(entity: RouteKey, service_id: ServiceId, number: number, rule: Rule): AnyNewEvent {
   const { priority, source_cidr, dest_cidr } = rule;
   const data = { service_id, number, priority, source_cidr, dest_cidr };
+  const { source_site_id = null, dest_site_id = null } = rule;
+  if (namesSites(rule))
+    return {
+      type: 'route.site_added',
+      entity,
+      data: { ...data, ...choiceData(rule), source_site_id, dest_site_id },
+    };
   return isNarrowed(rule)
     ? { type: 'route.narrow_added', entity, data: { ...data, ...choiceData(rule) } }
     : { type: 'route.added', entity, data };
@@ -118,16 +137,13 @@ function settingEvents(
 function sameRoute(views: Views, serviceId: ServiceId, rule: Rule, except?: string): string | undefined {
   const other = views.routes
     .withPrefixes(serviceId, rule.source_cidr, rule.dest_cidr)
-    .find(
-      (route) =>
-        route.key !== except && route.priority === rule.priority && choiceText(route) === choiceText(rule),
-    );
+    .find((route) => route.key !== except && ruleKey(route) === ruleKey(rule));
   return other && `route ${other.id}`;
 }
 
 /**
  * An omitted field keeps its value. A route that becomes narrowed or plain is replaced by one with the next number, which is the
- * result: only a deletion takes a route from older agents whatever else is written to it.
+ * result: only a deletion takes a route from older agents whatever else is written to it. So is a route with a site whose traffic changes.
  */
 export function decideUpdateRoute(
   views: Views,
@@ -139,11 +155,21 @@ export function decideUpdateRoute(
 ): Decision<number> {
   requireChangeable(views, context);
   const route = requireOneRoute(views, serviceId, name);
+  // A network replaces the site of its side, and a site the network.
+  const {
+    source_cidr = command.source_site ? null : route.source_cidr,
+    dest_cidr = command.dest_site ? null : route.dest_cidr,
+    source_site = command.source_cidr ? null : (route.source_site_id ?? null),
+    dest_site = command.dest_cidr ? null : (route.dest_site_id ?? null),
+  } = command;
   const rule = checkRule(
+    views,
     {
       priority: command.priority ?? route.priority,
-      source_cidr: command.source_cidr === undefined ? route.source_cidr : command.source_cidr,
-      dest_cidr: command.dest_cidr === undefined ? route.dest_cidr : command.dest_cidr,
+      source_cidr,
+      dest_cidr,
+      source_site,
+      dest_site,
       protocol: command.protocol === undefined ? route.protocol : command.protocol,
       ports: command.ports === undefined ? route.ports : command.ports,
       except_cidrs: command.except_cidrs ?? route.except_cidrs,
@@ -152,20 +178,25 @@ export function decideUpdateRoute(
   );
   const service = requireService(views, serviceId);
   const choosesOther = choiceText(rule) !== choiceText(route);
-  if (choosesOther && isNarrowed(rule)) requireNarrowing(views, service);
+  if (choosesOther && isNarrowed(rule)) requireAtEnds(views, service, 'narrowedRoutes');
   const settingsFor = (key: RouteKey, held: AddedRouteSettings) =>
     ADDED_ROUTE_SETTINGS.flatMap((row) => {
       const { [row.field]: value = route[row.field] ?? null } = command;
       return value === (held[row.field] ?? null) ? [] : settingEvents(views, service, row, [key], value);
     });
-  if (isNarrowed(rule) !== isNarrowed(route)) {
+  if (
+    [rule, route].some(namesSites)
+      ? trafficKey(rule) !== trafficKey(route)
+      : isNarrowed(rule) !== isNarrowed(route)
+  ) {
+    if (namesSites(rule)) requireAtEnds(views, service, 'sites');
     refuseDuplicate(sameRoute(views, serviceId, rule), rule, '');
     const [key, number] = [newRouteKey(context.ids), views.routes.nextNumber(serviceId)];
     const events: readonly AnyNewEvent[] = [
       ...settingsFor(key, {}),
       addition(key, serviceId, number, rule),
       { type: 'route.deleted', entity: route.key, data: { service_id: serviceId } },
-      ...flowEvents(serviceId, effect, route),
+      ...resetsOf(views, route, effect),
     ];
     return { events, result: number };
   }
@@ -183,7 +214,7 @@ export function decideUpdateRoute(
       entity: route.key,
       data: { service_id: serviceId, ...choiceData(rule) },
     });
-  return { events: [...events, ...flowEvents(serviceId, effect, route)], result: route.id };
+  return { events: [...events, ...resetsOf(views, route, effect)], result: route.id };
 }
 
 export function decideDeleteRoute(
@@ -198,11 +229,14 @@ export function decideDeleteRoute(
   return {
     events: [
       { type: 'route.deleted', entity: route.key, data: { service_id: serviceId } },
-      ...flowEvents(serviceId, effect, route),
+      ...resetsOf(views, route, effect),
     ],
     result: null,
   };
 }
+
+const resetsOf = (views: Views, route: RouteView, effect: FlowEffect): readonly AnyNewEvent[] =>
+  matchesOfRoute(views, route).flatMap((match) => flowEvents(route.service_id, effect, match));
 
 export function requireRoute(views: Views, serviceId: ServiceId, name: RouteName): RouteView {
   requireService(views, serviceId);
@@ -236,10 +270,31 @@ export function requireOneRoute(views: Views, serviceId: ServiceId, name: RouteN
   );
 }
 
-function checkRule(route: RouteSettings, at: string): Rule {
+function checkSites(views: Views, route: RouteSettings, at: string): RouteSites {
+  for (const side of ['source', 'dest'] as const)
+    if (route[`${side}_site`] != null && route[`${side}_cidr`] != null)
+      throw invalid(`${at}/${side}_site`, `a route takes a ${side}_site or a ${side}_cidr, but not both.`);
+  const { source_site, dest_site } = route;
+  if (source_site === ALL_SITES)
+    throw invalid(
+      `${at}/source_site`,
+      'only the destination can be all sites. To match every source, omit the source.',
+    );
+  if (dest_site != null && route.except_cidrs?.length)
+    throw invalid(
+      `${at}/except_cidrs`,
+      'a route to a site has no exceptions. Give the excepted network a route of its own, which wins because it is narrower.',
+    );
+  const idOf = (named: string | null | undefined) =>
+    named == null || named === ALL_SITES ? named : requireSite(views, named).id;
+  return sitesOfRoute({ source_site_id: idOf(source_site), dest_site_id: idOf(dest_site) });
+}
+
+function checkRule(views: Views, route: RouteSettings, at: string): Rule {
+  const sites = (route.source_site ?? route.dest_site) == null ? undefined : checkSites(views, route, at);
   const source_cidr = route.source_cidr == null ? null : networkCidr(route.source_cidr, `${at}/source_cidr`);
   const dest_cidr = route.dest_cidr == null ? null : networkCidr(route.dest_cidr, `${at}/dest_cidr`);
-  if (source_cidr === null && dest_cidr === null) {
+  if (source_cidr === null && dest_cidr === null && sites === undefined) {
     const message = 'needs a source_cidr, a dest_cidr or both';
     throw new ArcticError('INVALID_REQUEST', `a route ${message}.`, [{ pointer: at, message }]);
   }
@@ -247,18 +302,19 @@ function checkRule(route: RouteSettings, at: string): Rule {
     const message = `mixes IPv4 and IPv6 (${source_cidr} and ${dest_cidr}); make a route for each`;
     throw new ArcticError('INVALID_CIDR', `a route ${message}.`, [{ pointer: at, message }]);
   }
-  const rule = { priority: route.priority, source_cidr, dest_cidr };
+  const rule = { priority: route.priority ?? DEFAULT_PRIORITY, source_cidr, dest_cidr, ...sites };
   return isNarrowed(route) ? { ...rule, ...requireChoice(route, destinationOf(rule), at) } : rule;
 }
 
-const ruleKey = (rule: Rule): string =>
-  `${rule.priority} ${rule.source_cidr} ${rule.dest_cidr}${choiceSuffix(rule)}`;
+const trafficKey = (rule: Rule): string =>
+  `${rule.source_site_id ?? rule.source_cidr} ${rule.dest_site_id ?? rule.dest_cidr}${choiceSuffix(rule)}`;
+const ruleKey = (rule: Rule): string => `${rule.priority} ${trafficKey(rule)}`;
 
 function refuseDuplicate(other: string | undefined, rule: Rule, at: string): void {
   if (other === undefined) return;
   throw new ArcticError(
     'ALREADY_EXISTS',
-    `${other} is identical (source ${rule.source_cidr ?? 'any'}, destination ${rule.dest_cidr ?? 'any'}${choiceSuffix(rule)}, priority ${rule.priority}).`,
+    `${other} is identical (source ${rule.source_cidr ?? (rule.source_site_id ? 'the same site' : 'any')}, destination ${rule.dest_cidr ?? (rule.dest_site_id ? 'the same site' : 'any')}${choiceSuffix(rule)}, priority ${rule.priority}).`,
     [{ pointer: at, message: `is the same as ${other}` }],
   );
 }

@@ -4,14 +4,19 @@ import { CATALOGUE } from '../../events/catalogue.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { addsRoute } from '../../events/log/outline.ts';
 import { destinationOf, isExcepted, isWithin } from '../../events/net/route-choice.ts';
+import { ALL_SITES, type RouteSites } from '../../events/sites.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
 import { looksReserved, shapeOf } from '../../events/text/free-name.ts';
+import { namedExits } from '../../projections/desired/relevant.ts';
+import { matchesOf } from '../../projections/sites/matches.ts';
 import type { Views } from '../../projections/views.ts';
 import { limitedRefusal, requireLicense } from './gate.ts';
 import { requiringUnlocked } from './locks.ts';
 import { requirePeer } from './peers.ts';
 import { requiringFairUse } from './site-fair-use.ts';
 import { wayBackEvents } from './site-way-back.ts';
+import { unusedGrant } from './sites/grant.ts';
+import { transactionOn } from './staged-views.ts';
 
 /** Linux connects these addresses to its own loopback. An exit dials them only for a route that names them. */
 const UNSPECIFIED = ['0.0.0.0/8', '::/128'];
@@ -95,10 +100,42 @@ function requireOwnName(views: Views, site: PeerId, id: string, name: string): v
 }
 
 /** Judges the events that a full member has decided on for a site. */
-export function* requiringSiteRights(views: Views, site: PeerId, events: readonly AnyNewEvent[]): Work {
-  const { name, reach = [] } = requirePeer(views, site);
+export function* requiringSiteRights(
+  views: Views,
+  site: PeerId,
+  events: readonly AnyNewEvent[],
+  now = Number.POSITIVE_INFINITY,
+): Work {
+  const { name, reach = [], site_id } = requirePeer(views, site);
   const refuse = (why: string, remedy?: string) => limitedRefusal(views, site, why, remedy);
-  const requireReached = (route: Parameters<typeof destinationOf>[0]): void => {
+  const after = transactionOn(views);
+  yield* after.add(events.filter(({ type }) => type.startsWith('service.')));
+  /** Through the hub, a branch reaches what the layout allows. A new host whose subnet is taken reaches the hub. */
+  const requireSiteReached = (named: string, id: string): void => {
+    const hub = views.sites().get(views.sites().layout?.hub_id);
+    const service = after.views.services.get(id as ServiceId);
+    const allowed = site_id ? [ALL_SITES, hub?.id] : unusedGrant(views, site, now) ? [hub?.id] : [];
+    if (
+      allowed.includes(named) &&
+      service &&
+      namedExits(service).every((exit) => hub?.gateways.includes(exit))
+    )
+      return;
+    throw refuse(
+      site_id
+        ? 'may route only to the hub or to all sites, and only through the hub'
+        : 'may not route to that site',
+    );
+  };
+  const requireReached = (
+    route: Parameters<typeof destinationOf>[0] & RouteSites & { readonly service_id: string },
+  ): void => {
+    if (route.source_site_id != null && (route.dest_site_id ?? route.dest_cidr) == null)
+      throw refuse('may not add a route from a site without a destination');
+    if (route.dest_site_id != null) {
+      requireSiteReached(route.dest_site_id, route.service_id);
+      return;
+    }
     const destination = destinationOf(route);
     if (UNSPECIFIED.some((network) => isWithin(destination, network)))
       throw refuse(`may not route to ${destination}, which leads to the exit's loopback`);
@@ -124,7 +161,7 @@ export function* requiringSiteRights(views: Views, site: PeerId, events: readonl
     const service = views.services.get(id as ServiceId);
     if (!service?.fully_transparent) return;
     let isNamed = false;
-    yield* forEachOf(views.routes.eachOf(service.id), ({ source_cidr: named }) => {
+    yield* forEachOf(matchesOf(views, service.id), ({ source_cidr: named }) => {
       isNamed ||= named === null || (source != null && isWithin(source, named));
     });
     if (!isNamed)

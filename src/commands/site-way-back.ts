@@ -5,9 +5,10 @@
 import type { PeerId } from '../../events/brand.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { addsRoute } from '../../events/log/outline.ts';
-import { destinationOf, isWithin } from '../../events/net/route-choice.ts';
+import { destinationOf, isWithin, overlaps } from '../../events/net/route-choice.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
 import { isLimited } from '../../projections/roles.ts';
+import { matchesOf } from '../../projections/sites/matches.ts';
 import type { Views } from '../../projections/views.ts';
 import { limitedRefusal } from './gate.ts';
 import { requirePeer } from './peers.ts';
@@ -31,16 +32,16 @@ export function* wayBackEvents(
   const isAnswered = services.some(
     (one) => one.keep_source && !one.locked && one.source_peer_id === site && one.target_peer_id === exit,
   );
-  if (!isAnswered || isLimited(views, exit) || created.data.requires_interface) return new Set();
+  const hasRoutes = events.some((event) => addsRoute(event) && event.data.service_id === created.entity);
+  if (!isAnswered || !hasRoutes || isLimited(views, exit) || created.data.requires_interface)
+    return new Set();
 
   const { client_networks: own = [], reach = [] } = requirePeer(views, site);
   const refuse = (why: string) => limitedRefusal(views, site, why, 'arctic services reverse SERVICE');
-  const overlaps = (cidr: string | null) =>
-    own.some((one) => cidr !== null && (isWithin(one, cidr) || isWithin(cidr, one)));
   for (const other of services.filter(({ source_peer_id }) => source_peer_id === exit)) {
     let isRival = other.target_peer_id === site;
-    yield* forEachOf(views.routes.eachOf(other.id), ({ dest_cidr }) => {
-      isRival ||= overlaps(dest_cidr);
+    yield* forEachOf(matchesOf(views, other.id), ({ dest_cidr }) => {
+      isRival ||= dest_cidr !== null && own.some((one) => overlaps(one, dest_cidr));
     });
     if (isRival)
       throw refuse(
@@ -63,7 +64,12 @@ export function* wayBackEvents(
       if (!addsRoute(event))
         return event === created || (event.entity === created.entity && mayInherit(event));
       if (event.data.service_id !== created.entity) return false;
-      if (covers(own, destinationOf(event.data)) && covers(reach, event.data.source_cidr)) return true;
+      const { source_cidr } = event.data;
+      if (
+        covers(own, destinationOf(event.data)) &&
+        (source_cidr === null ? created.data.on_failure === 'reject' : covers(reach, source_cidr))
+      )
+        return true;
       throw refuse('may create a service only from networks in its reach to its own client networks');
     }),
   );

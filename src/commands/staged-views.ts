@@ -1,4 +1,4 @@
-import type { Hlc, PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
+import type { Hlc, PeerId, RouteKey, ServiceId, SiteId } from '../../events/brand.ts';
 import type { EventData } from '../../events/catalogue.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { addsRoute } from '../../events/log/outline.ts';
@@ -6,8 +6,19 @@ import { type AnyChoice, choiceOf } from '../../events/net/route-choice.ts';
 import { SETS_PEER } from '../../events/peer-settings.ts';
 import { type AddedRouteSettings, addedOfRoute, setsRoutes } from '../../events/route-settings.ts';
 import { fieldsWrittenBy, routeWithoutAdded } from '../../events/service-settings.ts';
+import { type RouteSites, sitesOfRoute } from '../../events/sites.ts';
 import { isPause, type Work } from '../../events/slices.ts';
-import type { Collection, PeerView, RouteView, ServiceView, Views } from '../../projections/views.ts';
+import { sitesView } from '../../projections/sites/view.ts';
+import type {
+  Collection,
+  PeerView,
+  RouteView,
+  ServiceView,
+  SiteLayout,
+  SiteRecord,
+  SitesView,
+  Views,
+} from '../../projections/views.ts';
 
 /** Views as they will be once events that are decided on are in the log, for the next decision of the same transaction. */
 export interface StagedViews {
@@ -36,11 +47,12 @@ function overlay<K, V extends { readonly id: K }>(base: Collection<K, V>): Overl
 }
 
 /** The views with one peer added or changed. */
-export function withPeer(base: Views, peer: PeerView): Views {
-  const peers = overlay<PeerId, PeerView>(base.peers);
-  peers.put(peer.id, peer);
-  return { ...stageViews(base).views, peers };
-}
+export const withPeer = (base: Views, peer: PeerView): Views => stageViews(base, peer).views;
+
+/** Whether an event has a staged form. Other events change no route, role or network. */
+export const isStaged = ({ type }: AnyNewEvent): boolean =>
+  SETS_PEER.includes(type) ||
+  /^(service\.|route\.|site\.|peer\.(site_set|limited|raised|removed|left)$)/.test(type);
 
 const prefixKey = (service: ServiceId, source: string | null, dest: string | null): string =>
   `${service} ${source} ${dest}`;
@@ -51,9 +63,21 @@ const UNWRITTEN = { created_at: '', created_hlc: '' as Hlc, version: 0 } as cons
 /** Sorts after every reading of the clock, so that a new route ranks as it will in the log. */
 const youngest = (count: number): Hlc => `~${String(count).padStart(9, '0')}` as Hlc;
 
-export function stageViews(base: Views): StagedViews {
+export function stageViews(base: Views, peer?: PeerView): StagedViews {
   const services = overlay<ServiceId, ServiceView>(base.services);
   const peers = overlay<PeerId, PeerView>(base.peers);
+  if (peer !== undefined) peers.put(peer.id, peer);
+  let records: readonly SiteRecord[] | undefined;
+  let layout: SiteLayout | null | undefined;
+  /** Undefined after a change of a peer or a site. */
+  let sitesNow: SitesView | undefined;
+  const sites = (): SitesView =>
+    (sitesNow ??= sitesView(
+      records ?? base.sites().all,
+      layout === null ? undefined : (layout ?? base.sites().layout),
+      peers.list(),
+      base.sites(),
+    ));
   /** Routes that change, by service and number; undefined: deleted. */
   const routes = new Map<ServiceId, Map<number, RouteView | undefined>>();
   const next = new Map<ServiceId, number>();
@@ -123,7 +147,7 @@ export function stageViews(base: Views): StagedViews {
   }
 
   function stageRoute(key: RouteKey, event: AnyNewEvent): void {
-    const data = event.data as EventData['route.added'] & AnyChoice;
+    const data = event.data as EventData['route.added'] & AnyChoice & RouteSites;
     const service = data.service_id as ServiceId;
     if (addsRoute(event)) {
       const { number, priority, source_cidr, dest_cidr } = data;
@@ -135,6 +159,7 @@ export function stageViews(base: Views): StagedViews {
         source_cidr,
         dest_cidr,
         ...choiceOf(data),
+        ...sitesOfRoute(data),
         ...UNWRITTEN,
         created_hlc: youngest(added.size),
       } as RouteView;
@@ -147,6 +172,15 @@ export function stageViews(base: Views): StagedViews {
     if (row === undefined) return;
     if (event.type === 'route.deleted') stagedRoutes(service).set(row.id, undefined);
     else put({ ...row, ...(event.data as Partial<RouteView>) });
+  }
+
+  function stageSite({ type, entity, data }: AnyNewEvent): void {
+    const { all } = sites();
+    if (type === 'site.created') records = [...all, { id: entity as SiteId, shared_address: null, ...data }];
+    else if (type === 'site.updated')
+      records = all.map((one) => (one.id === entity ? { ...one, ...data } : one));
+    else if (type === 'site.deleted') records = all.filter(({ id }) => id !== entity);
+    else if (type === 'site.layout_set') layout = data.hub_id === null ? null : (data as SiteLayout);
   }
 
   function* stageSetting(data: AddedRouteSettings & { readonly routes: readonly string[] }): Work {
@@ -165,6 +199,7 @@ export function stageViews(base: Views): StagedViews {
       license: base.license,
       admission: base.admission,
       roles: base.roles,
+      sites,
       untrustedLicense: base.untrustedLicense,
       credentials: base.credentials,
       peers,
@@ -193,7 +228,23 @@ export function stageViews(base: Views): StagedViews {
         if (type.startsWith('service.')) stageService(entity as ServiceId, event);
         else if (setsRoutes(event)) yield* stageSetting(event.data);
         else if (type.startsWith('route.')) stageRoute(entity as RouteKey, event);
-        else if (SETS_PEER.includes(type)) {
+        else if (type.startsWith('site.')) stageSite(event);
+        else if (event.type === 'peer.site_set') {
+          const {
+            site_id: _site,
+            is_active_gateway: _active,
+            ...row
+          } = peers.get(entity as PeerId) as PeerView;
+          peers.put(row.id, {
+            ...row,
+            ...(event.data.site_id !== null && { site_id: event.data.site_id as SiteId }),
+          });
+        } else if (event.type === 'peer.client_networks_set') {
+          const site = peers.get(entity as PeerId)?.site_id;
+          for (const row of peers.list())
+            if (row.id === entity || (site !== undefined && row.site_id === site))
+              peers.put(row.id, { ...row, ...event.data });
+        } else if (SETS_PEER.includes(type)) {
           const row = peers.get(entity as PeerId);
           const { version: _, ...settings } = event.data as EventData['peer.updated'];
           if (row !== undefined) peers.put(row.id, { ...row, ...settings });
@@ -208,7 +259,21 @@ export function stageViews(base: Views): StagedViews {
           if (row !== undefined)
             peers.put(row.id, { ...row, membership: type === 'peer.left' ? 'left' : 'removed' });
         } else throw new TypeError(`${type} has no staged form`);
+        if (/^(peer|site)\./.test(type)) sitesNow = undefined;
       }
     },
   };
 }
+
+/** Collects the events of several decisions, each of which sees the earlier ones. */
+export function transactionOn(base: Views) {
+  const { views, staging } = stageViews(base);
+  const events: AnyNewEvent[] = [];
+  function* add(decided: readonly AnyNewEvent[]): Work {
+    yield* staging(decided.filter(isStaged));
+    events.push(...decided);
+  }
+  return { base, views, events, add };
+}
+
+export type Transaction = ReturnType<typeof transactionOn>;

@@ -5,6 +5,7 @@
 import { createCipheriv, createDecipheriv, hkdfSync } from 'node:crypto';
 import type { Random } from '../../events/clock.ts';
 import { verifyPortable } from '../../events/proof/ed25519.ts';
+import type { BranchReach } from '../../events/sites.ts';
 import type { Identity } from './contract.ts';
 import { isIssuedBy } from './invitation.ts';
 import { createEphemeral, type Ephemeral } from './key-schedule.ts';
@@ -21,6 +22,24 @@ export interface SealedSecret {
   readonly sealed: string;
 }
 
+/** Present if the invitation lets the host become a gateway. */
+export interface SiteOffer {
+  readonly hub: string;
+  readonly hub_networks: readonly string[];
+  readonly branches_reach: BranchReach;
+  /** A new site may overlap none of these. */
+  readonly taken: readonly { readonly cidr: string; readonly owner: string }[];
+  /** The existing site that the host joins, with the number of its gateways so far. */
+  readonly site?:
+    | {
+        readonly name: string;
+        readonly networks: readonly string[];
+        readonly shared_address: string | null;
+        readonly gateways: number;
+      }
+    | undefined;
+}
+
 /** What the holder of a valid invitation is told. */
 export interface Welcome {
   readonly license: unknown;
@@ -32,6 +51,9 @@ export interface Welcome {
   readonly seen: string;
   /** Of the limited member that the invitation admits; null for a full one. A member before v1.8 does not say. */
   readonly reach?: readonly string[] | null | undefined;
+  /** The networks that the invitation grants. A member before v1.10 does not say. */
+  readonly client_networks?: readonly string[] | undefined;
+  readonly sites?: SiteOffer | undefined;
   /** The name of the peer whose place the host takes. */
   readonly replaces?: string | undefined;
 }

@@ -8,6 +8,7 @@ import { createIds } from '../../events/ids.ts';
 import { openLog } from '../../events/log/log.ts';
 import { createSigner } from '../../events/proof/ed25519.ts';
 import { peerIdOf } from '../../events/proof/peer-id.ts';
+import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { createProjections } from '../../projections/runner.ts';
 import { createExecutor } from '../../src/commands/execute.ts';
 import type { Identity } from '../../src/identity/contract.ts';
@@ -44,7 +45,7 @@ export const newIdentity = (): Identity => {
 };
 
 /** The caller stops the projections, closes the log and removes the directory. */
-export function openLocalPeer(prefix: string) {
+export function openLocalPeer(prefix: string, networks: readonly LocalNetwork[] = []) {
   const directory = mkdtempSync(join(tmpdir(), prefix));
   const clock = new TestClock();
   const ids = createIds({ clock, random });
@@ -63,6 +64,14 @@ export function openLocalPeer(prefix: string) {
   const projections = createProjections({ localPeer: identity.peerId }, { log, clock });
   projections.start();
   const { views } = projections;
-  const executor = createExecutor({ log, views, clock, ids, random, localPeer: identity.peerId });
+  const executor = createExecutor({
+    log,
+    views,
+    clock,
+    ids,
+    random,
+    localPeer: identity.peerId,
+    networks: () => networks,
+  });
   return { directory, clock, ids, identity, log, projections, views, executor };
 }

@@ -9,6 +9,7 @@ import ipaddr from 'ipaddr.js';
 import type { ServiceId } from '../../../events/brand.ts';
 import { isWithin } from '../../../events/net/route-choice.ts';
 import { isLimited, limitedMembers } from '../../../projections/roles.ts';
+import { matchesOf } from '../../../projections/sites/matches.ts';
 import type { ServiceView, Views } from '../../../projections/views.ts';
 import type { ServiceClient } from '../../engines/tproxy/contract.ts';
 
@@ -21,7 +22,7 @@ function isVerified(views: Views, service: ServiceView, { address, hubs }: Servi
   // In other services the site chooses the sources of the routes itself.
   if (!service.locked && !service.fully_transparent) return false;
   const host = `${address}/${address.includes(':') ? 128 : 32}`;
-  for (const { source_cidr } of views.routes.eachOf(service.id))
+  for (const { source_cidr } of matchesOf(views, service.id))
     if (source_cidr !== null && isWithin(host, source_cidr)) return true;
   return false;
 }

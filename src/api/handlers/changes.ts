@@ -7,7 +7,7 @@ import { type Change, decideChanges } from '../../commands/changes.ts';
 import type { RouteName } from '../../commands/routes.ts';
 import { type ApiContext, type App, readingCommand } from '../context.ts';
 import { type Change as ChangeSchema, ChangesBody } from '../schemas/changes.ts';
-import { refuseLostChoices } from './older-compose.ts';
+import { refuseLostChoices, refuseLostSites } from './older-compose.ts';
 
 /** `POST /v1/changes`: several changes in one transaction, as `compose apply` makes them. */
 export function changeEndpoints(app: App, { executor, log }: ApiContext): void {
@@ -18,6 +18,7 @@ export function changeEndpoints(app: App, { executor, log }: ApiContext): void {
         'number' in change && at.fence !== undefined ? asListed(log, now, at.fence, change) : change;
       const changes = yield* mapping(request.body.changes, (one) => named(changeOf(one)));
       yield* refuseLostChoices(log, request.headers['user-agent'], changes);
+      refuseLostSites(log, request.headers['user-agent']);
       return yield* decideChanges(now, changes, at);
     });
     // From the events, so that a request that is sent again gets the same answer.
@@ -52,6 +53,14 @@ function asListed(
 /** The schema has checked the shape of the ids. */
 function changeOf(body: Static<typeof ChangeSchema>): Change {
   switch (body.kind) {
+    case 'create_site':
+      return { kind: body.kind, settings: body };
+    case 'update_site':
+      return { kind: body.kind, id: body.id, settings: body };
+    case 'connect_sites':
+      return { kind: body.kind, settings: body };
+    case 'delete_site':
+      return body;
     case 'update_peer': {
       const { kind, id, ...settings } = body;
       return { kind, id: id as PeerId, settings };

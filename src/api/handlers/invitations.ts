@@ -14,9 +14,10 @@ import {
   requireValidInvitation,
 } from '../../commands/invitations.ts';
 import { requirePeer } from '../../commands/peers.ts';
+import { takenNetworks } from '../../commands/sites/grant.ts';
 import { createInvitationSecret } from '../../identity/invitation.ts';
 import { hashSecret } from '../../identity/secrets.ts';
-import { createWelcomeDesk } from '../../identity/welcome.ts';
+import { createWelcomeDesk, type SiteOffer } from '../../identity/welcome.ts';
 import { type ApiContext, type App, commandOf, emptyBody } from '../context.ts';
 import { PagingQuery, pageOf } from '../http/paging.ts';
 import { Admission, CreateInvitationBody, InvitationParams, WelcomeBody } from '../schemas/invitations.ts';
@@ -25,11 +26,13 @@ import { requireReplaceScope } from './peers.ts';
 const DEFAULT_TTL_SECONDS = 86_400;
 /** A key and a sealed secret; the sender has proved nothing yet. */
 const WELCOME_BODY_BYTES = 1_024;
+/** Bounds the welcome. The member checks the networks again when the host names them. */
+const MAX_TAKEN = 5_000;
 const ListQuery = Type.Object({ ...PagingQuery }, { additionalProperties: false });
 
 export function invitationEndpoints(
   app: App,
-  { views, executor, identity, random, clock, logger, trustRoots }: ApiContext,
+  { views, executor, identity, random, clock, logger, trustRoots, networks }: ApiContext,
 ): void {
   const resource = (invitation: InvitationView) => ({
     id: invitation.id,
@@ -40,6 +43,7 @@ export function invitationEndpoints(
     role: invitation.reach === undefined ? 'full' : 'limited',
     reach: invitation.reach ?? null,
     ...(invitation.client_networks && { client_networks: invitation.client_networks }),
+    ...(invitation.site_id !== undefined && { site: views.sites().nameOf(invitation.site_id ?? '') ?? true }),
     replaces: invitation.replaces ?? null,
     used_by: invitation.used_by ?? null,
     created_at: timeText(invitation.created_hlc),
@@ -89,6 +93,25 @@ export function invitationEndpoints(
     return resource(requireInvitation(views, id));
   });
 
+  function siteOffer({ site_id }: InvitationView): SiteOffer | undefined {
+    const { layout, get } = views.sites();
+    const [hub, site] = [get(layout?.hub_id), get(site_id ?? undefined)];
+    if (site_id === undefined || layout === undefined || hub === undefined || (site_id && !site))
+      return undefined;
+    return {
+      hub: hub.name,
+      hub_networks: hub.networks,
+      branches_reach: layout.branches_reach,
+      taken: takenNetworks(views, { localPeer: identity.peerId, networks: networks() }).slice(0, MAX_TAKEN),
+      site: site && {
+        name: site.name,
+        networks: site.networks,
+        shared_address: site.shared_address,
+        gateways: site.gateways.length,
+      },
+    };
+  }
+
   const desk = createWelcomeDesk(identity, random);
 
   app.get('/v1/welcome', () => desk.key);
@@ -101,11 +124,11 @@ export function invitationEndpoints(
         'this agent cannot decrypt the request, probably because the agent has restarted and has a new key. Try again.',
       );
     const localPeer = identity.peerId;
-    const {
-      id,
-      reach = null,
-      replaces,
-    } = requireValidInvitation(views, hashSecret(guest.secret), { localPeer, now: clock.now() });
+    const invitation = requireValidInvitation(views, hashSecret(guest.secret), {
+      localPeer,
+      now: clock.now(),
+    });
+    const { id, reach = null, replaces, client_networks = [] } = invitation;
     const { address } = request.caller;
     const sealed = guest.seal({
       license: requireLicense(views),
@@ -113,6 +136,8 @@ export function invitationEndpoints(
       name: requirePeer(views, localPeer).name,
       seen: address,
       reach,
+      client_networks,
+      sites: siteOffer(invitation),
       ...(replaces && { replaces: requirePeer(views, replaces).name }),
     });
     logger.info({ invitation: id, address }, 'gave the license to an invited host');

@@ -9,13 +9,15 @@ import { isNarrowed } from '../../../events/net/route-choice.ts';
 import { forEachOf, type Work } from '../../../events/slices.ts';
 import type { Change } from '../../commands/changes.ts';
 
+const versionOf = (userAgent: string | undefined) => /^arctic-cli\/(v\d\S*)/.exec(userAgent ?? '')?.[1];
+
 /** Refuses such a command line a plain route with networks that a narrowed route has had. */
 export function* refuseLostChoices(
   log: Pick<Log, 'pages'>,
   userAgent: string | undefined,
   changes: readonly Change[],
 ): Work {
-  const version = /^arctic-cli\/(v\d\S*)/.exec(userAgent ?? '')?.[1];
+  const version = versionOf(userAgent);
   const added = changes.flatMap((change) => ('routes' in change ? change.routes : []));
   if (version === undefined || supports(version, 'narrowedRoutes') || added.length === 0) return;
   const networks = new Set<string>();
@@ -38,4 +40,17 @@ export function* refuseLostChoices(
         `Nothing was changed. Use the command line of v${since} or later.`,
     );
   }
+}
+
+/** A command line without sites reads their routes as routes to anywhere, and would delete or widen them. Its rollback reads past ones. */
+export function refuseLostSites(log: Pick<Log, 'pages'>, userAgent: string | undefined): void {
+  const version = versionOf(userAgent);
+  if (version === undefined || supports(version, 'sites')) return;
+  const [[first] = []] = log.pages({ types: ['route.site_added'], limit: 1 });
+  if (first === undefined) return;
+  throw new ArcticError(
+    'INVALID_REQUEST',
+    `cannot apply the changes: this cluster has or had routes that name sites, and the command line ${version} does not support them. ` +
+      `Nothing was changed. Use the command line of v${FEATURES.sites.since} or later.`,
+  );
 }

@@ -5,7 +5,7 @@ import { ArcticError } from '../../../events/errors.ts';
 import { supports } from '../../../events/features.ts';
 import { isChecked } from '../../../events/gate/gate.ts';
 import { HandshakeError } from '../../../events/reasons/peer.ts';
-import { calling } from '../../../events/slices.ts';
+import { atOnce, calling } from '../../../events/slices.ts';
 import type { PeerView } from '../../../projections/views.ts';
 import { requireTerms, vacated } from '../../commands/admission-terms.ts';
 import type { AdmissionTerms } from '../../commands/contract.ts';
@@ -23,6 +23,8 @@ import {
 import { decideRepeats, restrictionsIn } from '../../commands/repeats.ts';
 import { decideReplacePeer } from '../../commands/replace.ts';
 import { covers } from '../../commands/scopes.ts';
+import { relink } from '../../commands/sites/links.ts';
+import { transactionOn } from '../../commands/staged-views.ts';
 import { type ApiContext, type App, actorOf, type Caller, commandOf, etag } from '../context.ts';
 import { disputing } from '../former-members.ts';
 import { PagingQuery, pageOf } from '../http/paging.ts';
@@ -179,7 +181,10 @@ export function peerEndpoints(app: App, context: ApiContext): void {
       const { forked_at: from } = requirePeer(now, id);
       const voided =
         from === undefined ? [] : log.chain(id, 'config', from, held).map(log.check).filter(isChecked);
-      return { ...decision, events: [...decision.events, ...decideRepeats(now, restrictionsIn(voided), at)] };
+      const transaction = transactionOn(now);
+      atOnce(transaction.add([...decision.events, ...decideRepeats(now, restrictionsIn(voided), at)]));
+      atOnce(relink(transaction, at));
+      return { ...decision, events: transaction.events };
     });
     return removal(id, events, result);
   });

@@ -36,7 +36,7 @@ export function routeEndpoints(app: App, context: ApiContext): void {
         hlc: route.created_hlc,
         id: route.key,
       }));
-      return { routes: items.map(routeResource), next_cursor };
+      return { routes: items.map((route) => routeResource(views, route)), next_cursor };
     },
   );
 
@@ -58,7 +58,7 @@ export function routeEndpoints(app: App, context: ApiContext): void {
 
   app.get('/v1/services/:id/routes/:route_id', { schema: { params: RouteParams } }, (request, reply) => {
     const route = requireRoute(views, request.params.id as ServiceId, request.params.route_id as RouteName);
-    return reply.header('etag', etag(route.version)).send(routeResource(route));
+    return reply.header('etag', etag(route.version)).send(routeResource(views, route));
   });
 
   app.put(
@@ -74,7 +74,7 @@ export function routeEndpoints(app: App, context: ApiContext): void {
         decideUpdateRoute(now, id, route_id, request.body, at, effectOf(request.query)),
       );
       const route = requireRoute(views, id, (events.find(addsRoute)?.entity as RouteKey | undefined) ?? key);
-      return reply.header('etag', etag(route.version)).send(routeResource(route));
+      return reply.header('etag', etag(route.version)).send(routeResource(views, route));
     },
   );
 

@@ -7,7 +7,6 @@ import { ArcticError } from '../../../events/errors.ts';
 import { addsRoute } from '../../../events/log/outline.ts';
 import { addedValues, routeWithoutAdded, withoutAdded } from '../../../events/service-settings.ts';
 import type { ServiceView } from '../../../projections/views.ts';
-import type { DecisionContext } from '../../commands/decision.ts';
 import type { FlowEffect } from '../../commands/flows.ts';
 import { decideReverseService } from '../../commands/reverse.ts';
 import {
@@ -73,14 +72,13 @@ function presenter(
     // `compose apply` of v1.4 waits until all peers give the same answer, older peers included.
     return {
       ...withoutAdded({ ...resource, routes: [] }),
-      routes: lazyList(routes, (route) => routeWithoutAdded(routeResource(route))),
+      routes: lazyList(routes, (route) => routeWithoutAdded(routeResource(context.views, route))),
     };
   };
 }
 
 export function serviceEndpoints(app: App, context: ApiContext): void {
   const { views, executor } = context;
-  const withNetworks = (at: DecisionContext): DecisionContext => ({ ...at, networks: context.networks() });
   const routesTag = (id: ServiceId) => partsTag(views.routes.ofService(id));
 
   /** A service may be written back with its routes. Edited routes are refused, because ignoring them would look like success. */
@@ -88,7 +86,14 @@ export function serviceEndpoints(app: App, context: ApiContext): void {
     if (typeof body !== 'object' || body === null || !('routes' in body)) return;
     const { id } = requireService(views, params.id as ServiceId);
     const isComplete = Array.isArray(body.routes) && body.routes.length === views.routes.countOf(id);
-    if (isComplete && isDeepStrictEqual(body.routes, views.routes.ofService(id).map(routeResource))) return;
+    if (
+      isComplete &&
+      isDeepStrictEqual(
+        body.routes,
+        views.routes.ofService(id).map((route) => routeResource(views, route)),
+      )
+    )
+      return;
     const message = `differ from the current routes; read the service again, and change routes at /v1/services/${id}/routes`;
     throw new ArcticError('CONFLICT', `the routes in the body ${message}`, [{ pointer: '/routes', message }]);
   };
@@ -113,11 +118,7 @@ export function serviceEndpoints(app: App, context: ApiContext): void {
   app.post('/v1/services', { schema: { body: CreateServiceBody } }, (request, reply) => {
     const { site } = request.caller;
     const { events, result } = executor.execute(commandOf(request), (now, at) =>
-      decideCreateService(
-        now,
-        { ...(site && { source_peer_id: site.id }), ...request.body },
-        withNetworks(at),
-      ),
+      decideCreateService(now, { ...(site && { source_peer_id: site.id }), ...request.body }, at),
     );
     const service = requireService(views, result ?? (events[0]?.entity as ServiceId));
     return reply
@@ -149,7 +150,7 @@ export function serviceEndpoints(app: App, context: ApiContext): void {
     (request, reply) => {
       const id = request.params.id as ServiceId;
       executor.execute(commandOf(request, id, routesTag(id)), (now, at) =>
-        decideUpdateService(now, id, request.body, withNetworks(at), effectOf(request.query)),
+        decideUpdateService(now, id, request.body, at, effectOf(request.query)),
       );
       const service = requireService(views, id);
       return reply
@@ -163,7 +164,7 @@ export function serviceEndpoints(app: App, context: ApiContext): void {
     { schema: { params: ServiceParams, body: ReverseServiceBody }, preValidation: emptyBody },
     async (request) => {
       const { events, result } = await executor.executeInSlices(commandOf(request), (now, at) =>
-        decideReverseService(now, request.params.id as ServiceId, request.body, withNetworks(at)),
+        decideReverseService(now, request.params.id as ServiceId, request.body, at),
       );
       // From the events, so that a request that is sent again gets the same answer.
       const routes = events.filter(addsRoute);

@@ -2,6 +2,7 @@ import type { ServiceId } from '../../../events/brand.ts';
 import { ArcticError } from '../../../events/errors.ts';
 import { keptSourcesAt } from '../../../projections/desired/kept-sources.ts';
 import { namedExits } from '../../../projections/desired/relevant.ts';
+import { matchesOf } from '../../../projections/sites/matches.ts';
 import type { ServiceView } from '../../../projections/views.ts';
 import { limitedRefusal } from '../../commands/gate.ts';
 import { requireService } from '../../commands/services.ts';
@@ -26,7 +27,7 @@ export function wayBackEndpoints(
 
   function destinationsOf({ id }: Pick<ServiceView, 'id'>): string[] {
     const destinations: string[] = [];
-    for (const { dest_cidr } of views.routes.eachOf(id))
+    for (const { dest_cidr } of matchesOf(views, id))
       if (dest_cidr !== null && destinations.push(dest_cidr) >= MAX_ROUTES) break;
     return destinations;
   }

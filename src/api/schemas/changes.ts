@@ -4,11 +4,13 @@ import { strict } from './fields.ts';
 import { UpdatePeerBody } from './peers.ts';
 import { NewRoutes, RouteName, UpdateRouteBody } from './routes.ts';
 import { CreateServiceBody, UpdateServiceBody } from './services.ts';
+import { ConnectSitesBody, SiteName, SiteSettings } from './sites.ts';
 
 const changeOf = <K extends string, P extends TProperties>(kind: K, fields: P) =>
   Type.Object({ kind: Type.Literal(kind), ...fields }, strict);
+const { covers, ...PeerSettings } = UpdatePeerBody.properties;
 export const Change = Type.Union([
-  changeOf('update_peer', { id: PeerIdField, ...UpdatePeerBody.properties }),
+  changeOf('update_peer', { id: PeerIdField, ...PeerSettings }),
   changeOf('create_service', {
     ...CreateServiceBody.properties,
     routes: Type.Optional(NewRoutes),
@@ -18,9 +20,13 @@ export const Change = Type.Union([
   changeOf('add_routes', { service_id: ServiceIdField, routes: NewRoutes }),
   changeOf('update_route', { service_id: ServiceIdField, id: RouteName, ...UpdateRouteBody.properties }),
   changeOf('delete_route', { service_id: ServiceIdField, id: RouteName }),
+  changeOf('create_site', SiteSettings),
+  changeOf('update_site', { id: SiteName, ...SiteSettings }),
+  changeOf('delete_site', { id: SiteName }),
+  changeOf('connect_sites', ConnectSitesBody.properties),
 ]);
 export const ChangesBody = Type.Object(
-  { changes: Type.Array(Change, { minItems: 1, maxItems: 10_000 }) },
+  { changes: Type.Array(Change, { minItems: 1, maxItems: 10_000 }), covers },
   strict,
 );
 export const ChangesAnswer = Type.Object(

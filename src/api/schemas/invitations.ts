@@ -7,6 +7,7 @@ import {
 } from '../../../events/catalogue/fields.ts';
 import { Nullable, Reach, RoleField, strict, Time } from './fields.ts';
 import { AdmissionTerms } from './peers.ts';
+import { SiteName } from './sites.ts';
 
 export const Admission = Type.Object(
   { invitation_required: Type.Boolean({ description: 'False: any host that has the license can join.' }) },
@@ -29,6 +30,11 @@ export const Invitation = Type.Object(
     role: RoleField,
     reach: Reach,
     client_networks: AdmissionTerms.client_networks,
+    site: Type.Optional(
+      Type.Union([SiteName, Type.Literal(true)], {
+        description: 'The host becomes a gateway of this site, or with true of a new one.',
+      }),
+    ),
     replaces: Type.Optional(
       Nullable(PeerIdField, { description: 'The peer that the invited host replaces. Since 1.8.' }),
     ),
@@ -50,6 +56,12 @@ export const NewInvitation = Type.Object(
 export const CreateInvitationBody = Type.Object(
   {
     ...AdmissionTerms,
+    site: Type.Optional(
+      Type.Union([Type.Boolean(), SiteName], {
+        description:
+          'The site that gets the host as a gateway. True lets the host create a site, and is the default while sites are connected, unless `reach` or `replaces` is given. The gateway of a branch is a limited member by default.',
+      }),
+    ),
     ttl_seconds: Type.Optional(
       Type.Integer({ minimum: 1, maximum: 30 * 86_400, description: 'Default: one day.' }),
     ),

@@ -31,6 +31,7 @@ import { Reconcilers } from './reconcilers.ts';
 import { Replayed, ReplayVerified, StateCompared } from './replay.ts';
 import { LocalNetworks, Route, RoutesAdded } from './routes.ts';
 import { ReversedService, Service, WayBack } from './services.ts';
+import { Site, Sites } from './sites.ts';
 import {
   TimelineDifference,
   TimelineEvents,
@@ -266,6 +267,60 @@ export const OPERATIONS = {
     summary: 'Close or open the cluster',
     scope: 'admin',
     answers: { 200: Admission },
+  },
+  'GET /v1/sites': {
+    id: 'listSites',
+    summary: 'List the sites',
+    lane: 'list',
+    scope: 'peers.read',
+    answers: { 200: Sites },
+  },
+  'POST /v1/sites': {
+    id: 'createSite',
+    summary: 'Create a site (also needs peers.write)',
+    dryRun: true,
+    lane: 'change',
+    scope: 'services.write',
+    answers: { 201: Site },
+  },
+  'POST /v1/sites/connect': {
+    id: 'connectSites',
+    summary: 'Connect the sites through a hub (also needs peers.write)',
+    dryRun: true,
+    lane: 'change',
+    scope: 'services.write',
+    answers: { 200: Sites },
+  },
+  'POST /v1/sites/join': {
+    id: 'joinSite',
+    summary: 'Make this host a gateway, as its invitation allows',
+    lane: 'change',
+    scope: 'services.write',
+    forSites: 'change',
+    answers: { 200: Site },
+  },
+  'GET /v1/sites/:id': {
+    id: 'getSite',
+    summary: 'Show a site',
+    lane: 'list',
+    scope: 'peers.read',
+    answers: { 200: Site },
+  },
+  'PUT /v1/sites/:id': {
+    id: 'updateSite',
+    summary: 'Change a site (also needs peers.write)',
+    dryRun: true,
+    lane: 'change',
+    scope: 'services.write',
+    answers: { 200: Site },
+  },
+  'DELETE /v1/sites/:id': {
+    id: 'deleteSite',
+    summary: 'Delete a site and its routes (also needs peers.write)',
+    dryRun: true,
+    lane: 'change',
+    scope: 'services.write',
+    answers: { 204: Type.Null() },
   },
   'GET /v1/services': {
     id: 'listServices',

@@ -7,9 +7,11 @@ import {
   PeerIdField,
   PortField,
   ServiceIdField,
+  SiteIdField,
   UplinkField,
 } from '../../../events/catalogue/fields.ts';
 import { FallbackField } from '../../../events/catalogue/local.ts';
+import { CoversField } from '../../../events/catalogue/site.ts';
 import { InventoryItem } from '../../../events/inventory.ts';
 import { PEER_SETTINGS, type PeerSettings } from '../../../events/peer-settings.ts';
 import { Nullable, Reach, RoleField, SecretText, settingFields, strict, Time, Version } from './fields.ts';
@@ -95,6 +97,7 @@ const Described = Type.Object(
     role: RoleField,
     reach: Reach,
     client_networks: Settings.client_networks,
+    site_id: Type.Optional(Type.With(SiteIdField, { description: 'The site whose gateway the peer is.' })),
     refused_events: Type.Integer({
       minimum: 0,
       description: 'Events that the peer signed but that its role did not allow.',
@@ -199,6 +202,7 @@ export const AdmissionTerms = {
   role: Type.Optional(RoleField),
   reach: Type.Optional(Reach),
   client_networks: Settings.client_networks,
+  covers: Type.Optional(CoversField),
   replaces: Type.Optional(
     Type.With(PeerIdField, {
       description: 'The new host replaces this peer, and inherits its role and reach by default.',
@@ -248,6 +252,7 @@ export const UpdatePeerBody = Type.Object(
     tunnel_port: Type.Optional(Nullable(PortField, { description: 'Null leaves the value unchanged.' })),
     uplinks: Type.Optional(UplinkList),
     standby_uplinks: Type.Optional(UplinkList),
+    covers: AdmissionTerms.covers,
   },
   { ...strict, minProperties: 1 },
 );

@@ -1,8 +1,13 @@
 import { Type } from 'typebox';
 import { PeerIdField, RouteKeyField, ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { ProtocolField } from '../../../events/catalogue/route.ts';
-import { ADDED_ROUTE_SETTINGS, type AddedRouteSettings } from '../../../events/route-settings.ts';
+import {
+  ADDED_ROUTE_SETTINGS,
+  type AddedRouteSettings,
+  DEFAULT_PRIORITY,
+} from '../../../events/route-settings.ts';
 import { CidrText, Nullable, Priority, RouteNumber, settingFields, strict, Time, Version } from './fields.ts';
+import { SiteName } from './sites.ts';
 
 const AddedFields = settingFields<AddedRouteSettings>(ADDED_ROUTE_SETTINGS, (schema) =>
   Type.Union([
@@ -32,6 +37,15 @@ export const ChoiceFields = {
     ),
   ),
 };
+/** An answer has these fields only for a route that names a site. */
+const SiteFields = {
+  source_site: Type.Optional(Nullable(SiteName, { description: 'In place of `source_cidr`.' })),
+  dest_site: Type.Optional(
+    Nullable(SiteName, {
+      description: 'In place of `dest_cidr`. `all` is every other site that the entry may reach.',
+    }),
+  ),
+};
 export const Route = Type.Object(
   {
     id: RouteNumber,
@@ -39,6 +53,12 @@ export const Route = Type.Object(
     priority: Priority,
     source_cidr: Nullable(CidrText),
     dest_cidr: Nullable(CidrText),
+    ...SiteFields,
+    matches: Type.Optional(
+      Type.Array(Type.Object({ source_cidr: Nullable(CidrText), dest_cidr: Nullable(CidrText) }, strict), {
+        description: 'The networks that its sites stand for now.',
+      }),
+    ),
     ...ChoiceFields,
     ...AddedFields,
     created_at: Time,
@@ -51,29 +71,30 @@ export const RouteName = Type.Union([RouteNumber, RouteKeyField], {
 });
 export const RouteParams = Type.Object({ id: ServiceIdField, route_id: RouteName }, strict);
 const RouteMatch = {
+  priority: Type.Optional(
+    Type.With(Priority, { description: `Higher wins. A new route has ${DEFAULT_PRIORITY} by default.` }),
+  ),
   source_cidr: Type.Optional(Nullable(CidrText)),
   dest_cidr: Type.Optional(Nullable(CidrText)),
+  ...SiteFields,
   ...ChoiceFields,
   ...AddedFields,
 };
 export const AddRoutesBody = Type.Object(
   {
-    routes: Type.Array(Type.Object({ priority: Priority, ...RouteMatch }, strict), {
+    routes: Type.Array(Type.Object(RouteMatch, strict), {
       minItems: 1,
       maxItems: 10_000,
     }),
   },
   strict,
 );
-export const UpdateRouteBody = Type.Object(
-  { priority: Type.Optional(Priority), ...RouteMatch },
-  { ...strict, minProperties: 1 },
-);
+export const UpdateRouteBody = Type.Object(RouteMatch, { ...strict, minProperties: 1 });
 export const RoutesAdded = Type.Object(
   { route_ids: Type.Array(RouteNumber), count: Type.Integer({ minimum: 1 }) },
   strict,
 );
-export const NewRoutes = Type.Array(Type.Object({ priority: Priority, ...RouteMatch }, strict), {
+export const NewRoutes = Type.Array(Type.Object(RouteMatch, strict), {
   maxItems: 10_000,
 });
 const LocalNetwork = Type.Object(

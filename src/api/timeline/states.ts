@@ -18,6 +18,7 @@ import { lateIn } from '../../../events/time/two-times.ts';
 import type { ItemChange } from '../../../projections/history/difference.ts';
 import type { EventMark } from '../../../projections/history/event-mark.ts';
 import { namesIn } from '../../../projections/names.ts';
+import { matchesOf } from '../../../projections/sites/matches.ts';
 import type { RouteView, Views } from '../../../projections/views.ts';
 import { isMember } from '../../commands/peers.ts';
 import type { ApiContext } from '../context.ts';
@@ -106,7 +107,7 @@ export function networkOf(
     sites,
     services: services.map((service) => {
       const { id, name, source_peer_id, target_peer_id, on_failure } = service;
-      const routes = then.routes.eachOf(id);
+      const routes = matchesOf(then, id);
       return {
         id,
         name,

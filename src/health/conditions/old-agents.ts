@@ -46,7 +46,7 @@ export const OLD_AGENT_CONDITIONS: readonly Condition[] = [
     severity: 'critical',
     area: 'services',
     summary:
-      "A service's entry or exit runs a version that does not support routes that filter by protocol, port or excluded network.",
+      "A service's entry or exit runs a version that does not support routes that name a site, or that filter by protocol, port or excluded network.",
     dependsOn: ['left-cluster'],
     detect: ({ ignoredRoutes }) =>
       ignoredRoutes?.map(({ peer, routes }) => ({
@@ -55,7 +55,10 @@ export const OLD_AGENT_CONDITIONS: readonly Condition[] = [
           `the agent on ${peer} is too old for the routes ${routes}, and ignores them. If that peer is the ` +
           'entry, the traffic of these routes is sent unencrypted. If it is the exit, the traffic is ' +
           'refused.',
-        steps: [upgradeOn(peer), step('Or remove the protocol, ports and exceptions from these routes.')],
+        steps: [
+          upgradeOn(peer),
+          step('Or remove the sites, protocol, ports and exceptions from these routes.'),
+        ],
       })),
   },
 ];

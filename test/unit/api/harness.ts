@@ -134,7 +134,10 @@ export function createHarness(
     readonly hostFacts?: NonNullable<ApiDeps['hostFacts']>;
   } = {},
 ): Harness {
-  const { directory, clock, ids, identity, log, projections, executor } = openLocalPeer('arctic-api-');
+  const { directory, clock, ids, identity, log, projections, executor } = openLocalPeer(
+    'arctic-api-',
+    listen.networks,
+  );
   const root = createLicenseRoot(random);
   const recoveryFile = join(directory, 'recovery.token');
   const lines: string[] = [];

@@ -1,0 +1,41 @@
+import { Type } from 'typebox';
+import { NameField, SiteIdField } from './fields.ts';
+
+const strict = { additionalProperties: false } as const;
+export const OptionalSite = Type.Union([SiteIdField, Type.Null()]);
+export const BranchReachField = Type.Union([Type.Literal('all'), Type.Literal('hub')], {
+  description: '`all`: branches reach each other through the hub. `hub`: they reach only the hub.',
+});
+
+/** A site's networks are the client networks of its gateways, so this event has none. */
+export const SiteCreated = Type.Object({ name: NameField }, strict);
+
+export const SiteUpdated = Type.Object(
+  {
+    name: Type.Optional(NameField),
+    shared_address: Type.Optional(Type.Union([Type.String({ maxLength: 45 }), Type.Null()])),
+  },
+  strict,
+);
+
+export const SiteDeleted = Type.Object({}, strict);
+
+/** The entity is `sites`. Without a hub, no services are created for sites. */
+export const SiteLayoutSet = Type.Object({ hub_id: OptionalSite, branches_reach: BranchReachField }, strict);
+
+/** The entity is the peer, so concurrent changes never put a peer into two sites. */
+export const PeerSiteSet = Type.Object({ site_id: OptionalSite }, strict);
+
+/** The entity is the peer. The latest of these events among the gateways of a site counts. */
+export const PeerGatewayActivated = Type.Object({ site_id: SiteIdField }, strict);
+
+/** Written beside `invitation.created`. Null: the host may create a site of its own. */
+export const InvitationSiteAllowed = Type.Object({ site_id: OptionalSite }, strict);
+
+export const CoversField = Type.Array(NameField, {
+  maxItems: 1_000,
+  description: 'Confirms that the new networks may overlap those of these sites or peers, by name or ID.',
+});
+
+/** Written beside `invitation.client_networks_set`, because the admission checks the networks again. */
+export const InvitationOverlapsConfirmed = Type.Object({ covers: CoversField }, strict);

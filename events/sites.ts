@@ -1,0 +1,42 @@
+/** The words that events, the API and the command line share about sites. */
+
+/** As the destination of a route: every other site that the entry may reach. */
+export const ALL_SITES = 'all';
+
+/** `all`: branches reach each other through the hub. `hub`: they reach only the hub. */
+export type BranchReach = 'all' | 'hub';
+
+export const MAX_GATEWAYS = 2;
+
+/** A side of a route has a site or a network, never both. */
+export interface RouteSites {
+  readonly source_site_id?: string | null | undefined;
+  readonly dest_site_id?: string | null | undefined;
+}
+
+export const namesSites = ({ source_site_id, dest_site_id }: RouteSites): boolean =>
+  source_site_id != null || dest_site_id != null;
+
+/** The fields to spread into the row of a route. */
+export const sitesOfRoute = ({ source_site_id, dest_site_id }: RouteSites) => ({
+  ...(source_site_id != null && { source_site_id }),
+  ...(dest_site_id != null && { dest_site_id }),
+});
+
+/** `site paris`, or `all sites`. Undefined for a side of a route that names none. */
+export function siteText(
+  site: string | null | undefined,
+  nameOf?: (id: string) => string | undefined,
+): string | undefined {
+  if (site == null) return undefined;
+  return site === ALL_SITES ? 'all sites' : `site ${nameOf?.(site) ?? site}`;
+}
+
+/** The types of events that can change the networks to which a route with a site leads. */
+export const SITE_TYPES = [
+  'site.created',
+  'site.deleted',
+  'site.layout_set',
+  'peer.site_set',
+  'peer.client_networks_set',
+];

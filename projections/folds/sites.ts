@@ -1,0 +1,73 @@
+import type { SiteId } from '../../events/brand.ts';
+import type { EventData } from '../../events/catalogue.ts';
+import type { AnyEvent } from '../../events/envelope.ts';
+import { ALL_SITES } from '../../events/sites.ts';
+import { freeName } from '../../events/text/free-name.ts';
+import type { SiteLayout, SiteRecord } from '../views.ts';
+import { emptyRegisters, type Registers, write } from './registers.ts';
+import { compareStamps, earlier, type Stamp } from './stamp.ts';
+
+export const SITE_FIELDS = ['name', 'shared_address'] as const;
+
+interface Entry {
+  readonly registers: Registers<EventData['site.updated']>;
+  created?: Stamp;
+  deleted?: Stamp;
+}
+
+type Layout = Registers<EventData['site.layout_set']>;
+
+/** Sites and their layout. Their gateways and networks are fields of the peers. Older agents lack them, so they are in no digest. */
+export class Sites {
+  #all = new Map<string, Entry>();
+  #layout: Layout = emptyRegisters();
+
+  apply(event: AnyEvent, stamp: Stamp): void {
+    if (event.type === 'site.layout_set')
+      write(this.#layout, ['hub_id', 'branches_reach'], event.data, stamp);
+    if (!event.entity.startsWith('site_')) return;
+    const entry = this.#all.get(event.entity) ?? { registers: emptyRegisters() };
+    this.#all.set(event.entity, entry);
+    if (event.type === 'site.created') entry.created = earlier(entry.created, stamp);
+    if (event.type === 'site.deleted') entry.deleted = earlier(entry.deleted, stamp);
+    if (event.type === 'site.created' || event.type === 'site.updated')
+      write(entry.registers, SITE_FIELDS, event.data, stamp);
+  }
+
+  has(id: string): boolean {
+    const entry = this.#all.get(id);
+    return entry?.created !== undefined && entry.deleted === undefined;
+  }
+
+  history(id: string): { registers: Entry['registers']; deleted: Stamp | undefined } | undefined {
+    const entry = this.#all.get(id);
+    return entry && { registers: entry.registers, deleted: entry.deleted };
+  }
+
+  records(): readonly SiteRecord[] {
+    const taken = new Set([ALL_SITES]);
+    return [...this.#all]
+      .filter(([id]) => this.has(id))
+      .sort(([, a], [, b]) => compareStamps(a.created as Stamp, b.created as Stamp))
+      .map(([id, { registers }]) => {
+        const name = freeName(registers.values.name ?? id, (one) => taken.has(one));
+        taken.add(name);
+        return { id: id as SiteId, name, shared_address: registers.values.shared_address ?? null };
+      });
+  }
+
+  layout(): SiteLayout | undefined {
+    const { hub_id, branches_reach = 'hub' } = this.#layout.values;
+    return hub_id == null ? undefined : { hub_id: hub_id as SiteId, branches_reach };
+  }
+
+  dump(): unknown {
+    return [[...this.#all], this.#layout];
+  }
+
+  load(from: unknown): void {
+    const [all, layout] = from as [[string, Entry][], Layout];
+    this.#all = new Map(all);
+    this.#layout = layout;
+  }
+}

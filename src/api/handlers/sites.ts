@@ -1,0 +1,127 @@
+import type { FastifyRequest } from 'fastify';
+import type { Static } from 'typebox';
+import type { Work } from '../../../events/slices.ts';
+import { linkServices, missingLinks } from '../../../projections/sites/links.ts';
+import type { SiteView } from '../../../projections/views.ts';
+import type { DecisionContext } from '../../commands/decision.ts';
+import { requireFull } from '../../commands/gate.ts';
+import { requirePeer } from '../../commands/peers.ts';
+import { covers } from '../../commands/scopes.ts';
+import { joinSite } from '../../commands/sites/join.ts';
+import { setLayout } from '../../commands/sites/layout.ts';
+import { relink } from '../../commands/sites/links.ts';
+import { requireSite } from '../../commands/sites/lookup.ts';
+import { createSite, deleteSite, updateSite } from '../../commands/sites/sites.ts';
+import { type Transaction, transactionOn } from '../../commands/staged-views.ts';
+import { lackingScope } from '../auth/gatekeeper.ts';
+import { type ApiContext, type App, commandOf, emptyBody } from '../context.ts';
+import { peerResource } from '../resources.ts';
+import { ConnectSitesBody, JoinSiteBody, type Site, SiteBody, SiteParams } from '../schemas/sites.ts';
+import { servicesNow } from '../verdicts.ts';
+
+function sitePresenter(context: ApiContext): (site: SiteView) => Static<typeof Site> {
+  const { views, identity } = context;
+  const { layout } = views.sites();
+  const [links, missing, nowOf] = [linkServices(views), missingLinks(views), servicesNow(context)];
+  return ({ id, name, networks, shared_address, gateways: ids }) => {
+    const is_hub = layout?.hub_id === id;
+    const isOwn = ({ from, to }: (typeof missing)[number]): boolean => !is_hub && (from === id || to === id);
+    const gateways = ids
+      .map((one) => requirePeer(views, one))
+      .map((peer) => ({
+        id: peer.id,
+        name: peer.name,
+        is_reachable: peerResource(context, peer).state === 'active',
+        is_active: shared_address !== null && peer.is_active_gateway === true,
+      }));
+    function stateOf(): Static<typeof Site>['state'] {
+      if (gateways.length === 0) return 'no_gateway';
+      if (layout === undefined || missing.some(isOwn)) return 'not_connected';
+      const isCut = links.some(
+        ({ entry, to, service }) => entry === identity.peerId && to === id && nowOf(service).paths?.tcp.fault,
+      );
+      return isCut || !gateways.some(({ is_reachable }) => is_reachable) ? 'unreachable' : 'connected';
+    }
+    const services = links.filter(isOwn).map(({ service }) => ({ id: service.id, name: service.name }));
+    return {
+      id,
+      name,
+      is_hub,
+      networks: [...networks],
+      gateway_ids: [...ids],
+      gateways,
+      shared_address,
+      state: stateOf(),
+      services,
+    };
+  };
+}
+
+export function siteEndpoints(app: App, context: ApiContext): void {
+  const { views, executor, identity } = context;
+  const shown = (id: string) => sitePresenter(context)(requireSite(views, id));
+
+  function listed() {
+    const { layout, all, nameOf } = views.sites();
+    return {
+      layout: layout ? { ...layout, hub: nameOf(layout.hub_id) } : null,
+      sites: all.map(sitePresenter(context)),
+    };
+  }
+
+  /** A site consists of peers and services, so a change needs the scopes of both. `joinSite` judges a limited member itself. */
+  function change<Result>(
+    request: FastifyRequest,
+    decide: (transaction: Transaction, at: DecisionContext) => Work<Result>,
+    repairs = false,
+  ) {
+    const { caller } = request;
+    if (caller.site === undefined && !covers(caller.scopes, 'peers.write'))
+      throw lackingScope(caller, 'peers.write');
+    return executor.executeInSlices(commandOf(request), function* (now, at) {
+      requireFull(now, at, 'may not change sites');
+      const transaction = transactionOn(now);
+      const result = yield* decide(transaction, at);
+      yield* relink(transaction, at, repairs);
+      return { events: transaction.events, result, isAuthorized: true };
+    });
+  }
+
+  app.get('/v1/sites', listed);
+
+  app.post('/v1/sites', { schema: { body: SiteBody } }, async (request, reply) => {
+    const { events } = await change(request, (transaction, at) => createSite(transaction, request.body, at));
+    return reply.code(201).send(shown(events[0]?.entity ?? ''));
+  });
+
+  app.post(
+    '/v1/sites/connect',
+    { schema: { body: ConnectSitesBody }, preValidation: emptyBody },
+    async (request) => {
+      await change(request, (transaction, at) => setLayout(transaction, request.body, at), true);
+      return listed();
+    },
+  );
+
+  app.post(
+    '/v1/sites/join',
+    { schema: { body: JoinSiteBody }, preValidation: emptyBody },
+    async (request) => {
+      const peer = request.caller.site?.id ?? identity.peerId;
+      await change(request, (transaction, at) => joinSite(transaction, peer, request.body, at));
+      return shown(views.peers.get(peer)?.site_id ?? '');
+    },
+  );
+
+  app.get('/v1/sites/:id', { schema: { params: SiteParams } }, (request) => shown(request.params.id));
+
+  app.put('/v1/sites/:id', { schema: { params: SiteParams, body: SiteBody } }, async (request) => {
+    await change(request, (transaction, at) => updateSite(transaction, request.params.id, request.body, at));
+    return shown(request.params.id);
+  });
+
+  app.delete('/v1/sites/:id', { schema: { params: SiteParams } }, async (request, reply) => {
+    await change(request, (transaction, at) => deleteSite(transaction, request.params.id, at));
+    return reply.code(204).send();
+  });
+}

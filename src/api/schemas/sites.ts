@@ -1,0 +1,100 @@
+import { Type } from 'typebox';
+import { NameField, PeerIdField, ServiceIdField, SiteIdField } from '../../../events/catalogue/fields.ts';
+import { BranchReachField, CoversField } from '../../../events/catalogue/site.ts';
+import { CidrText, Nullable, strict } from './fields.ts';
+
+export const SiteName = Type.With(NameField, {
+  description: 'The name or ID of a site.',
+  examples: ['paris'],
+});
+const Networks = Type.Array(CidrText, { maxItems: 1_000, description: 'The networks of the site.' });
+const SharedAddress = Nullable(Type.String({ maxLength: 64, examples: ['192.168.100.1'] }), {
+  description:
+    'The address that keepalived moves between two gateways. Traffic follows the gateway that holds it.',
+});
+
+export const Site = Type.Object(
+  {
+    id: SiteIdField,
+    name: NameField,
+    is_hub: Type.Boolean(),
+    networks: Networks,
+    gateway_ids: Type.Array(PeerIdField),
+    gateways: Type.Array(
+      Type.Object(
+        {
+          id: PeerIdField,
+          name: Type.String(),
+          is_reachable: Type.Boolean({ description: 'As the answering agent sees it.' }),
+          is_active: Type.Boolean({ description: 'It held the shared address last.' }),
+        },
+        strict,
+      ),
+    ),
+    shared_address: SharedAddress,
+    state: Type.Union(
+      [
+        Type.Literal('connected'),
+        Type.Literal('not_connected'),
+        Type.Literal('unreachable'),
+        Type.Literal('no_gateway'),
+      ],
+      {
+        description:
+          '`not_connected`: there is no hub, or a service between the site and the hub is missing. `unreachable`: no gateway answers, or this host cannot carry traffic to the site.',
+      },
+    ),
+    services: Type.Array(Type.Object({ id: ServiceIdField, name: NameField }, strict), {
+      description: 'The services that connect a branch with the hub. Empty for the hub.',
+    }),
+  },
+  strict,
+);
+export const Sites = Type.Object(
+  {
+    layout: Nullable(
+      Type.Object({ hub_id: SiteIdField, hub: NameField, branches_reach: BranchReachField }, strict),
+      {
+        description: 'Null unless the sites are connected.',
+      },
+    ),
+    sites: Type.Array(Site),
+  },
+  strict,
+);
+export const SiteParams = Type.Object({ id: SiteIdField }, strict);
+export const JoinSiteBody = Type.Object(
+  { networks: Type.Optional(Networks), shared_address: Type.Optional(SharedAddress) },
+  strict,
+);
+export const SiteSettings = {
+  name: Type.Optional(NameField),
+  gateway_ids: Type.Optional(
+    Type.Array(PeerIdField, {
+      maxItems: 16,
+      description: 'One or two peers. A new site has this host by default.',
+    }),
+  ),
+  ...JoinSiteBody.properties,
+};
+export const SiteBody = Type.Object(
+  { ...SiteSettings, covers: Type.Optional(CoversField) },
+  { ...strict, minProperties: 1 },
+);
+export const ConnectSitesBody = Type.Object(
+  {
+    hub: Type.Optional(
+      Nullable(SiteName, {
+        description: "Null disconnects the sites. Default: the present hub, or else this host's site.",
+      }),
+    ),
+    branches_reach: Type.Optional(BranchReachField),
+    adopt: Type.Optional(
+      Type.Boolean({
+        description:
+          'Makes a site of every member with client networks. Their services with `keep_source` get `reject`, and routes to the sites in place of addresses.',
+      }),
+    ),
+  },
+  strict,
+);

@@ -1,0 +1,91 @@
+/** An invitation lets its host name the networks of its site, once. */
+import type { PeerId, SiteId } from '../../../events/brand.ts';
+import { prefixLength } from '../../../events/net/cidr.ts';
+import { MAX_GATEWAYS } from '../../../events/sites.ts';
+import { namedExits } from '../../../projections/desired/relevant.ts';
+import { ownedNetworks, ownersIn } from '../../../projections/sites/ownership.ts';
+import type { InvitationView, Views } from '../../../projections/views.ts';
+import type { DecisionContext } from '../decision.ts';
+import type { RoleCommand } from '../roles.ts';
+import { invalid, requireSite } from './lookup.ts';
+
+/** A setup that fails just before its invitation expires can still be repeated. */
+const GRACE_MS = 86_400_000;
+
+interface Invited extends RoleCommand {
+  /** The site that gets a second gateway. True for a new site, false for none. */
+  readonly site?: string | boolean | undefined;
+  readonly client_networks?: readonly string[] | undefined;
+  readonly replaces?: string | undefined;
+}
+
+/** Connected sites invite a new branch by default. An operator who gives a reach means the host to have no more than that. */
+export function siteOfInvitation(
+  views: Views,
+  command: Invited,
+): { readonly id: SiteId | null; readonly role: 'full' | 'limited' } | undefined {
+  const { layout } = views.sites();
+  const { site: named = layout !== undefined && command.reach == null && command.replaces === undefined } =
+    command;
+  if (named === false) return undefined;
+  if (layout === undefined)
+    throw invalid(
+      '/site',
+      "cannot invite a gateway: the sites of this cluster are not connected. First run 'arctic sites connect'.",
+    );
+  if (command.replaces !== undefined)
+    throw invalid('/site', 'a replacement takes over the site of the old peer. Omit --site.');
+  const site = named === true ? undefined : requireSite(views, named);
+  if (site !== undefined && site.gateways.length >= MAX_GATEWAYS)
+    throw invalid(
+      '/site',
+      `site ${site.name} already has two gateways. To replace one, run 'arctic peers invite --replace PEER'.`,
+    );
+  if (site !== undefined && command.client_networks?.length)
+    throw invalid(
+      '/client_networks',
+      `a gateway of site ${site.name} has the networks of that site. Omit --client-networks.`,
+    );
+  const isHub = site?.id === layout.hub_id;
+  if (isHub && command.role === 'limited')
+    throw invalid(
+      '/role',
+      'a gateway of the hub must be a full member, because it passes on the addresses of all sites. Omit --role.',
+    );
+  const isOpen = views.admission().closures.length === 0;
+  return { id: site?.id ?? null, role: command.role ?? (isHub || isOpen ? 'full' : 'limited') };
+}
+
+/** The invitation with which the peer joined, while it still lets the peer become a gateway. */
+export function unusedGrant(views: Views, peer: PeerId, now: number): InvitationView | undefined {
+  const invitation = views.admission().invitations.findLast(({ used_by }) => used_by === peer);
+  const isOpen = invitation?.site_id !== undefined && now < invitation.expires_at_ms + GRACE_MS;
+  return isOpen && !views.sites().hasHad(peer) ? invitation : undefined;
+}
+
+/** The networks that a joining host may not take: those of other sites, those on the hub's interfaces, and those that the hub routes elsewhere. */
+export function takenNetworks(
+  views: Views,
+  { localPeer, networks = [] }: Pick<DecisionContext, 'localPeer' | 'networks'>,
+  peer?: PeerId,
+): readonly { readonly cidr: string; readonly owner: string }[] {
+  const hub = views.sites().get(views.sites().layout?.hub_id);
+  const owned = ownedNetworks(ownersIn(views).filter(({ id }) => id !== peer));
+  const routed = views.services
+    .list()
+    .filter(
+      (one) => hub?.gateways.includes(one.source_peer_id) && !namedExits(one).some((exit) => exit === peer),
+    )
+    .flatMap(({ id, name }) =>
+      views.routes
+        .ofService(id)
+        .flatMap(({ dest_cidr: cidr }) =>
+          cidr && prefixLength(cidr) > 0 ? { cidr, owner: `service ${name}` } : [],
+        ),
+    );
+  return [
+    ...owned.map(({ cidr, owner }) => ({ cidr, owner: owner.name })),
+    ...(hub?.gateways.includes(localPeer) ? networks.map(({ cidr }) => ({ cidr, owner: hub.name })) : []),
+    ...routed,
+  ];
+}

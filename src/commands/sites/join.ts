@@ -1,0 +1,72 @@
+/** A host that has just joined the cluster becomes a gateway. A full member decides this for a limited one. */
+import type { PeerId, SiteId } from '../../../events/brand.ts';
+import { overlaps } from '../../../events/net/route-choice.ts';
+import { ALL_SITES } from '../../../events/sites.ts';
+import type { Work } from '../../../events/slices.ts';
+import { isId } from '../../../events/text/describe.ts';
+import { freeName, shapeOf } from '../../../events/text/free-name.ts';
+import { shellWord } from '../../../events/text/shell-word.ts';
+import { isPrivate } from '../../../projections/desired/site-networks.ts';
+import { requireSiteNetworks } from '../client-networks.ts';
+import type { DecisionContext } from '../decision.ts';
+import { limitedRefusal } from '../gate.ts';
+import { requirePeer } from '../peers.ts';
+import type { Transaction } from '../staged-views.ts';
+import { takenNetworks, unusedGrant } from './grant.ts';
+import { invalid, requireSite } from './lookup.ts';
+import { createSite, type SiteSettings, updateSite } from './sites.ts';
+
+/** Changes nothing for a gateway, so that setup can be repeated. The caller ends the transaction with `relink`. */
+export function* joinSite(
+  transaction: Transaction,
+  id: PeerId,
+  settings: Pick<SiteSettings, 'networks' | 'shared_address'>,
+  context: DecisionContext,
+): Work<SiteId> {
+  const { views } = transaction;
+  const peer = requirePeer(views, id);
+  if (peer.site_id !== undefined) return peer.site_id;
+  const grant = unusedGrant(views, id, context.now);
+  if (grant?.site_id != null) {
+    const site = requireSite(views, grant.site_id);
+    const shared_address = site.shared_address ?? settings.shared_address;
+    return yield* updateSite(
+      transaction,
+      site.id,
+      { gateway_ids: [...site.gateways, id], shared_address },
+      context,
+    );
+  }
+
+  const granted = peer.client_networks ?? [];
+  const networks = requireSiteNetworks(settings.networks ?? granted, '/networks');
+  const names = new Set([ALL_SITES, ...views.sites().all.map(({ name }) => shapeOf(name))]);
+  const name = freeName(peer.name, (one) => isId(one) || names.has(shapeOf(one)));
+  const refuse = (why: string) =>
+    limitedRefusal(
+      views,
+      id,
+      why,
+      `arctic sites create ${shellWord(name)} --gateways ${shellWord(peer.name)} --networks ${networks.join(',')}`,
+    );
+  if (peer.role === 'limited' && grant === undefined)
+    throw refuse('has no invitation that still lets it create a site');
+  const taken = takenNetworks(views, context, id);
+  for (const cidr of networks.filter((one) => !granted.includes(one))) {
+    if (peer.role === 'limited' && grant?.client_networks)
+      throw refuse(`may name only the networks of its invitation, which excludes ${cidr}`);
+    if (peer.role === 'limited' && !isPrivate(cidr))
+      throw refuse(`may name only private networks, which excludes ${cidr}`);
+    const rival = taken.find((one) => overlaps(one.cidr, cidr));
+    if (rival !== undefined)
+      throw invalid(
+        '/networks',
+        `cannot give ${cidr} to ${name}: it overlaps ${rival.cidr} of ${rival.owner}. Nothing was changed. Leave that network out, or renumber it.`,
+      );
+  }
+  return yield* createSite(
+    transaction,
+    { name, gateway_ids: [id], networks, shared_address: settings.shared_address },
+    context,
+  );
+}

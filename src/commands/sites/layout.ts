@@ -1,0 +1,98 @@
+import { isNarrowed, isWithin } from '../../../events/net/route-choice.ts';
+import { ALL_SITES, type BranchReach, namesSites } from '../../../events/sites.ts';
+import type { Work } from '../../../events/slices.ts';
+import { freeName } from '../../../events/text/free-name.ts';
+import { missingLinks } from '../../../projections/sites/links.ts';
+import { networksReached } from '../../../projections/sites/matches.ts';
+import type { RouteView, SiteView, Views } from '../../../projections/views.ts';
+import type { DecisionContext } from '../decision.ts';
+import { requireChangeable } from '../gate.ts';
+import { isMember, requirePeer } from '../peers.ts';
+import { decideUpdateService } from '../services.ts';
+import type { Transaction } from '../staged-views.ts';
+import { requireHubGateway } from './gateways.ts';
+import { addLinkRoute, dropRoute } from './links.ts';
+import { findSite, invalid, requireSite } from './lookup.ts';
+import { createSite } from './sites.ts';
+
+export interface LayoutSettings {
+  /** A site, or the id of its gateway. Null disconnects the sites. By default the present hub, or else this host's site. */
+  readonly hub?: string | null | undefined;
+  readonly branches_reach?: BranchReach | undefined;
+  /** Makes a site of every member with client networks, and replaces their address routes. */
+  readonly adopt?: boolean | undefined;
+}
+
+function requireHub(views: Views, named: string): SiteView {
+  const peer = views.peers.list().find((one) => isMember(one) && [one.id, one.name].includes(named));
+  const hub = findSite(views, named) ?? views.sites().get(peer?.site_id);
+  if (hub === undefined && peer !== undefined)
+    throw invalid(
+      '/hub',
+      `${peer.name} cannot be the hub: it is no gateway of a site. First run 'arctic sites create NAME --gateways ${peer.id} --networks CIDR,...'.`,
+    );
+  return hub ?? requireSite(views, named);
+}
+
+function* adoptPeers(transaction: Transaction, context: DecisionContext): Work {
+  const { views } = transaction;
+  for (const peer of views.peers.list()) {
+    if (!isMember(peer) || peer.site_id !== undefined || !peer.client_networks?.length) continue;
+    const name = freeName(peer.name, (one) => one === ALL_SITES || findSite(views, one) !== undefined);
+    yield* createSite(transaction, { name, gateway_ids: [peer.id] }, context);
+  }
+}
+
+/** The oldest ordinary service between two sites that keeps addresses gets the route to the site, in place of its copies. */
+function* adoptServices(transaction: Transaction, context: DecisionContext): Work {
+  const { views, add } = transaction;
+  for (const link of missingLinks(views)) {
+    const service = views.services
+      .list()
+      .find(
+        (one) =>
+          one.source_peer_id === link.entry &&
+          views.peers.get(one.target_peer_id)?.site_id === link.to &&
+          one.keep_source &&
+          (one.traffic_class ?? 'normal') === 'normal',
+      );
+    if (service === undefined) continue;
+    const networks = networksReached(views.sites(), link.dest_site_id, link.entry);
+    const isCopy = (route: RouteView): boolean =>
+      !isNarrowed(route) &&
+      !namesSites(route) &&
+      networks.some((cidr) => route.dest_cidr !== null && isWithin(route.dest_cidr, cidr));
+    yield* add(decideUpdateService(views, service.id, { on_failure: 'reject' }, context).events);
+    yield* addLinkRoute(transaction, service.id, link, context);
+    for (const route of views.routes.ofService(service.id).filter(isCopy))
+      yield* dropRoute(transaction, route);
+  }
+}
+
+/** The caller ends the transaction with `relink`. */
+export function* setLayout(
+  transaction: Transaction,
+  settings: LayoutSettings,
+  context: DecisionContext,
+): Work {
+  const { views, add } = transaction;
+  requireChangeable(views, context);
+  const { layout } = views.sites();
+  const {
+    hub: named = layout?.hub_id ?? context.localPeer,
+    branches_reach = layout?.branches_reach ?? 'all',
+  } = settings;
+  if (settings.adopt) yield* adoptPeers(transaction, context);
+  const hub = named === null ? undefined : requireHub(views, named);
+  if (hub?.gateways.length === 0)
+    throw invalid(
+      '/hub',
+      `site ${hub.name} cannot be the hub: it has no gateway. Give it one, or choose another site with --hub.`,
+    );
+  for (const id of hub?.gateways ?? []) requireHubGateway(requirePeer(views, id));
+  if (hub?.id !== layout?.hub_id || (layout !== undefined && branches_reach !== layout.branches_reach))
+    yield* add([
+      { type: 'site.layout_set', entity: 'sites', data: { hub_id: hub?.id ?? null, branches_reach } },
+    ]);
+  if (settings.adopt) yield* adoptServices(transaction, context);
+}
