@@ -10,6 +10,7 @@ type Kind =
   /** With the default null, the flag also takes `any`. */
   | { readonly kind: 'choice'; readonly default: string | null; readonly choices: readonly string[] }
   | { readonly kind: 'cidr'; readonly default: null; readonly family?: 'ipv4' | 'ipv6' }
+  | { readonly kind: 'site'; readonly default: null }
   /** The flag of `networks` refuses an empty item. */
   | { readonly kind: 'list' | 'networks'; readonly default?: readonly [] };
 
@@ -49,6 +50,7 @@ export type ValueOf<One extends Kind, Peer = string, Address = string> = {
   integer: number;
   choice: One extends { readonly choices: readonly (infer Choice)[] } ? Choice : never;
   cidr: Address | null;
+  site: string | null;
   list: readonly string[];
   networks: readonly string[];
 }[One['kind']];

@@ -11,6 +11,7 @@ import { Failure, Refusal } from '../failure.ts';
 import { shellWord } from '../output/shell-word.ts';
 import { printable } from '../output/terminal.ts';
 import { askNetworks, routeNotes } from '../text/local-networks.ts';
+import { withNetworks } from '../text/route-sides.ts';
 import { routeColumns } from './routes.ts';
 
 type Forward = Pick<BriefService, 'id' | 'source_peer_id' | 'target_peer_id'>;
@@ -34,7 +35,7 @@ async function reportedClients(client: Client, entry: Peer, exitId: string): Pro
     ...exits.map(({ cidr }) => cidr),
     ...(await client.list('/v1/services', 'services'))
       .filter(({ target_peer_id }) => target_peer_id !== entry.id && target_peer_id !== exitId)
-      .flatMap(({ routes }) => routes.flatMap(({ dest_cidr }) => dest_cidr ?? [])),
+      .flatMap(({ routes }) => routes.flatMap(withNetworks).flatMap(({ dest_cidr }) => dest_cidr ?? [])),
   ];
   const isFree = (cidr: string) =>
     isCidr(cidr) && isPrivate(cidr) && !taken.some((other) => isWithin(cidr, other) || isWithin(other, cidr));

@@ -1,9 +1,16 @@
 import { EXIT } from '../../events/errors.ts';
 import { checkNetwork } from '../../events/net/cidr.ts';
-import { choiceSuffix, destinationOf, isNarrowed, isWithin } from '../../events/net/route-choice.ts';
-import { addedTexts, ROUTE_SETTINGS } from '../../events/route-settings.ts';
+import {
+  CHOICE_FIELDS,
+  choiceSuffix,
+  destinationOf,
+  isNarrowed,
+  isWithin,
+} from '../../events/net/route-choice.ts';
+import { addedTexts, DEFAULT_PRIORITY, ROUTE_SETTINGS } from '../../events/route-settings.ts';
 import type { Route } from '../answers.ts';
 import { serviceId } from '../client/resolve.ts';
+import { requireSites } from '../client/site-support.ts';
 import type { Run } from '../command.ts';
 import { rememberNames } from '../config/known-names.ts';
 import { mayChange } from '../effect/preview.ts';
@@ -14,19 +21,22 @@ import type { Column } from '../output/output.ts';
 import type { Input } from '../parse/input.ts';
 import { flagValues, nothingToChange } from '../parse/setting-flags.ts';
 import { routeNotes } from '../text/local-networks.ts';
+import { hasSite, sideText } from '../text/route-sides.ts';
 
 export const routeColumns: readonly Column<Route>[] = [
   { title: 'ID', value: (row) => show(row, 'id'), align: 'right' },
   { title: 'PRIORITY', value: (row) => show(row, 'priority'), align: 'right' },
-  { title: 'SOURCE', value: (row) => show(row, 'source_cidr') },
+  { title: 'SOURCE', value: (row) => sideText(row, 'source') ?? show(row, 'source_cidr') },
   {
     title: 'DESTINATION',
     value: (row) =>
-      `${show(row, 'dest_cidr')}${choiceSuffix(row)}${addedTexts(row, 'flag')
+      `${sideText(row, 'dest') ?? show(row, 'dest_cidr')}${choiceSuffix(row)}${addedTexts(row, 'flag')
         .map((text) => ` (${text})`)
         .join('')}`,
   },
 ];
+
+const SIDES = ['source', 'dest'] as const;
 
 const routesPath = (service: string) => `/v1/services/${encodeURIComponent(service)}/routes` as const;
 
@@ -40,9 +50,14 @@ function routeNumber(text: string): string {
 /** What becomes of connections that are established already. */
 export const flowEffect = (input: Input) => (input.flag('reset-flows') ? { reset_flows: true } : {});
 
+const namesSite = (input: Input): boolean => SIDES.some((side) => input.text(`${side}-site`) !== undefined);
+
 /** Without the networks, whose flags may be repeated. */
 function settingsOf(input: Input): Record<string, unknown> {
   const { source_cidr: _source, dest_cidr: _dest, ports, ...settings } = flagValues(ROUTE_SETTINGS, input);
+  for (const side of SIDES)
+    if (input.text(`${side}-site`) && input.list(`${side}-cidr`)?.length)
+      throw usageFailure(`a route takes --${side}-site or --${side}-cidr, but not both.`);
   return { ...settings, ...(ports !== undefined && { ports: String(ports) || null }) };
 }
 
@@ -123,18 +138,25 @@ export const list: Run = async (context, input) => {
 };
 
 export const add: Run = async (context, input) => {
-  const pairs = pairsOf(input.list('source-cidr') ?? [], input.list('dest-cidr') ?? []);
+  const networks = pairsOf(input.list('source-cidr') ?? [], input.list('dest-cidr') ?? []);
+  const pairs = networks.length === 0 && namesSite(input) ? [{}] : networks;
   // An unset variable must not give a wider route than was meant.
-  for (const flag of ['ports', 'except'])
-    if (input.list(flag)?.length === 0)
+  for (const flag of ['ports', 'except', 'source-site', 'dest-site'])
+    if ((input.list(flag) ?? input.text(flag))?.length === 0)
       throw usageFailure(`--${flag} is empty. Give a value, or leave the flag out.`);
   const except = input.list('except');
   const routes = (except ? shareExceptions(pairs, except) : pairs).map((pair) => ({
+    // An agent before 1.10 has no default.
+    priority: DEFAULT_PRIORITY,
     ...settingsOf(input),
     ...pair,
   }));
-  if (routes.length === 0) throw usageFailure('a route needs --source-cidr, --dest-cidr, or both.');
+  if (routes.length === 0)
+    throw usageFailure(
+      'a route needs --source-cidr, --dest-cidr, or both. To name a site, use --source-site or --dest-site.',
+    );
   const client = await context.client();
+  if (namesSite(input)) await requireSites(client);
   const service = await serviceId(input.requiredText('service'), client);
   const change = { method: 'POST', path: routesPath(service), body: { routes } } as const;
   if (!(await mayChange(context, input, client, change))) return EXIT.success;
@@ -153,6 +175,7 @@ export const update: Run = async (context, input) => {
   const body = { ...settingsOf(input), ...changeOfSide(input, 'source'), ...changeOfSide(input, 'dest') };
   if (Object.keys(body).length === 0) throw usageFailure(nothingToChange(ROUTE_SETTINGS));
   const client = await context.client();
+  if (namesSite(input)) await requireSites(client);
   const service = await serviceId(input.requiredText('service'), client);
   const change = {
     method: 'PUT',
@@ -163,11 +186,14 @@ export const update: Run = async (context, input) => {
   if (!(await mayChange(context, input, client, change))) return EXIT.success;
   const row = await client.put(change.path, change);
   await context.output.either(row, () => context.output.renderTable([row], routeColumns));
+  const why = hasSite(row)
+    ? 'a route that names a site is replaced when it matches other traffic'
+    : namesSite(input) || !CHOICE_FIELDS.some((field) => field in body)
+      ? 'the route no longer names a site'
+      : `the route is ${isNarrowed(row) ? 'now' : 'no longer'} narrowed by protocol, port or excluded networks`;
   if (!route.startsWith('rte_') && row.id !== Number(route))
-    context.terminal.note(
-      `Note: the route's ID changed from ${route} to ${row.id}, because the route is ${isNarrowed(row) ? 'now' : 'no longer'} narrowed by protocol, port or excluded networks.`,
-    );
-  if ('dest_cidr' in body || 'except_cidrs' in body || 'include_local' in body)
+    context.terminal.note(`Note: the route's ID changed from ${route} to ${row.id}, because ${why}.`);
+  if (['dest_cidr', 'dest_site', 'except_cidrs', 'include_local'].some((field) => field in body))
     for (const note of await routeNotes(client, service, [row.id])) context.terminal.note(note);
   return EXIT.success;
 };

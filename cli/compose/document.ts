@@ -144,8 +144,8 @@ function readSettings(reader: Reader, from: MappingOf, rows: readonly Row[], wha
     if (row.required) missing(reader, from, what, [row.field]);
     if (!from.entries.has(row.field)) continue;
     const read = () => readValue(reader, from, row, row.field, what);
-    // An unset variable must not make a route take every protocol.
-    const isNeeded = row.required || (row.kind === 'choice' && row.default === null);
+    // An unset variable must not make a route take every protocol or address.
+    const isNeeded = row.required || row.kind === 'site' || (row.kind === 'choice' && row.default === null);
     const placed = isNeeded ? needed(reader, from, row.field, what, read) : read();
     if (placed !== undefined) found[row.field] = placed;
   }
@@ -225,6 +225,7 @@ function readValue(
 ): Placed<unknown> | undefined {
   switch (setting.kind) {
     case 'name':
+    case 'site':
       return readName(reader, reader.text(from, key, what), `${what}.${key}`);
     case 'address':
       return readAddress(reader, reader.text(from, key, what), what);

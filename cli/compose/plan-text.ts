@@ -7,7 +7,14 @@ import { effectText } from '../effect/text.ts';
 import type { Style } from '../output/style.ts';
 import { printable } from '../output/terminal.ts';
 import type { AddPeer, Change, ChangeService, FieldChange, Plan, Undone, Value } from './plan.ts';
-import { type PeerSpec, type RouteSpec, routeSpecOf, SERVICE_FIELDS, type ServiceSpec } from './spec.ts';
+import {
+  type PeerSpec,
+  type RouteSpec,
+  routeSpecOf,
+  SERVICE_FIELDS,
+  type ServiceSpec,
+  sidesOf,
+} from './spec.ts';
 
 type Sign = '+' | '~' | '-';
 const SIGNS = { add: '+', change: '~', remove: '-' } as const;
@@ -41,8 +48,7 @@ function showValue(value: Value): string {
   return typeof value === 'string' && /^$|^\s|\s$|^(none|true|false|\d+)$/.test(text) ? `'${text}'` : text;
 }
 
-const showRoute = (route: RouteSpec): string =>
-  `${route.source_cidr ?? 'any'} -> ${route.dest_cidr ?? 'any'}${choiceSuffix(route)}`;
+const showRoute = (route: RouteSpec): string => `${printable(sidesOf(route))}${choiceSuffix(route)}`;
 
 /** The plan for a person: a block a thing, a line a field, a summary at the end. */
 export function renderPlan(plan: Plan, style: Style, now: number): string {

@@ -6,6 +6,7 @@ import { choiceText, isNarrowed } from '../../events/net/route-choice.ts';
 import { PEER_SETTINGS, type PeerField } from '../../events/peer-settings.ts';
 import { ADDED_ROUTE_SETTINGS, addedOfRoute } from '../../events/route-settings.ts';
 import { Failure } from '../failure.ts';
+import { hasSite } from '../text/route-sides.ts';
 import type { ClusterState, MemberState, RouteState, ServiceState } from './cluster-state.ts';
 import {
   type PeerSpec,
@@ -14,6 +15,7 @@ import {
   SERVICE_FIELDS,
   type ServiceField,
   type ServiceSpec,
+  sidesOf,
   withPeersRenamed,
 } from './spec.ts';
 
@@ -288,9 +290,9 @@ function planService(wanted: WantedService, before: ServiceState | undefined): r
   return [{ kind: 'service', action: 'change', name: before.name, before, after: service, fields, routes }];
 }
 
-/** A route cannot change between plain and narrowed. */
+/** A route cannot change between plain and narrowed. One that names a site cannot change its choice at all. */
 const trafficOf = (route: RouteSpec): string =>
-  `${route.source_cidr} ${route.dest_cidr} ${isNarrowed(route)}`;
+  `${sidesOf(route)} ${hasSite(route) ? choiceText(route) : isNarrowed(route)}`;
 
 function takeNearest(spare: RouteState[], route: RouteSpec): RouteState | undefined {
   const same = spare.findIndex((one) => choiceText(one) === choiceText(route));

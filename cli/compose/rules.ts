@@ -4,9 +4,11 @@ import { type Checked, checkInterface, checkNetwork, familyOf } from '../../even
 import { checkChoice, destinationOf, isNarrowed } from '../../events/net/route-choice.ts';
 import { canonicalUplink, type Declared, faultOfUplinks } from '../../events/net/uplinks.ts';
 import { PEER_SETTINGS } from '../../events/peer-settings.ts';
-import { addedOfRoute } from '../../events/route-settings.ts';
+import { addedOfRoute, DEFAULT_PRIORITY } from '../../events/route-settings.ts';
 import { failureActionOf, peersIn } from '../../events/service-settings.ts';
+import { ALL_SITES } from '../../events/sites.ts';
 import { didYouMean } from '../../events/text/suggest.ts';
+import { hasSite } from '../text/route-sides.ts';
 import type { Fault, Range } from './diagnostic.ts';
 import type { ParsedFile, ParsedPeer, ParsedRoute, ParsedService } from './document.ts';
 import { MOST_FAULTS, type Placed } from './reader.ts';
@@ -221,12 +223,13 @@ function checkRoutes(routes: readonly ParsedRoute[], refuse: Refuse): readonly R
       placed === undefined ? null : canonical(placed, checkNetwork, refuse);
     const prefixes = { source_cidr: network(route.source_cidr), dest_cidr: network(route.dest_cidr) };
     const rule: RouteSpec = {
-      priority: route.priority?.value ?? 0,
+      priority: route.priority?.value ?? DEFAULT_PRIORITY,
       ...prefixes,
+      ...sitesIn(route, refuse),
       ...choiceIn(route, prefixes, refuse),
       ...addedOfRoute(({ field }) => route[field]?.value),
     };
-    if (route.complete && route.source_cidr === undefined && route.dest_cidr === undefined)
+    if (route.complete && !hasSite(rule) && route.source_cidr === undefined && route.dest_cidr === undefined)
       refuse(route.at, 'a route needs a source_cidr, a dest_cidr or both');
     else if (rule.source_cidr !== null && rule.dest_cidr !== null) {
       if (familyOf(rule.source_cidr) !== familyOf(rule.dest_cidr))
@@ -235,7 +238,7 @@ function checkRoutes(routes: readonly ParsedRoute[], refuse: Refuse): readonly R
           `a route is IPv4 or IPv6, not both (${rule.source_cidr} and ${rule.dest_cidr}); make one for each`,
         );
     }
-    const valid = rule.source_cidr !== null || rule.dest_cidr !== null;
+    const valid = hasSite(rule) || rule.source_cidr !== null || rule.dest_cidr !== null;
     if (valid && route.complete)
       refuseTwice(
         seen,
@@ -247,6 +250,26 @@ function checkRoutes(routes: readonly ParsedRoute[], refuse: Refuse): readonly R
       );
     return rule;
   });
+}
+
+function sitesIn(route: ParsedRoute, refuse: Refuse) {
+  const { source_site, dest_site, except_cidrs } = route;
+  for (const side of ['source', 'dest'] as const) {
+    const site = route[`${side}_site`];
+    if (site && route[`${side}_cidr`])
+      refuse(site.at, `a route takes a ${side}_site or a ${side}_cidr, but not both`);
+  }
+  if (source_site?.value === ALL_SITES)
+    refuse(source_site.at, 'only the destination can be all sites; to match every source, omit source_site');
+  if (dest_site && except_cidrs?.value.length)
+    refuse(
+      except_cidrs.at,
+      'a route to a site has no exceptions; give the excepted network a route of its own',
+    );
+  return {
+    ...(source_site && { source_site: source_site.value }),
+    ...(dest_site && { dest_site: dest_site.value }),
+  };
 }
 
 /** Undefined for a plain route, and after a fault. */
@@ -261,7 +284,9 @@ function choiceIn(
     except_cidrs: route.except_cidrs?.value,
   };
   // Exceptions cannot be compared with a network that was refused.
-  const isUnread = prefixes[route.dest_cidr === undefined ? 'source_cidr' : 'dest_cidr'] === null;
+  const side = route.dest_cidr === undefined ? 'source_cidr' : 'dest_cidr';
+  const isUnread =
+    prefixes[side] === null && (route[side] !== undefined || !(route.source_site ?? route.dest_site));
   if (!isNarrowed(given) || isUnread) return undefined;
   const checked = checkChoice(given, destinationOf(prefixes));
   return 'fault' in checked ? refuse(route[checked.field]?.at ?? route.at, checked.fault) : checked;

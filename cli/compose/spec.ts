@@ -11,6 +11,7 @@ import {
   type SettingValue,
 } from '../../events/service-settings.ts';
 import { settingsIn } from '../../events/setting.ts';
+import { sideText } from '../text/route-sides.ts';
 
 /** What a compose file says, in canonical form: defaults filled in, CIDRs as the agents write them. */
 export interface ClusterSpec {
@@ -47,6 +48,8 @@ export interface RouteSpec extends Partial<Choice<string>>, AddedRouteSettings {
   readonly priority: number;
   readonly source_cidr: Cidr | null;
   readonly dest_cidr: Cidr | null;
+  readonly source_site?: string | null;
+  readonly dest_site?: string | null;
 }
 
 export type ServiceField = keyof ServiceSettings;
@@ -87,9 +90,12 @@ export function nestFields<T>(
   );
 }
 
+export const sidesOf = (route: RouteSpec): string =>
+  `${sideText(route, 'source') ?? 'any'} -> ${sideText(route, 'dest') ?? 'any'}`;
+
 /** Two routes of a service are one when these are the same. */
 export const routeKey = (route: RouteSpec): string =>
-  `${route.priority} ${route.source_cidr} ${route.dest_cidr}${choiceSuffix(route)}`;
+  `${route.priority} ${sidesOf(route)}${choiceSuffix(route)}`;
 
 /** Names of all peers that a service refers to. */
 export const peersOf = (service: ServiceSettings): readonly string[] =>
@@ -108,6 +114,8 @@ export const routeSpecOf = (route: RouteSpec): RouteSpec => ({
   priority: route.priority,
   source_cidr: route.source_cidr,
   dest_cidr: route.dest_cidr,
+  ...(route.source_site != null && { source_site: route.source_site }),
+  ...(route.dest_site != null && { dest_site: route.dest_site }),
   ...choiceOf(route),
   ...settingsIn(ADDED_ROUTE_SETTINGS, route),
 });

@@ -4,6 +4,7 @@ import type { Facts } from '../../src/health/facts.ts';
 import type { Client } from '../client/client.ts';
 import { inspectFirewall } from '../commands/agent.ts';
 import { toFailure } from '../failure.ts';
+import { withNetworks } from '../text/route-sides.ts';
 import { readListeners } from './sockets.ts';
 
 type Options = Parameters<typeof inspectFirewall>[0];
@@ -33,7 +34,7 @@ export async function firewallFacts(
     const listed = all
       .filter(({ id }) => ids.has(id))
       .flatMap(({ id, routes, source_peer_id }) =>
-        (entering.has(id) ? routes.filter(isNarrowed) : routes).map((route) => ({
+        (entering.has(id) ? routes.filter(isNarrowed) : routes).flatMap(withNetworks).map((route) => ({
           ...route,
           side: entering.has(id) ? ('entry' as const) : ('exit' as const),
           entryAddress: addresses.get(source_peer_id),

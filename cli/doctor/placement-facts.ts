@@ -4,6 +4,7 @@ import type { Facts, ServiceFacts } from '../../src/health/facts.ts';
 import type { Client } from '../client/client.ts';
 import { inspectSite } from '../commands/agent.ts';
 import { toFailure } from '../failure.ts';
+import { withNetworks } from '../text/route-sides.ts';
 
 /** A host may have 500 services and 50,000 routes; a fault of its placement shows in the first few. */
 const MOST_SERVICES = 20;
@@ -13,10 +14,13 @@ const EVERYWHERE = '0.0.0.0/0';
 /** The networks at the other end of a service. An exit knows the clients' networks only from routes with a source. */
 async function farNetworks(client: Client, { id, fromHere }: ServiceFacts): Promise<readonly string[]> {
   const { routes } = await client.get(`/v1/services/${id}/routes`, { query: { limit: MOST_ROUTES } });
-  return routes.flatMap(({ source_cidr, dest_cidr }) => {
-    if (fromHere) return dest_cidr ?? [];
-    return source_cidr ?? (dest_cidr?.includes(':') ? [] : EVERYWHERE);
-  });
+  return routes
+    .flatMap(withNetworks)
+    .slice(0, MOST_ROUTES)
+    .flatMap(({ source_cidr, dest_cidr }) => {
+      if (fromHere) return dest_cidr ?? [];
+      return source_cidr ?? (dest_cidr?.includes(':') ? [] : EVERYWHERE);
+    });
 }
 
 /** This host's ways to its peers and to the far networks of its services. */

@@ -6,6 +6,7 @@ import type { Input } from './input.ts';
 function typeOf({ kind, ...row }: Row): Flag['type'] {
   // A route's network may be repeated, and the address of an interface may not.
   if (kind === 'cidr') return 'family' in row ? 'text' : 'networks';
+  if (kind === 'site') return 'text';
   if (kind === 'peers') return 'list';
   return kind === 'name' || kind === 'peer' || kind === 'address' || kind === 'choice' ? 'text' : kind;
 }

@@ -64,31 +64,32 @@ export const ROUTES: Group = {
       aliases: ['routes create'],
       summary: 'Add a route to a service.',
       description:
-        'Adds a route with a source network, a destination network, or both. To add several routes at ' +
+        'Adds a route with a source, a destination, or both. Each is a network or a site. A route that ' +
+        "names a site follows that site's networks. To add several routes at " +
         'once, separate the networks with commas. To match only part of the traffic, use --protocol, ' +
         '--ports or --except. Traffic that matches no route is bypassed, NOT encrypted. By default, a ' +
         "route does not apply to the networks that are directly connected to the service's entry. The " +
         'command lists any such networks. To carry traffic to them too, use --include-local.',
-      flags: [
-        SERVICE,
-        ...ROUTE_SETTINGS.map((row) => ({ ...flagOf(row), ...(row.required && { required: true }) })),
-        DRY_RUN,
-      ],
+      flags: [SERVICE, ...ROUTE_SETTINGS.map(flagOf), DRY_RUN],
       examples: [
         {
-          line: 'arctic routes add --service web --priority 100 --dest-cidr 192.168.7.0/24',
+          line: 'arctic routes add --service web --dest-cidr 192.168.7.0/24',
           says: 'everything to one network',
+        },
+        {
+          line: 'arctic routes add --service backup --dest-site hq --ports 873',
+          says: 'rsync to every network of a site',
         },
         {
           line: 'arctic routes add --service web --priority 200 --source-cidr 10.0.0.0/8 --dest-cidr 2.2.2.2/32',
           says: 'from one network to one host',
         },
         {
-          line: 'arctic routes add --service web --priority 100 --dest-cidr 10.2.0.0/16 --except 10.2.9.0/24',
+          line: 'arctic routes add --service web --dest-cidr 10.2.0.0/16 --except 10.2.9.0/24',
           says: 'a network except one subnet',
         },
         {
-          line: 'arctic routes add --service web --priority 100 --dest-cidr 10.3.0.0/16 --protocol tcp --ports 445,22',
+          line: 'arctic routes add --service web --dest-cidr 10.3.0.0/16 --protocol tcp --ports 445,22',
           says: 'only file shares and SSH',
         },
       ],
@@ -100,11 +101,11 @@ export const ROUTES: Group = {
       changes: true,
       summary: 'Change a route.',
       description:
-        'Changes only the given fields. To remove a CIDR, the ports or the exceptions, give an empty ' +
+        'Changes only the given fields. To remove a CIDR, a site, the ports or the exceptions, give an empty ' +
         "value, as in --source-cidr ''. To exclude the entry's directly connected networks, use " +
         '--no-include-local. A new value for --ports or --except replaces the whole existing list. The ' +
         'route gets a new number if you add its first filter (a protocol, ports or exceptions) or remove ' +
-        'its last filter.',
+        'its last filter. A route that names a site gets a new number whenever it matches other traffic.',
       args: [ROUTE],
       flags: [SERVICE, ...ROUTE_SETTINGS.map(flagOf), RESET_FLOWS, DRY_RUN],
       examples: [

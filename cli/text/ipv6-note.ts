@@ -1,6 +1,8 @@
 /** The note that a route to all of IPv4 leaves IPv6 unencrypted. */
+
 import { destinationOf, isWithin } from '../../events/net/route-choice.ts';
 import type { Prefixes } from '../../projections/desired/local-networks.ts';
+import { withNetworks } from './route-sides.ts';
 
 /** All public IPv6 addresses (RFC 4291). */
 const GLOBAL_UNICAST = '2000::/3';
@@ -14,7 +16,7 @@ export function ipv6Notes(
   remedy: string,
 ): readonly string[] {
   const isRouted = services.some(({ routes }) =>
-    routes.some((route) => isWithin(GLOBAL_UNICAST, destinationOf(route))),
+    routes.flatMap(withNetworks).some((route) => isWithin(GLOBAL_UNICAST, destinationOf(route))),
   );
   return isRouted
     ? []

@@ -6,6 +6,7 @@ import type { Client } from '../client/client.ts';
 import { Failure, Refusal } from '../failure.ts';
 import { shellWord } from '../output/shell-word.ts';
 import { ipv6Notes, takesAllIpv4 } from './ipv6-note.ts';
+import { withNetworks } from './route-sides.ts';
 
 /** `old`: the agent runs v1.4. Undefined: it could not be asked. */
 export async function askNetworks(
@@ -81,7 +82,12 @@ export async function routeNotes(
       ];
     const routes: (NotedRoute & { readonly priority: number })[] = [];
     for (const number of numbers)
-      routes.push({ ...(await client.get(`${path}/routes/${String(number)}`)), exits: namedExits(service) });
+      routes.push(
+        ...withNetworks({
+          ...(await client.get(`${path}/routes/${String(number)}`)),
+          exits: namedExits(service),
+        }),
+      );
     const notes = await localNotes(
       client,
       entry,

@@ -14,6 +14,7 @@ const OptionalCidr = Type.Union([CidrField, Type.Null()]);
 export function schemaOf(setting: Description): TSchema {
   switch (setting.kind) {
     case 'name':
+    case 'site':
       return NameField;
     case 'address':
       return AddressField;

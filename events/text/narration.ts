@@ -15,6 +15,7 @@ export interface FieldChange {
 
 const LABELS: Readonly<Record<string, string>> = {
   dest_cidr: 'destination',
+  dest_site_id: 'destination site',
   transport_type: 'transport',
   bandwidth_limit_mbps: 'bandwidth limit',
   desired_ipv4_cidr: 'IPv4 address',

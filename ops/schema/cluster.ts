@@ -33,7 +33,7 @@ const fieldsOf = (rows: readonly Row[]) =>
 
 const Route = Type.Object(fieldsOf(ROUTE_SETTINGS), {
   ...strict,
-  description: 'Which traffic takes the service; at least one of the two networks.',
+  description: 'Which traffic takes the service; a source, a destination or both.',
 });
 
 function valueSchema(setting: Row): TSchema {
@@ -49,6 +49,8 @@ function valueSchema(setting: Row): TSchema {
       );
     case 'peer':
       return name(`${help} Give its name.`);
+    case 'site':
+      return name(help);
     case 'peers':
       return Type.Array(name('Name of a peer.'), { maxItems: setting.max, description: help });
     case 'cidr':

@@ -39,7 +39,11 @@ function undoRoute(change: Change, all: readonly Change[]): readonly string[] {
   // Deleting the new service deletes its routes. A service that is created again has a new id.
   if (owner?.kind === 'added') return [];
   const service = flag('service', owner?.kind === 'removed' ? owner.before?.name : service_id);
-  const before = { ...addedOfRoute(({ unset }) => unset), ...change.before };
+  // By name, because a site that is created again has a new id too.
+  const [source_site, dest_site] = ['source_site_id', 'dest_site_id'].map(
+    (side) => change.fields.find(({ field }) => field === side)?.before,
+  );
+  const before = { ...addedOfRoute(({ unset }) => unset), ...change.before, source_site, dest_site };
   const flags = oldFlags({ ...change, before }, ROUTE_SETTINGS);
   const route = change.ambiguous ? shellWord(change.id) : Number(id);
   if (change.kind === 'added') return [`routes delete ${route}`, service];
@@ -63,6 +67,8 @@ function undoPeer(change: Change, all: readonly Change[], host: Host): readonly 
   const [was, is] = [change.before, change.after].map(isMember);
   if (is && !was) return mayDeletePeers(all, host) ? ['peers delete', shellWord(change.id)] : [];
   if (was && !is) return ['peers add', shellWord(String(change.before?.address))];
+  // The old client networks would become those of the peer's new site.
+  if (change.before?.site_id !== change.after?.site_id) return [];
   return is ? update(`peers update ${shellWord(change.id)}`, oldFlags(change, PEER_SETTINGS)) : [];
 }
 

@@ -20,6 +20,8 @@ const Rule = Nullable(
       priority: Type.Integer({ minimum: 0, maximum: 65_535 }),
       source_cidr: Nullable(Type.String()),
       dest_cidr: Nullable(Type.String()),
+      source_site: Type.Optional(Type.String()),
+      dest_site: Type.Optional(Type.String()),
       protocol: Type.Optional(Nullable(oneOf(...PROTOCOLS))),
       ports: Type.Optional(Nullable(Type.String())),
       except_cidrs: Type.Optional(Texts),

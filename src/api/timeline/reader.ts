@@ -9,7 +9,7 @@ import type { TimelineEvent } from '../schemas/timeline.ts';
 
 /** By the noun of an event type, the prefix of an id, or the name of a view. All others need `admin`. */
 const NOUNS: readonly (readonly [Scope, readonly string[]])[] = [
-  ['peers.read', ['peer', 'peers', 'handshake', 'clock', 'agent', 'flapping', 'condition']],
+  ['peers.read', ['peer', 'peers', 'site', 'handshake', 'clock', 'agent', 'flapping', 'condition']],
   [
     'services.read',
     ['service', 'services', 'svc', 'route', 'routes', 'rte', 'tunnel', 'reconcile', 'drift', 'flapping'],

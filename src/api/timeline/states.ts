@@ -34,6 +34,7 @@ const SHOWN = {
     'name',
     'address',
     ...ADDED_PEER_SETTINGS.map(({ field }) => field),
+    'site_id',
     'api_access',
     'membership',
     'agent_version',
@@ -44,6 +45,8 @@ const SHOWN = {
     'service_id',
     'source_cidr',
     'dest_cidr',
+    'source_site_id',
+    'dest_site_id',
     ...CHOICE_FIELDS,
     'priority',
     ...ADDED_ROUTE_SETTINGS.map(({ field }) => field),
@@ -190,7 +193,7 @@ export async function differenceOf(
   const isShown = ({ type, version }: AnyEvent) =>
     isKnownType(type) &&
     version <= CATALOGUE[type].version &&
-    /^(peer|service|route|credential)\./.test(type) &&
+    /^(peer|site|service|route|credential)\./.test(type) &&
     reader.maySee(type);
   const late = await inSlices(tellLate(log, runs, reader.nameOf, isShown), signal);
   return {
