@@ -15,6 +15,7 @@ import { BACKUP, DEBUG, RESTORE } from './table/rescue.ts';
 import { ROUTES } from './table/routes.ts';
 import { SERVICES } from './table/services.ts';
 import { SETUP } from './table/setup.ts';
+import { SITES } from './table/sites.ts';
 import { USAGE } from './table/usage.ts';
 
 const REASON: Flag = {
@@ -36,6 +37,7 @@ export const GROUPS: readonly Group[] = [
   HISTORY,
   USAGE,
   CONSOLE,
+  SITES,
   PEERS,
   SERVICES,
   ROUTES,

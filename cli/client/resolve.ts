@@ -23,7 +23,7 @@ const isGone = (row: Named): boolean => row.state === 'left' || row.state === 'r
  * The one row with this name, or with an id that begins so. A host that was set up anew has the name of the peer it was before.
  * @throws Failure when there is none, or more than one
  */
-function pick(kind: string, wanted: string, rows: readonly Named[]): string {
+export function pick(kind: string, wanted: string, rows: readonly Named[]): string {
   const ids = (found: readonly Named[]) => found.map((row) => row.id);
   const bearers = rows.filter((row) => row.name === wanted);
   const present = bearers.filter((row) => !isGone(row));

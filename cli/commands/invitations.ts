@@ -27,13 +27,17 @@ export function joinInstructions(
     readonly token: string;
     readonly expires_at: string;
     readonly reach?: readonly string[] | null;
+    readonly site?: string | true;
   },
   { width, columns }: Pick<Output, 'width' | 'columns'>,
   replaces?: string,
 ): string {
-  const role = invitation.reach
-    ? ` The host will be a limited member that ${reachText(invitation.reach)}.`
-    : ' The host will be a full member, which may change everything.';
+  const { site, reach } = invitation;
+  const gateway =
+    site === true ? 'the gateway of a new site' : site && `a gateway of site ${printable(site)}`;
+  const role = reach
+    ? ` The host will be ${gateway ?? `a limited member that ${reachText(reach)}`}.`
+    : ` The host will be ${gateway ? `${gateway}, and ` : ''}a full member, which may change everything.`;
   const place =
     replaces === undefined
       ? ''
@@ -51,7 +55,12 @@ export const invite: Run = async (context, input) => {
   const given = input.text('replace');
   const old = given === undefined ? undefined : await oldPeer(client, given);
   const invitation = await client.post('/v1/invitations', {
-    body: { ttl_seconds: Math.round(ms / 1_000), ...roleFields(input), ...(old && { replaces: old.id }) },
+    body: {
+      ttl_seconds: Math.round(ms / 1_000),
+      ...roleFields(input),
+      site: input.text('site'),
+      ...(old && { replaces: old.id }),
+    },
   });
   await context.output.either(
     invitation,

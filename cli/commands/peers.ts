@@ -29,6 +29,7 @@ import { pathTables } from '../text/paths.ts';
 import { lineText, withServices } from '../text/peer-line.ts';
 import { reachedColumn, reachedText } from '../text/reached.ts';
 import { noteUplinks, oldPeer, replacedText, revokedLine, succeed, warnOfKept } from './replace.ts';
+import { noteVacantSites } from './sites.ts';
 
 export const paintState = (state: string, style: Style): string => {
   if (state === 'active') return style.green(state);
@@ -184,10 +185,15 @@ export const update: Run = async (context, input) => {
   const { address, role } = given;
   const client = await context.client();
   const id = await peerId(input.arg(0), client);
-  const body = { ...given, ...(address !== undefined && { address: readAddress(address) }) };
+  const body = {
+    ...given,
+    ...(address !== undefined && { address: readAddress(address) }),
+    covers: input.list('covers'),
+  };
   const change = { method: 'PUT', path: `/v1/peers/${encodeURIComponent(id)}`, body } as const;
-  // No setting of a peer changes a route, so only --dry-run needs the effect.
-  if (input.flag('dry-run') && !(await mayChange(context, input, client, change))) return EXIT.success;
+  // Of the settings of a peer, only the networks of its site change routes.
+  if ((input.flag('dry-run') || given.client_networks) && !(await mayChange(context, input, client, change)))
+    return EXIT.success;
   const row = await client.put(change.path, change);
   if (role !== undefined) {
     // The role is set, also if this credential may not list the peers.
@@ -218,6 +224,7 @@ export const remove: Run = async (context, input) => {
   const row = answer ?? { deleted: id, revoked_credentials: [], kept_credential: null };
   await context.output.either(row, () => `Peer ${label} removed.\n${revokedLine(row)}`);
   warnOfKept(context, row);
+  await noteVacantSites(context, client);
   return EXIT.success;
 };
 

@@ -12,7 +12,10 @@ interface Offer {
 
 const offerOf = (choices: readonly string[] | undefined, completes: Completes | undefined): Offer => ({
   words: choices ?? [],
-  names: completes === 'peer' || completes === 'service' || completes === 'cluster' ? completes : undefined,
+  names:
+    completes === 'peer' || completes === 'site' || completes === 'service' || completes === 'cluster'
+      ? completes
+      : undefined,
   files: completes === 'file' ? 'files' : completes === 'directory' ? 'directories' : undefined,
 });
 

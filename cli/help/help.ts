@@ -104,7 +104,18 @@ export function groupHelp(group: Group, style: Style, width: number): string {
   ].join('\n');
 }
 
-const COMMON = ['setup', 'status', 'doctor', 'peers', 'services', 'routes', 'compose', 'which', 'history'];
+const COMMON = [
+  'setup',
+  'status',
+  'doctor',
+  'sites',
+  'peers',
+  'services',
+  'routes',
+  'compose',
+  'which',
+  'history',
+];
 
 /** The answer to `arctic` alone. It fits a screen of 80x24. */
 export function overview(groups: readonly Group[], style: Style, width: number): string {

@@ -1,5 +1,5 @@
 /** What a value names, so that completion can offer the right things and help can say where it comes from. */
-export type Completes = 'peer' | 'service' | 'cluster' | 'file' | 'directory' | 'shell';
+export type Completes = 'peer' | 'site' | 'service' | 'cluster' | 'file' | 'directory' | 'shell';
 
 export interface Flag {
   /** Long name without dashes, kebab-case. */

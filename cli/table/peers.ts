@@ -3,6 +3,7 @@ import type { Argument, Group } from '../command.ts';
 import type { Flag } from '../parse/flag.ts';
 import { flagOf } from '../parse/setting-flags.ts';
 import { DRY_RUN, orDryRun } from './dry-run.ts';
+import { COVERS } from './sites.ts';
 
 const PEER: Argument = { name: 'PEER', required: true, summary: 'Id or name of a peer.', completes: 'peer' };
 
@@ -77,6 +78,7 @@ export const PEERS: Group = {
           summary: 'Name for the new peer (default: the name that it already has).',
         },
         ...ROLE_FLAGS,
+        COVERS,
         REPLACE,
         {
           ...DRY_RUN,
@@ -102,10 +104,19 @@ export const PEERS: Group = {
         'then fetches the license from this member, so the new host must be able to reach this member. ' +
         "If the new host is already bootstrapped, pass the token to 'arctic peers add' instead. The " +
         'token works once, and is shown only once. The new host becomes a full member, unless you set a ' +
-        'role with --role or it inherits a role through --replace.',
+        'role with --role or it inherits a role through --replace. If the sites of the cluster are connected, ' +
+        'the new host becomes a limited member by default, and may create its own site unless you give --reach.',
       flags: [
         { name: 'expires', type: 'text', value: 'TIME', summary: 'Lifetime (default 24h, at most 30d).' },
+        {
+          name: 'site',
+          type: 'text',
+          value: 'SITE',
+          summary: 'Make the new host a gateway of this existing site.',
+          completes: 'site',
+        },
         ...ROLE_FLAGS,
+        COVERS,
         REPLACE,
       ],
       examples: [
@@ -142,7 +153,7 @@ export const PEERS: Group = {
       changes: true,
       summary: 'Change the settings of a peer, such as its address, uplinks, client networks or role.',
       args: [PEER],
-      flags: [...PEER_SETTINGS.map(flagOf), DRY_RUN],
+      flags: [...PEER_SETTINGS.map(flagOf), COVERS, DRY_RUN],
       examples: [
         { line: 'arctic peers update paris --name paris-1', says: 'rename' },
         { line: 'arctic peers update paris --address 203.0.113.9:8080', says: 'the peer has a new address' },

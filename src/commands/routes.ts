@@ -15,12 +15,7 @@ import {
   destinationOf,
   isNarrowed,
 } from '../../events/net/route-choice.ts';
-import {
-  ADDED_ROUTE_SETTINGS,
-  type AddedRouteSettings,
-  type AddedRow,
-  DEFAULT_PRIORITY,
-} from '../../events/route-settings.ts';
+import { ADDED_ROUTE_SETTINGS, type AddedRouteSettings, type AddedRow } from '../../events/route-settings.ts';
 import { ALL_SITES, namesSites, type RouteSites, sitesOfRoute } from '../../events/sites.ts';
 import { mapping, type Work } from '../../events/slices.ts';
 import { utcText } from '../../events/time/moment.ts';
@@ -36,7 +31,7 @@ import { requireService } from './services.ts';
 import { invalid, requireSite } from './sites/lookup.ts';
 
 export interface RouteSettings extends AnyChoice, AddedRouteSettings {
-  readonly priority?: number;
+  readonly priority: number;
   /** By name or id. */
   readonly source_site?: string | null;
   readonly dest_site?: string | null;
@@ -302,7 +297,7 @@ function checkRule(views: Views, route: RouteSettings, at: string): Rule {
     const message = `mixes IPv4 and IPv6 (${source_cidr} and ${dest_cidr}); make a route for each`;
     throw new ArcticError('INVALID_CIDR', `a route ${message}.`, [{ pointer: at, message }]);
   }
-  const rule = { priority: route.priority ?? DEFAULT_PRIORITY, source_cidr, dest_cidr, ...sites };
+  const rule = { priority: route.priority, source_cidr, dest_cidr, ...sites };
   return isNarrowed(route) ? { ...rule, ...requireChoice(route, destinationOf(rule), at) } : rule;
 }
 

@@ -1,6 +1,6 @@
 /** The part of `which` that concerns hubs: this host's decision as one, and whether the exit is one. */
 
-import type { Cidr } from '../../../events/brand.ts';
+import type { Cidr, PeerId } from '../../../events/brand.ts';
 import { supports } from '../../../events/features.ts';
 import { familyOf } from '../../../events/net/cidr.ts';
 import { protocolNumber } from '../../../events/net/route-choice.ts';
@@ -19,7 +19,12 @@ const hexOf = (address: Cidr): string => addressesOf({ source_cidr: null, dest_c
 export function* chainOf(context: ApiContext, traffic: Traffic, { winner }: Lookup, via: string | undefined) {
   const { views, identity } = context;
   const destination = hexOf(traffic.destination);
-  const client = traffic.source ? hexOf(traffic.source) : '0'.repeat(destination.length);
+  // A question without a source is about the clients of the asking site.
+  const networks = (views.peers.get(via as PeerId)?.client_networks ?? []) as readonly Cidr[];
+  const isKept = winner?.service.keep_source === true;
+  const source =
+    traffic.source ?? networks.find((cidr) => isKept && familyOf(cidr) === familyOf(traffic.destination));
+  const client = source ? hexOf(source) : '0'.repeat(destination.length);
   const protocol = traffic.protocol
     ? protocolNumber(traffic.protocol, familyOf(traffic.destination))
     : UNNAMED_PROTOCOL;

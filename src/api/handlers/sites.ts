@@ -6,14 +6,12 @@ import type { SiteView } from '../../../projections/views.ts';
 import type { DecisionContext } from '../../commands/decision.ts';
 import { requireFull } from '../../commands/gate.ts';
 import { requirePeer } from '../../commands/peers.ts';
-import { covers } from '../../commands/scopes.ts';
 import { joinSite } from '../../commands/sites/join.ts';
 import { setLayout } from '../../commands/sites/layout.ts';
 import { relink } from '../../commands/sites/links.ts';
 import { requireSite } from '../../commands/sites/lookup.ts';
 import { createSite, deleteSite, updateSite } from '../../commands/sites/sites.ts';
 import { type Transaction, transactionOn } from '../../commands/staged-views.ts';
-import { lackingScope } from '../auth/gatekeeper.ts';
 import { type ApiContext, type App, commandOf, emptyBody } from '../context.ts';
 import { peerResource } from '../resources.ts';
 import { ConnectSitesBody, JoinSiteBody, type Site, SiteBody, SiteParams } from '../schemas/sites.ts';
@@ -69,15 +67,12 @@ export function siteEndpoints(app: App, context: ApiContext): void {
     };
   }
 
-  /** A site consists of peers and services, so a change needs the scopes of both. `joinSite` judges a limited member itself. */
+  /** A limited member can send only `joinSite`, which judges its rights itself. */
   function change<Result>(
     request: FastifyRequest,
     decide: (transaction: Transaction, at: DecisionContext) => Work<Result>,
     repairs = false,
   ) {
-    const { caller } = request;
-    if (caller.site === undefined && !covers(caller.scopes, 'peers.write'))
-      throw lackingScope(caller, 'peers.write');
     return executor.executeInSlices(commandOf(request), function* (now, at) {
       requireFull(now, at, 'may not change sites');
       const transaction = transactionOn(now);

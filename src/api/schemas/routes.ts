@@ -1,11 +1,7 @@
 import { Type } from 'typebox';
 import { PeerIdField, RouteKeyField, ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { ProtocolField } from '../../../events/catalogue/route.ts';
-import {
-  ADDED_ROUTE_SETTINGS,
-  type AddedRouteSettings,
-  DEFAULT_PRIORITY,
-} from '../../../events/route-settings.ts';
+import { ADDED_ROUTE_SETTINGS, type AddedRouteSettings } from '../../../events/route-settings.ts';
 import { CidrText, Nullable, Priority, RouteNumber, settingFields, strict, Time, Version } from './fields.ts';
 import { SiteName } from './sites.ts';
 
@@ -71,9 +67,6 @@ export const RouteName = Type.Union([RouteNumber, RouteKeyField], {
 });
 export const RouteParams = Type.Object({ id: ServiceIdField, route_id: RouteName }, strict);
 const RouteMatch = {
-  priority: Type.Optional(
-    Type.With(Priority, { description: `Higher wins. A new route has ${DEFAULT_PRIORITY} by default.` }),
-  ),
   source_cidr: Type.Optional(Nullable(CidrText)),
   dest_cidr: Type.Optional(Nullable(CidrText)),
   ...SiteFields,
@@ -82,19 +75,22 @@ const RouteMatch = {
 };
 export const AddRoutesBody = Type.Object(
   {
-    routes: Type.Array(Type.Object(RouteMatch, strict), {
+    routes: Type.Array(Type.Object({ priority: Priority, ...RouteMatch }, strict), {
       minItems: 1,
       maxItems: 10_000,
     }),
   },
   strict,
 );
-export const UpdateRouteBody = Type.Object(RouteMatch, { ...strict, minProperties: 1 });
+export const UpdateRouteBody = Type.Object(
+  { priority: Type.Optional(Priority), ...RouteMatch },
+  { ...strict, minProperties: 1 },
+);
 export const RoutesAdded = Type.Object(
   { route_ids: Type.Array(RouteNumber), count: Type.Integer({ minimum: 1 }) },
   strict,
 );
-export const NewRoutes = Type.Array(Type.Object(RouteMatch, strict), {
+export const NewRoutes = Type.Array(Type.Object({ priority: Priority, ...RouteMatch }, strict), {
   maxItems: 10_000,
 });
 const LocalNetwork = Type.Object(

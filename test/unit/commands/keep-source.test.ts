@@ -3,6 +3,7 @@ import t from 'tap';
 import { atOnce } from '../../../events/slices.ts';
 import { keptSourcesAt } from '../../../projections/desired/kept-sources.ts';
 import { decideCreateInvitation } from '../../../src/commands/invitations.ts';
+import { requiringOneOwner } from '../../../src/commands/network-owner.ts';
 import { decideUpdatePeer } from '../../../src/commands/peers.ts';
 import { decideRepeats, restrictionsIn } from '../../../src/commands/repeats.ts';
 import { decideHandOver } from '../../../src/commands/replace.ts';
@@ -53,18 +54,20 @@ t.test('after concurrent grants the older service keeps the network', async (t) 
 });
 
 t.test('a decision refuses what the exit would drop', async (t) => {
+  // The operator confirms every overlap.
+  const checked = (views, { events }) => atOnce(requiringOneOwner(views, events, [HQ, SECOND, SHOP], AT_HQ));
   const create = (views) => () =>
-    decideCreateService(views, { source_peer_id: SECOND, target_peer_id: HQ, keep_source: true }, AT_HQ);
+    checked(
+      views,
+      decideCreateService(views, { source_peer_id: SECOND, target_peer_id: HQ, keep_source: true }, AT_HQ),
+    );
   const granted = (sites) => grant(sites, SECOND, '10.5.0.0/24');
   const update =
     (member, ...client_networks) =>
-    () =>
-      decideUpdatePeer(
-        withVoice((sites) => [granted(sites), keep(sites, 2, SECOND, HQ)]),
-        member,
-        { client_networks },
-        AT_HQ,
-      );
+    () => {
+      const views = withVoice((sites) => [granted(sites), keep(sites, 2, SECOND, HQ)]);
+      checked(views, decideUpdatePeer(views, member, { client_networks }, AT_HQ));
+    };
   for (const [expected, decide] of [
     [ALLOWED, create(withVoice(granted))],
     [/needs the client networks of host-2/, create(withVoice())],

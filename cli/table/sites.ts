@@ -1,0 +1,163 @@
+import type { Argument, Flag, Group } from '../command.ts';
+import { DRY_RUN, orDryRun } from './dry-run.ts';
+
+const SITE: Argument = { name: 'SITE', required: true, summary: 'Id or name of a site.', completes: 'site' };
+
+export const COVERS: Flag = {
+  name: 'covers',
+  type: 'list',
+  value: 'NAME,...',
+  summary: 'Confirm that the networks may overlap those of these sites or peers.',
+};
+
+const SETTINGS: readonly Flag[] = [
+  {
+    name: 'networks',
+    type: 'networks',
+    value: 'CIDR,...',
+    summary: 'All networks of the site, including those behind its other routers.',
+  },
+  {
+    name: 'gateways',
+    type: 'list',
+    value: 'PEER,...',
+    summary: 'The one or two peers at the site.',
+    completes: 'peer',
+  },
+  {
+    name: 'shared-address',
+    type: 'text',
+    value: 'IP',
+    summary: "The address that keepalived moves between two gateways; 'none' to clear it.",
+  },
+  COVERS,
+  DRY_RUN,
+];
+
+const commands = () => import('../commands/sites.ts');
+
+export const SITES: Group = {
+  name: 'sites',
+  aliases: ['site'],
+  summary: 'Your offices, with their gateways and networks.',
+  commands: [
+    {
+      name: 'sites list',
+      aliases: ['sites ls'],
+      summary: 'List the sites with their gateways, networks and state.',
+      legends: [
+        {
+          title: 'States',
+          rows: [
+            ['connected', 'The site has its services, and a gateway answers.'],
+            ['unreachable', 'No gateway answers, or this host cannot carry traffic to the site.'],
+            ['not connected', "A service to or from the hub is missing. Run 'arctic sites connect'."],
+            ['no gateway', 'Its last gateway was removed.'],
+          ],
+        },
+      ],
+      examples: [{ line: 'arctic sites list', says: 'all sites' }],
+      json: { api: 'Site', list: true },
+      load: async () => (await commands()).list,
+    },
+    {
+      name: 'sites create',
+      changes: true,
+      summary: 'Make a site of peers that are already members.',
+      description:
+        "Creates a site. If the sites are connected, the new one gets its services too. For a new host, use 'arctic peers invite' " +
+        "instead, because setup creates the host's site. By default, the gateway is the peer with the site's name, and the networks are its client networks.",
+      args: [{ name: 'NAME', required: true, summary: 'Name of the new site.' }],
+      flags: SETTINGS,
+      examples: [
+        {
+          line: 'arctic sites create paris --networks 10.1.0.0/24',
+          says: 'with the peer paris as its gateway',
+        },
+      ],
+      json: orDryRun({ api: 'Site' }),
+      load: async () => (await commands()).create,
+    },
+    {
+      name: 'sites update',
+      changes: true,
+      summary: "Change a site's networks, gateways or name. All routes follow.",
+      args: [SITE],
+      flags: [{ name: 'name', type: 'text', value: 'NAME', summary: 'New name of the site.' }, ...SETTINGS],
+      examples: [
+        {
+          line: 'arctic sites update paris --networks 10.1.0.0/24,10.1.20.0/24',
+          says: 'paris has a new VLAN',
+        },
+        {
+          line: 'arctic sites update paris --gateways paris,paris-2 --shared-address 10.1.0.1',
+          says: 'add a second gateway',
+        },
+      ],
+      json: orDryRun({ api: 'Site' }),
+      load: async () => (await commands()).update,
+    },
+    {
+      name: 'sites delete',
+      changes: true,
+      aliases: ['sites rm', 'sites remove'],
+      summary: 'Delete a site, with its services and all routes to it.',
+      args: [SITE],
+      flags: [DRY_RUN],
+      examples: [{ line: 'arctic sites delete paris', says: 'the office has closed' }],
+      json: orDryRun({ schema: 'DELETED_SITE' }),
+      load: async () => (await commands()).remove,
+    },
+    {
+      name: 'sites connect',
+      changes: true,
+      summary: 'Connect all sites through a hub.',
+      description:
+        'Creates the missing services between each branch and the hub, in both directions. They keep client addresses, and never send ' +
+        'plaintext. From then on, each invited host becomes a connected site.',
+      flags: [
+        {
+          name: 'hub',
+          type: 'text',
+          value: 'SITE',
+          summary: "The head office (default: the present hub, or this host's site).",
+          completes: 'site',
+        },
+        {
+          name: 'branches-reach',
+          type: 'text',
+          value: 'SITES',
+          choices: ['all', 'hub'],
+          summary: 'Whether branches reach all sites, as they do at first, or only the hub.',
+        },
+        {
+          name: 'adopt',
+          type: 'boolean',
+          summary:
+            'First make a site of every peer with client networks, and replace the address routes between them.',
+        },
+        DRY_RUN,
+      ],
+      examples: [
+        { line: 'arctic sites connect --branches-reach hub', says: 'keep the branches apart' },
+        {
+          line: 'arctic sites connect --adopt --dry-run',
+          says: 'preview the move of an existing cluster to sites',
+        },
+      ],
+      json: orDryRun({ api: 'Sites' }),
+      load: async () => (await commands()).connect,
+    },
+    {
+      name: 'sites disconnect',
+      changes: true,
+      summary: 'Delete the services between the branches and the hub. The sites stay.',
+      flags: [DRY_RUN],
+      examples: [
+        { line: 'arctic sites disconnect --dry-run', says: 'show the traffic that would lose its route' },
+      ],
+      json: orDryRun({ api: 'Sites' }),
+      load: async () => (await commands()).disconnect,
+    },
+  ],
+};
