@@ -17,7 +17,7 @@ import { printable } from '../output/terminal.ts';
 import type { Input } from '../parse/input.ts';
 import { type Plan, pathOfLicense, settingsOf, type Work } from '../setup/answers.ts';
 import { createAsker, DEFAULT_ANSWERS, interruptibly, withWayBack } from '../setup/ask.ts';
-import { clusterYaml, commandsText, equivalentCommands } from '../setup/by-hand.ts';
+import { clusterYaml, commandsText, equivalentCommands, siteCommands } from '../setup/by-hand.ts';
 import {
   answers as agentAnswers,
   announceAddress,
@@ -27,11 +27,13 @@ import {
   makeMember,
   nameApart,
   peersOf,
+  readSites,
   standingInLog,
   standingOf,
   startAgent,
 } from '../setup/carry-out.ts';
 import { canSelfSign } from '../setup/certificate.ts';
+import { connectSite, findSiteOutcome } from '../setup/connect-site.ts';
 import { finish } from '../setup/ending.ts';
 import { writeFirstBackup } from '../setup/first-backup.ts';
 import { checkHost } from '../setup/host-check.ts';
@@ -39,7 +41,7 @@ import { agreeOnHost } from '../setup/interview.ts';
 import { trustIssuers } from '../setup/license.ts';
 import { type Meeting, meetMember, withoutCredentials } from '../setup/member.ts';
 import { findOutcome } from '../setup/outcome.ts';
-import { askService } from '../setup/service-interview.ts';
+import { askService, oneWayService } from '../setup/service-interview.ts';
 import { setLogAside } from '../setup/start-over.ts';
 import { forgetState, readState, writeState } from '../setup/state.ts';
 import { replacePredecessors } from '../setup/succession.ts';
@@ -206,13 +208,23 @@ export const setup: Run = async (outer, input) => {
   const work = workOf(outer, world, plan, did);
   const { context } = work;
   const { client, member } = await setUpOrStartOver(work, world, plan);
-  // A later run must not restore a peer, trust root or setting that was since removed.
-  forgetState(statePath);
+  // A later run must not restore a peer, trust root or setting that was since removed. Only the choices that are still due stay.
+  const { site, onFailure, keepSource, transport } = plan;
+  const due = {
+    site,
+    ...(site?.kind === 'hub' && { join: null, isHub: true }),
+    ...(asker && { onFailure, keepSource, transport }),
+  };
+  if (site ?? asker) writeState(statePath, { startedAt, answers: due });
+  else forgetState(statePath);
 
   const { kept, commands: replacements } = await replacePredecessors(work, world, plan, client, member);
   if (member !== undefined) await nameApart(work, client);
   if (member !== undefined || input.text('replace') !== undefined)
     await rememberPeers(context, client, await client.list('/v1/peers', 'peers'));
+
+  if (site && site.kind !== 'one-way') await interruptibly(context, () => connectSite(work, client, site));
+  const { own, hub } = await readSites(client);
 
   const peers = await peersOf(client);
   const [only, another] = peers;
@@ -240,17 +252,31 @@ export const setup: Run = async (outer, input) => {
   );
   // A script that runs again on the first host must not make a service to a branch.
   const chooser = member !== undefined || input.list('dest-cidr') ? world.chooser : asker;
+  const connected = input.list('dest-cidr')
+    ? undefined
+    : await interruptibly(context, () => findSiteOutcome(work, world, plan, client, around));
   const wanted =
-    awaitsReplacement && chooser
+    connected || (awaitsReplacement && chooser)
       ? null
-      : await withWayBack(chooser, (asker) =>
-          askService({ ...world, asker }, around, plan, world.asker !== undefined),
-        );
-  const outcome = await interruptibly(context, () => findOutcome(work, client, around, { wanted, kept }));
+      : site?.kind === 'one-way'
+        ? oneWayService(world, around, plan, hub?.gateway_ids ?? [])
+        : await withWayBack(chooser, (asker) =>
+            askService({ ...world, asker }, around, plan, world.asker !== undefined),
+          );
+  const outcome =
+    connected ?? (await interruptibly(context, () => findOutcome(work, client, around, { wanted, kept })));
+  forgetState(statePath);
 
-  const commands = [...equivalentCommands(plan, wanted, work), ...replacements];
+  const commands = [
+    ...equivalentCommands(plan, wanted, work),
+    ...(site && own ? siteCommands(site, own) : []),
+    ...replacements,
+  ];
   const licensePath = plan.license && pathOfLicense(plan.license, work.configDir);
-  const recap = output.format === 'table' && did.length > 0 ? commandsText(commands, output.columns) : '';
+  const recap = (more: readonly string[]): string => {
+    commands.push(...more);
+    return output.format === 'table' && did.length > 0 ? commandsText(commands, output.columns) : '';
+  };
   const exit = await finish(work, world, plan, client, { ...outcome, backup }, recap);
   const yaml = output.format === 'table' ? '' : clusterYaml(peers, await services(), licensePath);
   await output.either({ did, commands, cluster_yaml: yaml, proof: outcome.proof ?? null }, () => '');

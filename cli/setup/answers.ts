@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import type { Declared } from '../../events/net/uplinks.ts';
+import type { BranchReach } from '../../events/sites.ts';
 import type { Welcome } from '../../src/identity/welcome.ts';
 import { parseExpiry } from '../commands/license-issuer.ts';
 import type { Context } from '../context.ts';
@@ -8,12 +9,30 @@ import { type TlsAnswer, tlsFiles } from './certificate.ts';
 export type OnFailure = 'direct' | 'reject';
 export type Transport = 'tcp' | 'kcp' | 'auto';
 
+/** How this host connects its site. */
+export interface SitePlan {
+  /** `hub` and `branch` create a site, and `gateway` joins one. `one-way` creates only a service to the hub. */
+  readonly kind: 'hub' | 'branch' | 'gateway' | 'one-way';
+  /** The existing site: the one to join, or the hub of a one-way service. */
+  readonly name?: string | undefined;
+  /** The networks of the site. For `one-way`, those that the service reaches. */
+  readonly networks: readonly string[];
+  readonly branchesReach?: BranchReach;
+  readonly sharedAddress?: string;
+}
+
+/** The rights of this host in its cluster. */
+export type Terms = Pick<Welcome, 'reach' | 'client_networks' | 'sites'>;
+
 /** What setup was told about this host. Written to the state file after every answer; it holds no secret. */
 export interface Answers {
   /** HOST:PORT of a member; null: this is the first peer. */
   readonly join?: string | null | undefined;
   /** That address came with an invitation. */
   readonly invited?: boolean;
+  /** The operator chose "Connect offices" for a new cluster. */
+  readonly isHub?: boolean | undefined;
+  readonly site?: SitePlan | undefined;
   readonly license?: LicenseAnswer | undefined;
   readonly name?: string;
   readonly parent?: string;
@@ -44,8 +63,13 @@ export interface Joining {
 
 /** The answers, with a default for each one that is missing. */
 export interface Plan
-  extends Required<Omit<Answers, 'join' | 'invited' | 'reach' | 'nextClients' | 'keepSource' | 'uplinks'>>,
-    Pick<Answers, 'reach' | 'nextClients' | 'keepSource' | 'uplinks'> {
+  extends Required<
+      Omit<
+        Answers,
+        'join' | 'invited' | 'isHub' | 'site' | 'reach' | 'nextClients' | 'keepSource' | 'uplinks'
+      >
+    >,
+    Pick<Answers, 'site' | 'reach' | 'nextClients' | 'keepSource' | 'uplinks'> {
   readonly joining: Joining | null;
 }
 
@@ -82,6 +106,8 @@ export interface ServiceAnswer {
   readonly targetName: string;
   /** One or more networks, with commas between them. */
   readonly destination: string;
+  /** The route names this site in place of those networks. */
+  readonly destSite?: string | undefined;
   readonly onFailure?: OnFailure;
   readonly transport?: Transport;
   readonly keepSource?: true;
@@ -110,6 +136,9 @@ export interface Standing {
   readonly address: string | undefined;
   /** Members of its cluster besides itself. */
   readonly others: number | undefined;
+  /** The site whose gateway it is. */
+  readonly site?: { readonly name: string; readonly networks: readonly string[] } | undefined;
+  readonly terms?: Terms;
 }
 
 /** What the steps that change this host work with. */

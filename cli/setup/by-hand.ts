@@ -1,10 +1,18 @@
 /** What setup did, as commands and as a compose file. Pure. */
+import type { Answer } from '../answers.ts';
 import { currentMembers, type PeerRow, readState, type ServiceRow } from '../compose/cluster-state.ts';
 import { renderFile } from '../compose/export.ts';
 import { shellWord } from '../output/shell-word.ts';
 import { printable } from '../output/terminal.ts';
 import { uplinksCommand } from '../text/paths.ts';
-import { type Plan, pathOfLicense, type ServiceAnswer, settingsOf, type Work } from './answers.ts';
+import {
+  type Plan,
+  pathOfLicense,
+  type ServiceAnswer,
+  type SitePlan,
+  settingsOf,
+  type Work,
+} from './answers.ts';
 import { isRootKey } from './checks.ts';
 
 const ADD_BY_INVITATION = 'arctic peers add INVITATION';
@@ -57,10 +65,26 @@ export function equivalentCommands(
         `arctic services create --name ${shellWord(serviceName)} --target-peer ${shellWord(targetName)}${transport}${reject}${service.keepSource ? ' --keep-source' : ''}`,
       );
     commands.push(
-      `arctic routes add --service ${shellWord(serviceName)} --priority 100 --dest-cidr ${destination}`,
+      `arctic routes add --service ${shellWord(serviceName)} --priority 100 ${service.destSite ? `--dest-site ${shellWord(service.destSite)}` : `--dest-cidr ${destination}`}`,
     );
   }
   return commands;
+}
+
+/** `site`: as it is after setup. */
+export function siteCommands(
+  { kind, branchesReach, sharedAddress }: SitePlan,
+  { name, gateways, networks }: Answer<'GET /v1/sites/:id'>,
+): readonly string[] {
+  const shared = sharedAddress ? ` --shared-address ${sharedAddress}` : '';
+  const site = `${shellWord(name)} --gateways ${shellWord(gateways.map((one) => one.name).join())}${shared}`;
+  const command =
+    kind === 'gateway'
+      ? `arctic sites update ${site}`
+      : `arctic sites create ${site} --networks ${networks.join()}`;
+  return kind === 'hub'
+    ? [command, `arctic sites connect --branches-reach ${branchesReach}`]
+    : ['# at the head office:', command];
 }
 
 /** A terminal would break a long command inside a word, so it continues with backslashes. Its first line is indented by two. */

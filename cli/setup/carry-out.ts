@@ -25,6 +25,7 @@ import { startInBackground, untilTrue } from './background.ts';
 import { selfSign, tlsFiles } from './certificate.ts';
 import { installAgent, installFiles, RESTART_NOTE, systemctl, unitIsActive } from './install.ts';
 import { provideLicense } from './license.ts';
+import { destinationsOf } from './service-interview.ts';
 import { UNIT_NAME } from './unit.ts';
 
 const START_LIMIT_MS = 30_000;
@@ -146,6 +147,15 @@ export async function peersOf(client: Client): Promise<readonly Peer[]> {
   return (await client.list('/v1/peers', 'peers')).filter(isMember);
 }
 
+/** With the site of this host, and the hub. An agent before v1.10 has no sites. */
+export async function readSites(client: Client) {
+  const { status, body } = await client.call('GET', '/v1/sites', { accept: [404] });
+  const { sites, layout }: Answer<'GET /v1/sites'> = status === 404 ? { sites: [], layout: null } : body;
+  const { peer_id } = await client.get('/v1/cluster/identity', { open: true });
+  const own = sites.find(({ gateway_ids }) => gateway_ids.includes(peer_id));
+  return { sites, layout, own, hub: sites.find(({ is_hub }) => is_hub) };
+}
+
 /** Joins through a member, unless this host knows it already. Gives the member's id. */
 export async function joinCluster(work: Work, client: Client, { address, secret }: Joining): Promise<string> {
   const { context, did } = work;
@@ -213,7 +223,19 @@ export async function standingOf(client: Client): Promise<Standing | undefined> 
   if (status === 412) return undefined;
   const peers = await peersOf(client).catch(() => undefined);
   const self = peers?.find((row) => row['is_local'] === true);
-  return { name: self?.name, address: self?.address, others: peers && peers.length - 1 };
+  const standing = { name: self?.name, address: self?.address, others: peers && peers.length - 1 };
+  if (self === undefined) return standing;
+  const { own, hub, layout, sites: all } = await readSites(client);
+  const taken = all.flatMap(({ name, networks }) => networks.map((cidr) => ({ cidr, owner: name })));
+  const sites =
+    hub && layout
+      ? { hub: hub.name, hub_networks: hub.networks, branches_reach: layout.branches_reach, taken }
+      : undefined;
+  return {
+    ...standing,
+    site: own,
+    terms: { reach: self.reach, client_networks: self.client_networks ?? [], sites },
+  };
 }
 
 /** The same of an agent that does not run, by its log. */
@@ -229,7 +251,11 @@ export async function standingInLog(dataDir: string): Promise<Standing | undefin
     const { peers = [] } = (await replay(log, log.origin, undefined, 'peers')).state;
     const members = peers.filter(({ membership }) => membership === 'member');
     const self = members.find(({ id }) => id === log.origin);
-    return self && { name: self.name, address: self.address, others: members.length - 1 };
+    if (self === undefined) return undefined;
+    const { name, address, reach, client_networks = [], site_id } = self;
+    const { cluster } = site_id ? (await replay(log, log.origin, undefined, 'cluster')).state : {};
+    const site = cluster?.sites?.find(({ id }) => id === site_id);
+    return { name, address, others: members.length - 1, site, terms: { reach, client_networks } };
   } finally {
     log.close();
   }
@@ -242,7 +268,7 @@ async function serviceNamed(client: Client, name: string): Promise<Service | und
 /** Makes the service and its route, each unless it is there. */
 export async function makeService(work: Work, client: Client, service: ServiceAnswer): Promise<Service> {
   const { context, did } = work;
-  const { name, target, targetName } = service;
+  const { name, target, targetName, destSite } = service;
   let row = await serviceNamed(client, name);
   if (row === undefined) {
     row = await client.post('/v1/services', {
@@ -256,12 +282,12 @@ export async function makeService(work: Work, client: Client, service: ServiceAn
     });
     did(`created service ${name} to ${targetName}`);
   }
-  const { id, routes } = row;
-  const networks = service.destination
-    .split(',')
-    .filter((cidr) => !routes.some(({ dest_cidr }) => dest_cidr === cidr));
+  const { id } = row;
+  const routed = destinationsOf(row);
+  const networks = service.destination.split(',').filter((cidr) => !routed.includes(cidr));
   if (networks.length > 0) {
-    const body = { routes: networks.map((dest_cidr) => ({ priority: 100, dest_cidr })) };
+    const ends = destSite ? [{ dest_site: destSite }] : networks.map((dest_cidr) => ({ dest_cidr }));
+    const body = { routes: ends.map((end) => ({ priority: 100, ...end })) };
     const { route_ids } = await client.post(`/v1/services/${id}/routes`, { body });
     did(`routed ${networks.join(', ')} into ${service.existed ? `the existing service ${name}` : 'it'}`);
     for (const note of await routeNotes(client, id, route_ids)) context.terminal.note(note);
@@ -274,7 +300,7 @@ export async function untilApplied(
   { context }: Work,
   client: Client,
   id: string,
-  { name, target }: ServiceAnswer,
+  { name, target }: Pick<ServiceAnswer, 'name' | 'target'>,
 ): Promise<void> {
   context.terminal.status('waiting for the kernel ...');
   const state = async (forwarded?: string): Promise<string> => {

@@ -29,6 +29,9 @@ export const customerFault = (customer: string): Fault =>
 export const customerId = (customer: string): string =>
   customer.startsWith('cust_') ? customer : `cust_${customer}`;
 
+export const networksIn = (text: string): readonly string[] =>
+  text.split(',').flatMap((part) => part.trim() || []);
+
 export function cidrFault(text: string): Fault {
   const checked = checkNetwork(text);
   return 'cidr' in checked ? undefined : `${checked.fault}.`;

@@ -8,14 +8,15 @@ import { joinInstructions } from '../commands/invitations.ts';
 import type { Context } from '../context.ts';
 import { toFailure } from '../failure.ts';
 import { fold } from '../output/output.ts';
+import { shellWord } from '../output/shell-word.ts';
 import { printable } from '../output/terminal.ts';
 import { lineTestSummary, runLineTest } from '../text/line-test.ts';
 import { stepLines } from '../text/steps.ts';
 import { expiryDate, type Plan, type Work } from './answers.ts';
 import { interruptibly, withWayBack } from './ask.ts';
 import { awaitFirstClient } from './first-client.ts';
-import { clientStep, guessPlacement, PLACEMENTS, type Placement, readSite } from './placement.ts';
-import { fix, type Made, type Outcome, type Paragraph, verdictOf } from './verdict.ts';
+import { clientStep, guessPlacement, PLACEMENTS, type Placement, readSite, siteStep } from './placement.ts';
+import { fix, type Made, type Outcome, type OwnSite, type Paragraph, verdictOf } from './verdict.ts';
 import type { World } from './world.ts';
 
 const paragraphs = ({ output: { width } }: Context, all: readonly Paragraph[]): string =>
@@ -85,6 +86,7 @@ async function askReverse(
     (service.onFailure !== 'reject' && !service.keepsSource) ||
     service.hasReverse ||
     service.isLimited ||
+    service.isOneWay ||
     isReplacement ||
     placement === 'self'
   )
@@ -99,16 +101,20 @@ async function askReverse(
   });
 }
 
-/** A refusal fails only the reverse, so it is a note. */
-async function makeReverse({ context, did }: Work, client: Client, { id }: Made): Promise<boolean> {
+/** Gives its name. A refusal fails only the reverse, so it is a note. */
+async function makeReverse(
+  { context, did }: Work,
+  client: Client,
+  { id }: Made,
+): Promise<string | undefined> {
   try {
     const { service, routes_added } = await client.post(`/v1/services/${id}/reverse`, { body: {} });
     const clients = [...new Set(service.routes.map(({ dest_cidr }) => dest_cidr))].join(', ');
     if (routes_added > 0) did(`routed the other direction, to ${clients}, into service ${service.name}`);
-    return true;
+    return service.name;
   } catch (error) {
     context.terminal.note(paragraphs(context, [`Note: ${toFailure(error).message}`]).trimEnd());
-    return false;
+    return undefined;
   }
 }
 
@@ -122,9 +128,22 @@ async function tryOut(work: Work, world: World, client: Client, service: Made, {
     // The test fills the exit's line, so a script must ask for it.
     return { placement, reverse, test: await askLineTest(world.asker ? asking : world, client, service) };
   });
-  const isReversed = reverse && (await makeReverse(work, client, service));
+  const reversed = reverse ? await makeReverse(work, client, service) : undefined;
   const line = test ? await measure(work.context, client, service) : undefined;
-  return { placement, isReversed, line, step: clientStep(site, placement, service) };
+  return { placement, reversed, line, step: clientStep(site, placement, service) };
+}
+
+/** A site needs no further answer, so the link test runs only by its flag. */
+async function tryOutSite(
+  { context }: Work,
+  { input }: World,
+  client: Client,
+  site: OwnSite,
+  service: Made | undefined,
+) {
+  const placement = input.text('placement') as Placement | undefined;
+  const line = service && input.flag('line-test') ? await measure(context, client, service) : undefined;
+  return { placement, reversed: undefined, line, step: await siteStep(site, placement) };
 }
 
 function licenseNotice({ license }: Plan, { now }: World): readonly string[] {
@@ -150,6 +169,23 @@ async function nextHost(
     : joinInstructions(await client.post('/v1/invitations', { body }), context.output);
 }
 
+/** An invitation works once, so the last lines say how to get the next one. */
+async function nextBranch(
+  context: Context,
+  client: Client,
+  { asker, input }: World,
+  { nextClients }: Plan,
+  isAlone: boolean,
+): Promise<string> {
+  const role = input.text('next-role');
+  const invite = (which: string) =>
+    `For each ${which}, get a new command on this host:\n\n  arctic peers invite\n`;
+  if (!isAlone || (asker ?? role ?? nextClients) === undefined)
+    return invite(isAlone ? 'branch' : 'further branch');
+  const invitation = await client.post('/v1/invitations', { body: { role, client_networks: nextClients } });
+  return `${joinInstructions(invitation, context.output)}\n${invite('further branch')}`;
+}
+
 async function reportFirstClient(context: Context, client: Client, { id, name }: Made): Promise<boolean> {
   const address = await awaitFirstClient(context, client, id);
   const text = address
@@ -159,29 +195,33 @@ async function reportFirstClient(context: Context, client: Client, { id, name }:
   return address !== undefined;
 }
 
-/** Gives the exit code. `recap` is printed after the last prompt, so that it does not come between two prompts. */
+/** Gives the exit code. `recap` gets the commands that the last answers add, and its text is printed after the last prompt. */
 export async function finish(
   work: Work,
   world: World,
   plan: Plan,
   client: Client,
   outcome: Outcome,
-  recap: string,
+  recap: (commands: readonly string[]) => string,
 ): Promise<number> {
   const { context } = work;
   const { asker, input } = world;
-  const { service, findings } = outcome;
+  const { site, service, findings } = outcome;
   const { green, red } = context.output.style;
-  const tried =
-    service && verdictOf(outcome).works ? await tryOut(work, world, client, service, plan) : undefined;
+  const tried = verdictOf(outcome).works
+    ? await (site
+        ? tryOutSite(work, world, client, site, service)
+        : service && tryOut(work, world, client, service, plan))
+    : undefined;
   const { works, headline, details } = verdictOf({
     ...outcome,
     line: tried?.line,
-    ...(service && tried?.isReversed && { service: { ...service, hasReverse: true } }),
+    reverse: tried?.reversed,
+    ...(service && tried?.reversed && { service: { ...service, hasReverse: true } }),
   });
 
   const sections = [
-    recap,
+    recap(service && tried?.reversed ? [`arctic services reverse ${shellWord(service.name)}`] : []),
     works
       ? paragraphs(
           context,
@@ -195,12 +235,16 @@ export async function finish(
       ...licenseNotice(plan, world),
       ...(outcome.backup ? [outcome.backup] : []),
     ]).replace(/^[^:]+:/, works ? green : red),
-    outcome.peers === 1 ? await nextHost(context, client, world, plan) : '',
+    works && site && site.name === site.hub
+      ? await nextBranch(context, client, world, plan, outcome.peers === 1)
+      : '',
+    outcome.peers === 1 && !site ? await nextHost(context, client, world, plan) : '',
   ];
   for (const section of sections) if (section !== '') say(context, `\n${section}`);
 
   const mustWait = input.flag('wait-for-client');
-  const waits = input.toggle('wait-for-client') ?? (asker !== undefined && tried?.placement !== 'self');
+  const waits =
+    input.toggle('wait-for-client') ?? (asker !== undefined && !site && tried?.placement !== 'self');
   const hasClient =
     works && service !== undefined && waits && (await reportFirstClient(context, client, service));
 
@@ -210,7 +254,7 @@ export async function finish(
     outcome.proof?.proved === false ||
     (mustWait && !hasClient) ||
     (mustMeasure && !tried?.line?.carried) ||
-    (input.flag('reverse') && !tried?.isReversed);
+    (input.flag('reverse') && !site && !tried?.reversed);
   // With --yes, a script that asked for no test keeps its exit code.
-  return failedTest || (world.chooser !== undefined && !works) ? EXIT.partial : EXIT.success;
+  return failedTest || ((world.chooser ?? plan.site) !== undefined && !works) ? EXIT.partial : EXIT.success;
 }

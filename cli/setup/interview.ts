@@ -1,18 +1,30 @@
 /** The questions about this host. Flags, saved answers and defaults make a plan, and its summary lets a person change each line. */
 import { formatAddress, splitAddress } from '../../events/net/address.ts';
 import { usageFailure } from '../failure.ts';
+import { shellWord } from '../output/shell-word.ts';
 import { parseMember } from '../parse/address.ts';
-import type { Answers, Issued, Joining, Plan } from './answers.ts';
+import type { Answers, Issued, Joining, Plan, SitePlan } from './answers.ts';
 import { type Asker, withWayBack } from './ask.ts';
 import { certificateFault, type TlsAnswer } from './certificate.ts';
-import { cidrFault, type Fault, nameFault } from './checks.ts';
-import { askCluster, findCluster } from './join-interview.ts';
+import { cidrFault, type Fault, nameFault, networksIn } from './checks.ts';
+import { askCluster, findCluster, type Start } from './join-interview.ts';
 import { askLicense, expiryFault, findLicense } from './license-interview.ts';
+import {
+  askBranchReach,
+  askSharedAddress,
+  askSiteNetworks,
+  findSite,
+  siteFlag,
+  siteNotes,
+} from './site-interview.ts';
+import { mayKeepSource, termsOf } from './site-rules.ts';
 import {
   addressOf,
   fixedFacts,
   isBehindNat,
   type Line,
+  lansOf,
+  offersService,
   ownNetworks,
   planOf,
   SOURCES,
@@ -70,7 +82,7 @@ function flaggedReach(world: World, parent: string): Answers['reach'] {
     );
   if (role === 'full')
     return reach === undefined ? null : refuseFlag(flag, 'this flag applies only to a limited member.');
-  if (!(input.toggle('closed') ?? chooser))
+  if (!(input.toggle('closed') ?? chooser ?? siteFlag(world)))
     refuseFlag(
       flag,
       'a limited member needs --closed, because any host can join an open cluster as a full member.',
@@ -182,7 +194,6 @@ async function askNetworks(
   asker: Asker,
   question: Omit<Parameters<Asker['text']>[0], 'check'>,
 ): Promise<readonly string[]> {
-  const networksIn = (text: string) => text.split(',').flatMap((part) => part.trim() || []);
   return networksIn(
     await asker.text({ ...question, check: (text) => networksIn(text).map(cidrFault).find(Boolean) }),
   );
@@ -191,7 +202,19 @@ async function askNetworks(
 /** Asks for one line of the summary. */
 async function change(world: World, asker: Asker, plan: Plan, key: Line['key']): Promise<Answers> {
   const issued = plan.license as Issued;
+  const site = plan.site as SitePlan;
   switch (key) {
+    case 'networks':
+      return {
+        site: {
+          ...site,
+          networks: await askSiteNetworks(asker, termsOf(world, plan.joining), site.networks),
+        },
+      };
+    case 'branchesReach':
+      return { site: { ...site, branchesReach: await askBranchReach(asker, site.branchesReach) } };
+    case 'sharedAddress':
+      return { site: { ...site, sharedAddress: await askSharedAddress(asker, site.sharedAddress) } };
     case 'name': {
       const help = 'A peer is a host that runs an Arctic agent. Commands refer to it by this name.';
       return {
@@ -205,6 +228,7 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
       };
     }
     case 'role':
+    case 'sites':
       return {};
     case 'parent':
       return {
@@ -306,6 +330,26 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
   }
 }
 
+/** The service would be refused after the join. */
+function refuseUngranted(world: World, plan: Plan): void {
+  const { input, chooser } = world;
+  const makesService = input.list('dest-cidr') ?? (chooser && offersService(world, plan));
+  if (
+    !input.flag('keep-source') ||
+    !makesService ||
+    mayKeepSource(termsOf(world, plan.joining)) ||
+    plan.joining?.welcome?.replaces
+  )
+    return;
+  const command = plan.joining?.welcome
+    ? "add to 'arctic peers invite'"
+    : `run on a full member: arctic peers update ${shellWord(plan.name)}`;
+  refuseFlag(
+    'keep-source',
+    `this host is limited, and was granted no client networks. Omit this flag, or ${command} --client-networks ${lansOf(world, plan).join() || 'CIDR'}`,
+  );
+}
+
 /** Asks until the plan is agreed to. Changes neither the agent nor the cluster; `save` keeps the answers for an interrupted setup. */
 export function agreeOnHost(
   outer: World,
@@ -323,11 +367,19 @@ export function agreeOnHost(
       save(answers);
       return planOf(world, answers, joining);
     };
-    const enter = async (chosen: Joining | null): Promise<Plan> => {
-      joining = chosen;
-      keep({ join: joining?.address ?? null, invited: joining?.secret !== undefined });
-      const plan = keep({ license: await findLicense(world, joining, answers.license) });
-      if (!isBehindNat(world, plan)) return plan;
+    const enter = async (chosen: Start): Promise<Plan> => {
+      joining = chosen === 'hub' ? null : chosen;
+      keep({
+        join: joining?.address ?? null,
+        invited: joining?.secret !== undefined,
+        isHub: chosen === 'hub',
+      });
+      const licensed = keep({ license: await findLicense(world, joining, answers.license) });
+      const plan = keep({ site: await findSite(world, licensed, answers) });
+      refuseUngranted(world, plan);
+      for (const text of siteNotes(world, plan)) note(text);
+      // A branch needs no open port, and the agent detects forwarded ones.
+      if (plan.site || !isBehindNat(world, plan)) return plan;
       if (asker !== undefined) return keep({ address: await askPublicAddress(world, asker, plan) });
       const { name, seen } = joining?.welcome ?? {};
       note(
@@ -365,6 +417,8 @@ export function agreeOnHost(
         note(
           "This setting comes from the invitation. To change the role or replace a peer, run 'arctic peers invite' again on a full member.",
         );
+      if (line.key === 'sites')
+        note("To change this later, run 'arctic sites' or 'arctic services update' at the head office.");
       plan =
         line.key === 'join'
           ? await enter(await askCluster(world, asker))

@@ -5,6 +5,7 @@ import type { Answers, Joining } from './answers.ts';
 import type { Asker } from './ask.ts';
 import type { Fault } from './checks.ts';
 import type { Meeting, Target } from './member.ts';
+import { serviceFlag } from './site-interview.ts';
 import { missing, refuseFlag, type World } from './world.ts';
 
 const joinFlag = ({ input }: World): string => (input.text('join-file') === undefined ? 'join' : 'join-file');
@@ -78,22 +79,27 @@ async function askInvitation(world: World, asker: Asker, why = ''): Promise<Join
   return reach(world, text);
 }
 
-/** Null: this is the first peer. */
-export async function askCluster(world: World, asker: Asker): Promise<Joining | null> {
+/** Null and `hub`: this is the first peer. With `hub`, it connects offices. */
+export type Start = Joining | 'hub' | null;
+
+export async function askCluster(world: World, asker: Asker): Promise<Start> {
+  const mayConnect = world.input.toggle('connect-sites') !== false && serviceFlag(world) === undefined;
   const choice = await asker.choose({
     flag: 'first',
-    message: 'This host',
-    help: "The hosts of a cluster share one configuration and carry traffic for each other. Set up the host at the servers' site first.",
+    message: 'What do you want to do?',
+    help: 'Begin at the head office, or at the site with the servers. Setup there prints the command for the next site.',
     choices: [
-      { name: 'is the first of a new cluster', value: 'first' },
-      { name: 'joins a cluster', value: 'join' },
+      ...(mayConnect ? [{ name: 'Connect offices: this host is at the head office', value: 'hub' }] : []),
+      { name: 'Accelerate one way: this host is at the site with the servers', value: 'first' },
+      { name: 'Join: another host is already set up', value: 'join' },
     ],
   });
-  return choice === 'first' ? null : askInvitation(world, asker);
+  if (choice === 'join') return askInvitation(world, asker);
+  return choice === 'hub' ? choice : null;
 }
 
 /** By the flags, else by an interrupted setup, else by asking. Null: this host joins nobody now. */
-export async function findCluster(world: World, saved: Answers): Promise<Joining | null> {
+export async function findCluster(world: World, saved: Answers): Promise<Start> {
   const { input, asker, standing, join: given } = world;
   if (given !== undefined && input.flag('closed'))
     refuseFlag(
@@ -101,6 +107,7 @@ export async function findCluster(world: World, saved: Answers): Promise<Joining
       "this flag applies only to a new cluster. To close an existing cluster, join it first, and then run 'arctic cluster close'.",
     );
   if (given === undefined) {
+    if (saved.join === null && saved.isHub) return 'hub';
     if (input.flag('first') || input.flag('closed') || standing?.others || saved.join === null) return null;
     if (saved.join !== undefined && saved.invited)
       return asker
@@ -108,7 +115,8 @@ export async function findCluster(world: World, saved: Answers): Promise<Joining
         : missing('the invitation again', '--join TOKEN or --join-file FILE');
   }
   const text = given ?? saved.join ?? undefined;
-  if (text === undefined) return asker ? askCluster(world, asker) : null;
+  if (text === undefined)
+    return asker && !standing?.site && !input.flag('connect-sites') ? askCluster(world, asker) : null;
   const fault = await targetFault(world, text);
   if (fault === undefined) return reach(world, text);
   return asker ? askInvitation(world, asker, sentence(fault)) : refuseFlag(joinFlag(world), fault);

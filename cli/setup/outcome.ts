@@ -27,7 +27,7 @@ const SECOND_LOOK_MS = 2_000;
 const MAX_UNDECIDED_MS = 30_000;
 
 /** `hasFailed`: a connection through the service has just failed. */
-async function diagnose(
+export async function diagnose(
   context: Context,
   subjects: readonly string[],
   hasFailed = false,
@@ -140,6 +140,7 @@ export async function findOutcome(
       isLimited:
         (!service.keep_source || service.locked === true) &&
         around.peers.some(({ is_local, role }) => is_local && role === 'limited'),
+      isOneWay: !service.keep_source && service.routes.some(({ dest_site }) => dest_site),
       hasReverse: services.some(
         (one) => one.source_peer_id === wanted.target && one.target_peer_id === sites.self,
       ),

@@ -1,9 +1,11 @@
 /** Where the entry stands in its site, and the step that brings the clients' packets to it. */
 import { isIPv6 } from 'node:net';
+import { overlaps } from '../../events/net/route-choice.ts';
 import { isPrivate } from '../../projections/desired/site-networks.ts';
 import type { Site } from '../../src/health/facts.ts';
 import { inspectSite } from '../commands/agent.ts';
 import { fold } from '../output/output.ts';
+import type { OwnSite } from './verdict.ts';
 
 export type { Site };
 export type Placement = 'gateway' | 'beside' | 'self';
@@ -91,5 +93,31 @@ export function clientStep(
         `To make the route permanent, or to use DHCP or the router instead, see ${PAGE}.`,
     ),
     ...warning,
+  ];
+}
+
+/** A gateway that its whole site already routes through needs no step. */
+export async function siteStep(
+  { networks, reached, sharedAddress }: OwnSite,
+  given: Placement | undefined,
+): Promise<readonly string[]> {
+  const destinations = reached.flatMap((one) => one.networks);
+  const host = await readSite(['0.0.0.0/0', ...destinations]);
+  const lans = host.networks
+    .filter(({ cidr }) => networks.some((one) => overlaps(one, cidr)))
+    .map((lan) =>
+      sharedAddress && isIPv6(sharedAddress) === isIPv6(lan.address)
+        ? { ...lan, address: sharedAddress }
+        : lan,
+    );
+  const isBeside = lans.every(({ device }) => host.defaultDevices?.includes(device));
+  if ((given ?? (isBeside ? 'beside' : 'gateway')) !== 'beside') return [];
+  return [
+    ...clientStep({ ...host, networks: lans }, 'beside', {
+      destinations: lans.length > 0 ? destinations : [],
+    }),
+    ...sentences(
+      `This host is not the router of its site, so clients need a route through it for each site that you add. See ${PAGE}.`,
+    ),
   ];
 }

@@ -38,8 +38,8 @@ const ownServices = ({ peers, services }: Surroundings): readonly Service[] =>
     peers.some(({ id, is_local }) => is_local && id === source_peer_id),
   );
 
-const destinationsOf = ({ routes }: Service): readonly string[] =>
-  routes.flatMap(({ dest_cidr }) => dest_cidr ?? []);
+export const destinationsOf = ({ routes }: Service): readonly string[] =>
+  routes.flatMap((route) => route.matches ?? [route]).flatMap(({ dest_cidr }) => dest_cidr ?? []);
 
 /** A host that is only an exit needs no service of its own. */
 const isOnlyExit = (around: Surroundings): boolean =>
@@ -165,6 +165,43 @@ function serviceToProve(around: Surroundings, prove: string): ServiceAnswer | nu
       };
   }
   return null;
+}
+
+/** The service of a host that cannot be a site of its own. `gateways`: those of the hub. */
+export function oneWayService(
+  world: World,
+  around: Surroundings,
+  { site, onFailure = 'reject', transport = 'auto', keepSource }: Plan,
+  gateways: readonly string[],
+): ServiceAnswer {
+  const given = world.input.text('target-peer');
+  const exits = around.peers.filter(
+    ({ id, name }) => gateways.includes(id) && [undefined, id, name].includes(given),
+  );
+  const target =
+    exits.find(({ state }) => state === 'active') ??
+    exits[0] ??
+    refuseFlag('target-peer', `the exit must be a gateway of ${site?.name}.`);
+  const named = world.input.text('service-name');
+  const existing = ownServices(around).find(
+    (one) => one.target_peer_id === target.id && one.name === (named ?? one.name),
+  );
+  const destination = site?.networks.join() ?? '';
+  return {
+    name:
+      named ??
+      existing?.name ??
+      freeName(
+        `${selfOf(around)?.name}-${target.name}`.slice(0, 63),
+        around.services.map(({ name }) => name),
+      ),
+    target: target.id,
+    targetName: target.name,
+    destination,
+    destSite: site?.name,
+    prove: checkedFlag(world, 'prove', (text) => insideFault(text, destination)),
+    ...(existing ? { existed: true } : { onFailure, transport, ...(keepSource && { keepSource }) }),
+  };
 }
 
 /** A service from this peer, or a route of an existing service; null for neither. `isAttended`: a person answers the questions. */

@@ -1,14 +1,16 @@
 /** The defaults of `arctic setup`, and the summary that shows them. Pure. */
 
 import { join } from 'node:path';
-import ipaddr from 'ipaddr.js';
 import { MOST_IN_REACH } from '../../events/catalogue/role.ts';
 import { formatAddress, splitAddress } from '../../events/net/address.ts';
-import { prefixLength } from '../../events/net/cidr.ts';
+import type { BranchReach } from '../../events/sites.ts';
 import { reachText } from '../../events/text/role-text.ts';
 import { uplinksText } from '../../events/text/uplink-text.ts';
 import { isInternalInterface, isPrivate, siteSegments } from '../../projections/desired/site-networks.ts';
+import { printable } from '../output/terminal.ts';
 import { type Answers, expiryDate, type Joining, type Plan, type Transport } from './answers.ts';
+import { networksOn, proposeLans } from './lans.ts';
+import { mayKeepSource, termsOf } from './site-rules.ts';
 import type { World } from './world.ts';
 
 const hostOf = (cidr: string): string => cidr.replace(/\/\d+$/, '');
@@ -23,13 +25,7 @@ const mayChooseTls = ({ running, settings }: World): boolean => !running && sett
 export function ownNetworks({ interfaces }: World, uplink: string): readonly string[] {
   const segments = interfaces
     .filter(({ name }) => !isInternalInterface(name))
-    .map(({ name, addresses }) => ({
-      interface: name,
-      cidrs: addresses
-        .filter((cidr) => !/^(169\.254\.|fe[89ab])|^[\d.]+\/32$|\/128$/i.test(cidr))
-        .map(networkOf),
-      isUplink: name === uplink,
-    }));
+    .map((one) => ({ interface: one.name, cidrs: networksOn(one), isUplink: one.name === uplink }));
   const site = siteSegments(segments).flatMap(({ cidrs }) => cidrs);
   return [...new Set([...site, ...segments.flatMap(({ cidrs }) => cidrs.filter(isPrivate))])].slice(
     0,
@@ -37,9 +33,11 @@ export function ownNetworks({ interfaces }: World, uplink: string): readonly str
   );
 }
 
-function networkOf(address: string): string {
-  const kind = address.includes(':') ? ipaddr.IPv6 : ipaddr.IPv4;
-  return `${kind.networkAddressFromCIDR(address).toString()}/${prefixLength(address)}`;
+/** Without a default route, the interface of the plan counts as the uplink. */
+export function lansOf(world: World, { uplinks, joining, parent }: Plan): readonly string[] {
+  const lines = [...world.lines, ...(uplinks?.uplinks ?? []), ...(uplinks?.standby_uplinks ?? [])];
+  const toMember = interfaceWith(world, joining?.welcome?.seen)?.name ?? (lines.length > 0 ? [] : parent);
+  return proposeLans(world.interfaces, lines.map((line) => line.replace(/@.*/, '')).concat(toMember));
 }
 
 /** `--yes` keeps the defaults that it always had. All other runs get TLS, invitations, `auto`, and the interface that leads to the member. */
@@ -50,7 +48,9 @@ export function planOf(world: World, answers: Answers, joining: Joining | null):
   const seenOn = isWizard ? interfaceWith(world, joining?.welcome?.seen ?? advertised) : undefined;
   const selfSigned = isWizard && standing === undefined && mayChooseTls(world) && world.canSelfSign;
   const closed =
-    joining === null && (answers.closed ?? (isWizard && (standing === undefined || standing.others === 0)));
+    joining === null &&
+    (answers.closed ??
+      ((isWizard || answers.site?.kind === 'hub') && (standing === undefined || standing.others === 0)));
   const parent = answers.parent ?? (seenOn ?? interfaces[0])?.name ?? '';
   const reach = answers.reach === undefined ? ownNetworks(world, parent) : answers.reach;
   return {
@@ -64,8 +64,10 @@ export function planOf(world: World, answers: Answers, joining: Joining | null):
     closed,
     reach: (isWizard || answers.reach) && closed ? reach : null,
     ...(answers.nextClients && { nextClients: answers.nextClients }),
-    onFailure: answers.onFailure,
-    ...(answers.keepSource && { keepSource: true }),
+    ...(answers.site && { site: answers.site }),
+    onFailure: answers.onFailure ?? (answers.site?.kind === 'one-way' ? 'reject' : undefined),
+    ...(answers.keepSource &&
+      (joining?.welcome?.replaces || mayKeepSource(termsOf(world, joining))) && { keepSource: true }),
     transport: answers.transport ?? (isWizard ? 'auto' : undefined),
   };
 }
@@ -91,6 +93,10 @@ export interface Line {
   readonly key:
     | 'join'
     | 'role'
+    | 'sites'
+    | 'networks'
+    | 'branchesReach'
+    | 'sharedAddress'
     | 'name'
     | 'parent'
     | 'address'
@@ -110,7 +116,7 @@ export interface Line {
 
 const line = (key: Line['key'], title: string, value: string): Line => ({
   key,
-  text: `${title.padEnd(11)}${value}`,
+  text: `${title.padEnd(11)}${printable(value)}`,
 });
 
 function licenseLines({ now, standing }: World, { license, joining }: Plan): readonly Line[] {
@@ -142,6 +148,55 @@ export const SOURCES = {
 /** More networks would not fit the line. */
 const MOST_SHOWN = 2;
 
+export function briefly(all: readonly string[], most = MOST_SHOWN): string {
+  return `${all.slice(0, most).join(', ')}${all.length > most ? ` and ${all.length - most} more` : ''}`;
+}
+
+export const BRANCH_REACH: Readonly<Record<BranchReach, string>> = {
+  all: 'reach each other, through the head office',
+  hub: 'reach only the head office',
+};
+
+/** The site of a host that is alone does not count once the host joins a cluster. */
+const presentSite = ({ standing }: World, { joining }: Plan) =>
+  joining?.welcome ? undefined : standing?.site;
+
+/** Every network is shown, because the other sites will reach it. */
+function siteLines(world: World, plan: Plan): readonly (Line | false)[] {
+  const [{ site }, present] = [plan, presentSite(world, plan)];
+  if (site === undefined)
+    return present ? [line('sites', 'Site', `${present.name}, with ${briefly(present.networks)}`)] : [];
+  const { kind, name, networks, branchesReach, sharedAddress } = site;
+  if (kind === 'one-way') return [line('sites', 'One way', `to ${briefly(networks)} at ${name}`)];
+  const { hub = 'the head office', branches_reach } = termsOf(world, plan.joining).sites ?? {};
+  return [
+    kind === 'gateway'
+      ? line('sites', 'Site', `${name}, with ${briefly(networks)}`)
+      : line(present ? 'sites' : 'networks', 'Networks', networks.join(', ')),
+    sharedAddress !== undefined && line('sharedAddress', 'Shared IP', sharedAddress),
+    branchesReach !== undefined && line('branchesReach', 'Branches', BRANCH_REACH[branchesReach]),
+    kind === 'branch' &&
+      line(
+        'sites',
+        'Reaches',
+        `${hub}${branches_reach === 'all' ? ' and all its branches' : ''}, in both directions`,
+      ),
+    line('sites', 'Outage', 'traffic between sites is rejected, never sent unencrypted'),
+  ];
+}
+
+/** A gateway gets a further service only by flags. */
+export function offersService(world: World, plan: Plan): boolean {
+  const { joining, site } = plan;
+  if (site !== undefined) return site.kind === 'one-way';
+  if (presentSite(world, plan) && !world.input.list('dest-cidr')) return false;
+  return (
+    Boolean(joining ?? world.standing?.others) &&
+    !joining?.welcome?.replaces &&
+    world.input.toggle('service') !== false
+  );
+}
+
 function roleLine(reach: Plan['reach']): string {
   if (!reach) return 'full: it may change everything';
   const more = reach.length - MOST_SHOWN;
@@ -159,9 +214,12 @@ function termsLines({ secret, welcome }: Joining): readonly Line[] {
   ];
 }
 
+/** The rule of `proposeReject`, which needs the networks of the service. */
+const PROPOSED_ON_FAILURE = 'reject if there is no direct route; else bypass, NOT encrypted';
+
 /** A line for each answer that can still be changed. */
 export function summaryOf(world: World, plan: Plan): readonly Line[] {
-  const { standing, input } = world;
+  const { standing } = world;
   const { joining, tls } = plan;
   const alone = !standing?.others;
   const member = joining?.welcome ? `${joining.welcome.name} at ${joining.address}` : joining?.address;
@@ -170,32 +228,44 @@ export function summaryOf(world: World, plan: Plan): readonly Line[] {
   const address = addressOf(world, plan);
   const exitDown = plan.onFailure === 'reject' ? 'traffic is rejected' : 'traffic is bypassed, NOT encrypted';
   const isFirst = alone && joining === null;
-  const offersService = !isFirst && !joining?.welcome?.replaces && input.toggle('service') !== false;
+  const hasService = offersService(world, plan);
+  const invitesEntry = isFirst && plan.closed && world.asker && !plan.site && !standing?.site;
   const forService = (text: string): string => (alone ? text : `${text} (for a new service)`);
   return [
     (alone || joining) &&
-      line('join', 'Cluster', joining ? `join ${member}` : 'new, with this host as its first member'),
-    ...(joining && alone ? termsLines(joining) : []),
+      line(
+        'join',
+        'Cluster',
+        joining
+          ? `join ${member}`
+          : `new, with this host ${plan.site || standing?.site ? 'at the head office' : 'as its first member'}`,
+      ),
+    ...(joining && alone && !(plan.site && joining.welcome?.reach) ? termsLines(joining) : []),
     standing === undefined && line('name', 'Name', plan.name),
+    ...siteLines(world, plan),
     line('parent', 'Interface', plan.parent),
     line('address', 'Address', isFirst ? `${address}  (behind NAT, give the public one)` : address),
     (world.asker ? world.lines.length > 1 : plan.uplinks) &&
       line('uplinks', 'Uplinks', plan.uplinks ? uplinksText(plan.uplinks) : 'unchanged'),
     mayChooseTls(world) && line('tls', 'API', api ?? 'plain HTTP'),
     isFirst && line('closed', 'New hosts', plan.closed ? 'need an invitation' : 'need only the license'),
-    isFirst && plan.closed && world.asker && line('reach', 'Next host', roleLine(plan.reach)),
-    isFirst &&
-      plan.closed &&
+    invitesEntry && line('reach', 'Next host', roleLine(plan.reach)),
+    invitesEntry &&
       plan.reach &&
-      world.asker &&
       line(
         'nextClients',
         'Its LANs',
         plan.nextClients?.join(', ') || "not granted: its clients get the exit's address",
       ),
-    offersService && line('transport', 'Transport', forService(TRANSPORTS[plan.transport ?? 'tcp'])),
-    offersService && line('onFailure', 'Exit down', forService(exitDown)),
-    offersService &&
+    hasService && line('transport', 'Transport', forService(TRANSPORTS[plan.transport ?? 'tcp'])),
+    hasService &&
+      line(
+        'onFailure',
+        'Exit down',
+        world.asker && !plan.onFailure ? PROPOSED_ON_FAILURE : forService(exitDown),
+      ),
+    hasService &&
+      mayKeepSource(termsOf(world, joining)) &&
       (world.asker || plan.keepSource) &&
       line('keepSource', 'Clients', forService(plan.keepSource ? SOURCES.kept : SOURCES.hidden)),
     ...licenseLines(world, plan),

@@ -4,6 +4,7 @@ import type { Finding } from '../../src/health/contract.ts';
 import { shellWord } from '../output/shell-word.ts';
 import type { OnFailure } from './answers.ts';
 import type { Proof } from './prove.ts';
+import { briefly } from './summary.ts';
 
 export interface Made {
   readonly id: string;
@@ -17,10 +18,27 @@ export interface Made {
   readonly leftOut?: readonly string[];
   /** A service leads from the exit to this host. */
   readonly hasReverse?: boolean;
+  /** The host has no site, so no service can lead back to it. */
+  readonly isOneWay?: boolean;
   /** This host may not make the way back. */
   readonly isLimited?: boolean;
   /** This host may not add the routes for `leftOut`: the service is locked, or they are beyond its reach. */
   readonly mayNotRoute?: boolean;
+}
+
+/** The site whose gateway this host is. */
+export interface OwnSite {
+  readonly name: string;
+  readonly networks: readonly string[];
+  readonly hub: string;
+  readonly reached: readonly {
+    readonly name: string;
+    readonly networks: readonly string[];
+    readonly isUp: boolean;
+  }[];
+  /** LANs of this host that belong to no site. */
+  readonly leftOut: readonly string[];
+  readonly sharedAddress: string | null;
 }
 
 /** A fault of the configuration that setup has found itself. */
@@ -39,10 +57,13 @@ export interface Outcome {
   /** This host. */
   readonly name: string;
   readonly peers: number;
+  readonly site?: OwnSite;
   readonly service?: Made | undefined;
   /** Those that `concerning` keeps. */
   readonly findings: readonly Finding[];
   readonly obstacle?: Obstacle | undefined;
+  /** The name of the reverse service that setup has made. */
+  readonly reverse?: string | undefined;
   readonly proof?: Proof | undefined;
   /** The sentence about the first backup. */
   readonly backup?: Paragraph | undefined;
@@ -97,10 +118,21 @@ const whileDown = (onFailure: OnFailure): string =>
 const networksOf = ({ destinations: all }: Made): string =>
   all.length > 3 ? `${all.length} networks` : all.join(', ');
 
-function failureOf({ name, service, findings, obstacle, proof, fault, line }: Outcome): Verdict | undefined {
-  const headline = service
-    ? `Failed: service ${service.name} does not carry ${networksOf(service)} to ${service.exit}.`
-    : `Failed: ${name} is a member of the cluster, but cannot carry traffic.`;
+function failureOf({
+  name,
+  site,
+  service,
+  findings,
+  obstacle,
+  proof,
+  fault,
+  line,
+}: Outcome): Verdict | undefined {
+  const headline = site
+    ? `Failed: site ${site.name} is not connected to ${service?.exit ?? site.hub}.`
+    : service
+      ? `Failed: service ${service.name} does not carry ${networksOf(service)} to ${service.exit}.`
+      : `Failed: ${name} is a member of the cluster, but cannot carry traffic.`;
   if (obstacle !== undefined)
     return { works: false, headline, details: [`Cause: ${obstacle.text}`, fix(obstacle.steps)] };
   const causes = causesIn(findings);
@@ -137,7 +169,9 @@ function gapsOf({
   keepsSource,
   isLimited,
   mayNotRoute,
+  isOneWay,
 }: Made): readonly Paragraph[] {
+  if (isOneWay) return [`Servers see the address of ${exit}. Other sites cannot connect to this one.`];
   const service = shellWord(name);
   return [
     leftOut.length > 0 &&
@@ -156,6 +190,39 @@ function gapsOf({
   ].flatMap((one) => (one ? { label: '', steps: [one] } : []));
 }
 
+/** More would push the headline off a screen of 24 rows. */
+const MAX_SITES_SHOWN = 6;
+
+function siteVerdict(site: OwnSite, { service, proof, line }: Outcome, warned: readonly string[]): Verdict {
+  const { name, networks, hub, reached, leftOut, sharedAddress } = site;
+  const more = reached.length - MAX_SITES_SHOWN;
+  const ready =
+    name === hub
+      ? `${name} is the head office, with ${briefly(networks)}.`
+      : `site ${name} is connected to ${hub} in both directions, encrypted.`;
+  const addition = asFullMember(
+    `This site lacks ${leftOut.join(', ')}, so traffic to there is NOT encrypted. To add it`,
+    `arctic sites update ${shellWord(name)} --networks ${[...networks, ...leftOut].join()}`,
+  );
+  const details = [
+    ...reached
+      .slice(0, MAX_SITES_SHOWN)
+      .map((one) => `- ${one.name}: ${briefly(one.networks)}${one.isUp ? '' : ' (not reachable now)'}`),
+    more > 0 && `- and ${more} more: 'arctic sites list' shows them`,
+    line?.text,
+    service && `While a site is unreachable, traffic to it ${whileDown(service.onFailure)}.`,
+    sharedAddress &&
+      `Traffic follows the gateway that holds ${sharedAddress}. To set up keepalived, see sites.md in the manual.`,
+    leftOut.length > 0 && {
+      label: '',
+      steps: [name === hub ? addition : on("the head office's gateway", addition)],
+    },
+    ...warned,
+  ];
+  const headline = `${proof ? `Proved: ${proof.text}` : `Ready: ${ready}`}${reached.length > 0 ? ' It reaches:' : ''}`;
+  return { works: true, headline, details: details.flatMap((one) => one || []) };
+}
+
 export function verdictOf(outcome: Outcome): Verdict {
   const failure = failureOf(outcome);
   if (failure !== undefined) return failure;
@@ -165,6 +232,7 @@ export function verdictOf(outcome: Outcome): Verdict {
     count === 0
       ? []
       : [`Review the ${count === 1 ? 'warning' : `${count} warnings`} above, or run 'arctic doctor'.`];
+  if (outcome.site) return siteVerdict(outcome.site, outcome, warned);
   if (service === undefined) {
     const place = peers === 1 ? 'the first host of its cluster' : `one of ${peers} hosts in the cluster`;
     return { works: true, headline: `Ready: ${name} is ${place}.`, details: warned };
@@ -176,6 +244,9 @@ export function verdictOf(outcome: Outcome): Verdict {
       : `Ready: service ${service.name} carries ${networksOf(service)} to ${service.exit}, encrypted.`,
     details: [
       ...(line ? [line.text] : []),
+      ...(outcome.reverse
+        ? [`Service ${outcome.reverse} carries the connections that start at ${service.exit}'s site.`]
+        : []),
       ...(service.keepsSource ? ["Servers see each client's own address."] : []),
       `While ${service.exit} is unreachable, this traffic ${whileDown(service.onFailure)}.`,
       ...gapsOf(service),

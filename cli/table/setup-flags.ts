@@ -4,7 +4,34 @@ export const SETUP_FLAGS = [
   {
     name: 'unattended',
     type: 'boolean',
-    summary: 'Run without prompts, using the interactive defaults. Recommended for scripts.',
+    summary: 'Run without prompts, with HTTPS and invitations. Recommended for scripts.',
+  },
+  {
+    name: 'connect-sites',
+    type: 'boolean',
+    summary:
+      'Connect offices, with this first host at the head office. Each host that joins then connects its site. To give a joining host only a one-way service to the head office, use --no-connect-sites.',
+  },
+  {
+    name: 'networks',
+    type: 'networks',
+    value: 'CIDR',
+    summary: "Networks of this host's site (default: its LANs); may be repeated. Implies --connect-sites.",
+  },
+  {
+    name: 'branches-reach',
+    type: 'text',
+    value: 'SITES',
+    choices: ['all', 'hub'],
+    summary:
+      "On the first host: with 'all' (default), branches reach each other. With 'hub', they reach only the head office.",
+  },
+  {
+    name: 'shared-address',
+    type: 'text',
+    value: 'IP',
+    summary:
+      'Address that keepalived moves between the two gateways of this site. A second gateway needs it if the site has none.',
   },
   {
     name: 'license-file',

@@ -11,11 +11,11 @@ export const SETUP: Group = {
       actsOn: 'this host',
       summary: 'Set up this host as a peer, step by step.',
       description:
-        'Sets up this host. Setup checks the host, asks whether to create a cluster or join one, and ' +
-        'shows a summary in which you can change each setting. It then starts the agent, creates a ' +
-        'service, and checks the service. Press Esc to return to the previous question. If setup is ' +
+        'Sets up this host. Setup checks the host, asks whether to connect offices or join a cluster, and ' +
+        'shows a summary in which you can change each setting. It then starts the agent, connects the ' +
+        'site or creates a one-way service, and checks the result. Press Esc to return to the previous question. If setup is ' +
         'interrupted, run it again to resume. In scripts, use --unattended to accept the defaults, and ' +
-        'use flags to change them. The exit code is 6 if the host was set up but the service does not ' +
+        'use flags to change them. The exit code is 6 if the host was set up but its site or service does not ' +
         'work. Avoid using --yes without --unattended, because that mode exists only for older ' +
         "scripts. With --yes alone, setup uses plain HTTP and the 'tcp' transport, lets hosts join " +
         'without an invitation, and exits with code 6 only if a test that you requested fails.',
@@ -23,10 +23,11 @@ export const SETUP: Group = {
       examples: [
         { line: 'arctic setup', says: 'the first host' },
         { line: 'arctic setup --join TOKEN', says: 'each additional host' },
-        { line: 'arctic setup --unattended', says: 'the first host, from a script' },
+        { line: 'arctic setup --unattended --connect-sites', says: 'the head office, from a script' },
+        { line: 'arctic setup --unattended --join-file token', says: 'a branch, from a script' },
         {
           line: 'arctic setup --unattended --join-file token --dest-cidr 10.2.0.0/16',
-          says: 'a branch, from a script',
+          says: 'a one-way service, from a script',
         },
       ],
       json: { schema: 'SETUP' },

@@ -2,13 +2,24 @@
 import { splitAddress } from '../../events/net/address.ts';
 import { checkNetwork } from '../../events/net/cidr.ts';
 import { authorityOf } from '../../events/net/endpoint.ts';
-import { isWithin } from '../../events/net/route-choice.ts';
+import { isWithin, LINK_LOCAL } from '../../events/net/route-choice.ts';
 import type { LocalNetwork } from './local-networks.ts';
 
 /** RFC 1918 and RFC 4193. */
 export const PRIVATE = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', 'fc00::/7'];
+/** Unspecified, loopback, link-local and multicast addresses. A route to one of them leads to the exit itself or its metadata service. */
+export const NO_SITE = [
+  '0.0.0.0/8',
+  '127.0.0.0/8',
+  '224.0.0.0/4',
+  '::/127',
+  '::ffff:0:0/96',
+  'ff00::/8',
+  ...Object.values(LINK_LOCAL),
+];
+
 /** Networks of two hosts only join routers. */
-const TRANSIT = /^[\d.]+\/3[01]$|\/12[67]$/;
+export const isTransit = (cidr: string): boolean => /^[\d.]+\/3[01]$|\/12[67]$/.test(cidr);
 
 export const isPrivate = (cidr: string): boolean => PRIVATE.some((outer) => isWithin(cidr, outer));
 
@@ -40,9 +51,7 @@ export function segmentsOf(networks: readonly LocalNetwork[], otherSite: string)
  * stands beside a router, and shares its private network with the site. A public uplink belongs to the provider.
  */
 export function siteSegments(segments: readonly Segment[]): readonly Segment[] {
-  const usable = segments.filter(
-    (one) => !isInternalInterface(one.interface) && !one.cidrs.every((cidr) => TRANSIT.test(cidr)),
-  );
+  const usable = segments.filter((one) => !isInternalInterface(one.interface) && !one.cidrs.every(isTransit));
   const inner = usable.filter(({ isUplink }) => !isUplink);
   const withPrivate = (some: readonly Segment[]) => some.filter(({ cidrs }) => cidrs.some(isPrivate));
   return [withPrivate(inner), inner].find((some) => some.length > 0) ?? withPrivate(usable);

@@ -3,9 +3,9 @@ import type { PeerId } from '../../events/brand.ts';
 import { MOST_IN_REACH } from '../../events/catalogue/role.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
-import { LINK_LOCAL, overlaps } from '../../events/net/route-choice.ts';
+import { overlaps } from '../../events/net/route-choice.ts';
 import type { ServiceSettings } from '../../events/service-settings.ts';
-import { clientNetworks } from '../../projections/desired/site-networks.ts';
+import { clientNetworks, NO_SITE } from '../../projections/desired/site-networks.ts';
 import type { PeerView, Views } from '../../projections/views.ts';
 import { networkCidr } from './cidr.ts';
 import type { DecisionContext } from './decision.ts';
@@ -24,17 +24,6 @@ export function requireClientNetworks(given: readonly string[], pointer = '/clie
     );
   return networks;
 }
-
-/** Unspecified, loopback, link-local and multicast addresses. A route to one of them leads to the exit itself or its metadata service. */
-const NO_SITE = [
-  '0.0.0.0/8',
-  '127.0.0.0/8',
-  '224.0.0.0/4',
-  '::/127',
-  '::ffff:0:0/96',
-  'ff00::/8',
-  ...Object.values(LINK_LOCAL),
-];
 
 /** The networks of a site are also the destinations of routes. */
 export function requireSiteNetworks(given: readonly string[], pointer = '/client_networks'): string[] {

@@ -11,11 +11,22 @@ import { type Survey, type SurveyOptions, surveyFirewall } from './firewall/surv
 import { type SiteOptions, surveySite } from './site.ts';
 
 const MAIN_TABLE = 254;
+/** ARPHRD_ETHER and ARPHRD_INFINIBAND. */
+const LAN_HARDWARE = [1, 32];
 
 export interface Inspection {
   readonly kernel: KernelFacts;
   /** Interfaces that could be a parent: up, and neither loopback nor one of ours; that of the default route first. */
-  readonly interfaces: readonly { readonly name: string; readonly addresses: readonly string[] }[];
+  readonly interfaces: readonly {
+    readonly name: string;
+    readonly addresses: readonly string[];
+    /** In any routing table. */
+    readonly hasDefaultRoute?: boolean;
+    /** A VPN, or a point-to-point device such as a modem. */
+    readonly isTunnel?: boolean;
+    /** It has an IPv4 address from DHCP. */
+    readonly isLeased?: boolean;
+  }[];
   /** The uplinks that the default routes suggest. */
   readonly lines: readonly string[];
 }
@@ -72,11 +83,26 @@ export async function inspectHost(options: {
     const addresses = (await kernel.rt.addresses()).toSorted(compareAddresses);
     const preferred = await defaultInterface(kernel.rt);
     const wanted = options.parentInterface ?? preferred;
+    const defaults = (await kernel.rt.routes({ where: (length) => length === 0 })).filter(
+      ({ type }) => type === 'unicast',
+    );
+    // A LAN can have an IPv6 router of its own, so IPv4 decides for an interface that has it.
+    const hasDefaultRoute = (index: number): boolean => {
+      const hasIPv4 = addresses.some(({ linkIndex, family }) => linkIndex === index && family === 'ipv4');
+      return defaults.some(
+        (route) =>
+          (route.family === 'ipv4' || !hasIPv4) &&
+          (route.nextHops ?? [route]).some(({ oif }) => oif === index),
+      );
+    };
     const interfaces = links
       .filter((link) => link.up && link.name !== 'lo' && link.alias?.startsWith('arctic:') !== true)
       .map((link) => ({
         name: link.name,
         addresses: addresses.filter((one) => one.linkIndex === link.index).map((one) => one.cidr),
+        hasDefaultRoute: hasDefaultRoute(link.index),
+        isTunnel: link.kind === 'tun' || !LAN_HARDWARE.includes(link.hardwareType ?? 1),
+        isLeased: addresses.some(({ linkIndex, leased }) => leased && linkIndex === link.index),
       }))
       .sort((a, b) => Number(b.name === preferred) - Number(a.name === preferred));
     const { ports } = options;

@@ -239,6 +239,8 @@ export interface Address {
   readonly temporary?: true;
   /** The preferred lifetime of this IPv6 address is over (RFC 4862), as after a change of the prefix. */
   readonly deprecated?: true;
+  /** An IPv4 address with a lifetime, as DHCP clients set it. */
+  readonly leased?: true;
 }
 
 /** Gives the IP addresses of a host, in the order to try. An IP address gives itself. */

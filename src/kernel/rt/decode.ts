@@ -19,6 +19,7 @@ import {
 const IFA_F_TEMPORARY = 0x01;
 const IFA_F_DADFAILED = 0x08;
 const IFA_F_DEPRECATED = 0x20;
+const IFA_F_PERMANENT = 0x80;
 const RTM_F_CLONED = 0x200;
 
 export function readLink(value: Of<typeof linkSchema>, { bytes, start }: ReceivedMessage): Link {
@@ -66,6 +67,7 @@ export function readAddress(
     ...(value.times !== undefined && { creation: value.times.slice(16, 24) }),
     ...(isPassing && { temporary: true }),
     ...(isPassing && (flags & IFA_F_DEPRECATED) !== 0 && { deprecated: true }),
+    ...(family === 'ipv4' && (flags & IFA_F_PERMANENT) === 0 && { leased: true }),
   };
 }
 

@@ -18,7 +18,7 @@ import { hostOf } from '../scenes/bare-hosts.ts';
 import { eventually, obtainToken } from '../scenes/cluster.ts';
 import { READ_ONLY_SYSCTLS } from '../scenes/contained.ts';
 import type { Person } from '../scenes/terminal.ts';
-import { operate, SUMMARY } from '../setup/usual-way.ts';
+import { FIRST_QUESTION, ONE_WAY, operate, SUMMARY } from '../setup/usual-way.ts';
 import { type Copy, copyState } from './copies.ts';
 import { KEEPING } from './witness.ts';
 
@@ -68,7 +68,7 @@ async function buildHosts(t: Test) {
 async function runWizard(t: Test, lab: Lab, program: readonly string[], site: Site, token?: string) {
   const host = hostOf(t, lab, site, undefined, program);
   const person = operate(host.setup('--name', site, ...(token ? ['--join', token, '--no-service'] : [])));
-  if (site === 'hq') await person.accept(/\? This host\n/, /^is the first/);
+  if (site === 'hq') await person.choose(FIRST_QUESTION, ONE_WAY);
   if (site === 'shop' || site === 'depot')
     await person.accept(/\? Address of this host/, /no forwarded ports/);
   if (site === 'hq') await person.accept(/\? Is one of the uplinks metered/, /^no: use them together/);

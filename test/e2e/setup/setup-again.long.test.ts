@@ -8,7 +8,15 @@ import { releaseCommand } from '../../../ops/lab/release.ts';
 import { bareHosts, type Host, hostOf } from '../scenes/bare-hosts.ts';
 import { eventually } from '../scenes/cluster.ts';
 import { serve } from '../scenes/watched-line.ts';
-import { joinAndRoute, operate, placeAndTest, SUMMARY, setUpFirst } from './usual-way.ts';
+import {
+  FIRST_QUESTION,
+  joinAndRoute,
+  ONE_WAY,
+  operate,
+  placeAndTest,
+  SUMMARY,
+  setUpFirst,
+} from './usual-way.ts';
 
 t.setTimeout(1_200_000);
 
@@ -141,7 +149,7 @@ for (const [name, script, address] of [
       const { lab, exit } = await bareHosts(t);
       await lab.exec('exit', ['sh', '-ec', script]);
       const person = operate(exit.setup());
-      await person.accept(/\? This host\n/, /^is the first/);
+      await person.choose(FIRST_QUESTION, ONE_WAY);
       if (script.includes('nexthop'))
         await person.accept(/\? Is one of the uplinks metered\?\n/, /^no: use them/);
       t.match(await person.sees(SUMMARY), `Address    ${address}`);

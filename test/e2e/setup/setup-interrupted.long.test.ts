@@ -5,7 +5,15 @@ import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { matchSnapshot } from '../../snapshot.ts';
 import { bareHosts } from '../scenes/bare-hosts.ts';
-import { type Operator, operate, placeAndTest, SUMMARY, setUpFirst } from './usual-way.ts';
+import {
+  FIRST_QUESTION,
+  ONE_WAY,
+  type Operator,
+  operate,
+  placeAndTest,
+  SUMMARY,
+  setUpFirst,
+} from './usual-way.ts';
 
 t.setTimeout(900_000);
 
@@ -43,15 +51,15 @@ t.test(
     entry.env['HOME'] = place;
 
     const gone = operate(entry.setup());
-    await gone.sees(/\? This host\n/);
+    await gone.sees(FIRST_QUESTION);
     await compare(t, '01-first-or-joining', gone, place);
     await interrupt(t, gone, 'close');
 
     const before = operate(entry.setup());
-    await before.choose(/\? This host\n/, /^joins/);
+    await before.choose(FIRST_QUESTION, /^Join/);
     await before.sees(/\? Invitation, or/);
     before.press('escape');
-    await before.choose(/peer:[\s\S]*\? This host\n/, /^is the first/);
+    await before.choose(/peer:[\s\S]*\? What do you want to do\?\n/, ONE_WAY);
     await before.sees(SUMMARY);
     await compare(t, '02-summary-first', before, place);
     await before.choose(SUMMARY, /^Name/);
@@ -122,7 +130,7 @@ t.test('both hosts behind 1:1 NAT, a broken token, and Ctrl-C before the join', 
     await person.answer(/\? Address of the inviting host/, '203.0.113.2');
   };
   const before = operate(entry.setup());
-  await before.choose(/\? This host\n/, /^joins/);
+  await before.choose(FIRST_QUESTION, /^Join/);
   await before.answer(/\? Invitation, or/, token.slice(0, 40));
   await before.answer(
     /! the invitation is incomplete/,

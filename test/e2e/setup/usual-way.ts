@@ -3,6 +3,9 @@ import { PLACEMENTS, type Placement } from '../../../cli/setup/placement.ts';
 import type { Host } from '../scenes/bare-hosts.ts';
 import type { Person } from '../scenes/terminal.ts';
 
+/** These two also match the wizard of releases before 1.10. */
+export const FIRST_QUESTION = /\? (What do you want to do\?|This host)\n/;
+export const ONE_WAY = /^(Accelerate one way|is the first)/;
 export const SUMMARY = /\? Go ahead, or choose a setting to change\n[\s\S]*\(arrow keys/;
 
 /** A person whose answers are counted. */
@@ -56,14 +59,14 @@ export function operate(person: Person): Operator {
   };
 }
 
-/** Takes every default on the first host, but for the role `full`. Gives the token of the line that it prints. */
+/** Sets up the first host for one-way services, with every default but for the role `full`. Gives the token of the line that it prints. */
 export async function setUpFirst(
   host: Host,
   name = 'exit',
   role: 'limited' | 'full' = 'limited',
 ): Promise<{ person: Operator; token: string }> {
   const person = operate(host.setup('--name', name));
-  await person.accept(/\? This host\n/, /^is the first/);
+  await person.choose(FIRST_QUESTION, ONE_WAY);
   if (role === 'full') {
     await person.choose(SUMMARY, /^Next host/);
     await person.choose(/\? Role of the next host\n/, /^full/);

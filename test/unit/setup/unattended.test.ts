@@ -56,10 +56,10 @@ function attended(...answers: (string | boolean)[]) {
     choose: answer('choose'),
     confirm: answer('confirm'),
   } as Asker;
-  return planIn(worldOf({}, person, person));
+  return planIn(worldOf({ first: true }, person, person));
 }
 
-t.test('--unattended has the plan of a person who presses Enter, and --yes keeps its own', async (t) => {
+t.test('--unattended has the plan of --first and Enter, and --yes keeps its own', async (t) => {
   const plan = await unattended();
   t.strictSame(plan, await attended());
   t.has(plan, {

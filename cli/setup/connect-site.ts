@@ -1,0 +1,199 @@
+/** Makes this host the gateway of its site, and finds out whether the site is connected. */
+import { formatAddress, splitAddress } from '../../events/net/address.ts';
+import { isWithin, overlaps } from '../../events/net/route-choice.ts';
+import { asFullMember, asOperator, on } from '../../events/remedy.ts';
+import type { Service } from '../answers.ts';
+import type { Client } from '../client/client.ts';
+import { patiently } from '../compose/patience.ts';
+import { Failure, toFailure } from '../failure.ts';
+import type { Plan, SitePlan, Work } from './answers.ts';
+import { untilTrue } from './background.ts';
+import { readSites, untilApplied } from './carry-out.ts';
+import { insideFault } from './checks.ts';
+import { diagnose } from './outcome.ts';
+import { prove } from './prove.ts';
+import { destinationsOf, type Surroundings } from './service-interview.ts';
+import { lansOf } from './summary.ts';
+import { causesIn, type Outcome } from './verdict.ts';
+import { checkedFlag, type World } from './world.ts';
+
+const CONNECT_LIMIT_MS = 30_000;
+
+async function carryOut({ did }: Work, client: Client, site: SitePlan): Promise<void> {
+  const { kind, networks, sharedAddress: shared_address, branchesReach: branches_reach } = site;
+  const { own, layout } = await readSites(client);
+  if (own === undefined) {
+    const body = { shared_address, ...(kind !== 'gateway' && { networks }) };
+    const { name } = await (kind === 'hub'
+      ? client.post('/v1/sites', { body })
+      : client.post('/v1/sites/join', { body }));
+    did(
+      kind === 'gateway'
+        ? `made this host a gateway of site ${name}`
+        : `created site ${name} with ${networks.join(', ')}`,
+    );
+  }
+  if (kind === 'hub' && layout?.branches_reach !== branches_reach) {
+    await client.post('/v1/sites/connect', { body: { branches_reach } });
+    did('made this site the head office');
+  }
+  await untilTrue(
+    'the site does not arrive at this host',
+    CONNECT_LIMIT_MS,
+    async () => (await readSites(client)).own !== undefined,
+  );
+}
+
+export async function connectSite(work: Work, client: Client, site: SitePlan): Promise<void> {
+  try {
+    await patiently(work.context.clock, () => carryOut(work, client, site));
+  } catch (error) {
+    const { exit, message } = toFailure(error);
+    throw new Failure(
+      exit,
+      `${message}\nThis host is set up, but its site is not connected. Run 'arctic setup' again; it remembers your choices.`,
+    );
+  }
+}
+
+/** Only the entry of a service knows whether it carries traffic. Gives the reason if it does not. */
+async function faultOf(
+  work: Work,
+  client: Client,
+  service: Service,
+  self: string | undefined,
+): Promise<string | undefined> {
+  const { id, name, source_peer_id: entry, target_peer_id: exit } = service;
+  const headers = entry === self ? {} : { 'x-arctic-peer': entry };
+  let reason: string | undefined;
+  try {
+    await patiently(work.context.clock, () =>
+      untilApplied(work, client, id, { name, target: entry === self ? exit : entry }),
+    );
+    work.context.terminal.status('checking both directions ...');
+    await untilTrue(`service ${name} carries no traffic`, CONNECT_LIMIT_MS, async () => {
+      const { verdict } = await client.get(`/v1/services/${id}`, { headers });
+      reason = `service ${name}: ${verdict?.text}`;
+      return verdict?.traffic === 'carried' && verdict.waits_for === null;
+    });
+    return undefined;
+  } catch (error) {
+    return reason ?? toFailure(error).message;
+  } finally {
+    work.context.terminal.status('');
+  }
+}
+
+/** The API of the exit, at its address in the far site, is the only server there that setup knows. */
+async function gatewayAddress(
+  { peers, networksOf }: Surroundings,
+  service: Service,
+  own: readonly string[],
+): Promise<string | undefined> {
+  const exit = peers.find(({ id, state }) => id === service.target_peer_id && state === 'active');
+  if (exit === undefined) return undefined;
+  const lan = (await networksOf(exit.id)).find(
+    ({ cidr }) =>
+      destinationsOf(service).some((far) => isWithin(cidr, far)) &&
+      own.some((one) => one.includes(':') === cidr.includes(':')),
+  );
+  return lan && formatAddress({ host: lan.address, port: splitAddress(exit.address).port });
+}
+
+/** Undefined unless this host is a gateway, and the sites have a hub. */
+export async function findSiteOutcome(
+  work: Work,
+  world: World,
+  plan: Plan,
+  client: Client,
+  around: Surroundings,
+): Promise<Outcome | undefined> {
+  const { own, hub, sites, layout } = await readSites(client);
+  if (own === undefined || hub === undefined || layout === null) return undefined;
+  const { peers, services } = around;
+  const self = peers.find(({ is_local }) => is_local);
+  const others = sites.filter((one) => one !== own);
+  const reached = own.is_hub || layout.branches_reach === 'all' ? others : [hub];
+  const links = services.filter(({ id }) => sites.some((one) => one.services.some((link) => link.id === id)));
+  const outward = links.filter(({ source_peer_id }) => source_peer_id === self?.id);
+  const wanted =
+    outward.length === 0
+      ? undefined
+      : checkedFlag(world, 'prove', (text) => insideFault(text, outward.flatMap(destinationsOf).join()));
+  const isUp = (peer: string) => peers.some(({ id, state }) => id === peer && state === 'active');
+  // The hub tries one branch: another one that is switched off is no fault of this host.
+  const service = outward.find((one) =>
+    wanted ? !insideFault(wanted, destinationsOf(one).join()) : !own.is_hub || isUp(one.target_peer_id),
+  );
+  const outcome: Outcome = {
+    name: self?.name ?? '',
+    peers: peers.length,
+    findings: [],
+    site: {
+      name: own.name,
+      networks: own.networks,
+      hub: hub.name,
+      // Two branches behind NAT never see each other directly.
+      reached: reached.map(({ name, networks, state }) => ({
+        name,
+        networks,
+        isUp: !own.is_hub || state === 'connected',
+      })),
+      leftOut: lansOf(world, plan).filter(
+        (cidr) => !sites.some(({ networks }) => networks.some((one) => overlaps(one, cidr))),
+      ),
+      sharedAddress: own.shared_address,
+    },
+  };
+  if (own.state === 'not_connected') {
+    const steps = [
+      on(hub.gateways[0]?.name ?? hub.name, asFullMember('Create it again.', 'arctic sites connect')),
+    ];
+    return {
+      ...outcome,
+      obstacle: { text: `a service between ${own.name} and ${hub.name} is missing.`, steps },
+    };
+  }
+  if (service === undefined) return outcome;
+
+  const { id, name, target_peer_id: exitId } = service;
+  const exit = peers.find((peer) => peer.id === exitId)?.name ?? '';
+  const both = [
+    service,
+    ...links.filter((one) => one.source_peer_id === exitId && own.gateway_ids.includes(one.target_peer_id)),
+  ];
+  const fault = (await Promise.all(both.map((one) => faultOf(work, client, one, self?.id)))).find(Boolean);
+  const address = fault ? undefined : (wanted ?? (await gatewayAddress(around, service, own.networks)));
+  const proof = address === undefined ? undefined : await prove(work, service, address);
+  const findings = await diagnose(
+    work.context,
+    [exit, own.name, ...both.map((one) => one.name)],
+    proof?.proved === false,
+  );
+  const onFailure = both.every(({ on_failure }) => on_failure === 'reject') ? 'reject' : 'direct';
+  if (!wanted && proof?.proved)
+    work.context.terminal.note(`${work.context.output.style.green('*')} tested a connection to ${address}`);
+  return {
+    ...outcome,
+    service: {
+      id,
+      name,
+      exitId,
+      exit,
+      destinations: destinationsOf(service),
+      onFailure,
+      hasReverse: true,
+      keepsSource: both.every(({ keep_source }) => keep_source),
+    },
+    findings,
+    obstacle:
+      fault && causesIn(findings).length === 0
+        ? {
+            text: fault,
+            steps: [asOperator('Look for the cause, here and at the other site.', 'arctic doctor')],
+          }
+        : undefined,
+    // The exit's firewall may close its API to other sites, so only the operator's own test can fail setup.
+    proof: wanted ? proof : undefined,
+  };
+}

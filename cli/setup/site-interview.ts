@@ -1,0 +1,326 @@
+/** The questions about the site of this host. All of them come before the join, so a refusal leaves the invitation unused. */
+import { EXIT } from '../../events/errors.ts';
+import { isWithin, overlaps } from '../../events/net/route-choice.ts';
+import { canonicalIp } from '../../events/net/uplinks.ts';
+import type { BranchReach } from '../../events/sites.ts';
+import type { SiteOffer } from '../../src/identity/welcome.ts';
+import { Failure, usageFailure } from '../failure.ts';
+import { shellWord } from '../output/shell-word.ts';
+import { printable } from '../output/terminal.ts';
+import type { Answers, Plan, SitePlan, Terms } from './answers.ts';
+import type { Asker } from './ask.ts';
+import { cidrFault, type Fault, networksIn } from './checks.ts';
+import { networksOn } from './lans.ts';
+import { canonical, networkFault, networksFault, reachedOneWay, rivalOf, termsOf } from './site-rules.ts';
+import { BRANCH_REACH, briefly, lansOf } from './summary.ts';
+import { checkedFlag, missing, refuseFlag, type World } from './world.ts';
+
+/** The first of the given flags that ask for a site. */
+export const siteFlag = ({ input }: World): string | undefined =>
+  ['connect-sites', 'networks', 'branches-reach', 'shared-address'].find(
+    (flag) => input.flag(flag) || (input.list(flag) ?? input.text(flag)) !== undefined,
+  );
+
+/** The first of the given flags that the services between sites cannot follow. */
+export const serviceFlag = ({ input }: World): string | undefined =>
+  Object.entries({
+    'dest-cidr': input.list('dest-cidr'),
+    'target-peer': input.text('target-peer'),
+    'service-name': input.text('service-name'),
+    'next-reach': input.list('next-reach'),
+    transport: (input.text('transport') ?? 'auto') !== 'auto',
+    'on-failure': input.text('on-failure') === 'direct',
+    'no-keep-source': input.toggle('keep-source') === false,
+    'no-reverse': input.toggle('reverse') === false,
+  }).find(([, isGiven]) => isGiven)?.[0];
+
+const sharedAddressFault = (text: string): Fault =>
+  canonicalIp(text) ? undefined : 'Enter an IP address without a prefix length, such as 10.1.0.1.';
+
+export async function askSiteNetworks(
+  asker: Asker,
+  terms: Terms,
+  proposed: readonly string[],
+): Promise<readonly string[]> {
+  const answer = await asker.text({
+    flag: 'networks',
+    message: 'Networks of this site',
+    help: `${proposed.length === 0 ? 'Setup has no LAN to propose. ' : ''}List the networks that the other sites may reach, with commas between them. Include those behind other routers.`,
+    fallback: proposed.join(',') || undefined,
+    check: (text) => {
+      const fault = networksFault(terms, networksIn(text));
+      return fault && printable(fault);
+    },
+  });
+  return canonical(networksIn(answer));
+}
+
+export const askBranchReach = (asker: Asker, fallback: BranchReach | undefined) =>
+  asker.choose({
+    flag: 'branches-reach',
+    message: 'Branches',
+    help: 'The head office always reaches every branch.',
+    choices: Object.entries(BRANCH_REACH).map(([value, name]) => ({ name, value })),
+    fallback,
+  }) as Promise<BranchReach>;
+
+export const askSharedAddress = (asker: Asker, fallback?: string): Promise<string> =>
+  asker.text({
+    flag: 'shared-address',
+    message: 'Shared address of the two gateways',
+    help: 'Give the virtual address of keepalived. Traffic follows the gateway that holds it.',
+    fallback,
+    check: sharedAddressFault,
+  });
+
+function flaggedNetworks({ input }: World, terms: Terms): readonly string[] | undefined {
+  const given = input.list('networks');
+  const fault = given && networksFault(terms, given);
+  return fault === undefined ? given && canonical(given) : refuseFlag('networks', fault);
+}
+
+/** A command that names the present networks can be repeated. */
+function refuseOtherNetworks(
+  world: World,
+  { name, networks }: Pick<NonNullable<SiteOffer['site']>, 'name' | 'networks'>,
+): void {
+  const given = flaggedNetworks(world, {});
+  if (given !== undefined && given.toSorted().join() !== networks.toSorted().join())
+    refuseFlag(
+      'networks',
+      `site ${name} already exists, with ${networks.join(', ')}. To change it, run at the head office: arctic sites update ${shellWord(name)} --networks ${given.join()}`,
+    );
+}
+
+async function planHub(world: World, plan: Plan, saved: SitePlan | undefined): Promise<SitePlan> {
+  const { asker, input, standing } = world;
+  const found =
+    standing?.site?.networks ?? flaggedNetworks(world, {}) ?? saved?.networks ?? lansOf(world, plan);
+  const networks = networksFault({}, found) ? await (asker && askSiteNetworks(asker, {}, found)) : found;
+  return {
+    kind: 'hub',
+    networks: networks ?? missing('the networks of this site', '--networks CIDR,...'),
+    branchesReach:
+      (input.text('branches-reach') as BranchReach | undefined) ??
+      saved?.branchesReach ??
+      standing?.terms?.sites?.branches_reach ??
+      'all',
+  };
+}
+
+async function planGateway(
+  world: World,
+  site: NonNullable<SiteOffer['site']>,
+  given: string | undefined,
+): Promise<SitePlan> {
+  const { name, networks, shared_address, gateways } = site;
+  refuseOtherNetworks(world, site);
+  const plan = { kind: 'gateway', name, networks } as const;
+  const flagged = world.input.text('shared-address');
+  if (shared_address !== null && flagged !== undefined && canonicalIp(flagged) !== shared_address)
+    refuseFlag(
+      'shared-address',
+      `site ${name} already has the shared address ${shared_address}. Omit this flag.`,
+    );
+  if (shared_address !== null || gateways === 0) return plan;
+  const sharedAddress = given ?? (await (world.asker && askSharedAddress(world.asker)));
+  return {
+    ...plan,
+    sharedAddress:
+      sharedAddress ?? missing(`the address that the two gateways of ${name} share`, '--shared-address IP'),
+  };
+}
+
+function planOneWay({ interfaces }: World, { sites }: Terms): SitePlan | undefined {
+  const networks = sites ? reachedOneWay(sites, interfaces.flatMap(networksOn)) : [];
+  return networks.length === 0 ? undefined : { kind: 'one-way', name: sites?.hub, networks };
+}
+
+/** For a host with a LAN that is taken, or with none that it may name. A script must choose with a flag. */
+async function resolveConflict(world: World, terms: Terms, lans: readonly string[]): Promise<SitePlan> {
+  const { asker, standing } = world;
+  const free = lans.filter((cidr) => !networkFault(terms, cidr));
+  const oneWay = planOneWay(world, terms);
+  const cause =
+    lans.flatMap((cidr) => networkFault(terms, cidr) ?? []).join(' ') || 'Setup found no LAN on this host.';
+  const remedy = lans.some((cidr) => rivalOf(terms, cidr))
+    ? "To connect that LAN in both directions, renumber it. If this host belongs to an existing site, invite it with 'arctic peers invite --replace PEER' or '--site SITE'."
+    : lans.length > 0 &&
+      `At the head office, 'arctic peers invite --client-networks ${lans.join()}' creates an invitation that allows it.`;
+  const unchanged = standing?.others
+    ? 'The site was not created.'
+    : 'This host has not joined, and the invitation is still valid.';
+  const sentences = (...all: readonly (string | false | undefined)[]) =>
+    printable(all.filter(Boolean).join(' '));
+  if (asker === undefined)
+    throw usageFailure(
+      sentences(
+        `cannot connect this site: ${cause}`,
+        unchanged,
+        remedy,
+        free.length > 0
+          ? `To connect only the other networks, add --networks ${free.join()}.`
+          : 'To name other networks, add --networks.',
+        oneWay && `For a one-way service to ${briefly(oneWay.networks)}, add --no-connect-sites.`,
+      ),
+    );
+  const choices = [
+    ...(free.length > 0 ? [{ name: `connect only ${briefly(free)}`, value: 'free', networks: free }] : []),
+    ...(oneWay
+      ? [
+          {
+            name: printable(`one way: this site reaches ${briefly(oneWay.networks)} at ${oneWay.name}`),
+            value: 'one-way',
+            networks: oneWay.networks,
+          },
+        ]
+      : []),
+  ];
+  const choice = await asker.choose({
+    flag: 'networks',
+    message: 'How do you want to connect this site?',
+    help: sentences(cause, remedy),
+    choices: [
+      ...choices,
+      { name: 'name other networks', value: 'other' },
+      { name: 'stop, and change nothing', value: 'stop' },
+    ],
+    // Few offices can work with IPv6 alone, so Enter never chooses that.
+    fallback: choices.find(({ networks }) => networks.some((cidr) => !cidr.includes(':')))?.value ?? 'stop',
+  });
+  if (choice === 'stop') throw new Failure(EXIT.general, `setup stopped. ${unchanged}`);
+  if (choice === 'one-way' && oneWay) return oneWay;
+  return { kind: 'branch', networks: choice === 'free' ? free : await askSiteNetworks(asker, terms, free) };
+}
+
+async function planBranch(
+  world: World,
+  plan: Plan,
+  terms: Terms,
+  saved: SitePlan | undefined,
+): Promise<SitePlan> {
+  const granted = terms.client_networks?.length ? terms.client_networks : undefined;
+  const lans = flaggedNetworks(world, terms) ?? granted ?? saved?.networks ?? lansOf(world, plan);
+  const networks = lans.filter((cidr) => !networkFault(terms, cidr));
+  const isSettled = !networksFault(terms, networks) && !lans.some((cidr) => rivalOf(terms, cidr));
+  return isSettled ? { kind: 'branch', networks } : resolveConflict(world, terms, lans);
+}
+
+/** The invitation of a gateway has no reach, so the route would be refused after the join. */
+function refuseUnreached({ input }: World, { reach }: Terms): void {
+  const far = input
+    .list('dest-cidr')
+    ?.find((cidr) => !cidrFault(cidr) && reach?.every((one) => !isWithin(cidr, one)));
+  if (far !== undefined)
+    refuseFlag(
+      'dest-cidr',
+      `this invitation connects a whole site, and allows no route to ${far}. Omit this flag, or join with an invitation from 'arctic peers invite --role limited --reach ${input.list('dest-cidr')?.join()}'.`,
+    );
+}
+
+async function planJoining(
+  world: World,
+  plan: Plan,
+  saved: SitePlan | undefined,
+): Promise<SitePlan | undefined> {
+  const { input, standing } = world;
+  const [terms, flag, welcome] = [termsOf(world, plan.joining), siteFlag(world), plan.joining?.welcome];
+  // A replacement takes over the site of the old peer.
+  if (welcome?.replaces ?? input.text('replace'))
+    return flag && flag !== 'connect-sites'
+      ? refuseFlag(flag, 'a replacement keeps the site of the old peer. Omit this flag.')
+      : undefined;
+  const isDeclined = input.toggle('connect-sites') === false;
+  const isOffered = welcome ? welcome.sites : (saved ?? ((flag || isDeclined) && terms.sites));
+  if (!isOffered)
+    return flag === undefined
+      ? undefined
+      : refuseFlag(
+          flag,
+          standing?.others
+            ? "this host knows of no connected sites. Make sure that its agent is running, and run 'arctic sites connect' at the head office."
+            : "this host needs an invitation for a site. At the head office, run 'arctic sites connect', and then 'arctic peers invite' without --reach.",
+        );
+  if (input.text('branches-reach'))
+    refuseFlag('branches-reach', "the head office chooses this, with 'arctic sites connect'.");
+  if (flag === undefined && (input.list('dest-cidr') || input.toggle('service') === false)) {
+    refuseUnreached(world, terms);
+    return undefined;
+  }
+  if (isDeclined)
+    return (
+      planOneWay(world, terms) ??
+      refuseFlag(
+        'no-connect-sites',
+        "a one-way service would carry nothing, because this host's networks overlap those of the head office. Renumber this site, or join with --no-service.",
+      )
+    );
+  if (terms.sites?.site)
+    return planGateway(world, terms.sites.site, input.text('shared-address') ?? saved?.sharedAddress);
+  // Before the join, the invitation may be another one than last time.
+  if (!welcome && (saved?.kind === 'gateway' || (saved?.kind === 'one-way' && !flag))) return saved;
+  return planBranch(world, plan, terms, saved?.kind === 'branch' ? saved : undefined);
+}
+
+/** By the flags, else by an interrupted setup, else by the host's LANs. Undefined: this run connects no site. */
+export async function findSite(
+  world: World,
+  plan: Plan,
+  { site: saved, isHub }: Answers,
+): Promise<SitePlan | undefined> {
+  const { input, standing } = world;
+  const flag = siteFlag(world);
+  const isDeclined = input.toggle('connect-sites') === false;
+  if (flag && isDeclined)
+    throw usageFailure(`--no-connect-sites and --${flag} contradict each other; give one of them.`);
+  const sharedAddress = checkedFlag(world, 'shared-address', sharedAddressFault);
+  const own = plan.joining?.welcome ? undefined : standing?.site;
+  if (own) refuseOtherNetworks(world, own);
+
+  let site: SitePlan | undefined;
+  if (plan.joining === null && !standing?.others) {
+    if (flag || (isHub && !isDeclined))
+      site = await planHub(world, plan, saved?.kind === 'hub' ? saved : undefined);
+  } else if (own === undefined) {
+    site = await planJoining(world, plan, saved?.kind === 'hub' ? undefined : saved);
+  } else {
+    const [given, present] = [input.text('branches-reach'), standing?.terms?.sites?.branches_reach];
+    if (given && present && given !== present)
+      refuseFlag(
+        'branches-reach',
+        `the sites are already connected. To change this, run at the head office: arctic sites connect --branches-reach ${given}`,
+      );
+  }
+  if (site === undefined || site.kind === 'one-way') return site;
+  const misfit = serviceFlag(world);
+  if (misfit !== undefined)
+    refuseFlag(
+      misfit,
+      'this flag is for a one-way service, but setup connects whole sites here. Omit it, or add --no-connect-sites.',
+    );
+  return sharedAddress === undefined ? site : { ...site, sharedAddress };
+}
+
+/** Facts that the operator should know before a branch joins. */
+export function siteNotes(world: World, plan: Plan): readonly string[] {
+  if (plan.site?.kind !== 'branch') return [];
+  const [terms, lans] = [termsOf(world, plan.joining), lansOf(world, plan)];
+  const leftOut = lans.filter(
+    (cidr) => !rivalOf(terms, cidr) && !plan.site?.networks.some((one) => isWithin(cidr, one)),
+  );
+  return [
+    ...leftOut
+      .flatMap((cidr) => networkFault(terms, cidr) ?? [])
+      .map((fault) => `Note: ${fault} Setup prints the command at the end.`),
+    ...world.interfaces.flatMap((one) =>
+      networksOn(one)
+        .filter(
+          (cidr) => !lans.includes(cidr) && terms.sites?.hub_networks.some((far) => overlaps(far, cidr)),
+        )
+        .map(
+          (cidr) =>
+            `Note: ${cidr} on ${one.name} overlaps a network of ${terms.sites?.hub}. This site can reach only one of the two, so renumber ${one.name}.`,
+        ),
+    ),
+  ];
+}

@@ -1,0 +1,64 @@
+/** The networks that a host may name for its site, as far as setup knows before it joins. A full member checks them again. Pure. */
+import { MOST_IN_REACH } from '../../events/catalogue/role.ts';
+import { checkNetwork } from '../../events/net/cidr.ts';
+import { isWithin, overlaps } from '../../events/net/route-choice.ts';
+import { isPrivate, NO_SITE } from '../../projections/desired/site-networks.ts';
+import type { SiteOffer } from '../../src/identity/welcome.ts';
+import type { Joining, Terms } from './answers.ts';
+import { cidrFault, type Fault } from './checks.ts';
+import type { World } from './world.ts';
+
+/** Those of the invitation, or else those that this member has now. */
+export const termsOf = ({ standing }: World, joining: Joining | null): Terms =>
+  joining?.welcome ?? (standing?.others ? standing.terms : undefined) ?? {};
+
+/** A limited member keeps addresses only in the networks that it was granted. An older member does not state them. */
+export const mayKeepSource = ({ reach, client_networks }: Terms): boolean =>
+  !reach || client_networks?.length !== 0;
+
+export const rivalOf = ({ sites, client_networks }: Terms, cidr: string) =>
+  client_networks?.includes(cidr) ? undefined : sites?.taken.find((one) => overlaps(one.cidr, cidr));
+
+/** Text that is no network stays as it is. */
+export const canonical = (networks: readonly string[]): readonly string[] => [
+  ...new Set(
+    networks.map((text) => {
+      const checked = checkNetwork(text);
+      return 'cidr' in checked ? checked.cidr : text;
+    }),
+  ),
+];
+
+export function networkFault(terms: Terms, cidr: string): Fault {
+  const { reach, client_networks: granted = [] } = terms;
+  if (NO_SITE.some((range) => overlaps(cidr, range)))
+    return `${cidr} has loopback, link-local, multicast or reserved addresses.`;
+  if (granted.includes(cidr)) return undefined;
+  const rival = rivalOf(terms, cidr);
+  if (rival !== undefined)
+    return rival.cidr === cidr
+      ? `${cidr} is already used by ${rival.owner}.`
+      : `${cidr} overlaps ${rival.cidr} of ${rival.owner}.`;
+  if (reach && granted.length > 0)
+    return `${cidr} is not in the invitation, which grants ${granted.join(', ')}.`;
+  return reach && !isPrivate(cidr)
+    ? `${cidr} is not a private network, so only the head office can add it.`
+    : undefined;
+}
+
+export function networksFault(terms: Terms, networks: readonly string[]): Fault {
+  if (networks.length === 0 || networks.length > MOST_IN_REACH)
+    return `A site needs 1 to ${MOST_IN_REACH} networks, such as 10.1.0.0/24.`;
+  return canonical(networks)
+    .map((cidr) => cidrFault(cidr) ?? networkFault(terms, cidr))
+    .find(Boolean);
+}
+
+/** The networks of the hub that a one-way service can carry for a host with these `own` networks. */
+export function reachedOneWay({ hub_networks }: SiteOffer, own: readonly string[]): readonly string[] {
+  // A route to a part of a local network would take local traffic away.
+  if (hub_networks.some((far) => own.some((near) => far !== near && isWithin(far, near)))) return [];
+  return hub_networks.filter(
+    (far) => !own.includes(far) && own.some((near) => near.includes(':') === far.includes(':')),
+  );
+}
