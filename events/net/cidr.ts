@@ -18,10 +18,16 @@ const NAMES = { ipv4: 'IPv4', ipv6: 'IPv6' } as const;
 
 export const familyOf = (cidr: Cidr): Family => (cidr.includes(':') ? 'ipv6' : 'ipv4');
 
-/** The address of a canonical CIDR in hex. */
+const BYTE_HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'));
+
+/** The address of a canonical CIDR in hex. The console calls it too, and a browser has no Buffer. */
 export function addressHex(cidr: string): string {
   const address = cidr.slice(0, cidr.lastIndexOf('/'));
-  if (!address.includes(':')) return Buffer.from(address.split('.').map(Number)).toString('hex');
+  if (!address.includes(':'))
+    return address
+      .split('.')
+      .map((byte) => BYTE_HEX[Number(byte)])
+      .join('');
   const [head = '', tail = ''] = address.split('::').map((groups) =>
     groups
       .split(':')

@@ -10,6 +10,7 @@ import { Badge } from './parts.tsx';
 import { hrefOf } from './place.ts';
 import { isFocused, rankOf, summaryOf } from './service-states.ts';
 import { useSession } from './session.ts';
+import { networksOf } from './site-networks.ts';
 import { siteStateOf, uplinkTone, uplinkWord } from './site-states.ts';
 
 const MOST_NETWORKS = 3;
@@ -86,19 +87,6 @@ function Labels({ ring, ...scene }: Scene & { readonly ring: Ring }) {
         )
       );
     });
-}
-
-function networksOf(site: Site, { services }: Network, most: number): readonly string[] {
-  const own = services.filter((one) => endsOf(one).includes(site.id));
-  const cidrs = own.flatMap(({ target_peer_id, routes }) =>
-    routes.map((route) =>
-      target_peer_id === site.id ? (route.dest_cidr ?? 'any server') : (route.source_cidr ?? 'any client'),
-    ),
-  );
-  const networks = [...new Set(cidrs)];
-  // The answer has only the first routes of each service.
-  const isPartial = own.some((one) => one.routes.length < one.route_count);
-  return networks.length > (isPartial ? 0 : most) ? [...networks.slice(0, most - 1), 'and more'] : networks;
 }
 
 function SiteCard({

@@ -52,7 +52,7 @@ function ServiceDetails({ service, network, observations }: Scene & { readonly s
       {routes.length > 0 && (
         <Table columns={['Route', 'From', 'To', 'Priority']}>
           {routes.map((route) => (
-            <tr key={route.id}>
+            <tr key={`${route.id} ${route.source_cidr} ${route.dest_cidr}`}>
               <td>{route.id}</td>
               <td>{route.source_cidr ?? 'any'}</td>
               <td>{(route.dest_cidr ?? 'any') + choiceSuffix(route)}</td>

@@ -75,6 +75,7 @@ export const TimelineState = Type.Object(
           address: Nullable(Type.String()),
           member: Nullable(Type.Boolean()),
           reach: Type.Optional(Type.Array(Type.String(), { description: 'Set only for a limited member.' })),
+          client_networks: Type.Optional(Type.Array(Type.String())),
         },
         strict,
       ),

@@ -104,6 +104,7 @@ export function networkOf(
       address: seesPeers ? peer.address : null,
       member: seesPeers ? isMember(peer) : null,
       ...(seesPeers && peer.reach && { reach: [...peer.reach] }),
+      ...(seesPeers && peer.client_networks && { client_networks: [...peer.client_networks] }),
     }));
   return {
     places: seesPeers || reader.maySee('services') ? places.length : 0,
