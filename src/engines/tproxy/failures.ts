@@ -160,10 +160,15 @@ export function createFailures({ clock, services }: FailureDeps) {
     forgetDials: (serviceId: string): void => void streaks.delete(serviceId),
 
     /** The dials of a service that are a fault and have had no answer since. */
-    lostDials(serviceId: string): (LostDials & { readonly timedOut: boolean }) | undefined {
+    lostDials(
+      serviceId: string,
+      keepsSource = false,
+    ): (LostDials & { readonly timedOut: boolean }) | undefined {
       const streak = streaks.get(serviceId);
       if (streak === undefined || streak.taken === 0) return undefined;
       const { count, flow, last, error } = streak;
+      // The exit refuses a source with this error. It reports that itself, and also a route that forbids a dial.
+      if (keepsSource && error === 'EACCES' && countersOf(serviceId)?.side === 'entry') return undefined;
       const destination = `${flow.destination} port ${flow.port}`;
       return { count, destination, agoMs: clock.monotonic() - last, timedOut: error === 'ETIMEDOUT' };
     },

@@ -67,7 +67,7 @@ export function createServiceNotices(
     addTo(stats, { serviceId, fullyTransparent, keptSources }) {
       const { full, timeout, loop, refused, firstClient } = services.get(serviceId) ?? {};
       const { unanswered = 0, openMs = 0 } = stats.entry.detail ?? stats.exit.detail ?? {};
-      const lost = lostDialsOf(serviceId);
+      const lost = lostDialsOf(serviceId, keptSources !== undefined);
       const isFirstTry = openMs === 0 && unanswered > 0 && (fullyTransparent || unanswered <= FIRST_TRIES);
       const timeouts = timeout &&
         (lost?.timedOut === true || isFirstTry) && {

@@ -96,3 +96,12 @@ t.test('one event stands for all the resets that the relay counted', async (t) =
     t.match(look(3), { length: 1, 0: { count, reason: 'reset: no link came in time' } });
   }
 });
+
+t.test('a source that the exit refuses is a failure, but no lost server', async (t) => {
+  const { look, failures } = scene();
+  const refused = { service: 'svc', flow: flowTo('10.2.0.9'), error: constants.errno.EACCES, waitedMs: 0 };
+  for (const inRow of [1, 2, 3]) failures.note({ kind: 'dial-failed', ...refused, inRow });
+  t.match(look(3), [{ count: 3, reason: /forbids/ }]);
+  t.equal(failures.lostDials('svc', true), undefined);
+  t.match(failures.lostDials('svc', false), { count: 3 });
+});
