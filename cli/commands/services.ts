@@ -17,6 +17,7 @@ import { type Column, fold } from '../output/output.ts';
 import { printable } from '../output/terminal.ts';
 import { flagLetters, givenSettings, settingLines } from '../parse/service-settings.ts';
 import { lockNotes } from '../text/lock-notes.ts';
+import { oppositeNotes } from '../text/opposite-notes.ts';
 import { paintStatus, readStatus, verdictLine } from '../text/service-status.ts';
 import { flowEffect, routeColumns } from './routes.ts';
 
@@ -188,9 +189,17 @@ async function showChanged(context: Context, client: Client, answer: Service): P
   await context.output.either(row, () => describe(row, names, context));
 }
 
-/** Tells of the `on_failure` that comes with a change of `use_standby`, unless the command names one. */
-function noteFailureAction({ terminal }: Context, body: Record<string, unknown>, row: Service): void {
-  if (body['on_failure'] !== undefined || row.on_failure !== 'reject') return;
+/** Tells of the `on_failure` that comes with a change of `use_standby`, unless the command names one, and of a bypass in the other direction. */
+async function noteFailureAction(
+  { terminal }: Context,
+  client: Client,
+  body: Record<string, unknown>,
+  row: Service,
+): Promise<void> {
+  if (row.on_failure !== 'reject') return;
+  if (body['on_failure'] === 'reject' || body['use_standby'] === false)
+    for (const note of await oppositeNotes(client, row)) terminal.note(note);
+  if (body['on_failure'] !== undefined) return;
   if (body['use_standby'] === false)
     terminal.note(
       "Note: --no-standby also sets on_failure to 'reject', because bypassed traffic could otherwise use a standby uplink.",
@@ -207,7 +216,7 @@ export const create: Run = async (context, input) => {
   if (!(await mayChange(context, input, client, change))) return EXIT.success;
   const row = await client.post(change.path, change);
   if (input.text('name') !== undefined) await noteLookalike(context, client, row);
-  noteFailureAction(context, body, row);
+  await noteFailureAction(context, client, body, row);
   await showChanged(context, client, row);
   return EXIT.success;
 };
@@ -228,7 +237,7 @@ export const update: Run = async (context, input) => {
   const row = await client.put(change.path, change);
   if (input.text('name') !== undefined) await noteLookalike(context, client, row);
   if (input.toggle('locked')) for (const note of await lockNotes(client, row)) context.terminal.note(note);
-  noteFailureAction(context, body, row);
+  await noteFailureAction(context, client, body, row);
   await showChanged(context, client, row);
   return EXIT.success;
 };

@@ -31,7 +31,8 @@ export async function givenSettings(input: Input, client: Client): Promise<Recor
 export const flagLetters = (service: BriefService): string =>
   SERVICE_FIELDS.map(settingOf)
     .map((setting) => (isDefault(setting, service[setting.field]) ? '' : (setting.letter ?? '')))
-    .join('') || '-';
+    .join('')
+    .replace('C', service.traffic_class === 'high' ? 'C+' : 'C-') || '-';
 
 /** The lines of `services get`. `names`: of peers, by id. */
 export const settingLines = (

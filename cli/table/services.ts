@@ -61,7 +61,8 @@ export const SERVICES: Group = {
         {
           title: 'FLAGS column',
           rows: [
-            ['C', 'The service has the class high or low.'],
+            ['C+', 'The service has the class high.'],
+            ['C-', 'The service has the class low.'],
             ['F', 'The service has fallback exits.'],
             ['I', 'The service has its own network interface.'],
             ['K', "Servers see each client's own address (--keep-source)."],

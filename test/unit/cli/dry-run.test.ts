@@ -1,5 +1,6 @@
 /** Dry runs, the question before traffic loses its encryption, and the use of routes: the command line against the real API. */
 import t, { type Test } from 'tap';
+import { flagLetters } from '../../../cli/parse/service-settings.ts';
 import { GROUPS } from '../../../cli/table.ts';
 import { createHarness } from '../api/harness.ts';
 import { startFakeApi } from './fake-api.ts';
@@ -189,4 +190,20 @@ t.test('an older agent makes no change for --dry-run, and every change without i
   t.match(await run('--dry-run'), { code: 1, stderr: /needs v1\.8\.0 or later, .* Nothing was changed/ });
   t.notOk(api.asked.some((one) => one.path === path));
   t.match(await run('--yes'), { code: 0, stdout: /deleted/, stderr: /^$/ });
+});
+
+t.test('reject in one direction names the bypass of the other', async (t) => {
+  const { agent, run } = await makeCluster(t);
+  await run(`services create --name back --source-peer paris --target-peer ${agent.log.origin}`);
+  const { stderr } = await run('services update web --on-failure reject');
+  const [, command = ''] = /service back .*'arctic (.*)'/s.exec(stderr) ?? [];
+  t.match(await run(command), { code: 0, stdout: /back.*reject/s });
+  t.notMatch((await run('services update web --on-failure reject')).stderr, 'other direction');
+});
+
+t.test('the flags of a service tell its class', async (t) => {
+  const flags = ['high', 'normal', 'low'].map((traffic_class) =>
+    flagLetters({ keep_source: true, traffic_class }),
+  );
+  t.strictSame(flags, ['KC+', 'K', 'KC-']);
 });
