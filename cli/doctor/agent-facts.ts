@@ -191,6 +191,7 @@ export async function askAgent(
             fromHere: row.source_peer_id === self,
             isLocked: row.locked === true,
             avoidsStandby: row.use_standby === false,
+            ends: [row.source_peer_id, ...namedExits(row)],
             toHere: namedExits(row).some((exit) => exit === self),
             keepingExits: keepingExitsOf(row).filter(({ id }) => row.source_peer_id === self || id === self),
             bypassable: row.source_peer_id === self && row.on_failure !== 'reject',

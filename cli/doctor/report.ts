@@ -1,4 +1,6 @@
 import { groupBy } from '../../events/group-by.ts';
+import { groupsOf } from '../../projections/verdict/incidents.ts';
+import { listText } from '../../projections/verdict/story-text.ts';
 import type { Area, Finding } from '../../src/health/contract.ts';
 import { evaluate } from '../../src/health/evaluate.ts';
 import type { Facts } from '../../src/health/facts.ts';
@@ -29,25 +31,47 @@ const AREAS: readonly Area[] = [
   'drift',
 ];
 
+interface Traced extends Finding {
+  /** The unreachable peer that explains it. */
+  readonly lostPeer?: string;
+}
+
 export interface AreaReport {
   readonly area: Area;
   readonly state: 'ok' | 'info' | 'warning' | 'critical' | 'not checked';
-  readonly findings: readonly Finding[];
+  readonly findings: readonly Traced[];
 }
 
 export interface Report {
   readonly status: 'ok' | 'warning' | 'critical';
   readonly areas: readonly AreaReport[];
-  readonly findings: readonly Finding[];
+  readonly findings: readonly Traced[];
   readonly gaps: readonly string[];
   /** The host that was examined, unless it is this one. */
   readonly farHost?: string;
 }
 
+/** Marks the consequences of each unreachable peer, by the rules that group the incidents of `status`. */
+function traced(findings: readonly Finding[], { services = [], peers = [] }: Facts): readonly Traced[] {
+  const names = new Map(peers.map(({ id, name }) => [id, name]));
+  const outages = groupsOf({
+    conditions: findings.map((one) => ({ ...one, subject: one.subject ?? null })),
+    periods: [],
+    ends: new Map(services.map(({ name, ends = [] }) => [name, ends.flatMap((id) => names.get(id) ?? [])])),
+  }).filter(({ root }) => root.cause === 'peer-unreachable');
+  return findings.map((one) => {
+    const { root } =
+      outages.find(({ parts }) =>
+        parts.some(({ cause, subject }) => cause === one.code && subject === one.subject),
+      ) ?? {};
+    return root?.subject && root.cause !== one.code ? { ...one, lostPeer: root.subject } : one;
+  });
+}
+
 /** Judges the facts; what the agent reports about itself fills in what could not be judged from here. */
 export function report(facts: Facts, reported: readonly Finding[], gaps: readonly string[]): Report {
   const { findings: own, judged, implied } = evaluate(facts);
-  const findings = [...own, ...reported.filter(({ code }) => !judged.has(code))];
+  const findings = traced([...own, ...reported.filter(({ code }) => !judged.has(code))], facts);
   const areas = AREAS.map((area): AreaReport => {
     const here = findings.filter((one) => one.area === area);
     const codes = CONDITIONS.filter((one) => one.area === area).map(({ code }) => code);
@@ -73,14 +97,41 @@ export function report(facts: Facts, reported: readonly Finding[], gaps: readonl
 const LABELS = { critical: 'Critical', warning: 'Warning', info: 'Note' } as const;
 const INDENT = '    ';
 
+/** One entry for each kind. They end with their cause, so only a bypass keeps its command, which stops the plaintext. */
+function consequenceLines(consequences: readonly Finding[], most: number, width: number): readonly string[] {
+  const indent = `${INDENT}  `;
+  return [...groupBy(consequences, ({ code }) => code)].flatMap(([code, alike]) => {
+    const others = alike.slice(1).flatMap(({ subject }) => subject ?? []);
+    const also = others.length > 0 ? ` The same applies to ${listText(others)}.` : '';
+    const steps =
+      code === 'service-direct'
+        ? alike.slice(0, most).flatMap((one) => one.steps.filter(({ command }) => command))
+        : [];
+    return [
+      fold(printable(`As a result [${code}]: ${alike[0]?.text}${also}`), width, indent),
+      ...(steps.length > 0 ? [stepLines(steps, width, indent)] : []),
+    ];
+  });
+}
+
 /** Keeps the first `most` findings of each condition: one lost exit is a finding for each of its services. */
-function findingLines(findings: readonly Finding[], most: number, width: number): readonly string[] {
+function findingLines(
+  findings: readonly Finding[],
+  all: readonly Traced[],
+  most: number,
+  width: number,
+): readonly string[] {
   const folded = (text: string) => fold(printable(text), width, INDENT);
   return [...groupBy(findings, ({ code }) => code).values()].flatMap((alike) => {
     const lines = alike
       .slice(0, most)
-      .flatMap(({ code, text, steps, severity }) => [
+      .flatMap(({ code, subject, text, steps, severity }) => [
         folded(`${LABELS[severity]} [${code}]: ${text}`),
+        ...consequenceLines(
+          code === 'peer-unreachable' ? all.filter(({ lostPeer }) => lostPeer === subject) : [],
+          most,
+          width,
+        ),
         stepLines(steps, width, INDENT),
       ]);
     const more = alike.length - most;
@@ -105,9 +156,18 @@ export function renderReport(
   };
   const lines = areas.flatMap(({ area, state, findings: here }) => [
     `${area.padEnd(14)}${paint(state)}`,
-    ...findingLines(here, mostAlike, width),
+    ...(area !== 'peers' && here.some(({ lostPeer }) => lostPeer)
+      ? [`${INDENT}See peer-unreachable above.`]
+      : []),
+    ...findingLines(
+      here.filter(({ lostPeer }) => !lostPeer),
+      findings,
+      mostAlike,
+      width,
+    ),
   ]);
-  const count = (severity: Finding['severity']) => findings.filter((one) => one.severity === severity).length;
+  const count = (severity: Finding['severity']) =>
+    findings.filter((one) => one.severity === severity && !one.lostPeer).length;
   const plural = (n: number, word: string) => `${n} ${word}${n === 1 ? '' : 's'}`;
   const summary =
     count('critical') + count('warning') === 0

@@ -30,6 +30,7 @@ import type { ApiContext } from './context.ts';
 import { formerMemberFacts } from './former-members.ts';
 import { keptSourceFaults } from './kept-sources.ts';
 import { licenseResource, peerStatus } from './resources.ts';
+import { routeGapsAt } from './route-gaps.ts';
 import { deviationFacts } from './traffic/deviations.ts';
 import { servicesNow } from './verdicts.ts';
 
@@ -127,6 +128,7 @@ export function factsOf(context: ApiContext): Facts {
     guard: context.guardFacts(),
     ignoredRoutes: ignoredRoutes(views),
     deviations,
+    routeGaps: routeGapsAt(views, { id: identity.peerId, networks: context.networks(), deviations }),
     uplinks: uplinkFacts(context),
     retained: traffic.retained,
     clones: context.peerSide.clones(),

@@ -1,16 +1,37 @@
 /** The reasons why a service with `keep_source` does not show its clients' addresses. */
 import { supports } from '../../events/features.ts';
+import { isWithin } from '../../events/net/route-choice.ts';
 import { conflictText, keptSourcesAt } from '../../projections/desired/kept-sources.ts';
+import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { exitsOf } from '../../projections/desired/relevant.ts';
-import type { ServiceView } from '../../projections/views.ts';
+import {
+  clientNetworks,
+  isBehindNat,
+  segmentsOf,
+  siteSegments,
+} from '../../projections/desired/site-networks.ts';
+import type { PeerView, ServiceView } from '../../projections/views.ts';
 import type { KeptSourceFault } from '../health/facts.ts';
 import type { ApiContext } from './context.ts';
+
+/** Servers answer an address of their own LAN directly. A client network that only contains the LAN has its clients elsewhere. */
+function lanClash(entry: PeerView, networks: readonly LocalNetwork[]): KeptSourceFault | undefined {
+  for (const { interface: device, cidrs, isUplink } of siteSegments(segmentsOf(networks, entry.id)))
+    for (const lan of cidrs) {
+      const cidr = entry.client_networks?.find((one) => isWithin(one, lan));
+      if (cidr === undefined) continue;
+      const isShared = isUplink && !isBehindNat(entry) && !clientNetworks(networks, entry).includes(lan);
+      if (!isShared) return { kind: 'own_lan', peer: entry.name, cidr, lan, device };
+    }
+  return undefined;
+}
 
 /** Only the ends of a service have its faults, and only an exit knows its conflicts. */
 export function keptSourceFaults({
   views,
   identity,
   kernelFacts,
+  networks,
 }: ApiContext): (service: ServiceView) => KeptSourceFault | null {
   const local = identity.peerId;
   let conflicts: ReturnType<typeof keptSourcesAt>['conflicts'] | undefined;
@@ -29,6 +50,6 @@ export function keptSourceFaults({
     conflicts ??= keptSourcesAt(views, local).conflicts;
     const conflict = conflicts.find((one) => one.entry === entry.id);
     if (conflict !== undefined) return { kind: 'conflict', text: conflictText(views, conflict) };
-    return kernelFacts?.lacksLabels ? { kind: 'no_labels' } : null;
+    return lanClash(entry, networks()) ?? (kernelFacts?.lacksLabels ? { kind: 'no_labels' } : null);
   };
 }

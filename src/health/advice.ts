@@ -29,10 +29,17 @@ const MAX_NAMED = 3;
 /** `subject` is never named as the full member to use: it may be the peer that is down. */
 export function fitSteps(
   advice: readonly Advice[],
-  { ownRole, host }: Facts,
+  { ownRole, host, peers }: Facts,
   subject?: string,
 ): readonly Step[] {
-  return advice.flatMap(({ inContainer, isLastResort, ...one }): Step | readonly Step[] => {
+  const isLost = (member: string) =>
+    peers?.some(
+      ({ name, state, isCutOff, tried }) =>
+        name === member && (state === 'unreachable' || (isCutOff && tried?.api !== undefined)),
+    );
+  return advice.flatMap(({ inContainer, isLastResort, isForwarded, ...given }): Step | readonly Step[] => {
+    const isAlone = isForwarded && ownRole?.isLimited && ownRole.otherFull.every(isLost);
+    const one: Step = isAlone ? { ...given, right: 'full_member' } : given;
     if (inContainer !== undefined && one.host === null && host?.isInContainer)
       return { ...one, command: inContainer, host: CONTAINER_HOST };
     if (one.right !== 'full_member' || one.host !== null || !ownRole?.isLimited) return one;

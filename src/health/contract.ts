@@ -30,6 +30,8 @@ export interface Advice extends Step {
   readonly inContainer?: string;
   /** Left out on a host that lacks the right: the hosts that have it report the same condition. */
   readonly isLastResort?: true;
+  /** A limited member has the right only while it reaches a full member, which makes the change. */
+  readonly isForwarded?: true;
 }
 
 /** One occurrence: of a peer, a service, a port, or of the host itself. */

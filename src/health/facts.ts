@@ -33,6 +33,8 @@ export interface Facts {
   readonly ownPorts?: OwnPortFacts;
   readonly placement?: PlacementFacts;
   readonly waysBack?: readonly WayBackFacts[];
+  /** Only the agent can tell. */
+  readonly routeGaps?: RouteGaps;
   readonly ports?: readonly PortFacts[];
   readonly settings?: SettingsFacts;
   readonly agent?: AgentFacts;
@@ -390,6 +392,8 @@ export interface ServiceFacts {
   readonly isLocked?: boolean;
   /** The agent asked is one of its exits. Only doctor tells. */
   readonly toHere?: boolean;
+  /** The IDs of its entry and exits. Only doctor tells. */
+  readonly ends?: readonly string[];
   /** It enters here, and its traffic goes directly while its exits are down. Only doctor tells. */
   readonly bypassable?: boolean;
   readonly routes: number;
@@ -444,7 +448,37 @@ export interface ServiceFacts {
 export type KeptSourceFault =
   | { readonly kind: 'no_networks' | 'old_exit'; readonly peer: string }
   | { readonly kind: 'conflict'; readonly text: string }
+  | {
+      readonly kind: 'own_lan';
+      readonly peer: string;
+      readonly cidr: string;
+      readonly lan: string;
+      readonly device: string;
+    }
   | { readonly kind: 'no_labels' };
+
+/** Client networks of `peer` that send through a service, and to which its reverse has no route. */
+export interface ReverseGap {
+  readonly serviceId: string;
+  readonly reverse: string;
+  readonly peer: string;
+  readonly networks: readonly string[];
+}
+
+/** The route that a hub lacks to carry the traffic of `service` on to `peer`. */
+export interface HubGap {
+  readonly service: string;
+  readonly onwardId: string;
+  readonly peer: string;
+  readonly priority: number;
+  readonly source: string;
+  readonly network: string;
+}
+
+export interface RouteGaps {
+  readonly reverse: readonly ReverseGap[];
+  readonly hub: readonly HubGap[];
+}
 
 /** The answer of one exit, with the names of both. */
 export interface WayBackFacts {

@@ -33,7 +33,8 @@ export const changeService = (
   { fromHere, isLocked }: Pick<ServiceFacts, 'fromHere' | 'isLocked'>,
   text: string,
   command: string,
-): Step => (fromHere && !isLocked ? asOperator : asFullMember)(text, command);
+): Advice =>
+  fromHere && !isLocked ? { ...asOperator(text, command), isForwarded: true } : asFullMember(text, command);
 
 export const LARGER_LICENSE = asFullMember(
   'Or install a license with a higher limit.',

@@ -16,6 +16,7 @@ import { PEER_CONDITIONS } from './conditions/peers.ts';
 import { PLACEMENT_CONDITIONS } from './conditions/placement.ts';
 import { REPLICATION_CONDITIONS } from './conditions/replication.ts';
 import { ROLE_CONDITIONS } from './conditions/roles.ts';
+import { ROUTE_GAP_CONDITIONS } from './conditions/route-gaps.ts';
 import { SECURITY_CONDITIONS } from './conditions/security.ts';
 import { SERVICE_CONDITIONS } from './conditions/services.ts';
 import { TRAFFIC_CONDITIONS } from './conditions/traffic.ts';
@@ -32,6 +33,7 @@ export const CONDITIONS: readonly Condition[] = [
   ...CLONE_CONDITIONS,
   ...PLACEMENT_CONDITIONS,
   ...KEPT_SOURCE_CONDITIONS,
+  ...ROUTE_GAP_CONDITIONS,
   ...PEER_CONDITIONS,
   ...PEER_PORT_CONDITIONS,
   ...UPLINK_CONDITIONS,

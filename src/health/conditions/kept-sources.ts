@@ -1,4 +1,4 @@
-import { asFullMember, asRoot, on } from '../../../events/remedy.ts';
+import { asFullMember, asRoot, on, step } from '../../../events/remedy.ts';
 import type { Condition, Instance } from '../contract.ts';
 import type { KeptSourceFault, WayBackFacts } from '../facts.ts';
 import { upgradeOn } from '../steps.ts';
@@ -6,7 +6,7 @@ import { ago, isRecent, ofServicesWith } from './of-facts.ts';
 
 const grant = (text: string) => [asFullMember(text, 'arctic peers update PEER --client-networks CIDRS')];
 
-function explain(fault: KeptSourceFault): Pick<Instance, 'text' | 'steps'> {
+function explain(fault: KeptSourceFault, id: string): Instance {
   switch (fault.kind) {
     case 'no_networks':
       return {
@@ -17,6 +17,20 @@ function explain(fault: KeptSourceFault): Pick<Instance, 'text' | 'steps'> {
       return {
         text: `drops some clients: ${fault.text}.`,
         steps: grant('Change the client networks of one of the two sites, so that they no longer overlap.'),
+      };
+    case 'own_lan':
+      return {
+        text: `keeps the addresses of ${fault.cidr} at ${fault.peer}, but this host has ${fault.lan} on ${fault.device}. Servers in that LAN look for the clients locally, so their replies are lost.`,
+        steps: [
+          asFullMember(
+            "Renumber one of the two networks, or let servers see this host's address.",
+            `arctic services update ${id} --no-keep-source`,
+          ),
+          ...(fault.cidr === fault.lan
+            ? []
+            : [step(`If the servers route ${fault.cidr} to this host, no action is needed.`)]),
+        ],
+        ...(fault.cidr !== fault.lan && { severity: 'info' }),
       };
     case 'old_exit':
       return {
@@ -64,10 +78,10 @@ export const KEPT_SOURCE_CONDITIONS: readonly Condition[] = [
     summary:
       'A service is set to keep client addresses (--keep-source), but cannot do so for some of its traffic.',
     symptoms: ['Traffic is not being routed'],
-    detect: ofServicesWith('keptSource', ({ name, keptSource, foreignSource }) => {
+    detect: ofServicesWith('keptSource', ({ id, name, keptSource, foreignSource }) => {
       if (keptSource) {
-        const { text, steps } = explain(keptSource);
-        return { text: `service ${name} ${text}`, steps };
+        const { text, ...rest } = explain(keptSource, id);
+        return { text: `service ${name} ${text}`, ...rest };
       }
       return (
         isRecent(foreignSource) && {

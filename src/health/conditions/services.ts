@@ -143,7 +143,7 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
         endStop(isExitDown),
         changeService(
           service,
-          "To send the connections unencrypted while the service is down, change its on_failure setting to 'direct'.",
+          'If the servers are reachable without Arctic, as public addresses are, you can send the connections unencrypted meanwhile.',
           `arctic services update ${service.id} --on-failure direct${service.avoidsStandby ? ' --standby' : ''}`,
         ),
       ],

@@ -1,9 +1,11 @@
 import type { Outcome } from '../../../events/deviation.ts';
+import { isWithin } from '../../../events/net/route-choice.ts';
 import { asFullMember, asOperator, asRoot, on, type Step, step } from '../../../events/remedy.ts';
 import { deviationText } from '../../../events/text/deviation-text.ts';
 import type { Condition, Instance } from '../contract.ts';
 import type { DeviationFacts, Facts } from '../facts.ts';
 import { changeService } from '../steps.ts';
+import { addHubRoute } from './route-gaps.ts';
 
 const ofOutcome = (
   outcome: Outcome,
@@ -40,6 +42,26 @@ const ownDrops = ({ suspect, onFailure, keepsSource }: DeviationFacts): readonly
       "Because the service uses --keep-source, the exit also drops packets whose source address is outside the entry's client networks.",
   ].flatMap((text) => (text && suspect === null ? step(text) : []));
 
+/** The steps for a sample that Arctic's own configuration explains. No other program is then to blame. */
+function ownCause(
+  { name, sample }: DeviationFacts,
+  { routeGaps, services }: Facts,
+): readonly Step[] | undefined {
+  if (sample === null) return undefined;
+  const has = (cidr: string, ip: string) => isWithin(`${ip}/${ip.includes(':') ? 128 : 32}`, cidr);
+  const gap = routeGaps?.hub.find(
+    (one) => has(one.source, sample.source) && has(one.network, sample.destination),
+  );
+  if (gap) return [addHubRoute(gap)];
+  return services?.some((one) => one.name === name && one.foreignSource?.address === sample.source)
+    ? [
+        step(
+          `Arctic drops this traffic, because ${sample.source} is outside the entry's client networks. See service-source-not-kept.`,
+        ),
+      ]
+    : undefined;
+}
+
 /** Traffic that this host has counted on another way than intended. */
 export const TRAFFIC_CONDITIONS: readonly Condition[] = [
   {
@@ -59,10 +81,9 @@ export const TRAFFIC_CONDITIONS: readonly Condition[] = [
     summary:
       "This host drops a service's traffic, usually because of a firewall rule. The packets are dropped either before or after Arctic carries them.",
     symptoms: ['Traffic is not being routed'],
-    ...ofOutcome('dropped', (one) => ({
+    ...ofOutcome('dropped', (one, facts) => ({
       steps: [
-        ...lookAtRules(one, 'drops this traffic'),
-        ...ownDrops(one),
+        ...(ownCause(one, facts) ?? [...lookAtRules(one, 'drops this traffic'), ...ownDrops(one)]),
         step('If you block this traffic on purpose, no action is needed.'),
       ],
     })),
