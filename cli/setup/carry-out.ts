@@ -290,7 +290,8 @@ export async function makeService(work: Work, client: Client, service: ServiceAn
     const body = { routes: ends.map((end) => ({ priority: 100, ...end })) };
     const { route_ids } = await client.post(`/v1/services/${id}/routes`, { body });
     did(`routed ${networks.join(', ')} into ${service.existed ? `the existing service ${name}` : 'it'}`);
-    for (const note of await routeNotes(client, id, route_ids)) context.terminal.note(note);
+    // The plan has already left out the site's networks that this host uses itself.
+    for (const note of destSite ? [] : await routeNotes(client, id, route_ids)) context.terminal.note(note);
   }
   return row;
 }

@@ -15,7 +15,7 @@ import { prove } from './prove.ts';
 import { destinationsOf, type Surroundings } from './service-interview.ts';
 import { lansOf } from './summary.ts';
 import { causesIn, type Outcome } from './verdict.ts';
-import { checkedFlag, type World } from './world.ts';
+import { refuseFlag, type World } from './world.ts';
 
 const CONNECT_LIMIT_MS = 30_000;
 
@@ -116,10 +116,10 @@ export async function findSiteOutcome(
   const reached = own.is_hub || layout.branches_reach === 'all' ? others : [hub];
   const links = services.filter(({ id }) => sites.some((one) => one.services.some((link) => link.id === id)));
   const outward = links.filter(({ source_peer_id }) => source_peer_id === self?.id);
-  const wanted =
-    outward.length === 0
-      ? undefined
-      : checkedFlag(world, 'prove', (text) => insideFault(text, outward.flatMap(destinationsOf).join()));
+  const wanted = outward.length === 0 ? undefined : world.input.text('prove');
+  const outside = wanted && insideFault(wanted, outward.flatMap(destinationsOf).join());
+  // Another service of this gateway may lead to that address.
+  if (outside) return plan.site ? refuseFlag('prove', outside) : undefined;
   const isUp = (peer: string) => peers.some(({ id, state }) => id === peer && state === 'active');
   // The hub tries one branch: another one that is switched off is no fault of this host.
   const service = outward.find((one) =>

@@ -342,7 +342,7 @@ function refuseUngranted(world: World, plan: Plan): void {
   )
     return;
   const command = plan.joining?.welcome
-    ? "add to 'arctic peers invite'"
+    ? 'get a new invitation with: arctic peers invite --role limited --reach CIDR'
     : `run on a full member: arctic peers update ${shellWord(plan.name)}`;
   refuseFlag(
     'keep-source',
@@ -375,7 +375,8 @@ export function agreeOnHost(
         isHub: chosen === 'hub',
       });
       const licensed = keep({ license: await findLicense(world, joining, answers.license) });
-      const plan = keep({ site: await findSite(world, licensed, answers) });
+      const site = await findSite(world, licensed, answers);
+      const plan = keep({ site, isHub: site?.kind === 'hub' });
       refuseUngranted(world, plan);
       for (const text of siteNotes(world, plan)) note(text);
       // A branch needs no open port, and the agent detects forwarded ones.

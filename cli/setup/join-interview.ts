@@ -5,7 +5,7 @@ import type { Answers, Joining } from './answers.ts';
 import type { Asker } from './ask.ts';
 import type { Fault } from './checks.ts';
 import type { Meeting, Target } from './member.ts';
-import { serviceFlag } from './site-interview.ts';
+import { serviceFlag, siteFlag } from './site-interview.ts';
 import { missing, refuseFlag, type World } from './world.ts';
 
 const joinFlag = ({ input }: World): string => (input.text('join-file') === undefined ? 'join' : 'join-file');
@@ -90,7 +90,9 @@ export async function askCluster(world: World, asker: Asker): Promise<Start> {
     help: 'Begin at the head office, or at the site with the servers. Setup there prints the command for the next site.',
     choices: [
       ...(mayConnect ? [{ name: 'Connect offices: this host is at the head office', value: 'hub' }] : []),
-      { name: 'Accelerate one way: this host is at the site with the servers', value: 'first' },
+      ...(siteFlag(world)
+        ? []
+        : [{ name: 'Accelerate one way: this host is at the site with the servers', value: 'first' }]),
       { name: 'Join: another host is already set up', value: 'join' },
     ],
   });

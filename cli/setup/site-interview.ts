@@ -131,16 +131,23 @@ async function planGateway(
   };
 }
 
-function planOneWay({ interfaces }: World, { sites }: Terms): SitePlan | undefined {
-  const networks = sites ? reachedOneWay(sites, interfaces.flatMap(networksOn)) : [];
+function planOneWay(world: World, plan: Plan, { sites }: Terms): SitePlan | undefined {
+  const networks = sites
+    ? reachedOneWay(sites, world.interfaces.flatMap(networksOn), lansOf(world, plan))
+    : [];
   return networks.length === 0 ? undefined : { kind: 'one-way', name: sites?.hub, networks };
 }
 
 /** For a host with a LAN that is taken, or with none that it may name. A script must choose with a flag. */
-async function resolveConflict(world: World, terms: Terms, lans: readonly string[]): Promise<SitePlan> {
+async function resolveConflict(
+  world: World,
+  plan: Plan,
+  terms: Terms,
+  lans: readonly string[],
+): Promise<SitePlan> {
   const { asker, standing } = world;
   const free = lans.filter((cidr) => !networkFault(terms, cidr));
-  const oneWay = planOneWay(world, terms);
+  const oneWay = planOneWay(world, plan, terms);
   const cause =
     lans.flatMap((cidr) => networkFault(terms, cidr) ?? []).join(' ') || 'Setup found no LAN on this host.';
   const remedy = lans.some((cidr) => rivalOf(terms, cidr))
@@ -203,7 +210,7 @@ async function planBranch(
   const lans = flaggedNetworks(world, terms) ?? granted ?? saved?.networks ?? lansOf(world, plan);
   const networks = lans.filter((cidr) => !networkFault(terms, cidr));
   const isSettled = !networksFault(terms, networks) && !lans.some((cidr) => rivalOf(terms, cidr));
-  return isSettled ? { kind: 'branch', networks } : resolveConflict(world, terms, lans);
+  return isSettled ? { kind: 'branch', networks } : resolveConflict(world, plan, terms, lans);
 }
 
 /** The invitation of a gateway has no reach, so the route would be refused after the join. */
@@ -249,7 +256,7 @@ async function planJoining(
   }
   if (isDeclined)
     return (
-      planOneWay(world, terms) ??
+      planOneWay(world, plan, terms) ??
       refuseFlag(
         'no-connect-sites',
         "a one-way service would carry nothing, because this host's networks overlap those of the head office. Renumber this site, or join with --no-service.",
@@ -311,7 +318,10 @@ export function siteNotes(world: World, plan: Plan): readonly string[] {
   return [
     ...leftOut
       .flatMap((cidr) => networkFault(terms, cidr) ?? [])
-      .map((fault) => `Note: ${fault} Setup prints the command at the end.`),
+      .map(
+        (fault) =>
+          `Note: ${fault} Until then, traffic to it is NOT encrypted. Setup prints the command at the end.`,
+      ),
     ...world.interfaces.flatMap((one) =>
       networksOn(one)
         .filter(

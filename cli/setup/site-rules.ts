@@ -54,11 +54,16 @@ export function networksFault(terms: Terms, networks: readonly string[]): Fault 
     .find(Boolean);
 }
 
-/** The networks of the hub that a one-way service can carry for a host with these `own` networks. */
-export function reachedOneWay({ hub_networks }: SiteOffer, own: readonly string[]): readonly string[] {
+/** The networks of the hub that a one-way service can carry. `own`: all networks of this host, which include its `lans`. */
+export function reachedOneWay(
+  { hub_networks }: SiteOffer,
+  own: readonly string[],
+  lans: readonly string[],
+): readonly string[] {
+  const clients = lans.length > 0 ? lans : own;
   // A route to a part of a local network would take local traffic away.
   if (hub_networks.some((far) => own.some((near) => far !== near && isWithin(far, near)))) return [];
   return hub_networks.filter(
-    (far) => !own.includes(far) && own.some((near) => near.includes(':') === far.includes(':')),
+    (far) => !own.includes(far) && clients.some((near) => near.includes(':') === far.includes(':')),
   );
 }

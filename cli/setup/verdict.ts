@@ -201,7 +201,7 @@ function siteVerdict(site: OwnSite, { service, proof, line }: Outcome, warned: r
       ? `${name} is the head office, with ${briefly(networks)}.`
       : `site ${name} is connected to ${hub} in both directions, encrypted.`;
   const addition = asFullMember(
-    `This site lacks ${leftOut.join(', ')}, so traffic to there is NOT encrypted. To add it`,
+    `Traffic to ${leftOut.join(', ')} is NOT encrypted. To make it a part of this site`,
     `arctic sites update ${shellWord(name)} --networks ${[...networks, ...leftOut].join()}`,
   );
   const details = [

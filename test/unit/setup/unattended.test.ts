@@ -3,42 +3,18 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
 import { readTokenFile } from '../../../cli/files/token-file.ts';
-import { createInput } from '../../../cli/parse/input.ts';
 import { type Asker, DEFAULT_ANSWERS } from '../../../cli/setup/ask.ts';
 import { agreeOnHost } from '../../../cli/setup/interview.ts';
 import { type Line, summaryOf } from '../../../cli/setup/summary.ts';
 import type { World } from '../../../cli/setup/world.ts';
-import { SETUP } from '../../../cli/table/setup.ts';
 import { EXIT } from '../../../events/errors.ts';
-import { readSettings } from '../../../src/settings.ts';
 import { matchSnapshot } from '../../snapshot.ts';
+import { type Flags, worldIn } from './world.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'arctic-setup-'));
 t.teardown(() => rmSync(directory, { recursive: true }));
 
-type Flags = Readonly<Record<string, unknown>>;
-
-const worldOf = (flags: Flags, asker: Asker | undefined, chooser: Asker | undefined): World => ({
-  input: createInput('setup', SETUP.commands[0]?.flags ?? [], [], flags),
-  asker,
-  chooser,
-  join: undefined,
-  interfaces: [
-    { name: 'wan0', addresses: ['203.0.113.5/24'] },
-    { name: 'wan1', addresses: ['198.51.100.5/24'] },
-    { name: 'lan', addresses: ['10.2.0.1/16'] },
-  ] as World['interfaces'],
-  lines: ['wan0', 'wan1'],
-  settings: readSettings({ CONFIG_DIR: directory }),
-  hostName: 'london',
-  rootDirectory: directory,
-  now: Date.UTC(2030, 0),
-  unit: false,
-  running: false,
-  canSelfSign: true,
-  standing: undefined,
-  meet: async () => ({}),
-});
+const worldOf = worldIn(directory);
 const ignore = () => {};
 const planIn = (world: World) => agreeOnHost(world, {}, ignore, ignore);
 const unattended = (flags: Flags = {}) => planIn(worldOf(flags, undefined, DEFAULT_ANSWERS));

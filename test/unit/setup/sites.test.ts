@@ -1,0 +1,235 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import t from 'tap';
+import { fold } from '../../../cli/output/output.ts';
+import type { Answers } from '../../../cli/setup/answers.ts';
+import { type Asker, DEFAULT_ANSWERS } from '../../../cli/setup/ask.ts';
+import { agreeOnHost } from '../../../cli/setup/interview.ts';
+import { verdictOf } from '../../../cli/setup/verdict.ts';
+import type { World } from '../../../cli/setup/world.ts';
+import { systemClock, systemRandom } from '../../../events/clock.ts';
+import { EXIT } from '../../../events/errors.ts';
+import { remedyText } from '../../../events/remedy.ts';
+import { createLicenseRoot, issueLicense } from '../../../src/identity/license.ts';
+import { matchSnapshot } from '../../snapshot.ts';
+import { type Flags, worldIn } from './world.ts';
+
+const directory = mkdtempSync(join(tmpdir(), 'arctic-setup-'));
+t.teardown(() => rmSync(directory, { recursive: true }));
+
+const root = createLicenseRoot(systemRandom);
+const license = issueLicense(
+  root,
+  { customerId: 'cust_acme', maxNodes: 9, maxServices: 9, features: [], expiresAt: Date.UTC(2090, 0) },
+  { clock: systemClock, ids: { ulid: () => '0'.repeat(26) } },
+);
+const [HQ, PARIS, OWN] = ['10.0.0.0/24', '10.1.0.0/24', '10.2.0.0/24'];
+const OFFER = {
+  hub: 'hq',
+  hub_networks: [HQ],
+  branches_reach: 'all',
+  taken: [
+    { cidr: HQ, owner: 'hq' },
+    { cidr: PARIS, owner: 'paris' },
+  ],
+} as const;
+const SECOND = {
+  sites: { ...OFFER, site: { name: 'paris', networks: [PARIS], shared_address: null, gateways: 1 } },
+};
+
+const host = (lans = [OWN]): Partial<World> => ({
+  lines: ['wan0'],
+  interfaces: [
+    { name: 'wan0', addresses: ['198.51.100.5/24'] },
+    { name: 'lan0', addresses: lans },
+  ],
+});
+/** Behind NAT. */
+const invited = (lans = [OWN], terms = {}): Partial<World> => ({
+  ...host(lans),
+  join: `sec_${'a'.repeat(43)}@203.0.113.1:8080`,
+  meet: async () => ({
+    welcome: {
+      license,
+      roots: [Buffer.from(root.publicKey).toString('base64')],
+      name: 'hq',
+      seen: '192.0.2.7',
+      reach: [],
+      client_networks: [],
+      sites: OFFER,
+      ...terms,
+    },
+  }),
+});
+const member = (more = {}): Partial<World> => ({
+  ...host(),
+  standing: {
+    name: 'london',
+    address: '198.51.100.5:8080',
+    others: 2,
+    terms: { reach: [], client_networks: [], sites: OFFER },
+    ...more,
+  },
+});
+const GATEWAY = member({ site: { name: 'london', networks: [OWN] } });
+
+const ignore = () => {};
+const unattended = (world: Partial<World>, flags: Flags = {}, saved: Answers = {}) =>
+  agreeOnHost({ ...worldIn(directory)(flags, undefined, DEFAULT_ANSWERS), ...world }, saved, ignore, ignore);
+
+/** A person who gives these answers, and then presses Enter. */
+async function attended(world: Partial<World>, answers: string[] = [], before: Answers = {}) {
+  const lines: string[] = [];
+  const ask = (kind: 'text' | 'choose') => async (question) => {
+    const { flag, help, message, choices = [] } = question;
+    const answer = answers.shift() ?? (await DEFAULT_ANSWERS[kind](question));
+    if (help && flag !== 'unattended') lines.push(fold(help, 80, '  '));
+    lines.push(
+      `? ${message}`,
+      ...choices.map(({ name, value }) => `${value === answer ? '>' : ' '} ${name}`),
+    );
+    return answer;
+  };
+  const person: Asker = { ...DEFAULT_ANSWERS, text: ask('text'), choose: ask('choose') };
+  let saved = before;
+  const plan = await agreeOnHost(
+    { ...worldIn(directory)({}, person, person), ...world },
+    before,
+    (all) => {
+      saved = all;
+    },
+    (note) => lines.push(fold(note, 80)),
+  ).catch((error) => void lines.push(`Error: ${error.message}`));
+  return { plan, saved, screen: lines.join('\n').replaceAll(directory, '/root') };
+}
+
+t.test('each answer has flags that give the same plan', async (t) => {
+  const hub = { kind: 'hub', networks: [OWN], branchesReach: 'all' };
+  const branch = { kind: 'branch', networks: [OWN] };
+  for (const [world, answers, flags, site] of [
+    [host(), [], { 'connect-sites': true }, hub],
+    [host(), ['first'], {}, undefined],
+    [host(), ['hub', 'branchesReach', 'hub'], { 'branches-reach': 'hub' }, { ...hub, branchesReach: 'hub' }],
+    [host([]), ['hub', OWN], { networks: OWN }, hub],
+    [invited(), [], {}, branch],
+    [
+      invited(),
+      ['networks', 'FD02:0::/64'],
+      { networks: 'fd02::/64' },
+      { ...branch, networks: ['fd02::/64'] },
+    ],
+    [invited([OWN, '2001:db8::/64']), [], {}, branch],
+    [invited(['10.3.0.0/24'], { client_networks: [OWN] }), [], {}, branch],
+    [invited([PARIS, OWN]), [], { networks: OWN }, branch],
+    [
+      invited([PARIS, 'fd02::/64']),
+      [],
+      { 'connect-sites': false },
+      { kind: 'one-way', name: 'hq', networks: [HQ] },
+    ],
+    [
+      invited([PARIS], SECOND),
+      ['10.1.0.9'],
+      { 'shared-address': '10.1.0.9' },
+      { kind: 'gateway', name: 'paris', networks: [PARIS], sharedAddress: '10.1.0.9' },
+    ],
+    [GATEWAY, [], { networks: OWN }, undefined],
+  ]) {
+    const plan = await unattended(world, flags);
+    t.strictSame(plan.site, site, JSON.stringify(flags));
+    t.strictSame((await attended(world, answers)).plan, plan);
+  }
+});
+
+t.test('these joins create no site', async (t) => {
+  for (const [world, flags] of [
+    [invited([OWN], { sites: undefined }), {}],
+    [invited([PARIS], { sites: undefined, replaces: 'paris' }), { 'connect-sites': true }],
+    [invited([PARIS], { reach: null }), { replace: 'paris' }],
+    [invited([OWN], { reach: null }), { 'dest-cidr': HQ }],
+    [invited([PARIS]), { service: false }],
+    [member(), {}],
+  ])
+    t.equal((await unattended(world, flags)).site, undefined, JSON.stringify(flags));
+});
+
+t.test('the next run has the choices of one that failed', async (t) => {
+  const first = await attended(host(), ['hub', 'branchesReach', 'hub', 'networks', HQ]);
+  t.has((await attended(host(), [], first.saved)).plan?.site, { networks: [HQ], branchesReach: 'hub' });
+  t.strictSame((await unattended(invited(), {}, first.saved)).site?.networks, [OWN], 'unless it joins');
+  let flagged: Answers = {};
+  await agreeOnHost(
+    worldIn(directory)({ networks: HQ }, undefined, DEFAULT_ANSWERS),
+    {},
+    (all) => {
+      flagged = all;
+    },
+    ignore,
+  );
+  t.strictSame((await unattended(host(), {}, flagged)).site?.networks, [HQ], 'also those of flags');
+  const { saved } = await attended(invited(), ['networks', '10.7.0.0/16']);
+  t.strictSame((await unattended(member(), {}, saved)).site?.networks, ['10.7.0.0/16']);
+});
+
+t.test('the screens of the interview', async (t) => {
+  const screens = [];
+  for (const [name, world, answers] of [
+    ['the head office', host()],
+    ['a branch with a global prefix', invited([OWN, '2001:db8::/64'])],
+    ['another branch has one of its LANs', invited([PARIS, OWN]), ['one-way']],
+    ['the head office has its only LAN', invited([HQ])],
+    ['a second gateway', invited([PARIS], SECOND), ['10.1.0.9']],
+    ['a gateway, again', GATEWAY],
+    ['a limited host without a site or client networks', invited([OWN], { sites: undefined, reach: [HQ] })],
+  ])
+    screens.push(`# ${name}\n${(await attended(world, answers)).screen}\n`);
+  matchSnapshot(t, 'setup/site-interview', screens.join('\n'));
+});
+
+t.test('a script is refused before it joins', async (t) => {
+  const lines = [];
+  for (const [world, flags] of [
+    [host([]), { 'connect-sites': true }],
+    [host(), { networks: '0.0.0.0/0' }],
+    [host(), { networks: OWN, 'connect-sites': false }],
+    [invited([PARIS, OWN]), {}],
+    [invited(['10.0.0.0/16']), {}],
+    [invited(['192.0.2.0/24']), {}],
+    [invited([HQ]), { 'connect-sites': false }],
+    [invited(), { networks: '10.0.0.0/8' }],
+    [invited(), { 'dest-cidr': HQ }],
+    [invited(), { 'on-failure': 'direct' }],
+    [invited(), { 'branches-reach': 'hub' }],
+    [invited([OWN], { client_networks: [OWN] }), { networks: '10.3.0.0/24' }],
+    [invited([OWN], { sites: undefined }), { 'connect-sites': true }],
+    [invited([OWN], { sites: undefined }), { 'keep-source': true }],
+    [invited([PARIS], SECOND), {}],
+    [GATEWAY, { networks: '10.3.0.0/24' }],
+  ]) {
+    const refusal = await unattended(world, flags).catch((error) => error);
+    t.equal(refusal.exit, EXIT.usage, JSON.stringify(flags));
+    lines.push(`${JSON.stringify(flags)}\n  ${refusal.message}\n`);
+  }
+  matchSnapshot(t, 'setup/site-refusals', lines.join(''));
+});
+
+t.test('the last screen has the command for a LAN that the site lacks', async (t) => {
+  const reached = [{ name: 'hq', networks: [HQ], isUp: true }];
+  const site = {
+    name: 'new york',
+    networks: [OWN],
+    hub: 'hq',
+    reached,
+    leftOut: ['2001:db8::/64'],
+    sharedAddress: null,
+  };
+  const { headline, details } = verdictOf({ name: 'gw', peers: 2, findings: [], site });
+  matchSnapshot(
+    t,
+    'setup/site-verdict',
+    [headline, ...details]
+      .map((one) => `${typeof one === 'string' ? one : remedyText(one.steps)}\n`)
+      .join(''),
+  );
+});
