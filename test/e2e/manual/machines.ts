@@ -4,6 +4,7 @@
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Test } from 'tap';
 import { shellWord } from '../../../cli/output/shell-word.ts';
 import { arcticCommand, operatorEnvironment } from '../../../ops/lab/agent.ts';
 import { type Lab, ROOT } from '../../../ops/lab/lab.ts';
@@ -120,4 +121,14 @@ export function blocksOf(page: string, heading?: string) {
       ),
     commands: (): string[] => left.flatMap(({ language, code }) => (language === 'sh' ? code : [])),
   };
+}
+
+/** The screen has every line of the block, apart from dates, measured figures and the parts that are left out. */
+export function showsBlock(t: Test, screen: string, block: string): void {
+  const plain = (text: string) =>
+    text
+      .replace(/[\d:-]{8,}|\b\d+(\.\d)?\b(?![./])|\s+/g, '')
+      .replace(/(?<=Rootkey|offline:).*?(?=\/arctic-root)/g, '');
+  for (const line of block.replace(/^\w+[#$] (.*\\\n)*.*/gm, '').split('\n'))
+    if (line !== '' && !/\.\.\.|times as fast/.test(line)) t.match(plain(screen), plain(line), line);
 }

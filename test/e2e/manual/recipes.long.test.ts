@@ -1,4 +1,4 @@
-/** The quick start, and then the recipes of other pages on the cluster that it makes. A capture of the router looks for secrets. */
+/** The one-way walkthrough, and then the recipes of other pages on the cluster that it makes. A capture of the router looks for secrets. */
 import { X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -6,8 +6,8 @@ import t from 'tap';
 import { createLab, ROOT } from '../../../ops/lab/lab.ts';
 import { unpackDaemon, unpackPrometheus } from '../clients/programs.ts';
 import { eventually } from '../scenes/cluster.ts';
-import { SUMMARY } from '../setup/usual-way.ts';
-import { blocksOf, bootMachines } from './machines.ts';
+import { FIRST_QUESTION, ONE_WAY, SUMMARY } from '../setup/usual-way.ts';
+import { blocksOf, bootMachines, showsBlock } from './machines.ts';
 
 t.setTimeout(1_800_000);
 const LIMIT = { timeout: 400_000 };
@@ -49,40 +49,32 @@ const credentialIn = ({ stdout, stderr }: { stdout: string; stderr: string }) =>
   },
 });
 
-t.test('quick-start.md', LIMIT, async (t) => {
-  const page = blocksOf('quick-start.md');
-  page.take('apt install');
+t.test('one-way.md', LIMIT, async (t) => {
+  const page = blocksOf('one-way.md');
   const commands = (block: string) =>
     [...block.matchAll(/^\w+[#$] ((?:.*\\\n)*.*)/gm)].map(([, line = '']) => line);
-  /** The screen has every line of the block, apart from dates, measured figures and the parts that are left out. */
-  const shows = (screen: string, block: string) => {
-    const plain = (text: string) =>
-      text
-        .replace(/[\d:-]{8,}|\b\d+(\.\d)?\b(?![./])|\s+/g, '')
-        .replace(/(?<=Rootkey|offline:).*?(?=\/arctic-root)/g, '');
-    for (const line of block.replace(/^\w+[#$] (.*\\\n)*.*/gm, '').split('\n'))
-      if (line !== '' && !/\.\.\.|times as fast/.test(line)) t.match(plain(screen), plain(line), line);
-  };
-  await run('client', commands(page.take('curl')).join('\n'));
 
   let block = page.take('london# ');
   const london = type('london', commands(block).join());
   t.teardown(() => london.end());
-  await london.accept(/\? This host\n/, /^is the first/);
-  shows(await london.sees(SUMMARY), block);
+  await london.choose(FIRST_QUESTION, ONE_WAY);
+  showsBlock(t, await london.sees(SUMMARY), block);
   await london.accept(SUMMARY, /^Go ahead/);
   t.equal(await london.leaves(), 0);
-  shows(london.screen(), page.take('Ready: london'));
 
   block = page.take('sydney# ', { 'sec_H1kaEdKw...': /sec_[^@]+/.exec(london.screen())?.[0] ?? '' });
   const sydney = type('sydney', commands(block).join());
   t.teardown(() => sydney.end());
-  shows(await sydney.sees(SUMMARY), block);
+  showsBlock(t, await sydney.sees(SUMMARY), block);
   for (const question of [SUMMARY, /\? Network behind/]) await sydney.accept(question, /./);
   await sydney.accept(/\? Where is this host/, /gateway/);
   await sydney.answer(/\? Run a link test/);
   const asked = await sydney.sees(/\* Run a link test.*Yes/);
-  shows(asked + (await sydney.sees(/Waiting for the first client/, 180_000)), page.take('Ready: service'));
+  showsBlock(
+    t,
+    asked + (await sydney.sees(/Waiting for the first client/, 180_000)),
+    page.take('Ready: service'),
+  );
   t.equal(london.answers() + sydney.answers(), 6);
 
   t.match(
@@ -90,7 +82,7 @@ t.test('quick-start.md', LIMIT, async (t) => {
     /via 10\.91\.1\.1 .* s\n$/s,
   );
   t.equal(await sydney.leaves(), 0);
-  shows(sydney.screen(), page.take('first client, '));
+  t.match(sydney.screen(), 'first client, 10.91.1.2');
   await isCarried();
   for (const host of ['sydney', 'london']) await t.resolves(run(host, 'arctic status; arctic doctor'));
   // The other pages speak of full members.

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { parse } from 'yaml';
-import { createLab, ROOT, SERVER_NETWORK } from '../../../ops/lab/lab.ts';
+import { createLab, ROOT } from '../../../ops/lab/lab.ts';
 import { createNat } from '../../../ops/lab/nat.ts';
 import { unpackPrometheus } from '../clients/programs.ts';
 import { eventually } from '../scenes/cluster.ts';
@@ -30,23 +30,22 @@ const listed = async (what: string) => JSON.parse((await run('london', `arctic $
 
 t.test('install.md', LIMIT, async (t) => {
   const page = blocksOf('install.md', 'Set up many sites');
-  const network = { '10.2.0.0/16': SERVER_NETWORK.ipv4 };
   const first = await run('server', page.take('ssh root@london arctic setup'));
   t.notMatch(first.stdout + first.stderr, 'sec_', 'its output has no secret');
 
-  const loop = page.take('for branch', network);
+  const loop = page.take('for branch');
   const roll = (branches: readonly string[], text = loop) =>
     run('server', text.replace('paris rome oslo', branches.join(' ')), { timeout: 500_000 });
   const { stdout, stderr } = await roll(BY_SSH.slice(1));
   t.equal(stdout.match(/^Ready:/gm)?.length, BY_SSH.length - 1, 'all are ready', { stdout, stderr });
   t.notMatch(stdout, 'failed');
   t.match((await roll(['rome'])).stdout, /^Ready:/m, 'the loop runs again');
-  const bare = await roll(['paris'], loop.replace(/ --name .* --dest-cidr \S+/, ''));
-  t.match(bare.stdout, 'Ready: service paris-london carries 10.91.3.0/24', 'the defaults give the same');
+  const bare = await roll(['paris'], loop.replace(/ --name \S+/, ''));
+  t.match(bare.stdout, 'Ready: site paris', 'the defaults give the same');
   await run('london', 'arctic setup --unattended');
 
-  const { token } = await listed(`peers invite --role limited --reach ${SERVER_NETWORK.ipv4} --expires 7d`);
-  const userData = parse(page.take('#cloud-config', { ...network, TOKEN: token }));
+  const { token } = await listed('peers invite --expires 7d');
+  const userData = parse(page.take('#cloud-config', { TOKEN: token }));
   for (const { path, permissions, content } of userData.write_files)
     await run(BY_CLOUD_INIT, `cat >${path}; chmod ${permissions} ${path}`, { input: content });
   await run(BY_CLOUD_INIT, userData.runcmd.join('\n'));
@@ -59,10 +58,14 @@ t.test('install.md', LIMIT, async (t) => {
   );
   t.strictSame(
     (await listed('services list')).map(({ transport_type }: { transport_type: string }) => transport_type),
-    BRANCHES.map(() => 'auto'),
+    BRANCHES.flatMap(() => ['auto', 'auto']),
   );
   for (const name of BRANCHES)
-    t.equal((await run(name, 'curl -sm 20 http://10.91.3.2/')).stdout, '10.91.3.1', `${name} is carried`);
+    t.equal(
+      (await run(name, 'curl -sm 20 http://10.91.3.2/')).stdout,
+      lab.host(name).interfaces.at(-1)?.ipv4,
+      `${name} is carried`,
+    );
 });
 
 t.test('one Prometheus job sees every site, and reports a silent one', LIMIT, async (t) => {
@@ -91,13 +94,21 @@ t.test('one Prometheus job sees every site, and reports a silent one', LIMIT, as
     peers.map(({ id, name }) => `${name} ${id}`).sort(),
   );
   t.strictSame(
-    (await series('arctic_tproxy_connections_total{side="entry"} > 0'))
+    (await series('arctic_tproxy_connections_total{side="entry",instance!="london"} > 0'))
       .map(({ instance, name }) => `${instance} ${name}`)
       .sort(),
     BRANCHES.map((name) => `${name} ${name}-london`).sort(),
   );
   t.strictSame(await series('ALERTS{severity="critical"}'), []);
 
+  // Connected sites reject their traffic, so the alert about a bypass needs a one-way service.
+  await run(
+    'london',
+    `arctic sites delete oslo --yes
+    arctic services create --name one-way --source-peer oslo --target-peer london
+    arctic routes add --service one-way --dest-site london`,
+  );
+  await until('oslo has it', async () => (await series('arctic_services_fail_open > 0')).length > 0);
   await run('oslo', 'systemctl stop arctic');
   const silent = () => series('ALERTS{alertname="ArcticAgentDown",alertstate="firing"}');
   await until('the alert fires', async () => (await silent()).length > 0);

@@ -7,6 +7,7 @@ import { type DebianRelease, debianRoot } from '../../../ops/package/debian-root
 import { put } from '../../../ops/package/tree.ts';
 import { RUN_VARIABLE } from '../../../ops/test/leftovers.ts';
 import { eventually } from '../scenes/cluster.ts';
+import { type Person, sit } from '../scenes/terminal.ts';
 
 const PACKAGES = [
   'systemd-sysv',
@@ -68,6 +69,10 @@ export interface Machine {
   sh(script: string): Promise<string>;
   /** The same for a script that may fail. `stdout` includes stderr. */
   attempt(script: string): Promise<ExecResult>;
+  /** Runs a command at a terminal. */
+  type(line: string): Person;
+  /** The prefix that runs a program of this host in the machine's network. */
+  inNetwork(): readonly string[];
   boot(): Promise<void>;
   powerOff(): Promise<void>;
 }
@@ -104,15 +109,22 @@ export async function createMachine(
   let supervisor: LabProcess | undefined;
   let init = 0;
 
+  const inside = (script: string) => [
+    'nsenter',
+    '--all',
+    `--target=${init}`,
+    '/usr/bin/env',
+    '-i',
+    ...ENVIRONMENT,
+    'sh',
+    '-ec',
+    script,
+  ];
   const enter = (script: string, check: boolean) =>
-    lab.exec(
-      name,
-      ['nsenter', '--all', `--target=${init}`, '/usr/bin/env', '-i', ...ENVIRONMENT, 'sh', '-ec', script],
-      {
-        check,
-        timeout: LIMIT_MS,
-      },
-    );
+    lab.exec(name, inside(script), {
+      check,
+      timeout: LIMIT_MS,
+    });
   const sh = async (script: string) => (await enter(script, true)).stdout.trim();
 
   async function connect(): Promise<void> {
@@ -133,6 +145,14 @@ export async function createMachine(
   return {
     sh,
     attempt: (script) => enter(`exec 2>&1; ${script}`, false),
+    type: (line) =>
+      sit(
+        `/proc/${init}/ns/net`,
+        inside(`TERM=xterm NO_COLOR=1 ${line}`),
+        { PATH: process.env['PATH'] ?? '' },
+        '/',
+      ),
+    inNetwork: () => ['nsenter', '--net', `--target=${init}`],
     async boot() {
       const started = lab.spawn(name, ['unshare', '--mount', 'sh', '-ec', BOOT, 'sh', ...argv]);
       supervisor = started;
