@@ -111,6 +111,7 @@ const countText = (spec: ClusterSpec): string => {
   const routes = spec.services.reduce((sum, service) => sum + service.routes.length, 0);
   return [
     plural(spec.peers.length, 'peer'),
+    ...(spec.sites ? [plural(spec.sites.length, 'site')] : []),
     plural(spec.services.length, 'service'),
     plural(routes, 'route'),
   ].join(', ');
@@ -126,6 +127,7 @@ export const validate: Run = async (context, input) => {
       valid: true,
       errors: [],
       peers: spec.peers.length,
+      ...(spec.sites && { sites: spec.sites.length }),
       services: spec.services.length,
       routes,
     };

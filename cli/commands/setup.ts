@@ -7,6 +7,7 @@ import type { Client } from '../client/client.ts';
 import { secured } from '../client/exchange.ts';
 import type { Run } from '../command.ts';
 import { patiently } from '../compose/patience.ts';
+import { listSites } from '../compose/sites/read.ts';
 import { readAgentSettings, urlHere } from '../config/agent-settings.ts';
 import { rememberPeers } from '../config/known-peers.ts';
 import type { Context } from '../context.ts';
@@ -278,7 +279,10 @@ export const setup: Run = async (outer, input) => {
     return output.format === 'table' && did.length > 0 ? commandsText(commands, output.columns) : '';
   };
   const exit = await finish(work, world, plan, client, { ...outcome, backup }, recap);
-  const yaml = output.format === 'table' ? '' : clusterYaml(peers, await services(), licensePath);
+  const yaml =
+    output.format === 'table'
+      ? ''
+      : clusterYaml(peers, await services(), licensePath, await listSites(client));
   await output.either({ did, commands, cluster_yaml: yaml, proof: outcome.proof ?? null }, () => '');
   return exit;
 };

@@ -19,15 +19,15 @@ const MOST_LOOKUPS = 50;
 /** The events of one peer, service or route. The first write of a field is the one in force. */
 type Life = readonly ListedEvent[];
 
-const isBirth = (event: ListedEvent): boolean => event.type === 'service.created' || addsRoute(event);
+const isBirth = (event: ListedEvent): boolean => event.type.endsWith('.created') || addsRoute(event);
 const isDeletion = ({ type }: ListedEvent): boolean => type.endsWith('.deleted');
 const isDeleted = (events: readonly ListedEvent[]): boolean => events.some(isDeletion);
 const stampOf = ({ hlc, origin }: ListedEvent): string => `${hlc} ${origin}`;
 /** As conflicts are decided: a deletion wins, then the later write, whichever arrived last. */
 const byPrecedence = (a: ListedEvent, b: ListedEvent): number =>
   Number(isDeletion(b)) - Number(isDeletion(a)) || (stampOf(a) < stampOf(b) ? 1 : -1);
-const routeName = (service: unknown, route: Row | RouteSpec): string =>
-  `${service} ${route.source_cidr} ${route.dest_cidr} ${route.priority}${choiceSuffix(route as AnyChoice)}`;
+const routeName = (service: unknown, route: Row): string =>
+  `${service} ${route.source_site_id ?? route.source_cidr} ${route.dest_site_id ?? route.dest_cidr} ${route.priority}${choiceSuffix(route as AnyChoice)}`;
 
 /** The moment that a rollback returns to: no earlier event is undone. */
 interface Since {
@@ -71,14 +71,26 @@ async function readLives(client: Client, since: Since | undefined): Promise<Read
     const key = isRoute
       ? routeName(fields.service_id, fields)
       : isDeleted(events)
-        ? `deleted ${fields.name}`
+        ? `deleted ${entity.startsWith('site_') ? 'site ' : ''}${fields.name}`
         : entity;
     if (!lives.has(key)) lives.set(key, events);
   }
   return lives;
 }
 
-function undoneBy(change: Change, lives: ReadonlyMap<string, Life>): readonly (ListedEvent | undefined)[] {
+function undoneBy(
+  change: Change,
+  lives: ReadonlyMap<string, Life>,
+  { sites }: Plan,
+): readonly (ListedEvent | undefined)[] {
+  const siteId = (name: RouteSpec['dest_site']) =>
+    name && (sites?.before.find((site) => site.name === name)?.id ?? name);
+  const keyOf = (service: string, route: RouteSpec) =>
+    routeName(service, {
+      ...route,
+      source_site_id: siteId(route.source_site),
+      dest_site_id: siteId(route.dest_site),
+    });
   const eventsOf = (key: string) => lives.get(key) ?? [];
   // A new value for a setting does not undo the creation of its service or route.
   const update = (key: string, field: string) =>
@@ -87,22 +99,37 @@ function undoneBy(change: Change, lives: ReadonlyMap<string, Life>): readonly (L
         !isBirth(event) && event.type !== 'peer.admitted' && isRow(event.data) && field in event.data,
     );
   const deletion = (key: string) => (isDeleted(eventsOf(key)) ? eventsOf(key)[0] : undefined);
+  if (change.kind === 'site') {
+    const { before, after, fields } = change;
+    if (before === undefined) return [deletion(`deleted site ${change.name}`)];
+    if (after === undefined) return eventsOf(before.id);
+    const ofGateways = (field: string) =>
+      before.gateway_ids.flatMap((id) => update(id, field) ?? []).sort(byPrecedence)[0];
+    const birth = eventsOf(before.id).find(isBirth);
+    return fields
+      .map(({ field }) => {
+        if (field === 'hub' || field === 'branches_reach') return update('sites', 'hub_id');
+        if (field === 'networks') return ofGateways('client_networks');
+        return field === 'gateways' ? ofGateways('site_id') : update(before.id, field);
+      })
+      .filter((event) => event?.correlation_id !== birth?.correlation_id);
+  }
   if (change.kind === 'peer')
     return change.action === 'add' ? [] : change.fields.map(({ field }) => update(change.member.id, field));
   if (change.action === 'add') return [deletion(`deleted ${change.name}`)];
   const { id } = change.action === 'remove' ? change.service : change.before;
   const lastOf = (route: RouteSpec) =>
-    eventsOf(routeName(id, route)).find(({ entity }) => entity.startsWith('rte_'));
+    eventsOf(keyOf(id, route)).find(({ entity }) => entity.startsWith('rte_'));
   if (change.action === 'remove') return [...eventsOf(id), ...change.service.routes.map(lastOf)];
   const { added, changed, removed } = change.routes;
   return [
     ...SERVICE_FIELDS.filter(({ field }) => change.fields.some((one) => one.field === field)).map(
       ({ setting }) => update(id, setting.field),
     ),
-    ...added.map((route) => deletion(routeName(id, route))),
+    ...added.map((route) => deletion(keyOf(id, route))),
     ...changed.map(({ before, after }) =>
       update(
-        routeName(id, before),
+        keyOf(id, before),
         choiceText(before) !== choiceText(after)
           ? 'ports'
           : before.priority === after.priority
@@ -167,7 +194,9 @@ export async function withAuthors(client: Client, plan: Plan, since?: Since): Pr
     const losers = losersIn(lives);
     return {
       ...plan,
-      undoes: new Map(plan.changes.map((change) => [change, summarise(undoneBy(change, lives), losers)])),
+      undoes: new Map(
+        plan.changes.map((change) => [change, summarise(undoneBy(change, lives, plan), losers)]),
+      ),
     };
   } catch (error) {
     if (error instanceof Refusal && error.status === 403) return plan;

@@ -5,6 +5,7 @@ import type { Answer, ItemOf, Service } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { Failure } from '../failure.ts';
 import { show, textOf } from '../fields.ts';
+import { hasSite } from '../text/route-sides.ts';
 import { type ReconcilerStatus, readStatus } from '../text/service-status.ts';
 import type { MemberState } from './cluster-state.ts';
 import { patiently } from './patience.ts';
@@ -177,6 +178,8 @@ function createWatcher(
     const own = await services(client, member, ids);
     const received = [...wanted].every(([id, row]) => {
       const here = own.get(id);
+      // Such a member is at neither end of the service, and sees only a part of it.
+      if (member.lacksSites && row?.routes.some(hasSite)) return here !== undefined;
       return row === undefined ? here === undefined : here !== undefined && isSameConfig(here, row);
     });
     if (!received) return { ...base, note: 'waiting for gossip' };

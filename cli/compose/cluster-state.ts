@@ -1,16 +1,27 @@
 import type { Cidr } from '../../events/brand.ts';
+import { supports } from '../../events/features.ts';
 import { PEER_SETTINGS, type PeerField } from '../../events/peer-settings.ts';
 import { mapPeers, type SettingField } from '../../events/service-settings.ts';
 import { changedIn } from '../../events/setting.ts';
-import type { Peer, Route, Service } from '../answers.ts';
+import type { Answer, Peer, Route, Service } from '../answers.ts';
 import { show, textOf } from '../fields.ts';
-import type { PeerSpec, RouteSpec, ServiceSettings } from './spec.ts';
+import { placeIn } from './sites/spec.ts';
+import type { PeerSpec, RouteSpec, ServiceSettings, SiteSpec } from './spec.ts';
 import { routeSpecOf, settingsFrom } from './spec.ts';
 
 /** The cluster as one agent knows it, in the terms of a compose file. */
 export interface ClusterState {
   readonly members: readonly MemberState[];
+  /** Absent if there are none. Their gateways have no client networks here. */
+  readonly sites?: readonly SiteState[];
   readonly services: readonly ServiceState[];
+}
+
+export interface SiteState extends SiteSpec {
+  readonly id: string;
+  readonly gateway_ids: readonly string[];
+  /** Ids of the services between this branch and the hub. */
+  readonly services: readonly string[];
 }
 
 export interface MemberState extends Omit<PeerSpec, 'shared_address'> {
@@ -24,6 +35,8 @@ export interface MemberState extends Omit<PeerSpec, 'shared_address'> {
   readonly mayBeAlive?: boolean;
   /** It answers, but not at its address, which another host may have. */
   readonly isHidden?: true;
+  /** Its agent is too old to see routes that name sites. */
+  readonly lacksSites?: true;
 }
 
 /**
@@ -72,24 +85,31 @@ const cidrOf = <R extends object>(row: R, field: keyof R): Cidr | null =>
 
 /** An older agent lacks these. */
 type Later =
+  | 'agent_version'
   | 'heard_by'
   | 'reached_by'
   | 'inside_address'
   | Exclude<PeerField, 'name' | 'address' | 'api_access'>;
 export type PeerRow = Pick<
   Peer,
-  Exclude<keyof MemberState, 'unreachable' | 'mayBeAlive' | 'isHidden' | Later> | 'state'
+  Exclude<keyof MemberState, 'unreachable' | 'mayBeAlive' | 'isHidden' | 'lacksSites' | Later> | 'state'
 > &
   Partial<Pick<Peer, Later>>;
 
 /** Rows of `GET /v1/peers` and `GET /v1/services`, which hold their routes. */
-export function readState(peers: readonly PeerRow[], services: readonly ServiceRow[]): ClusterState {
+export function readState(
+  peers: readonly PeerRow[],
+  services: readonly ServiceRow[],
+  listed?: Answer<'GET /v1/sites'>,
+): ClusterState {
+  const gateways = new Set(listed?.sites.flatMap(({ gateway_ids }) => gateway_ids));
   const members = peers
     .filter((row) => PRESENT.has(row.state))
     .map(
       (row): MemberState => ({
         id: show(row, 'id'),
-        ...changedIn(PEER_SETTINGS, row),
+        ...changedIn(PEER_SETTINGS, gateways.has(row.id) ? { ...row, client_networks: [] } : row),
+        ...(row.agent_version && !supports(row.agent_version, 'sites') && { lacksSites: true }),
         name: show(row, 'name'),
         address: show(row, 'address'),
         ...(row.inside_address && { inside_address: row.inside_address }),
@@ -102,7 +122,23 @@ export function readState(peers: readonly PeerRow[], services: readonly ServiceR
       }),
     );
   const names = new Map(members.map(({ id, name }) => [id, name]));
-  return { members, services: services.map((row) => readService(row, names)) };
+  const sites = listed?.sites.map(
+    ({ id, name, shared_address, networks, ...site }): SiteState => ({
+      id,
+      name,
+      ...placeIn(listed.layout, id),
+      gateway_ids: site.gateway_ids,
+      gateways: site.gateways.map((one) => one.name),
+      shared_address,
+      networks,
+      services: site.services.map((one) => one.id),
+    }),
+  );
+  return {
+    members,
+    ...(sites?.length && { sites }),
+    services: services.map((row) => readService(row, names)),
+  };
 }
 
 /** A service as both the API and a replayed projection have it. */

@@ -2,10 +2,18 @@ import { parseAddress } from '../../events/net/address.ts';
 import { PEER_SETTINGS, type PeerSettings } from '../../events/peer-settings.ts';
 import { ROUTE_SETTINGS } from '../../events/route-settings.ts';
 import type { Description, Row } from '../../events/setting.ts';
+import type { BranchReach } from '../../events/sites.ts';
 import type { Fault, Range, Source } from './diagnostic.ts';
 import type { Variables } from './interpolation.ts';
 import { type Placed, Reader } from './reader.ts';
-import { type FileField, type RouteSpec, SERVICE_FIELDS, type ServiceSettings } from './spec.ts';
+import {
+  type FileField,
+  type RouteSpec,
+  SERVICE_FIELDS,
+  type ServiceSettings,
+  SITE_KEYS,
+  type SiteSpec,
+} from './spec.ts';
 import { parseYaml } from './yaml.ts';
 
 /**
@@ -15,7 +23,13 @@ import { parseYaml } from './yaml.ts';
 export interface ParsedFile {
   readonly license: Placed<string> | undefined;
   readonly peers: readonly ParsedPeer[];
+  readonly sites: readonly ParsedSite[] | undefined;
+  readonly branches_reach: Placed<BranchReach> | undefined;
   readonly services: readonly ParsedService[];
+}
+
+export interface ParsedSite extends AllPlaced<Omit<SiteSpec, 'branches_reach'>> {
+  readonly name: Placed<string>;
 }
 
 type AllPlaced<Values> = { readonly [Field in keyof Values]?: Placed<NonNullable<Values[Field]>> };
@@ -41,7 +55,7 @@ export interface ParsedRoute
   readonly complete: boolean;
 }
 
-const TOP_KEYS = ['version', 'license', 'peers', 'services'] as const;
+const TOP_KEYS = ['version', 'license', 'peers', 'sites', 'branches_reach', 'services'] as const;
 const PEER_KEYS = [...PEER_SETTINGS.map(({ field }) => field), 'shared_address'];
 const SERVICE_KEYS = [...new Set(SERVICE_FIELDS.map(({ section, key }) => section ?? key)), 'routes'];
 const ROUTE_KEYS = ROUTE_SETTINGS.map(({ field }) => field);
@@ -86,10 +100,19 @@ function readTop(reader: Reader, root: YamlNode): ParsedFile | undefined {
   const peersEntry = top.entries.get('peers');
   if (peersEntry !== undefined && peerItems.length === 0 && reader.faults.length === 0)
     reader.refuse(peersEntry.key, 'peers has no entry; a cluster has at least one peer');
+  const sitesEntry = top.entries.get('sites');
+  const sites =
+    sitesEntry &&
+    reader
+      .list(sitesEntry, 'sites')
+      .flatMap(({ node, at }, index) => readSite(reader, node, at, `sites[${index}]`) ?? []);
+  const branches_reach = needed(reader, top, 'branches_reach', 'the file', () =>
+    reader.choice(top, 'branches_reach', 'the file', ['all', 'hub'] as const),
+  );
   const services = reader
     .list(top.entries.get('services'), 'services')
     .flatMap(({ node, at }, index) => readService(reader, node, at, `services[${index}]`) ?? []);
-  return { license: reader.text(top, 'license', 'the file'), peers, services };
+  return { license: reader.text(top, 'license', 'the file'), peers, sites, branches_reach, services };
 }
 
 /** What people call a thing (NameField of the catalogue). */
@@ -135,6 +158,18 @@ function readPeer(reader: Reader, node: YamlNode, at: Range, what: string): Pars
   const settings = readSettings(reader, mapping, PEER_SETTINGS, what);
   const shared_address = reader.boolean(mapping, 'shared_address', what)?.value ?? false;
   return { at: mapping.at, name: unread, address: unread, ...settings, shared_address };
+}
+
+function readSite(reader: Reader, node: YamlNode, at: Range, what: string): ParsedSite | undefined {
+  const mapping = reader.mapping(
+    node,
+    what,
+    at,
+    SITE_KEYS.map(({ field }) => field),
+  );
+  return (
+    mapping && { name: { value: '', at: mapping.at }, ...readSettings(reader, mapping, SITE_KEYS, what) }
+  );
 }
 
 /** The settings of a table that the mapping has, by field. */

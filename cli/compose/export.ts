@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { Document, isCollection, isMap, isScalar } from 'yaml';
 import { EXIT } from '../../events/errors.ts';
 import { portRanges } from '../../events/net/route-choice.ts';
@@ -9,7 +10,16 @@ import { Failure } from '../failure.ts';
 import { PORTABLE } from '../output/yaml-writer.ts';
 import { type ClusterState, currentMembers, membersByAddress } from './cluster-state.ts';
 import { literal } from './interpolation.ts';
-import type { ClusterSpec, PeerSpec, RouteSpec, ServiceSpec } from './spec.ts';
+import {
+  type Link,
+  linkDefaults,
+  linkService,
+  linksOf,
+  overlapsOf,
+  servesLink,
+  sitesNamedBy,
+} from './sites/spec.ts';
+import type { ClusterSpec, PeerSpec, RouteSpec, ServiceSpec, SiteSpec } from './spec.ts';
 import { nestFields, SERVICE_FIELDS } from './spec.ts';
 import { parseYaml } from './yaml.ts';
 
@@ -38,7 +48,16 @@ export function specOf(state: ClusterState): Exported {
       )?.name;
       return `peer '${name}' (${id}) is left out: ${address} is the address of peer '${successor}' now`;
     });
-  const services = state.services.flatMap(({ id: _, source_peer_id, target_peer_id, ...service }) => {
+  const services = state.services.flatMap(({ id: _, source_peer_id, target_peer_id, ...whole }) => {
+    const routes = whole.routes.filter((route) => {
+      const deleted = sitesNamedBy(route).find((name) => !state.sites?.some((site) => site.name === name));
+      if (deleted !== undefined)
+        left.push(
+          `route ${route.id} of service '${whole.name}' is left out: its site '${deleted}' was deleted`,
+        );
+      return deleted === undefined;
+    });
+    const service = { ...whole, routes };
     const gone = !ids.has(source_peer_id)
       ? service.source_peer
       : ids.has(target_peer_id)
@@ -60,7 +79,41 @@ export function specOf(state: ClusterState): Exported {
     return [];
   });
   const peers = members.map((member) => settingsIn(PEER_SETTINGS, member) as PeerSpec);
-  return { spec: { license: undefined, peers, services }, left };
+  const exported = { spec: { license: undefined, peers, services }, left };
+  return state.sites ? withSites(exported, state.sites) : exported;
+}
+
+/** Adds the sites, and takes out the services that follow from them. */
+export function withSites({ spec, left }: Exported, present: readonly SiteSpec[]): Exported {
+  const overlaps = overlapsOf(present, spec.peers);
+  const sites = present.map((site) => ({
+    ...site,
+    gateways: site.gateways.filter((one) => spec.peers.some(({ name }) => name === one)),
+    covers: [
+      ...new Set(
+        overlaps.flatMap(({ own, other }) => (own.owner.name === site.name ? other.owner.name : [])),
+      ),
+    ],
+  }));
+  const warnings = sites
+    .filter(({ gateways }) => gateways.length === 0)
+    .map(
+      ({ name }) => `site '${name}' has no gateway, and needs one before this file can build a new cluster`,
+    );
+  const implied = new Set<ServiceSpec>();
+  for (const link of linksOf(sites).filter(({ exits }) => exits.length > 0)) {
+    const [service, second] = spec.services.filter((one) => servesLink(link, one));
+    if (service === undefined)
+      warnings.push(
+        `the service from '${link.entry}' to site '${link.to}' is missing, and applying this file creates it`,
+      );
+    else if (!second && isDeepStrictEqual(serviceData(service), serviceData(linkService(link))))
+      implied.add(service);
+  }
+  return {
+    spec: { ...spec, sites, services: spec.services.filter((one) => !implied.has(one)) },
+    left: [...left, ...warnings],
+  };
 }
 
 function requireUnique(
@@ -85,8 +138,36 @@ export const fileData = (spec: ClusterSpec) => ({
   version: 'v1',
   ...(spec.license === undefined ? {} : { license: literal(spec.license) }),
   peers: spec.peers.map(peerData),
-  services: spec.services.map(serviceData),
+  ...(spec.sites && { sites: spec.sites.map(siteData) }),
+  ...(spec.sites?.some(({ branches_reach }) => branches_reach === 'hub') && { branches_reach: 'hub' }),
+  services: servicesData(spec),
 });
+
+const siteData = ({ name, hub, gateways, shared_address, networks, covers = [] }: SiteSpec) => ({
+  name: literal(name),
+  ...(hub && { hub }),
+  ...(!isDeepStrictEqual(gateways, [name]) && { gateways: gateways.map(literal) }),
+  ...(shared_address !== null && { shared_address }),
+  networks,
+  ...(covers.length > 0 && { covers: covers.map(literal) }),
+});
+
+function servicesData({ services, sites = [] }: ClusterSpec) {
+  const links = linksOf(sites);
+  return services.map((service) =>
+    serviceData(
+      service,
+      links.find((link) => servesLink(link, service)),
+    ),
+  );
+}
+
+/** A link has defaults of its own, so the file must state these settings even where they have the usual ones. */
+const isStated = (field: string, link: Link | undefined): boolean =>
+  field === 'transport_type' ||
+  (link !== undefined &&
+    field in linkDefaults(link) &&
+    (field !== 'fallback_peers' || link.exits.length > 1));
 
 const peerData = (
   { name, address, api_access, ...peer }: PeerSpec,
@@ -104,10 +185,10 @@ const peerData = (
   ...settingsIn(PEER_SETTINGS, peer),
 });
 
-const serviceData = (service: ServiceSpec) => ({
+const serviceData = (service: ServiceSpec, link?: Link) => ({
   ...nestFields<unknown>(
     SERVICE_FIELDS.filter(
-      ({ setting, field }) => field === 'transport_type' || !isDefault(setting, service[field]),
+      ({ setting, field }) => isStated(field, link) || !isDefault(setting, service[field]),
     ),
     ({ setting, field }) =>
       field === 'name' ? literal(service.name) : mapPeers(setting, service[field], literal),
@@ -118,6 +199,8 @@ const serviceData = (service: ServiceSpec) => ({
 
 const routeData = (route: RouteSpec) => ({
   ...changedIn(ROUTE_SETTINGS, route),
+  ...(route.source_site && { source_site: literal(route.source_site) }),
+  ...(route.dest_site && { dest_site: literal(route.dest_site) }),
   ...(route.ports == null
     ? {}
     : {

@@ -4,23 +4,36 @@ import { ipv6Notes, takesAllIpv4 } from '../text/ipv6-note.ts';
 import { localNotes } from '../text/local-networks.ts';
 import type { MemberState } from './cluster-state.ts';
 import type { Plan } from './plan.ts';
+import { matchesIn, viewOf } from './sites/spec.ts';
 import type { ServiceSpec } from './spec.ts';
 
-const touchedRoutes = ({ changes }: Plan) =>
-  changes.flatMap((change) => {
-    if (change.kind !== 'service' || change.action === 'remove') return [];
-    if (change.action === 'add') return { service: change.service, touched: change.service.routes };
-    const { added, changed } = change.routes;
-    return { service: change.after, touched: [...added, ...changed.map(({ after }) => after)] };
-  });
+function withMatches({ sites }: Plan, services: readonly ServiceSpec[]): readonly ServiceSpec[] {
+  const view = viewOf(sites?.after ?? []);
+  return services.map((service) => ({
+    ...service,
+    routes: service.routes.flatMap((route) => matchesIn(view, service.source_peer, route)),
+  }));
+}
+
+/** The services of a plan, with only their new and changed routes. */
+const touchedRoutes = (plan: Plan) =>
+  withMatches(
+    plan,
+    plan.changes.flatMap((change) => {
+      if (change.kind !== 'service' || change.action === 'remove') return [];
+      if (change.action === 'add') return change.service;
+      const { added, changed } = change.routes;
+      return { ...change.after, routes: [...added, ...changed.map(({ after }) => after)] };
+    }),
+  );
 
 export function noteDirectIpv6(context: Context, plan: Plan, services: readonly ServiceSpec[]): void {
-  for (const { service, touched } of touchedRoutes(plan)) {
-    const wide = touched.find(takesAllIpv4);
+  for (const service of touchedRoutes(plan)) {
+    const wide = service.routes.find(takesAllIpv4);
     if (wide === undefined) continue;
     const own = services.filter(({ source_peer }) => source_peer === service.source_peer);
     const field = wide.source_cidr === null ? 'dest_cidr: ::/0' : 'source_cidr: IPV6_NETWORK';
-    for (const note of ipv6Notes(service.name, own, `add a route with '${field}'`))
+    for (const note of ipv6Notes(service.name, withMatches(plan, own), `add a route with '${field}'`))
       context.terminal.note(note);
   }
 }
@@ -33,11 +46,11 @@ export async function noteLocalNetworks(
   members: readonly MemberState[],
   skipped: readonly MemberState[] = [],
 ): Promise<void> {
-  const routes = touchedRoutes(plan).flatMap(({ service, touched }) => {
+  const routes = touchedRoutes(plan).flatMap((service) => {
     const exits = members
       .filter(({ name }) => [service.target_peer, ...(service.fallback_peers ?? [])].includes(name))
       .map(({ id }) => id);
-    return touched.map((route) => ({ ...route, exits, entry: service.source_peer }));
+    return service.routes.map((route) => ({ ...route, exits, entry: service.source_peer }));
   });
   const notes = members.map((entry) => {
     const own = routes.filter((route) => route.entry === entry.name);

@@ -107,15 +107,22 @@ export async function reportRun(context: Context, report: Report): Promise<numbe
     );
   if (complete) return EXIT.success;
   const { failure } = outcome;
-  if (failure !== undefined && done === 0)
-    throw new Failure(failure.exit, `${failure.message.replace(/\.$/, '')}. Nothing was changed.`);
+  // The agent words its refusal for a single command, which has flags and no earlier steps.
+  const reason = failure?.message
+    .replace(' Nothing was changed.', '')
+    .replace(
+      /set the networks with --covers (.+)\.$/,
+      "list both in the file, and give a site the key 'covers: [$1]'",
+    )
+    .replace(/\.$/, '');
+  if (failure !== undefined && done === 0) throw new Failure(failure.exit, `${reason}. Nothing was changed.`);
   if (failure !== undefined) {
     const open = outcome.steps.filter(({ state }) => state === 'not tried').map(({ step }) => step);
     const listed = open.length > MOST_LISTED ? `${open.length} steps, from '${open[0]}' on` : open.join('; ');
     const rest = open.length === 0 ? '' : ` Not tried: ${listed}.`;
     throw new Failure(
       EXIT.partial,
-      `partly applied: ${done} of ${outcome.steps.length} steps succeeded, then one failed: ${failure.message.replace(/\.$/, '')}.${rest} ` +
+      `partly applied: ${done} of ${outcome.steps.length} steps succeeded, then one failed: ${reason}.${rest} ` +
         `You do not need to undo anything: '${report.again}' continues from here.`,
     );
   }

@@ -6,12 +6,15 @@ import { ADDED_PEER_SETTINGS, PEER_SETTINGS, type PeerField } from '../../events
 import { isVoid } from '../../events/reasons/conflict.ts';
 import { ADDED_ROUTE_SETTINGS } from '../../events/route-settings.ts';
 import { ADDED_SETTINGS, peersIn } from '../../events/service-settings.ts';
+import { namesSites, type RouteSites } from '../../events/sites.ts';
 import type { ListedEvent, Route } from '../answers.ts';
 import type { Client, Query } from '../client/client.ts';
 import { Failure, Refusal } from '../failure.ts';
 import { isRow, show } from '../fields.ts';
 import { type ClusterState, type MemberState, readService, type ServiceRow } from './cluster-state.ts';
 import type { PlanRequest, WantedPeer, WantedService } from './plan.ts';
+import { type PastSites, wantedSites } from './sites/past.ts';
+import { sitesNamedBy, withSitesRenamed } from './sites/spec.ts';
 import { SERVICE_FIELDS, withPeersRenamed } from './spec.ts';
 
 /** Events that a rollback undoes and that every agent knows. */
@@ -30,6 +33,14 @@ const ADDED_TYPES = [
     event,
     feature: 'narrowedRoutes' as const,
   })),
+  ...[
+    'site.created',
+    'site.updated',
+    'site.deleted',
+    'site.layout_set',
+    'peer.site_set',
+    'route.site_added',
+  ].map((event) => ({ event, feature: 'sites' as const })),
 ];
 const VERSIONS = [...new Set(Object.values(FEATURES).map(({ since }) => since))].reverse();
 /** The events that a rollback undoes and that each version knows, newest first. */
@@ -44,10 +55,10 @@ const [UNDONE_TYPES = [], ...OLDER_TYPES] = VERSIONS.map((version) => [
 const KEPT_TYPES = ['peer.admitted', 'peer.left', 'peer.removed'] as const;
 
 /** The projections in the `state` of `GET /v1/replay`. */
-export interface PastState {
+export interface PastState extends PastSites {
   readonly peers: readonly Pick<MemberState, 'id' | PeerField>[];
   readonly services: readonly Omit<ServiceRow, 'routes'>[];
-  readonly routes: readonly Omit<Route, 'created_at' | 'version'>[];
+  readonly routes: readonly (Omit<Route, 'created_at' | 'version'> & Readonly<RouteSites>)[];
 }
 
 export type Change = Pick<ListedEvent, 'position' | 'correlation_id' | 'entity' | 'type'> & {
@@ -70,7 +81,7 @@ export interface Group {
 /** False for events that an agent wrote by itself, such as a new address of its host. */
 export const isMade = ({ actor, type }: Change): boolean =>
   // A limited member asks in its own name for the holder of its recovery token.
-  actor.kind !== 'system' && (actor.kind !== 'peer' || /^(service|route)\./.test(type));
+  actor.kind !== 'system' && (actor.kind !== 'peer' || /^(site|service|route)\./.test(type));
 
 const PAGE = 1_000;
 
@@ -146,7 +157,7 @@ export function wantedPast(
   past: PastState,
   state: ClusterState,
   touched: ReadonlySet<string> | undefined,
-): Pick<PlanRequest, 'peers' | 'services' | 'removable'> {
+): Omit<PlanRequest, 'state' | 'contacts'> {
   const isTouched = (id: string) => touched === undefined || touched.has(id);
   const names = new Map(state.members.map(({ id, name }) => [id, name]));
   const pastPeers = new Map(past.peers.map((row) => [show(row, 'id'), row]));
@@ -168,7 +179,16 @@ export function wantedPast(
   });
   const finalNames = new Map(peers.map((peer) => [peer.id ?? '', peer.name]));
   const renamed = new Map(state.members.map(({ id, name }) => [name, finalNames.get(id) ?? name]));
-  const routes = groupBy(past.routes, ({ service_id }) => service_id);
+  const sites = wantedSites(past, state, isTouched, finalNames);
+  const siteNames = new Map(sites.map(({ id, name }) => [id, name]));
+  const renamedSites = new Map(state.sites?.map(({ id, name }) => [name, siteNames.get(id) ?? name]));
+  const pastRoutes = past.routes.flatMap((row) => {
+    if (!namesSites(row)) return row;
+    const route = { ...row, source_site: row.source_site_id ?? null, dest_site: row.dest_site_id ?? null };
+    // A route that had outlived its site matched nothing.
+    return sitesNamedBy(route).every((id) => siteNames.has(id)) ? withSitesRenamed([route], siteNames) : [];
+  });
+  const routes = groupBy(pastRoutes, ({ service_id }) => service_id);
   const current = new Map(state.services.map((service) => [service.id, service]));
   const pastServices = past.services
     .filter((row) => isTouched(show(row, 'id')))
@@ -193,9 +213,17 @@ export function wantedPast(
       (service): WantedService => ({
         ...service,
         ...withPeersRenamed(service, renamed),
+        routes: withSitesRenamed(service.routes, renamedSites),
         source_peer: finalNames.get(service.source_peer_id) ?? service.source_peer,
         target_peer: finalNames.get(service.target_peer_id) ?? service.target_peer,
       }),
     );
-  return { peers, services: [...present, ...pastServices], removable: ({ id }) => isTouched(id) };
+  return {
+    isPast: true,
+    peers,
+    sites,
+    services: [...present, ...pastServices],
+    removable: ({ id }) => isTouched(id),
+    removableSite: () => true,
+  };
 }

@@ -4,6 +4,7 @@ import { ADDED_PEER_SETTINGS } from '../../events/peer-settings.ts';
 import { mapPeers } from '../../events/service-settings.ts';
 import { changedIn, isDefault } from '../../events/setting.ts';
 import type { Client } from '../client/client.ts';
+import { knowsSites } from '../client/site-support.ts';
 import { Failure, Refusal } from '../failure.ts';
 import { type Row, show } from '../fields.ts';
 import { takesTerms } from '../members/admission.ts';
@@ -35,6 +36,7 @@ export function stepAtFault(error: unknown): number | undefined {
 export interface PerformerOptions {
   readonly runId: string;
   readonly state: ClusterState;
+  readonly covers: readonly string[];
   /** URL of each peer of the file that was asked, by name. */
   readonly bases: ReadonlyMap<string, string>;
   readonly license: () => Promise<Row>;
@@ -53,7 +55,7 @@ interface PerformerDeps {
  * makes it once however often it is sent; so a change whose answer was lost is sent again until the agent is back.
  */
 export function createPerformer(options: PerformerOptions, deps: PerformerDeps): Performer {
-  const { runId, state } = options;
+  const { runId, state, covers } = options;
   const { client, lease, contacts, clock } = deps;
   const peerIds = new Map(state.members.map(({ id, name }) => [name, id]));
   const serviceIds = new Map(state.services.map(({ id, name }) => [name, id]));
@@ -71,6 +73,10 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
       return (await client.call(method, path, { headers, body })).body;
     });
   };
+
+  /** An agent before 1.10 refuses these fields, and needs none of them. */
+  const ifKnown = async (fields: Row): Promise<Row> =>
+    (await patiently(clock, () => knowsSites(client))) ? fields : {};
 
   const peerId = (name: string): string => {
     const id = peerIds.get(name);
@@ -129,6 +135,7 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
       ...changedIn(ADDED_PEER_SETTINGS, peer),
       // An older agent has admitted a full member, and so has another run.
       ...(isLimited ? {} : limit),
+      ...(peer.client_networks?.length && (await ifKnown({ covers }))),
     };
     if (Object.keys(settings).length > 0) await send('PUT', `/v1/peers/${peerId(peer.name)}`, settings);
   }
@@ -137,9 +144,16 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
   function changeOf(step: ChangeStep): Row {
     switch (step.kind) {
       case 'update peer':
-        // Services that follow may lead to it by its new name.
-        peerIds.set(step.peer, step.id);
         return { kind: 'update_peer', id: step.id, ...step.body };
+      case 'write site': {
+        const { name, gateways, networks, shared_address } = step.site;
+        const settings = { name, gateway_ids: gateways.map(peerId), networks, shared_address };
+        return { kind: step.id === undefined ? 'create_site' : 'update_site', id: step.id, ...settings };
+      }
+      case 'delete site':
+        return { kind: 'delete_site', id: step.id };
+      case 'connect sites':
+        return { ...step, kind: 'connect_sites' };
       case 'delete service':
         return { kind: 'delete_service', id: step.id };
       case 'update service':
@@ -181,7 +195,12 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
       }
     },
     async performTogether(steps) {
-      const answer = await send('POST', '/v1/changes', { changes: steps.map(changeOf) });
+      // Sites and services call a peer by its new name.
+      for (const step of steps) if (step.kind === 'update peer') peerIds.set(step.peer, step.id);
+      const answer = await send('POST', '/v1/changes', {
+        changes: steps.map(changeOf),
+        ...(await ifKnown({ covers, keep_services: true })),
+      });
       const made = answer['services'];
       for (const row of made) serviceIds.set(show(row, 'name'), show(row, 'id'));
     },

@@ -8,9 +8,11 @@ import { effectOf } from '../../projections/effect/effect.ts';
 import { type RoutedRoute, type Routing, routingOf } from '../../projections/effect/routing.ts';
 import type { Client } from '../client/client.ts';
 import { entriesOf } from '../effect/entries.ts';
+import { hasSite } from '../text/route-sides.ts';
 import type { ClusterState, RouteState, ServiceState } from './cluster-state.ts';
 import type { ChangeService, Plan } from './plan.ts';
-import type { RouteSpec, ServiceSettings } from './spec.ts';
+import { matchesIn, viewOf, withSitesRenamed } from './sites/spec.ts';
+import type { RouteSpec, ServiceSettings, SiteSpec } from './spec.ts';
 
 type Service = ReturnType<typeof serviceOf>;
 
@@ -24,6 +26,7 @@ const routeOf = (route: RouteSpec, id: number | null, key: string, age: string):
     priority: route.priority,
     source_cidr: route.source_cidr,
     dest_cidr: route.dest_cidr,
+    ...(hasSite(route) && { source_site: route.source_site, dest_site: route.dest_site }),
     ...choiceOf(route),
     ...addedOfRoute(({ field }) => route[field] ?? undefined),
     created_hlc: age as Hlc,
@@ -45,8 +48,20 @@ const serviceOf = (
   routes,
 });
 
-function routingFrom(members: ReadonlyMap<string, string>, services: readonly Service[]): Routing {
-  const byId = new Map(services.map(({ id, routes }) => [id, routes]));
+function routingFrom(
+  members: ReadonlyMap<string, string>,
+  sites: readonly SiteSpec[],
+  services: readonly Service[],
+): Routing {
+  const view = viewOf(sites);
+  const byId = new Map(
+    services.map(({ id, source_peer_id, routes }) => [
+      id,
+      routes.some(hasSite)
+        ? routes.flatMap((route) => matchesIn(view, members.get(source_peer_id) ?? source_peer_id, route))
+        : routes,
+    ]),
+  );
   return routingOf({
     peers: {
       get: (id) => (members.has(id) ? { name: members.get(id) ?? id, membership: 'member' } : undefined),
@@ -57,7 +72,7 @@ function routingFrom(members: ReadonlyMap<string, string>, services: readonly Se
 }
 
 /** The states before and after a plan. A new peer or service has its name for an id. Pure. */
-export function routingsOf(state: ClusterState, { changes }: Plan): readonly [Routing, Routing] {
+export function routingsOf(state: ClusterState, { changes, sites }: Plan): readonly [Routing, Routing] {
   const members = new Map(state.members.map(({ id, name }) => [id, name]));
   const later = new Map(members);
   for (const change of changes) {
@@ -96,7 +111,7 @@ export function routingsOf(state: ClusterState, { changes }: Plan): readonly [Ro
       service.id,
       service,
       idBefore,
-      service.routes.map((route) => stored(service, at, route)),
+      withSitesRenamed(service.routes, sites?.renamed).map((route) => stored(service, at, route)),
     ),
     source_peer_id: service.source_peer_id as PeerId,
     target_peer_id: service.target_peer_id as PeerId,
@@ -121,7 +136,11 @@ export function routingsOf(state: ClusterState, { changes }: Plan): readonly [Ro
   for (const { action, name, ...change } of services)
     if (action === 'add' && 'service' in change)
       after.set(name, serviceOf(name, change.service, idAfter, change.service.routes.map(planned)));
-  return [routingFrom(members, before), routingFrom(later, [...after.values()])];
+  const present = (state.sites ?? []).map((site) => ({
+    ...site,
+    name: sites?.renamed.get(site.name) ?? site.name,
+  }));
+  return [routingFrom(members, present, before), routingFrom(later, sites?.after ?? [], [...after.values()])];
 }
 
 /** @param client undefined while there is no cluster */

@@ -87,6 +87,13 @@ const peerRows = ({ name: _, ...peer }: PeerSpec): readonly (readonly [string, V
   Object.entries(settingsIn(PEER_SETTINGS, peer));
 
 function bodyOf(change: Change): readonly Line[] {
+  if (change.kind === 'site')
+    return change.action === 'add'
+      ? aligned(
+          '+',
+          change.fields.map(({ label, after }) => [label, after]),
+        )
+      : change.fields.map(changedField);
   if (change.kind === 'peer')
     return change.action === 'add' ? aligned('+', peerRows(change.peer)) : change.fields.map(changedField);
   if (change.action === 'add') return newService(change.service);
@@ -98,6 +105,7 @@ function bodyOf(change: Change): readonly Line[] {
 function remark(change: Change): string {
   if (change.kind === 'peer') return change.action === 'add' ? `  (${arrival(change)})` : '';
   if (change.action !== 'remove') return '';
+  if (change.kind === 'site') return `  (${change.before?.networks.join(', ')})`;
   const count = change.service.routes.length;
   return `  (${showName(change.service.source_peer)} to ${showName(change.service.target_peer)}, ${count} route${count === 1 ? '' : 's'})`;
 }
@@ -198,9 +206,9 @@ const addition = (label: string, after: Value) => ({ field: label, before: null,
 function changeData(change: Change) {
   const { kind, action, name } = change;
   const head = { kind, action, name, id: idOf(change) };
-  if (change.kind === 'peer') {
+  if (change.kind !== 'service') {
     const fields =
-      change.action === 'add'
+      change.kind === 'peer' && change.action === 'add'
         ? peerRows(change.peer).map((row) => addition(...row))
         : change.fields.map(({ label, before, after }) => ({ field: label, before, after }));
     return { ...head, fields, routes: [] as RouteData[] };
@@ -236,6 +244,7 @@ function changeData(change: Change) {
 }
 
 function idOf(change: Change): string | null {
+  if (change.kind === 'site') return change.before?.id ?? null;
   if (change.action === 'add') return null;
   if (change.kind === 'peer') return change.member.id;
   return change.action === 'change' ? change.before.id : change.service.id;

@@ -7,7 +7,10 @@ import { PEER_SETTINGS, type PeerField } from '../../events/peer-settings.ts';
 import { ADDED_ROUTE_SETTINGS, addedOfRoute } from '../../events/route-settings.ts';
 import { Failure } from '../failure.ts';
 import { hasSite } from '../text/route-sides.ts';
-import type { ClusterState, MemberState, RouteState, ServiceState } from './cluster-state.ts';
+import type { ClusterState, MemberState, RouteState, ServiceState, SiteState } from './cluster-state.ts';
+import { deriveLinks, keepLinks } from './sites/links.ts';
+import { isSameValue, planSites, type SiteChange, type SitePlan, type WantedSite } from './sites/plan.ts';
+import { sitesNamedBy, withSitesRenamed } from './sites/spec.ts';
 import {
   type PeerSpec,
   type RouteSpec,
@@ -82,7 +85,7 @@ export interface RemoveService {
   readonly service: ServiceState;
 }
 
-export type Change = AddPeer | ChangePeer | AddService | ChangeService | RemoveService;
+export type Change = AddPeer | ChangePeer | SiteChange | AddService | ChangeService | RemoveService;
 
 /** An earlier command or run whose effect a change would undo; `text` describes the first of its `events`. */
 export interface Undone {
@@ -96,6 +99,10 @@ export interface Undone {
 export interface Plan {
   readonly undoes?: ReadonlyMap<Change, readonly Undone[]>;
   readonly effect?: Effect;
+  /** Absent if the cluster neither has nor gets a site. */
+  readonly sites?: SitePlan;
+  /** The peers and sites whose networks may be overlapped. */
+  readonly covers?: readonly string[];
   readonly changes: readonly Change[];
   /** What a person should know before saying yes; errors with --strict. */
   readonly warnings: readonly string[];
@@ -114,6 +121,11 @@ export interface WantedService extends ServiceSpec {
 export interface PlanRequest {
   readonly peers: readonly WantedPeer[];
   readonly services: readonly WantedService[];
+  /** Undefined: no site changes. */
+  readonly sites?: readonly WantedSite[] | undefined;
+  readonly removableSite?: (site: SiteState) => boolean;
+  /** A past state has all of its services, so none follows from the sites. */
+  readonly isPast?: true;
   readonly state: ClusterState;
   /** By name of the peer in the file. */
   readonly contacts: ReadonlyMap<string, Contact>;
@@ -127,25 +139,43 @@ export interface PlanRequest {
  * @throws Failure when names do not tell things of the cluster apart
  */
 export function planChanges(request: PlanRequest): Plan {
-  const { peers, services, state } = request;
+  const { peers, state } = request;
   const members = matchMembers(request);
-  const peerChanges = peers.flatMap((peer) => planPeer(peer, members.get(peer.name), request.contacts));
   // A peer that gets another name is the same peer to the services that have it.
   const renamed = new Map(
     [...members].flatMap(([name, member]) => (name === member.name ? [] : [[member.name, name] as const])),
   );
+  const nameOf = (name: string) => renamed.get(name) ?? name;
+  const present = (state.sites ?? []).map((site) => ({ ...site, gateways: site.gateways.map(nameOf) }));
+  const sites = planSites(request.sites ?? present, present, request.removableSite ?? (() => false));
+  const peerChanges = peers.flatMap((peer) => {
+    const { client_networks: _, ...gateway } = peer;
+    return planPeer(siteOf(peer, sites) ? gateway : peer, members.get(peer.name), request.contacts);
+  });
   const current = state.services.map((service) => ({
     ...service,
     ...withPeersRenamed(service, renamed),
+    routes: withSitesRenamed(service.routes, sites.renamed),
   }));
-  const matched = matchServices(services, current, request.removable);
+  const { services, removable } = request.isPast
+    ? request
+    : (request.sites ? deriveLinks : keepLinks)(
+        request,
+        current,
+        sites,
+        new Set(state.members.map(({ name }) => nameOf(name))),
+      );
+  const matched = matchServices(services, current, removable);
   const kept = new Set([...matched.values()].map(({ id }) => id));
   const extra = current.filter(({ id }) => !kept.has(id));
-  const removed = extra.filter(request.removable);
+  const removed = extra.filter(removable);
   const serviceChanges = services.flatMap((service) => planService(service, matched.get(service)));
+  requireNamedSites(serviceChanges, sites);
   return {
+    ...(present.length + sites.after.length > 0 && { sites }),
     changes: [
       ...peerChanges,
+      ...sites.changes,
       ...serviceChanges,
       ...removed.map(
         (service): Change => ({ kind: 'service', action: 'remove', name: service.name, service }),
@@ -156,9 +186,38 @@ export function planChanges(request: PlanRequest): Plan {
       ...loopbackWarnings(peerChanges, request),
       ...replacedWarnings(members, request),
       ...strangers(peers, members, state),
-      ...leftAlone(extra.filter((service) => !request.removable(service))),
+      ...(request.isPast ? [] : [...sites.warnings, ...ignoredNetworks(peers, sites)]),
+      ...leftAlone(extra.filter((service) => !removable(service))),
     ],
   };
+}
+
+const siteOf = ({ name }: PeerSpec, { after }: SitePlan) =>
+  after.find(({ gateways }) => gateways.includes(name));
+
+const ignoredNetworks = (peers: readonly PeerSpec[], sites: SitePlan): readonly string[] =>
+  peers.flatMap((peer) => {
+    const site = siteOf(peer, sites);
+    return site && peer.client_networks && !isSameValue(peer.client_networks, site.networks)
+      ? `the client_networks of '${peer.name}' are ignored, because it is a gateway of site '${site.name}'. To change the site's networks, list it under 'sites'`
+      : [];
+  });
+
+/** A file without `sites` may name those of the cluster. */
+function requireNamedSites(changes: readonly Change[], { after }: SitePlan): void {
+  for (const change of changes) {
+    if (change.kind !== 'service' || change.action === 'remove') continue;
+    const routes = change.action === 'add' ? change.service.routes : change.routes.added;
+    const unknown = routes
+      .filter(hasSite)
+      .flatMap(sitesNamedBy)
+      .find((name) => !after.some((site) => site.name === name));
+    if (unknown !== undefined)
+      throw new Failure(
+        EXIT.configuration,
+        `a route of service '${change.name}' names the site '${unknown}', which is neither in the file nor in the cluster; see: arctic sites list`,
+      );
+  }
 }
 
 const quoted = (names: readonly string[]): string => names.map((name) => `'${name}'`).join(', ');

@@ -1,7 +1,9 @@
 import { dirname, resolve } from 'node:path';
 import { EXIT } from '../../events/errors.ts';
+import { FEATURES } from '../../events/features.ts';
 import type { License } from '../answers.ts';
 import { createExchange } from '../client/exchange.ts';
+import { requireSites } from '../client/site-support.ts';
 import { readLicenseFile } from '../commands/bootstrap.ts';
 import type { Context } from '../context.ts';
 import { configurationFailure, connectionFailure, Failure } from '../failure.ts';
@@ -18,6 +20,7 @@ import { noteDirectIpv6, noteLocalNetworks } from './local-notes.ts';
 import { type Contact, type Plan, planChanges } from './plan.ts';
 import { withEffect } from './plan-effect.ts';
 import { readCluster } from './run.ts';
+import { sitesNamedBy } from './sites/spec.ts';
 import type { ClusterSpec } from './spec.ts';
 import { peersOf } from './spec.ts';
 
@@ -83,14 +86,17 @@ export async function prepare(
       context.url === undefined ? undefined : contacts.askUrl(context.url),
     ]);
     context.terminal.status('');
+    // A gateway is asked first, because another member may be too old to know sites.
+    const gateways = new Set(spec.sites?.flatMap((site) => site.gateways));
     const coordinator = await findCoordinator(context, {
-      peers: spec.peers,
+      peers: spec.peers.toSorted((a, b) => Number(gateways.has(b.name)) - Number(gateways.has(a.name))),
       asked,
       given,
       credentials,
       explicitAuthority: hasAuthority(context, input),
     });
     const state = coordinator.kind === 'member' ? await readCluster(coordinator.client) : EMPTY_STATE;
+    if (coordinator.kind === 'member' && spec.sites?.length) await requireSites(coordinator.client);
     const ignore = input.flag('ignore-unreachable');
     const known = new Map<string, Contact>([...asked].map(([name, { contact }]) => [name, contact]));
     if (coordinator.kind === 'bare') known.set(coordinator.peer.name, { kind: 'bare' });
@@ -172,12 +178,40 @@ export async function prepare(
   }
 }
 
-/** The file without some peers and the services that lead from or to them. */
-const without = (spec: ClusterSpec, names: ReadonlySet<string>): ClusterSpec => ({
-  ...spec,
-  peers: spec.peers.filter(({ name }) => !names.has(name)),
-  services: spec.services.filter((service) => !peersOf(service).some((name) => names.has(name))),
-});
+/** The file without some peers, the sites that have no other gateway, and the services that need either. */
+function without(spec: ClusterSpec, names: ReadonlySet<string>): ClusterSpec {
+  const lost = spec.sites?.filter(
+    ({ gateways }) => gateways.length > 0 && gateways.every((one) => names.has(one)),
+  );
+  // Without their hub the other sites would be disconnected, so none is changed.
+  const lacksHub = lost?.some(({ hub }) => hub);
+  const absent = new Set((lacksHub ? spec.sites : lost)?.map(({ name }) => name));
+  const sites = spec.sites
+    ?.filter(({ name }) => !absent.has(name))
+    .map((site) => ({ ...site, gateways: site.gateways.filter((one) => !names.has(one)) }));
+  return {
+    ...spec,
+    peers: spec.peers.filter(({ name }) => !names.has(name)),
+    sites: lacksHub ? undefined : sites,
+    services: spec.services.filter(
+      (service) =>
+        !peersOf(service).some((name) => names.has(name)) &&
+        !service.routes.flatMap(sitesNamedBy).some((name) => absent.has(name)),
+    ),
+  };
+}
+
+/** Listing two peers confirms their overlap. A site needs the key, and the agent wants the names of both sides. */
+const coversOf = ({ peers, sites }: ClusterSpec, plan: Plan): readonly string[] => [
+  ...new Set([
+    ...peers
+      .filter((peer) => sites === undefined || peer.client_networks)
+      .map(({ name }) => name)
+      // A gateway often has the name of its site.
+      .filter((name) => !plan.sites?.after.some((site) => site.name === name)),
+    ...(sites ?? []).flatMap(({ name, covers = [] }) => (covers.length === 0 ? [] : [name, ...covers])),
+  ]),
+];
 
 /** @param approved a plan a person has agreed to; nothing else may be removed than what it removes or renames */
 function planOf(
@@ -191,18 +225,23 @@ function planOf(
   const written = new Set(whole.services.map(({ name }) => name));
   const agreed = new Set(
     approved?.changes.flatMap((change) => {
+      if (change.kind === 'site') return change.before?.id ?? [];
       if (change.kind === 'peer' || change.action === 'add') return [];
       return [change.action === 'remove' ? change.service.id : change.before.id];
     }),
   );
-  return planChanges({
+  const mayPrune = (id: string) => prune && (approved === undefined || agreed.has(id));
+  const plan = planChanges({
+    sites: spec.sites,
     peers: spec.peers,
     services: spec.services,
     state,
     contacts,
     // What the file names is wanted, also where its peer is left out this time.
-    removable: ({ id, name }) => prune && !written.has(name) && (approved === undefined || agreed.has(id)),
+    removable: ({ id, name }) => mayPrune(id) && !written.has(name),
+    removableSite: ({ id, name }) => mayPrune(id) && !whole.sites?.some((site) => site.name === name),
   });
+  return { ...plan, covers: coversOf(whole, plan) };
 }
 
 /**
@@ -216,9 +255,23 @@ export async function checkFeasible(prepared: Prepared): Promise<void> {
       `nothing was changed, because not every peer can be reached: ${unreachable.join('; ')}. ` +
         'To continue without those peers, add --ignore-unreachable.',
     );
+  const gateways = plan.changes.flatMap(
+    (change) =>
+      (change.kind === 'site' &&
+        change.after?.gateways.filter((one) => !change.before?.gateways.includes(one))) ||
+      [],
+  );
+  const old = state.members.find(
+    ({ name, lacksSites, is_local }) => lacksSites && !is_local && gateways.includes(name),
+  );
+  if (old !== undefined)
+    throw new Failure(
+      EXIT.general,
+      `nothing was changed: '${old.name}' cannot be a gateway, because its agent does not support sites. Upgrade it to v${FEATURES.sites.since} or later.`,
+    );
   const added = plan.changes.filter(({ kind, action }) => kind === 'peer' && action === 'add').length;
   const more = plan.changes.filter(({ kind, action }) => kind === 'service' && action === 'add').length;
-  const fewer = plan.changes.filter(({ action }) => action === 'remove').length;
+  const fewer = plan.changes.filter(({ kind, action }) => kind === 'service' && action === 'remove').length;
   const bootstraps = plan.changes.some(
     (change) => change.kind === 'peer' && change.action === 'add' && change.contact.kind === 'bare',
   );

@@ -26,6 +26,8 @@ import { type Plan, planChanges } from './plan.ts';
 import { withEffect } from './plan-effect.ts';
 import { credentialsOf, openContacts } from './prepare.ts';
 import { readCluster, readOutline } from './run.ts';
+import type { PastSites } from './sites/past.ts';
+import { listSites, sitesUnseen } from './sites/read.ts';
 import { showWarnings } from './warnings.ts';
 
 /** One agent and no other: positions are those of its log. */
@@ -93,7 +95,12 @@ async function stateAt(
   notePastEnd(context, until, parts[0]);
   noteLate(context, joinLate(parts.flatMap(({ late }) => late ?? [])), effective);
   const state: PastState = Object.assign({}, ...parts.map((part) => part.state));
-  const past = { ...state, position: parts[0]?.position ?? 0 };
+  // Only a past with a gateway has sites.
+  const cluster = (state as PastSites).peers.some(({ site_id }) => site_id)
+    ? (((await client.get('/v1/replay', { query: { until, projection: 'cluster', effective } })) as Replayed)
+        .state as Pick<PastSites, 'cluster'>)
+    : {};
+  const past = { ...state, ...cluster, position: parts[0]?.position ?? 0 };
   if (!(await knowsLocalNetworks(client))) return past;
   // A route of v1.4 comes back as such, not with the default of a new route.
   return { ...past, routes: past.routes.map((route) => ({ include_local: null, ...route })) };
@@ -137,8 +144,14 @@ export const rollback: Run = async (context, input) => {
     readCluster(client),
     stateAt(context, log, moment.until, effective),
   ]);
-  const planFor = (now: ClusterState): Plan =>
-    planChanges({ ...wantedPast(past, now, moment.group?.touched), state: now, contacts: new Map() });
+  if (peer !== undefined && state.sites && (await listSites(log)) === undefined)
+    throw sitesUnseen(printable(peer), 'Name a newer member with --peer.');
+  const planFor = (now: ClusterState): Plan => {
+    const wanted = wantedPast(past, now, moment.group?.touched);
+    // The overlaps of a past state were accepted then.
+    const covers = [...new Set([...wanted.peers, ...(wanted.sites ?? [])].map(({ name }) => name))];
+    return { ...planChanges({ ...wanted, state: now, contacts: new Map() }), covers };
+  };
   const after =
     effective || isPosition(moment.until)
       ? { after: past.position }

@@ -1,5 +1,4 @@
 import type { Cidr } from '../../events/brand.ts';
-import { MOST_IN_REACH } from '../../events/catalogue/role.ts';
 import { type Checked, checkInterface, checkNetwork, familyOf } from '../../events/net/cidr.ts';
 import { checkChoice, destinationOf, isNarrowed } from '../../events/net/route-choice.ts';
 import { canonicalUplink, type Declared, faultOfUplinks } from '../../events/net/uplinks.ts';
@@ -9,14 +8,13 @@ import { failureActionOf, peersIn } from '../../events/service-settings.ts';
 import { ALL_SITES } from '../../events/sites.ts';
 import { didYouMean } from '../../events/text/suggest.ts';
 import { hasSite } from '../text/route-sides.ts';
-import type { Fault, Range } from './diagnostic.ts';
+import { checkNetworks, type Refuse, refuseTwice } from './checks.ts';
+import type { Fault } from './diagnostic.ts';
 import type { ParsedFile, ParsedPeer, ParsedRoute, ParsedService } from './document.ts';
 import { MOST_FAULTS, type Placed } from './reader.ts';
+import { checkSites, withLinkDefaults } from './sites/rules.ts';
 import type { ClusterSpec, PeerSpec, RouteSpec, ServiceSpec } from './spec.ts';
 import { routeKey, SERVICE_FIELDS, settingsFrom } from './spec.ts';
-
-/** Collects faults; answers undefined, so that a check can refuse and end in one line. A costly message is a function. */
-type Refuse = (at: Range, message: string | (() => string)) => undefined;
 
 /**
  * Checks the meaning of a file, skipping faults that would only follow from one in its shape: unique names, references that exist, CIDRs in
@@ -32,23 +30,14 @@ export function checkRules(
     return undefined;
   };
   const peers = checkPeers(file.peers, refuse);
-  const services = checkServices(file.services, new Set(peers.map(({ name }) => name)), refuse);
+  const sites = checkSites(file, peers, refuse);
+  const services = checkServices(
+    withLinkDefaults(file.services, sites),
+    new Set(peers.map(({ name }) => name)),
+    refuse,
+  );
   if (faults.length > 0) return { faults };
-  return { spec: { license: file.license?.value, peers, services } };
-}
-
-/** Refuses the second of two that share a key. */
-function refuseTwice(
-  seen: Map<string, string>,
-  key: string,
-  holder: string,
-  at: Range,
-  message: (first: string) => string,
-  refuse: Refuse,
-): void {
-  const first = seen.get(key);
-  if (first === undefined || key === '') seen.set(key, holder);
-  else refuse(at, message(first));
+  return { spec: { license: file.license?.value, peers, ...(sites && { sites }), services } };
 }
 
 function checkPeers(peers: readonly ParsedPeer[], refuse: Refuse): readonly PeerSpec[] {
@@ -106,22 +95,6 @@ function checkReach({ role, reach }: ParsedPeer, refuse: Refuse) {
   if (role?.value !== 'limited')
     refuse(reach.at, "reach applies only to a limited member; add 'role: limited'");
   return { reach: checkNetworks(reach, 'a reach', refuse) };
-}
-
-/** In canonical form, sorted. */
-function checkNetworks(
-  { value, at }: Placed<readonly string[]>,
-  what: string,
-  refuse: Refuse,
-): readonly string[] {
-  if (value.length > MOST_IN_REACH) refuse(at, `${what} has at most ${MOST_IN_REACH} networks`);
-  const networks = value.flatMap((text) => {
-    const checked = checkNetwork(text);
-    if ('cidr' in checked) return checked.cidr;
-    refuse(at, checked.fault);
-    return [];
-  });
-  return [...new Set(networks)].sort();
 }
 
 function checkServices(

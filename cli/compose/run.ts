@@ -3,6 +3,7 @@ import { briefServices } from '../client/brief-services.ts';
 import type { Client } from '../client/client.ts';
 import { type Failure, toFailure } from '../failure.ts';
 import type { Row } from '../fields.ts';
+import { hasSite } from '../text/route-sides.ts';
 import { awaitApplied, type PeerProgress } from './await-applied.ts';
 import { type ClusterState, type MemberState, readState } from './cluster-state.ts';
 import type { Contacts } from './contact.ts';
@@ -11,6 +12,7 @@ import { patiently } from './patience.ts';
 import { createPerformer, type Performer, stepAtFault } from './perform.ts';
 import type { Plan } from './plan.ts';
 import { isSamePlan } from './plan-text.ts';
+import { listSites, refuseUnseenSites } from './sites/read.ts';
 import { peersOf, type ServiceSettings } from './spec.ts';
 import { type ChangeStep, describeStep, type Step, stepsOf, transactionsOf } from './steps.ts';
 
@@ -57,8 +59,13 @@ export interface RunDeps {
 /** More steps than these are counted for a person; --json has them all. */
 export const MOST_LISTED = 100;
 
-export const readCluster = async (client: Client): Promise<ClusterState> =>
-  readState(await client.list('/v1/peers', 'peers'), await client.list('/v1/services', 'services'));
+export async function readCluster(client: Client): Promise<ClusterState> {
+  const peers = await client.list('/v1/peers', 'peers');
+  const services = await client.list('/v1/services', 'services');
+  const sites = await listSites(client);
+  if (sites === undefined) await refuseUnseenSites(client, peers, services);
+  return readState(peers, services, sites);
+}
 
 /** The cluster without its routes. */
 export const readOutline = async (client: Client): Promise<ClusterState> =>
@@ -140,7 +147,13 @@ export async function carryOut(request: RunRequest, deps: RunDeps): Promise<RunO
     account: typeof outcomes,
   ): Promise<Failure | undefined> {
     const performer = createPerformer(
-      { runId: request.runId, state, bases: request.bases, license: request.license },
+      {
+        runId: request.runId,
+        state,
+        covers: request.plan.covers ?? [],
+        bases: request.bases,
+        license: request.license,
+      },
       { client, lease, contacts: deps.contacts, clock, note },
     );
     const rows = steps.map((step) => ({
@@ -206,11 +219,21 @@ function touchedBy(plans: readonly Plan[], before: ClusterState, now: ClusterSta
     for (const name of peersOf(service)) peers.add(name);
   };
   const ids = new Map(now.services.map(({ name, id }) => [name, id]));
+  const following = before.services.filter(({ routes }) => routes.some(hasSite));
   for (const change of plans.flatMap((plan) => plan.changes)) {
     if (change.kind === 'peer') {
       const after =
         change.action === 'change' ? change.fields.find(({ field }) => field === 'name')?.after : undefined;
       peers.add(typeof after === 'string' ? after : change.name);
+      continue;
+    }
+    if (change.kind === 'site') {
+      for (const name of [change.before, change.after].flatMap((site) => site?.gateways ?? []))
+        peers.add(name);
+      for (const service of following) {
+        services.add(service.id);
+        endsOf(service);
+      }
       continue;
     }
     if (change.action === 'remove') {

@@ -10,7 +10,8 @@ import {
   type SettingTable,
   type SettingValue,
 } from '../../events/service-settings.ts';
-import { settingsIn } from '../../events/setting.ts';
+import { rowsOf, settingsIn } from '../../events/setting.ts';
+import type { BranchReach } from '../../events/sites.ts';
 import { sideText } from '../text/route-sides.ts';
 
 /** What a compose file says, in canonical form: defaults filled in, CIDRs as the agents write them. */
@@ -18,8 +19,40 @@ export interface ClusterSpec {
   /** Path as written. */
   readonly license: string | undefined;
   readonly peers: readonly PeerSpec[];
+  /** A file without the key changes no site. */
+  readonly sites?: readonly SiteSpec[] | undefined;
   readonly services: readonly ServiceSpec[];
 }
+
+export interface SiteSpec {
+  readonly name: string;
+  readonly hub: boolean;
+  /** Null except for the hub. The file has it at the top. */
+  readonly branches_reach: BranchReach | null;
+  /** Names of peers. */
+  readonly gateways: readonly string[];
+  readonly shared_address: string | null;
+  readonly networks: readonly string[];
+  /** The sites and peers whose networks it may overlap. The cluster does not store this. */
+  readonly covers?: readonly string[];
+}
+
+export const SITE_KEYS = rowsOf<Exclude<keyof SiteSpec, 'branches_reach'>, unknown>({
+  name: { kind: 'name', required: true, help: 'Unique name of the site.' },
+  hub: { kind: 'boolean', default: false, help: 'Connect all other sites through this one.' },
+  gateways: { kind: 'list', help: "One or two peers. Default: the peer with the site's name." },
+  shared_address: {
+    kind: 'cidr',
+    default: null,
+    help: 'The address that keepalived moves between two gateways, without a prefix length.',
+  },
+  networks: { kind: 'networks', required: true, help: "The site's LANs." },
+  covers: {
+    kind: 'list',
+    default: [],
+    help: 'Confirms that the networks may overlap those of these sites or peers.',
+  },
+});
 
 /** A setting that is absent stays as it is. The reach is canonical and sorted. */
 export interface PeerSpec extends PeerSettings {

@@ -4,6 +4,7 @@ import type { PeerSettings } from '../../events/peer-settings.ts';
 import { ADDED_ROUTE_SETTINGS, type AddedRouteSettings } from '../../events/route-settings.ts';
 import { settingsIn } from '../../events/setting.ts';
 import type { Plan } from './plan.ts';
+import { type SiteStep, siteSteps } from './sites/steps.ts';
 import {
   type PeerSpec,
   type RouteSpec,
@@ -18,6 +19,7 @@ import {
  * a peer that joins are a change of the plan made after it has joined.
  */
 export type Step =
+  | SiteStep
   | { readonly kind: 'bootstrap'; readonly peer: PeerSpec }
   | { readonly kind: 'join'; readonly peer: PeerSpec }
   | { readonly kind: 'update peer'; readonly peer: string; readonly id: string; readonly body: PeerBody }
@@ -74,6 +76,7 @@ const MOST_EVENTS = 9_000;
 /** How much of a request and of a transaction a step takes. */
 function sizeOf(step: ChangeStep): { readonly bytes: number; readonly events: number } {
   const routes = 'routes' in step ? step.routes : [];
+  if (step.kind === 'write site') return { bytes: 1_000 + JSON.stringify(step.site).length, events: 9 };
   const own = 1_000 + choiceBytes('choice' in step ? step.choice : undefined);
   return { bytes: routes.reduce((sum, route) => sum + bytesOf(route), own), events: 2 + routes.length };
 }
@@ -105,7 +108,7 @@ export function transactionsOf(steps: readonly ChangeStep[]): readonly (readonly
 
 /**
  * The plan as steps, in an order in which each is allowed when its turn comes: peers first; then what makes room (services
- * that go, addresses that change hands); then services, each with its routes, new routes before old ones go, so that
+ * that go, addresses that change hands); then sites and services, each with its routes, new routes before old ones go, so that
  * traffic always has one. Pure.
  * @param host the peer that is asked, whose API has to stay open to the end
  */
@@ -116,6 +119,8 @@ export function stepsOf(plan: Plan, host: string): readonly Step[] {
   const updated = changes.flatMap((change) =>
     change.kind === 'service' && change.action === 'change' ? [change] : [],
   );
+  const sites = changes.filter((change) => change.kind === 'site');
+  const afterSites: Step[] = [];
   const closing: Step[] = [];
   const steps: Step[] = [];
 
@@ -137,13 +142,18 @@ export function stepsOf(plan: Plan, host: string): readonly Step[] {
       ...(wanted.address && { endpoints: [`${schemeOf(change.member.endpoints)}://${wanted.address}`] }),
       ...(api_access === 'open' && { api_access }),
     };
+    // A gateway leaves its site before it gets networks of its own, and the hub before it is limited.
+    const waits =
+      (body.client_networks || body.role === 'limited') &&
+      sites.some(({ before }) => before?.gateways.includes(finalName));
     if (Object.keys(body).length > 0)
-      steps.push({ kind: 'update peer', peer: finalName, id: change.member.id, body });
+      (waits ? afterSites : steps).push({ kind: 'update peer', peer: finalName, id: change.member.id, body });
   }
 
   for (const change of changes)
     if (change.kind === 'service' && change.action === 'remove')
       steps.push({ kind: 'delete service', service: change.name, id: change.service.id });
+  steps.push(...siteSteps(sites), ...afterSites);
 
   // An address is free for its next holder only when the last one has given it back.
   const released = new Map<string, ServiceField[]>();
@@ -235,6 +245,12 @@ export function describeStep(step: Step): string {
       return `join ${step.peer.name} (${step.peer.address})`;
     case 'update peer':
       return `update peer ${step.peer}`;
+    case 'write site':
+      return `${step.id === undefined ? 'create' : 'update'} site ${step.site.name}`;
+    case 'delete site':
+      return `delete site ${step.site}`;
+    case 'connect sites':
+      return step.hub === null ? 'disconnect the sites' : `connect the sites through ${step.hub}`;
     case 'delete service':
       return `delete service ${step.service}`;
     case 'update service':

@@ -7,6 +7,14 @@ version: v1
 # Bootstraps peers that are not bootstrapped yet; relative to this file.
 license: license.json
 
+# To connect offices in both directions, list them as sites. They need no services.
+# sites:
+#   - { name: london, hub: true, networks: [10.1.0.0/16] }
+#   - name: paris
+#     gateways: [paris] # one or two peers; by default the peer with the site's name
+#     networks: [192.168.100.0/24]
+# branches_reach: all # or hub: branches do not reach each other
+
 peers:
   # The name is what services refer to; the other peers reach the API at the address.
   - name: london
@@ -32,4 +40,5 @@ services:
       - priority: 100
         dest_cidr: 192.168.100.0/24
         # source_cidr: 10.1.0.0/16
+        # dest_site: paris # in place of dest_cidr; also source_site
 `;

@@ -19,6 +19,7 @@ export const flagOf = (row: Row): Flag => ({
   ...(row.placeholder === undefined ? {} : { value: row.placeholder }),
   ...(row.kind === 'choice' && { choices: row.default === null ? [...row.choices, 'any'] : row.choices }),
   ...((row.kind === 'peer' || row.kind === 'peers') && { completes: 'peer' }),
+  ...(row.kind === 'site' && { completes: 'site' }),
 });
 
 export function flagValue(row: Row, input: Input): unknown {

@@ -1,7 +1,7 @@
 /** What setup did, as commands and as a compose file. Pure. */
 import type { Answer } from '../answers.ts';
 import { currentMembers, type PeerRow, readState, type ServiceRow } from '../compose/cluster-state.ts';
-import { renderFile } from '../compose/export.ts';
+import { renderFile, withSites } from '../compose/export.ts';
 import { shellWord } from '../output/shell-word.ts';
 import { printable } from '../output/terminal.ts';
 import { uplinksCommand } from '../text/paths.ts';
@@ -117,8 +117,10 @@ export function clusterYaml(
   peers: readonly PeerRow[],
   all: readonly ServiceRow[],
   license: string | undefined,
+  listed?: Parameters<typeof readState>[2],
 ): string {
-  const { members, services } = readState(peers, all);
+  const { members, sites, services } = readState(peers, all, listed);
   const carrying = services.filter((one) => one.interface_enabled || one.routes.length > 0);
-  return renderFile({ license, peers: currentMembers(members), services: carrying });
+  const spec = { license, peers: currentMembers(members), services: carrying };
+  return renderFile(sites ? withSites({ spec, left: [] }, sites).spec : spec);
 }

@@ -26,7 +26,8 @@ const ENV_FILE: Flag = {
 const PRUNE: Flag = {
   name: 'prune',
   type: 'boolean',
-  summary: 'Delete services that are not in the file; peers are never deleted.',
+  summary:
+    'Delete services that are not in the file, and sites too if the file lists sites. Peers are never deleted.',
 };
 const IGNORE: Flag = {
   name: 'ignore-unreachable',
@@ -66,7 +67,7 @@ export const COMPOSE: Group = {
       name: 'compose export',
       summary: 'Print the cluster as a compose file.',
       description:
-        'Prints the cluster as a compose file. Services with neither a route nor an interface are omitted, with a warning.',
+        'Prints the cluster as a compose file. Services with neither a route nor an interface are omitted, with a warning. A service that connects sites is listed only if you have changed it.',
       flags: [
         {
           name: 'file',
@@ -153,7 +154,7 @@ export const COMPOSE: Group = {
       summary: 'Make the cluster match a compose file.',
       description:
         'Shows the planned changes and asks for confirmation. The command then locks the cluster, adds ' +
-        'new peers, and changes services and routes. It waits until every affected peer has applied the ' +
+        'new peers, and changes sites, services and routes. It waits until every affected peer has applied the ' +
         'changes. If the command is interrupted, run it again to finish. Applying the same file twice ' +
         'changes nothing.',
       args: [FILE],
@@ -196,7 +197,7 @@ export const COMPOSE: Group = {
       changes: true,
       summary: 'Undo the last change, or restore the configuration of an earlier time.',
       description:
-        'Restores an earlier state of the services, routes and peer settings. By default, the command ' +
+        'Restores an earlier state of the sites, services, routes and peer settings. By default, the command ' +
         'undoes the most recent change by an operator, so a second rollback undoes the first. To go back ' +
         "further, use --to with a time or a log position from 'arctic events list'. Each host numbers " +
         'its log positions differently. The command uses the positions of the agent that the CLI ' +

@@ -1,5 +1,5 @@
 import { type TSchema, Type } from 'typebox';
-import { nestFields, SERVICE_FIELDS } from '../../cli/compose/spec.ts';
+import { nestFields, SERVICE_FIELDS, SITE_KEYS } from '../../cli/compose/spec.ts';
 import { NameField } from '../../events/catalogue/fields.ts';
 import { schemaOf } from '../../events/catalogue/service.ts';
 import { PROTOCOLS } from '../../events/net/route-choice.ts';
@@ -114,6 +114,17 @@ export const ClusterFile = Type.Object(
       }),
     ),
     peers: Type.Array(Peer, { minItems: 1 }),
+    sites: Type.Optional(
+      Type.Union([Type.Array(Type.Object(fieldsOf(SITE_KEYS), strict)), Type.Null()], {
+        description: 'The offices and their networks. A file without this key changes no site.',
+      }),
+    ),
+    branches_reach: Type.Optional(
+      orVariable(
+        Type.Enum(['all', 'hub']),
+        'Whether branches reach all sites, or only the hub. Default: all.',
+      ),
+    ),
     services: Type.Optional(Type.Union([Type.Array(Service), Type.Null()])),
   },
   strict,

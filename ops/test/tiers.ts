@@ -93,6 +93,7 @@ const SLOW = [
   'unit/cli/questions',
   'unit/cluster-rules',
   'unit/compose/colleagues',
+  'unit/compose/sites',
   'unit/engines/iptun/aead',
   'unit/engines/iptun/corpus',
   'unit/engines/tproxy/boundary',

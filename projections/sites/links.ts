@@ -3,7 +3,7 @@
  * branch. They are ordinary services. Their route to the whole far side identifies them. Pure.
  */
 import type { PeerId, SiteId } from '../../events/brand.ts';
-import { isNarrowed } from '../../events/net/route-choice.ts';
+import { type AnyChoice, isNarrowed, isWithin } from '../../events/net/route-choice.ts';
 import { ALL_SITES } from '../../events/sites.ts';
 import type { RouteView, ServiceView, SitesView, Views } from '../views.ts';
 
@@ -29,6 +29,24 @@ export interface LinkService extends SiteLink {
 }
 
 export const linkKey = ({ entry, to, dest_site_id }: SiteLink): string => `${entry} ${to} ${dest_site_id}`;
+
+const MAX_NAME_PART = 31;
+
+export const linkName = (entry = '', site = ''): string =>
+  [entry, site].map((part) => [...part].slice(0, MAX_NAME_PART).join('')).join('-');
+
+/** Whether an existing service between the right gateways can become their link. */
+export const isAdoptable = ({
+  keep_source = false,
+  traffic_class = 'normal',
+}: Pick<ServiceView, 'keep_source' | 'traffic_class'>): boolean => keep_source && traffic_class === 'normal';
+
+/** Whether a link's route to these networks replaces this address route. */
+export const isCopyOf = (
+  networks: readonly string[],
+  route: AnyChoice & Pick<RouteView, 'dest_cidr'>,
+): boolean =>
+  !isNarrowed(route) && networks.some((cidr) => route.dest_cidr !== null && isWithin(route.dest_cidr, cidr));
 
 export function wantedLinks(sites: SitesView): readonly SiteLink[] {
   const hub = sites.get(sites.layout?.hub_id);

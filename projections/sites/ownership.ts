@@ -1,6 +1,8 @@
 /** The owner of each declared network: a site, or a peer that has client networks and is no gateway. Pure. */
+
 import type { PeerId } from '../../events/brand.ts';
 import { bitsOf } from '../../events/net/cidr.ts';
+import { LINK_LOCAL, overlaps } from '../../events/net/route-choice.ts';
 import type { Views } from '../views.ts';
 import { hasDeparted } from './view.ts';
 
@@ -54,3 +56,16 @@ export function overlapsAmong(networks: readonly OwnedNetwork[]): readonly Overl
       .map(({ network }) => ({ outer: network, inner: one.network }));
   });
 }
+
+/** Unspecified, loopback, link-local and multicast addresses. A route to one of them leads to the exit itself or its metadata service. */
+const NO_SITE = [
+  '0.0.0.0/8',
+  '127.0.0.0/8',
+  '224.0.0.0/4',
+  '::/127',
+  '::ffff:0:0/96',
+  'ff00::/8',
+  ...Object.values(LINK_LOCAL),
+];
+
+export const isReserved = (cidr: string): boolean => NO_SITE.some((range) => overlaps(cidr, range));

@@ -54,6 +54,7 @@ export function* decideChanges(
   views: Views,
   changes: readonly Change[],
   context: DecisionContext,
+  keepsServices = false,
 ): Work<Decision<null>> {
   const transaction = transactionOn(views);
   for (const [index, change] of changes.entries()) {
@@ -62,17 +63,18 @@ export function* decideChanges(
     const at = { ...context, now: context.now + index };
     try {
       yield* transaction.add(
-        yield* decideOne(transaction, change, change.kind === 'create_service' ? at : context),
+        yield* decideOne(transaction, change, change.kind === 'create_service' ? at : context, keepsServices),
       );
     } catch (error) {
       throw error instanceof ArcticError ? located(error, index) : error;
     }
   }
-  yield* relink(
-    transaction,
-    context,
-    changes.some(({ kind }) => kind === 'connect_sites'),
-  );
+  if (!keepsServices)
+    yield* relink(
+      transaction,
+      context,
+      changes.some(({ kind }) => kind === 'connect_sites'),
+    );
   return { events: transaction.events, result: null };
 }
 
@@ -81,6 +83,7 @@ function* decideOne(
   transaction: Transaction,
   change: Change,
   context: DecisionContext,
+  keepsServices: boolean,
 ): Work<readonly AnyNewEvent[]> {
   const { views, add } = transaction;
   switch (change.kind) {
@@ -91,7 +94,7 @@ function* decideOne(
       yield* updateSite(transaction, change.id, change.settings, context);
       return [];
     case 'delete_site':
-      yield* deleteSite(transaction, change.id, context);
+      yield* deleteSite(transaction, change.id, context, keepsServices);
       return [];
     case 'connect_sites':
       yield* setLayout(transaction, change.settings, context);

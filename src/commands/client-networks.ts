@@ -3,9 +3,9 @@ import type { PeerId } from '../../events/brand.ts';
 import { MOST_IN_REACH } from '../../events/catalogue/role.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
-import { overlaps } from '../../events/net/route-choice.ts';
 import type { ServiceSettings } from '../../events/service-settings.ts';
-import { clientNetworks, NO_SITE } from '../../projections/desired/site-networks.ts';
+import { clientNetworks } from '../../projections/desired/site-networks.ts';
+import { isReserved } from '../../projections/sites/ownership.ts';
 import type { PeerView, Views } from '../../projections/views.ts';
 import { networkCidr } from './cidr.ts';
 import type { DecisionContext } from './decision.ts';
@@ -30,7 +30,7 @@ export function requireSiteNetworks(given: readonly string[], pointer = '/client
   const networks = requireClientNetworks(given, pointer);
   if (networks.length === 0)
     throw invalid(pointer, 'a site needs at least one network. Give its LANs with --networks CIDR,...');
-  const unfit = networks.find((cidr) => NO_SITE.some((range) => overlaps(cidr, range)));
+  const unfit = networks.find(isReserved);
   if (unfit === undefined) return networks;
   throw invalid(
     pointer,

@@ -38,10 +38,10 @@ export const PLAN = Type.Object(
     changes: Type.Array(
       Type.Object(
         {
-          kind: oneOf('peer', 'service'),
+          kind: oneOf('peer', 'site', 'service'),
           action: Action,
           name: Type.String(),
-          id: Nullable(Type.String({ description: 'Null for a new peer or service.' })),
+          id: Nullable(Type.String({ description: 'Null for a new peer, site or service.' })),
           fields: Type.Array(Type.Object({ field: Type.String(), before: Value, after: Value }, strict)),
           undoes: Type.Array(
             Type.Object(
@@ -118,6 +118,7 @@ export const VALIDATED = Type.Union([
       valid: Type.Literal(true),
       errors: Type.Array(Type.Never()),
       peers: Count,
+      sites: Type.Optional(Count),
       services: Count,
       routes: Count,
     },

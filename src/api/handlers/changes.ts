@@ -19,7 +19,7 @@ export function changeEndpoints(app: App, { executor, log }: ApiContext): void {
       const changes = yield* mapping(request.body.changes, (one) => named(changeOf(one)));
       yield* refuseLostChoices(log, request.headers['user-agent'], changes);
       refuseLostSites(log, request.headers['user-agent']);
-      return yield* decideChanges(now, changes, at);
+      return yield* decideChanges(now, changes, at, request.body.keep_services);
     });
     // From the events, so that a request that is sent again gets the same answer.
     const services = events.flatMap((event) =>

@@ -26,7 +26,16 @@ export const Change = Type.Union([
   changeOf('connect_sites', ConnectSitesBody.properties),
 ]);
 export const ChangesBody = Type.Object(
-  { changes: Type.Array(Change, { minItems: 1, maxItems: 10_000 }), covers },
+  {
+    changes: Type.Array(Change, { minItems: 1, maxItems: 10_000 }),
+    covers,
+    keep_services: Type.Optional(
+      Type.Boolean({
+        description:
+          'The services and routes do not follow the changes of sites, because the caller changes them itself.',
+      }),
+    ),
+  },
   strict,
 );
 export const ChangesAnswer = Type.Object(

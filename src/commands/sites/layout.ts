@@ -1,8 +1,7 @@
-import { isNarrowed, isWithin } from '../../../events/net/route-choice.ts';
 import { ALL_SITES, type BranchReach, namesSites } from '../../../events/sites.ts';
 import type { Work } from '../../../events/slices.ts';
 import { freeName } from '../../../events/text/free-name.ts';
-import { missingLinks } from '../../../projections/sites/links.ts';
+import { isAdoptable, isCopyOf, missingLinks } from '../../../projections/sites/links.ts';
 import { networksReached } from '../../../projections/sites/matches.ts';
 import type { RouteView, SiteView, Views } from '../../../projections/views.ts';
 import type { DecisionContext } from '../decision.ts';
@@ -53,15 +52,11 @@ function* adoptServices(transaction: Transaction, context: DecisionContext): Wor
         (one) =>
           one.source_peer_id === link.entry &&
           views.peers.get(one.target_peer_id)?.site_id === link.to &&
-          one.keep_source &&
-          (one.traffic_class ?? 'normal') === 'normal',
+          isAdoptable(one),
       );
     if (service === undefined) continue;
     const networks = networksReached(views.sites(), link.dest_site_id, link.entry);
-    const isCopy = (route: RouteView): boolean =>
-      !isNarrowed(route) &&
-      !namesSites(route) &&
-      networks.some((cidr) => route.dest_cidr !== null && isWithin(route.dest_cidr, cidr));
+    const isCopy = (route: RouteView): boolean => !namesSites(route) && isCopyOf(networks, route);
     yield* add(decideUpdateService(views, service.id, { on_failure: 'reject' }, context).events);
     yield* addLinkRoute(transaction, service.id, link, context);
     for (const route of views.routes.ofService(service.id).filter(isCopy))

@@ -8,6 +8,7 @@ import { namedExits } from '../../../projections/desired/relevant.ts';
 import {
   type LinkService,
   linkKey,
+  linkName,
   linkServices,
   SITE_ROUTE_PRIORITY,
   SITE_SERVICE_SETTINGS,
@@ -20,8 +21,6 @@ import { isMember } from '../peers.ts';
 import { decideAddRoutes } from '../routes.ts';
 import { decideCreateService, decideUpdateService, type ServiceChange } from '../services.ts';
 import type { Transaction } from '../staged-views.ts';
-
-const MAX_NAME_PART = 31;
 
 /** Deletes the route, or its service if that has nothing else to carry. */
 export function* dropRoute({ views, add }: Transaction, { key, service_id }: RouteView): Work {
@@ -108,9 +107,7 @@ export function* relink(transaction: Transaction, context: DecisionContext, repa
     const exits = exitsFor(transaction, link, undefined);
     if (present.has(key) || exits === undefined || !isMember(entry)) continue;
     const name = freeName(
-      [entry?.name, views.sites().nameOf(link.to)]
-        .map((part) => [...(part ?? '')].slice(0, MAX_NAME_PART).join(''))
-        .join('-'),
+      linkName(entry?.name, views.sites().nameOf(link.to)),
       views.services.list().map((one) => one.name),
     );
     const settings = inherited(known.find(({ from, to }) => from === link.from && to === link.to)?.service);

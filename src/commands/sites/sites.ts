@@ -101,13 +101,18 @@ function refuseDeletingHub(views: Views, { id, name }: SiteView): void {
 }
 
 /** Deletes the site with its routes to other sites, and every route that names it. Its gateways stay members. */
-export function* deleteSite(transaction: Transaction, named: string, context: DecisionContext): Work<SiteId> {
+export function* deleteSite(
+  transaction: Transaction,
+  named: string,
+  context: DecisionContext,
+  keepsRoutes = false,
+): Work<SiteId> {
   const { views, add } = transaction;
   requireChangeable(views, context);
   const site = requireSite(views, named);
   refuseDeletingHub(views, site);
   const gateways = views.peers.list().flatMap(({ id, site_id }) => (site_id === site.id ? id : []));
-  for (const { id, source_peer_id } of views.services.list()) {
+  for (const { id, source_peer_id } of keepsRoutes ? [] : views.services.list()) {
     for (const route of views.routes.ofService(id).filter(namesSites))
       if (gateways.includes(source_peer_id) || [route.source_site_id, route.dest_site_id].includes(site.id))
         yield* dropRoute(transaction, route);

@@ -112,6 +112,7 @@ export function createHarness(
     readonly locksOut?: (id: string) => boolean;
     readonly acceptLink?: NonNullable<ApiDeps['acceptLink']>;
     readonly port?: number;
+    readonly version?: string;
     readonly trustedProxies?: readonly string[];
     readonly operatorNetworks?: readonly string[];
     readonly tls?: ApiOptions['tls'];
@@ -277,7 +278,7 @@ export function createHarness(
       trustedProxies: listen.trustedProxies ?? [],
       operatorNetworks: listen.operatorNetworks,
       trustRoots: '/etc/arctic/trust-roots',
-      version: '1.5.0',
+      version: listen.version ?? '1.5.0',
       hostName: 'host-a',
       consoleDirectory: installedPath('dist/console'),
     },

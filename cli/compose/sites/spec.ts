@@ -1,0 +1,146 @@
+/**
+ * Sites in cluster.yaml. A plan holds the services between hub and branches, the links, like any other service, so it can be previewed
+ * before the peers have joined. This file presents the sites of a file to the agent's rules in projections/sites. Pure.
+ */
+import type { Cidr, PeerId, SiteId } from '../../../events/brand.ts';
+import { isNarrowed } from '../../../events/net/route-choice.ts';
+import { ALL_SITES, type BranchReach } from '../../../events/sites.ts';
+import {
+  linkName,
+  SITE_ROUTE_PRIORITY,
+  SITE_SERVICE_SETTINGS,
+  type SiteLink,
+  wantedLinks,
+} from '../../../projections/sites/links.ts';
+import { matchesAmong } from '../../../projections/sites/matches.ts';
+import { overlapsAmong, ownedNetworks } from '../../../projections/sites/ownership.ts';
+import type { SitesView } from '../../../projections/views.ts';
+import { hasSite, type Sides } from '../../text/route-sides.ts';
+import { type PeerSpec, type RouteSpec, type ServiceSpec, type SiteSpec, settingsFrom } from '../spec.ts';
+
+/** Names stand for the ids of sites and peers. */
+export function viewOf(sites: readonly SiteSpec[]): SitesView {
+  const all = sites.map(({ name, shared_address, gateways, networks }) => ({
+    id: name as SiteId,
+    name,
+    shared_address,
+    gateways: gateways as readonly PeerId[],
+    networks: networks as readonly Cidr[],
+  }));
+  const byName = new Map(all.map((site) => [site.name as string | undefined, site]));
+  const hub = sites.find((site) => site.hub);
+  return {
+    all,
+    layout: hub && { hub_id: hub.name as SiteId, branches_reach: hub.branches_reach ?? 'all' },
+    get: (name) => byName.get(name),
+    nameOf: (name) => name,
+    hasHad: () => false,
+  };
+}
+
+/** The part of the layout that a site holds. */
+export const placeIn = (
+  layout: { readonly hub_id: string; readonly branches_reach: BranchReach } | null | undefined,
+  id: string,
+) =>
+  layout?.hub_id === id
+    ? { hub: true, branches_reach: layout.branches_reach }
+    : { hub: false, branches_reach: null };
+
+/** The route once for each pair of networks that it stands for. */
+export function matchesIn<Route extends RouteSpec>(
+  sites: SitesView,
+  entry: string,
+  route: Route,
+): readonly Route[] {
+  if (!hasSite(route)) return [route];
+  const row = { ...route, source_site_id: route.source_site, dest_site_id: route.dest_site };
+  return matchesAmong([row], { sites: () => sites }, entry as PeerId);
+}
+
+export const sitesNamedBy = ({ source_site, dest_site }: Sides): readonly string[] =>
+  [source_site ?? [], dest_site === ALL_SITES ? [] : (dest_site ?? [])].flat();
+
+export function withSitesRenamed<Route extends Sides>(
+  routes: readonly Route[],
+  renamed: ReadonlyMap<string, string> | undefined,
+): readonly Route[] {
+  if (!renamed?.size) return routes;
+  return routes.map((route) => ({
+    ...route,
+    ...(route.source_site && { source_site: renamed.get(route.source_site) ?? route.source_site }),
+    ...(route.dest_site && { dest_site: renamed.get(route.dest_site) ?? route.dest_site }),
+  }));
+}
+
+export interface Link extends SiteLink {
+  /** The gateways of the far site. */
+  readonly exits: readonly string[];
+}
+
+export function linksOf(sites: readonly SiteSpec[]): readonly Link[] {
+  const view = viewOf(sites);
+  return wantedLinks(view).map((link) => ({ ...link, exits: view.get(link.to)?.gateways ?? [] }));
+}
+
+export const linkRoute = ({ dest_site_id }: SiteLink): RouteSpec => ({
+  priority: SITE_ROUTE_PRIORITY,
+  source_cidr: null,
+  dest_cidr: null,
+  dest_site: dest_site_id,
+});
+
+export const isLinkRoute = (route: RouteSpec, destination: string): boolean =>
+  route.dest_site === destination && (route.source_cidr ?? route.source_site) == null && !isNarrowed(route);
+
+type Ends = Pick<ServiceSpec, 'source_peer' | 'target_peer'>;
+
+export const hasEndsOf = (link: Link, service: Ends): boolean =>
+  service.source_peer === link.entry && link.exits.includes(service.target_peer);
+
+export const servesLink = (link: Link, service: Ends & Pick<ServiceSpec, 'routes'>): boolean =>
+  hasEndsOf(link, service) && service.routes.some((route) => isLinkRoute(route, link.dest_site_id));
+
+/** The settings of a link where the file gives none. */
+export const linkDefaults = ({ exits }: Link, target_peer = exits[0] ?? '') => ({
+  ...SITE_SERVICE_SETTINGS,
+  target_peer,
+  fallback_peers: exits.filter((exit) => exit !== target_peer),
+});
+
+/** The service that the agent would create. */
+export const linkService = (link: Link): ServiceSpec => ({
+  ...settingsFrom(() => undefined),
+  ...linkDefaults(link),
+  name: linkName(link.entry, link.to),
+  source_peer: link.entry,
+  routes: [linkRoute(link)],
+});
+
+/** The overlaps that need `covers`, each with the site that should have the key. */
+export function overlapsOf(sites: readonly SiteSpec[], peers: readonly PeerSpec[]) {
+  const gateways = new Set(sites.flatMap((site) => site.gateways));
+  const owners = [
+    ...sites.map(({ name, networks }) => ({
+      id: `site ${name}`,
+      name,
+      networks,
+      isSite: true,
+      gateways: [],
+    })),
+    ...peers
+      .filter(({ name }) => !gateways.has(name))
+      .map(({ name, client_networks: networks = [] }) => ({
+        id: `peer ${name}`,
+        name,
+        networks,
+        isSite: false,
+        gateways: [],
+      })),
+  ];
+  return overlapsAmong(ownedNetworks(owners))
+    .map(({ outer, inner }) =>
+      outer.owner.isSite ? { own: outer, other: inner } : { own: inner, other: outer },
+    )
+    .filter(({ own }) => own.owner.isSite);
+}

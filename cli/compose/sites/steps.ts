@@ -1,0 +1,36 @@
+/** The steps that change sites, in an order that the agent accepts. Pure. */
+import type { BranchReach } from '../../../events/sites.ts';
+import type { SiteSpec } from '../spec.ts';
+import type { SiteChange } from './plan.ts';
+
+export type SiteStep =
+  | { readonly kind: 'write site'; readonly site: SiteSpec; readonly id: string | undefined }
+  | { readonly kind: 'delete site'; readonly site: string; readonly id: string }
+  /** Without a hub it disconnects them. */
+  | { readonly kind: 'connect sites'; readonly hub: string | null; readonly branches_reach?: BranchReach };
+
+const isLayout = ({ field }: SiteChange['fields'][number]): boolean =>
+  field === 'hub' || field === 'branches_reach';
+
+const takesFrom = ({ after }: SiteChange, { before }: SiteChange): boolean =>
+  after?.name === before?.name || Boolean(after?.gateways.some((one) => before?.gateways.includes(one)));
+
+/** A site gives up a gateway or a name before another takes it. The agent refuses a swap, and says what to do. */
+function inTurn(changes: readonly SiteChange[]): readonly SiteChange[] {
+  const ready = changes.filter((one) => !changes.some((other) => other !== one && takesFrom(one, other)));
+  return ready.length === 0 ? changes : [...ready, ...inTurn(changes.filter((one) => !ready.includes(one)))];
+}
+
+export function siteSteps(changes: readonly SiteChange[]): readonly SiteStep[] {
+  const steps: SiteStep[] = [];
+  const hub = changes.find(({ after, fields }) => after?.hub && fields.some(isLayout))?.after;
+  const former = changes.find(({ before, after }) => before?.hub && !after?.hub);
+  // The agent does not delete the hub of connected sites.
+  if (former && !(hub && former.after)) steps.push({ kind: 'connect sites', hub: null });
+  for (const { before, after } of changes)
+    if (before && !after) steps.push({ kind: 'delete site', site: before.name, id: before.id });
+  for (const { before, after } of inTurn(changes.filter(({ fields }) => !fields.every(isLayout))))
+    if (after) steps.push({ kind: 'write site', site: after, id: before?.id });
+  if (hub) steps.push({ kind: 'connect sites', hub: hub.name, branches_reach: hub.branches_reach ?? 'all' });
+  return steps;
+}

@@ -1,0 +1,303 @@
+/** Sites in cluster.yaml, against the real HTTP API over a real log. The other members are played. */
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import t, { type Test } from 'tap';
+import { Compile } from 'typebox/compile';
+import { parse } from 'yaml';
+import { ClusterFile } from '../../../ops/schema/cluster.ts';
+import { undoCommand } from '../../../src/console/undo.ts';
+import { matchSnapshot } from '../../snapshot.ts';
+import { createHarness } from '../api/harness.ts';
+import { createHome } from '../cli/run-cli.ts';
+
+t.setTimeout(180_000);
+
+const HQ = { name: 'hq', hub: true, networks: ['10.0.0.0/24'] };
+const PARIS = { name: 'paris', networks: ['10.1.0.0/24'] };
+const ROME = { name: 'rome', networks: ['10.2.0.0/24', 'fd00:2::/64'] };
+const SITES = [HQ, PARIS, ROME];
+const schema = Compile(ClusterFile);
+
+const between = (source_peer: string, target_peer: string, more: object) => ({
+  name: `${source_peer}-${target_peer}`,
+  source_peer,
+  target_peer,
+  ...more,
+});
+
+async function cluster(t: Test) {
+  const agent = createHarness(t, { isInPlace: true, version: '1.10.0' });
+  const home = createHome();
+  t.teardown(() => home.remove());
+  const { port } = await agent.listening();
+  const file = join(home.directory, 'cluster.yaml');
+  const run = (line: string) => home.run(line.split(' '));
+  async function good(line: string) {
+    const { code, stdout, stderr } = await run(line);
+    if (code !== 0) throw new Error(`${line}\n${stdout}${stderr}`);
+    return stdout;
+  }
+  writeFileSync(file, JSON.stringify(agent.license({ services: 30 })));
+  await good(`bootstrap --url http://127.0.0.1:${port} --license-file ${file} --name hq`);
+  const peers = ['hq', 'paris', 'rome', 'twin'].map((name, at) => {
+    const data = {
+      address: `127.0.0.${at + 1}:${port}`,
+      api_access: at === 0 ? 'open' : 'internal',
+    } as const;
+    const entity = at === 0 ? agent.identity.peerId : agent.admit(name);
+    agent.log.append([{ type: 'peer.updated', entity, data: { ...data, version: '1.10.0' } }], {
+      actor: { kind: 'system', id: null, address: null },
+      correlationId: 'test',
+    });
+    return { name, ...data };
+  });
+  /** `peers` has further settings by name. */
+  function write(content: { peers?: Record<string, object>; [key: string]: unknown }) {
+    writeFileSync(
+      file,
+      JSON.stringify({
+        version: 'v1',
+        ...content,
+        peers: peers.map((peer) => ({ ...peer, ...content.peers?.[peer.name] })),
+      }),
+    );
+    return file;
+  }
+  /** The export, in a form that is equal for equal clusters. */
+  async function exported() {
+    const { stdout, stderr } = await run('compose export');
+    const data = parse(stdout);
+    t.ok(schema.Check(data), 'the export fits the schema');
+    for (const list of [data.sites, data.services]) list?.sort((a, b) => a.name.localeCompare(b.name));
+    for (const { routes } of data.services)
+      routes.sort((a, b) => JSON.stringify(a).localeCompare(JSON.stringify(b)));
+    const settings = data.peers.map(({ address: _, ...peer }) => [peer.name, peer]);
+    if (stderr === '') {
+      writeFileSync(file, stdout);
+      await good(`compose diff ${file} --prune --strict`);
+    }
+    return { ...data, peers: Object.fromEntries(settings), ...(stderr && { stderr }) };
+  }
+  async function apply(content: Parameters<typeof write>[0], flags = ' --prune') {
+    const plan = await good(`compose apply ${write(content)} --yes${flags}`);
+    await good(`compose diff ${file}${flags}`);
+    return plan;
+  }
+  const names = () =>
+    agent.views.services
+      .list()
+      .map(({ name }) => name)
+      .sort();
+  return { agent, run, good, write, exported, apply, names };
+}
+
+t.test(
+  'a file gives the same cluster as the commands of the agent, and each change rolls back',
+  async (t) => {
+    const [byFile, byHand] = [await cluster(t), await cluster(t)];
+    for (const { name, networks } of SITES)
+      await byHand.good(`sites create ${name} --gateways ${name} --networks ${networks}`);
+    const pair = { ...PARIS, gateways: ['paris', 'twin'], shared_address: '10.1.0.1' };
+    const twin = { ...pair, gateways: ['twin'] };
+    const wider = { ...ROME, networks: ['10.2.0.0/16'] };
+    const milan = { ...wider, name: 'milan', gateways: ['rome'] };
+    const branch = { ...HQ, hub: false };
+    for (const [command, content] of [
+      ['sites connect --hub hq', { sites: SITES }],
+      [
+        'services update paris-hq --bandwidth-limit 5',
+        { sites: SITES, services: [between('paris', 'hq', { qos: { bandwidth_limit_mbps: 5 } })] },
+      ],
+      ['sites update paris --gateways paris,twin --shared-address 10.1.0.1', { sites: [HQ, pair, ROME] }],
+      ['sites update paris --gateways twin', { sites: [HQ, twin, ROME] }],
+      ['sites update rome --networks 10.2.0.0/16', { sites: [HQ, twin, wider] }],
+      ['sites update rome --name milan', { sites: [HQ, twin, milan] }],
+      ['sites delete milan', { sites: [HQ, twin] }],
+      ['sites connect --branches-reach hub', { sites: [HQ, twin], branches_reach: 'hub' }],
+      ['sites disconnect', { sites: [branch, twin] }],
+    ] as const) {
+      const before = await byFile.exported();
+      await byFile.apply(content);
+      await byHand.good(`${command} --yes`);
+      const after = await byHand.exported();
+      t.strictSame(await byFile.exported(), after, command);
+      await byFile.good('compose rollback --yes');
+      t.strictSame(await byFile.exported(), before, 'rolled back');
+      await byFile.good('compose rollback --yes');
+      t.strictSame(await byFile.exported(), after, 'and forward again');
+    }
+  },
+);
+
+t.test('the hub moves, a gateway changes its site, and a rollback crosses all of it', async (t) => {
+  const { agent, apply, exported, good, names } = await cluster(t);
+  await apply({ sites: [HQ, ROME, { ...PARIS, gateways: ['paris', 'twin'] }] });
+  const [first, position] = [await exported(), agent.log.head];
+  t.strictSame(first.services, []);
+  await apply({ sites: [HQ, { ...ROME, gateways: ['rome', 'twin'] }, PARIS] });
+  await apply({
+    sites: [{ ...HQ, hub: false }, { ...ROME, hub: true }, PARIS],
+    peers: { twin: { client_networks: ['10.9.0.0/24'] } },
+  });
+  t.strictSame(names(), ['hq-rome', 'paris-rome', 'rome-hq', 'rome-paris']);
+  await apply({ sites: [HQ, PARIS] });
+  t.strictSame(names(), ['hq-paris', 'paris-hq']);
+  await apply({ sites: [] });
+  t.strictSame([names(), agent.views.sites().all], [[], []]);
+  await good(`compose rollback --to ${position} --yes`);
+  t.strictSame(await exported(), first);
+});
+
+t.test('an export rebuilds changed links, routes with sites, and intended overlaps', async (t) => {
+  const [old, fresh] = [await cluster(t), await cluster(t)];
+  await old.apply({
+    sites: [
+      { ...HQ, networks: ['10.0.0.0/15'], covers: ['paris'] },
+      { ...PARIS, gateways: ['paris', 'twin'] },
+      ROME,
+    ],
+  });
+  await old.good(
+    'services update hq-paris --name down --on-failure direct --no-keep-source --fallback-peers= --yes',
+  );
+  await old.good('services create --name calls --source-peer rome --target-peer hq');
+  await old.good('routes add --service calls --source-site rome --dest-site all --ports 5060');
+  t.match(await old.good('services get calls'), /100 +site rome +all sites .*5060/);
+  const file = await old.exported();
+  t.strictSame(
+    file.services.map(({ name }) => name),
+    ['calls', 'down'],
+  );
+  await fresh.apply(file);
+  t.strictSame(await fresh.exported(), file);
+
+  await old.good('services delete rome-hq --yes');
+  t.match((await old.exported()).stderr, /from 'rome' to site 'hq' is missing/);
+  await old.apply(file);
+  t.strictSame(await old.exported(), file);
+});
+
+t.test('an old file adopts sites, and changes none when it is applied again', async (t) => {
+  const { agent, apply, exported, good, run, write } = await cluster(t);
+  const to = (...networks: string[]) => ({
+    keep_source: true,
+    routes: networks.map((dest_cidr) => ({ dest_cidr })),
+  });
+  const old = {
+    peers: { hq: { client_networks: HQ.networks }, paris: { client_networks: ['10.1.0.0/25'] } },
+    services: [
+      between('paris', 'hq', to('10.0.0.0/24', '172.20.0.0/16')),
+      between('hq', 'paris', { ...to('10.1.0.0/25'), name: 'back' }),
+    ],
+  };
+  await apply(old);
+  const before = await exported();
+  const { stdout } = await run(`compose diff ${write({ sites: SITES })}`);
+  matchSnapshot(t, 'compose/adopt-sites', stdout.replaceAll(/^ +! undoes.*\n/gm, ''));
+  await apply({ sites: SITES }, '');
+  await good('compose rollback --yes');
+  t.strictSame(await exported(), before);
+
+  await apply({ sites: SITES });
+  const sites = agent.views.sites().all;
+  await apply(old);
+  t.match((await run(`compose diff ${write(old)}`)).stderr, /client_networks of 'paris' are ignored/);
+  t.strictSame(agent.views.sites().all, sites);
+  t.equal((await exported()).stderr, undefined, 'no link is missing');
+  t.match(await apply({ sites: [PARIS] }, ''), 'No changes', 'unlisted sites stay');
+  const taking = write({ peers: { twin: { client_networks: ['10.1.0.0/16'] } } });
+  t.match(
+    await run(`compose apply ${taking} --yes`),
+    { code: 2, stderr: /covers: \[paris\]/ },
+    'listing a gateway confirms nothing for its site',
+  );
+});
+
+t.test('listing two overlapping peers confirms the overlap, and so does a rollback', async (t) => {
+  const { apply, exported, good } = await cluster(t);
+  await apply({
+    peers: { rome: { client_networks: ['10.0.0.0/8'] }, paris: { client_networks: PARIS.networks } },
+  });
+  await good('peers update rome --client-networks=');
+  await good('compose rollback --yes');
+  t.strictSame((await exported()).peers.rome.client_networks, ['10.0.0.0/8']);
+});
+
+t.test('a site that has lost its gateway passes its settings to the next one', async (t) => {
+  const { apply, exported, good, run, write, names } = await cluster(t);
+  await apply({ sites: [HQ, PARIS], services: [between('paris', 'hq', { transport_type: 'kcp' })] });
+  await good('peers delete paris --yes');
+  const file = write({});
+  const data = parse(await good('compose export'));
+  writeFileSync(file, JSON.stringify(data));
+  t.equal((await run(`compose diff ${file} --prune`)).code, 0);
+  data.sites[1].gateways = ['twin'];
+  writeFileSync(file, JSON.stringify(data));
+  await good(`compose apply ${file} --yes`);
+  t.strictSame(names(), ['hq-paris', 'twin-hq']);
+  t.match((await exported()).services, [{ name: 'twin-hq', transport_type: 'kcp' }]);
+});
+
+t.test('--ignore-unreachable skips a new site, and keeps the hub until the new one answers', async (t) => {
+  const { apply, names } = await cluster(t);
+  const peers = { twin: { name: 'oslo', address: '127.0.0.1:9' } };
+  const oslo = { name: 'oslo', networks: ['10.3.0.0/24'] };
+  for (const sites of [
+    [HQ, PARIS, oslo],
+    [{ ...HQ, hub: false }, PARIS, { ...oslo, hub: true }],
+  ]) {
+    await apply({ peers, sites }, ' --prune --ignore-unreachable');
+    t.strictSame(names(), ['hq-paris', 'paris-hq']);
+  }
+});
+
+t.test('the console undoes the deletion of a route with its sites', async (t) => {
+  const { agent, apply, good, run } = await cluster(t);
+  await apply({ sites: SITES });
+  const add = 'routes add --service paris-hq --source-cidr 10.1.0.0/25 --dest-site';
+  t.equal((await run(`${add}=`)).code, 2, 'an unset variable does not widen the route');
+  await good(`${add} rome`);
+  const from = agent.log.head;
+  await good('routes delete 2 --service paris-hq --yes');
+  const { client_id, client_secret } = JSON.parse(await good('credentials create --scopes admin --json'));
+  const token = await agent.token(client_id, client_secret);
+  const { changes } = (await agent.send('GET', `/v1/timeline/difference?from=${from}`, { token })).body;
+  t.match(undoCommand(changes[0], changes, { id: '' }), '--source-cidr 10.1.0.0/25 --dest-site rome');
+});
+
+t.test('validate names each fault with its place', async (t) => {
+  const home = createHome();
+  t.teardown(() => home.remove());
+  const file = join(home.directory, 'cluster.yaml');
+  writeFileSync(
+    file,
+    `version: v1
+peers:
+  - { name: hq, address: "a:1", role: limited }
+  - { name: paris, address: "b:1", client_networks: [10.1.0.0/24] }
+  - { name: rome, address: "c:1", client_networks: [10.0.0.0/8] }
+sites:
+  - { name: hq, hub: true, networks: [10.0.0.0/15] }
+  - { name: paris, hub: true, networks: [10.1.0.0/24], shared_address: 10.1.0.1/24, covers: [rome, hg] }
+  - { name: roma, networks: [0.0.0.0/0] }
+  - { name: all, gateways: [oslo], networks: [] }
+services:
+  - name: web
+    source_peer: rome
+    target_peer: hq
+    routes:
+      - { dest_site: pariss }
+      - { dest_site: hq, dest_cidr: 10.0.0.0/24, source_site: all }
+      - { source_cidr: 10.0.0.0/24, dest_site: null }
+`,
+  );
+  const { code, stdout } = await home.run(['compose', 'validate', file, '--json']);
+  t.equal(code, 3);
+  matchSnapshot(
+    t,
+    'compose/site-faults',
+    JSON.parse(stdout)
+      .errors.map(({ line, column, message }) => `${line}:${column} ${message}`)
+      .join('\n'),
+  );
+});
