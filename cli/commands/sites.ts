@@ -2,10 +2,12 @@ import { EXIT } from '../../events/errors.ts';
 import type { Answer } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { peerId, pick } from '../client/resolve.ts';
+import { requireSites } from '../client/site-support.ts';
 import type { Run } from '../command.ts';
+import { rememberNames } from '../config/known-names.ts';
 import type { Context } from '../context.ts';
 import { mayChange } from '../effect/preview.ts';
-import { Failure, Refusal, usageFailure } from '../failure.ts';
+import { usageFailure } from '../failure.ts';
 import { shellWord } from '../output/shell-word.ts';
 import { printable } from '../output/terminal.ts';
 import type { Input } from '../parse/input.ts';
@@ -14,13 +16,7 @@ type Sites = Answer<'GET /v1/sites'>;
 type Site = Sites['sites'][number];
 
 const readSites = (client: Client): Promise<Sites> =>
-  client.get('/v1/sites').catch((error: unknown) => {
-    if (!(error instanceof Refusal) || error.status !== 404) throw error;
-    throw new Failure(
-      EXIT.general,
-      "sites need v1.10.0 or later, and this agent is older. Run 'arctic agent upgrade' on its host, or select a newer member with --peer.",
-    );
-  });
+  requireSites(client).then(() => client.get('/v1/sites'));
 
 async function findSite(client: Client, wanted: string): Promise<Site> {
   const { sites } = await readSites(client);
@@ -50,6 +46,11 @@ const layoutText = ({ layout }: Sites): string =>
 
 export const list: Run = async (context) => {
   const answer = await readSites(await context.client());
+  rememberNames(
+    context.configPath,
+    'site',
+    answer.sites.map(({ name }) => name),
+  );
   await context.output.table(
     answer.sites,
     [
@@ -147,7 +148,7 @@ export const remove: Run = async (context, input) => {
 
 async function setLayout(context: Context, input: Input, body: object, question?: string): Promise<number> {
   const client = await context.client();
-  await readSites(client);
+  await requireSites(client);
   const change = { method: 'POST', path: '/v1/sites/connect', body, ...(question && { question }) } as const;
   if (!(await mayChange(context, input, client, change))) return EXIT.success;
   const answer = await client.post(change.path, change);

@@ -140,9 +140,12 @@ function serviceSection(
           : isAsked
             ? `state unknown: no response from ${source}`
             : `state: run 'arctic status' on ${source}`;
+      // Of two gateways, the one with the shared address is the usual exit.
+      const used = one.entry.state?.carried_by;
+      const exit = (used?.skipped ? used.skipped[0]?.peer_id : used?.peer_id) ?? one.target_peer_id;
       return {
         rank: isWell ? 2 - Number(isAsked) : 0,
-        text: `${one.name}: ${source} -> ${name(one.target_peer_id)}, ${one.route_count} route${one.route_count === 1 ? '' : 's'}, ${way}`,
+        text: `${one.name}: ${source} -> ${name(exit)}, ${one.route_count} route${one.route_count === 1 ? '' : 's'}, ${way}`,
       };
     })
     .sort((a, b) => a.rank - b.rank)

@@ -4,7 +4,7 @@ import { writeOwnFile } from './config-file.ts';
 
 /**
  * Names that completion offers, in a file a shell can read without starting Node: one `kind<TAB>name` a line. Kinds are
- * `peer`, `service`, `cluster` and `route:SERVICE`. It follows what was listed last; a name that is gone does no harm.
+ * `peer`, `site`, `service`, `cluster` and `route:SERVICE`. It follows what was listed last; a name that is gone does no harm.
  */
 const namesPath = (configPath: string): string => join(dirname(configPath), 'names');
 

@@ -20,11 +20,11 @@ export async function askWaysBack(
     const exit = names.get(id) ?? id;
     const gap = (why: string) => gaps.push(`the return route of service ${service.name} at ${exit}: ${why}`);
     try {
-      const { checks } = await client.get(`/v1/services/${service.id}/way-back`, {
+      const { checks, shares_address } = await client.get(`/v1/services/${service.id}/way-back`, {
         headers: { 'x-arctic-peer': id },
       });
-      if (checks.length === 0) gap('that host has not seen a server yet');
-      return [{ service: service.name, exit, isFallback, checks }];
+      if (checks.length === 0 && !shares_address) gap('that host has not seen a server yet');
+      return [{ service: service.name, exit, isFallback: isFallback && !shares_address, checks }];
     } catch (error) {
       gap(toFailure(error).message);
       return [];

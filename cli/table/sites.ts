@@ -49,8 +49,8 @@ export const SITES: Group = {
         {
           title: 'States',
           rows: [
-            ['connected', 'The site has its services, and a gateway answers.'],
-            ['unreachable', 'No gateway answers, or this host cannot carry traffic to the site.'],
+            ['connected', 'The site has its services, and a gateway responds.'],
+            ['unreachable', 'No gateway responds, or this host cannot carry traffic to the site.'],
             ['not connected', "A service to or from the hub is missing. Run 'arctic sites connect'."],
             ['no gateway', 'Its last gateway was removed.'],
           ],

@@ -183,6 +183,8 @@ export interface DesiredFirewall {
     /** The marks of such services that lead from this host to it. */
     readonly exit_of: readonly number[];
   }[];
+  /** Only on one of a site's two gateways: the other sites' networks, whose packets its partner decrypts with `reject`. */
+  readonly partner_sources?: readonly Cidr[];
   /** Only beside a guard, and absent if there are none. Set by src/desired-state. */
   readonly inner_networks?: readonly InnerNetwork[];
   /** Nothing is captured; only the guard stands. Set by src/desired-state while the license is suspended. */

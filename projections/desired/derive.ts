@@ -15,15 +15,27 @@ import { listDestinations, tproxyDigest, tproxyServices } from './tproxy.ts';
 
 export { DESIRED_NAMES };
 
+/** Both gateways of a site are exits of the same services. */
+function partnerSources(views: Views, local: PeerId, { exits }: DesiredServices['tproxy']) {
+  const id = views.peers.get(local)?.site_id;
+  const site = id && views.sites().get(id);
+  if (site === undefined || site.gateways.length < 2) return undefined;
+  const sources = exits
+    .filter(({ service_id }) => views.services.get(service_id)?.on_failure === 'reject')
+    .flatMap(({ kept_sources = [] }) => kept_sources);
+  return { partner_sources: [...new Set(sources)] };
+}
+
 /** The desired state of a host without its routes. Pure. */
 export function deriveServices(views: Views, local: PeerId): DesiredServices {
   const relevant = relevantServices(views, local);
   const marks = serviceMarks(relevant);
   const iptun = deriveIptun(views, relevant);
+  const tproxy = tproxyServices(views, relevant, marks, local);
   return {
     interfaces: deriveInterfaces(relevant, marks),
-    firewall: firewallServices(relevant, marks, iptun),
-    tproxy: tproxyServices(views, relevant, marks, local),
+    firewall: { ...firewallServices(relevant, marks, iptun), ...partnerSources(views, local, tproxy) },
+    tproxy,
     iptun,
   };
 }

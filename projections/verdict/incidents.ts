@@ -84,6 +84,11 @@ const EXPLAINS: readonly (readonly [
   [['peer-set-aside'], 'peer', ['entry_removed', 'exit_removed']],
   [['peer-unreachable', 'peer-pending'], 'peer', ['peer-ports-closed', ...NO_EXIT]],
   [['peer-ports-closed'], 'peer', NO_EXIT],
+  [
+    ['site-network-missing'],
+    'service',
+    ['service-source-not-kept', 'dropped', 'traffic-dropped', 'failed', 'traffic-failed'],
+  ],
   [['service-without-peer'], 'service', NO_MEMBER],
   [['agent_stopped', 'agent_crashed'], 'service', ['guard_lifted', 'agent_starting', ...AFTERMATH]],
   [['entry_removed', 'exit_removed', 'license_suspended', 'no_route', 'agent_paused'], 'service', AFTERMATH],

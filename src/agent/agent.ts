@@ -6,6 +6,7 @@ import type { Logger } from 'pino';
 import type { Cut } from '../../events/log/contract.ts';
 import { isEphemeral } from '../health/volume.ts';
 import { prepareDirectories } from '../host/requirements.ts';
+import { createSharedAddressWatch } from '../host/shared-address-watch.ts';
 import { takeBack } from '../identity/take-back.ts';
 import { loadFault } from '../installation.ts';
 import type { Settings } from '../settings.ts';
@@ -102,6 +103,12 @@ async function assemble(
     record: enforcement.record,
     recordAtOnce: core.record,
   });
+  const sharedAddress = createSharedAddressWatch({
+    ...core,
+    site: () => core.views.sites().get(core.views.peers.get(identity.peerId)?.site_id),
+    report: api.reportSharedAddress,
+  });
+  core.projections.bus.on('changed', (name) => name === 'peers' && sharedAddress.review());
   const time = createTimeWatch({ ...core, record: enforcement.record });
   const recordStop = (reason: string): void => {
     time.stop(core.record);
@@ -120,6 +127,7 @@ async function assemble(
     await undo.start('announcement', decisions.announcement);
     await undo.start('failover', enforcement.failover);
     await undo.start('watch of the paths', paths);
+    await undo.start('watch of the shared address', sharedAddress);
     conditions.start();
     logger.info({ version, peer_id: identity.peerId, port }, 'the agent is running');
   } catch (error) {

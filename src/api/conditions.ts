@@ -18,6 +18,7 @@ import { isClosed } from '../commands/invitations.ts';
 import { absenceOf, isMember, setAsideReason } from '../commands/peers.ts';
 import { ownRoleOf } from '../health/advice.ts';
 import { certificateFacts } from '../health/certificate.ts';
+import { isRecent } from '../health/conditions/of-facts.ts';
 import type {
   AgentFacts,
   Facts,
@@ -31,6 +32,7 @@ import { formerMemberFacts } from './former-members.ts';
 import { keptSourceFaults } from './kept-sources.ts';
 import { licenseResource, peerStatus } from './resources.ts';
 import { routeGapsAt } from './route-gaps.ts';
+import { siteFactsAt } from './site-facts.ts';
 import { deviationFacts } from './traffic/deviations.ts';
 import { servicesNow } from './verdicts.ts';
 
@@ -129,6 +131,20 @@ export function factsOf(context: ApiContext): Facts {
     ignoredRoutes: ignoredRoutes(views),
     deviations,
     routeGaps: routeGapsAt(views, { id: identity.peerId, networks: context.networks(), deviations }),
+    siteFacts: siteFactsAt(views, {
+      id: identity.peerId,
+      networks: context.networks(),
+      failing: [
+        ...deviations.flatMap(({ service_id, outcome, sample }) =>
+          sample && (outcome === 'dropped' || outcome === 'failed')
+            ? { service: service_id, address: sample.source }
+            : [],
+        ),
+        ...Object.entries(traffic.services).flatMap(([service, { foreignSource }]) =>
+          isRecent(foreignSource) ? { service, address: foreignSource.address } : [],
+        ),
+      ],
+    }),
     uplinks: uplinkFacts(context),
     retained: traffic.retained,
     clones: context.peerSide.clones(),

@@ -64,6 +64,7 @@ import { limitStrangers, type Strangers } from './limits/strangers.ts';
 import { type Described, openApiEndpoints } from './openapi/document.ts';
 import type { ApiDeps, ApiOptions } from './ports.ts';
 import { operationOf } from './schemas/operations.ts';
+import { createAddressReporter } from './shared-address.ts';
 import { timelineEndpoints } from './timeline/endpoints.ts';
 import { deviationFacts } from './traffic/deviations.ts';
 import { measurementEndpoints } from './traffic/measurements.ts';
@@ -90,6 +91,7 @@ export interface Api {
   readonly facts: { all(): Facts; traffic(): Facts };
   /** For the requests that pass Fastify by: CONNECT. */
   readonly vouch: Strangers['vouch'];
+  readonly reportSharedAddress: ReturnType<typeof createAddressReporter>;
   /** Listens; gives where. Refuses with UNAVAILABLE, naming the port and its setting, when it cannot. */
   start(): Promise<{ readonly host: string; readonly port: number }>;
   /** Ends event streams, lets requests under way finish, and closes. */
@@ -229,6 +231,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps & { readonly listen
   return {
     app,
     vouch: strangers.vouch,
+    reportSharedAddress: createAddressReporter(context),
     facts: {
       all: () => factsOf(context),
       traffic: () => ({ now: clock.now(), deviations: deviationFacts(context) }),

@@ -35,6 +35,7 @@ export interface Facts {
   readonly waysBack?: readonly WayBackFacts[];
   /** Only the agent can tell. */
   readonly routeGaps?: RouteGaps;
+  readonly siteFacts?: SiteFacts;
   readonly ports?: readonly PortFacts[];
   readonly settings?: SettingsFacts;
   readonly agent?: AgentFacts;
@@ -588,4 +589,28 @@ export interface RoleFacts {
     readonly route: number;
     readonly member: string;
   }[];
+}
+
+/** A network at a site that is not among the site's networks. */
+export interface UndeclaredNetwork {
+  readonly site: { readonly name: string; readonly networks: readonly string[] };
+  readonly cidr: string;
+  /** The prefix length is a guess. */
+  readonly isAssumed: boolean;
+  /** Present if a client there has tried to reach another site. */
+  readonly refused?: { readonly service: string; readonly client: string };
+}
+
+export interface SiteFacts {
+  readonly sites: readonly {
+    readonly name: string;
+    readonly gateways: number;
+    readonly hasSharedAddress: boolean;
+    readonly lacksService: boolean;
+  }[];
+  readonly undeclared: readonly UndeclaredNetwork[];
+  readonly overlaps: readonly Record<
+    'outer' | 'inner',
+    { readonly cidr: string; readonly owner: { readonly name: string; readonly isSite: boolean } }
+  >[];
 }

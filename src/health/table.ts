@@ -19,6 +19,7 @@ import { ROLE_CONDITIONS } from './conditions/roles.ts';
 import { ROUTE_GAP_CONDITIONS } from './conditions/route-gaps.ts';
 import { SECURITY_CONDITIONS } from './conditions/security.ts';
 import { SERVICE_CONDITIONS } from './conditions/services.ts';
+import { SITE_CONDITIONS } from './conditions/sites.ts';
 import { TRAFFIC_CONDITIONS } from './conditions/traffic.ts';
 import { UPLINK_CONDITIONS } from './conditions/uplinks.ts';
 import type { Condition } from './contract.ts';
@@ -32,6 +33,7 @@ export const CONDITIONS: readonly Condition[] = [
   ...MEASUREMENT_CONDITIONS,
   ...CLONE_CONDITIONS,
   ...PLACEMENT_CONDITIONS,
+  ...SITE_CONDITIONS,
   ...KEPT_SOURCE_CONDITIONS,
   ...ROUTE_GAP_CONDITIONS,
   ...PEER_CONDITIONS,

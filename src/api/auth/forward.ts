@@ -92,7 +92,7 @@ export async function forwardTo(
       : undefined;
   try {
     const sent = await readBody(request, holding);
-    const ask = () => answerOf(context, peer, reply, address, sent, proof);
+    const ask = () => answerOf(context, peer, request, clientGone(reply), address, sent, proof);
     // The member may close a kept connection just as it is used again. A read can be repeated (RFC 9110 9.2.2).
     const answer = await ask().catch((error: Error) =>
       isRead(request) && CLOSED.has(codeOf(error.cause)) ? ask() : Promise.reject(error),
@@ -111,16 +111,20 @@ export async function forwardTo(
   }
 }
 
-async function answerOf(
+/** A client's request, or one that the agent makes itself. */
+type Outgoing = Pick<FastifyRequest, 'id' | 'method' | 'url' | 'headers'> & {
+  readonly routeOptions: { readonly url: string | undefined };
+};
+
+export async function answerOf(
   context: ApiContext,
   peer: PeerView,
-  reply: FastifyReply,
+  request: Outgoing,
+  signal: AbortSignal,
   address: string,
   body: Buffer,
   proof: Forwarding['proof'],
 ): Promise<Dispatcher.ResponseData> {
-  const { request } = reply;
-  const signal = clientGone(reply);
   const way = await context.peerSide.findWay(peer.id);
   const endpoints = endpointsOf(peer, way);
   const unreachable = (reason: string, cause?: unknown) => {

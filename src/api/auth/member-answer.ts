@@ -52,8 +52,11 @@ const AnyObject = Type.Object({});
 
 class BadAnswer extends Error {}
 
-export const isScrape = ({ routeOptions: { url } }: FastifyRequest): boolean =>
-  url === '/metrics' || url === '/v1/peers/:id/metrics';
+export const isScrape = ({
+  routeOptions: { url },
+}: {
+  readonly routeOptions: { readonly url: string | undefined };
+}): boolean => url === '/metrics' || url === '/v1/peers/:id/metrics';
 
 /** The answer as the caller gets it. Throws UNAVAILABLE for one that is not an agent's. */
 export async function checkAnswer(

@@ -10,11 +10,19 @@ import { joinSite } from '../../commands/sites/join.ts';
 import { setLayout } from '../../commands/sites/layout.ts';
 import { relink } from '../../commands/sites/links.ts';
 import { requireSite } from '../../commands/sites/lookup.ts';
+import { decideSharedAddress } from '../../commands/sites/shared-address.ts';
 import { createSite, deleteSite, updateSite } from '../../commands/sites/sites.ts';
 import { type Transaction, transactionOn } from '../../commands/staged-views.ts';
 import { type ApiContext, type App, commandOf, emptyBody } from '../context.ts';
 import { peerResource } from '../resources.ts';
-import { ConnectSitesBody, JoinSiteBody, type Site, SiteBody, SiteParams } from '../schemas/sites.ts';
+import {
+  ConnectSitesBody,
+  JoinSiteBody,
+  SharedAddressBody,
+  type Site,
+  SiteBody,
+  SiteParams,
+} from '../schemas/sites.ts';
 import { servicesNow } from '../verdicts.ts';
 
 function sitePresenter(context: ApiContext): (site: SiteView) => Static<typeof Site> {
@@ -107,6 +115,12 @@ export function siteEndpoints(app: App, context: ApiContext): void {
       return shown(views.peers.get(peer)?.site_id ?? '');
     },
   );
+
+  app.post('/v1/sites/shared-address', { schema: { body: SharedAddressBody } }, (request, reply) => {
+    const peer = request.caller.site?.id ?? identity.peerId;
+    executor.execute(commandOf(request), (now) => decideSharedAddress(now, peer, request.body.held));
+    return reply.code(204).send();
+  });
 
   app.get('/v1/sites/:id', { schema: { params: SiteParams } }, (request) => shown(request.params.id));
 

@@ -20,6 +20,8 @@ export function wayBackEndpoints(
   /** Requests that overlap share the dials. */
   const running = new Map<ServiceId, ReturnType<typeof checkWayBack>>();
 
+  const sharedAddress = () => views.sites().get(views.peers.get(identity.peerId)?.site_id)?.shared_address;
+
   function suspectOf(id: ServiceId): Server | undefined {
     const [address, port] = traffic.stats().services[id]?.timeouts?.destination.split(' port ') ?? [];
     return address === undefined ? undefined : { address, port: Number(port) };
@@ -39,9 +41,16 @@ export function wayBackEndpoints(
       .filter((one) => one.source_peer_id === source_peer_id && namedExits(one).includes(identity.peerId))
       .flatMap(destinationsOf);
     const clients = keptSourcesAt(views, identity.peerId).sources.get(source_peer_id) ?? [];
-    return wayBack
-      ? checkWayBack(wayBack, { clients, destinations, served, suspect: suspectOf(id), local: networks() })
-      : [];
+    const order = { clients, destinations, served, suspect: suspectOf(id), local: networks() };
+    const shared = sharedAddress();
+    if (wayBack === undefined) return [];
+    if (shared == null) return checkWayBack(wayBack, order);
+    // Servers reply to the gateway that holds the shared address. Its neighbors include the other gateway, which is no server.
+    if (!views.peers.get(identity.peerId)?.is_active_gateway) return [];
+    const checks = await checkWayBack({ ...wayBack, neighbours: async () => [] }, order);
+    return checks.map((one) =>
+      one.server.includes(':') === shared.includes(':') ? { ...one, via: one.via && shared } : one,
+    );
   }
 
   app.get('/v1/services/:id/way-back', { schema: { params: ServiceParams } }, async (request) => {
@@ -62,6 +71,6 @@ export function wayBackEndpoints(
       );
     const checks = running.get(id) ?? check(service).finally(() => running.delete(id));
     running.set(id, checks);
-    return { checks: await checks };
+    return { checks: await checks, ...(sharedAddress() && { shares_address: true }) };
   });
 }

@@ -299,6 +299,13 @@ export const OPERATIONS = {
     forSites: 'change',
     answers: { 200: Site },
   },
+  'POST /v1/sites/shared-address': {
+    id: 'reportSharedAddress',
+    summary: "Report whether this gateway holds its site's shared address, as agents do themselves",
+    scope: 'peers.write',
+    forSites: 'change',
+    answers: { 204: Type.Null() },
+  },
   'GET /v1/sites/:id': {
     id: 'getSite',
     summary: 'Show a site',

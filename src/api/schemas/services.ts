@@ -138,6 +138,12 @@ export const ReversedService = Type.Object(
 );
 export const WayBack = Type.Object(
   {
+    shares_address: Type.Optional(
+      Type.Boolean({
+        description:
+          "The exit is one of a site's two gateways. The active one checks only a server whose connection has timed out.",
+      }),
+    ),
     checks: Type.Array(
       Type.Object(
         {

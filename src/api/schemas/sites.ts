@@ -25,7 +25,7 @@ export const Site = Type.Object(
         {
           id: PeerIdField,
           name: Type.String(),
-          is_reachable: Type.Boolean({ description: 'As the answering agent sees it.' }),
+          is_reachable: Type.Boolean({ description: 'As this agent sees it.' }),
           is_active: Type.Boolean({ description: 'It held the shared address last.' }),
         },
         strict,
@@ -41,7 +41,7 @@ export const Site = Type.Object(
       ],
       {
         description:
-          '`not_connected`: there is no hub, or a service between the site and the hub is missing. `unreachable`: no gateway answers, or this host cannot carry traffic to the site.',
+          '`not_connected`: there is no hub, or a service between the site and the hub is missing. `unreachable`: no gateway responds, or this host cannot carry traffic to the site.',
       },
     ),
     services: Type.Array(Type.Object({ id: ServiceIdField, name: NameField }, strict), {
@@ -98,3 +98,4 @@ export const ConnectSitesBody = Type.Object(
   },
   strict,
 );
+export const SharedAddressBody = Type.Object({ held: Type.Boolean() }, strict);

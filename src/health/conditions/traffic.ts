@@ -45,7 +45,7 @@ const ownDrops = ({ suspect, onFailure, keepsSource }: DeviationFacts): readonly
 /** The steps for a sample that Arctic's own configuration explains. No other program is then to blame. */
 function ownCause(
   { name, sample }: DeviationFacts,
-  { routeGaps, services }: Facts,
+  { routeGaps, services, siteFacts }: Facts,
 ): readonly Step[] | undefined {
   if (sample === null) return undefined;
   const has = (cidr: string, ip: string) => isWithin(`${ip}/${ip.includes(':') ? 128 : 32}`, cidr);
@@ -53,6 +53,12 @@ function ownCause(
     (one) => has(one.source, sample.source) && has(one.network, sample.destination),
   );
   if (gap) return [addHubRoute(gap)];
+  if (siteFacts?.undeclared.some(({ cidr }) => has(cidr, sample.source)))
+    return [
+      step(
+        `Arctic drops this traffic, because the site lacks the network of ${sample.source}. See site-network-missing.`,
+      ),
+    ];
   return services?.some((one) => one.name === name && one.foreignSource?.address === sample.source)
     ? [
         step(

@@ -181,6 +181,15 @@ export function matchHairpin(): NftExpression[] {
   ];
 }
 
+/** `fib saddr . iif oif missing`, in prerouting: a reply would leave by another interface than the packet came in on. */
+export function matchNoReversePath(): NftExpression[] {
+  const flags = FIB_FLAGS.source | NFTA_FIB_F_IIF;
+  return [
+    expression('fib', { dreg: register(0), result: NFT_FIB_RESULT_OIF, flags }),
+    compare('==', hostWord(0)),
+  ];
+}
+
 const NFT_FIB_RESULT_OIFNAME = 2;
 
 /** `fib saddr oifname NAME`, in prerouting: the route to the packet's sender leads through this interface. */

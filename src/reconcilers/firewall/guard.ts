@@ -93,6 +93,7 @@ import {
   staysOnLink,
   unmark,
 } from './packets.ts';
+import { compilePartnerCheck } from './partner-gateway.ts';
 import {
   type ClassHead,
   classify,
@@ -228,7 +229,10 @@ const unmarkDial: NftRule = {
 };
 
 /** These chains note how each end of a connection speaks. */
-const evidenceChains = ({ hasLabels, isExit }: Shape): readonly NftChain[] => [
+const evidenceChains = (
+  { hasLabels, isExit }: Shape,
+  checkPartner: readonly NftRule[],
+): readonly NftChain[] => [
   {
     name: 'received',
     base: base('filter', 'prerouting', BEHIND_CONNTRACK),
@@ -271,6 +275,7 @@ const evidenceChains = ({ hasLabels, isExit }: Shape): readonly NftChain[] => [
   {
     name: 'from_outside',
     rules: [
+      ...checkPartner,
       checkCaptured,
       ...(isExit ? checkLostAddress : []),
       cameDirectly,
@@ -337,6 +342,7 @@ export function compileGuard(
   const interfaces = services.filter((service) => service.interface_name !== null);
   const shape = { hasInterfaces: interfaces.length > 0, hasLabels, isExit };
   const inner = compileInner(desired.inner_networks ?? []);
+  const partner = compilePartnerCheck(desired.partner_sources ?? []);
   return {
     ...GUARD_TABLE,
     sets: [
@@ -350,13 +356,15 @@ export function compileGuard(
       ),
       ...directAnswerSets,
       ...inner.sets,
+      ...partner.sets,
       ...(isExit ? lostAddressSets : []),
       { name: UNTRACKED, keyTypes: ['inet_service'], timeoutMs: IDLE_CONNECTION_MS, elements: [] },
       ...(shape.hasInterfaces ? [interfacesMap(interfaces, ({ mark }) => mark)] : []),
       ...(isExit ? knownClientSets(peers.filter((peer) => peer.is_entry).map(({ mark }) => mark)) : []),
     ],
     chains: [
-      ...evidenceChains(shape),
+      ...evidenceChains(shape, partner.rules),
+      ...partner.chains,
       ...verdictChains(shape),
       ...forKernel(inner.chains, hasLabels),
       ...directAnswerChains(hasLabels),

@@ -6,20 +6,16 @@
  *   hub     carries an address of those networks on only if the tunnel that it came from may show it.
  */
 import type { Cidr, ServiceId } from '../../../events/brand.ts';
-import { groupBy } from '../../../events/group-by.ts';
-import { addressHex, familyOf, prefixLength } from '../../../events/net/cidr.ts';
 import { MARK } from '../../../projections/desired/contract.ts';
-import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
+import type { IpFamily, NftChain, NftExpression, NftRule } from '../../kernel/contract.ts';
 import {
   compare,
   goTo,
   hostWord,
-  interfaceNameBytes,
   jumpTo,
   loadImmediate,
   loadMeta,
   lookupSet,
-  maskBytes,
   maskRegister,
   matchCtLabel,
   matchCtStatus,
@@ -31,14 +27,13 @@ import {
 } from '../../kernel/nft/expressions.ts';
 import { base, PRIORITY } from '../firewall/hooks.ts';
 import { LABEL } from '../firewall/labels.ts';
+import { networkSets } from '../firewall/network-sets.ts';
 import { accept, devicesSet, isOriginal, marksSet, notAnError, sentByThisHost } from '../firewall/packets.ts';
 import {
-  ADDRESSES,
   type ClassHead,
   describeClass,
   FAMILIES,
   ifRouted,
-  loadAddress,
   lookupsOf,
   peekClass,
 } from '../firewall/select.ts';
@@ -78,41 +73,6 @@ const OWN_TUNNELS = 'keeping_exits';
 const OWN_SERVICES = 'keeping_services';
 const back = verdict('return');
 const toKeepingExit = [loadMeta('oifname'), lookupSet(OWN_TUNNELS)];
-
-/** One set for each family and prefix length, because a hub may have a thousand sites. `ifSource` gives one rule for each. */
-function networkSets(name: string, members: readonly { readonly cidr: Cidr; readonly tunnel?: number }[]) {
-  const groups = [...groupBy(members, ({ cidr }) => `${name}_${familyOf(cidr)}_${prefixLength(cidr)}`)].map(
-    ([set, all]) => {
-      const [{ cidr, tunnel }] = all as [(typeof all)[number]];
-      const family = familyOf(cidr);
-      const { length } = ADDRESSES[family];
-      const match = [
-        ...matchFamily(family),
-        loadAddress(family, 'source'),
-        maskRegister(maskBytes(prefixLength(cidr), length)),
-        ...(tunnel === undefined ? [] : [loadMeta('iifname', length / 4)]),
-        lookupSet(set),
-      ];
-      const keyTypes: NftSet['keyTypes'] = [
-        `${family}_addr`,
-        ...(tunnel === undefined ? [] : (['ifname'] as const)),
-      ];
-      const elements = all.map((one) => ({
-        key:
-          addressHex(one.cidr) + (one.tunnel === undefined ? '' : interfaceNameBytes(deviceName(one.tunnel))),
-      }));
-      return { set: { name: set, keyTypes, elements }, match };
-    },
-  );
-  return {
-    sets: groups.map(({ set }): NftSet => set),
-    ifSource: (then: NftExpression): readonly NftRule[] =>
-      groups.map(({ set, match }) => ({
-        comment: `its source is in ${set.name}`,
-        expressions: [...match, then],
-      })),
-  };
-}
 
 const routeRules = ({ mark, classes }: KeptEntry): readonly NftRule[] =>
   lookupsOf(classes).flatMap((one) => {

@@ -1,0 +1,93 @@
+/** Compares the sites with their services, this host's LANs, and the clients that an exit has refused. Pure. */
+import type { PeerId, ServiceId } from '../../events/brand.ts';
+import { bitsOf, cidrOfBits, isCidr } from '../../events/net/cidr.ts';
+import { isWithin, overlaps } from '../../events/net/route-choice.ts';
+import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
+import { isInternalInterface } from '../../projections/desired/site-networks.ts';
+import { missingLinks } from '../../projections/sites/links.ts';
+import { overlapsAmong, ownedNetworks, ownersIn } from '../../projections/sites/ownership.ts';
+import type { Views } from '../../projections/views.ts';
+import type { SiteFacts, UndeclaredNetwork } from '../health/facts.ts';
+
+interface Host {
+  readonly id: PeerId;
+  readonly networks: readonly LocalNetwork[];
+  /** The clients whose traffic has failed or was dropped lately. */
+  readonly failing: readonly { readonly service: string; readonly address: string }[];
+}
+
+/** One summary can contain every other network. */
+const MAX_OVERLAPS = 20;
+
+/** Only the client's own gateway knows the prefix length. Other hosts assume the usual one of a LAN. */
+function networkAround(host: string, lans: readonly LocalNetwork[]) {
+  const lan = lans.find(({ cidr }) => isWithin(host, cidr));
+  return {
+    cidr: lan?.cidr ?? cidrOfBits(bitsOf(host).slice(0, 1 + (host.includes(':') ? 64 : 24))),
+    isAssumed: lan === undefined,
+  };
+}
+
+function undeclaredNetworks(
+  views: Views,
+  owned: readonly string[],
+  host: Host,
+): readonly UndeclaredNetwork[] {
+  const siteOf = (peer: PeerId) => views.sites().get(views.peers.get(peer)?.site_id);
+  const own = siteOf(host.id);
+  const isFree = (cidr: string) => isCidr(cidr) && !owned.some((one) => overlaps(one, cidr));
+  const used = host.failing.flatMap(({ service: id, address: client }) => {
+    const service = views.services.get(id as ServiceId);
+    const site = service?.keep_source ? siteOf(service.source_peer_id) : undefined;
+    const address = `${client}/${client.includes(':') ? 128 : 32}`;
+    if (service === undefined || site === undefined || !isFree(address)) return [];
+    return {
+      site,
+      ...networkAround(address, site === own ? host.networks : []),
+      refused: { service: service.name, client },
+    };
+  });
+  // Without another peer, no interface is known to be an uplink.
+  const idle = host.networks.some(({ leads_to }) => leads_to.length > 0)
+    ? host.networks.flatMap(({ cidr, interface: device, leads_to }) =>
+        own && leads_to.length === 0 && !isInternalInterface(device) && isFree(cidr)
+          ? { site: own, cidr, isAssumed: false }
+          : [],
+      )
+    : [];
+  return [...new Map([...idle, ...used].map((one) => [`${one.site.id} ${one.cidr}`, one])).values()];
+}
+
+/** A branch reports only the problems of its own site. */
+export function siteFactsAt(views: Views, host: Host): SiteFacts {
+  const { all, layout } = views.sites();
+  const owned = ownedNetworks(ownersIn(views));
+  const isFull = views.peers.get(host.id)?.role === undefined;
+  const concerns = ({ gateways }: { readonly gateways: readonly PeerId[] }) =>
+    isFull || gateways.includes(host.id);
+  const missing = missingLinks(views);
+  const isBranchOf =
+    (id: string) =>
+    ({ from, to }: (typeof missing)[number]) =>
+      id !== layout?.hub_id && (from === id || to === id);
+  return {
+    sites: all.filter(concerns).map(({ id, name, gateways, shared_address }) => ({
+      name,
+      gateways: gateways.length,
+      hasSharedAddress: shared_address !== null,
+      lacksService: missing.some(isBranchOf(id)),
+    })),
+    undeclared:
+      all.length === 0
+        ? []
+        : undeclaredNetworks(
+            views,
+            owned.map(({ cidr }) => cidr),
+            host,
+          ),
+    overlaps: overlapsAmong(owned)
+      .filter(({ outer, inner }) => concerns(outer.owner) || concerns(inner.owner))
+      .sort((a, b) => Number(b.outer.cidr === b.inner.cidr) - Number(a.outer.cidr === a.inner.cidr))
+      .slice(0, MAX_OVERLAPS),
+  };
+}

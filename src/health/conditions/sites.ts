@@ -1,0 +1,110 @@
+import { asFullMember, step } from '../../../events/remedy.ts';
+import { shellWord } from '../../../events/text/shell-word.ts';
+import type { Condition, Instance } from '../contract.ts';
+import type { SiteFacts, UndeclaredNetwork } from '../facts.ts';
+
+function undeclared({ site, cidr, isAssumed, refused }: UndeclaredNetwork): Instance {
+  const command = `arctic sites update ${shellWord(site.name)} --networks ${[...site.networks, cidr].join(',')}`;
+  const steps = [
+    asFullMember(
+      `Add the network to the site.${isAssumed ? ' Check its prefix length first.' : ''}`,
+      command,
+    ),
+    step('If the network must not reach other sites, no action is needed.'),
+  ];
+  if (refused === undefined)
+    return {
+      subject: cidr,
+      severity: 'info',
+      text: `this gateway has the network ${cidr}, which is not a part of site ${site.name}. Arctic carries no traffic from it or to it.`,
+      steps,
+    };
+  // `status` prints only the text of a condition.
+  return {
+    subject: refused.service,
+    text: `site ${site.name} lacks the network of its client ${refused.client}, so other sites refuse that client. To add ${cidr}, run on a full member: '${command}'.`,
+    steps,
+  };
+}
+
+function incomplete({
+  name,
+  gateways,
+  hasSharedAddress,
+  lacksService,
+}: SiteFacts['sites'][number]): Instance | undefined {
+  const site = shellWord(name);
+  if (gateways === 0)
+    return {
+      text: `site ${name} has no gateway, so its networks cannot be reached.`,
+      steps: [
+        asFullMember('Invite a new gateway.', `arctic peers invite --site ${site}`),
+        asFullMember('Or delete the site and its routes.', `arctic sites delete ${site}`),
+      ],
+    };
+  if (lacksService)
+    return {
+      severity: 'critical',
+      text: `site ${name} lacks a service to or from the hub. That traffic is not carried, and may leave unencrypted.`,
+      steps: [asFullMember('Create the missing services.', 'arctic sites connect')],
+    };
+  if (gateways === 1 || hasSharedAddress) return undefined;
+  return {
+    text: `site ${name} has two gateways but no shared address, so other sites may send its traffic to the gateway that its hosts do not use.`,
+    steps: [
+      asFullMember(
+        'Give the address that keepalived moves between the gateways.',
+        `arctic sites update ${site} --shared-address ADDRESS`,
+      ),
+    ],
+  };
+}
+
+export const SITE_CONDITIONS: readonly Condition[] = [
+  {
+    code: 'site-network-missing',
+    severity: 'warning',
+    area: 'services',
+    summary:
+      "A network at a site is not among the site's networks. The severity is 'info' until its clients try to reach another site.",
+    symptoms: ['Traffic is not being routed'],
+    detect: ({ siteFacts }) => siteFacts?.undeclared.map(undeclared),
+  },
+  {
+    code: 'site-incomplete',
+    severity: 'warning',
+    area: 'services',
+    summary:
+      'A site lacks a gateway, a service to or from the hub, or the shared address of its two gateways.',
+    symptoms: ['Traffic is not being routed'],
+    dependsOn: ['left-cluster'],
+    detect: ({ siteFacts }) =>
+      siteFacts?.sites.flatMap((site) => {
+        const found = incomplete(site);
+        return found ? { subject: `site ${site.name}`, ...found } : [];
+      }),
+  },
+  {
+    code: 'site-networks-overlap',
+    severity: 'info',
+    area: 'services',
+    summary:
+      "Two sites or peers have overlapping networks. The severity is 'warning' if two sites have the same network.",
+    dependsOn: ['left-cluster'],
+    detect: ({ siteFacts }) =>
+      siteFacts?.overlaps.map(({ outer: { owner, cidr }, inner }) => ({
+        subject: `${inner.cidr} of ${inner.owner.name} and ${owner.name}`,
+        text:
+          cidr === inner.cidr
+            ? `${owner.name} and ${inner.owner.name} both have the network ${cidr}. A host that connects to both can use it for only one of them.`
+            : `the network ${cidr} of ${owner.name} contains ${inner.cidr} of ${inner.owner.name}, so clients at ${owner.name} can appear with those addresses.`,
+        ...(cidr === inner.cidr && owner.isSite && inner.owner.isSite && { severity: 'warning' }),
+        steps: [
+          asFullMember(
+            'Unless the overlap is intended, give each of the two only its own networks.',
+            `arctic ${owner.isSite ? 'sites' : 'peers'} update ${shellWord(owner.name)} --${owner.isSite ? '' : 'client-'}networks CIDRS`,
+          ),
+        ],
+      })),
+  },
+];
