@@ -2,6 +2,7 @@
 import { formatAddress, splitAddress } from '../../events/net/address.ts';
 import { isWithin, overlaps } from '../../events/net/route-choice.ts';
 import { asFullMember, asOperator, on } from '../../events/remedy.ts';
+import type { Finding } from '../../src/health/contract.ts';
 import type { Service } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { patiently } from '../compose/patience.ts';
@@ -11,6 +12,7 @@ import { untilTrue } from './background.ts';
 import { readSites, untilApplied } from './carry-out.ts';
 import { insideFault } from './checks.ts';
 import { diagnose } from './outcome.ts';
+import { siteStep } from './placement.ts';
 import { prove } from './prove.ts';
 import { destinationsOf, type Surroundings } from './service-interview.ts';
 import { lansOf } from './summary.ts';
@@ -125,6 +127,11 @@ export async function findSiteOutcome(
   const service = outward.find((one) =>
     wanted ? !insideFault(wanted, destinationsOf(one).join()) : !own.is_hub || isUp(one.target_peer_id),
   );
+  const step = await siteStep(
+    own,
+    reached.flatMap(({ networks }) => networks),
+    world.input.text('placement'),
+  );
   const outcome: Outcome = {
     name: self?.name ?? '',
     peers: peers.length,
@@ -143,6 +150,7 @@ export async function findSiteOutcome(
         (cidr) => !sites.some(({ networks }) => networks.some((one) => overlaps(one, cidr))),
       ),
       sharedAddress: own.shared_address,
+      step,
     },
   };
   if (own.state === 'not_connected') {
@@ -165,11 +173,16 @@ export async function findSiteOutcome(
   const fault = (await Promise.all(both.map((one) => faultOf(work, client, one, self?.id)))).find(Boolean);
   const address = fault ? undefined : (wanted ?? (await gatewayAddress(around, service, own.networks)));
   const proof = address === undefined ? undefined : await prove(work, service, address);
-  const findings = await diagnose(
+  const found = await diagnose(
     work.context,
     [exit, own.name, ...both.map((one) => one.name)],
     proof?.proved === false,
   );
+  // Hosts that use another router get their routes after setup, so a missing one is the next step, and no failure.
+  const findings = found.flatMap((one): readonly Finding[] => {
+    if (one.code !== 'service-no-way-back') return [one];
+    return one.subject !== name && step.length > 0 ? [] : [{ ...one, severity: 'warning' }];
+  });
   const onFailure = both.every(({ on_failure }) => on_failure === 'reject') ? 'reject' : 'direct';
   if (!wanted && proof?.proved)
     work.context.terminal.note(`${work.context.output.style.green('*')} tested a connection to ${address}`);

@@ -15,7 +15,7 @@ import { stepLines } from '../text/steps.ts';
 import { expiryDate, type Plan, type Work } from './answers.ts';
 import { interruptibly, withWayBack } from './ask.ts';
 import { awaitFirstClient } from './first-client.ts';
-import { clientStep, guessPlacement, PLACEMENTS, type Placement, readSite, siteStep } from './placement.ts';
+import { clientStep, guessPlacement, PLACEMENTS, type Placement, readSite } from './placement.ts';
 import { fix, type Made, type Outcome, type OwnSite, type Paragraph, verdictOf } from './verdict.ts';
 import type { World } from './world.ts';
 
@@ -141,9 +141,8 @@ async function tryOutSite(
   site: OwnSite,
   service: Made | undefined,
 ) {
-  const placement = input.text('placement') as Placement | undefined;
   const line = service && input.flag('line-test') ? await measure(context, client, service) : undefined;
-  return { placement, reversed: undefined, line, step: await siteStep(site, placement) };
+  return { placement: undefined, reversed: undefined, line, step: site.step };
 }
 
 function licenseNotice({ license }: Plan, { now }: World): readonly string[] {

@@ -3,9 +3,9 @@ import { isIPv6 } from 'node:net';
 import { overlaps } from '../../events/net/route-choice.ts';
 import { isPrivate } from '../../projections/desired/site-networks.ts';
 import type { Site } from '../../src/health/facts.ts';
+import type { Answer } from '../answers.ts';
 import { inspectSite } from '../commands/agent.ts';
 import { fold } from '../output/output.ts';
-import type { OwnSite } from './verdict.ts';
 
 export type { Site };
 export type Placement = 'gateway' | 'beside' | 'self';
@@ -98,11 +98,11 @@ export function clientStep(
 
 /** A gateway that its whole site already routes through needs no step. */
 export async function siteStep(
-  { networks, reached, sharedAddress }: OwnSite,
-  given: Placement | undefined,
+  { networks, shared_address: sharedAddress }: Answer<'GET /v1/sites/:id'>,
+  destinations: readonly string[],
+  given: string | undefined,
 ): Promise<readonly string[]> {
-  const destinations = reached.flatMap((one) => one.networks);
-  const host = await readSite(['0.0.0.0/0', ...destinations]);
+  const host = await readSite(destinations);
   const lans = host.networks
     .filter(({ cidr }) => networks.some((one) => overlaps(one, cidr)))
     .map((lan) =>

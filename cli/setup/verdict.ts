@@ -39,6 +39,8 @@ export interface OwnSite {
   /** LANs of this host that belong to no site. */
   readonly leftOut: readonly string[];
   readonly sharedAddress: string | null;
+  /** The lines that tell how to route the clients to this host. */
+  readonly step: readonly string[];
 }
 
 /** A fault of the configuration that setup has found itself. */

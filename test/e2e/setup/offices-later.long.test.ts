@@ -8,7 +8,7 @@ import { SUMMARY } from './usual-way.ts';
 t.setTimeout(1_500_000);
 const LIMIT = { timeout: 400_000 };
 
-const lab = await createLab({ sites: true, agents: ['hq', 'paris', 'rome', 'oslo', 'bern', 'riga'] });
+const lab = await createLab({ sites: true, agents: ['hq', 'paris', 'rome', 'oslo', 'bern', 'riga', 'graz'] });
 t.teardown(() => lab.destroy());
 const { run, type } = await bootMachines(lab, {});
 const json = async (line: string) => JSON.parse((await run('hq', `arctic ${line} --json`)).stdout);
@@ -112,6 +112,14 @@ t.test('a second gateway gives the shared address', LIMIT, async (t) => {
   });
   t.strictSame(await seenAtHq('bern-lan'), as('10.91.3.2'));
   t.match(await script('hq', 'arctic setup --connect-sites'), { code: 0, stdout: 'arctic peers invite' });
+});
+
+t.test('a gateway next to a router is ready, and prints the routes for its clients', LIMIT, async (t) => {
+  await run('graz', 'ip link delete lan0');
+  t.match(await script('graz', await invite()), {
+    code: 0,
+    stdout: /ip route replace 10\.92\.0\.0\/24 via 10\.91\.26\.1\n.*Ready: site graz/s,
+  });
 });
 
 t.test('a site whose head office is down is not ready', LIMIT, async (t) => {
