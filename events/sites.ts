@@ -6,6 +6,9 @@ export const ALL_SITES = 'all';
 /** `all`: branches reach each other through the hub. `hub`: they reach only the hub. */
 export type BranchReach = 'all' | 'hub';
 
+/** Stands in place of a service's name where a branch rejects the traffic to other branches. */
+export const ISOLATION_NAME = 'branches reach only the hub';
+
 export const MAX_GATEWAYS = 2;
 
 /** A side of a route has a site or a network, never both. */

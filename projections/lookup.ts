@@ -11,6 +11,7 @@ import { isPause, type Work } from '../events/slices.ts';
 import { coverageOf, type LocalNetwork, sparedBy } from './desired/local-networks.ts';
 import { compareRoutes, matchesTraffic, type Ranked, rankOf, slotOf } from './desired/precedence.ts';
 import { isCarried, namedExits, relevantServices } from './desired/relevant.ts';
+import { isolationServices, OTHER_BRANCHES } from './sites/isolation.ts';
 import { matchesOf } from './sites/matches.ts';
 import type { RouteView, ServiceView, Views } from './views.ts';
 
@@ -27,6 +28,8 @@ export interface Lookup {
     readonly reason: 'outranked' | 'other_source' | 'other_host' | 'local' | 'other_traffic' | 'excepted';
   })[];
   readonly otherCount: number;
+  /** The destination is in another branch, and branches reach only the hub. No route is the winner then. */
+  readonly isIsolated?: true;
   /** The network of the host that a route excludes, if the destination is in one. */
   readonly local: LocalNetwork | undefined;
 }
@@ -77,8 +80,7 @@ export function* lookUpRoute(
   const first: Candidate[] = [];
   let count = 0;
   let seen = 0;
-  const carried = views.services
-    .list()
+  const carried = [...views.services.list(), ...isolationServices(views, host)]
     .filter((one) => withStopped || isCarried(views, one) || refusing.has(one.id))
     .map((service) => ({ service, routes: matchesOf(views, service.id) }));
   for (const { service, routes } of carried)
@@ -106,20 +108,25 @@ export function* lookUpRoute(
               : undefined,
         ...rankOf(route),
       };
-      count += 1;
-      const place = first.findLastIndex((other) => compare(other, one) < 0) + 1;
-      if (place <= MOST_OTHERS) first.splice(place, 0, one);
-      if (first.length > MOST_OTHERS + 1) first.pop();
+      if (route.dest_site_id !== OTHER_BRANCHES) {
+        count += 1;
+        const place = first.findLastIndex((other) => compare(other, one) < 0) + 1;
+        if (place <= MOST_OTHERS) first.splice(place, 0, one);
+        if (first.length > MOST_OTHERS + 1) first.pop();
+      }
       if (!one.here || one.misfit) continue;
       const prefixes = slotOf(route);
       if (compare(one, held.get(prefixes) ?? one) <= 0) held.set(prefixes, one);
     }
   const localOf = ({ route, service }: Candidate) => sparedBy(route, coverage(route, namedExits(service)))[0];
   const ranked = [...held.values()].sort(compare);
-  const winner = ranked.find((one) => localOf(one) === undefined);
+  const taker = ranked.find((one) => localOf(one) === undefined);
+  const isIsolated = taker?.route.dest_site_id === OTHER_BRANCHES;
+  const winner = isIsolated ? undefined : taker;
   return {
     winner,
-    local: winner ? undefined : ranked[0] && localOf(ranked[0]),
+    ...(isIsolated && { isIsolated }),
+    local: taker ? undefined : ranked[0] && localOf(ranked[0]),
     others: first
       .filter((one) => one !== winner)
       .slice(0, MOST_OTHERS)

@@ -49,6 +49,7 @@ function describe(
   const fallback =
     now.route?.fallback_peers?.[service?.fallback_peer_ids?.indexOf(service.carried_by?.peer_id ?? '') ?? -1];
   const stopped = at === null && verdict?.cause !== 'no_route' ? verdict?.text : undefined;
+  const isIsolated = verdict?.cause === 'no_route' && verdict.traffic === 'refused';
   const way =
     now.route === null || service === null
       ? `not through Arctic; ${stopped ?? local ?? "the host's own routing applies"}`
@@ -69,7 +70,9 @@ function describe(
     ...(others.length === 0 ? [] : ['Other routes to this address:']),
     ...others.map((other) => entry(`${pathText(other)} (${reasonOf(other)})`, columns)),
     ...(other_count > others.length ? [`  ... and ${other_count - others.length} more`] : []),
-    ...((past?.route && period !== undefined) || period ? [heading(`Then: ${then}`)] : []),
+    ...((past?.route && period !== undefined) || period || (isIsolated && at !== null)
+      ? [heading(`Then: ${then}`)]
+      : []),
     ...lateSection(
       late,
       `This is the state of ${host} at that time. If changes are dated by when they were made, the result differs in:`,

@@ -1,4 +1,5 @@
 import type { PeerId } from '../../events/brand.ts';
+import { isolationServices } from '../sites/isolation.ts';
 import type { PeerView, ServiceView, Views } from '../views.ts';
 
 /** The services that concern a host, oldest first. */
@@ -61,6 +62,8 @@ export function relevantServices(views: Views, local: PeerId): Relevant {
   return {
     entries: own.filter(runs),
     exits: services.filter((service) => exitsOf(views, service).includes(local) && runs(service)),
-    refusing: own.filter((service) => isHeld(views, service) && !runs(service)),
+    refusing: [...own, ...isolationServices(views, local)].filter(
+      (service) => isHeld(views, service) && !runs(service),
+    ),
   };
 }

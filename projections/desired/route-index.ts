@@ -2,6 +2,7 @@ import type { PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
 import { choiceOf, isNarrowed } from '../../events/net/route-choice.ts';
 import { namesSites, sitesOfRoute } from '../../events/sites.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
+import { isolationRoute } from '../sites/isolation.ts';
 import { matchesOfRoute } from '../sites/matches.ts';
 import type { RouteView, Views } from '../views.ts';
 import type { HostRoutes, TableRoute } from './contract.ts';
@@ -49,6 +50,7 @@ const toTableRoute = (route: RouteView): TableRoute => ({
 export class RouteIndex {
   readonly #views: Views;
   readonly #local: PeerId;
+  readonly #isolation: RouteView;
   /** By `matchKey`. */
   readonly #rows = new Map<string, TableRoute>();
   /** The routes that name sites, each with the keys of its rows. */
@@ -69,6 +71,7 @@ export class RouteIndex {
   constructor(views: Views, local: PeerId) {
     this.#views = views;
     this.#local = local;
+    this.#isolation = isolationRoute(local);
   }
 
   /** Services, members or sites changed. */
@@ -111,7 +114,7 @@ export class RouteIndex {
       if (this.#servicesChanged) yield* this.#followServices();
       for (const keys of this.#written.splice(0))
         for (const key of keys) {
-          const route = this.#views.routes.get(key);
+          const route = key === this.#isolation.key ? this.#isolation : this.#views.routes.get(key);
           const follows = route !== undefined && namesSites(route);
           if (follows || this.#following.has(key)) yield* this.#followSites(key, follows ? route : undefined);
           yield [key, follows ? undefined : route];
@@ -156,6 +159,7 @@ export class RouteIndex {
   }
 
   *#keysOf(service: ServiceId): Generator<RouteKey> {
+    if (service === this.#isolation.service_id) yield this.#isolation.key;
     for (const { key } of this.#views.routes.ofService(service)) yield key;
   }
 

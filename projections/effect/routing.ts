@@ -3,6 +3,7 @@ import type { Hop, Named } from '../../events/effect.ts';
 import { supports } from '../../events/features.ts';
 import { groupBy } from '../../events/group-by.ts';
 import { type Ends, exitsOf, isCarried, isHeld, type Members, namedExits } from '../desired/relevant.ts';
+import { isolationRoute, isolationServices } from '../sites/isolation.ts';
 import { matchesAmong } from '../sites/matches.ts';
 import type { PeerView, RouteView, Views } from '../views.ts';
 
@@ -35,9 +36,12 @@ export interface RoutingState extends Members, Partial<Pick<Views, 'sites'>> {
   readonly routes: { ofService(id: ServiceId): readonly RoutedRoute[] };
 }
 
-export function routingOf(state: RoutingState): Routing {
+/** `only`: the one entry whose services the state lists. */
+export function routingOf(state: RoutingState, only?: PeerId): Routing {
+  const isolating = isolationServices(state, only);
+  const derived = new Set(isolating.map(({ id }) => id));
   const named = (id: PeerId): Named => ({ id, name: state.peers.get(id)?.name ?? id });
-  const held = state.services.list().filter((service) => isHeld(state, service));
+  const held = [...state.services.list(), ...isolating].filter((service) => isHeld(state, service));
   const links = held
     .filter((one) => isCarried(state, one))
     .flatMap((one) => exitsOf(state, one).map((to) => ({ from: one.source_peer_id, to })));
@@ -61,7 +65,13 @@ export function routingOf(state: RoutingState): Routing {
       ...(service.use_standby === false && { use_standby: false }),
       isChained: version === undefined || supports(version, 'chains'),
       isAtHub: hubs.has(service.source_peer_id),
-      routes: matchesAmong(state.routes.ofService(service.id), state, service.source_peer_id),
+      routes: matchesAmong<RoutedRoute>(
+        derived.has(service.id)
+          ? [{ ...isolationRoute(service.source_peer_id), id: null }]
+          : state.routes.ofService(service.id),
+        state,
+        service.source_peer_id,
+      ),
     };
   });
 }

@@ -83,5 +83,9 @@ export async function routingAt(
       ? event.data.routes.some((key) => things.has(key))
       : things.has(event.entity) &&
         !/^peer\.(updated|moved|address_adopted|\w+_(set|announced))/.test(event.type);
-  return { past, late: (await inSlices(tellLate(log, runs, nameOf, concerns), history.signal)) ?? null };
+  return {
+    past,
+    isIsolated: found.isIsolated,
+    late: (await inSlices(tellLate(log, runs, nameOf, concerns), history.signal)) ?? null,
+  };
 }

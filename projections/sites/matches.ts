@@ -7,11 +7,14 @@ import { ALL_SITES, namesSites, type RouteSites } from '../../events/sites.ts';
 import type { Prefixes } from '../desired/contract.ts';
 import { matchesTraffic } from '../desired/precedence.ts';
 import type { RouteView, SitesView, SiteView, Views } from '../views.ts';
+import { gatewayOfIsolation, isolationRoute, OTHER_BRANCHES } from './isolation.ts';
 
 type Route = Prefixes & RouteSites;
 
 function reachedSites(sites: SitesView, named: string, own: SiteView | undefined): readonly SiteView[] {
   const { all, layout } = sites;
+  if (named === OTHER_BRANCHES)
+    return own && layout?.branches_reach === 'hub' ? all.filter(({ id }) => id !== layout.hub_id) : [];
   const isHubOnly = layout?.branches_reach === 'hub' && own?.id !== layout.hub_id;
   if (named === ALL_SITES && !isHubOnly) return all;
   const site = sites.get(named === ALL_SITES ? layout?.hub_id : named);
@@ -57,10 +60,15 @@ export function matchesAmong<Row extends Route>(
   return matches;
 }
 
-export const matchesOf = (views: Views, service: ServiceId): readonly RouteView[] =>
-  matchesAmong(views.routes.ofService(service), views, views.services.get(service)?.source_peer_id);
+export function matchesOf(views: Views, id: ServiceId): readonly RouteView[] {
+  const service = views.services.get(id);
+  return service
+    ? matchesAmong(views.routes.ofService(id), views, service.source_peer_id)
+    : matchesOfRoute(views, isolationRoute(gatewayOfIsolation(id)));
+}
 
-export const matchesOfRoute = (views: Views, route: RouteView): readonly RouteView[] =>
-  namesSites(route)
-    ? expand(route, views.sites(), views.services.get(route.service_id)?.source_peer_id)
-    : [route];
+export function matchesOfRoute(views: Views, route: RouteView): readonly RouteView[] {
+  if (!namesSites(route)) return [route];
+  const entry = views.services.get(route.service_id)?.source_peer_id ?? gatewayOfIsolation(route.service_id);
+  return expand(route, views.sites(), entry);
+}

@@ -114,6 +114,20 @@ export function factsOf(context: ApiContext): Facts {
     deviations.flatMap((one) => (one.outcome === 'bypassed' ? [[one.service_id, one.count]] : [])),
   );
   const nowOf = servicesNow(context);
+  const siteFacts = siteFactsAt(views, {
+    id: identity.peerId,
+    networks: context.networks(),
+    failing: [
+      ...deviations.flatMap(({ service_id, outcome, sample }) =>
+        sample && (outcome === 'dropped' || outcome === 'failed')
+          ? { service: service_id, address: sample.source }
+          : [],
+      ),
+      ...Object.entries(traffic.services).flatMap(([service, { foreignSource }]) =>
+        isRecent(foreignSource) ? { service, address: foreignSource.address } : [],
+      ),
+    ],
+  });
   const keptSourceOf = keptSourceFaults(context);
   const lock = liveLock(views, clock.now());
   const own = views.peers.get(identity.peerId);
@@ -131,20 +145,7 @@ export function factsOf(context: ApiContext): Facts {
     ignoredRoutes: ignoredRoutes(views),
     deviations,
     routeGaps: routeGapsAt(views, { id: identity.peerId, networks: context.networks(), deviations }),
-    siteFacts: siteFactsAt(views, {
-      id: identity.peerId,
-      networks: context.networks(),
-      failing: [
-        ...deviations.flatMap(({ service_id, outcome, sample }) =>
-          sample && (outcome === 'dropped' || outcome === 'failed')
-            ? { service: service_id, address: sample.source }
-            : [],
-        ),
-        ...Object.entries(traffic.services).flatMap(([service, { foreignSource }]) =>
-          isRecent(foreignSource) ? { service, address: foreignSource.address } : [],
-        ),
-      ],
-    }),
+    siteFacts,
     uplinks: uplinkFacts(context),
     retained: traffic.retained,
     clones: context.peerSide.clones(),
@@ -263,7 +264,9 @@ export function factsOf(context: ApiContext): Facts {
         timeouts: traffic.services[service.id]?.timeouts,
         loop: traffic.services[service.id]?.loop,
         keptSource: keptSourceOf(service),
-        foreignSource: traffic.services[service.id]?.foreignSource,
+        foreignSource: siteFacts.undeclared.some(({ refused }) => refused?.service === service.name)
+          ? undefined
+          : traffic.services[service.id]?.foreignSource,
         lostDials: traffic.services[service.id]?.lostDials,
         standbys: paths === undefined ? [] : standbyFacts(context, service),
         neighbours: neighbours.get(service.id) ?? [],

@@ -5,6 +5,7 @@ import { ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { ProtocolField } from '../../../events/catalogue/route.ts';
 import { ArcticError } from '../../../events/errors.ts';
 import { checkNetwork, familyOf } from '../../../events/net/cidr.ts';
+import { ISOLATION_NAME } from '../../../events/sites.ts';
 import { inSlices, type Work } from '../../../events/slices.ts';
 import { MAX_SKEW_MS } from '../../../events/time/hlc.ts';
 import { momentText } from '../../../events/time/moment.ts';
@@ -195,7 +196,9 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
     const lookUpIn = (state: Views) =>
       inSlices(lookUpRoute(state, log.origin, traffic, agent?.networks() ?? []), source.history.signal);
     if (at !== undefined) await log.indexed();
-    const then = at ? await routingAt(source, at, lookUpIn) : { past: null, late: null };
+    const { isIsolated, ...then } = at
+      ? await routingAt(source, at, lookUpIn)
+      : { past: null, late: null, isIsolated: false };
     const work = <T>(steps: Work<T>) => inSlices(steps, source.history.signal);
     const serviceIn = async (state: Views, known?: Lookup) =>
       (await work(serviceFor(state, log.origin, traffic, agent?.networks() ?? [], known)))?.service;
@@ -207,7 +210,7 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
     const period = at && gravest((await work(periodsOf(log, { services, ...instant(at) }))).periods);
     const recorded = at && (await work(verdictsAt(log, services, at))).get(idThen ?? '');
     const isFuture = at !== undefined && 'first' in at && at.first > clock.now() + MAX_SKEW_MS;
-    const verdictThen = at && (recorded ? (isFuture ? NOT_YET : recorded) : UNROUTED);
+    const verdictThen = at && (recorded ? (isFuture ? NOT_YET : recorded) : unrouted(isIsolated));
     const { head } = log;
     const found = await lookUpIn(views);
     const taking = at ? undefined : await serviceIn(views, found);
@@ -223,14 +226,22 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
       at: until ?? null,
       ...then,
       period: period ? namedPeriod(log, nameOf, period) : null,
-      verdict: verdictThen ?? (agent && taking ? servicesNow(agent)(taking).verdict : UNROUTED),
+      verdict:
+        verdictThen ?? (agent && taking ? servicesNow(agent)(taking).verdict : unrouted(found.isIsolated)),
       now: routingOf(source, found, head, contested),
       service: agent && found.winner ? brief(serviceResource(agent, found.winner.service)) : null,
-      local: found.local ? `${found.local.cidr} on ${found.local.interface} is a network of this host` : null,
+      local: found.local
+        ? `${found.local.cidr} on ${found.local.interface} is a network of this host`
+        : found.isIsolated
+          ? unrouted(true).text
+          : null,
       ...chain,
     };
   });
 }
+
+const unrouted = (isIsolated = false): typeof UNROUTED =>
+  isIsolated ? { ...UNROUTED, traffic: 'refused', text: `rejected: ${ISOLATION_NAME}` } : UNROUTED;
 
 const invalid = (parameter: string, message: string) =>
   new ArcticError('INVALID_REQUEST', `${message}.`, [{ pointer: `querystring/${parameter}`, message }]);
