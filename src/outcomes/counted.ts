@@ -9,10 +9,10 @@ import { clearMap } from '../reconcilers/firewall/clear-counts.ts';
 import { TABLE } from '../reconcilers/firewall/ruleset.ts';
 import { FAMILIES } from '../reconcilers/firewall/select.ts';
 import type { DesiredTunnels } from '../reconcilers/iptun/desired.ts';
-import { notesMap } from '../reconcilers/iptun/drop-probes.ts';
+import { notesMap, refusalsMap } from '../reconcilers/iptun/drop-probes.ts';
 import { TUNNEL_TABLE } from '../reconcilers/iptun/ruleset.ts';
 import { createClearReader } from './clear.ts';
-import { createDropReader } from './dropped.ts';
+import { createDropReader, refuserOf } from './dropped.ts';
 import type { Growth } from './growth.ts';
 import type { WatchRecovery } from './recovery.ts';
 import { createRuns, keyOf, QUIET_MS, type Remains } from './runs.ts';
@@ -73,6 +73,7 @@ export function createCountedOutcomes(deps: CountedDeps): OutcomeSource & Recurr
   const { clock, nft, logger } = deps;
   const runs = createRuns(clock);
   const [readClear, readDrops] = [createClearReader(), createDropReader()];
+  const readRefusals = createDropReader(refuserOf);
   const streaks = new Map<string, Streak>();
   let last: { readonly state: readonly unknown[]; readonly at: number } | undefined;
   let changedAt = clock.monotonic();
@@ -147,9 +148,11 @@ export function createCountedOutcomes(deps: CountedDeps): OutcomeSource & Recurr
     const before = last;
     const since = before?.at ?? clock.monotonic() - POLL_MS;
     const at = clock.monotonic();
+    const checksSources = desired.tproxy.exits.some(({ kept_sources }) => kept_sources);
     const grown = [
       ...readClear(desired.firewall.services.length > 0 ? await tallies(TABLE, clearMap) : [], desired),
       ...readDrops(desired.iptun.peers.length > 0 ? await tallies(TUNNEL_TABLE, notesMap) : [], desired),
+      ...readRefusals(checksSources ? await tallies(TUNNEL_TABLE, refusalsMap) : [], desired),
     ];
     last = { state: [desired.firewall, desired.iptun, deps.applied()], at };
     if (last.state.some((part, index) => part !== before?.state[index])) changedAt = clock.monotonic();

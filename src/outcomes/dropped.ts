@@ -1,9 +1,11 @@
 /** Turns the kernel's notes of unfinished packets (drop-probes.ts) into growth by service. Pure. */
 import type { ServiceId } from '../../events/brand.ts';
 import type { Side } from '../../events/deviation.ts';
+import { addressHex, networkHex, prefixLength } from '../../events/net/cidr.ts';
 import type { RouteClass } from '../../projections/desired/contract.ts';
 import { findRoute } from '../../projections/desired/find-route.ts';
 import type { NftTally } from '../kernel/contract.ts';
+import { hostWord } from '../kernel/nft/expressions.ts';
 import { readSample } from '../reconcilers/firewall/tally.ts';
 import { type DesiredTunnels, marksOfServices, restingMarks } from '../reconcilers/iptun/desired.ts';
 import { type Growth, TCP } from './growth.ts';
@@ -33,14 +35,23 @@ export const findRouteOf = (
 function ownerOf(
   { firewall, tproxy }: DesiredTunnels,
   packet: Growth['packet'],
-  sourcePort: number,
+  key: Buffer,
 ): Owner | undefined {
-  const tables = [
-    ['entry', firewall.classes] as const,
-    ...tproxy.exits.map(({ service_id }) => ['exit', exitClasses(tproxy, service_id)] as const),
-  ];
+  const sourcePort = key.readUInt16BE(key.length - 4);
+  // All branches have routes to the same networks, so the client's address tells their services apart.
+  const tablesOf = (client: string) => {
+    const own = tproxy.exits.filter(({ kept_sources }) =>
+      kept_sources?.some((cidr) => networkHex(client, prefixLength(cidr)) === addressHex(cidr)),
+    );
+    return [
+      ['entry', firewall.classes] as const,
+      ...[...own, ...tproxy.exits].map(
+        ({ service_id }) => ['exit', exitClasses(tproxy, service_id)] as const,
+      ),
+    ];
+  };
   for (const isFromClient of [true, false])
-    for (const [side, classes] of tables) {
+    for (const [side, classes] of tablesOf(isFromClient ? packet.source : packet.destination)) {
       const route = findRouteOf(classes, packet, isFromClient, sourcePort);
       if (route !== undefined) return { service_id: route.service_id, side, isFromClient };
     }
@@ -58,6 +69,15 @@ function ownerOf(
   );
 }
 
+/** The service that has refused a source. The key begins with the mark of the packet's tunnel. */
+export const refuserOf: typeof ownerOf = ({ iptun, tproxy }, packet, key) => {
+  const entry = iptun.peers.find(({ mark }) => hostWord(mark) === key.toString('hex', 0, 4));
+  const own = tproxy.exits.filter(({ peer_id, kept_sources }) => kept_sources && peer_id === entry?.peer_id);
+  const service =
+    own.find(({ service_id }) => findRouteOf(exitClasses(tproxy, service_id), packet, true, 0)) ?? own[0];
+  return service && { service_id: service.service_id, side: 'exit', isFromClient: true };
+};
+
 /** A hub notes a packet as it leaves a tunnel. Its own guard then drops it if the next tunnel is down, as `reject` demands. */
 function isRefused(desired: DesiredTunnels, { service_id, side }: Owner, protocol: number): boolean {
   const service = desired.firewall.services.find((one) => one.service_id === service_id);
@@ -66,7 +86,7 @@ function isRefused(desired: DesiredTunnels, { service_id, side }: Owner, protoco
   return tunnel === undefined || restingMarks(desired).includes(tunnel);
 }
 
-export function createDropReader() {
+export function createDropReader(findOwner = ownerOf) {
   /** By note: its packets at the last reading, and how many of them were reported. */
   let before = new Map<string, { readonly packets: number; readonly reported: number }>();
 
@@ -82,7 +102,7 @@ export function createDropReader() {
       if (!isStuck || packets === reported) return [];
       const bytes = Buffer.from(key, 'hex');
       const packet = { protocol: bytes.readUInt8(bytes.length - 8), ...readSample(data) };
-      const owner = ownerOf(desired, packet, bytes.readUInt16BE(bytes.length - 4));
+      const owner = findOwner(desired, packet, bytes);
       if (owner === undefined || isRefused(desired, owner, packet.protocol)) return [];
       return { ...owner, outcome: 'dropped', count: packets - reported, packet };
     });

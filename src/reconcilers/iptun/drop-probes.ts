@@ -18,11 +18,13 @@ import {
   matchFamily,
   notInSet,
   portBytes,
+  storeMeta,
   verdict,
 } from '../../kernel/nft/expressions.ts';
 import { accept } from '../firewall/packets.ts';
 import { ADDRESSES, FAMILIES, ifIcmpError, loadAddress } from '../firewall/select.ts';
 import { loadSample, tally, tallyMap } from '../firewall/tally.ts';
+import { TUNNELS } from './twins.ts';
 
 /** Probes in a second. It bounds the notes under a flood. */
 const MOST_PROBES = 512;
@@ -33,6 +35,9 @@ const FIELDS = { ipv4: { length: 2, hops: 8 }, ipv6: { length: 4, hops: 7 } } as
 
 const keyTypes = (family: IpFamily) => [`${family}_addr`, 'inet_proto', 'inet_service'] as const;
 export const notesMap = (family: IpFamily): NftSet => tallyMap('unfinished', family, keyTypes(family));
+/** The packets whose source an exit has refused. Only their tunnel tells which site sent them, so its mark precedes the key of a note. */
+export const refusalsMap = (family: IpFamily): NftSet =>
+  tallyMap('refused', family, ['mark', ...keyTypes(family)]);
 const probedSet = (family: IpFamily): NftSet => ({
   name: `probed_${family}`,
   keyTypes: keyTypes(family),
@@ -42,16 +47,22 @@ const probedSet = (family: IpFamily): NftSet => ({
 });
 export const probeSets: readonly NftSet[] = FAMILIES.flatMap((family) => [
   notesMap(family),
+  refusalsMap(family),
   probedSet(family),
 ]);
 
 const behindKey = (family: IpFamily): number => ADDRESSES[family].length / 4 + 2;
-const loadKey = (family: IpFamily): readonly NftExpression[] => [
-  ...matchFamily(family),
-  loadAddress(family, 'source'),
-  loadMeta('l4proto', behindKey(family) - 2),
-  loadPayload('transport', 0, 2, behindKey(family) - 1),
-];
+/** `prefix` loads one word before the key. */
+const loadKey = (family: IpFamily, prefix: readonly NftExpression[] = []): readonly NftExpression[] => {
+  const slot = Number(prefix.length > 0);
+  return [
+    ...matchFamily(family),
+    ...prefix,
+    loadAddress(family, 'source', 'packet', slot),
+    loadMeta('l4proto', slot + behindKey(family) - 2),
+    loadPayload('transport', 0, 2, slot + behindKey(family) - 1),
+  ];
+};
 const note = (family: IpFamily) => tally(notesMap(family).name, family, behindKey(family));
 
 /** Accepts the packet. */
@@ -68,6 +79,21 @@ export const strikeOut: readonly NftRule[] = FAMILIES.map((family) => ({
     deleteFromMap(notesMap(family).name, behindKey(family)),
   ],
 }));
+
+/** Drops a packet out of a tunnel, and counts it for that tunnel. */
+export const refuseSource: readonly NftRule[] = [
+  // `nft list ruleset` aborts on a lookup inside a key, so the value takes a detour through the packet's mark.
+  { comment: 'its tunnel', expressions: [loadMeta('iifname'), lookupMap(TUNNELS), storeMeta('mark')] },
+  ...FAMILIES.map((family) => ({
+    comment: `count it, ${family}`,
+    expressions: [
+      ...loadKey(family, [loadMeta('mark')]),
+      ...tally(refusalsMap(family).name, family, 1 + behindKey(family)),
+    ],
+  })),
+  ...strikeOut,
+  { comment: 'not in the client networks of its peer', expressions: [verdict('drop')] },
+];
 
 const hasNote = (family: IpFamily) => [
   ...loadKey(family),

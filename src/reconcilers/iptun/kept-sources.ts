@@ -38,7 +38,7 @@ import {
   peekClass,
 } from '../firewall/select.ts';
 import { DEVICES, deviceName } from './desired.ts';
-import { withhold } from './drop-probes.ts';
+import { refuseSource, withhold } from './drop-probes.ts';
 
 /** The value of a route in the maps of `KeptEntry.classes`. */
 export const keptValue = (isKept: boolean): string => hostWord(Number(isKept));
@@ -109,11 +109,7 @@ function exitChains(
     },
     {
       name: 'check_source',
-      rules: [
-        ...granted.ifSource(goTo('keep_source')),
-        otherAnswers,
-        { comment: 'not in the client networks of its peer', expressions: [withhold] },
-      ],
+      rules: [...granted.ifSource(goTo('keep_source')), otherAnswers, ...refuseSource],
     },
     {
       name: 'keep_source',

@@ -4,7 +4,7 @@ import type { Suspect } from '../../../events/deviation.ts';
 import { NO_FLOWS } from '../../../src/engines/tproxy/contract.ts';
 import { hostWord } from '../../../src/kernel/nft/expressions.ts';
 import { createCountedOutcomes } from '../../../src/outcomes/counted.ts';
-import { createDropReader } from '../../../src/outcomes/dropped.ts';
+import { createDropReader, refuserOf } from '../../../src/outcomes/dropped.ts';
 import { createFailedOutcomes } from '../../../src/outcomes/failed.ts';
 import { createRecovery } from '../../../src/outcomes/recovery.ts';
 import { createRuns } from '../../../src/outcomes/runs.ts';
@@ -122,6 +122,27 @@ t.test("a hub's guard refuses the packets for a dead tunnel as intended", async 
     return [read([note], desired), read([note], desired)].flat().length;
   };
   t.strictSame([drops(false), drops(true)], [1, 0]);
+});
+
+t.test('a hub counts a drop for the branch that sent the packet', async (t) => {
+  const branches = ['10.9.0.0/24', '10.1.0.0/24'].map((cidr, at) => {
+    const { classes, services } = desiredOf([{ service: at + 1, source: null, dest: '172.16.0.0/16' }]);
+    return { classes, service_id: services[0]?.service_id, peer_id: cidr, mark: at, kept_sources: [cidr] };
+  });
+  const desired = {
+    firewall: desiredOf([]),
+    tproxy: { exits: branches, routes: new Map(branches.map((one) => [one.service_id, one.classes])) },
+    iptun: { peers: branches },
+  } as never;
+  function blamed(read: ReturnType<typeof createDropReader>, prefix = '') {
+    const notes = [
+      { key: `${prefix}0a010002110000009c400000`, data: FLOW, bytes: 0, packets: 9, idleMs: 2_000 },
+    ];
+    return [read(notes, desired), read(notes, desired)].flat().map(({ service_id }) => service_id);
+  }
+  t.strictSame(blamed(createDropReader()), [branches[1]?.service_id], 'by its address');
+  for (const { mark, service_id } of branches)
+    t.strictSame(blamed(createDropReader(refuserOf), hostWord(mark)), [service_id], 'or else by its tunnel');
 });
 
 t.test('changes without end do not hide a leak', async (t) => {
