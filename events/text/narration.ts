@@ -13,9 +13,9 @@ export interface FieldChange {
   readonly after: object | null;
 }
 
+/** Released verifiers compare a report with their own labels, so a new field must keep its default label. */
 const LABELS: Readonly<Record<string, string>> = {
   dest_cidr: 'destination',
-  dest_site_id: 'destination site',
   transport_type: 'transport',
   bandwidth_limit_mbps: 'bandwidth limit',
   desired_ipv4_cidr: 'IPv4 address',
