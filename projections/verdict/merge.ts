@@ -110,8 +110,25 @@ function reportsOf({ accounts }: ClusterEvidence, ends: Evidence['ends']): reado
           one.service === period?.hub?.service &&
           (one.cause === cause || cause === 'exit_down' || cause === 'standby_only'),
       ) ?? true;
+  // An older member cannot read a narrowed route or one that names a site, so the ends of the service overrule it.
+  const isRefuted = (host: string, { code, subject }: Evidence['conditions'][number]): boolean => {
+    const own = code === 'service-without-route' ? ends.get(subject ?? '') : undefined;
+    return (
+      own !== undefined &&
+      !own.includes(host) &&
+      accounts.some(
+        (end) =>
+          own.includes(end.host) &&
+          !end.conditions.some((one) => one.code === code && one.subject === subject),
+      )
+    );
+  };
   return accounts.flatMap(({ host, conditions, periods, hubs: own }) =>
-    groupsOf({ conditions, periods: [...periods, ...atHubs(hubs, own?.uses ?? [])], ends }).map((group) => {
+    groupsOf({
+      conditions: conditions.filter((one) => !isRefuted(host, one)),
+      periods: [...periods, ...atHubs(hubs, own?.uses ?? [])],
+      ends,
+    }).map((group) => {
       const hub = isConfirmed(group.root) ? group.root.period?.hub : undefined;
       const root = hub ? { ...group.root, subject: hub.service } : group.root;
       return { root, parts: group.parts, host: hub?.name ?? host, ...spanOver(group.parts) };

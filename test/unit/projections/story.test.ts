@@ -251,3 +251,12 @@ t.test('two branches that fail within a minute are two incidents, and the hub al
     t.same(blamedFor({ hq: [0, length] }, chance), ['hq'], `seed ${seed}`);
   }
 });
+
+t.test('the ends of a service overrule a member that cannot read its routes', async (t) => {
+  const blind = { conditions: [condition('service-without-route', 'mail', 100)] };
+  const sitesIn = (given: Record<string, Partial<Account>>) =>
+    story(given).incidents.flatMap(({ sites }) => sites);
+  t.strictSame(sitesIn({ hq: {}, depot: {}, dr: blind }), []);
+  t.strictSame(sitesIn({ hq: {}, depot: blind }), ['depot']);
+  t.strictSame(sitesIn({ dr: blind }), ['dr']);
+});
