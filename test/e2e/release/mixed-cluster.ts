@@ -29,16 +29,7 @@ export async function createMixedCluster(
     exit,
     released: role === 'entry' ? entry : exit,
     current: role === 'entry' ? exit : entry,
-    /** Waits until both agents hold the same events and compute the same digest of projections. */
-    agree: () =>
-      eventually(
-        'both agents have the same digest',
-        async () => {
-          const [here, there] = await Promise.all([entry, exit].map(settledDigest));
-          return here !== undefined && here === there;
-        },
-        60_000,
-      ),
+    agree: () => agreement([entry, exit]),
     /** Upgrades or downgrades a host. Requests of the `Member` reach the new agent. */
     async restart({ agent: { host } }: Member, as: keyof typeof programs): Promise<void> {
       await lab.agents.findLast((agent) => agent.host === host)?.stop();
@@ -46,6 +37,17 @@ export async function createMixedCluster(
     },
   };
 }
+
+/** Waits until the agents hold the same events and compute the same digest of projections. */
+export const agreement = (members: readonly Member[]) =>
+  eventually(
+    'all agents have the same digest',
+    async () => {
+      const digests = new Set(await Promise.all(members.map(settledDigest)));
+      return digests.size === 1 && !digests.has(undefined);
+    },
+    60_000,
+  );
 
 async function settledDigest(member: Member): Promise<string | undefined> {
   const status: { projection_digest: string; peers: { state: string; lag: number }[] } = JSON.parse(
