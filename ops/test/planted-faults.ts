@@ -216,4 +216,11 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     replacement: "...matchCtState('related')]",
     test: 'test/kernel/reconcilers/guard-marks.test.ts',
   },
+  {
+    name: 'a-route-does-not-follow-its-site',
+    file: 'projections/sites/matches.ts',
+    text: 'known?.sites === sites &&',
+    replacement: 'known?.sites.all.length === sites.all.length &&',
+    test: 'test/simulation/cluster/sites.test.ts',
+  },
 ];

@@ -15,7 +15,7 @@ import { BUILDS, RESULTS_FILE, searches, soakSuite } from './suite.ts';
 import { commandOf } from './variants.ts';
 
 /** It has found more faults than all other tests of the soak together. */
-const SIMULATED_CLUSTER = 'test/simulation/cluster/seeds.test.ts';
+const SIMULATED_CLUSTER = ['seeds', 'sites'].map((name) => `test/simulation/cluster/${name}.test.ts`);
 /** A timer cannot wait longer than 24 days. */
 const MAX_MINUTES = 30_000;
 
@@ -39,8 +39,8 @@ async function main(): Promise<boolean> {
     throw new Error(`it has no test below ${positionals.join(' or ')}.`);
   const queues: Queue[] = [
     { share: 2, subjects: others },
-    { share: 1, subjects: seeded.filter((file) => file === SIMULATED_CLUSTER).map(newSeeds) },
-    { share: 1, subjects: seeded.filter((file) => file !== SIMULATED_CLUSTER).map(newSeeds) },
+    { share: 1, subjects: seeded.filter((file) => SIMULATED_CLUSTER.includes(file)).map(newSeeds) },
+    { share: 1, subjects: seeded.filter((file) => !SIMULATED_CLUSTER.includes(file)).map(newSeeds) },
   ];
   const record = () => readResults(RESULTS_FILE);
   return runTests({

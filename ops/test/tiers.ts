@@ -58,6 +58,7 @@ const SLOW = [
   'simulation/cluster/bundle',
   'simulation/cluster/returned-exit',
   'simulation/cluster/seeds',
+  'simulation/cluster/sites',
   'simulation/convergence',
   'simulation/crowds',
   'simulation/forks',

@@ -8,10 +8,11 @@ import {
   HUB,
   linesOf,
   multihomed,
+  onwardOf,
   partnersOf,
   servicesOf,
   sitesOf,
-  workloadOf,
+  workloadsOf,
 } from './plan.ts';
 import {
   ALWAYS,
@@ -44,29 +45,48 @@ const offHub = ({ had }: Model, site: Site) => had(`clock far off ${site}`);
 const closedPorts = ({ had }: Model, ...sites: Site[]) =>
   had(...sites.flatMap((site) => [`no UDP ${site}`, `no carrier port ${site}`] as const)).may;
 
+/** client-addresses.md: an exit drops the packets from a network that the client's site lacks. */
+function foreignAt(model: Model, service: Service, host: Site): Truth {
+  const { direct, blocked } = model.fatesOfService(service, 'udp');
+  const arriving = (host === service.entry ? [] : workloadsOf(model.plan, service.name)).map(
+    ({ fromVlan, services: [first] }) => {
+      const lacks = model.sites.lacks(host, fromVlan);
+      if (first.name === service.name) return every(lacks, not(maybe(direct, blocked)));
+      // The hub passes on only the sources that it knows.
+      return maybe(without(lacks.may, model.sites.lacks(HUB, fromVlan).must));
+    },
+  );
+  return any(...arriving);
+}
+
 /** behavior.md, "Counted traffic": by outcome, the times at which an end of the service may count such traffic. */
 export function countsOf(model: Model, service: Service, host: Site): Readonly<Record<string, Spans>> {
   const { plan, had, tampered } = model;
-  const workload = workloadOf(plan, service.name);
+  const workloads = workloadsOf(plan, service.name);
   const direct = (one: Service) => union(...PLANES.map((plane) => model.fatesOfService(one, plane).direct));
   const reverse = servicesOf(plan).filter(({ entry }) => service.exits.includes(entry));
-  const onward = workload.services.slice(workload.services.indexOf(service) + 1);
-  const waits = model.waits(workload);
+  const onward = onwardOf(plan, service.name);
+  const waits = union(...workloads.map((one) => model.waits(one)));
   const starting = without(model.absent(host).may, model.absent(host).must);
   // A client gives up while its connection waits, and the other end learns of it when the link is back.
   // The loss of one line among several is too short for that.
-  const rough = sitesOf(workload).flatMap((site) => [
-    ...[model.down(site).may, model.offline(site).may, closedPorts(model, site)],
-    had(`filtered ${site}`, `forgotten ${site}`, `tampered ${site}`, `redeclared ${site}`).may,
-    ...linesOf(plan, site).map((line) => had(`lossy ${line}`, `worn ${line}`).may),
-  ]);
-  const paused = workload.services.flatMap((one) => one.exits.map((exit) => model.offStandby(one, exit).may));
+  const rough = workloads
+    .flatMap(sitesOf)
+    .flatMap((site) => [
+      ...[model.down(site).may, model.offline(site).may, closedPorts(model, site)],
+      had(`filtered ${site}`, `forgotten ${site}`, `tampered ${site}`, `redeclared ${site}`).may,
+      ...linesOf(plan, site).map((line) => had(`lossy ${line}`, `worn ${line}`).may),
+    ]);
+  const paused = workloads
+    .flatMap(({ services }) => services)
+    .flatMap((one) => one.exits.map((exit) => model.offStandby(one, exit).may));
   const long = waits.filter((span) => touches(union(...rough, ...paused), span));
   // An exit that learns first of a deleted route refuses the entry's next connections.
   const { may, must } = had(`unrouted ${service.name}`);
   const refused = without(may, through(must, may));
+  const foreign = foreignAt(model, service, host).may;
   const failed = union(
-    model.resets(workload),
+    ...workloads.map((one) => model.resets(one)),
     long,
     refused,
     ...onward.map((one) => model.noExit(one, 'tcp').may),
@@ -80,7 +100,9 @@ export function countsOf(model: Model, service: Service, host: Site): Readonly<R
     unencrypted: ends(
       union(through(tampered(host), waits), host === service.entry ? common(starting, direct(service)) : []),
     ),
-    dropped: ends(through(union(tampered(host), plus(had(`filtered ${host}`).may, manual.RECONNECT)), waits)),
+    dropped: ends(
+      through(union(tampered(host), foreign, plus(had(`filtered ${host}`).may, manual.RECONNECT)), waits),
+    ),
     lingering: ends(plus(direct(service), DIRECT_CONNECTION_MS)),
     far_side: ends(plus(union(direct(service), ...reverse.map(direct)), DIRECT_CONNECTION_MS)),
   };
@@ -102,8 +124,7 @@ function ofService(model: Model, host: Site, service: Service): Alarms {
   };
   if (!endsOf(service).includes(host)) return everywhere;
   const counts = countsOf(model, service, host);
-  const { services } = workloadOf(model.plan, name);
-  const beyond = services.slice(services.indexOf(service) + 1);
+  const beyond = onwardOf(model.plan, name);
   const farFault = union(
     ...beyond.flatMap((one) =>
       PLANES.flatMap((plane) => [noExit(one, plane).may, model.down(one.entry).may]),
@@ -118,6 +139,7 @@ function ofService(model: Model, host: Site, service: Service): Alarms {
         maybe(may),
       ]),
     ),
+    [`site-network-missing ${name}`]: noticed(foreignAt(model, service, host), manual.DETECTION, 0),
     [`service-dials-fail ${name}`]: maybe(farFault),
     [`service-dials-time-out ${name}`]: maybe(farFault),
     [`service-hub-fault ${name}`]: maybe(farFault),

@@ -4,7 +4,7 @@ import { askBundle } from './ask-bundle.ts';
 import { iso } from './ask-past.ts';
 import type { Cluster, Site, Span } from './contract.ts';
 import { READING } from './manual.ts';
-import { endsOf, enteringAt, HUB, servicesOf, workloadOf } from './plan.ts';
+import { endsOf, enteringAt, HUB, servicesOf, workloadsOf } from './plan.ts';
 import type { Audit, Final, Usage } from './record.ts';
 import { call } from './world.ts';
 
@@ -14,8 +14,9 @@ const MAX_WITNESSES = 8;
 
 async function usageOf(cluster: Cluster, since: number): Promise<Usage[]> {
   const { plan, ids } = cluster;
-  const bytesOf = (name: string) => cluster.witnessed(workloadOf(plan, name)).carriedBytes;
-  const least = new Map(servicesOf(plan).map(({ name }) => [name, bytesOf(name).least]));
+  const bytesOf = (name: string, bound: 'least' | 'most') =>
+    workloadsOf(plan, name).reduce((sum, one) => sum + cluster.witnessed(one).carriedBytes[bound], 0);
+  const least = new Map(servicesOf(plan).map(({ name }) => [name, bytesOf(name, 'least')]));
   await cluster.sleep(2 * READING);
   const found: Omit<Usage, 'most'>[] = [];
   for (const one of servicesOf(plan))
@@ -30,7 +31,7 @@ async function usageOf(cluster: Cluster, since: number): Promise<Usage[]> {
     }
   // The witnesses report their counts at intervals too.
   await cluster.sleep(READING);
-  const most = new Map(servicesOf(plan).map(({ name }) => [name, bytesOf(name).most]));
+  const most = new Map(servicesOf(plan).map(({ name }) => [name, bytesOf(name, 'most')]));
   return found.map((one) => ({ ...one, most: most.get(one.service) ?? 0 }));
 }
 

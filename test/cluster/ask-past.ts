@@ -1,7 +1,7 @@
 /** Asks the agents about the life that they have behind them. It judges nothing. */
 import type { Answer } from '../../cli/answers.ts';
 import { alarmOf, claimOf, saidIn, whichPath } from './ask-present.ts';
-import type { Cluster, Service, Site, Span } from './contract.ts';
+import type { Cluster, Service, Site, Span, Workload } from './contract.ts';
 import type { Effect } from './effects.ts';
 import { COUNT_END, READING } from './manual.ts';
 import { endsOf, HUB, servicesOf, workloadOf } from './plan.ts';
@@ -78,13 +78,17 @@ function momentsOf(periods: readonly Period[], { from, until }: Span): number[] 
     .map(({ ms }) => ms);
 }
 
-async function askWay(cluster: Cluster, { name, entry }: Service, ms: number): Promise<Said> {
-  const { from, to } = workloadOf(cluster.plan, name);
+async function askWay(
+  cluster: Cluster,
+  { name: workload, from, to, services }: Workload,
+  ms: number,
+): Promise<Said> {
+  const [{ name, entry }] = services;
   const line = ['which', to[0], '--from', from[0], '--at', iso(ms), '--peer', entry, '--json'];
   const { stdout, stderr } = await cluster.arctic(HUB, ...line);
   if (stdout === '') throw new Error(`arctic ${line.join(' ')}: ${stderr}`);
   const claims = JSON.parse(stdout).verdict?.faults.map(claimOf) ?? [];
-  return { question: 'the command which --at', site: entry, service: name, claims, ...instant(ms) };
+  return { question: 'the command which --at', site: entry, service: name, workload, claims, ...instant(ms) };
 }
 
 async function reportOf(cluster: Cluster, site: Site, since: number): Promise<Past['reported']> {
@@ -102,7 +106,13 @@ async function settledPeriods(cluster: Cluster, site: Site, service: string, lif
   for (;;) {
     const isLate = cluster.now() >= life.until + COUNT_END + 2 * READING;
     const { periods } = await call<History>(cluster, site, 'GET', path);
-    const found = periods.map((one) => ({ site, service, ...claimOf(one), ...spanOf(one.from, one.until) }));
+    const found = periods.map((one) => ({
+      site,
+      service,
+      detail: one.detail,
+      ...claimOf(one),
+      ...spanOf(one.from, one.until),
+    }));
     if (isLate || !found.some(({ isCounted, until }) => isCounted && until === FOREVER)) return found;
     await cluster.sleep(READING);
   }
@@ -147,8 +157,6 @@ export async function askPast(
     for (const [turn, ms] of moments.entries())
       for (const [question, ask] of questionsAbout(cluster, service, ms, turn % 2 === 0 ? entry : HUB))
         past.moments.push({ question, site: entry, ...instant(ms), ...(await ask()) });
-    if (services.length > 1 && services[0] === service)
-      for (const ms of moments) past.ways.push(await askWay(cluster, service, ms));
     if (!periods.some((one) => one.service === name && one.site === entry && !one.isCounted)) return;
     const { incidents = [] } = JSON.parse(
       await run(cluster, entry, 'history', name, '--since', since, '--json'),
@@ -157,7 +165,22 @@ export async function askPast(
       past.incidents.push({ service: name, cause, ...spanOf(from, until) });
   }
 
+  async function askWays(workload: Workload): Promise<void> {
+    const { services, fromVlan, toVlan } = workload;
+    const periods = past.periods.filter((one) => services.some(({ name }) => name === one.service));
+    const moments = [
+      ...(services.length > 1 && !fromVlan && !toVlan ? momentsOf(periods, life).slice(0, depth) : []),
+      ...effects
+        .filter(({ name }) => name === `toggled ${toVlan} at ${services[0].entry}`)
+        .flatMap(({ began, ending, until }) =>
+          [began + ending, ending + until].map((sum) => Math.round(sum / 2)),
+        ),
+    ];
+    for (const ms of moments) past.ways.push(await askWay(cluster, workload, ms));
+  }
+
   await Promise.all(plan.sites.map(askSite));
   for (const service of servicesOf(plan)) await askService(service);
+  for (const workload of plan.workloads) await askWays(workload);
   return past;
 }

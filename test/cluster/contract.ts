@@ -25,6 +25,9 @@ export interface Workload {
   readonly port: number;
   readonly from: Addresses;
   readonly to: Addresses;
+  /** The site whose VLAN has the clients, or the server. Absent for a LAN. */
+  readonly fromVlan?: Site;
+  readonly toVlan?: Site;
   /** The hosts that have the server. */
   readonly servers: readonly Site[];
   /** More than one through the hub. */
@@ -36,6 +39,11 @@ export interface Plan {
   readonly sites: readonly Site[];
   /** The third number of a site's LAN, 10.91.N.0/24 and fd91:N::/64. */
   readonly lan: Readonly<Record<Site, number>>;
+  /**
+   * Present if the sites are connected, so that the product creates the services. Each site also has a VLAN, 10.92.N.0/24 and
+   * fd92:N::/64. A `new` one is not among the site's networks at the start.
+   */
+  readonly vlans?: Readonly<Record<Site, 'listed' | 'new'>>;
   readonly lines: readonly Line[];
   readonly standby: readonly Line[];
   readonly behindNat: readonly Site[];

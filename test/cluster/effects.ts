@@ -14,6 +14,10 @@ export type EffectName =
   | `clock far behind ${Site}`
   /** A `lossy` line flaps or loses most packets, and a `worn` one few or only long ones. A `partial` one passes only TCP. */
   | `${'cut' | 'lossy' | 'worn' | 'partial'} ${Line}`
+  /** The second site's gateway has applied a change of the first site: its new VLAN was added, or its listed one removed. */
+  | `toggled ${Site} at ${Site}`
+  /** Not all hosts have the last change. */
+  | `changing networks of ${Site}`
   /** Of a service. `flipped`: its entry has the other `on_failure`. `changing`: not all ends have the last change. */
   | `${'flipped' | 'no standby' | 'unrouted' | 'changing'} ${string}`;
 

@@ -32,17 +32,20 @@ const CALM_MS = 15_000;
 /** It lasts a week, and the audit checks its cause. */
 const LASTING = 'local-events-lost';
 
-/** All traffic was carried in the last `ms` of which the witnesses know, and no connection waits. */
+/** All traffic that has a route was carried in the last `ms` of which the witnesses know, and no connection waits. */
 function isCarried(cluster: Cluster, ms: number): boolean {
   const until = cluster.now() - 4_000;
-  return cluster.plan.workloads.every((workload) => {
-    const { fates, stalls } = cluster.witnessed(workload);
-    const carried = PLANES.map((plane) => union(fates[plane].filter(({ fate }) => fate === 'carried')));
-    return (
-      carried.every((one) => covers(one, { from: until - ms, until })) &&
-      stalls.every((one) => one.until < until)
-    );
-  });
+  const { workloads, vlans } = cluster.plan;
+  return workloads
+    .filter(({ toVlan = '' }) => vlans?.[toVlan] !== 'new')
+    .every((workload) => {
+      const { fates, stalls } = cluster.witnessed(workload);
+      const carried = PLANES.map((plane) => union(fates[plane].filter(({ fate }) => fate === 'carried')));
+      return (
+        carried.every((one) => covers(one, { from: until - ms, until })) &&
+        stalls.every((one) => one.until < until)
+      );
+    });
 }
 
 const alarmsNow = async (cluster: Cluster): Promise<string[]> =>

@@ -2,7 +2,8 @@
 import type { Fate, Plan, Plane, Service, Site, Workload } from './contract.ts';
 import { type Effect, type Had, hadIn } from './effects.ts';
 import * as manual from './manual.ts';
-import { activeLinesOf, endsOf, hasStandby, linesOf, sitesOf } from './plan.ts';
+import { activeLinesOf, endsOf, HUB, hasStandby, linesOf, sitesOf } from './plan.ts';
+import { sitesModelOf } from './site-model.ts';
 import {
   after,
   any,
@@ -87,6 +88,11 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
   const had = hadIn(effects);
   const hosts = hostsOf(plan, had);
   const { absent, down, offline, apart, switching } = hosts;
+  const sites = sitesModelOf(
+    plan,
+    effects,
+    (branch) => any(offline(branch), offline(HUB), had(`stopped ${branch}`, `killed ${branch}`)).must,
+  );
 
   /** The entry may lack a link to the exit. */
   const broken = memo((entry: Site, exit: Site) =>
@@ -222,11 +228,25 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
     };
   });
 
+  /** The entry decides whether the traffic has a route, and the exit whether it is accepted. */
+  function fatesOfHop(workload: Workload, service: Service, plane: Plane): Fates {
+    const { carried, direct, blocked } = fatesOfService(service, plane);
+    const [unrouted, refused] = [
+      sites.lacks(service.entry, workload.toVlan),
+      sites.refuses(service, workload),
+    ];
+    return {
+      carried: without(carried, unrouted.must, refused.must),
+      direct: union(direct, unrouted.may),
+      blocked: without(union(blocked, refused.may), unrouted.must),
+    };
+  }
+
   /** A hub's service gets only the traffic that the service before it has carried. */
   const fates = memo(
     (workload: Workload, plane: Plane): Fates =>
       workload.services
-        .map((one) => fatesOfService(one, plane))
+        .map((one) => fatesOfHop(workload, one, plane))
         .reduce((near, far) => ({
           carried: common(near.carried, far.carried),
           direct: union(near.direct, common(near.carried, far.direct)),
@@ -312,7 +332,7 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
       log_stalled: maybe(unrecorded(entry)),
       exit_removed: replaced,
       entry_removed: replaced,
-      no_route: maybe(had(`unrouted ${name}`, `rebuilt ${entry}`).may),
+      no_route: maybe(had(`unrouted ${name}`, `rebuilt ${entry}`).may, sites.shrunk(service).may),
       ...Object.fromEntries(exits.slice(1).map((exit) => [`fallback ${exit}`, uses(service, exit)])),
     };
   });
@@ -322,12 +342,13 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
     without(
       common(...workload.services.map((one) => rejects(one).must)),
       ...workload.services.map(({ name }) => had(`unrouted ${name}`, `changing ${name}`).may),
+      sites.lacks(workload.services[0].entry, workload.toVlan).may,
       ...sitesOf(workload).map((site) => had(`rebuilt ${site}`).may),
     );
 
   return {
     ...hosts,
-    ...{ plan, had, broken, out, rejects, offStandby, exitsDown, standbyOnly, noExit, uses, tampered },
+    ...{ plan, sites, had, broken, out, rejects, offStandby, exitsDown, standbyOnly, noExit, uses, tampered },
     ...{ fates, fatesOfService, waits, resets, unrecorded, causes, guarded },
   };
 }

@@ -9,9 +9,23 @@ import type { Addresses, Line, Plan, Policy, Service, Site, Workload } from './c
 
 export const HUB: Site = 'hq';
 
-export const addressesAt = ({ lan }: Pick<Plan, 'lan'>, site: Site, host: number): Addresses => [
-  `10.91.${lan[site]}.${host}`,
-  `fd91:${lan[site]}::${host}`,
+export const addressesAt = (
+  { lan }: Pick<Plan, 'lan'>,
+  site: Site,
+  host: number,
+  inVlan = false,
+): Addresses => [
+  `10.${inVlan ? 92 : 91}.${lan[site]}.${host}`,
+  `fd${inVlan ? 92 : 91}:${lan[site]}::${host}`,
+];
+export const vlanOf = ({ lan }: Plan, site: Site): Addresses => [
+  `10.92.${lan[site]}.0/24`,
+  `fd92:${lan[site]}::/64`,
+];
+export const networksOf = (plan: Plan, site: Site, withVlan = plan.vlans?.[site] === 'listed'): string[] => [
+  `10.91.${plan.lan[site]}.0/24`,
+  `fd91:${plan.lan[site]}::/64`,
+  ...(withVlan ? vlanOf(plan, site) : []),
 ];
 
 export const service = (name: string, entry: Site, policy: Policy, ...exits: Site[]): Service => ({
@@ -69,11 +83,20 @@ export const hasStandby = ({ standby }: Plan, site: Site): boolean =>
 /** The sites that have declared uplinks. */
 export const multihomed = (plan: Plan): Site[] => plan.sites.filter((site) => linesOf(plan, site).length > 1);
 
-export const servicesOf = ({ workloads }: Plan): Service[] => workloads.flatMap(({ services }) => services);
+export const servicesOf = ({ workloads }: Plan): Service[] => [
+  ...new Map(workloads.flatMap(({ services }) => services).map((one) => [one.name, one])).values(),
+];
 export const serviceNamed = (plan: Plan, name: string) =>
   servicesOf(plan).find((one) => one.name === name) as Service;
-export const workloadOf = ({ workloads }: Plan, name: string) =>
-  workloads.find(({ services }) => services.some((one) => one.name === name)) as Workload;
+export const workloadsOf = ({ workloads }: Plan, name: string): Workload[] =>
+  workloads.filter(({ services }) => services.some((one) => one.name === name));
+/** Questions about a service use the addresses of its first workload. */
+export const workloadOf = (plan: Plan, name: string) => workloadsOf(plan, name)[0] as Workload;
+/** The hub's services that carry some traffic of this service on. */
+export const onwardOf = (plan: Plan, name: string): Service[] =>
+  workloadsOf(plan, name).flatMap(({ services }) =>
+    services.slice(services.findIndex((one) => one.name === name) + 1),
+  );
 export const endsOf = ({ entry, exits }: Service): Site[] => [entry, ...exits];
 export const sitesOf = ({ services }: Workload): Site[] => [...new Set(services.flatMap(endsOf))];
 export const enteringAt = (plan: Plan, site: Site) => servicesOf(plan).filter(({ entry }) => entry === site);

@@ -18,6 +18,8 @@ export interface Asked extends Span {
 
 export interface Said extends Asked {
   readonly service: string;
+  /** The answer is about the addresses of this workload alone. */
+  readonly workload?: string;
   /** Empty if the traffic is carried. */
   readonly claims: readonly Claim[];
   /** The exit for TCP. Absent if the answer names none. */
@@ -27,6 +29,8 @@ export interface Said extends Asked {
 }
 
 export interface Period extends Span, Claim {
+  /** For `no_route`, it names the traffic. */
+  readonly detail?: string | null;
   readonly site: Site;
   readonly service: string;
 }

@@ -3,7 +3,7 @@ import { ALARM_RULES } from './alarm-rules.ts';
 import { BUNDLE_RULES } from './bundle-rules.ts';
 import { type Case, caseOf, type Rules } from './case.ts';
 import type { Service, Workload } from './contract.ts';
-import { addressesAt, HUB, serviceNamed, workloadOf } from './plan.ts';
+import { addressesAt, HUB, serviceNamed, workloadOf, workloadsOf } from './plan.ts';
 import type { Life, Usage } from './record.ts';
 import { STORY_RULES } from './story-rules.ts';
 import { TRAFFIC_RULES } from './traffic-rules.ts';
@@ -27,7 +27,9 @@ function twinsOf({ plan, final }: Case, own: Usage): Usage[] {
 function wrongUsage(life: Case, usage: Usage): string[] {
   const { plan, effects } = life;
   const { site, service, clients } = usage;
-  const { from } = workloadOf(plan, service);
+  const from = workloadsOf(plan, service).flatMap((one) =>
+    life.witness(one).carriedBytes.most > 0 ? one.from : [],
+  );
   const twins = twinsOf(life, usage);
   const sum = (of: (one: Usage) => number) => twins.reduce((all, one) => all + of(one), 0);
   const [least, most] = [sum((one) => one.least), sum((one) => one.most)];

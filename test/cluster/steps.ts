@@ -249,8 +249,8 @@ export const STEPS: Steps = {
   'delete the routes, and add them again': {
     ...onService,
     lengths,
-    targets: ({ workloads }) =>
-      workloads.filter(({ services }) => services.length === 1).map(({ name }) => name),
+    targets: ({ workloads, vlans }) =>
+      workloads.filter(({ services }) => !vlans && services.length === 1).map(({ name }) => name),
     async run(world, name) {
       const path = pathOf(world, name);
       const routes = async () => (await call<Stored>(world, HUB, 'GET', path)).routes;

@@ -2,7 +2,7 @@
 import type { Case, Rules } from './case.ts';
 import type { Site, Span } from './contract.ts';
 import * as manual from './manual.ts';
-import { HUB, servicesOf, siteOf } from './plan.ts';
+import { HUB, onwardOf, servicesOf, siteOf } from './plan.ts';
 import type { Told } from './record.ts';
 import { after, any, covers, moved, plus, type Spans, touches, union, without } from './spans.ts';
 
@@ -38,17 +38,17 @@ function wrongIncidents(life: Case, told: Told, site: Site): string[] {
   );
   if (incident?.sites.join() !== site || others.length > 0)
     return [`has the incidents ${told.incidents.map(({ cause, sites }) => `${cause} ${sites}`).join('; ')}`];
-  return life.plan.workloads.flatMap(({ services }) =>
-    services.flatMap(({ name, entry, policy }, at) => {
-      const fate = incident.services.find((one) => one.name === name);
-      const right = policy === 'reject' ? 'refused' : 'direct';
-      if (fate?.inferred && entry === site && fate.traffic !== right) return `calls ${name} ${fate.traffic}`;
-      const passes = services.slice(at).some((one) => one.entry === site || one.exits[0] === site);
-      const hasEnd = services.slice(at).some((one) => one.exits.includes(site));
-      if (fate === undefined) return passes && told.metrics ? `lacks the service ${name}` : [];
-      return passes || hasEnd ? [] : `lists the service ${name}`;
-    }),
-  );
+  return servicesOf(life.plan).flatMap((service) => {
+    const { name, entry, policy } = service;
+    const way = [service, ...onwardOf(life.plan, name)];
+    const fate = incident.services.find((one) => one.name === name);
+    const right = policy === 'reject' ? 'refused' : 'direct';
+    if (fate?.inferred && entry === site && fate.traffic !== right) return `calls ${name} ${fate.traffic}`;
+    const passes = way.some((one) => one.entry === site || one.exits[0] === site);
+    const hasEnd = way.some((one) => one.exits.includes(site));
+    if (fate === undefined) return passes && told.metrics ? `lacks the service ${name}` : [];
+    return passes || hasEnd ? [] : `lists the service ${name}`;
+  });
 }
 
 export const STORY_RULES: Rules = {

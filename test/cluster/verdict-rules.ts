@@ -4,9 +4,9 @@ import { type Case, narrowed, type Rules } from './case.ts';
 import type { Plane, Service, Site, Span, Workload } from './contract.ts';
 import { REVIEW } from './manual.ts';
 import { PLANES } from './model.ts';
-import { serviceNamed, servicesOf, workloadOf } from './plan.ts';
+import { serviceNamed, servicesOf, vlanOf, workloadOf } from './plan.ts';
 import type { Claim, Period, Said } from './record.ts';
-import { common, covers, moved, outside, type Spans, touches, union, without } from './spans.ts';
+import { common, covers, FOREVER, moved, outside, type Spans, touches, union, without } from './spans.ts';
 
 const UNKNOWN = ['agent_crashed', 'agent_paused', 'log_restored', 'log_stalled'];
 /** The causes that begin an incident, each with the conditions that may stand for it. */
@@ -88,10 +88,14 @@ function againstWitnesses(life: Case, answers: readonly Said[], isWholeWay = fal
     PLANES.flatMap((plane) => {
       const [carried, direct] = [
         steady(life, workload, plane, 'carried'),
-        steady(life, workload, plane, 'direct'),
+        without(
+          steady(life, workload, plane, 'direct'),
+          isWholeWay ? [] : life.model.sites.lacks(workload.services[0].entry, workload.toVlan).may,
+        ),
       ];
       return answers
         .filter(({ service }) => workload.services.some(({ name }) => name === service))
+        .filter((said) => (said.workload ?? workload.name) === workload.name)
         .flatMap((said) => {
           const own = said.claims.filter((one) => concerns(plane, one));
           const knowsAll =
@@ -115,7 +119,7 @@ function mustRecord({ model, within, blurred }: Case, service: Service, cause: s
   const { name, entry } = service;
   if (cause === 'no_route')
     return without(
-      within(model.had(`unrouted ${name}`).must),
+      within(union(model.had(`unrouted ${name}`).must, model.sites.shrunk(service).must)),
       model.had(`rebuilt ${entry}`).may,
       blurred(entry),
     );
@@ -145,19 +149,31 @@ function periodsAgainstModel(life: Case): string[] {
   return [...unfounded, ...missing];
 }
 
+/** A connected site keeps its other networks when it loses its VLAN, so the period must name that VLAN. */
+const isAbout = ({ plan }: Case, { toVlan }: Workload, { cause, detail }: Period): boolean =>
+  cause !== 'no_route' ||
+  !plan.vlans ||
+  (toVlan !== undefined && vlanOf(plan, toVlan).every((cidr) => detail?.includes(cidr)));
+
+/** No service has a period for traffic that never had a route. */
+const neverRouted = ({ model: { sites } }: Case, { toVlan, services: [{ entry }] }: Workload): Spans =>
+  toVlan === undefined ? [] : without(sites.lacks(entry, toVlan).may, sites.lost(entry, toVlan).must);
+
 const periodsAgainstWitnesses = (life: Case): string[] =>
   life.plan.workloads.flatMap((workload) =>
     PLANES.flatMap((plane) => {
       const periods = workload.services
         .flatMap((one) => periodsOf(life, one))
-        .filter((one) => concerns(plane, one));
+        .filter((one) => concerns(plane, one) && isAbout(life, workload, one));
       const blurred = union(...workload.services.map(({ entry }) => life.blurred(entry)));
       const text = (said: string, seen: string) => (span: Span) =>
         `${life.when(span)}: history says that the ${plane} of ${workload.name} was ${said}; it was ${seen}`;
       const seen = (fate: 'carried' | 'direct') => without(steady(life, workload, plane, fate), blurred);
       return [
         ...common(seen('carried'), union(periods.filter(isLapse))).map(text('not carried', 'carried')),
-        ...without(seen('direct'), union(periods.filter(admitsPlaintext))).map(text('not direct', 'direct')),
+        ...without(seen('direct'), neverRouted(life, workload), union(periods.filter(admitsPlaintext))).map(
+          text('not direct', 'direct'),
+        ),
       ];
     }),
   );
@@ -178,7 +194,9 @@ export const VERDICT_RULES: Rules = {
   ],
   'the history agrees with the witnesses': (life) => {
     const isKnown = (said: Said) =>
-      workloadOf(life.plan, said.service).services.every(({ entry }) => !touches(life.blurred(entry), said));
+      (
+        life.plan.workloads.find(({ name }) => name === said.workload) ?? workloadOf(life.plan, said.service)
+      ).services.every(({ entry }) => !touches(life.blurred(entry), said));
     return [
       ...periodsAgainstWitnesses(life),
       ...againstWitnesses(life, life.past.ways.filter(isKnown), true),
@@ -192,7 +210,10 @@ export const VERDICT_RULES: Rules = {
       const then = periods.filter(({ from, until }) => from <= said.from && said.from < until);
       // A verdict concerns the traffic that the service still has, and `which` only one address.
       const isVerdict = /^(which|the map)/.test(said.question);
-      const whole = listOf(then.filter(({ cause }) => !isVerdict || cause !== 'no_route'));
+      // behavior.md: `status --at` presumes that a route which never came back was removed on purpose.
+      const isOmitted = ({ cause, until }: Period) =>
+        cause === 'no_route' && (isVerdict || (said.question === 'status --at' && until === FOREVER));
+      const whole = listOf(then.filter((one) => !isOmitted(one)));
       const isUnrouted = isVerdict && said.claims.some(({ cause }) => cause === 'no_route');
       const isSame = listOf(said.claims) === whole || isUnrouted;
       return isSame ? [] : `${saidText(life, said)}, but the whole history says ${whole || 'carried'}`;

@@ -44,7 +44,7 @@ function parsed(cidr: string) {
   if (!networks.has(cidr)) networks.set(cidr, ipaddr.parseCIDR(cidr));
   return networks.get(cidr);
 }
-function covers(cidr: string, address: string): boolean {
+export function covers(cidr: string, address: string): boolean {
   const [one] = parsed(`${address}/0`);
   return one.kind() === parsed(cidr)[0].kind() && one.match(parsed(cidr));
 }

@@ -8,6 +8,7 @@ import { createIds } from '../../../events/ids.ts';
 import { createLicenseRoot, issueLicense } from '../../../src/identity/license.ts';
 import { formatPublicRoot } from '../../../src/identity/trust-roots.ts';
 import type { Cluster, Plan, Site } from '../../cluster/contract.ts';
+import { networksOf } from '../../cluster/plan.ts';
 import { actsOf } from './acts.ts';
 import type { Host } from './host.ts';
 import { arctic, connectOperators, send, urlOf } from './operator.ts';
@@ -92,27 +93,43 @@ async function found(world: World, plan: Plan, directory: string, role: Role): P
     });
   }
 
+  const branches = plan.sites.filter((one) => one !== 'hq');
+
+  async function connectSites(): Promise<void> {
+    await call('hq', 'POST', '/v1/sites', { networks: networksOf(plan, 'hq') });
+    await call('hq', 'POST', '/v1/sites/connect', {});
+    for (const site of branches) {
+      await setUp(site, (await call('hq', 'POST', '/v1/invitations', {})).token);
+      const { services } = await call(site, 'POST', '/v1/sites/join', { networks: networksOf(plan, site) });
+      for (const { id, name } of services) ids[name] = id;
+    }
+  }
+
+  async function createServices(): Promise<void> {
+    const reach = Object.values(plan.lan).flatMap((lan) => [`10.91.${lan}.0/24`, `fd91:${lan}::/64`]);
+    const invitation = role === 'limited' ? { role, reach } : { role };
+    for (const site of branches)
+      await setUp(site, (await call('hq', 'POST', '/v1/invitations', invitation)).token);
+    for (const { services, to } of plan.workloads)
+      for (const { name, entry, exits, policy } of services) {
+        const [target_peer_id, ...fallback_peer_ids] = exits.map((exit) => peers[exit]);
+        const ends = { source_peer_id: peers[entry], target_peer_id, fallback_peer_ids };
+        ids[name] = (
+          await call('hq', 'POST', '/v1/services', {
+            name,
+            ...ends,
+            on_failure: policy,
+            transport_type: 'auto',
+          })
+        ).id;
+        const routes = [`${to[0]}/32`, `${to[1]}/128`].map((dest_cidr) => ({ priority: 100, dest_cidr }));
+        await call('hq', 'POST', `/v1/services/${ids[name]}/routes`, { routes });
+      }
+  }
+
   for (const host of world.hosts) await host.boot();
   await setUp('hq');
-  const reach = Object.values(plan.lan).flatMap((lan) => [`10.91.${lan}.0/24`, `fd91:${lan}::/64`]);
-  const invitation = role === 'limited' ? { role, reach } : { role };
-  for (const site of plan.sites.filter((one) => one !== 'hq'))
-    await setUp(site, (await call('hq', 'POST', '/v1/invitations', invitation)).token);
-  for (const { services, to } of plan.workloads)
-    for (const { name, entry, exits, policy } of services) {
-      const [target_peer_id, ...fallback_peer_ids] = exits.map((exit) => peers[exit]);
-      const ends = { source_peer_id: peers[entry], target_peer_id, fallback_peer_ids };
-      ids[name] = (
-        await call('hq', 'POST', '/v1/services', {
-          name,
-          ...ends,
-          on_failure: policy,
-          transport_type: 'auto',
-        })
-      ).id;
-      const routes = [`${to[0]}/32`, `${to[1]}/128`].map((dest_cidr) => ({ priority: 100, dest_cidr }));
-      await call('hq', 'POST', `/v1/services/${ids[name]}/routes`, { routes });
-    }
+  await (plan.vlans ? connectSites() : createServices());
   world.traffic.start(plan.workloads);
 
   return {

@@ -96,7 +96,8 @@ export class Host {
     }
     const { index } = kernel.addDevice({ name: LAN });
     const lan = this.#plan.lan[this.site];
-    for (const cidr of [`10.91.${lan}.1/24`, `fd91:${lan}::1/64`]) {
+    const vlan = this.#plan.vlans ? [`10.92.${lan}.1/24`, `fd92:${lan}::1/64`] : [];
+    for (const cidr of [`10.91.${lan}.1/24`, `fd91:${lan}::1/64`, ...vlan]) {
       await rt.addAddress(index, cidr);
       await route(cidr, index);
     }

@@ -9,14 +9,16 @@ import type { Test } from 'tap';
 import type { Plan } from '../../cluster/contract.ts';
 import { live } from '../../cluster/live.ts';
 import { drawSchedule, plannedText, type Schedule } from '../../cluster/schedule.ts';
+import { SITE_STEPS } from '../../cluster/site-steps.ts';
 import { STEPS } from '../../cluster/steps.ts';
 import { withSimulatedCluster } from './cluster.ts';
 
 const SHOWN = 5;
 const DRAWN_STEPS = 6;
+const steps = { ...STEPS, ...SITE_STEPS };
 
 /** A quiet day costs as much as a hundred other seeds. */
-export const { 'leave the cluster alone': _, ...SHORT_STEPS } = STEPS;
+export const { 'leave the cluster alone': _, ...SHORT_STEPS } = steps;
 
 export function simulate(plan: Plan, seed: number, schedule: Schedule) {
   return withSimulatedCluster(plan, seed, async (cluster, { output, directory }) => {
@@ -24,7 +26,7 @@ export function simulate(plan: Plan, seed: number, schedule: Schedule) {
     const onRecord = (given) => {
       life = given;
     };
-    const all = await live(cluster, schedule, { directory, onRecord });
+    const all = await live(cluster, schedule, { steps, directory, onRecord });
     const breaches = Object.fromEntries(Object.entries(all).filter(([, list]) => list.length > 0));
     return { rules: Object.keys(all), breaches, life, output };
   });

@@ -3,7 +3,7 @@ import { MARK } from '../../../projections/desired/contract.ts';
 import { findRoute } from '../../../projections/desired/find-route.ts';
 import { hexOfAddress } from '../../../src/kernel/rt/cidr.ts';
 import type { Fate, Site, Workload } from '../../cluster/contract.ts';
-import type { Packet, Passage } from '../../fake-kernel/packets.ts';
+import { covers, type Packet, type Passage } from '../../fake-kernel/packets.ts';
 import { type Host, LAN } from './contract.ts';
 
 /** One service on the way. */
@@ -46,6 +46,7 @@ export function traceOf(first: Host, { servers }: Workload, packet: Packet): Tra
       (one) => one.serviceId === service.serviceId && one.peerId === entry.peerId,
     );
     if (served === undefined || serviceIn(served.allowed) === undefined) return end('blocked');
+    if (served.keptSources?.some((cidr) => covers(cidr, packet.source)) === false) return end('blocked');
     hops.push({ serviceId: service.serviceId, entry, exit: paths.far });
     const onward = config.hub?.onward(entry.peerId, ...ends, traffic);
     if (onward?.way === 'refused') return end('blocked');
