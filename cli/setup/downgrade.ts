@@ -13,9 +13,12 @@ import { configurationFailure } from '../failure.ts';
 const OVERRIDE = 'ARCTIC_FORCE_DOWNGRADE';
 
 /** A log that cannot be read is no obstacle: the older program checks it next. */
-async function askLog<Answer>(ask: (log: LogReader) => Answer): Promise<Answer | undefined> {
+async function askLog<Answer>(
+  ask: (log: LogReader) => Answer,
+  dataDir: string | undefined,
+): Promise<Answer | undefined> {
   try {
-    const path = join(readAgentSettings({}).dataDir, 'arctic.db');
+    const path = join(dataDir ?? readAgentSettings({}).dataDir, 'arctic.db');
     if (!existsSync(path)) return undefined;
     const log = (await import('../../events/log/log.ts')).openLogReader({ path, verify: 'tail' });
     try {
@@ -28,33 +31,39 @@ async function askLog<Answer>(ask: (log: LogReader) => Answer): Promise<Answer |
   }
 }
 
-/** @throws Failure */
+/**
+ * @param dataDir by default that of the installed agent
+ * @throws Failure
+ */
 export async function requireFitVersion(
   version: string,
   env: Readonly<Record<string, string | undefined>>,
+  dataDir?: string,
 ): Promise<void> {
   if (supports(version, 'sites') || env[OVERRIDE] === '1') return;
-  const toSites = await askLog((log) => narrowedRoutesOfHost(log, 'sites'));
+  const toSites = await askLog((log) => narrowedRoutesOfHost(log, 'sites'), dataDir);
   if (toSites !== undefined)
     throw configurationFailure(
       `cannot downgrade to ${version}: it ignores routes that name sites, and this host carries ${toSites}. Their traffic would leave ` +
         `unencrypted. Nothing was changed. First replace them with routes to addresses. To downgrade anyway, set ${OVERRIDE}=1.`,
     );
   if (supports(version, 'serviceLocks')) return;
-  if (await askLog(hostEnforcesLocks))
+  if (await askLog(hostEnforcesLocks, dataDir))
     throw configurationFailure(
       `cannot downgrade to ${version}: it ignores ${FEATURES.serviceLocks.title}, so limited members ` +
         "could change locked services. Nothing was changed. First unlock each service with 'arctic " +
         `services update SERVICE --no-locked'. To downgrade anyway, set ${OVERRIDE}=1.`,
     );
   if (supports(version, 'roles')) return;
-  if (await askLog(logUsesRoles))
+  if (await askLog(logUsesRoles, dataDir))
     throw configurationFailure(
       `cannot downgrade to ${version}: this cluster has or had ${FEATURES.roles.title}, and the older ` +
         'version does not enforce their restrictions. It would apply changes that those members were not ' +
         `allowed to make. Nothing was changed. To downgrade anyway, set ${OVERRIDE}=1.`,
     );
-  const routes = supports(version, 'narrowedRoutes') ? undefined : await askLog(narrowedRoutesOfHost);
+  const routes = supports(version, 'narrowedRoutes')
+    ? undefined
+    : await askLog(narrowedRoutesOfHost, dataDir);
   if (routes === undefined) return;
   throw configurationFailure(
     `cannot downgrade to ${version}: it ignores ${FEATURES.narrowedRoutes.title}, and this host ` +
