@@ -3,6 +3,7 @@
 import type { ServiceId } from '../../events/brand.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
+import { groupBy } from '../../events/group-by.ts';
 import { prefixLength, widerNetworks, withoutNetworks } from '../../events/net/cidr.ts';
 import { choiceText, destinationOf, isNarrowed, isWithin, overlaps } from '../../events/net/route-choice.ts';
 import { addedValues } from '../../events/service-settings.ts';
@@ -32,6 +33,7 @@ type Mirrored = RouteSettings & { readonly source_cidr: string | null; readonly 
 
 /** As many as one request may add. */
 const MOST_ROUTES = 10_000;
+const CATCH_ALL_PRIORITY = 0;
 const NAME_LENGTH = 63;
 
 /** Makes the reverse of a service, or adds the routes that it lacks. The result is its id. */
@@ -52,28 +54,28 @@ export function* decideReverseService(
   const exit = views.peers.get(service.target_peer_id);
   const own =
     exit && service.source_peer_id === context.localPeer ? clientNetworks(context.networks ?? [], exit) : [];
-  const mirrored = yield* mirroredRoutes(
+  const wanted = yield* mirroredRoutes(
     views,
     service,
     given,
     views.peers.get(service.source_peer_id)?.client_networks ?? own,
   );
-  const wanted = service.keep_source && service.on_failure === 'reject' ? fromAnySource(mirrored) : mirrored;
+  let catchAlls = service.keep_source && service.on_failure === 'reject' ? fromAnySource(wanted) : [];
 
   const name = command.name ?? reverseName(views, service);
   let reverse: ServiceView | undefined;
   let lacking = wanted;
   for (const other of views.services.list().filter((one) => isOpposite(one, service))) {
     const rest = yield* uncovered(views, other.id, wanted);
+    catchAlls = yield* uncovered(views, other.id, catchAlls);
     const isBetter = command.name === undefined && rest.length < lacking.length;
     if (isBetter || (other.name === name && rest.length <= lacking.length))
       [reverse, lacking] = [other, rest];
   }
   if (reverse !== undefined) {
-    const added = lacking.length > 0 && (yield* decideAddRoutes(views, reverse.id, lacking, context));
-    const granted = reverse.keep_source
-      ? serversAsClients(views, service, wanted === mirrored ? lacking : mirrored, context)
-      : [];
+    const routes = [...lacking, ...(reverse.keep_source ? catchAlls : [])];
+    const added = routes.length > 0 && (yield* decideAddRoutes(views, reverse.id, routes, context));
+    const granted = reverse.keep_source ? serversAsClients(views, service, lacking, context) : [];
     return { events: [...(added ? added.events : []), ...granted], result: reverse.id };
   }
 
@@ -89,7 +91,7 @@ export function* decideReverseService(
   };
   const ends = { source_peer_id: service.target_peer_id, target_peer_id: service.source_peer_id };
   const staged = stageViews(views);
-  const granted = keep_source ? serversAsClients(views, service, mirrored, context) : [];
+  const granted = keep_source ? serversAsClients(views, service, wanted, context) : [];
   yield* staged.staging(granted);
   const created = decideCreateService(
     staged.views,
@@ -97,19 +99,22 @@ export function* decideReverseService(
     context,
   );
   yield* staged.staging(created.events);
-  const added = yield* decideAddRoutes(staged.views, created.result, wanted, context);
+  const added = yield* decideAddRoutes(staged.views, created.result, [...wanted, ...catchAlls], context);
   return { events: [...created.events, ...added.events, ...granted], result: created.result };
 }
 
 /**
- * The exit's client networks already limit the sources. A route that repeated them would miss the exit's own programs and the sites
- * behind it, whose packets would then leave unencrypted or be dropped.
+ * Routes that name the servers miss the exit's own programs and the sites behind it, whose packets would leave unencrypted or be
+ * dropped. These routes take them, and every other route wins over them. The exit's client networks still limit the sources.
  */
-const fromAnySource = (routes: readonly Mirrored[]): readonly Mirrored[] => [
-  ...new Map(
-    routes.map((one) => [`${one.dest_cidr} ${one.protocol}`, { ...one, source_cidr: null }]),
-  ).values(),
-];
+function fromAnySource(routes: readonly Mirrored[]): readonly Mirrored[] {
+  const alike = groupBy(routes, ({ dest_cidr, protocol }) => `${dest_cidr} ${protocol}`);
+  return [...alike.values()].flatMap(([first, ...more]) =>
+    first && [first, ...more].every(({ source_cidr }) => source_cidr)
+      ? { ...first, source_cidr: null, priority: CATCH_ALL_PRIORITY }
+      : [],
+  );
+}
 
 /**
  * The servers of a service are the clients of its reverse, so their networks join the exit's client networks. Of a destination that
@@ -221,6 +226,7 @@ function* uncovered(views: Views, id: ServiceId, routes: readonly Mirrored[]): W
     const isTaken = [route.dest_cidr, ...widerNetworks(route.dest_cidr)].some((dest) =>
       [route.source_cidr, null]
         .flatMap((source) => views.routes.withPrefixes(id, source, dest))
+        .filter((other) => other.source_cidr === route.source_cidr || other.priority !== CATCH_ALL_PRIORITY)
         .some(
           (other) => !namesSites(other) && (!isNarrowed(other) || choiceText(other) === choiceText(route)),
         ),
