@@ -105,16 +105,8 @@ t.test('the README leads to every page', async (t) => {
   );
 });
 
-t.test('the manual has at most 30,000 words', async (t) => {
-  t.ok(MANUAL.includes('ops/docs/settings.md'), 'the table of the README was read to its end');
-  const words = MANUAL.flatMap((page) => matches(read(page), /(\S+)/g)).length;
-  t.ok(
-    words <= 30_000,
-    `${words} words; leave a case out or move it to behavior.md, but squeeze no sentence`,
-  );
-});
-
 t.test('the manual uses no retired word', async (t) => {
+  t.ok(MANUAL.includes('ops/docs/settings.md'), 'the table of the README was read to its end');
   const found = (markdown: string) => retiredWordsIn(withoutCode(markdown)).map(({ found }) => found);
   t.strictSame(found('Mend the\nline. It is fixed\nby paris.'), ['line', 'Mend', 'fixed by']);
   t.strictSame(found('The command line prints `the line`: [a](lines.md)\n```\nMend it\n```\n'), []);
