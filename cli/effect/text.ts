@@ -56,7 +56,7 @@ export function lastUseText({ last_used_at, unused_seconds }: RouteUsage, now: n
 
 function usageText({ before, entry, usage }: FateChange, now: number): readonly string[] {
   const [hop] = before.hops;
-  if (hop === undefined || usage === undefined) return [];
+  if (hop?.route == null || usage === undefined) return [];
   const route = `route ${hop.service.name}/${hop.route}`;
   if (usage === null) return [`${route}: use unknown, no measurements from ${entry.name}`];
   const bytes = bytesText(usage);

@@ -196,6 +196,20 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     test: 'test/unit/gossip/parts.test.ts',
   },
   {
+    name: 'a-command-takes-the-network-of-another-site',
+    file: 'src/commands/execute.ts',
+    text: 'events.some(mayGrant)',
+    replacement: 'events.every(mayGrant)',
+    test: 'test/unit/commands/offices-drawn.test.ts',
+  },
+  {
+    name: 'a-standby-gateway-answers-in-plaintext',
+    file: 'src/reconcilers/firewall/guard.ts',
+    text: 'desired.partner_sources ?? []',
+    replacement: '[]',
+    test: 'test/e2e/topologies/gateway-pair.test.ts',
+  },
+  {
     name: 'a-bundle-with-lost-events-verifies',
     file: 'cli/audit/verify-bundle.ts',
     text: '...lossFaults(losses, period, name), ',

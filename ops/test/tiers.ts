@@ -93,6 +93,7 @@ const SLOW = [
   'unit/cli/outcomes',
   'unit/cli/questions',
   'unit/cluster-rules',
+  'unit/commands/offices-drawn',
   'unit/compose/colleagues',
   'unit/compose/sites',
   'unit/engines/iptun/aead',

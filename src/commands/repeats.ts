@@ -23,6 +23,8 @@ function rightOf(event: AnyEvent): { readonly right: string; readonly isTaken: b
       return { right: 'admission', isTaken: event.type === 'admission.closed' };
     case 'service.lock_set':
       return { right: 'lock', isTaken: event.data.locked };
+    case 'site.layout_set':
+      return { right: 'branches', isTaken: event.data.branches_reach === 'hub' };
     case 'peer.updated':
       return event.data.api_access && { right: 'api', isTaken: event.data.api_access === 'internal' };
     case 'peer.client_networks_set':
@@ -120,6 +122,12 @@ function repeat(
     }
     case 'admission.closed':
       return views.admission().closures.length === 0 ? [{ type: event.type, entity, data: {} }] : [];
+    case 'site.layout_set': {
+      const { layout } = views.sites();
+      return layout?.branches_reach === 'all'
+        ? [{ type: event.type, entity, data: { ...layout, branches_reach: 'hub' } }]
+        : [];
+    }
     case 'service.lock_set': {
       const service = views.services.get(entity as ServiceId);
       return service !== undefined && !service.locked ? [{ type: event.type, entity, data: event.data }] : [];

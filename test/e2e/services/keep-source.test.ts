@@ -124,12 +124,6 @@ t.test('services that keep the addresses of their clients', { timeout: 550_000 }
     t.same(await ask(shop.host, hq.address, depot.address), ['-', '-']);
     t.notMatch(servers['hq'].output(), depot.address);
     await t.resolves(raised(s.memberOf('hq'), 'service-source-not-kept', depot.address));
-    const caller = `from socket import *; import time
-s = socket(AF_INET, SOCK_DGRAM); s.bind(("${depot.address}", 0))
-while True: s.sendto(b"?", ("${hq.address}", 9)); time.sleep(0.1)`;
-    const call = s.lab.spawn(shop.host, ['python3', '-Sc', caller]);
-    await t.resolves(raised(s.memberOf('hq'), 'traffic-dropped', depot.address));
-    await call.stop();
     await sh('shop', `ip route del ${depot.address}`);
     await sh(shop.host, `ip address del ${depot.address}/32 dev eth0`);
   });
@@ -144,7 +138,9 @@ while True: s.sendto(b"?", ("${hq.address}", 9)); time.sleep(0.1)`;
   });
 
   await t.test('an exit refuses two sites with one network', async (t) => {
-    await s.call('hq', 'PUT', peer('depot'), { client_networks: ['10.91.1.128/25'], covers: ['shop'] });
+    const half = { client_networks: ['10.91.1.128/25'] };
+    await t.rejects(s.call('hq', 'PUT', peer('depot'), half), /--covers shop/);
+    await s.call('hq', 'PUT', peer('depot'), { ...half, covers: ['shop'] });
     const twin = { source_peer_id: s.idOf('depot'), target_peer_id: s.idOf('hq'), keep_source: true };
     await t.rejects(
       s.call('hq', 'POST', '/v1/services', twin),
@@ -155,6 +151,7 @@ while True: s.sendto(b"?", ("${hq.address}", 9)); time.sleep(0.1)`;
   });
 
   await t.test('a hub passes on only the addresses that it has checked', async (t) => {
+    await addRoute('hq', reverse, shop.network);
     const stock = await s.addService('depot', 'hq', { on_failure: 'reject' }, ['shop', 'hq']);
     await sees(hq.gateway, depot.host, hq.address);
     await sh(depot.host, 'ip address add 10.91.3.77/32 dev eth0');

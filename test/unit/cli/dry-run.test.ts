@@ -8,10 +8,11 @@ import { createHome, type RunOptions } from './run-cli.ts';
 
 t.setTimeout(180_000);
 
-async function makeCluster(t: Test) {
+async function makeCluster(t: Test, version?: string) {
   const flows: { serviceId: string; text: string }[] = [];
   const found = { key: '', service_id: '' };
   const agent = createHarness(t, {
+    version,
     networks: [{ interface: 'lan0', address: '10.1.0.1', cidr: '10.1.0.0/24', leads_to: [] }],
     counted: () => ({ services: [], clients: [], lines: [], flows: flows.splice(0) }),
     findRoute: () => found,
@@ -20,7 +21,7 @@ async function makeCluster(t: Test) {
   });
   const home = createHome();
   t.teardown(() => home.remove());
-  const token = await agent.admin();
+  const token = await agent.admin({ nodes: 9 });
   for (const name of ['paris', 'rome']) agent.admit(name);
   const { port } = await agent.listening();
   const env = { ARCTIC_URL: `http://127.0.0.1:${port}`, ARCTIC_TOKEN: token };
@@ -44,7 +45,17 @@ async function makeCluster(t: Test) {
 }
 
 t.test('every command with --dry-run shows its effect and changes nothing', async (t) => {
-  const { agent, run } = await makeCluster(t);
+  const { agent, run } = await makeCluster(t, 'v1.10.0');
+  const upgrades = ['oslo-2', 'bergen'].map((name) => ({
+    type: 'peer.updated',
+    entity: agent.admit(name),
+    data: { version: '1.10.0' },
+  }));
+  agent.log.append(upgrades, { actor: { kind: 'system', id: null, address: null }, correlationId: 'test' });
+  await run('sites create hq --gateways first --networks 10.1.0.0/24');
+  await run('sites create bergen --networks 172.16.1.0/24');
+  await run('sites connect');
+  const closed = /unencrypted: any -> 172\.16\.1\.0\/24/;
   const gone = /! unencrypted: any -> 10\.2\.0\.0\/16 at \S+\n +to paris \(web, reject\) -> bypassed/;
   const lines: Readonly<Record<string, readonly [string, RegExp]>> = {
     'routes add': [
@@ -63,9 +74,14 @@ t.test('every command with --dry-run shows its effect and changes nothing', asyn
     'services update': ['web --on-failure direct', /unencrypted in an outage: any -> 10\.2\.0\.0\/16/],
     'services reverse': [
       'web',
-      /newly carried: 10\.2\.0\.0\/16 -> 10\.1\.0\.0\/24 at paris[\s\S]*networks of paris are unknown/,
+      /newly carried: 10\.2\.0\.0\/16 -> 10\.1\.0\.0\/24 at paris[\s\S]*networks of paris, bergen are unknown/,
     ],
     'services delete': ['web', gone],
+    'sites create': ['oslo-2 --networks 172.16.2.0/24', /newly carried: any -> 172\.16\.2\.0\/24 at bergen/],
+    'sites update': ['bergen --networks 172.16.9.0/24', closed],
+    'sites delete': ['bergen', closed],
+    'sites connect': ['--branches-reach hub', /Dry run: nothing was changed/],
+    'sites disconnect': ['--yes', closed],
     'peers add': ['oslo.example:8080', /^Dry run: would add oslo/],
     'peers update': ['paris --name paris', /the command would change nothing/],
     'peers delete': ['paris', /rejected: any -> 10\.2\.0\.0\/16.*\n.*-> rejected \(web has no exit\)/],

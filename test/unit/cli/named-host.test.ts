@@ -43,6 +43,7 @@ async function twoHosts(t: Test) {
   const more: Record<string, string[]> = {
     'debug bundle': ['--file', join(home.directory, 'bundle')],
     'peers update': ['--name', 'x'],
+    'sites update': ['--name', 'x'],
     'services update': ['--name', 'x'],
     'routes add': ['--dest-cidr', '10.0.0.0/8'],
     'routes update': ['--priority', '1'],

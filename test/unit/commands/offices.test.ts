@@ -1,0 +1,229 @@
+import t from 'tap';
+import { atOnce } from '../../../events/slices.ts';
+import { exitsOf } from '../../../projections/desired/relevant.ts';
+import { siteFactsAt } from '../../../src/api/site-facts.ts';
+import { decideRemovePeer } from '../../../src/commands/peers.ts';
+import { decideRepeats, restrictionsIn } from '../../../src/commands/repeats.ts';
+import { decideReverseService } from '../../../src/commands/reverse.ts';
+import { decideSharedAddress } from '../../../src/commands/sites/shared-address.ts';
+import { createOffices } from './offices.ts';
+
+const [HQ, PARIS, VOICE, ROME] = ['10.0.0.0/24', '10.1.0.0/24', '10.1.20.0/24', '10.2.0.0/24'];
+const grant = (id, ...client_networks) => ({ kind: 'update_peer', id, settings: { client_networks } });
+const route = (service, one) => ({
+  kind: 'add_routes',
+  service: service.id,
+  routes: [{ priority: 1, ...one }],
+});
+const create = (name, source_peer_id, target_peer_id, routes, more = {}) => ({
+  kind: 'create_service',
+  settings: { name, source_peer_id, target_peer_id, ...more },
+  routes: routes.map((one) => ({ priority: 1, ...one })),
+});
+
+t.test('one event changes every direction, and a deleted site leaves no route', async (t) => {
+  const { branch, update, change, destinations } = createOffices(t);
+  const [paris, rome] = [branch('paris', PARIS), branch('rome', ROME)];
+  change(create('direct', rome, paris, [{ dest_site: 'paris' }], { keep_source: true }));
+  t.equal(update('paris', { networks: [PARIS, VOICE] }).length, 1);
+  t.strictSame(destinations(), {
+    'paris-hq': `${HQ} ${ROME}`,
+    'first-paris': `${PARIS} ${VOICE}`,
+    'rome-hq': `${HQ} ${PARIS} ${VOICE}`,
+    'first-rome': ROME,
+    direct: `${PARIS} ${VOICE}`,
+  });
+  t.throws(() => change({ kind: 'delete_site', id: 'hq' }), /is the hub/);
+  change({ kind: 'delete_site', id: 'paris' });
+  t.strictSame(destinations(), { 'rome-hq': HQ, 'first-rome': ROME });
+});
+
+t.test('the hundredth site writes as many events as the first', async (t) => {
+  const { branch, log, views } = createOffices(t);
+  const counts = Array.from({ length: 100 }, (_, n) => {
+    const { head } = log;
+    branch(`shop${n}`, `10.${n + 1}.0.0/24`, `fd00:${n + 1}::/64`);
+    return log.head - head;
+  });
+  t.equal(new Set(counts).size, 1, `${counts[0]} events`);
+  t.equal(views.routes.size, 200);
+});
+
+t.test('an invitation lets a branch name free private networks, once', async (t) => {
+  const { hq, branch, admit, invite, join, change, clock } = createOffices(t);
+  const paris = branch('paris', PARIS);
+  change(create('cloud', hq, paris, [{ dest_cidr: '172.20.0.0/16' }]));
+  const rome = admit('rome');
+  for (const cidr of [PARIS, '10.1.0.128/25', '10.0.0.0/8', HQ, '172.20.1.0/24'])
+    t.throws(() => join(rome, cidr), /overlaps/, cidr);
+  for (const cidr of ['203.0.113.0/24', '2001:db8::/64'])
+    t.throws(() => join(rome, cidr), /only private/, cidr);
+  for (const cidr of ['0.0.0.0/0', '169.254.0.0/16'])
+    t.throws(() => join(rome, cidr), /cannot be a network/, cidr);
+  join(rome, ROME);
+  t.strictSame(join(rome, ROME, VOICE), [], 'a second request changes nothing');
+  change({ kind: 'delete_site', id: 'rome' });
+  t.throws(() => join(rome, ROME), /has no invitation/);
+
+  t.throws(() => join(admit('kiosk', invite({ role: 'limited', reach: [HQ] })), ROME), /has no invitation/);
+  t.throws(
+    () => join(admit('lyon', invite({ client_networks: [VOICE] })), VOICE, ROME),
+    /only the networks of its invitation/,
+  );
+  t.throws(() => join(admit('old', invite(), '1.9.0'), ROME), /peer old runs 1\.9\.0/);
+  const late = admit('late');
+  clock.advance(2 * 86_400_000);
+  t.throws(() => join(late, ROME), /has no invitation/);
+});
+
+t.test('a branch routes only to the sites that the layout allows', async (t) => {
+  const { hq, branch, admit, change, service } = createOffices(t);
+  const [as, rome] = [branch('paris', PARIS), branch('rome', ROME)];
+  const own = service('paris-hq');
+  change(route(own, { dest_site: 'all', protocol: 'udp' }), { as });
+  for (const refused of [
+    route(own, { dest_site: 'rome' }),
+    route(own, { source_site: 'paris' }),
+    route(own, { dest_cidr: ROME }),
+    create('direct', as, rome, [{ dest_site: 'all' }]),
+    { kind: 'update_service', id: own.id, settings: { fallback_peer_ids: [rome] } },
+    { kind: 'update_route', service: own.id, number: 1, settings: { dest_site: 'rome' } },
+    { kind: 'update_site', id: 'paris', settings: { networks: [PARIS, VOICE] } },
+    create('empty', hq, as, []),
+  ])
+    t.throws(() => change(refused, { as }), { code: 'FORBIDDEN' }, JSON.stringify(refused));
+  const twin = admit('twin');
+  t.throws(() => change(create('web', twin, hq, [{ dest_site: 'all' }]), { as: twin }), {
+    code: 'FORBIDDEN',
+  });
+  t.ok(
+    change(create('web', twin, hq, [{ dest_site: 'hq' }]), { as: twin }),
+    'a host whose subnet is taken reaches the hub',
+  );
+});
+
+t.test('a grant that overlaps is refused, or confirmed by name', async (t) => {
+  const { hq, views, branch, admit, invite, change, update } = createOffices(t);
+  branch('paris', PARIS);
+  const early = invite({ client_networks: [ROME] });
+  branch('rome', ROME);
+  t.throws(() => admit('late', early), /belongs to rome/, 'the admission checks again');
+  t.throws(() => invite({ client_networks: ['10.1.0.0/16'] }), /--covers paris/);
+  t.ok(admit('wide', invite({ client_networks: ['10.2.0.0/16'], covers: ['rome'] })));
+  t.throws(() => change(grant(admit('shop'), '0.0.0.0/0')), /overlaps/);
+  t.throws(() => update('rome', { networks: [PARIS] }, { covers: ['paris'] }), /belongs to paris/);
+  t.throws(
+    () => update('rome', { networks: ['10.1.0.0/25'] }, { covers: ['paris'] }),
+    /tell two sites apart/,
+  );
+  t.throws(() => update('hq', { networks: ['10.0.0.0/15'] }, { covers: ['rome'] }), /--covers paris/);
+  update('hq', { networks: ['10.0.0.0/15'] }, { covers: ['paris'] });
+  t.throws(
+    () => update('hq', { networks: ['10.0.0.0/15', '10.1.0.0/25'] }),
+    /overlaps/,
+    'the summary grants no part of paris',
+  );
+  t.strictSame(
+    siteFactsAt(views, { id: hq, networks: [], failing: [] }).overlaps.map(
+      ({ outer, inner }) => `${outer.owner.name} ${inner.owner.name}`,
+    ),
+    ['hq paris', 'wide rome'],
+  );
+});
+
+t.test("a reverse service takes no other peer's network, and its cluster adopts sites", async (t) => {
+  const { hq, views, admit, invite, change, execute, service, destinations } = createOffices(t, false);
+  const [paris] = Object.entries({ paris: PARIS, rome: ROME }).map(([name, lan]) =>
+    admit(name, invite({ role: 'limited', reach: ['10.0.0.0/8'], client_networks: [lan] })),
+  );
+  change(
+    create('office', paris, hq, [{ dest_cidr: '10.0.0.0/8' }, { dest_cidr: ROME }], {
+      keep_source: true,
+      on_failure: 'reject',
+    }),
+  );
+  const reverse = (...networks) =>
+    execute((now, at) => atOnce(decideReverseService(now, service('office').id, {}, { ...at, networks })), {
+      as: paris,
+    });
+  t.throws(() => reverse(), /does not know which part is at first/);
+  reverse({ interface: 'lan0', address: '10.0.0.1', cidr: HQ, leads_to: [] });
+  t.strictSame(views.peers.get(hq).client_networks, [HQ]);
+  t.match(views.routes.ofService(service('office-reverse').id).at(-1), {
+    source_cidr: null,
+    dest_cidr: PARIS,
+    priority: 0,
+  });
+
+  change({ kind: 'connect_sites', settings: { adopt: true } });
+  change(grant(paris, VOICE));
+  t.strictSame(destinations(), {
+    office: `10.0.0.0/8 ${HQ} ${ROME}`,
+    'office-reverse': VOICE,
+    'rome-first': `${HQ} ${VOICE}`,
+    'first-rome': ROME,
+  });
+});
+
+t.test('a site outlives its gateways', async (t) => {
+  const { views, branch, admit, invite, join, change, execute, service, destinations } = createOffices(t);
+  const first = branch('paris', PARIS);
+  change({ kind: 'update_service', id: service('paris-hq').id, settings: { bandwidth_limit_mbps: 20 } });
+  const second = admit('second', invite({ replaces: first }));
+  t.match(views.sites().all[1], { gateways: [second], networks: [PARIS] });
+  execute((now, at) => decideRemovePeer(now, second, 0, at));
+  t.equal(destinations()['first-paris'], PARIS, 'the route stays, and rejects');
+  const third = admit('third', invite({ site: 'paris' }));
+  join(third);
+  t.strictSame(destinations(), { 'first-paris': PARIS, 'third-hq': HQ });
+  t.strictSame(exitsOf(views, service('first-paris')), [third]);
+  t.equal(service('third-hq').bandwidth_limit_mbps, 20);
+});
+
+t.test('the exit is the gateway that holds the shared address', async (t) => {
+  const { views, branch, admit, update, execute, service } = createOffices(t);
+  const [a, b] = [branch('paris', PARIS), admit('b')];
+  update('paris', { gateway_ids: [a, b], shared_address: '10.1.0.1' });
+  for (const [as, isHeld, exits] of [
+    [b, true, [b, a]],
+    [a, false, [b, a]],
+    [a, true, [a, b]],
+    [a, false, [b, a]],
+  ]) {
+    execute((now) => decideSharedAddress(now, as, isHeld), { as });
+    t.strictSame(exitsOf(views, service('first-paris')), exits);
+  }
+  update('paris', { gateway_ids: [b] });
+  t.strictSame(
+    [a, b].map((id) => views.peers.get(id).client_networks),
+    [undefined, [PARIS]],
+  );
+  t.strictSame(
+    views.services.list().map(({ name }) => name),
+    ['first-paris', 'b-hq'],
+  );
+});
+
+t.test('a refused client names the network that its site lacks', async (t) => {
+  const { hq, views, branch, service } = createOffices(t);
+  const paris = branch('paris', PARIS);
+  const failing = ['10.1.21.7', '10.1.0.7', '10.0.0.9'].map((address) => ({
+    service: service('paris-hq').id,
+    address,
+  }));
+  const lacking = (id, ...networks) =>
+    siteFactsAt(views, { id, networks, failing }).undeclared.map(({ site, cidr }) => `${site.name} ${cidr}`);
+  t.strictSame(lacking(hq), ['paris 10.1.21.0/24']);
+  t.strictSame(lacking(paris, { interface: 'voice', cidr: '10.1.20.0/22', leads_to: [] }), [
+    'paris 10.1.20.0/22',
+  ]);
+});
+
+t.test('a rewind keeps the branches apart', async (t) => {
+  const { views, change, execute } = createOffices(t);
+  const [dropped] = ['hub', 'all'].map((branches_reach) =>
+    change({ kind: 'connect_sites', settings: { branches_reach } }),
+  );
+  execute((now, at) => ({ events: decideRepeats(now, restrictionsIn(dropped), at), result: null }));
+  t.equal(views.sites().layout.branches_reach, 'hub');
+});
