@@ -124,6 +124,12 @@ t.test('services that keep the addresses of their clients', { timeout: 550_000 }
     t.same(await ask(shop.host, hq.address, depot.address), ['-', '-']);
     t.notMatch(servers['hq'].output(), depot.address);
     await t.resolves(raised(s.memberOf('hq'), 'service-source-not-kept', depot.address));
+    const caller = `from socket import *; import time
+s = socket(AF_INET, SOCK_DGRAM); s.bind(("${depot.address}", 0))
+while True: s.sendto(b"?", ("${hq.address}", 9)); time.sleep(0.1)`;
+    const call = s.lab.spawn(shop.host, ['python3', '-Sc', caller]);
+    await t.resolves(raised(s.memberOf('hq'), 'traffic-dropped', depot.address));
+    await call.stop();
     await sh('shop', `ip route del ${depot.address}`);
     await sh(shop.host, `ip address del ${depot.address}/32 dev eth0`);
   });
