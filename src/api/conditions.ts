@@ -120,7 +120,7 @@ export function factsOf(context: ApiContext): Facts {
     failing: [
       ...deviations.flatMap(({ service_id, outcome, sample }) =>
         sample && (outcome === 'dropped' || outcome === 'failed')
-          ? { service: service_id, address: sample.source }
+          ? { service: service_id, address: sample.source, isFailure: outcome === 'failed' }
           : [],
       ),
       ...Object.entries(traffic.services).flatMap(([service, { foreignSource }]) =>

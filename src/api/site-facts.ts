@@ -12,8 +12,12 @@ import type { SiteFacts, UndeclaredNetwork } from '../health/facts.ts';
 interface Host {
   readonly id: PeerId;
   readonly networks: readonly LocalNetwork[];
-  /** The clients whose traffic has failed or was dropped lately. */
-  readonly failing: readonly { readonly service: string; readonly address: string }[];
+  /** The clients whose traffic has failed or was dropped lately. `isFailure`: the cause need not be their address. */
+  readonly failing: readonly {
+    readonly service: string;
+    readonly address: string;
+    readonly isFailure?: boolean;
+  }[];
 }
 
 /** One summary can contain every other network. */
@@ -36,16 +40,15 @@ function undeclaredNetworks(
   const siteOf = (peer: PeerId) => views.sites().get(views.peers.get(peer)?.site_id);
   const own = siteOf(host.id);
   const isFree = (cidr: string) => isCidr(cidr) && !owned.some((one) => overlaps(one, cidr));
-  const used = host.failing.flatMap(({ service: id, address: client }) => {
+  const used = host.failing.flatMap(({ service: id, address: client, isFailure }) => {
     const service = views.services.get(id as ServiceId);
     const site = service?.keep_source ? siteOf(service.source_peer_id) : undefined;
     const address = `${client}/${client.includes(':') ? 128 : 32}`;
     if (service === undefined || site === undefined || !isFree(address)) return [];
-    return {
-      site,
-      ...networkAround(address, site === own ? host.networks : []),
-      refused: { service: service.name, client },
-    };
+    const network = networkAround(address, site === own ? host.networks : []);
+    // The hub's services also carry the clients of the branches, whose open connections outlast the removal of their network.
+    if (isFailure && network.isAssumed && site.id === views.sites().layout?.hub_id) return [];
+    return { site, ...network, refused: { service: service.name, client } };
   });
   // Without another peer, no interface is known to be an uplink.
   const idle = host.networks.some(({ leads_to }) => leads_to.length > 0)

@@ -131,6 +131,8 @@ function ofService(model: Model, host: Site, service: Service): Alarms {
     ),
     beyond.length > 0 ? (counts['failed'] ?? []) : [],
   );
+  // The entry learns of its own site's missing network from a failed connection.
+  const undeclared = model.plan.vlans ? model.sites.lacks(host, entry).may : [];
   const atEnds = {
     ...everywhere,
     ...Object.fromEntries(
@@ -139,7 +141,10 @@ function ofService(model: Model, host: Site, service: Service): Alarms {
         maybe(may),
       ]),
     ),
-    [`site-network-missing ${name}`]: noticed(foreignAt(model, service, host), manual.DETECTION, 0),
+    [`site-network-missing ${name}`]: any(
+      noticed(foreignAt(model, service, host), manual.DETECTION, 0),
+      maybe(common(undeclared, counts['failed'] ?? [])),
+    ),
     [`service-dials-fail ${name}`]: maybe(farFault),
     [`service-dials-time-out ${name}`]: maybe(farFault),
     [`service-hub-fault ${name}`]: maybe(farFault),
@@ -306,8 +311,7 @@ function ofUplinks(model: Model, host: Site, owner: Site): Alarms {
 
 function ofHost(model: Model, host: Site): Alarms {
   const { plan, had, down } = model;
-  const waiting = union(...plan.sites.map((peer) => plus(model.apart(host, peer).may, manual.GOSSIP)));
-  const rebuilt = plus(through(had(`rebuilt ${host}`).may, waiting), manual.RESTORE_HOLD);
+  const rebuilt = model.catchingUp(host);
   const asking = plus(model.absent(host).may, manual.START_HOLD);
   const forked = plus(had(`forked ${host}`).may, manual.GOSSIP);
   const full = plus(through(had(`disk full ${host}`).may, down(host).may), manual.GOSSIP);

@@ -79,7 +79,12 @@ function hostsOf(plan: Plan, had: Had) {
     const lossy = had(...linesOf(plan, site).map((line) => `lossy ${line}` as const));
     return plus(union(edges, lossy.may, had(`redeclared ${site}`).may), manual.PATH_SWITCH);
   });
-  return { absent, down, cut, offline, apart, switching };
+  /** A restored host still asks its peers for lost events. behavior.md: its guard stays unchanged meanwhile. */
+  const catchingUp = memo((host: Site) => {
+    const waiting = union(...plan.sites.map((peer) => plus(apart(host, peer).may, manual.GOSSIP)));
+    return plus(through(had(`rebuilt ${host}`).may, waiting), manual.RESTORE_HOLD);
+  });
+  return { catchingUp, absent, down, cut, offline, apart, switching };
 }
 
 export type Model = ReturnType<typeof modelOf>;
@@ -238,7 +243,10 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
     return {
       carried: without(carried, unrouted.must, refused.must),
       direct: union(direct, unrouted.may),
-      blocked: without(union(blocked, refused.may), unrouted.must),
+      blocked: union(
+        without(union(blocked, refused.may), unrouted.must),
+        common(unrouted.may, hosts.catchingUp(service.entry)),
+      ),
     };
   }
 
