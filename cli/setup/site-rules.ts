@@ -2,7 +2,8 @@
 import { MOST_IN_REACH } from '../../events/catalogue/role.ts';
 import { checkNetwork } from '../../events/net/cidr.ts';
 import { isWithin, overlaps } from '../../events/net/route-choice.ts';
-import { isPrivate, NO_SITE } from '../../projections/desired/site-networks.ts';
+import { isPrivate } from '../../projections/desired/site-networks.ts';
+import { isReserved } from '../../projections/sites/ownership.ts';
 import type { SiteOffer } from '../../src/identity/welcome.ts';
 import type { Joining, Terms } from './answers.ts';
 import { cidrFault, type Fault } from './checks.ts';
@@ -31,8 +32,7 @@ export const canonical = (networks: readonly string[]): readonly string[] => [
 
 export function networkFault(terms: Terms, cidr: string): Fault {
   const { reach, client_networks: granted = [] } = terms;
-  if (NO_SITE.some((range) => overlaps(cidr, range)))
-    return `${cidr} has loopback, link-local, multicast or reserved addresses.`;
+  if (isReserved(cidr)) return `${cidr} has loopback, link-local, multicast or reserved addresses.`;
   if (granted.includes(cidr)) return undefined;
   const rival = rivalOf(terms, cidr);
   if (rival !== undefined)

@@ -2,22 +2,11 @@
 import { splitAddress } from '../../events/net/address.ts';
 import { checkNetwork } from '../../events/net/cidr.ts';
 import { authorityOf } from '../../events/net/endpoint.ts';
-import { isWithin, LINK_LOCAL } from '../../events/net/route-choice.ts';
+import { isWithin } from '../../events/net/route-choice.ts';
 import type { LocalNetwork } from './local-networks.ts';
 
 /** RFC 1918 and RFC 4193. */
 export const PRIVATE = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', 'fc00::/7'];
-/** Unspecified, loopback, link-local and multicast addresses. A route to one of them leads to the exit itself or its metadata service. */
-export const NO_SITE = [
-  '0.0.0.0/8',
-  '127.0.0.0/8',
-  '224.0.0.0/4',
-  '::/127',
-  '::ffff:0:0/96',
-  'ff00::/8',
-  ...Object.values(LINK_LOCAL),
-];
-
 /** Networks of two hosts only join routers. */
 export const isTransit = (cidr: string): boolean => /^[\d.]+\/3[01]$|\/12[67]$/.test(cidr);
 

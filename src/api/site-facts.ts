@@ -65,6 +65,7 @@ function undeclaredNetworks(
 export function siteFactsAt(views: Views, host: Host): SiteFacts {
   const { all, layout } = views.sites();
   const owned = ownedNetworks(ownersIn(views));
+  const own = all.find(({ gateways }) => gateways.includes(host.id));
   const isFull = views.peers.get(host.id)?.role === undefined;
   const concerns = ({ gateways }: { readonly gateways: readonly PeerId[] }) =>
     isFull || gateways.includes(host.id);
@@ -88,6 +89,14 @@ export function siteFactsAt(views: Views, host: Host): SiteFacts {
             owned.map(({ cidr }) => cidr),
             host,
           ),
+    clashes: (layout && own ? all : [])
+      .filter((site) => site !== own)
+      .flatMap(({ name, networks }) =>
+        networks.flatMap((cidr) => {
+          const lan = host.networks.find((one) => isWithin(cidr, one.cidr));
+          return lan ? { site: name, cidr, device: lan.interface, local: lan.cidr } : [];
+        }),
+      ),
     overlaps: overlapsAmong(owned)
       .filter(({ outer, inner }) => concerns(outer.owner) || concerns(inner.owner))
       .sort((a, b) => Number(b.outer.cidr === b.inner.cidr) - Number(a.outer.cidr === a.inner.cidr))

@@ -608,6 +608,8 @@ export interface SiteFacts {
     readonly hasSharedAddress: boolean;
     readonly lacksService: boolean;
   }[];
+  /** Networks of other sites that lie in a network of this gateway, such as its modem's. */
+  readonly clashes: readonly Record<'site' | 'cidr' | 'device' | 'local', string>[];
   readonly undeclared: readonly UndeclaredNetwork[];
   readonly overlaps: readonly Record<
     'outer' | 'inner',

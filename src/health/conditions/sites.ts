@@ -71,6 +71,24 @@ export const SITE_CONDITIONS: readonly Condition[] = [
     detect: ({ siteFacts }) => siteFacts?.undeclared.map(undeclared),
   },
   {
+    code: 'site-network-is-local',
+    severity: 'warning',
+    area: 'services',
+    summary:
+      'A network of another site is also on an interface of this gateway, such as the one to its modem.',
+    symptoms: ['Traffic is not being routed'],
+    detect: ({ siteFacts }) =>
+      siteFacts?.clashes.map(({ site, cidr, device, local }) => ({
+        subject: cidr,
+        text: `site ${site} has the network ${cidr}, and this gateway has ${local} on ${device}. It can reach only one of the two.`,
+        steps: [
+          step(
+            `Renumber the network on ${device}, or that of site ${site}. Until then, use no name server in it.`,
+          ),
+        ],
+      })),
+  },
+  {
     code: 'site-incomplete',
     severity: 'warning',
     area: 'services',

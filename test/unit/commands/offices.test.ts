@@ -227,3 +227,17 @@ t.test('a rewind keeps the branches apart', async (t) => {
   execute((now, at) => ({ events: decideRepeats(now, restrictionsIn(dropped), at), result: null }));
   t.equal(views.sites().layout.branches_reach, 'hub');
 });
+
+t.test("a gateway names another site that uses its modem's network", async (t) => {
+  const { hq, views, branch } = createOffices(t);
+  const id = branch('paris', PARIS);
+  branch('rome', '192.168.1.0/24');
+  const networks = [
+    { interface: 'lan0', cidr: PARIS, leads_to: [] },
+    { interface: 'wan0', cidr: '192.168.1.0/24', leads_to: [hq] },
+  ];
+  t.strictSame(
+    siteFactsAt(views, { id, networks, failing: [] }).clashes.map(({ site, device }) => [site, device]),
+    [['rome', 'wan0']],
+  );
+});
