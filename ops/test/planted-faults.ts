@@ -232,6 +232,13 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
   },
   {
     name: 'a-route-does-not-follow-its-site',
+    file: 'projections/desired/route-index.ts',
+    text: 'if (!matches.has(old)) yield',
+    replacement: 'if (matches.size === 0) yield',
+    test: 'test/simulation/cluster/sites.test.ts',
+  },
+  {
+    name: 'which-answers-with-the-old-networks-of-a-site',
     file: 'projections/sites/matches.ts',
     text: 'known?.sites === sites &&',
     replacement: 'known?.sites.all.length === sites.all.length &&',

@@ -51,7 +51,7 @@ function questionsAbout(cluster: Cluster, { name, entry }: Service, ms: number, 
       saidIn(
         cluster,
         name,
-        (await get<Answer<'GET /v1/which'>>(`${whichPath(cluster, name)}&at=${at}`)).verdict,
+        (await get<Answer<'GET /v1/which'>>(`${whichPath(workloadOf(cluster.plan, name))}&at=${at}`)).verdict,
       ),
     'status --at': async () => among(await get<Problems>(`/v1/problems?at=${at}`)),
     'the map of then': async () => {

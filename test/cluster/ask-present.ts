@@ -1,7 +1,7 @@
 /** Asks the agents about the present while a schedule plays. It judges nothing. */
 import type { Answer } from '../../cli/answers.ts';
 import { storyNow } from './ask-story.ts';
-import type { Cluster, Site } from './contract.ts';
+import type { Cluster, Site, Workload } from './contract.ts';
 import { enteringAt, HUB, workloadOf } from './plan.ts';
 import type { Asked, Claim, Present, Said, Told } from './record.ts';
 import { call } from './world.ts';
@@ -38,10 +38,7 @@ export const shownAt = async (cluster: Cluster, site: Site): Promise<string[]> =
     (await call<Answer<'GET /v1/cluster/status'>>(cluster, site, 'GET', '/v1/cluster/status')).conditions,
   );
 
-export const whichPath = ({ plan }: Cluster, service: string): string => {
-  const { from, to } = workloadOf(plan, service);
-  return `/v1/which?address=${to[0]}&from=${from[0]}`;
-};
+export const whichPath = ({ from, to }: Workload): string => `/v1/which?address=${to[0]}&from=${from[0]}`;
 
 function samplesOf(text: string, metric: string): Record<string, string>[] {
   return [...text.matchAll(new RegExp(`^${metric}\\{(.*)\\} (\\S+)$`, 'gm'))]
@@ -96,8 +93,21 @@ const OF_ENTRY: Readonly<Record<string, Question>> = {
   async which(cluster, site, turn) {
     const names = namesAt(cluster, site);
     const name = names[turn % names.length] as string;
-    const { verdict } = await call<Answer<'GET /v1/which'>>(cluster, site, 'GET', whichPath(cluster, name));
-    return { verdicts: [saidIn(cluster, name, verdict)] };
+    const ask = async (service: string, workload: Workload) =>
+      saidIn(
+        cluster,
+        service,
+        (await call<Answer<'GET /v1/which'>>(cluster, site, 'GET', whichPath(workload))).verdict,
+      );
+    const toVlans = cluster.plan.workloads.filter(
+      ({ toVlan, services }) => toVlan && services[0].entry === site,
+    );
+    return {
+      verdicts: await Promise.all([
+        ask(name, workloadOf(cluster.plan, name)),
+        ...toVlans.map(async (one) => ({ ...(await ask(one.services[0].name, one)), workload: one.name })),
+      ]),
+    };
   },
   async map(cluster, site) {
     const path = '/v1/timeline/observations';

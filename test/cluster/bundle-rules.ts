@@ -2,7 +2,7 @@
 import type { Case, Rules } from './case.ts';
 import { endsOf, servicesOf } from './plan.ts';
 import type { Bundle, Period } from './record.ts';
-import { touches, union, without } from './spans.ts';
+import { common, touches, union, without } from './spans.ts';
 
 const ofBundle =
   (rule: (life: Case, bundle: Bundle) => readonly string[]) =>
@@ -59,7 +59,13 @@ export const BUNDLE_RULES: Rules = {
     [...report.matchAll(/"([\w-]+) was cut off from [^"]*? from (.{19}) UTC to (.{19}) UTC/g)].flatMap(
       ([text, site = '', from, until]) => {
         const span = { from: Date.parse(`${from}Z`), until: Date.parse(`${until}Z`) };
-        return plan.sites.includes(site) && touches(model.offline(site).may, span) ? [] : text.slice(1);
+        // A site is just as cut off while all the others have lost their lines.
+        const alone = common(
+          ...plan.sites.filter((one) => one !== site).map((one) => model.offline(one).may),
+        );
+        return plan.sites.includes(site) && touches(union(model.offline(site).may, alone), span)
+          ? []
+          : text.slice(1);
       },
     ),
   ),

@@ -39,7 +39,11 @@ function timesOf({ model }: Case, service: Service, site: Site, { traffic, proto
 
 function againstModel(life: Case, said: Said): string[] {
   const service = serviceNamed(life.plan, said.service);
-  const causes = life.model.causes(service);
+  const { toVlan } = life.plan.workloads.find(({ name }) => name === said.workload) ?? {};
+  const unrouted = toVlan === undefined ? undefined : life.model.sites.lacks(service.entry, toVlan);
+  const causes = { ...life.model.causes(service), ...(unrouted && { no_route: unrouted }) };
+  const rightTimes = (claim: Claim) =>
+    unrouted && claim.cause === 'no_route' ? unrouted.may : timesOf(life, service, said.site, claim);
   const named = [...said.claims.map(({ cause }) => cause), `fallback ${said.exit}`];
   const isExitRight = said.exit === undefined || touches(life.model.uses(service, said.exit).may, said);
   const missing = Object.keys(causes).filter(
@@ -50,9 +54,7 @@ function againstModel(life: Case, said: Said): string[] {
       !(cause.startsWith('fallback') && (said.isBrief || /^(history|status)/.test(said.question))),
   );
   return [
-    ...said.claims
-      .filter((one) => !touches(timesOf(life, service, said.site, one), said))
-      .map(() => 'without a cause'),
+    ...said.claims.filter((one) => !touches(rightTimes(one), said)).map(() => 'without a cause'),
     ...missing.map((cause) => `and not ${cause}`),
     ...(isExitRight ? [] : [`at ${said.exit}`]),
   ].map((text) => `${saidText(life, said)}, ${text}`);
