@@ -42,7 +42,12 @@ export function sitesModelOf(plan: Plan, effects: readonly Effect[], isolated: (
   function lost(host: Site, site: Site): Truth {
     const onward = ([first]: Spans) => (first ? [{ from: first.from, until: FOREVER }] : []);
     const { must, may } = plan.vlans?.[site] === 'new' ? toggled(host, site) : { must: ALWAYS, may: ALWAYS };
-    return every(lacks(host, site), { must: onward(must), may: onward(may) });
+    // A replacement has never carried the networks that its predecessor lost.
+    const joined = had(`replaced ${host}`).may.at(-1)?.until ?? -FOREVER;
+    return every(lacks(host, site), {
+      must: onward(must.filter(({ until }) => until > joined)),
+      may: onward(may),
+    });
   }
 
   return {
