@@ -114,12 +114,18 @@ export class RouteIndex {
       if (this.#servicesChanged) yield* this.#followServices();
       for (const keys of this.#written.splice(0))
         for (const key of keys) {
-          const route = key === this.#isolation.key ? this.#isolation : this.#views.routes.get(key);
+          const route = this.#views.routes.get(key) ?? this.#derived(key);
           const follows = route !== undefined && namesSites(route);
           if (follows || this.#following.has(key)) yield* this.#followSites(key, follows ? route : undefined);
           yield [key, follows ? undefined : route];
         }
     }
+  }
+
+  /** A stored service with the id of the derived one wins. */
+  #derived(key: RouteKey): RouteView | undefined {
+    const { service_id } = this.#isolation;
+    return key === this.#isolation.key && !this.#views.services.get(service_id) ? this.#isolation : undefined;
   }
 
   /** A new network of one site adds one row to each route, and leaves the other rows as they are. */
