@@ -35,7 +35,7 @@ export const ROUTE_GAP_CONDITIONS: readonly Condition[] = [
     detect: ({ routeGaps }) =>
       routeGaps?.hub.map((gap) => ({
         subject: gap.service,
-        text: `service ${gap.service} brings traffic from ${gap.source} for ${gap.network}, but this host does not carry it on to ${gap.peer}. Its routes to that network match only other sources.`,
+        text: `service ${gap.service} brings traffic from ${gap.source} for ${gap.network}, but this host does not forward it to ${gap.peer}. Its routes to that network match only other sources.`,
         steps: [addHubRoute(gap), ON_PURPOSE],
       })),
   },
