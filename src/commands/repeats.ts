@@ -8,6 +8,7 @@ import { bitsOf, isCidr } from '../../events/net/cidr.ts';
 import type { Views } from '../../projections/views.ts';
 import { decideWithdrawSecrets } from './credentials.ts';
 import type { DecisionContext } from './decision.ts';
+import { repeatedRoutes } from './repeated-routes.ts';
 
 /** The right that an event takes away or gives back. Undefined for any other event. */
 function rightOf(event: AnyEvent): { readonly right: string; readonly isTaken: boolean } | undefined {
@@ -23,6 +24,8 @@ function rightOf(event: AnyEvent): { readonly right: string; readonly isTaken: b
       return { right: 'admission', isTaken: event.type === 'admission.closed' };
     case 'service.lock_set':
       return { right: 'lock', isTaken: event.data.locked };
+    case 'service.updated':
+      return event.data.on_failure && { right: 'bypass', isTaken: event.data.on_failure === 'reject' };
     case 'site.layout_set':
       return { right: 'branches', isTaken: event.data.branches_reach === 'hub' };
     case 'peer.updated':
@@ -128,6 +131,10 @@ function repeat(
         ? [{ type: event.type, entity, data: { ...layout, branches_reach: 'hub' } }]
         : [];
     }
+    case 'service.updated':
+      return views.services.get(entity as ServiceId)?.on_failure === 'direct'
+        ? [{ type: event.type, entity, data: { on_failure: 'reject' } }]
+        : [];
     case 'service.lock_set': {
       const service = views.services.get(entity as ServiceId);
       return service !== undefined && !service.locked ? [{ type: event.type, entity, data: event.data }] : [];
@@ -151,7 +158,8 @@ export function decideRepeats(
   const roles = views.roles();
   const signed = { origin: context.localPeer, seq: roles.lastSeqOf(context.localPeer) + 1 };
   // A removal revokes credentials too. A limited host repeats only what it may change.
-  return [...new Map(events.map((event) => [`${event.type} ${event.entity}`, event])).values()].filter(
+  const distinct = new Map(events.map((event) => [`${event.type} ${event.entity}`, event]));
+  return [...distinct.values(), ...repeatedRoutes(views, restrictions)].filter(
     (event) => !roles.ignores({ ...event, ...signed }),
   );
 }

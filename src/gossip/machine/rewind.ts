@@ -8,9 +8,11 @@ import type { PeerId } from '../../../events/brand.ts';
 import type { Actor, AnyEvent } from '../../../events/envelope.ts';
 import { ArcticError } from '../../../events/errors.ts';
 import { checkForm, isChecked } from '../../../events/gate/gate.ts';
+import { addsRoute } from '../../../events/log/outline.ts';
 import type { Work } from '../../../events/slices.ts';
 import { isoTime } from '../../../events/time/hlc.ts';
 import { fullMembers, isLimited } from '../../../projections/roles.ts';
+import { routeCutsIn } from '../../commands/repeated-routes.ts';
 import { restrictionsIn } from '../../commands/repeats.ts';
 import type { OwnFork, RewindCommand, RewindPlan, Rewound } from '../contract.ts';
 import type { State } from '../messages.ts';
@@ -29,7 +31,9 @@ import type { Tip } from './tips.ts';
 const MAX_RECORDED = { full: 5_000, limited: 500 };
 
 const isIntroduction = (event: AnyEvent): boolean =>
-  event.type === 'peer.admitted' ? event.data.readmits === undefined : /\.(created|issued)$/.test(event.type);
+  event.type === 'peer.admitted'
+    ? event.data.readmits === undefined
+    : /\.(created|issued)$/.test(event.type) || addsRoute(event);
 
 export interface Rewinds {
   /** See `Gossip.planRewind` and `Gossip.rewind`. */
@@ -130,7 +134,9 @@ export function createRewinds(deps: {
     const dropped = chosen?.dropped ?? [];
     const isReadable = (event: AnyEvent): boolean => isChecked(checkForm(event));
     const restrictions = command.repeat
-      ? dropped.flatMap((one) => restrictionsIn(one.filter(isReadable)))
+      ? dropped
+          .map((one) => one.filter(isReadable))
+          .flatMap((one) => [...restrictionsIn(one), ...routeCutsIn(one)])
       : [];
     const introduced = (events: readonly AnyEvent[]) =>
       new Set(events.flatMap((event) => (isIntroduction(event) ? event.entity : [])));
