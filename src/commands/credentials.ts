@@ -109,7 +109,11 @@ export function decideRenameCredential(
       `cannot rename credential ${clientId}: it has scopes that yours lacks (${wider.join(', ')}).`,
     );
   }
-  return { events: namingEvents(views, clientId, name, context.localPeer), result: null };
+  return {
+    events: namingEvents(views, clientId, name, context.localPeer),
+    named: [{ type: 'credential.named', entity: clientId, data: { name } }],
+    result: null,
+  };
 }
 
 /** @throws ArcticError NOT_FOUND */

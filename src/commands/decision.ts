@@ -21,6 +21,8 @@ export interface DecisionContext {
 /** The events that make a command true (none when it is true already), and what the caller is told. */
 export interface Decision<Result> {
   readonly events: readonly AnyNewEvent[];
+  /** Events for the settings that the command names, changed or not (restate.ts). */
+  readonly named?: readonly AnyNewEvent[];
   readonly result: Result;
   /** The decision has checked the rights of the limited member that asked, so site-rights.ts does not. */
   readonly isAuthorized?: true;

@@ -14,6 +14,7 @@ import { dryRunOf } from './dry-run.ts';
 import { requireBelonging, revokedCredential } from './gate.ts';
 import { mayGrant, requiringOneOwner } from './network-owner.ts';
 import { explained } from './reason.ts';
+import { restating } from './restate.ts';
 import { requireOwnFacts, requiringSiteRights } from './site-rights.ts';
 
 /** Who asks, and under which conditions. */
@@ -102,13 +103,18 @@ export function createExecutor(deps: {
         fence,
         networks: deps.networks?.() ?? [],
       };
-      const { events, result, isAuthorized } = yield* decide(views, context);
-      if (events.length === 0 && !request.dryRun) return { events: [], result };
-      if (views.roles().ends.has(localPeer) && events.some(isShared)) requireBelonging(views, context);
-      requireOwnFacts(views, localPeer, events);
-      const transaction = explained(views, localPeer, events, request.reason);
-      if (site !== undefined && !isAuthorized)
-        yield* requiringSiteRights(views, site.id, events, context.now);
+      const decision = yield* decide(views, context);
+      const { events, result, isAuthorized } = decision;
+      function* checkRights(some: readonly AnyNewEvent[]): Work {
+        if (views.roles().ends.has(localPeer) && some.some(isShared)) requireBelonging(views, context);
+        requireOwnFacts(views, localPeer, some);
+        if (site !== undefined && !isAuthorized)
+          yield* requiringSiteRights(views, site.id, some, context.now);
+      }
+      const written = yield* restating(views, localPeer, decision, checkRights);
+      if (written.length === 0 && !request.dryRun) return { events: [], result };
+      const transaction = explained(views, localPeer, written, request.reason);
+      yield* checkRights(events);
       if (events.some(mayGrant))
         yield* requiringOneOwner(views, events, site ? null : (request.covers ?? []), context);
       if (request.dryRun) throw yield* dryRunOf(views, events);

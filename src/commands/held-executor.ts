@@ -13,8 +13,9 @@ export function createHeldExecutor(
   isClone: () => boolean,
 ): Executor {
   const held = <Result>(decision: Decision<Result>): Decision<Result> => {
-    if (decision.events.some(({ type }) => CATALOGUE[type].stream === 'config')) requireAppendable();
-    return isClone() ? { ...decision, events: [] } : decision;
+    const { events, named = [] } = decision;
+    if ([...events, ...named].some(({ type }) => CATALOGUE[type].stream === 'config')) requireAppendable();
+    return isClone() ? { events: [], result: decision.result } : decision;
   };
   return {
     execute: (request, decide) => executor.execute(request, (views, context) => held(decide(views, context))),

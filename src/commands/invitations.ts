@@ -25,6 +25,8 @@ function requireRevocable(views: Views, context: DecisionContext): void {
   requireBelonging(views, context);
 }
 
+const MAX_CLOSURES = 100;
+
 export function decideAdmission(views: Views, closed: boolean, context: DecisionContext): Decision<null> {
   if (closed) requireRevocable(views, context);
   else requireChangeable(views, context);
@@ -37,7 +39,11 @@ export function decideAdmission(views: Views, closed: boolean, context: Decision
         `cluster, it could use the license to join again as a full member. First remove ${limited.name}, ` +
         'or make it a full member.',
     );
-  if (closed === views.admission().closures.length > 0) return { events: [], result: null };
+  const closure = { type: 'admission.closed', entity, data: {} } as const;
+  const { length } = views.admission().closures;
+  // An opening must name every closure, and fit into one event.
+  if (closed === length > 0)
+    return { events: [], named: closed && length < MAX_CLOSURES ? [closure] : [], result: null };
   if (!closed) {
     const undoes = [...views.admission().closures];
     return { events: [{ type: 'admission.opened', entity, data: { undoes } }], result: null };
@@ -45,7 +51,7 @@ export function decideAdmission(views: Views, closed: boolean, context: Decision
   // An older member would still admit every host that has the license.
   const others = views.peers.list().filter((peer) => isMember(peer) && peer.id !== context.localPeer);
   requireFeature(others, 'invitations');
-  return { events: [{ type: 'admission.closed', entity, data: {} }], result: null };
+  return { events: [closure], result: null };
 }
 
 export function decideCreateInvitation(

@@ -6,7 +6,12 @@ import { ArcticError, type ErrorDetail } from '../../events/errors.ts';
 import { ADDRESS_FORM, hasValidAddress, parseAddress } from '../../events/net/address.ts';
 import { type AnnouncedPorts, type DataPorts, DEFAULT_PORTS } from '../../events/net/data-ports.ts';
 import type { Scheme } from '../../events/net/endpoint.ts';
-import { PEER_SETTINGS, type PeerSettings, SETS_PEER } from '../../events/peer-settings.ts';
+import {
+  ADDED_PEER_SETTINGS,
+  PEER_SETTINGS,
+  type PeerSettings,
+  SETS_PEER,
+} from '../../events/peer-settings.ts';
 import { HandshakeError, otherReason, peerReason } from '../../events/reasons/peer.ts';
 import { isDefault, settingsIn } from '../../events/setting.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
@@ -17,7 +22,7 @@ import type { Decision, DecisionContext } from './decision.ts';
 import { requireFeature } from './features.ts';
 import { requireChangeable, requireFull, requireWritable } from './gate.ts';
 import { refuseLeavingLocked } from './locks.ts';
-import { type RoleCommand, refuseLastFull, roleEvents } from './roles.ts';
+import { namedLimit, type RoleCommand, refuseLastFull, roleEvents } from './roles.ts';
 import { sameValue } from './same-value.ts';
 import { uplinkEvents } from './uplinks.ts';
 
@@ -147,7 +152,7 @@ export function decideAdmitPeer(
   };
 }
 
-/** Changes the settings of a member; only the fields that differ become part of the event. */
+/** Changes the settings of a member. */
 export function decideUpdatePeer(
   views: Views,
   id: PeerId,
@@ -193,7 +198,30 @@ export function decideUpdatePeer(
     const written = type === 'peer.updated' ? data : set;
     return Object.keys(written).length > 0 ? [{ type, entity: id, data: written } as AnyNewEvent] : [];
   });
-  return { events: [...events, ...roleEvents(views, peer, command, context)], result: id };
+  return {
+    events: [...events, ...roleEvents(views, peer, command, context)],
+    named: [...namedPeerEvents(peer, command), ...namedLimit(views, peer, command)],
+    result: id,
+  };
+}
+
+/** The named settings with their present values. The events of a real change overwrite them. */
+function namedPeerEvents(peer: PeerView, command: UpdatePeerCommand): readonly AnyNewEvent[] {
+  const released = (['name', 'address', 'endpoints', 'api_access'] as const).map((field) => ({
+    field,
+    type: 'peer.updated',
+    data: { [field]: peer[field] },
+  }));
+  const added = ADDED_PEER_SETTINGS.map(({ field, added }) => {
+    const rows = PEER_SETTINGS.filter((row) => row.added?.event === added?.event);
+    // The event of the uplinks has both lists.
+    const written = rows.filter((row) => row.field === field || row.kind === 'list');
+    const data = Object.fromEntries(written.map((row) => [row.field, peer[row.field] ?? row.default]));
+    return { field, type: added?.event, data };
+  });
+  return [...released, ...added]
+    .filter(({ field, data }) => command[field] != null && data[field] !== undefined)
+    .map(({ type, data }) => ({ type, entity: peer.id, data }) as AnyNewEvent);
 }
 
 /** The members that dial a peer as their exit. */

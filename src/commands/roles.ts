@@ -93,6 +93,18 @@ export function roleEvents(
   return [limit];
 }
 
+/** States a limit again. A raise must name every limit in force, so their number stays far below what it can name. */
+export function namedLimit(
+  views: Views,
+  { id }: PeerView,
+  { role, reach }: RoleCommand,
+): readonly AnyNewEvent[] {
+  const terms = views.roles().terms.get(id);
+  if (terms === undefined || role === 'full' || (role ?? reach) == null) return [];
+  const data = { last_seq: views.roles().lastSeqOf(id), reach: [...terms.reach] };
+  return terms.limits.length < MOST_UNDONE / 10 ? [{ type: 'peer.limited', entity: id, data }] : [];
+}
+
 function refuseLockOut(views: Views, { id, name }: PeerView, { actor }: DecisionContext): void {
   const own = views.credentials.list().find(({ client_id }) => client_id === actor.id);
   if (own?.made_by !== id) return;

@@ -9,6 +9,7 @@ import { newRouteKey } from '../../events/ids.ts';
 import { familyOf } from '../../events/net/cidr.ts';
 import {
   type AnyChoice,
+  CHOICE_FIELDS,
   type Choice,
   choiceSuffix,
   choiceText,
@@ -121,12 +122,22 @@ function settingEvents(
 ) {
   if (value !== null && value !== row.unset)
     requireFeature(outdatedEntry(views, service, row), row.added.feature);
-  return Array.from({ length: Math.ceil(keys.length / MOST_ROUTES_AN_EVENT) }, (_, i) => {
-    const routes = keys.slice(i * MOST_ROUTES_AN_EVENT, (i + 1) * MOST_ROUTES_AN_EVENT);
-    const data = { service_id: service.id, routes, [row.field]: value };
-    return { type: row.added.event, entity: `routes:${service.id}`, data } as AnyNewEvent;
-  });
+  return Array.from({ length: Math.ceil(keys.length / MOST_ROUTES_AN_EVENT) }, (_, i) =>
+    settingEvent(
+      service.id,
+      row,
+      keys.slice(i * MOST_ROUTES_AN_EVENT, (i + 1) * MOST_ROUTES_AN_EVENT),
+      value,
+    ),
+  );
 }
+
+const settingEvent = (service_id: ServiceId, row: AddedRow, routes: readonly RouteKey[], value: unknown) =>
+  ({
+    type: row.added.event,
+    entity: `routes:${service_id}`,
+    data: { service_id, routes, [row.field]: value },
+  }) as AnyNewEvent;
 
 /** The existing route that says the same, by name. */
 function sameRoute(views: Views, serviceId: ServiceId, rule: Rule, except?: string): string | undefined {
@@ -209,7 +220,37 @@ export function decideUpdateRoute(
       entity: route.key,
       data: { service_id: serviceId, ...choiceData(rule) },
     });
-  return { events: [...events, ...resetsOf(views, route, effect)], result: route.id };
+  const named = namedRouteEvents(service, route.key, rule, command);
+  return { events: [...events, ...resetsOf(views, route, effect)], named, result: route.id };
+}
+
+/** The traffic of a route with a site never changes, and only a narrowed route has a choice. */
+function namedRouteEvents(
+  { id: service_id }: ServiceView,
+  entity: RouteKey,
+  rule: Rule,
+  command: Partial<RouteSettings>,
+): readonly AnyNewEvent[] {
+  const isNamed = (field: keyof RouteSettings): boolean => command[field] !== undefined;
+  const fields = namesSites(rule)
+    ? (['priority'] as const)
+    : (['priority', 'source_cidr', 'dest_cidr'] as const);
+  const hasChoice = isNarrowed(rule) && !namesSites(rule) && CHOICE_FIELDS.some(isNamed);
+  return [
+    ...fields.filter(isNamed).map(
+      (field): AnyNewEvent => ({
+        type: 'route.updated',
+        entity,
+        data: { service_id, [field]: rule[field] },
+      }),
+    ),
+    ...(hasChoice
+      ? [{ type: 'route.choice_set', entity, data: { service_id, ...choiceData(rule) } } as const]
+      : []),
+    ...ADDED_ROUTE_SETTINGS.filter(({ field }) => isNamed(field)).map((row) =>
+      settingEvent(service_id, row, [entity], command[row.field]),
+    ),
+  ];
 }
 
 export function decideDeleteRoute(

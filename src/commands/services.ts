@@ -68,7 +68,7 @@ export function decideCreateService(
   };
 }
 
-/** Only what differs becomes part of the event; the rules hold for the result as a whole. */
+/** The rules hold for the result as a whole. */
 export function decideUpdateService(
   views: Views,
   id: ServiceId,
@@ -78,7 +78,8 @@ export function decideUpdateService(
 ): Decision<ServiceId> {
   requireChangeable(views, context);
   const service = requireService(views, id);
-  const settings = { ...service, ...withImplied(canonical(command)) };
+  const given = withImplied(canonical(command));
+  const settings = { ...service, ...given };
   const changed = new Set(
     SETTINGS.filter(
       ({ field, default: unset }) => !sameValue(settings[field] ?? unset, service[field] ?? unset),
@@ -95,6 +96,7 @@ export function decideUpdateService(
   );
   return {
     events: settings.keep_source && showsOthers ? withKeptSource(views, settings, events, context) : events,
+    named: Object.keys(given).flatMap((field) => eventsOf('service.updated', id, settings, new Set([field]))),
     result: id,
   };
 }

@@ -125,7 +125,7 @@ export function peerEndpoints(app: App, context: ApiContext): void {
     const { role, agent_version } = requirePeer(views, id);
     if (role === 'limited' && !supports(agent_version, 'admissionTerms'))
       await executor.executeInSlices(command, (now, at) =>
-        calling(() => decideUpdatePeer(now, id, { role }, at)),
+        calling(() => ({ ...decideUpdatePeer(now, id, { role }, at), named: [] })),
       );
     const peer = requirePeer(views, id);
     return reply.code(201).header('etag', etag(peer.version)).send(peerResource(context, peer));

@@ -1,17 +1,18 @@
 import type { FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
+import type { AnyNewEvent } from '../../../events/envelope.ts';
 import type { Work } from '../../../events/slices.ts';
 import { linkServices, missingLinks } from '../../../projections/sites/links.ts';
-import type { SiteView } from '../../../projections/views.ts';
+import type { SiteView, Views } from '../../../projections/views.ts';
 import type { DecisionContext } from '../../commands/decision.ts';
 import { requireFull } from '../../commands/gate.ts';
 import { requirePeer } from '../../commands/peers.ts';
 import { joinSite } from '../../commands/sites/join.ts';
-import { setLayout } from '../../commands/sites/layout.ts';
+import { namedLayoutEvents, setLayout } from '../../commands/sites/layout.ts';
 import { relink } from '../../commands/sites/links.ts';
 import { requireSite } from '../../commands/sites/lookup.ts';
 import { decideSharedAddress } from '../../commands/sites/shared-address.ts';
-import { createSite, deleteSite, updateSite } from '../../commands/sites/sites.ts';
+import { createSite, deleteSite, namedSiteEvents, updateSite } from '../../commands/sites/sites.ts';
 import { type Transaction, transactionOn } from '../../commands/staged-views.ts';
 import { type ApiContext, type App, commandOf, emptyBody } from '../context.ts';
 import { peerResource } from '../resources.ts';
@@ -79,14 +80,21 @@ export function siteEndpoints(app: App, context: ApiContext): void {
   function change<Result>(
     request: FastifyRequest,
     decide: (transaction: Transaction, at: DecisionContext) => Work<Result>,
-    repairs = false,
+    {
+      repairs = false,
+      namedIn,
+    }: {
+      readonly repairs?: boolean;
+      readonly namedIn?: (after: Views, result: Result) => readonly AnyNewEvent[];
+    } = {},
   ) {
     return executor.executeInSlices(commandOf(request), function* (now, at) {
       requireFull(now, at, 'may not change sites');
       const transaction = transactionOn(now);
       const result = yield* decide(transaction, at);
       yield* relink(transaction, at, repairs);
-      return { events: transaction.events, result, isAuthorized: true };
+      const named = namedIn?.(transaction.views, result) ?? [];
+      return { events: transaction.events, named, result, isAuthorized: true };
     });
   }
 
@@ -101,7 +109,10 @@ export function siteEndpoints(app: App, context: ApiContext): void {
     '/v1/sites/connect',
     { schema: { body: ConnectSitesBody }, preValidation: emptyBody },
     async (request) => {
-      await change(request, (transaction, at) => setLayout(transaction, request.body, at), true);
+      await change(request, (transaction, at) => setLayout(transaction, request.body, at), {
+        repairs: true,
+        namedIn: (after) => namedLayoutEvents(after, request.body),
+      });
       return listed();
     },
   );
@@ -125,7 +136,9 @@ export function siteEndpoints(app: App, context: ApiContext): void {
   app.get('/v1/sites/:id', { schema: { params: SiteParams } }, (request) => shown(request.params.id));
 
   app.put('/v1/sites/:id', { schema: { params: SiteParams, body: SiteBody } }, async (request) => {
-    await change(request, (transaction, at) => updateSite(transaction, request.params.id, request.body, at));
+    await change(request, (transaction, at) => updateSite(transaction, request.params.id, request.body, at), {
+      namedIn: (after, id) => namedSiteEvents(after, id, request.body),
+    });
     return shown(request.params.id);
   });
 

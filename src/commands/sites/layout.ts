@@ -1,3 +1,4 @@
+import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { ALL_SITES, type BranchReach, namesSites } from '../../../events/sites.ts';
 import type { Work } from '../../../events/slices.ts';
 import { freeName } from '../../../events/text/free-name.ts';
@@ -90,4 +91,15 @@ export function* setLayout(
       { type: 'site.layout_set', entity: 'sites', data: { hub_id: hub?.id ?? null, branches_reach } },
     ]);
   if (settings.adopt) yield* adoptServices(transaction, context);
+}
+
+/** The layout after a command that has named a part of it. */
+export function namedLayoutEvents(
+  views: Views,
+  { hub, branches_reach }: LayoutSettings,
+): readonly AnyNewEvent[] {
+  const { layout } = views.sites();
+  return layout && (hub ?? branches_reach)
+    ? [{ type: 'site.layout_set', entity: 'sites', data: layout }]
+    : [];
 }

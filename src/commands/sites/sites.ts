@@ -1,6 +1,7 @@
 /** Creates, changes and deletes sites. The caller ends the transaction with `relink`. */
 import type { PeerId, SiteId } from '../../../events/brand.ts';
 import type { EventData } from '../../../events/catalogue.ts';
+import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { ArcticError } from '../../../events/errors.ts';
 import { canonicalIp } from '../../../events/net/uplinks.ts';
 import { ALL_SITES, namesSites } from '../../../events/sites.ts';
@@ -89,6 +90,21 @@ export function* updateSite(
     yield* add(gatewayEvents(views, site, gateways, networks, context));
   else if (!sameValue(networks, site.networks)) yield* add([networksEvent(holder, networks)]);
   return site.id;
+}
+
+/** The settings that a command has named, with the values that the site has after it. */
+export function namedSiteEvents(views: Views, id: SiteId, settings: SiteSettings): readonly AnyNewEvent[] {
+  const site = requireSite(views, id);
+  const [gateway] = site.gateways;
+  return [
+    ...(['name', 'shared_address'] as const)
+      .filter((field) => settings[field] !== undefined)
+      .map((field): AnyNewEvent => ({ type: 'site.updated', entity: id, data: { [field]: site[field] } })),
+    ...(settings.gateway_ids ? site.gateways : []).map(
+      (entity): AnyNewEvent => ({ type: 'peer.site_set', entity, data: { site_id: id } }),
+    ),
+    ...(settings.networks && gateway ? [networksEvent(gateway, site.networks)] : []),
+  ];
 }
 
 function refuseDeletingHub(views: Views, { id, name }: SiteView): void {

@@ -34,7 +34,7 @@ t.test('peers: listed, added, changed, deleted', async (t) => {
   t.match(renamed, { status: 200, body: { name: 'edge' } });
   const head = log.head;
   t.equal((await send('PUT', `/v1/peers/${id}`, { token, body: { name: 'edge' } })).status, 200);
-  t.equal(log.head, head, 'the same name appends nothing');
+  t.match(log.read({ after: head }), [{ data: { name: 'edge' } }], 'a named setting is written again');
   t.match(await send('PUT', `/v1/peers/${id}`, { token, body: { name: 'first' } }), {
     body: { code: 'ALREADY_EXISTS' },
   });

@@ -38,12 +38,6 @@ t.test('a service: created, read, changed, deleted', async (t) => {
   t.equal(created.headers.etag, '"1"');
 
   const head = log.head;
-  const same = await send('PUT', `/v1/services/${id}`, {
-    token,
-    body: { name: 'to exit', transport_type: 'tcp' },
-  });
-  t.match(same, { status: 200, body: { version: 1 } });
-  t.equal(log.head, head, 'what changes nothing appends nothing');
   const changed = await send('PUT', `/v1/services/${id}`, {
     token,
     body: { bandwidth_limit_mbps: 0, name: 'renamed' },
@@ -363,7 +357,8 @@ t.test('routes: added together or not at all, changed, deleted', async (t) => {
     status: 200,
     body: { id: 1, priority: 11, source_cidr: '10.2.0.0/16', dest_cidr: '10.1.0.0/16', version: 2 },
   });
-  t.equal((await send('PUT', `${path}/1`, { token, body: { priority: 11 } })).body.version, 2);
+  const again = await send('PUT', `${path}/1`, { token, body: { priority: 11 } });
+  t.equal(again.body.version, 3, 'a named setting is written again');
   t.match(await send('PUT', `${path}/3`, { token, body: { dest_cidr: null } }), { status: 400 });
   t.match(await send('PUT', `${path}/1`, { token, body: { priority: 1 }, headers: { 'if-match': '1' } }), {
     body: { code: 'CONFLICT' },
