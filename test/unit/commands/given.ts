@@ -41,6 +41,7 @@ export function createGiven(
 
   return {
     log,
+    projections,
     views,
     clock,
     ids,

@@ -1,0 +1,103 @@
+/** Gateways in their usual configurations, made by the product's own decisions, and the tables that their reconcilers write. */
+import { MARK } from '../../../projections/desired/contract.ts';
+import { createDesired } from '../../../src/desired-state/desired.ts';
+import { observed } from '../../../src/desired-state/observed.ts';
+import { compileLines } from '../../../src/reconcilers/firewall/line-counts.ts';
+import { createFirewallReconciler } from '../../../src/reconcilers/firewall.ts';
+import { createIptunReconciler } from '../../../src/reconcilers/iptun.ts';
+import { createOffices } from '../../unit/commands/offices.ts';
+
+const [HERE, PARIS, ROME] = ['10.0.0.0/24', '10.1.0.0/24', '10.2.0.0/24'];
+const PORTS = [
+  { protocol: 'tcp', port: 8080 },
+  { protocol: 'tcp', port: 61_000 },
+  { protocol: 'udp', port: 61_000 },
+  { protocol: 'udp', port: 51_840 },
+];
+
+const oneWay = (side: 'entry' | 'exit', on_failure: string) => (t) => {
+  const host = createOffices(t, false);
+  const [source_peer_id, target_peer_id] =
+    side === 'entry' ? [host.hq, host.admit('paris')] : [host.admit('paris'), host.hq];
+  host.change({
+    kind: 'create_service',
+    settings: { name: 'office', source_peer_id, target_peer_id, on_failure },
+    routes: [{ priority: 1, dest_cidr: side === 'entry' ? PARIS : HERE }],
+  });
+  return host;
+};
+
+const offices = (own: string[], branches: Record<string, string[]>) => (t) => {
+  const host = createOffices(t);
+  host.update('hq', { networks: own });
+  for (const [name, networks] of Object.entries(branches)) host.branch(name, ...networks);
+  return host;
+};
+
+export const GATEWAYS = {
+  entry: oneWay('entry', 'direct'),
+  'entry-reject': oneWay('entry', 'reject'),
+  'exit-reject': oneWay('exit', 'reject'),
+  offices: offices([HERE], { paris: [PARIS] }),
+  'offices-hub': offices([HERE, 'fd00::/64'], { paris: [PARIS, 'fd00:1::/64'], rome: [ROME] }),
+};
+
+/** Marks follow from ids, which differ from run to run. This numbers services and peers in the order of their names. */
+function renumbered(parts, views) {
+  const byName = (a, b) => a.name.localeCompare(b.name);
+  const numbers = new Map(
+    [views.services.list(), views.peers.list()].flatMap((all) =>
+      all.toSorted(byName).map(({ id }, at) => [id, at + 1]),
+    ),
+  );
+  const { firewall, tproxy, iptun } = parts;
+  const marks = new Map(
+    [...firewall.services, ...tproxy.entries, ...tproxy.exits, ...iptun.peers].map((one) => [
+      one.mark,
+      ((one.mark & MARK.kindMask) | numbers.get(one.service_id ?? one.peer_id)) >>> 0,
+    ]),
+  );
+  const each = (all) =>
+    all
+      ?.map((one) => ({
+        ...one,
+        mark: marks.get(one.mark),
+        ...(one.exit_of && { exit_of: one.exit_of.map((mark) => marks.get(mark)) }),
+      }))
+      .sort((a, b) => a.mark - b.mark);
+  return {
+    firewall: { ...firewall, services: each(firewall.services), guarded_peers: each(firewall.guarded_peers) },
+    tproxy: { ...tproxy, entries: each(tproxy.entries), exits: each(tproxy.exits) },
+    iptun: { peers: each(iptun.peers) },
+  };
+}
+
+/** Writes the tables of a gateway with the LAN 10.0.0.0/24 and the uplink wan0. */
+export async function writeTables(kernel, { projections, views }): Promise<void> {
+  const state = createDesired({
+    projections,
+    clock: { now: () => 0 },
+    log: { subscribe: () => () => undefined },
+    detours: observed(new Map()),
+    networks: observed([{ interface: 'lan0', address: '10.0.0.1', cidr: HERE, leads_to: [] }]),
+    inner: observed([{ cidr: HERE, outer: ['wan0'], routed: [] }]),
+  });
+  const desired = renumbered(
+    { firewall: state.part('firewall'), tproxy: state.part('tproxy'), iptun: state.part('iptun') },
+    views,
+  );
+  const nameOf = (id) => (views.services.get(id) ?? views.peers.get(id)).name;
+  const deps = { kernel, memory: new Map(), pause: async () => undefined };
+  const engine = { configure: async () => {}, configured: () => ({ peers: [] }), devices: () => new Map() };
+  for (const reconciler of [
+    createFirewallReconciler(
+      { listenPort: () => 61_001 },
+      { ...deps, desired: () => desired.firewall, serviceName: nameOf },
+    ),
+    createIptunReconciler({ ...deps, engine, desired: () => desired, nameOf, endpointOf: () => undefined }),
+  ]) {
+    await reconciler.apply(await reconciler.plan(reconciler.desired(), await reconciler.observe()));
+  }
+  const peers = [{ address: 'cb007109', ports: PORTS }];
+  await kernel.nft.replaceTable(compileLines({ ownPorts: PORTS, peers, devices: [] }));
+}
