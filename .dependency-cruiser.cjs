@@ -4,6 +4,13 @@
  * It takes swc to read the sources: TypeScript 7 has no interface for the cruiser, which then cruises nothing and
  * reports success. ops/test/checks.ts therefore compares what was cruised with what is on disk.
  */
+const NFT_BUILDERS = [
+  ...['canonical', 'expressions', 'queue', 'tcp-options', 'udp-timeouts'].map(
+    (name) => `src/kernel/nft/${name}.ts`,
+  ),
+  'src/kernel/rt/cidr.ts',
+];
+
 const ROOMS = {
   events: [],
   projections: ['events'],
@@ -11,16 +18,17 @@ const ROOMS = {
   'src/health': ['events'],
   'src/api': ['events', 'projections', 'src/commands', 'src/identity', 'src/health'],
   'src/gossip': ['events', 'projections', 'src/commands', 'src/identity'],
-  'src/reconcilers': ['events', 'projections', 'src/kernel', 'src/engines'],
+  'src/rules': ['events', 'projections', ...NFT_BUILDERS],
+  'src/reconcilers': ['events', 'projections', 'src/kernel', 'src/engines', 'src/rules'],
   'src/kernel': ['src/native'],
   'src/engines': ['src/kernel', 'src/native'],
   'src/line-test': ['events', 'src/kernel', 'src/native'],
   'src/native': ['src/installation.ts'],
   'src/identity': ['events'],
   'src/desired-state': ['events', 'projections', 'src/commands', 'src/engines'],
-  'src/outcomes': ['events', 'projections', 'src/engines', 'src/kernel', 'src/native', 'src/reconcilers'],
+  'src/outcomes': ['events', 'projections', 'src/engines', 'src/kernel', 'src/native', 'src/rules'],
   'src/paths': ['events', 'src/engines'],
-  'src/measurements': ['events', 'src/kernel', 'src/reconcilers'],
+  'src/measurements': ['events', 'src/kernel', 'src/rules'],
   'src/host': [
     'events',
     'projections',
@@ -28,6 +36,7 @@ const ROOMS = {
     'src/identity',
     'src/kernel',
     'src/reconcilers',
+    'src/rules',
     'src/settings.ts',
   ],
   'src/settings.ts': ['events'],

@@ -106,7 +106,7 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
   },
   {
     name: 'guard-lets-udp-pass',
-    file: 'src/reconcilers/firewall/guard.ts',
+    file: 'src/rules/guard/table.ts',
     text: "compare('!=', '06'), jumpTo('on_link')",
     replacement: "compare('!=', '06'), accept",
     test: 'test/kernel/reconcilers/guard-marks.test.ts',
@@ -162,14 +162,14 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
   },
   {
     name: 'guard-lets-an-expected-flow-pass',
-    file: 'src/reconcilers/firewall/known-clients.ts',
+    file: 'src/rules/guard/known-clients.ts',
     text: '...matchCtStatus({ expected: true }),',
     replacement: '...matchCtStatus({ expected: true }), ...matchCtStatus({ expected: false }),',
     test: 'test/e2e/leaks/ways-out.test.ts',
   },
   {
     name: 'guard-passes-replies-to-a-lost-address',
-    file: 'src/reconcilers/firewall/lost-addresses.ts',
+    file: 'src/rules/guard/lost-addresses.ts',
     text: '...matchCtLabel(LABEL.dial, false),',
     replacement: '',
     test: 'test/kernel/reconcilers/lost-address.test.ts',
@@ -183,7 +183,7 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
   },
   {
     name: 'hub-passes-on-any-source',
-    file: 'src/reconcilers/iptun/kept-sources.ts',
+    file: 'src/rules/tunnel/kept-sources.ts',
     text: '...shown.ifSource(withhold)',
     replacement: '...shown.ifSource(accept)',
     test: 'test/e2e/services/keep-source.test.ts',
@@ -204,7 +204,7 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
   },
   {
     name: 'a-standby-gateway-answers-in-plaintext',
-    file: 'src/reconcilers/firewall/guard.ts',
+    file: 'src/rules/guard/table.ts',
     text: 'desired.partner_sources ?? []',
     replacement: '[]',
     test: 'test/e2e/topologies/gateway-pair.test.ts',
@@ -225,7 +225,7 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
   },
   {
     name: 'icmp-errors-leave-towards-a-lost-lan',
-    file: 'src/reconcilers/firewall/inner-networks.ts',
+    file: 'src/rules/guard/inner-networks.ts',
     text: "...matchCtState('related'), drop]",
     replacement: "...matchCtState('related')]",
     test: 'test/kernel/reconcilers/guard-marks.test.ts',

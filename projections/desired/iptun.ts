@@ -1,7 +1,7 @@
 import type { PeerId } from '../../events/brand.ts';
 import type { ServiceView, Views } from '../views.ts';
-import { type DesiredIptun, MARK } from './contract.ts';
-import { assignNumbers, markOf } from './marks.ts';
+import type { DesiredIptun } from './contract.ts';
+import { assignNumbers, markOf, NUMBERED } from './marks.ts';
 import { exitsOf, type Relevant } from './relevant.ts';
 import { treatmentOf } from './treatment.ts';
 
@@ -26,7 +26,7 @@ export function deriveIptun(views: Views, { entries, exits }: Relevant): Desired
   return {
     peers: [...numbers].map(([peer_id, number]) => ({
       peer_id,
-      mark: markOf(MARK.tunnel, number),
+      mark: markOf(NUMBERED.tunnel, number),
       services: byPeer.get(peer_id) ?? [],
     })),
   };

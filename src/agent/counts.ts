@@ -4,7 +4,6 @@ import { groupBy } from '../../events/group-by.ts';
 import { splitAddress } from '../../events/net/address.ts';
 import type { DataPort, DataPorts } from '../../events/net/data-ports.ts';
 import { uplinksOf } from '../../events/net/uplinks.ts';
-import { MARK } from '../../projections/desired/contract.ts';
 import type { PeerView } from '../../projections/views.ts';
 import { isMember } from '../commands/peers.ts';
 import type { PathReport } from '../engines/contract.ts';
@@ -14,6 +13,7 @@ import { createLineCounts } from '../measurements/counts/lines.ts';
 import { addBytes, sumPayload } from '../measurements/counts/payload.ts';
 import type { PeerPlace } from '../measurements/counts/peer-places.ts';
 import { createUplinkShares } from '../measurements/counts/uplinks.ts';
+import { MARK } from '../rules/state.ts';
 import type { Core } from './core.ts';
 import type { Peering } from './peering.ts';
 

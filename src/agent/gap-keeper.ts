@@ -6,9 +6,9 @@ import type { Kernel, NftTable } from '../kernel/contract.ts';
 import { holdTable } from '../kernel/nft/held-table.ts';
 import { type NativeAddon, systemCall } from '../native/addon.ts';
 import { readHostInt32 } from '../native/byte-order.ts';
-import { compileGap, GAP_TABLE } from '../reconcilers/firewall/gap.ts';
-import { TABLE } from '../reconcilers/firewall/ruleset.ts';
-import { UNDER_WAY_MS } from '../reconcilers/firewall/swap.ts';
+import { UNDER_WAY_MS } from '../reconcilers/nftables/swap.ts';
+import { compileGap, GAP_TABLE } from '../rules/capture/gap.ts';
+import { TABLE } from '../rules/capture/table.ts';
 
 export interface GapKeeperOptions {
   /** The descriptor that owns the table of the previous agent. */

@@ -10,7 +10,7 @@
 import { supports } from '../../events/features.ts';
 import type { TproxyEngine } from '../engines/tproxy/contract.ts';
 import type { Reconcilers } from '../reconcilers/contract.ts';
-import { UNDER_WAY_MS } from '../reconcilers/firewall/swap.ts';
+import { UNDER_WAY_MS } from '../reconcilers/nftables/swap.ts';
 import { readInstalledVersion } from '../version.ts';
 import type { Core } from './core.ts';
 import type { DescriptorStore } from './descriptor-store.ts';

@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import type { PeerId } from '../../events/brand.ts';
 import { splitAddress } from '../../events/net/address.ts';
 import { createWitness } from '../../events/proof/witness.ts';
-import { MARK } from '../../projections/desired/contract.ts';
 import { placeOf } from '../commands/announcement.ts';
 import type { TproxyEngine } from '../engines/tproxy/contract.ts';
 import { createGossip, type GossipDeps, type GossipService } from '../gossip/gossip.ts';
@@ -17,6 +16,7 @@ import {
   type MarkedConnectorOptions,
 } from '../kernel/marked-connector.ts';
 import { createStandbyExchange } from '../paths/standby-exchange.ts';
+import { MARK } from '../rules/state.ts';
 import { watchBusyPeers } from './busy-peers.ts';
 import type { Core } from './core.ts';
 import { wireEnginePaths } from './engine-paths.ts';

@@ -1,6 +1,6 @@
 /**
  * A hub is an exit that has services of its own. Traffic that leaves one service here and matches a route of another is carried on.
- * This file decides for TCP and for `which`; src/reconcilers/iptun/transit.ts has the same rules for the tunnel. Pure.
+ * This file decides for TCP and for `which`; src/rules/tunnel/transit.ts has the same rules for the tunnel. Pure.
  */
 import type { PeerId, ServiceId } from '../../events/brand.ts';
 import { addressHex, networkHex, prefixLength } from '../../events/net/cidr.ts';

@@ -16,10 +16,10 @@ import type { Desired } from '../desired-state/contract.ts';
 import type { GuardFacts } from '../health/facts.ts';
 import type { Kernel } from '../kernel/contract.ts';
 import { hostWord } from '../kernel/nft/expressions.ts';
-import { wholeTable } from '../reconcilers/firewall/difference.ts';
-import { compileGuard, LASTING_SETS } from '../reconcilers/firewall/guard.ts';
-import { routeMaps } from '../reconcilers/firewall/route-maps.ts';
-import { withTimedKeys } from '../reconcilers/firewall/tables.ts';
+import { wholeTable } from '../reconcilers/nftables/difference.ts';
+import { withTimedKeys } from '../reconcilers/nftables/tables.ts';
+import { compileGuard, LASTING_SETS } from '../rules/guard/table.ts';
+import { routeMaps } from '../rules/shared/route-maps.ts';
 import { hasGuard, loadSavedGuard, readSavedGuard, saveGuard } from './saved-guard.ts';
 
 export interface GuardKeeperDeps {

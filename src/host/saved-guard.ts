@@ -10,7 +10,7 @@ import type { VersionVector } from '../../events/log/contract.ts';
 import { asOwner } from '../../events/log/owner.ts';
 import { fileRefusal } from '../identity/private-file.ts';
 import type { Nft, NftTable } from '../kernel/contract.ts';
-import { GUARD_TABLE } from '../reconcilers/firewall/guard.ts';
+import { GUARD_TABLE } from '../rules/guard/table.ts';
 
 export interface SavedGuard {
   /** The changes that the log held. */

@@ -1,10 +1,11 @@
 /** The place of this host in its site: its networks, and its ways to far networks. For doctor and setup. */
-import { MARK } from '../../projections/desired/contract.ts';
+
 import { isInternalInterface } from '../../projections/desired/site-networks.ts';
 import type { Site, Way } from '../health/facts.ts';
 import type { Kernel, Link, Route } from '../kernel/contract.ts';
 import type { LoopProbe } from '../kernel/loop-probe.ts';
 import { networkOf, parseCidr, textOfAddress } from '../kernel/rt/cidr.ts';
+import { MARK } from '../rules/state.ts';
 import { hasNeighbours } from './networks.ts';
 
 const MAIN_TABLE = 254;

@@ -6,8 +6,8 @@ import type { RouteClass } from '../../projections/desired/contract.ts';
 import { findRoute } from '../../projections/desired/find-route.ts';
 import type { NftTally } from '../kernel/contract.ts';
 import { hostWord } from '../kernel/nft/expressions.ts';
-import { readSample } from '../reconcilers/firewall/tally.ts';
-import { type DesiredTunnels, marksOfServices, restingMarks } from '../reconcilers/iptun/desired.ts';
+import { readSample } from '../rules/shared/tally.ts';
+import { type DesiredTunnels, marksOfServices, restingMarks } from '../rules/tunnel/desired.ts';
 import { type Growth, TCP } from './growth.ts';
 
 /** No packet is under way for so long, also not in the queue of another program. */

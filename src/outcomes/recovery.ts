@@ -2,7 +2,7 @@
 
 import type { TunnelStats } from '../engines/iptun/contract.ts';
 import type { FlowCounters, FlowDetail, TproxyStats } from '../engines/tproxy/contract.ts';
-import type { DesiredTunnels } from '../reconcilers/iptun/desired.ts';
+import type { DesiredTunnels } from '../rules/tunnel/desired.ts';
 import { exitClasses, findRouteOf } from './dropped.ts';
 import { type Growth, TCP } from './growth.ts';
 

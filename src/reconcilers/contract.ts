@@ -92,3 +92,10 @@ export interface Reconcilers {
   drift(): Promise<readonly DriftReport[]>;
   cleanup(scope: 'shutdown' | 'all'): Promise<void>;
 }
+
+/** Keeps the earlier values of kernel parameters, so that an uninstall can restore them. */
+export interface SysctlMemory {
+  get(key: string): string | undefined;
+  /** The result is awaited before the parameter changes. */
+  set(key: string, value: string): unknown;
+}

@@ -3,12 +3,15 @@ import type { DesiredFirewall } from '../../projections/desired/contract.ts';
 import { memoLast } from '../../projections/desired/memo.ts';
 import type { IpFamily, Kernel } from '../kernel/contract.ts';
 import { hostWord } from '../kernel/nft/expressions.ts';
-import type { ObserveScope, Plan, Reconciler } from './contract.ts';
+import { GAP_TABLE } from '../rules/capture/gap.ts';
+import { compileRuleset, type RulesetOptions, SECOND_LOOK, TABLE } from '../rules/capture/table.ts';
+import { ONLY_KNOWN_CLIENTS } from '../rules/guard/known-clients.ts';
+import { GUARD_TABLE } from '../rules/guard/table.ts';
+import { type RouteMaps, routeMaps } from '../rules/shared/route-maps.ts';
+import { shapeOf } from '../rules/shared/select.ts';
+import { canonicalFrame, type TableFrame } from '../rules/shared/table-frame.ts';
+import type { ObserveScope, Plan, Reconciler, SysctlMemory } from './contract.ts';
 import { hasFilteredBridges } from './firewall/bridges.ts';
-import { elementNames } from './firewall/element-names.ts';
-import { GAP_TABLE } from './firewall/gap.ts';
-import { GUARD_TABLE } from './firewall/guard.ts';
-import { ONLY_KNOWN_CLIENTS } from './firewall/known-clients.ts';
 import {
   applyRouting,
   type ObservedRouting,
@@ -16,9 +19,6 @@ import {
   planRouting,
   type RoutingPlan,
 } from './firewall/policy-routing.ts';
-import { type RouteMaps, routeMaps } from './firewall/route-maps.ts';
-import { compileRuleset, type RulesetOptions, SECOND_LOOK, TABLE } from './firewall/ruleset.ts';
-import { shapeOf } from './firewall/select.ts';
 import { forgetStaleAttempts } from './firewall/stale-attempts.ts';
 import {
   applySysctls,
@@ -29,11 +29,10 @@ import {
   observeSysctls,
   planSysctls,
   restoreSysctls,
-  type SysctlMemory,
 } from './firewall/sysctls.ts';
-import { canonicalFrame, type TableFrame } from './firewall/table-frame.ts';
-import { createTables, type ObservedTables, type Ruleset, type TablesPlan } from './firewall/tables.ts';
 import { type IpFamilies, readIpFamilies } from './ip-families.ts';
+import { elementNames } from './nftables/element-names.ts';
+import { createTables, type ObservedTables, type Ruleset, type TablesPlan } from './nftables/tables.ts';
 import { createSweeps } from './sweeps.ts';
 
 export interface FirewallOptions {

@@ -5,28 +5,27 @@ import { oncePerTick } from '../engines/once-per-tick.ts';
 import type { Address, IpFamily, Kernel, KernelFeatures } from '../kernel/contract.ts';
 import { hostWord } from '../kernel/nft/expressions.ts';
 import type { UdpTimeouts } from '../kernel/nft/udp-timeouts.ts';
-import type { Difference, ObserveScope, Plan, Reconciler } from './contract.ts';
-import { elementNames } from './firewall/element-names.ts';
-import { NO_VALUES, type RouteMaps, routeMaps } from './firewall/route-maps.ts';
-import { isCapturing } from './firewall/ruleset.ts';
-import { shapeOf } from './firewall/select.ts';
-import type { SysctlMemory } from './firewall/sysctls.ts';
-import { canonicalFrame, type TableFrame } from './firewall/table-frame.ts';
-import { createTables, type ObservedTables, type Ruleset, type TablesPlan } from './firewall/tables.ts';
-import { readIpFamilies } from './ip-families.ts';
-import { createTunnelConfig, type EndpointOf, type PathsOf } from './iptun/config.ts';
+import { isCapturing } from '../rules/capture/table.ts';
+import { deviceName } from '../rules/shared/devices.ts';
+import { NO_VALUES, type RouteMaps, routeMaps } from '../rules/shared/route-maps.ts';
+import { shapeOf } from '../rules/shared/select.ts';
+import { canonicalFrame, type TableFrame } from '../rules/shared/table-frame.ts';
 import {
   carriesIpv6,
   type DesiredTunnels,
-  deviceName,
   guardedEntries,
   marksOfServices,
   restingMarks,
-} from './iptun/desired.ts';
+} from '../rules/tunnel/desired.ts';
+import { createKeptPlan, keptFlows, NOTHING_KEPT } from '../rules/tunnel/kept-plan.ts';
+import { TESTING } from '../rules/tunnel/openers.ts';
+import { createPermits } from '../rules/tunnel/permits.ts';
+import { compileTunnelRuleset, SECOND_LOOK, TUNNEL_TABLE } from '../rules/tunnel/table.ts';
+import type { Difference, ObserveScope, Plan, Reconciler, SysctlMemory } from './contract.ts';
+import { readIpFamilies } from './ip-families.ts';
+import { createTunnelConfig, type EndpointOf, type PathsOf } from './iptun/config.ts';
 import { compareDevices, type ObservedDevices } from './iptun/devices.ts';
-import { createKeptPlan, keptFlows, NOTHING_KEPT } from './iptun/kept-plan.ts';
 import { type ObservedClamps, observeClamps } from './iptun/mss-clamps.ts';
-import { TESTING } from './iptun/openers.ts';
 import {
   differingParameters,
   neededParameters,
@@ -36,7 +35,6 @@ import {
 } from './iptun/parameters.ts';
 import { forgetMisled, testOpeners } from './iptun/passing-flows.ts';
 import { appliedStatus, closed, planPeers } from './iptun/peers.ts';
-import { createPermits } from './iptun/permits.ts';
 import {
   addTunnelRouting,
   deleteTunnelRouting,
@@ -45,8 +43,9 @@ import {
   planTunnelRouting,
 } from './iptun/policy-routing.ts';
 import { readUdpTimeouts } from './iptun/quiet-flows.ts';
-import { compileTunnelRuleset, SECOND_LOOK, TUNNEL_TABLE } from './iptun/ruleset.ts';
 import { isOurs } from './network/own-links.ts';
+import { elementNames } from './nftables/element-names.ts';
+import { createTables, type ObservedTables, type Ruleset, type TablesPlan } from './nftables/tables.ts';
 import { createSweeps } from './sweeps.ts';
 
 export interface IptunDeps {

@@ -5,9 +5,10 @@
  * running agent uses that protocol, and knows its own by their marks and tables. Agents before 1.8 know theirs by Arctic's protocol,
  * so the rules that outlive an agent get that one back.
  */
-import { LOCAL_DELIVERY, MARK } from '../../projections/desired/contract.ts';
+
 import type { PolicyRule, Route } from '../kernel/contract.ts';
 import { ARCTIC_PROTOCOL, KERNEL_PROTOCOL } from '../kernel/rt/schema.ts';
+import { LOCAL_DELIVERY, MARK } from '../rules/state.ts';
 
 const isOwnMark = (mark = 0): boolean => (mark & MARK.ours) >>> 0 === MARK.service;
 /** Every other table has the number of a mark. */

@@ -1,7 +1,7 @@
-import { LOCAL_DELIVERY } from '../../projections/desired/contract.ts';
 import { UPLINK_TABLES } from '../../projections/desired/marks.ts';
 import type { Rtnetlink } from '../kernel/contract.ts';
 import { ARCTIC_PROTOCOL } from '../kernel/rt/schema.ts';
+import { LOCAL_DELIVERY } from '../rules/state.ts';
 import { isOwnRoute, isOwnRule, isReleased } from './ownership.ts';
 import { toRouteRequest } from './policy-routes.ts';
 import { toRuleRequest } from './policy-rules.ts';

@@ -1,12 +1,13 @@
 /** Finds the rules that stop carried traffic, by following ordinary packets of each route. Pure. */
-import { MARK } from '../../../projections/desired/contract.ts';
+
 import type { FirewallObstacle } from '../../health/facts.ts';
 import { addressBits, type Bits, word } from '../../kernel/rule-walk/bits.ts';
 import type { Refusal, Walk } from '../../kernel/rule-walk/chains.ts';
 import type { Host } from '../../kernel/rule-walk/host.ts';
 import { newPacket, type Packet } from '../../kernel/rule-walk/packet.ts';
 import { inTurn, walk } from '../../kernel/rule-walk/walk.ts';
-import { PRIORITY } from '../../reconcilers/firewall/hooks.ts';
+import { PRIORITY } from '../../rules/hooks.ts';
+import { MARK } from '../../rules/state.ts';
 import { ruleName, tableName } from './names.ts';
 import { admitArrivals, admitCaptured, beyondHost, forwardTunnels } from './remedies.ts';
 import {

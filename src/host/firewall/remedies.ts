@@ -1,9 +1,9 @@
 /** The commands that let carried traffic pass a firewall. None of them opens a port of the host itself. Pure. */
 import { asRoot, on, type Step } from '../../../events/remedy.ts';
-import { MARK } from '../../../projections/desired/contract.ts';
 import { cidrText } from '../../kernel/rt/cidr.ts';
 import { addressBits, type Bits, equals, hexOf, lowest } from '../../kernel/rule-walk/bits.ts';
 import type { Host, Place } from '../../kernel/rule-walk/host.ts';
+import { MARK } from '../../rules/state.ts';
 import { iptablesOf, isFirewalld, tableName } from './names.ts';
 
 /** A match in the words of both programs. */

@@ -1,9 +1,9 @@
 /** Gathers everything that doctor and setup say about the host's firewall. */
 import type { BypassedRule, KernelFacts, OwnPortFacts } from '../../health/facts.ts';
 import { networkOf } from '../../kernel/rt/cidr.ts';
-import { TABLE } from '../../reconcilers/firewall/ruleset.ts';
-import { routeOfKey } from '../../reconcilers/firewall/select.ts';
 import { addressOf } from '../../reconcilers/network/addresses.ts';
+import { TABLE } from '../../rules/capture/table.ts';
+import { routeOfKey } from '../../rules/shared/select.ts';
 import { bypassedRules } from './forward-rules.ts';
 import { obstacles } from './obstacles.ts';
 import { closedInputs, ownPorts } from './ports.ts';

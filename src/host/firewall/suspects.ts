@@ -1,6 +1,5 @@
 /** Looks for the rule of another program that explains a counted outcome. Finding none proves nothing. */
 import type { Outcome, SampleFlow, Side, Suspect } from '../../../events/deviation.ts';
-import { MARK } from '../../../projections/desired/contract.ts';
 import type { NftExpression } from '../../kernel/contract.ts';
 import { META_KEYS } from '../../kernel/nft/expressions.ts';
 import { addressBits, word } from '../../kernel/rule-walk/bits.ts';
@@ -8,8 +7,9 @@ import type { Refusal, Walk } from '../../kernel/rule-walk/chains.ts';
 import type { Host } from '../../kernel/rule-walk/host.ts';
 import { newPacket, type Packet } from '../../kernel/rule-walk/packet.ts';
 import { walk } from '../../kernel/rule-walk/walk.ts';
-import { BEHIND_FILTERS, PRIORITY } from '../../reconcilers/firewall/hooks.ts';
 import { isOwnRule } from '../../reconcilers/ownership.ts';
+import { BEHIND_FILTERS, PRIORITY } from '../../rules/hooks.ts';
+import { MARK } from '../../rules/state.ts';
 import { ruleName } from './names.ts';
 import { createFirewallReader, type FirewallDeps } from './reader.ts';
 import { endOf, TUNNEL, walkFromTunnel } from './traffic.ts';

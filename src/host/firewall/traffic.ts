@@ -1,6 +1,5 @@
 /** The traffic that doctor follows through a host's rules. Pure. */
 import { type AnyChoice, choiceSuffix, portRanges } from '../../../events/net/route-choice.ts';
-import { MARK } from '../../../projections/desired/contract.ts';
 import type { Link } from '../../kernel/contract.ts';
 import {
   addressBits,
@@ -15,8 +14,9 @@ import type { Walk } from '../../kernel/rule-walk/chains.ts';
 import type { Host } from '../../kernel/rule-walk/host.ts';
 import type { End, Packet } from '../../kernel/rule-walk/packet.ts';
 import { type Hook, walk } from '../../kernel/rule-walk/walk.ts';
-import { BEHIND_FILTERS, PRIORITY } from '../../reconcilers/firewall/hooks.ts';
-import { deviceName } from '../../reconcilers/iptun/desired.ts';
+import { BEHIND_FILTERS, PRIORITY } from '../../rules/hooks.ts';
+import { deviceName } from '../../rules/shared/devices.ts';
+import { MARK } from '../../rules/state.ts';
 
 export interface CarriedRoute extends AnyChoice {
   /** This host's part in it. */

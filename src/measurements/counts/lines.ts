@@ -5,13 +5,7 @@ import type { DataPort } from '../../../events/net/data-ports.ts';
 import type { Kernel, NftChange, NftSet, NftTable } from '../../kernel/contract.ts';
 import { canonicalTable } from '../../kernel/nft/canonical.ts';
 import { textOfAddress } from '../../kernel/rt/cidr.ts';
-import {
-  COUNT_SETS,
-  compileLines,
-  hexOfDevice,
-  LINES_TABLE,
-  UPLINK_COUNTS,
-} from '../../reconcilers/firewall/line-counts.ts';
+import { COUNT_SETS, compileLines, hexOfDevice, LINES_TABLE, UPLINK_COUNTS } from '../../rules/lines.ts';
 import type { Bytes, Counted, ServiceBytes } from '../contract.ts';
 import { addBytes } from './payload.ts';
 import { type Owners, ownersOf, type PeerPlace } from './peer-places.ts';

@@ -2,7 +2,7 @@
 import { isIP } from 'node:net';
 import type { DataPort } from '../../../events/net/data-ports.ts';
 import { hexOfAddress } from '../../kernel/rt/cidr.ts';
-import type { PeerPorts } from '../../reconcilers/firewall/line-counts.ts';
+import type { PeerPorts } from '../../rules/lines.ts';
 
 export interface PeerPlace {
   readonly peerId: string;

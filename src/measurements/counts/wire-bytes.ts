@@ -1,6 +1,6 @@
 /** Turns the kernel's counts into bytes on the line. Pure. */
 import type { NftTally } from '../../kernel/contract.ts';
-import { COUNT_IDLE_MS, readCountKey } from '../../reconcilers/firewall/line-counts.ts';
+import { COUNT_IDLE_MS, readCountKey } from '../../rules/lines.ts';
 import type { Bytes, LineBytes } from '../contract.ts';
 import { addBytes } from './payload.ts';
 

@@ -2,8 +2,9 @@
  * Leads Arctic's packets past the routing rules of other programs that test a few bits of the mark. Such a rule is meant for that
  * program's own marks, but the number of a service may have the same bits. Pure.
  */
-import { MARK } from '../../../projections/desired/contract.ts';
+
 import type { PolicyRule, RuleRequest } from '../../kernel/contract.ts';
+import { MARK } from '../../rules/state.ts';
 import { isOwnRule } from '../ownership.ts';
 
 const OUR_BITS = MARK.kindMask | MARK.numberMask;

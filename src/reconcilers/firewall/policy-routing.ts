@@ -1,4 +1,3 @@
-import { LOCAL_DELIVERY, MARK } from '../../../projections/desired/contract.ts';
 import type {
   IpFamily,
   Kernel,
@@ -7,6 +6,7 @@ import type {
   RouteRequest,
   RuleRequest,
 } from '../../kernel/contract.ts';
+import { LOCAL_DELIVERY, MARK } from '../../rules/state.ts';
 import type { Difference } from '../contract.ts';
 import { isOwnRoute, isOwnRule, isReleased } from '../ownership.ts';
 import { ANYWHERE, notReplaced, toRouteRequest } from '../policy-routes.ts';

@@ -1,8 +1,6 @@
 import type { DesiredFirewall } from '../../../projections/desired/contract.ts';
 import { findRoute } from '../../../projections/desired/find-route.ts';
-import type { Kernel, NftRule } from '../../kernel/contract.ts';
-import { matchCtLabel, matchCtStatus, verdict } from '../../kernel/nft/expressions.ts';
-import { LABEL } from './labels.ts';
+import type { Kernel } from '../../kernel/contract.ts';
 
 /**
  * A gateway has bound each SYN that went directly to its own address. Without an answer that entry stays for two minutes, and a
@@ -19,13 +17,3 @@ export async function forgetStaleAttempts(
     return route !== undefined && capturing.has(route.service_id) && flow.answeredBy === flow.destination;
   }, 'unanswered-tcp-with-source-nat');
 }
-
-/** For a SYN that comes before conntrack has forgotten the entry. Its client repeats it. */
-export const dropStaleAttempt: NftRule = {
-  comment: 'it has gone directly with another source',
-  expressions: [
-    ...matchCtStatus({ snat: true, answered: false }),
-    ...matchCtLabel(LABEL.carried, false),
-    verdict('drop'),
-  ],
-};

@@ -1,5 +1,5 @@
 import type { Kernel } from '../../kernel/contract.ts';
-import type { Difference } from '../contract.ts';
+import type { Difference, SysctlMemory } from '../contract.ts';
 
 interface Sysctl {
   readonly key: string;
@@ -36,12 +36,6 @@ const RETIRED: readonly Sysctl[] = [
   },
 ];
 
-/** Where the values found before ours are kept, so that an uninstall can put them back. */
-export interface SysctlMemory {
-  get(key: string): string | undefined;
-  /** The result is awaited before the parameter changes. */
-  set(key: string, value: string): unknown;
-}
 const memoryKey = (key: string): string => `sysctl.before.${key}`;
 const before = (memory: SysctlMemory, key: string): string | undefined =>
   memory.get(memoryKey(key)) || undefined;

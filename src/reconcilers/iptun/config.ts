@@ -6,9 +6,10 @@ import { memoLast } from '../../../projections/desired/memo.ts';
 import type { EnginePath, EngineRoutes } from '../../engines/contract.ts';
 import type { TunnelConfig } from '../../engines/iptun/contract.ts';
 import { hostWord } from '../../kernel/nft/expressions.ts';
-import { agree, type MapValues } from '../firewall/route-maps.ts';
+import { deviceName } from '../../rules/shared/devices.ts';
+import { agree, type MapValues } from '../../rules/shared/route-maps.ts';
+import type { DesiredTunnels } from '../../rules/tunnel/desired.ts';
 import { toTreatment } from '../treatment.ts';
-import { type DesiredTunnels, deviceName } from './desired.ts';
 
 export type EndpointOf = (peer: PeerId) => { readonly host: string; readonly port: number } | undefined;
 export type PathsOf = (peer: PeerId) => readonly EnginePath[] | undefined;

@@ -2,8 +2,8 @@
 import type { TunnelDevice } from '../../engines/iptun/contract.ts';
 import { aliasOf, DUMMY_ADDRESS, isIntact } from '../../engines/iptun/device.ts';
 import type { Address, Link } from '../../kernel/contract.ts';
+import { deviceName } from '../../rules/shared/devices.ts';
 import type { Difference } from '../contract.ts';
-import { deviceName } from './desired.ts';
 
 export interface ObservedDevices {
   /** Those that the engine holds, by peer. */

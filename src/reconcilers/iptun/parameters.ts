@@ -1,6 +1,5 @@
 import type { IpFamily, Kernel, WantedSysctl } from '../../kernel/contract.ts';
-import type { Difference } from '../contract.ts';
-import type { SysctlMemory } from '../firewall/sysctls.ts';
+import type { Difference, SysctlMemory } from '../contract.ts';
 import { othersForward } from './forwarding-users.ts';
 
 export interface Parameter extends WantedSysctl {

@@ -1,14 +1,13 @@
 import type { DesiredFirewall } from '../../../projections/desired/contract.ts';
-import { MARK } from '../../../projections/desired/contract.ts';
 import { findRoute, whyNotOnward } from '../../../projections/desired/find-route.ts';
 import { type Kernel, KernelError, type TrackedFlow } from '../../kernel/contract.ts';
 import { hostWord } from '../../kernel/nft/expressions.ts';
 import { hexOfAddress } from '../../kernel/rt/cidr.ts';
-import { MIN_CLIENT_PORT, WITH_OPENER } from '../firewall/flow-keys.ts';
-import { LABEL } from '../firewall/labels.ts';
-import type { MapValues } from '../firewall/route-maps.ts';
-import { TESTING } from './openers.ts';
-import { TUNNEL_TABLE } from './ruleset.ts';
+import { MIN_CLIENT_PORT, WITH_OPENER } from '../../rules/shared/flow-keys.ts';
+import type { MapValues } from '../../rules/shared/route-maps.ts';
+import { LABEL, MARK } from '../../rules/state.ts';
+import { TESTING } from '../../rules/tunnel/openers.ts';
+import { TUNNEL_TABLE } from '../../rules/tunnel/table.ts';
 
 /** The routes, the tunnel of each service, and the tunnels that are bypassed. */
 interface Steering {

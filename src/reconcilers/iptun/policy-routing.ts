@@ -1,4 +1,3 @@
-import { MARK } from '../../../projections/desired/contract.ts';
 import { UPLINK_TABLES } from '../../../projections/desired/marks.ts';
 import type {
   IpFamily,
@@ -8,11 +7,12 @@ import type {
   RouteRequest,
   RuleRequest,
 } from '../../kernel/contract.ts';
+import { deviceName } from '../../rules/shared/devices.ts';
+import { MARK } from '../../rules/state.ts';
 import type { Difference } from '../contract.ts';
 import { isOwnRoute, isOwnRule } from '../ownership.ts';
 import { ANYWHERE, hasSameOptions, toRouteRequest } from '../policy-routes.ts';
 import { advanceOf, PRIORITIES, passSourceChecks, planRules } from '../policy-rules.ts';
-import { deviceName } from './desired.ts';
 
 /** Leads marked packets to the table of their peer; the table's number is the mark. */
 const ruleOf = (family: IpFamily, priority: number, mark: number): RuleRequest => ({

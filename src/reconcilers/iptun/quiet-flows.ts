@@ -1,22 +1,8 @@
-/**
- * Conntrack forgets a quiet UDP flow after 30 or 120 s, and with it the way back to the client. A NAT should wait five minutes
- * (RFC 4787, REQ-5), so the flows of a tunnel get timeouts of their own. The host's other flows keep theirs.
- */
-import type { NftRule, PlainSysctl } from '../../kernel/contract.ts';
-import {
-  compare,
-  loadPayload,
-  matchCtStatus,
-  matchL4Protocol,
-  portBytes,
-} from '../../kernel/nft/expressions.ts';
-import { setUdpTimeouts, type UdpTimeouts } from '../../kernel/nft/udp-timeouts.ts';
+import type { PlainSysctl } from '../../kernel/contract.ts';
+import type { UdpTimeouts } from '../../kernel/nft/udp-timeouts.ts';
+import { QUIET_MS } from '../../rules/state.ts';
 
-export const QUIET_MS = 300_000;
-/** A resolver asks from a new port each time, and would use up the exit's ports. */
-const DNS_PORT = 53;
-
-/** An operator's longer timeouts stand. */
+/** The conntrack timeouts of a tunnel's UDP flows. An operator's longer timeouts stand. */
 export async function readUdpTimeouts(sysctl: Pick<PlainSysctl, 'read'>): Promise<UdpTimeouts> {
   const read = async (key: string) =>
     Math.max(QUIET_MS / 1_000, Number((await sysctl.read(`net.netfilter.${key}`)) ?? 0));
@@ -25,15 +11,3 @@ export async function readUdpTimeouts(sysctl: Pick<PlainSysctl, 'read'>): Promis
     stream: await read('nf_conntrack_udp_timeout_stream'),
   };
 }
-
-/** For a packet that enters or leaves a tunnel. */
-export const keepQuietFlow = (timeouts: UdpTimeouts): NftRule => ({
-  comment: 'it may be quiet for minutes',
-  expressions: [
-    ...matchCtStatus({ confirmed: false }),
-    ...matchL4Protocol(17),
-    loadPayload('transport', 2, 2),
-    compare('!=', portBytes(DNS_PORT)),
-    setUdpTimeouts(timeouts),
-  ],
-});

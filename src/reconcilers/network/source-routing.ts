@@ -1,8 +1,9 @@
 import { groupBy } from '../../../events/group-by.ts';
-import { type DesiredInterface, MARK } from '../../../projections/desired/contract.ts';
+import type { DesiredInterface } from '../../../projections/desired/contract.ts';
 import type { Kernel, PolicyRule, Route, RouteRequest, RuleRequest } from '../../kernel/contract.ts';
 import { networkOf, parseCidr } from '../../kernel/rt/cidr.ts';
 import { ARCTIC_PROTOCOL } from '../../kernel/rt/schema.ts';
+import { MARK } from '../../rules/state.ts';
 import type { Difference } from '../contract.ts';
 import { isOwnRule } from '../ownership.ts';
 import { ANYWHERE, describeOptions, hasSameOptions, notReplaced, toRouteRequest } from '../policy-routes.ts';

@@ -4,11 +4,12 @@
  * A table has the number of its uplink's mark. It ends in `unreachable`, so a marked packet never takes another uplink. Networks that
  * the host reaches without an uplink are `throw` routes, which hand the packet back to the host's own rules.
  */
-import { MARK } from '../../../projections/desired/contract.ts';
+
 import { markOf, uplinkMark } from '../../../projections/desired/marks.ts';
 import { PRIVATE } from '../../../projections/desired/site-networks.ts';
 import type { IpFamily, RouteRequest, RuleRequest } from '../../kernel/contract.ts';
 import { canonicalCidr, networkOf, parseCidr } from '../../kernel/rt/cidr.ts';
+import { MARK } from '../../rules/state.ts';
 import { addressOf } from '../network/addresses.ts';
 import type { SourceRouting } from '../network/source-routing.ts';
 import { ANYWHERE, hasSameOptions, optionsOf } from '../policy-routes.ts';

@@ -4,14 +4,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { ServiceId } from '../../../events/brand.ts';
 import { systemClock } from '../../../events/clock.ts';
-import { MARK } from '../../../projections/desired/contract.ts';
 import type { TunnelConfig, TunnelEngine } from '../../../src/engines/iptun/contract.ts';
 import { createTunnelEngine } from '../../../src/engines/iptun/engine.ts';
 import { type Direction, derivePairKeys, type PairKeys } from '../../../src/identity/key-schedule.ts';
 import { createKernel } from '../../../src/kernel/kernel.ts';
 import { loadAddon } from '../../../src/native/addon.ts';
-import type { DesiredTunnels } from '../../../src/reconcilers/iptun/desired.ts';
 import { createIptunReconciler } from '../../../src/reconcilers/iptun.ts';
+import { MARK } from '../../../src/rules/state.ts';
+import type { DesiredTunnels } from '../../../src/rules/tunnel/desired.ts';
 
 export type HostCall =
   | {

@@ -5,11 +5,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import type { PeerId } from '../../../events/brand.ts';
 import { compileTool } from '../../../ops/lab/build-tools.ts';
-import { MARK } from '../../../projections/desired/contract.ts';
 import { createKernel } from '../../../src/kernel/kernel.ts';
-import { swapTable } from '../../../src/reconcilers/firewall/swap.ts';
-import { deviceName } from '../../../src/reconcilers/iptun/desired.ts';
-import { compileTunnelRuleset, SECOND_LOOK } from '../../../src/reconcilers/iptun/ruleset.ts';
+import { swapTable } from '../../../src/reconcilers/nftables/swap.ts';
+import { deviceName } from '../../../src/rules/shared/devices.ts';
+import { MARK } from '../../../src/rules/state.ts';
+import { compileTunnelRuleset, SECOND_LOOK } from '../../../src/rules/tunnel/table.ts';
 import { joinByVeth, makeSpaces, mayMakeNamespaces, type Netns } from '../netns.ts';
 import { desiredOf, withRoutes } from '../reconcilers/lab.ts';
 

@@ -1,7 +1,7 @@
 /** The tunnel on hosts on which others route, mark and translate too. */
 import t from 'tap';
-import { MARK } from '../../../projections/desired/contract.ts';
 import { createKernel } from '../../../src/kernel/kernel.ts';
+import { MARK } from '../../../src/rules/state.ts';
 import { exactly } from '../../patterns.ts';
 import { commandOf, obstaclesOf } from '../firewalls/survey.ts';
 import { mayMakeNamespaces, type Netns } from '../netns.ts';

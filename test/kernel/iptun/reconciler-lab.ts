@@ -6,8 +6,8 @@
 import { randomBytes } from 'node:crypto';
 import type { Test } from 'tap';
 import type { PeerId, ServiceId } from '../../../events/brand.ts';
-import { MARK } from '../../../projections/desired/contract.ts';
-import type { DesiredTunnels } from '../../../src/reconcilers/iptun/desired.ts';
+import { MARK } from '../../../src/rules/state.ts';
+import type { DesiredTunnels } from '../../../src/rules/tunnel/desired.ts';
 import { routesOf } from '../../unit/projections/route-tables.ts';
 import { joinByVeth, makeNetns, type Netns } from '../netns.ts';
 import { type EngineHost, startHost } from './lab.ts';

@@ -5,9 +5,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import type { PeerId } from '../../../events/brand.ts';
 import { compileTool } from '../../../ops/lab/build-tools.ts';
-import { MARK } from '../../../projections/desired/contract.ts';
-import { swapTable } from '../../../src/reconcilers/firewall/swap.ts';
-import { compileTunnelRuleset, SECOND_LOOK } from '../../../src/reconcilers/iptun/ruleset.ts';
+import { swapTable } from '../../../src/reconcilers/nftables/swap.ts';
+import { MARK } from '../../../src/rules/state.ts';
+import { compileTunnelRuleset, SECOND_LOOK } from '../../../src/rules/tunnel/table.ts';
 import { mayMakeNamespaces, type Netns } from '../netns.ts';
 import { desiredOf, makeLab, withRoutes } from '../reconcilers/lab.ts';
 

@@ -1,9 +1,9 @@
 /** The capture and its counts beside programs that set marks and route by them. */
 import t from 'tap';
-import { MARK } from '../../../projections/desired/contract.ts';
 import { createClearReader } from '../../../src/outcomes/clear.ts';
-import { clearMap } from '../../../src/reconcilers/firewall/clear-counts.ts';
-import { TABLE } from '../../../src/reconcilers/firewall/ruleset.ts';
+import { clearMap } from '../../../src/rules/capture/clear-counts.ts';
+import { TABLE } from '../../../src/rules/capture/table.ts';
+import { MARK } from '../../../src/rules/state.ts';
 import { mayMakeNamespaces } from '../netns.ts';
 import { desiredOf, firewallOf, makeLab, serviceId } from './lab.ts';
 

@@ -2,9 +2,9 @@
 import { once } from 'node:events';
 import { createServer, Socket } from 'node:net';
 import t from 'tap';
-import { MARK } from '../../../projections/desired/contract.ts';
 import { loadAddon } from '../../../src/native/addon.ts';
 import { openDialer, openListener } from '../../../src/native/transparent.ts';
+import { MARK } from '../../../src/rules/state.ts';
 import { mayMakeNamespaces } from '../netns.ts';
 import { desiredOf, firewallOf, makeLab } from './lab.ts';
 

@@ -5,10 +5,10 @@
 
 import t, { type Test } from 'tap';
 import { systemClock } from '../../../events/clock.ts';
-import { MARK } from '../../../projections/desired/contract.ts';
 import { createProjections, type Projections } from '../../../projections/runner.ts';
 import { type Kernel, KernelError } from '../../../src/kernel/contract.ts';
 import { createKernel } from '../../../src/kernel/kernel.ts';
+import { MARK } from '../../../src/rules/state.ts';
 import fc from '../../properties.ts';
 import { deriveOne } from '../../unit/projections/derived.ts';
 import { foldOf, History, id, peer } from '../../unit/projections/history.ts';

@@ -1,10 +1,11 @@
 /** Gateways in their usual configurations, made by the product's own decisions, and the tables that their reconcilers write. */
-import { MARK } from '../../../projections/desired/contract.ts';
+
 import { createDesired } from '../../../src/desired-state/desired.ts';
 import { observed } from '../../../src/desired-state/observed.ts';
-import { compileLines } from '../../../src/reconcilers/firewall/line-counts.ts';
 import { createFirewallReconciler } from '../../../src/reconcilers/firewall.ts';
 import { createIptunReconciler } from '../../../src/reconcilers/iptun.ts';
+import { compileLines } from '../../../src/rules/lines.ts';
+import { MARK } from '../../../src/rules/state.ts';
 import { createOffices } from '../../unit/commands/offices.ts';
 
 const [HERE, PARIS, ROME] = ['10.0.0.0/24', '10.1.0.0/24', '10.2.0.0/24'];

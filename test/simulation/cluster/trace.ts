@@ -1,7 +1,8 @@
 /** Follows a client's first packet through the kernels and engines of the simulated hosts. */
-import { MARK } from '../../../projections/desired/contract.ts';
+
 import { findRoute } from '../../../projections/desired/find-route.ts';
 import { hexOfAddress } from '../../../src/kernel/rt/cidr.ts';
+import { MARK } from '../../../src/rules/state.ts';
 import type { Fate, Site, Workload } from '../../cluster/contract.ts';
 import { covers, type Packet, type Passage } from '../../fake-kernel/packets.ts';
 import { type Host, LAN } from './contract.ts';

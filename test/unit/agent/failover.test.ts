@@ -8,7 +8,7 @@ import { servicesNow } from '../../../src/api/verdicts.ts';
 import { createDesired } from '../../../src/desired-state/desired.ts';
 import { createFailover } from '../../../src/desired-state/failover.ts';
 import { observed } from '../../../src/desired-state/observed.ts';
-import { marksOfServices } from '../../../src/reconcilers/iptun/desired.ts';
+import { marksOfServices } from '../../../src/rules/tunnel/desired.ts';
 import { createSingle } from '../../simulation/tunnel/single.ts';
 import { History, peer } from '../projections/history.ts';
 import { MemoryLog } from '../projections/memory-log.ts';

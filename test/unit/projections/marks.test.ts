@@ -1,6 +1,6 @@
 import t from 'tap';
-import { MARK } from '../../../projections/desired/contract.ts';
 import { assignNumbers } from '../../../projections/desired/marks.ts';
+import { MARK } from '../../../src/rules/state.ts';
 import fc from '../../properties.ts';
 
 t.test('each id has a number of its own, which it keeps when younger ones come', async (t) => {

@@ -1,7 +1,7 @@
 /** What a moment between two steps of the firewall reconciler looks like from outside. */
 import t from 'tap';
-import { LOCAL_DELIVERY } from '../../../projections/desired/contract.ts';
 import { KernelError } from '../../../src/kernel/contract.ts';
+import { LOCAL_DELIVERY } from '../../../src/rules/state.ts';
 import { peer } from '../projections/history.ts';
 import { held, makeHost } from './fake-host.ts';
 

@@ -1,8 +1,8 @@
 /** A table that takes another's place looks twice at each packet until those under way have left. */
 import t from 'tap';
 import { canonicalTable } from '../../../src/kernel/nft/canonical.ts';
-import { compileRuleset, SECOND_LOOK } from '../../../src/reconcilers/firewall/ruleset.ts';
-import { lookingTwice, swapTable } from '../../../src/reconcilers/firewall/swap.ts';
+import { lookingTwice, swapTable } from '../../../src/reconcilers/nftables/swap.ts';
+import { compileRuleset, SECOND_LOOK } from '../../../src/rules/capture/table.ts';
 import { createFakeKernel } from '../../fake-kernel/kernel.fake.ts';
 
 const [frame] = compileRuleset(

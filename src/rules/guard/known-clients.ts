@@ -1,0 +1,247 @@
+/**
+ * The guard's record of the clients whose address a server behind this exit has seen. Pure.
+ *
+ * Most servers see the exit's address, so their answers end here when conntrack forgets the flow. A program on the exit and the server
+ * of a transparent service answer to the client itself. The routes cannot tell those answers from the site's other traffic, because
+ * most routes name no source. So the guard keeps these clients in sets of its own.
+ */
+
+import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
+import {
+  compare,
+  goTo,
+  hostWord,
+  IPPROTO_TCP,
+  jumpTo,
+  loadCt,
+  loadImmediate,
+  loadMeta,
+  loadPayload,
+  loadSocket,
+  lookupSet,
+  matchCtLabel,
+  matchCtState,
+  matchCtStatus,
+  matchFamily,
+  matchL4Protocol,
+  matchLocalSource,
+  matchMark,
+  renewInSet,
+  storeCtMark,
+  verdict,
+} from '../../kernel/nft/expressions.ts';
+import { hooked } from '../hooks.ts';
+import { accept, devicesSet, isOriginal, isReply, matchSyn, sentByThisHost } from '../shared/packets.ts';
+import { ADDRESSES, FAMILIES, ICMP, ifIcmpError, loadAddress } from '../shared/select.ts';
+import { LABEL, MARK, timedSet } from '../state.ts';
+
+/** By set: the key behind the client's address. The ports are those of UDP. */
+const RECORDS = {
+  clients: [],
+  protocols: ['inet_proto'],
+  server_ports: ['inet_service'],
+  client_ports: ['inet_service'],
+} as const;
+type RecordName = keyof typeof RECORDS;
+type Sender = 'client' | 'server';
+
+const setName = (record: RecordName, family: IpFamily): string => `${record}_${family}`;
+export const LASTING_CLIENT_SETS = FAMILIES.flatMap((family) =>
+  (['clients', 'protocols', 'server_ports'] as const).map((record) => setName(record, family)),
+);
+
+/** The tunnels to the entries of services with `reject`. */
+const ENTRIES = 'entries';
+export const fromEntry = [loadMeta('iifname'), lookupSet(ENTRIES)];
+const udp = matchL4Protocol(17);
+const notUdp = [loadMeta('l4proto'), compare('!=', '11')];
+const tcp = matchL4Protocol(IPPROTO_TCP);
+const back = verdict('return');
+
+function loadKey(record: RecordName, family: IpFamily, sender: Sender): readonly NftExpression[] {
+  const words = ADDRESSES[family].length / 4;
+  const address = [...matchFamily(family), loadAddress(family, sender === 'client' ? 'source' : 'dest')];
+  if (record === 'clients') return address;
+  if (record === 'protocols') return [...address, loadMeta('l4proto', words)];
+  return [...udp, ...address, loadPayload('transport', record === `${sender}_ports` ? 0 : 2, 2, words)];
+}
+
+const forEachSet = (
+  records: readonly RecordName[],
+  sender: Sender,
+  act: (set: string, key: readonly NftExpression[]) => readonly NftExpression[],
+): readonly NftRule[] =>
+  records.flatMap((record) =>
+    FAMILIES.map((family) => ({
+      comment: `${record}, ${family}`,
+      expressions: act(setName(record, family), loadKey(record, family, sender)),
+    })),
+  );
+
+const NO_ROOM: NftRule = {
+  comment: 'no room: the answer could not be held back',
+  expressions: [verdict('drop')],
+};
+
+const noteChain = (name: string, sender: Sender): NftChain => ({
+  name,
+  rules: [
+    ...forEachSet(['clients'], sender, (set, key) => [...key, renewInSet(set)]),
+    // All the traffic of such a site passes here, and its ports would soon fill the sets.
+    ...forEachSet(['protocols'], sender, (set, key) => [
+      ...matchCtLabel(LABEL.kept),
+      ...key,
+      renewInSet(set),
+      back,
+    ]),
+    ...forEachSet(['client_ports'], sender, (set, key) => [...key, renewInSet(set)]),
+    ...forEachSet(['server_ports'], sender, (set, key) => [...key, renewInSet(set), back]),
+    ...forEachSet(['protocols'], sender, (set, key) => [...notUdp, ...key, renewInSet(set), back]),
+    NO_ROOM,
+  ],
+});
+/** While the sets are copied into a new table, a further key would be lost. */
+export const ONLY_KNOWN_CLIENTS: NftChain = {
+  name: 'note_client',
+  rules: [
+    ...forEachSet(['client_ports', 'protocols'], 'client', (set, key) => [...key, lookupSet(set), back]),
+    { comment: 'the table is being replaced', expressions: [verdict('drop')] },
+  ],
+};
+const note = jumpTo('note_client');
+
+/** Prerouting. Nothing masquerades such a packet. */
+export const noteUntracked: NftRule = {
+  comment: 'a client without conntrack',
+  expressions: [...matchCtState('invalid', 'untracked'), ...fromEntry, note],
+};
+
+/** Prerouting. A conntrack helper reads this flow, and may let the server begin another one to the client's own address. */
+export const noteHelped: NftRule = {
+  comment: 'a client of a helper',
+  expressions: [
+    loadCt('helper'),
+    compare('!=', '00'.repeat(16)),
+    ...fromEntry,
+    ...isOriginal,
+    jumpTo('note_helped'),
+  ],
+};
+
+/** For TCP that the agent sends from another's address. Only a dial has no service in its mark. */
+export const noteDial: readonly NftRule[] = [
+  { comment: 'a transparent dial', expressions: [...matchMark(MARK.own, MARK.dialMask), note] },
+  {
+    comment: 'dialed with the address of a client',
+    expressions: [
+      ...matchMark(MARK.own, MARK.dialMask),
+      ...isOriginal,
+      loadCt('mark'),
+      compare('==', hostWord(0)),
+      loadImmediate(hostWord(MARK.dialed)),
+      storeCtMark(),
+    ],
+  },
+];
+
+/** For a packet that answers nothing, as far as conntrack knows. It is dropped if it may answer a known client. */
+export const checkClients: NftRule = { comment: 'to a known client', expressions: [jumpTo('to_client')] };
+
+/** These packets cannot be answers. */
+export const passOpeners: readonly NftRule[] = [
+  { comment: 'a new connection', expressions: [...tcp, ...matchSyn('=='), back] },
+  ...FAMILIES.map((family) => ({
+    comment: `a ping, ${family}`,
+    expressions: [
+      ...matchL4Protocol(ICMP[family].protocol),
+      loadPayload('transport', 0, 1),
+      compare('==', ICMP[family].echoRequest),
+      back,
+    ],
+  })),
+];
+
+const toClient: NftChain = {
+  name: 'to_client',
+  rules: [
+    ...forEachSet(['clients'], 'server', (set, key) => [
+      ...matchCtStatus({ expected: true }),
+      ...key,
+      lookupSet(set),
+      verdict('drop'),
+    ]),
+    { comment: 'a direct connection', expressions: [...tcp, ...matchCtState('established'), back] },
+    ...passOpeners,
+    ...FAMILIES.flatMap((family) => ifIcmpError(family, [goTo('error_to_client')])),
+    ...forEachSet(['server_ports', 'client_ports', 'protocols'], 'server', (set, key) => [
+      ...key,
+      lookupSet(set),
+      ...key,
+      renewInSet(set),
+      verdict('drop'),
+    ]),
+  ],
+};
+
+export const knownClientChains: readonly NftChain[] = [
+  {
+    ...hooked('guard', 'own_servers'),
+    rules: [
+      { comment: 'other protocols', expressions: [...fromEntry, ...isOriginal, ...notUdp, note] },
+      {
+        comment: 'UDP with a socket: a port scan fills no set',
+        expressions: [
+          ...fromEntry,
+          ...isOriginal,
+          ...udp,
+          loadSocket('transparent'),
+          compare('<=', '01'),
+          note,
+        ],
+      },
+    ],
+  },
+  {
+    ...hooked('guard', 'behind_nat'),
+    rules: [
+      { comment: 'TCP', expressions: [...tcp, accept] },
+      { comment: 'errors', expressions: [...matchCtState('related'), accept] },
+      {
+        comment: 'not masqueraded',
+        expressions: [...fromEntry, ...isOriginal, ...matchLocalSource('!='), note],
+      },
+      {
+        comment: 'a stream from this host',
+        expressions: [
+          ...sentByThisHost,
+          loadMeta('oifname'),
+          lookupSet(ENTRIES),
+          ...isReply,
+          jumpTo('note_answer'),
+        ],
+      },
+    ],
+  },
+  {
+    name: 'note_helped',
+    rules: [...forEachSet(['clients'], 'client', (set, key) => [...key, renewInSet(set), back]), NO_ROOM],
+  },
+  noteChain('note_client', 'client'),
+  noteChain('note_answer', 'server'),
+  toClient,
+  {
+    name: 'error_to_client',
+    rules: [
+      { comment: 'about a direct flow', expressions: [...matchCtState('related'), back] },
+      ...forEachSet(['clients'], 'server', (set, key) => [...key, lookupSet(set), verdict('drop')]),
+    ],
+  },
+];
+
+/** `tunnels`: the marks of the entries. */
+export const knownClientSets = (tunnels: readonly number[]): readonly NftSet[] => [
+  devicesSet(ENTRIES, tunnels),
+  ...(Object.keys(RECORDS) as RecordName[]).flatMap((record) =>
+    FAMILIES.map((family) => timedSet(record, family, [`${family}_addr`, ...RECORDS[record]])),
+  ),
+];

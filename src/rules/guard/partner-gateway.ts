@@ -1,0 +1,32 @@
+/**
+ * The guard's rules for a site with two gateways. One gateway decrypts a packet for the other's LAN address, and sends it over the LAN.
+ * The receiver would take it for a direct connection, and answer over its uplink, unencrypted. So a packet from another site passes
+ * only if its answer would leave by the same interface. Pure.
+ */
+import type { Cidr } from '../../../events/brand.ts';
+import type { NftChain, NftRule, NftSet } from '../../kernel/contract.ts';
+import { jumpTo, matchNoReversePath, verdict } from '../../kernel/nft/expressions.ts';
+import { networkSets } from '../shared/network-sets.ts';
+
+const CHAIN = 'from_partner';
+
+/** `rules` are for packets that came out of no tunnel. */
+export function compilePartnerCheck(remote: readonly Cidr[]): {
+  readonly sets: readonly NftSet[];
+  readonly rules: readonly NftRule[];
+  readonly chains: readonly NftChain[];
+} {
+  const { sets, ifSource } = networkSets(
+    'remote',
+    remote.map((cidr) => ({ cidr })),
+  );
+  const drop = {
+    comment: 'its answer would take another interface',
+    expressions: [...matchNoReversePath(), verdict('drop')],
+  };
+  return {
+    sets,
+    rules: ifSource(jumpTo(CHAIN)),
+    chains: remote.length === 0 ? [] : [{ name: CHAIN, rules: [drop] }],
+  };
+}

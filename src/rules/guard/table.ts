@@ -1,0 +1,362 @@
+/**
+ * Compiles `table inet arctic_guard`, which enforces `on_failure: reject`: a packet of such a service leaves this host through
+ * a tunnel device or not at all. The table depends on no engine, policy rule or other table, and it outlives the agent. Pure.
+ *
+ *   postrouting      sees the device that routing has chosen, and drops. This chain alone is the guarantee.
+ *   forward, output  refuse a packet that no engine has claimed, so that its sender gets an error at once.
+ *   prerouting       does the same for a SYN, which may have come by loopback or to a host that does not forward.
+ *   check            accepts a packet that may leave unencrypted, and returns for all others. It uses the same maps as the
+ *                    capture, so a narrower route of a `direct` service keeps its precedence.
+ *
+ * The guard goes by the addresses that a packet has after destination NAT. Decrypted packets are judged too (inner-networks.ts).
+ *
+ * A packet that matches a route passes only with evidence that its connection is direct. Conntrack may forget a flow or guess its
+ * direction, and other programs rewrite marks, so the evidence is in carried-ends.ts, direct-answers.ts and known-clients.ts.
+ */
+
+import type { DesiredFirewall } from '../../../projections/desired/contract.ts';
+import type { NftChain, NftRule } from '../../kernel/contract.ts';
+import {
+  compare,
+  goTo,
+  hostWord,
+  IPPROTO_TCP,
+  jumpTo,
+  loadMeta,
+  loadPayload,
+  loadSocket,
+  lookupSet,
+  matchCtState,
+  matchInputInterface,
+  matchL4Protocol,
+  matchLocalSource,
+  matchMark,
+  matchOutputInterface,
+  notInSet,
+  rejectAsProhibited,
+  rejectWithReset,
+  renewInSet,
+  verdict,
+} from '../../kernel/nft/expressions.ts';
+import { hooked, TABLES } from '../hooks.ts';
+import { DEVICES } from '../shared/devices.ts';
+import { noteSyn } from '../shared/openers.ts';
+import {
+  accept,
+  arrivals,
+  cameDirectly,
+  dropRestoredMark,
+  fromAgent,
+  ifSigned,
+  interfacesMap,
+  marksSet,
+  matchKind,
+  matchLoopback,
+  matchSyn,
+  notToSelf,
+  onlySyn,
+  onlyTcp,
+  pairsSet,
+  sentByThisHost,
+  staysOnLink,
+  unmark,
+} from '../shared/packets.ts';
+import {
+  type ClassHead,
+  classify,
+  classifyChains,
+  describeClass,
+  type Lookup,
+  matchDestination,
+  peekClass,
+  type View,
+} from '../shared/select.ts';
+import type { TableFrame } from '../shared/table-frame.ts';
+import { forKernel } from '../shared/table-frame.ts';
+import { MARK, timedSet } from '../state.ts';
+import {
+  errorToCarriedAnswerer,
+  errorToDirectAnswerer,
+  labelSender,
+  releaseSender,
+  toLabelledEnd,
+  toMarkedEnd,
+} from './carried-ends.ts';
+import {
+  acceptAnswers,
+  directAnswerChains,
+  directAnswerSets,
+  noteCarriedCall,
+  noteRefusedCall,
+} from './direct-answers.ts';
+import { checkCaptured, checkInner, compileInner, labelDial } from './inner-networks.ts';
+import {
+  checkClients,
+  knownClientChains,
+  knownClientSets,
+  LASTING_CLIENT_SETS,
+  noteDial,
+  noteHelped,
+  noteUntracked,
+} from './known-clients.ts';
+import {
+  checkLostAddress,
+  lostAddressChains,
+  lostAddressSets,
+  noteDialAddress,
+  noteRepliedAddress,
+} from './lost-addresses.ts';
+import { compilePartnerCheck } from './partner-gateway.ts';
+
+export const GUARD_TABLE = { family: 'inet', name: TABLES.guard } as const;
+
+/** The set of the marks of services with `reject`. */
+const REFUSED = 'refused';
+/** Each of those marks with the tunnels to its exits. */
+const EXITS = 'exits';
+/** The TCP ports of this host that clients use directly and without conntrack. */
+const UNTRACKED = 'untracked_ports';
+
+const forbid = verdict('return');
+const drop = verdict('drop');
+const tcp = matchL4Protocol(IPPROTO_TCP);
+const fromTunnel = matchInputInterface(DEVICES);
+const ownConnection = [...sentByThisHost, ...tcp, ...matchSyn('!=')];
+
+const intoTunnel: NftRule = {
+  comment: 'into a tunnel',
+  expressions: [...matchOutputInterface(DEVICES), accept],
+};
+const check: NftRule = { comment: 'may it leave unencrypted', expressions: [jumpTo('check')] };
+const refuseUnclaimed: readonly NftRule[] = [
+  { comment: 'claimed by an engine', expressions: [...matchMark(MARK.service, MARK.ours), accept] },
+  check,
+  // A reset for a stray segment could end a connection that is allowed.
+  { comment: 'invalid', expressions: [...matchCtState('invalid'), drop] },
+  // It may be the operator's SSH session, which continues with the client's next packet.
+  {
+    comment: 'unknown connection of this host',
+    expressions: [...ownConnection, ...matchCtState('new', 'untracked'), drop],
+  },
+  // Their sockets ignore a reset without a signature.
+  ...ifSigned(rejectAsProhibited()),
+  { comment: 'refuse TCP', expressions: [...tcp, rejectWithReset()] },
+  { comment: 'refuse other protocols', expressions: [rejectAsProhibited()] },
+];
+
+const routeExceptions = (one: Lookup, view: View): readonly NftRule[] => [
+  {
+    // Classifying overwrites the mark, which another program may still need to masquerade a packet that goes directly.
+    comment: `marked and direct, ${describeClass(one)}`,
+    expressions: [
+      loadMeta('mark'),
+      compare('!=', hostWord(0)),
+      ...peekClass(one, view),
+      notInSet(REFUSED),
+      accept,
+    ],
+  },
+  {
+    // Two sites may have wide routes to each other.
+    comment: `the route leads back, ${describeClass(one)}`,
+    expressions: [...fromTunnel, ...peekClass(one, view), loadMeta('iifname', 1), lookupSet(EXITS), accept],
+  },
+  ...(one.of.home ?? []).map((cidr) => ({
+    comment: `from another service to this site, ${describeClass(one)}`,
+    expressions: [...fromTunnel, ...matchDestination(cidr, view), ...peekClass(one, view), accept],
+  })),
+];
+
+interface Shape {
+  readonly hasInterfaces: boolean;
+  readonly hasLabels: boolean;
+  readonly isExit: boolean;
+}
+
+const checkRules = ({ hasInterfaces, hasLabels, isExit }: Shape): readonly NftRule[] => [
+  // First, because a firewall that restores marks from conntrack can give any packet the agent's mark.
+  ...(hasLabels ? toLabelledEnd(forbid) : []),
+  ...toMarkedEnd(forbid),
+  { comment: 'sockets of the agent', expressions: [...fromAgent, accept] },
+  acceptAnswers,
+  ...(hasLabels ? [errorToDirectAnswerer([accept])] : []),
+  { comment: 'other protocols', expressions: [loadMeta('l4proto'), compare('!=', '06'), jumpTo('on_link')] },
+  {
+    comment: 'direct connections of this host',
+    expressions: [...ownConnection, ...matchCtState('established'), accept],
+  },
+  ...(isExit ? [checkClients] : []),
+  {
+    comment: 'untracked servers of this host',
+    expressions: [
+      ...ownConnection,
+      ...matchCtState('untracked'),
+      loadPayload('transport', 0, 2),
+      lookupSet(UNTRACKED),
+      accept,
+    ],
+  },
+  ...(hasInterfaces ? [arrivals(goTo('decide'))] : []),
+  classify,
+  { comment: 'by service', expressions: [goTo('decide')] },
+];
+
+const decideRules: readonly NftRule[] = [
+  { comment: 'a refused client', expressions: [loadMeta('mark'), lookupSet(REFUSED), noteRefusedCall] },
+  { comment: 'reject', expressions: [loadMeta('mark'), lookupSet(REFUSED), ...unmark, forbid] },
+  { comment: 'direct', expressions: [...matchKind(MARK.service), ...unmark, accept] },
+  { comment: 'no route', expressions: [accept] },
+];
+
+/** With tcp_fwmark_accept the server's socket would inherit the mark, and the guard would let its answers pass as the agent's. */
+const unmarkDial: NftRule = {
+  comment: 'a dial to a server on this host',
+  expressions: [
+    ...matchLoopback('=='),
+    ...tcp,
+    ...matchMark(MARK.arrived, MARK.ownMask),
+    ...matchSyn('=='),
+    loadSocket('transparent'),
+    compare('==', '00'),
+    ...unmark,
+  ],
+};
+
+/** These chains note how each end of a connection speaks. */
+const evidenceChains = (
+  { hasLabels, isExit }: Shape,
+  checkPartner: readonly NftRule[],
+): readonly NftChain[] => [
+  {
+    ...hooked('guard', 'received'),
+    rules: [
+      { comment: 'out of a tunnel', expressions: [...fromTunnel, goTo('from_tunnel')] },
+      ...(isExit ? noteRepliedAddress : []),
+    ],
+  },
+  {
+    ...hooked('guard', 'sent'),
+    rules: [
+      ...(hasLabels && isExit ? [labelDial] : []),
+      ...(isExit ? noteDialAddress : []),
+      {
+        comment: 'the TCP engine speaks for another host',
+        expressions: [...tcp, ...fromAgent, ...matchLocalSource('!='), goTo('from_engine')],
+      },
+    ],
+  },
+  {
+    ...hooked('guard', 'input'),
+    rules: [
+      {
+        comment: 'a client of an untracked server',
+        expressions: [
+          ...matchCtState('untracked'),
+          ...tcp,
+          ...matchLoopback('!='),
+          loadPayload('transport', 2, 2),
+          renewInSet(UNTRACKED),
+        ],
+      },
+      ...(isExit ? [unmarkDial] : []),
+    ],
+  },
+  { name: 'from_tunnel', rules: [...(hasLabels ? labelSender : []), ...(isExit ? [noteUntracked] : [])] },
+  { name: 'from_engine', rules: [...(hasLabels ? labelSender : []), ...(isExit ? noteDial : [])] },
+  {
+    name: 'from_outside',
+    rules: [
+      ...checkPartner,
+      checkCaptured,
+      ...(isExit ? checkLostAddress : []),
+      cameDirectly,
+      ...(hasLabels ? [...releaseSender, noteSyn] : []),
+    ],
+  },
+  ...(isExit ? forKernel([...knownClientChains, ...lostAddressChains], hasLabels) : []),
+];
+
+const verdictChains = (shape: Shape): readonly NftChain[] => [
+  {
+    ...hooked('guard', 'prerouting'),
+    rules: [
+      ...(shape.isExit ? [noteHelped] : []),
+      { comment: 'out of a tunnel', expressions: [...fromTunnel, accept] },
+      { comment: 'came directly', expressions: [...matchLoopback('!='), jumpTo('from_outside')] },
+      onlyTcp,
+      onlySyn,
+      ...refuseUnclaimed,
+    ],
+  },
+  {
+    ...hooked('guard', 'forward'),
+    rules: [intoTunnel, dropRestoredMark, ...refuseUnclaimed],
+  },
+  { ...hooked('guard', 'output'), rules: refuseUnclaimed },
+  {
+    ...hooked('guard', 'postrouting'),
+    rules: [
+      { comment: 'loopback', expressions: [...matchOutputInterface('lo'), accept] },
+      ...(shape.hasLabels
+        ? [
+            errorToCarriedAnswerer([...matchOutputInterface(DEVICES), accept]),
+            errorToDirectAnswerer([...matchOutputInterface(DEVICES), drop]),
+          ]
+        : []),
+      { ...noteCarriedCall, expressions: [...matchOutputInterface(DEVICES), ...noteCarriedCall.expressions] },
+      intoTunnel,
+      checkInner,
+      check,
+      { comment: 'would leave unencrypted', expressions: [drop] },
+    ],
+  },
+  { name: 'check', rules: checkRules(shape) },
+  { name: 'on_link', rules: staysOnLink },
+  { name: 'decide', rules: decideRules },
+];
+
+/** The sets that packets fill, and that the guard still needs after a boot. */
+export const LASTING_SETS = [...LASTING_CLIENT_SETS, ...lostAddressSets.map(({ name }) => name)];
+
+/** Undefined if no service of this host has `reject`. `hasLabels`: the kernel has conntrack labels. */
+export function compileGuard(
+  desired: Omit<DesiredFirewall, 'classes'> & { readonly classes: readonly ClassHead[] },
+  hasLabels: boolean,
+): TableFrame | undefined {
+  const { services, classes, guarded_peers: peers = [] } = desired;
+  const refused = services.filter((service) => service.on_failure === 'reject');
+  const isExit = desired.guarded_exit === true;
+  if (refused.length === 0 && !isExit) return undefined;
+  const interfaces = services.filter((service) => service.interface_name !== null);
+  const shape = { hasInterfaces: interfaces.length > 0, hasLabels, isExit };
+  const inner = compileInner(desired.inner_networks ?? []);
+  const partner = compilePartnerCheck(desired.partner_sources ?? []);
+  return {
+    ...GUARD_TABLE,
+    sets: [
+      marksSet(
+        REFUSED,
+        refused.map(({ mark }) => mark),
+      ),
+      pairsSet(
+        EXITS,
+        peers.flatMap(({ mark, exit_of }) => exit_of.map((service) => [service, mark] as const)),
+      ),
+      ...directAnswerSets,
+      ...inner.sets,
+      ...partner.sets,
+      ...(isExit ? lostAddressSets : []),
+      timedSet(UNTRACKED, undefined, ['inet_service']),
+      ...(shape.hasInterfaces ? [interfacesMap(interfaces, ({ mark }) => mark)] : []),
+      ...(isExit ? knownClientSets(peers.filter((peer) => peer.is_entry).map(({ mark }) => mark)) : []),
+    ],
+    chains: [
+      ...evidenceChains(shape, partner.rules),
+      ...partner.chains,
+      ...verdictChains(shape),
+      ...forKernel(inner.chains, hasLabels),
+      ...directAnswerChains(hasLabels),
+      ...classifyChains(classes, notToSelf, routeExceptions),
+    ],
+  };
+}

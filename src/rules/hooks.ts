@@ -1,0 +1,120 @@
+/**
+ * Every base chain of Arctic, in the order in which a packet meets them. A table has only those that its configuration needs.
+ */
+import type { NftBaseChain, NftChain } from '../kernel/contract.ts';
+
+/** NF_IP_PRI_FIRST, that of the kernel's own hook in bridges. Of two hooks with one priority, the younger is first. */
+const FIRST = -(2 ** 31);
+/** Before NF_IP_PRI_CONNTRACK_DEFRAG, which would join the fragments of twins. */
+const BEFORE_REASSEMBLY = -401;
+/** Before the rules with which other programs choose a conntrack zone or none. */
+const BEFORE_RAW = -399;
+/** NF_IP_PRI_RAW: before other tables change the mark or the source address. */
+const BEFORE_MANGLE = -300;
+/** One step behind NF_IP_PRI_CONNTRACK. A packet still has the mark of its socket there. */
+const BEHIND_CONNTRACK = -199;
+/** One step behind NF_IP_PRI_MANGLE, where other programs set marks, and before their filters, which may read ours. */
+export const PRIORITY = -149;
+/** One step behind NF_IP_PRI_NAT_DST. */
+const BEHIND_DESTINATION_NAT = -99;
+/** One step before NF_IP_PRI_NAT_SRC. */
+const BEFORE_SOURCE_NAT = 99;
+/**
+ * Behind the chains of other programs, and a little before the kernel's last priority. The agent decides here. Until then a packet
+ * has the marks that it would have without Arctic, and afterwards nobody overwrites Arctic's. Destination NAT has had its turn too.
+ */
+export const BEHIND_FILTERS = 2_147_483_600;
+/** Behind the captures of both engines and their second looks. The guard follows. */
+export const BEFORE_GUARD = BEHIND_FILTERS + 3;
+
+export const TABLES = {
+  capture: 'arctic',
+  tunnel: 'arctic_iptun',
+  guard: 'arctic_guard',
+  lines: 'arctic_lines',
+  gap: 'arctic_gap',
+} as const;
+export type TableKey = keyof typeof TABLES;
+
+type Row = readonly [
+  table: TableKey,
+  chain: string,
+  priority: number,
+  purpose: string,
+  type?: 'route' | 'nat',
+];
+
+// biome-ignore format: one row a line
+const HOOKS = {
+  prerouting: [
+    ['capture', 'out_of_bridge', FIRST, 'gives a captured packet to the relay again when it leaves a bridge'],
+    ['tunnel', 'before_conntrack', BEFORE_REASSEMBLY, 'gives twins their conntrack zones'],
+    ['capture', 'answers', BEFORE_RAW, "drops a server's late answer to a captured SYN"],
+    ['tunnel', 'received', BEFORE_RAW, 'tracks an answer as its question was tracked'],
+    ['guard', 'received', BEHIND_CONNTRACK, 'notes the ends that speak through a tunnel'],
+    ['tunnel', 'border', PRIORITY - 2, 'admits the packets of peers, before destination NAT'],
+    ['tunnel', 'source_checks', PRIORITY, 'lets reverse path filters find the tunnel'],
+    ['capture', 'prerouting', BEHIND_FILTERS, 'captures TCP'],
+    ['capture', 'prerouting_again', BEHIND_FILTERS + 1, 'second look'],
+    ['tunnel', 'prerouting', BEHIND_FILTERS + 2, 'chooses the tunnel'],
+    ['gap', 'prerouting', BEHIND_FILTERS + 2, 'delivers open connections between two agents'],
+    ['tunnel', 'prerouting_again', BEHIND_FILTERS + 3, 'second look'],
+    ['capture', 'before_guard', BEFORE_GUARD, 'counts the exempt traffic that the guard will refuse'],
+    ['guard', 'prerouting', BEFORE_GUARD + 1, 'notes direct ends, and refuses a SYN'],
+  ],
+  input: [
+    ['capture', 'input', PRIORITY, "gives a captured packet the agent's mark, for the host's filters"],
+    ['lines', 'received', PRIORITY, 'counts the packets of peers'],
+    ['capture', 'input_again', PRIORITY + 1, 'second look'],
+    ['capture', 'arrived', PRIORITY + 2, 'marks the clients on the interface of a service'],
+    ['tunnel', 'clamp_input', BEHIND_DESTINATION_NAT, "applies the host's MSS clamps"],
+    ['tunnel', 'delivered', BEHIND_FILTERS, 'strikes out probes, and expects answers'],
+    ['capture', 'filtered', BEHIND_FILTERS + 1, 'restores the service, and holds a SYN for its destination'],
+    ['guard', 'own_servers', BEHIND_FILTERS + 2, "notes the clients of this exit's own servers"],
+    ['guard', 'input', BEFORE_GUARD + 1, 'notes untracked servers'],
+  ],
+  forward: [
+    ['capture', 'undelivered', BEFORE_RAW, "drops the relay's packets while their routing rule is missing"],
+    ['tunnel', 'carried_on', PRIORITY, 'checks kept sources at a hub'],
+    ['guard', 'forward', BEFORE_GUARD + 1, 'refuses a packet that no engine has claimed'],
+  ],
+  output: [
+    ['tunnel', 'sent', BEFORE_RAW, 'tracks an answer as its question was tracked'],
+    ['guard', 'sent', BEHIND_CONNTRACK, 'notes the dials and the ends that the relay speaks for'],
+    ['capture', 'early_answers', PRIORITY - 3, 'stands in for tcp_fwmark_accept', 'route'],
+    ['capture', 'remember', PRIORITY - 2, 'remembers refusals on a kernel without a queue'],
+    ['tunnel', 'clamp_output', BEHIND_DESTINATION_NAT, "applies the host's MSS clamps"],
+    ['capture', 'output', BEHIND_FILTERS, "captures this host's TCP", 'route'],
+    ['tunnel', 'output', BEHIND_FILTERS, 'chooses the tunnel', 'route'],
+    ['capture', 'output_again', BEHIND_FILTERS + 1, 'second look', 'route'],
+    ['tunnel', 'output_again', BEHIND_FILTERS + 1, 'second look', 'route'],
+    ['gap', 'output', BEHIND_FILTERS + 2, 'delivers open connections between two agents', 'route'],
+    ['capture', 'agent', BEFORE_GUARD, "restores the mark of the agent's packets"],
+    ['capture', 'own_before_guard', BEFORE_GUARD, 'counts the exempt traffic that the guard will refuse'],
+    ['guard', 'output', BEFORE_GUARD + 1, 'refuses a packet that no engine has claimed'],
+  ],
+  postrouting: [
+    ['capture', 'handshakes', BEFORE_RAW, 'ends the wait for a late answer'],
+    ['guard', 'postrouting', BEFORE_MANGLE, 'drops a packet that would leave unencrypted: the guarantee'],
+    ['lines', 'sent', PRIORITY, 'counts the packets to peers, where their interface is final'],
+    ['capture', 'leaving', BEFORE_SOURCE_NAT, 'counts the packets that pass unencrypted'],
+    ['tunnel', 'leaving', BEFORE_SOURCE_NAT, 'withholds misrouted answers, and strikes out probes'],
+    ['tunnel', 'postrouting', BEFORE_SOURCE_NAT, 'masquerades a new flow, or keeps its source', 'nat'],
+    ['tunnel', 'postrouting_again', BEFORE_SOURCE_NAT + 1, 'second look', 'nat'],
+    ['guard', 'behind_nat', BEHIND_FILTERS, 'notes the clients that servers have seen'],
+    ['guard', 'masqueraded', BEHIND_FILTERS, "notes this exit's addresses that servers have seen"],
+    ['tunnel', 'left', BEHIND_FILTERS, 'expects answers, by their addresses behind NAT'],
+  ],
+} as const satisfies Partial<Record<NftBaseChain['hook'], readonly Row[]>>;
+
+type Hook = keyof typeof HOOKS;
+type ChainOf<Table> = Extract<(typeof HOOKS)[Hook][number], readonly [Table, ...unknown[]]>[1];
+
+/** The name and the hook of a base chain. It leaves to other programs what it does not decide. */
+export function hooked<Table extends TableKey>(table: Table, name: ChainOf<Table>): Omit<NftChain, 'rules'> {
+  for (const [hook, rows] of Object.entries<readonly Row[]>(HOOKS))
+    for (const [its, chain, priority, , type = 'filter'] of rows)
+      if (its === table && chain === name)
+        return { name, base: { type, hook: hook as Hook, priority, policy: 'accept' } };
+  throw new RangeError(`no hook for chain ${name} of table ${TABLES[table]}`);
+}

@@ -1,0 +1,169 @@
+/**
+ * Lets a packet out of a tunnel only if it belongs to a flow that another side began, or a route permits its peer to begin one. Pure.
+ *
+ * Conntrack knows the flows, also after a restart of the agent. The maps of way-back.ts know those that conntrack does not track.
+ * A flow that came out of the same tunnel never counts: its peer could have given it any source address.
+ */
+import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
+import {
+  compare,
+  goTo,
+  jumpTo,
+  loadCt,
+  loadImmediate,
+  loadMeta,
+  loadPayload,
+  lookupMap,
+  lookupSet,
+  matchCtLabel,
+  matchCtState,
+  matchCtStatus,
+  matchFamily,
+  matchInputInterface,
+  matchL4Protocol,
+  notInSet,
+  verdict,
+} from '../../kernel/nft/expressions.ts';
+import { hooked } from '../hooks.ts';
+import { DEVICES } from '../shared/devices.ts';
+import { forEachKey, ifOpenerIsKnown } from '../shared/flow-keys.ts';
+import { accept, devicesSet, isOriginal, isReply } from '../shared/packets.ts';
+import {
+  ADDRESSES,
+  describeClass,
+  FAMILIES,
+  HEADERS,
+  ICMP_HEADER,
+  ifIcmpError,
+  loadAddress,
+  lookupsOf,
+  matchClass,
+  peek,
+} from '../shared/select.ts';
+import { LABEL } from '../state.ts';
+import { discard } from './openers.ts';
+import type { Permits } from './permits.ts';
+import { PAIRS } from './twins.ts';
+import { ifExpected, restoreCopy } from './way-back.ts';
+
+const EXACT = 'checked_by_engine';
+/** The register behind the longest key of a flow. */
+const SPARE = 12;
+
+export const borderSet = ({ exact }: Permits): NftSet => devicesSet(EXACT, exact);
+
+/** These follow the load of a tunnel's mark. */
+const ofAnotherSide = [loadMeta('iifname', 1), notInSet(PAIRS)];
+const ofThisTunnel = [loadMeta('iifname', 1), lookupSet(PAIRS)];
+
+/** Loads the mark of the tunnel from which an untracked question came, by the key of its answer. */
+const loadAsker = (family: IpFamily, key: readonly NftExpression[]) =>
+  peek([...key, lookupMap(`untracked_${family}`)], SPARE);
+
+/** The error's own destination stands for the quoted sender, so that no error reaches a third host. */
+function keyOfQuote(family: IpFamily, quoted: 'question' | 'answer', isUdp: boolean): NftExpression[] {
+  const words = ADDRESSES[family].length / 4;
+  const { size, protocol } = HEADERS[family];
+  const [sender, receiver] = quoted === 'answer' ? [0, 1] : [1, 0];
+  const port = (offset: number, slot: number) =>
+    isUdp ? loadPayload('transport', ICMP_HEADER + size + offset, 2, slot) : loadImmediate('0000', slot);
+  return [
+    loadAddress(family, 'dest', 'packet', sender * words),
+    loadAddress(family, 'source', 'quote', receiver * words),
+    loadPayload('transport', ICMP_HEADER + protocol, 1, 2 * words),
+    port(0, 2 * words + 1 + sender),
+    port(2, 2 * words + 1 + receiver),
+  ];
+}
+
+const errorRules = (family: IpFamily): readonly NftRule[] =>
+  [true, false].flatMap((isUdp) =>
+    (['question', 'answer'] as const).map((quoted) => ({
+      comment: `about an untracked ${quoted}, ${family}${isUdp ? '_udp' : ''}`,
+      expressions: [
+        ...matchFamily(family),
+        loadPayload('transport', ICMP_HEADER + HEADERS[family].protocol, 1),
+        compare(isUdp ? '==' : '!=', '11'),
+        ...loadAsker(family, keyOfQuote(family, quoted, isUdp)),
+        ...(quoted === 'question' ? ofAnotherSide : ofThisTunnel),
+        accept,
+      ],
+    })),
+  );
+
+const refuse: NftRule = { comment: 'its peer may not begin this flow', expressions: [discard] };
+const checkedByEngine: NftRule = {
+  comment: 'the engine admits only questions',
+  expressions: [loadMeta('iifname'), lookupSet(EXACT), accept],
+};
+
+export const otherAnswers: NftRule = {
+  comment: 'it may be an answer',
+  expressions: [jumpTo('other_answers')],
+};
+
+/** `checkSource`: the rules of kept-sources.ts. */
+export const borderChains = ({ classes }: Permits, checkSource: readonly NftRule[]): readonly NftChain[] => [
+  {
+    ...hooked('tunnel', 'border'),
+    rules: [
+      { comment: 'out of no tunnel', expressions: [...matchInputInterface(DEVICES, '!='), accept] },
+      {
+        comment: 'it answers a tunnel',
+        expressions: [...isReply, ...matchCtLabel(LABEL.opener), goTo('relayed')],
+      },
+      { comment: 'it answers this site', expressions: [...isReply, accept] },
+      ...checkSource.map(({ expressions }) => ({
+        comment: 'the source of a flow that a helper expects',
+        expressions: [...matchCtStatus({ expected: true, confirmed: false }), ...expressions],
+      })),
+      {
+        comment: 'an error about an answer, or a flow that a helper expects',
+        expressions: [...isOriginal, ...matchCtState('related'), accept],
+      },
+      { comment: 'UDP', expressions: [...matchL4Protocol(17), goTo('question')] },
+      ...FAMILIES.flatMap((family) => ifIcmpError(family, [goTo('unrelated_error')])),
+      { comment: 'other protocols', expressions: [goTo('question')] },
+    ],
+  },
+  {
+    name: 'relayed',
+    rules: [
+      { comment: 'others may have overwritten the mark', expressions: restoreCopy },
+      { comment: 'another tunnel', expressions: [loadCt('mark'), ...ofAnotherSide, accept] },
+      { comment: 'its own', expressions: [goTo('question')] },
+    ],
+  },
+  { name: 'unrelated_error', rules: [...FAMILIES.flatMap(errorRules), refuse] },
+  {
+    name: 'question',
+    rules: [
+      ...checkSource,
+      checkedByEngine,
+      ...lookupsOf(classes).map((one) => ({
+        comment: `a route permits it, ${one.of.device}, ${describeClass(one)}`,
+        expressions: [
+          ...matchInputInterface(one.of.device ?? ''),
+          ...matchFamily(one.of.family),
+          ...matchClass(one, 'packet'),
+          accept,
+        ],
+      })),
+      otherAnswers,
+      refuse,
+    ],
+  },
+  {
+    name: 'other_answers',
+    rules: [
+      ...forEachKey('an untracked answer', (key, family) => [
+        ...matchCtState('untracked'),
+        ...loadAsker(family, key('packet')),
+        ...ofAnotherSide,
+        accept,
+      ]),
+      { comment: 'conntrack may have lost its flow', expressions: [...matchCtState('new'), jumpTo('lost')] },
+    ],
+  },
+  { name: 'lost', rules: [...ifOpenerIsKnown('return'), ...ifExpected(verdict('return'))] },
+];

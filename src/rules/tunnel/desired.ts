@@ -1,0 +1,44 @@
+import { hash } from 'node:crypto';
+import type { ServiceId } from '../../../events/brand.ts';
+import type { DesiredFirewall, DesiredIptun, DesiredTproxy } from '../../../projections/desired/contract.ts';
+
+/** The tunnel carries what the other planes do not, by the same routes: so it follows from all three. */
+export interface DesiredTunnels {
+  readonly iptun: DesiredIptun;
+  readonly firewall: DesiredFirewall;
+  readonly tproxy: DesiredTproxy;
+}
+
+/** SHA-256 over the digests of the parts. */
+export const tunnelDigest = (parts: readonly string[]): string => hash('sha256', parts.join('\n'), 'hex');
+
+/** Whether any service may carry IPv6; one with an interface of its own carries whatever arrives there. */
+export const carriesIpv6 = ({ firewall, tproxy, iptun }: DesiredTunnels): boolean =>
+  firewall.classes.some((one) => one.family === 'ipv6') ||
+  firewall.services.some((service) => service.interface_name !== null) ||
+  tproxy.exits.some((exit) => exit.has_interface) ||
+  iptun.peers.some(({ peer_id }) => tproxy.routes.get(peer_id)?.some((one) => one.family === 'ipv6'));
+
+/** The mark of the tunnel that each service enters here; 0 for a stopped service, which has none. */
+export function marksOfServices({
+  firewall,
+  iptun,
+}: {
+  readonly firewall: Pick<DesiredFirewall, 'services'>;
+  readonly iptun: DesiredIptun;
+}): ReadonlyMap<ServiceId, number> {
+  const tunnels = new Map(
+    iptun.peers.flatMap(({ mark, services }) =>
+      services.filter(({ standby }) => !standby).map(({ service_id }) => [service_id, mark] as const),
+    ),
+  );
+  return new Map(firewall.services.map(({ service_id }) => [service_id, tunnels.get(service_id) ?? 0]));
+}
+
+/** Of the tunnels to the entries of services with `reject`. */
+export const guardedEntries = ({ firewall }: Pick<DesiredTunnels, 'firewall'>): readonly number[] =>
+  (firewall.guarded_peers ?? []).filter(({ is_entry }) => is_entry).map(({ mark }) => mark);
+
+/** Of the tunnels whose peers are out of reach, and passed by. */
+export const restingMarks = ({ iptun }: Pick<DesiredTunnels, 'iptun'>): readonly number[] =>
+  iptun.peers.filter((peer) => peer.rests === true).map((peer) => peer.mark);

@@ -1,0 +1,95 @@
+/** Finds the tunnels and routes of the services with `keep_source`, for the rules of kept-sources.ts. Pure. */
+import { groupBy } from '../../../events/group-by.ts';
+import { addressHex, familyOf } from '../../../events/net/cidr.ts';
+import { isWithin } from '../../../events/net/route-choice.ts';
+import type { Work } from '../../../events/slices.ts';
+import type { RouteClass } from '../../../projections/desired/contract.ts';
+import { findRoute } from '../../../projections/desired/find-route.ts';
+import { memoLast } from '../../../projections/desired/memo.ts';
+import { NarrowedRoutes } from '../../../projections/desired/narrowed-routes.ts';
+import type { Address, TrackedFlow } from '../../kernel/contract.ts';
+import { deviceName } from '../shared/devices.ts';
+import { type ClassHead, className } from '../shared/select.ts';
+import type { DesiredTunnels } from './desired.ts';
+import { type KeptEntry, type KeptSources, keptValue } from './kept-sources.ts';
+
+export type KeptPlan = KeptSources<RouteClass & ClassHead>;
+
+export const NOTHING_KEPT: KeptPlan = {
+  entries: [],
+  own: { services: [], tunnels: [], networks: [], addresses: {} },
+  values: new Map(),
+};
+
+function ownOf(
+  entries: DesiredTunnels['tproxy']['entries'],
+  { peers }: DesiredTunnels['iptun'],
+  addresses: readonly Address[],
+): KeptSources['own'] {
+  const keeping = entries.filter(({ kept_sources }) => kept_sources);
+  const ids = new Set(keeping.map(({ service_id }) => service_id));
+  // All these services have the same list, which begins with this host's own networks.
+  const networks = keeping[0]?.kept_sources ?? [];
+  const hosts = addresses
+    .filter(({ temporary, duplicate }) => !temporary && !duplicate)
+    .map(({ cidr, family }) => cidr.replace(/\d+$/, family === 'ipv4' ? '32' : '128'));
+  const found = networks.flatMap((network) => {
+    const host = hosts.find((one) => isWithin(one, network));
+    return host === undefined ? [] : [[familyOf(network), addressHex(host)] as const];
+  });
+  return {
+    services: keeping.map(({ mark }) => mark),
+    tunnels: peers.flatMap(({ mark, services }) =>
+      services.some(({ service_id }) => ids.has(service_id)) ? mark : [],
+    ),
+    networks: [...new Set(networks)],
+    addresses: Object.fromEntries(found.toReversed()),
+  };
+}
+
+/** Run the result one at a time. A change of routes cuts only those routes again. */
+export function createKeptPlan() {
+  let cutters = new Map<string, NarrowedRoutes>();
+  const own = memoLast(ownOf);
+  const exitsOf = memoLast((exits: DesiredTunnels['tproxy']['exits']) => ({
+    byPeer: groupBy(exits, ({ peer_id }) => peer_id),
+    values: new Map(exits.map((one) => [one.service_id, keptValue(one.kept_sources !== undefined)])),
+  }));
+
+  return function* ({ iptun, tproxy }: DesiredTunnels, addresses: readonly Address[]): Work<KeptPlan> {
+    const { byPeer, values } = exitsOf(tproxy.exits);
+    const before = cutters;
+    cutters = new Map();
+    const entries: KeptEntry<RouteClass & ClassHead>[] = [];
+    for (const { peer_id, mark } of iptun.peers) {
+      const services = byPeer.get(peer_id) ?? [];
+      const networks = services.find(({ kept_sources }) => kept_sources)?.kept_sources;
+      if (networks === undefined) continue;
+      const isMixed = services.some(({ kept_sources }) => kept_sources === undefined);
+      const classes = [];
+      for (const one of (isMixed && tproxy.routes.get(peer_id)) || []) {
+        const head = { device: deviceName(mark), isMap: true } as const;
+        const name = className({ ...one, ...head });
+        const cutter = before.get(name) ?? new NarrowedRoutes();
+        cutters.set(name, cutter);
+        classes.push({ ...(yield* cutter.follow(one, () => [], false)), ...head });
+      }
+      const rest = services.find(({ has_interface }) => has_interface);
+      entries.push({ mark, networks, classes, keepsRest: !isMixed || rest?.kept_sources !== undefined });
+    }
+    return { entries, own: own(tproxy.entries, iptun, addresses), values };
+  };
+}
+
+/** The result tells whether a flow out of a tunnel belongs to a service with `keep_source`, as the rules do. */
+export function keptFlows({ entries, values }: KeptPlan): (flow: TrackedFlow) => boolean {
+  const byMark = new Map(entries.map((entry) => [entry.mark, entry]));
+  return (flow) => {
+    const entry = byMark.get(flow.mark);
+    if (entry === undefined) return false;
+    // Plain routes are cut into pieces here too.
+    const classes = entry.classes.map((one) => ({ ...one, narrowed: true as const }));
+    const route = findRoute(classes, flow.source, flow.destination, flow);
+    return route === undefined ? entry.keepsRest : values.get(route.service_id) === keptValue(true);
+  };
+}

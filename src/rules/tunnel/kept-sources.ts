@@ -1,0 +1,215 @@
+/**
+ * The tunnel's rules for services with `keep_source`. Pure.
+ *
+ *   exit    drops a question whose source is not in its entry's networks. It labels the other flows, and does not masquerade them.
+ *   entry   gives its own programs an address in its client networks, because routing gives them the address of the uplink.
+ *   hub     carries an address of those networks on only if the tunnel that it came from may show it.
+ */
+import type { Cidr, ServiceId } from '../../../events/brand.ts';
+import type { IpFamily, NftChain, NftExpression, NftRule } from '../../kernel/contract.ts';
+import {
+  compare,
+  goTo,
+  hostWord,
+  jumpTo,
+  loadImmediate,
+  loadMeta,
+  lookupSet,
+  maskRegister,
+  matchCtLabel,
+  matchCtStatus,
+  matchFamily,
+  matchInputInterface,
+  setCtLabel,
+  sourceNat,
+  verdict,
+} from '../../kernel/nft/expressions.ts';
+import { hooked } from '../hooks.ts';
+import { DEVICES, deviceName } from '../shared/devices.ts';
+import { networkSets } from '../shared/network-sets.ts';
+import { accept, devicesSet, isOriginal, marksSet, notAnError, sentByThisHost } from '../shared/packets.ts';
+import { type ClassHead, describeClass, FAMILIES, ifRouted, lookupsOf, peekClass } from '../shared/select.ts';
+import { LABEL, MARK } from '../state.ts';
+import { refuseSource, withhold } from './drop-probes.ts';
+
+/** The value of a route in the maps of `KeptEntry.classes`. */
+export const keptValue = (isKept: boolean): string => hostWord(Number(isKept));
+
+/** A peer with a service to this host that keeps addresses. */
+export interface KeptEntry<Class = ClassHead> {
+  /** Of its tunnel. */
+  readonly mark: number;
+  readonly networks: readonly Cidr[];
+  /** Its routes, if it also has other services to this host. */
+  readonly classes: readonly Class[];
+  /** A packet that matches none of these belongs to such a service. */
+  readonly keepsRest: boolean;
+}
+
+export interface KeptSources<Class = ClassHead> {
+  readonly entries: readonly KeptEntry<Class>[];
+  /** Such services that begin here: their marks and tunnels, and the networks that they may show. */
+  readonly own: {
+    readonly services: readonly number[];
+    readonly tunnels: readonly number[];
+    readonly networks: readonly Cidr[];
+    /** This host's address in those, in hex. */
+    readonly addresses: Partial<Record<IpFamily, string>>;
+  };
+  /** `keptValue` of each service that exits here. */
+  readonly values: ReadonlyMap<ServiceId, string>;
+}
+
+const KEEPING = 'keeping_entries';
+const OWN_TUNNELS = 'keeping_exits';
+const OWN_SERVICES = 'keeping_services';
+const back = verdict('return');
+const toKeepingExit = [loadMeta('oifname'), lookupSet(OWN_TUNNELS)];
+
+const routeRules = ({ mark, classes }: KeptEntry): readonly NftRule[] =>
+  lookupsOf(classes).flatMap((one) => {
+    const routed = [
+      ...matchInputInterface(deviceName(mark)),
+      ...matchFamily(one.of.family),
+      ...peekClass(one, 'packet'),
+    ];
+    const route = `${deviceName(mark)}, ${describeClass(one)}`;
+    return [
+      {
+        comment: `with keep_source, ${route}`,
+        expressions: [...routed, compare('==', keptValue(true)), goTo('check_source')],
+      },
+      { comment: `without, ${route}`, expressions: [...routed, back] },
+    ];
+  });
+
+function exitChains(
+  entries: readonly KeptEntry[],
+  granted: ReturnType<typeof networkSets>,
+  otherAnswers: NftRule,
+): readonly NftChain[] {
+  return [
+    {
+      name: 'keeps_source',
+      rules: [
+        ...entries.flatMap(routeRules),
+        {
+          comment: 'with keep_source',
+          expressions: [loadMeta('iifname'), lookupSet(KEEPING), goTo('check_source')],
+        },
+      ],
+    },
+    {
+      name: 'check_source',
+      rules: [...granted.ifSource(goTo('keep_source')), otherAnswers, ...refuseSource],
+    },
+    {
+      name: 'keep_source',
+      rules: [
+        {
+          comment: 'a new flow',
+          expressions: [...matchCtStatus({ confirmed: false }), ...setCtLabel(LABEL.kept)],
+        },
+      ],
+    },
+  ];
+}
+
+function entryChains(
+  { addresses }: KeptSources['own'],
+  [granted, shown]: readonly [ReturnType<typeof networkSets>, ReturnType<typeof networkSets>],
+  classes: readonly ClassHead[],
+): readonly NftChain[] {
+  const translations = FAMILIES.flatMap((family) => {
+    const address = addresses[family];
+    return address === undefined
+      ? []
+      : {
+          comment: `from a client network, ${family}`,
+          expressions: [...matchFamily(family), loadImmediate(address), sourceNat(family)],
+        };
+  });
+  return [
+    {
+      name: 'own_source',
+      rules: [
+        ...shown.ifSource(back),
+        // The exit would not find a route that names the former source.
+        ...ifRouted(
+          classes.filter(({ source_length }) => source_length),
+          'packet',
+          back,
+        ),
+        ...translations,
+      ],
+    },
+    {
+      ...hooked('tunnel', 'carried_on'),
+      rules: [
+        {
+          comment: 'from one tunnel into another',
+          expressions: [
+            ...matchInputInterface(DEVICES),
+            ...toKeepingExit,
+            ...isOriginal,
+            ...notAnError,
+            goTo('onward_source'),
+          ],
+        },
+      ],
+    },
+    { name: 'onward_source', rules: [...granted.ifSource(accept), ...shown.ifSource(withhold)] },
+  ];
+}
+
+/**
+ * `border`: the rules for a question out of a tunnel. `beforeNat` and `beforeMasquerade` go into the chain of source NAT.
+ * @param classes the routes of the services that enter here
+ * @param otherAnswers accepts the answers that conntrack takes for questions
+ */
+export function compileKeptSources(
+  { entries, own }: KeptSources,
+  classes: readonly ClassHead[],
+  otherAnswers: NftRule,
+) {
+  const granted = networkSets(
+    'clients',
+    entries.flatMap(({ mark, networks }) => networks.map((cidr) => ({ cidr, tunnel: mark }))),
+  );
+  const shown = networkSets(
+    'shown',
+    own.networks.map((cidr) => ({ cidr })),
+  );
+  const atExit = <T>(...all: readonly T[]) => (entries.length > 0 ? all : []);
+  const atEntry = <T>(...all: readonly T[]) => (own.services.length > 0 ? all : []);
+  const keeping = entries.flatMap(({ mark, keepsRest }) => (keepsRest ? mark : []));
+  const captured = own.services.map((mark) => (mark | MARK.sent) >>> 0);
+  const ownFlow = (comment: string, match: readonly NftExpression[]): NftRule => ({
+    comment,
+    expressions: [...sentByThisHost, ...match, jumpTo('own_source')],
+  });
+  return {
+    sets: [
+      ...atExit(devicesSet(KEEPING, keeping), ...granted.sets),
+      ...atEntry(devicesSet(OWN_TUNNELS, own.tunnels), marksSet(OWN_SERVICES, captured), ...shown.sets),
+    ],
+    chains: [
+      ...atExit(...exitChains(entries, granted, otherAnswers)),
+      ...atEntry(...entryChains(own, [granted, shown], classes)),
+    ],
+    border: atExit<NftRule>({ comment: 'its source', expressions: [jumpTo('keeps_source')] }),
+    beforeNat: atEntry(
+      ownFlow('a flow of this host, with keep_source', toKeepingExit),
+      ownFlow('a connection of this host, with keep_source', [
+        loadMeta('mark'),
+        maskRegister(hostWord((MARK.kindMask | MARK.numberMask) >>> 0)),
+        lookupSet(OWN_SERVICES),
+      ]),
+    ),
+    // The host's own rules may still translate it, as they would on a routed line.
+    beforeMasquerade: atExit<NftRule>({
+      comment: 'it keeps its source',
+      expressions: [...matchCtLabel(LABEL.kept), accept],
+    }),
+  };
+}

@@ -1,0 +1,140 @@
+/** The chains of the tunnel's table that enclose those of other programs. They take notes, and choose no packet's way. Pure. */
+
+import type { NftChain, NftRule } from '../../kernel/contract.ts';
+import {
+  bitwise,
+  compare,
+  hostWord,
+  IPPROTO_TCP,
+  jumpTo,
+  loadMeta,
+  lookupMap,
+  matchCtLabel,
+  matchCtState,
+  matchInputInterface,
+  matchL4Protocol,
+  matchMark,
+  matchOutputInterface,
+  setMark,
+  storeMeta,
+  verdict,
+} from '../../kernel/nft/expressions.ts';
+import { hooked } from '../hooks.ts';
+import { DEVICES } from '../shared/devices.ts';
+import { accept, matchAccepted, matchKind, matchSyn } from '../shared/packets.ts';
+import { LABEL, MARK } from '../state.ts';
+import { probe, strikeOut } from './drop-probes.ts';
+import { TUNNELS } from './twins.ts';
+import { expectAnswer, expectAnswerFromTunnel, trackAsAsked, withholdAnswers } from './way-back.ts';
+
+const fromTunnel = matchInputInterface(DEVICES);
+const tcp = matchL4Protocol(IPPROTO_TCP);
+
+export const notTcp: NftRule = {
+  comment: "TCP is the TCP engine's",
+  expressions: [...matchL4Protocol(IPPROTO_TCP), accept],
+};
+
+/** Before the chains of other programs. */
+export const earlyChains = (isExit: boolean, capturesTcp: boolean): readonly NftChain[] => [
+  {
+    ...hooked('tunnel', 'received'),
+    rules: [
+      notTcp,
+      { comment: 'an answer', expressions: [trackAsAsked] },
+      { comment: 'out of a tunnel', expressions: [...fromTunnel, probe] },
+    ],
+  },
+  {
+    ...hooked('tunnel', 'sent'),
+    rules: [
+      ...(capturesTcp
+        ? [
+            {
+              comment: 'replies of the TCP engine',
+              expressions: [...matchAccepted(loadMeta('mark')), ...tcp, probe],
+            },
+          ]
+        : []),
+      notTcp,
+      { comment: 'sockets of the agent', expressions: [...matchKind(MARK.own), accept] },
+      ...(isExit ? [{ comment: 'an answer', expressions: [trackAsAsked] }] : []),
+    ],
+  },
+  {
+    ...hooked('tunnel', 'source_checks'),
+    rules: [
+      {
+        comment: 'not back into it, by a mark that others took from conntrack',
+        expressions: [...fromTunnel, ...matchMark(MARK.service, MARK.ours), ...setMark(0)],
+      },
+      {
+        // As what this host sends, or the question would be answered past our rules (policy-rules.ts).
+        comment: 'firewalls that check sources find the way back',
+        expressions: [
+          ...fromTunnel,
+          ...matchMark(0),
+          loadMeta('iifname'),
+          lookupMap(TUNNELS),
+          bitwise(hostWord(~MARK.sent >>> 0), hostWord(MARK.sent)),
+          storeMeta('mark'),
+        ],
+      },
+    ],
+  },
+];
+
+/** Behind the filters of other programs. A host that captures no TCP probes none. */
+export const lateChains = (isExit: boolean, capturesTcp: boolean): readonly NftChain[] => [
+  {
+    ...hooked('tunnel', 'delivered'),
+    rules: [...(capturesTcp ? [...strikeOut, notTcp] : [notTcp, ...strikeOut]), ...expectAnswer],
+  },
+  {
+    ...hooked('tunnel', 'leaving'),
+    rules: [
+      {
+        comment: 'only forwarded',
+        expressions: [
+          loadMeta('iif'),
+          compare('!=', hostWord(0)),
+          ...matchCtLabel([LABEL.carried, LABEL.opener], false),
+          ...matchInputInterface(DEVICES, '!='),
+          ...matchOutputInterface(DEVICES, '!='),
+          accept,
+        ],
+      },
+      { comment: 'may be an answer', expressions: [...matchCtLabel(LABEL.opener), jumpTo('answers_only')] },
+      ...(isExit
+        ? [
+            {
+              comment: 'the same, not tracked',
+              expressions: [...matchCtState('untracked'), jumpTo('answers_only')],
+            },
+          ]
+        : []),
+      capturesTcp
+        ? {
+            // A SYN proxy of the host has answered the captured SYN, and the client goes on.
+            comment: 'no sign that a captured SYN has passed',
+            expressions: [loadMeta('iif'), compare('!=', hostWord(0)), ...tcp, ...matchSyn('!='), accept],
+          }
+        : notTcp,
+      ...strikeOut,
+    ],
+  },
+  {
+    name: 'answers_only',
+    rules: [
+      ...[DEVICES, 'lo'].map((device) => ({
+        comment: `by ${device}`,
+        expressions: [...matchOutputInterface(device), verdict('return')],
+      })),
+      ...withholdAnswers,
+    ],
+  },
+  {
+    ...hooked('tunnel', 'left'),
+    rules: [notTcp, ...expectAnswer, expectAnswerFromTunnel],
+  },
+];

@@ -1,0 +1,431 @@
+import type { KernelFeatures, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
+import {
+  compare,
+  goTo,
+  hostWord,
+  IPPROTO_TCP,
+  interfaceNameBytes,
+  jumpTo,
+  loadCt,
+  loadImmediate,
+  loadMeta,
+  lookupMap,
+  masquerade,
+  matchCtLabel,
+  matchCtState,
+  matchCtStatus,
+  matchFamily,
+  matchInputInterface,
+  matchL4Protocol,
+  matchMark,
+  matchOutputInterface,
+  setCtLabel,
+  setMark,
+  sourceNat,
+  storeCtMark,
+  storeMeta,
+} from '../../kernel/nft/expressions.ts';
+import type { UdpTimeouts } from '../../kernel/nft/udp-timeouts.ts';
+import { isCapturing } from '../capture/table.ts';
+import { hooked, TABLES } from '../hooks.ts';
+import { DEVICES, deviceName } from '../shared/devices.ts';
+import {
+  accept,
+  dropRestoredMark,
+  errorToAnswerer,
+  fromAgentSocket,
+  INTERFACES,
+  ifResting,
+  interfacesMap,
+  isReply,
+  markSent,
+  marksSet,
+  matchCtKind,
+  matchIntoTunnel,
+  matchKind,
+  matchLoopback,
+  notAnError,
+  onLinkOnly,
+  pairsSet,
+  redirected,
+  restingSet,
+  toAnotherHost,
+} from '../shared/packets.ts';
+import {
+  classify,
+  classifyChains,
+  describeClass,
+  FAMILIES,
+  type Lookup,
+  loadAddress,
+  peekClass,
+  type View,
+} from '../shared/select.ts';
+import type { SecondLook, TableFrame } from '../shared/table-frame.ts';
+import { forKernel } from '../shared/table-frame.ts';
+import { LABEL, LOCAL_DELIVERY, MARK } from '../state.ts';
+import { borderChains, borderSet, otherAnswers } from './border.ts';
+import { type DesiredTunnels, guardedEntries, marksOfServices, restingMarks } from './desired.ts';
+import { probe, probeChains, probeSets } from './drop-probes.ts';
+import { NOTHING_KEPT } from './kept-plan.ts';
+import { compileKeptSources, type KeptSources } from './kept-sources.ts';
+import { clampChains, type MssClamps } from './mss-clamps.ts';
+import { checkOpener, openerChains, openerSets } from './openers.ts';
+import { earlyChains, lateChains, notTcp } from './outer-chains.ts';
+import type { Permits } from './permits.ts';
+import { keptRules, TRANSIT, transitChain, transitSet } from './transit.ts';
+import { compileTwins, keepTwinsApart, PAIRS, TUNNELS } from './twins.ts';
+import { passUnseenAnswers, unseenAnswerChain } from './unseen-answers.ts';
+import {
+  answerUntracked,
+  bypass,
+  followParent,
+  followReplies,
+  GUARDED,
+  leaveTunnel,
+  recallTunnel,
+  rememberTunnel,
+  wayBackChains,
+  wayBackSets,
+} from './way-back.ts';
+
+/**
+ * Compiles what is desired into `table inet arctic_iptun`. Pure.
+ *
+ *   border       a peer's packet must answer a flow, or have a route that permits it (border.ts).
+ *   prerouting   out of a tunnel: a connection remembers the tunnel (way-back.ts), and nothing more is decided.
+ *                An answer goes the way its connection came: into that tunnel, or directly. What a route or an arrival
+ *                interface claims gets the target peer's mark; an `ip rule` leads it to the peer's TUN device.
+ *                That a route has claimed a connection stands in its mark, for when the route is gone (passing-flows.ts).
+ *   first_packet keeps an answer from opening an entry in conntrack (openers.ts).
+ *   transit      only on a hub (transit.ts).
+ *   output       the same for what this host sends itself.
+ *   postrouting  what came out of a tunnel leaves as this host's own, unless its service has `keep_source` (kept-sources.ts).
+ *                A packet that enters a tunnel keeps its source.
+ *   probe        finds the packets of both engines that this host drops (drop-probes.ts).
+ *   clamp_...    only on a host with MSS clamps (mss-clamps.ts).
+ *   ..._again    empty but while a table takes another's place (reconcilers/nftables/swap.ts).
+ *
+ * Never captured: TCP (the other engine's), what is addressed to this host or to a group, what it sends elsewhere by destination NAT, neighbour discovery, what carries
+ * the own mark. An operator's mark on a packet is overwritten only where a route claims the packet.
+ */
+export const TUNNEL_TABLE = { family: 'inet', name: TABLES.tunnel } as const;
+
+/**
+ * The table without its maps of routes, or undefined when this host has no tunnel. `owned` claims the owner flag, so that a
+ * foreign `flush ruleset` passes it by; then it goes with the agent, as the devices do.
+ */
+export function compileTunnelRuleset(
+  desired: DesiredTunnels,
+  owned: boolean,
+  clamps: MssClamps = {},
+  { ctZones = true, ctLabels = true }: Partial<KernelFeatures> = {},
+  permits: Permits = { exact: [], classes: [] },
+  { kept = NOTHING_KEPT, timeouts }: { kept?: KeptSources; timeouts?: UdpTimeouts | undefined } = {},
+): TableFrame | undefined {
+  if (desired.iptun.peers.length === 0) return undefined;
+  const marks = marksOfServices(desired);
+  const { classes } = desired.firewall;
+  const resting = restingMarks(desired);
+  const interfaces = desired.firewall.services.filter(({ interface_name, service_id }) => {
+    const mark = marks.get(service_id);
+    return interface_name !== null && mark !== undefined && !resting.includes(mark);
+  });
+  const sets: NftSet[] = [
+    {
+      name: TUNNELS,
+      keyTypes: ['ifname'],
+      dataType: 'mark',
+      elements: desired.iptun.peers.map(({ mark }) => ({
+        key: interfaceNameBytes(deviceName(mark)),
+        data: hostWord(mark),
+      })),
+    },
+  ];
+  if (interfaces.length > 0)
+    sets.push(interfacesMap(interfaces, ({ service_id }) => marks.get(service_id) ?? 0));
+  if (resting.length > 0) sets.push(restingSet(resting));
+  const tunnels = desired.iptun.peers.map(({ mark }) => mark);
+  const isExit = desired.tproxy.exits.length > 0;
+  const capturesTcp = isCapturing(desired.firewall);
+  const twins =
+    tunnels.length > 1 && isExit ? compileTwins(interfaces.length > 0 ? [] : classes, ctZones) : undefined;
+  const isHub = twins !== undefined && desired.firewall.services.length > 0;
+  if (isHub) sets.push(transitSet(tunnels));
+  const guarded = guardedEntries(desired);
+  const isGuarded = guarded.length > 0;
+  if (isGuarded) sets.push(marksSet(GUARDED, guarded));
+  const pairs = pairsSet(
+    PAIRS,
+    tunnels.map((mark) => [mark, mark]),
+  );
+  const ahead = (one: Lookup, view: View): readonly NftRule[] => [
+    ...keptRules(one, view),
+    ...(resting.length > 0 ? [ifResting(describeClass(one), peekClass(one, view), bypass)] : []),
+  ];
+  const sources = compileKeptSources(kept, classes, otherAnswers);
+  const chains = [
+    ...earlyChains(isExit, capturesTcp),
+    ...borderChains(permits, sources.border),
+    ...sources.chains,
+    preroutingChain(capturesTcp, isExit, isGuarded),
+    ...openerChains(classes, isExit),
+    capturedChain,
+    chooseChain(interfaces.length > 0),
+    arrivedChain(twins !== undefined, isHub),
+    { name: 'whence', rules: rememberTunnel },
+    claimedChain(desired.firewall.services.every(({ on_failure }) => on_failure === 'direct')),
+    unseenAnswerChain,
+    ...(twins?.chains ?? []),
+    ...(isHub ? [transitChain] : []),
+    outputChain(isHub, isGuarded),
+    ...wayBackChains(classes, isExit, ctZones, timeouts),
+    ...probeChains,
+    ...lateChains(isExit, capturesTcp),
+    postroutingChain(sources),
+    ...clampChains(clamps),
+    ...secondLook,
+    ...classifyChains(classes, toAnotherHost, ahead),
+  ];
+  return {
+    ...TUNNEL_TABLE,
+    ...(owned ? { owned: true } : {}),
+    sets: [
+      ...sets,
+      pairs,
+      ...wayBackSets,
+      borderSet(permits),
+      ...sources.sets,
+      ...openerSets,
+      ...probeSets,
+      ...(twins?.sets ?? []),
+    ],
+    chains: forKernel(chains, ctLabels),
+  };
+}
+
+/** Of a connection that came out of a tunnel. */
+const cameByTunnel = matchCtKind(MARK.tunnel);
+const fromTunnel = matchInputInterface(DEVICES);
+const tcp = matchL4Protocol(IPPROTO_TCP);
+
+const answers = (sent: readonly NftExpression[] = []): readonly NftRule[] => [
+  {
+    // It is addressed to the client, but the socket is here. Path MTU discovery depends on it.
+    comment: 'an error for a transparent dial of the TCP engine',
+    expressions: [
+      ...isReply,
+      ...matchCtState('related'),
+      ...matchCtLabel(LABEL.opener),
+      loadCt('protocol'),
+      compare('==', '06'),
+      ...setMark(MARK.divert),
+      ...sent,
+      accept,
+    ],
+  },
+  {
+    comment: 'answers to what came out of a tunnel',
+    expressions: [...isReply, ...cameByTunnel, loadCt('mark'), storeMeta('mark'), ...sent, probe],
+  },
+  { comment: 'answers go the way their connection came', expressions: [...isReply, accept] },
+  answerUntracked,
+  { comment: 'untracked answers to a tunnel', expressions: [...matchKind(MARK.tunnel), ...sent, probe] },
+];
+
+const preroutingChain = (capturesTcp: boolean, isExit: boolean, isGuarded: boolean): NftChain => ({
+  ...hooked('tunnel', 'prerouting'),
+  rules: [
+    capturesTcp ? { comment: 'TCP', expressions: [...tcp, goTo('captured')] } : notTcp,
+    { comment: 'loopback', expressions: [...matchLoopback('=='), accept] },
+    ...checkOpener,
+    ...(isExit ? [followReplies] : []),
+    {
+      comment: 'no tunnel has touched it',
+      expressions: [
+        ...matchCtLabel([LABEL.carried, LABEL.opener], false),
+        ...matchMark(0),
+        loadCt('mark'),
+        compare('==', hostWord(0)),
+        ...matchInputInterface(DEVICES, '!='),
+        goTo('choose'),
+      ],
+    },
+    dropRestoredMark,
+    ...recallTunnel,
+    { comment: 'out of a tunnel', expressions: [...fromTunnel, goTo('arrived')] },
+    ...(isGuarded ? followParent() : []),
+    ...answers(),
+    ...leaveTunnel,
+    { comment: 'a question', expressions: [goTo('choose')] },
+  ],
+});
+
+const capturedChain: NftChain = {
+  name: 'captured',
+  rules: [
+    {
+      // Many firewalls drop invalid packets, and no connection misses them.
+      comment: 'on its way to the TCP engine',
+      expressions: [
+        ...matchMark(LOCAL_DELIVERY.fwmark, LOCAL_DELIVERY.fwmask),
+        ...matchCtState('new', 'established', 'related', 'untracked'),
+        probe,
+      ],
+    },
+  ],
+};
+
+const chooseChain = (hasInterfaces: boolean): NftChain => ({
+  name: 'choose',
+  rules: [
+    { comment: 'answers go the way their connection came', expressions: [...isReply, accept] },
+    redirected,
+    ...onLinkOnly,
+    ...(hasInterfaces
+      ? [
+          {
+            comment: 'arrival on the interface of a service',
+            expressions: [
+              loadMeta('iifname'),
+              lookupMap(INTERFACES),
+              ...toAnotherHost,
+              storeMeta('mark'),
+              goTo('claimed'),
+            ],
+          },
+        ]
+      : []),
+    classify,
+    { comment: 'claimed by a route', expressions: [...matchKind(MARK.tunnel), goTo('claimed')] },
+  ],
+});
+
+const noteCarried: NftRule = {
+  comment: 'its answers come by the tunnel',
+  expressions: [...notAnError, ...setCtLabel(LABEL.carried)],
+};
+
+const claimedChain = (mayGuess: boolean): NftChain => ({
+  name: 'claimed',
+  rules: [
+    ...(mayGuess ? [passUnseenAnswers] : []),
+    noteCarried,
+    {
+      comment: 'a connection remembers that a route led it into a tunnel',
+      expressions: [
+        ...notAnError,
+        ...matchCtStatus({ confirmed: true }),
+        loadImmediate(hostWord(MARK.entered)),
+        storeCtMark(),
+      ],
+    },
+    { comment: 'into the tunnel', expressions: [probe] },
+  ],
+});
+
+const arrivedChain = (hasTwins: boolean, isHub: boolean): NftChain => ({
+  name: 'arrived',
+  rules: [
+    ...(hasTwins ? keepTwinsApart : []),
+    { comment: 'a connection remembers its tunnel', expressions: [jumpTo('whence')] },
+    ...(isHub
+      ? [
+          answerUntracked,
+          {
+            comment: 'an untracked answer to another tunnel',
+            expressions: [...matchCtState('untracked'), ...matchKind(MARK.tunnel), accept],
+          },
+        ]
+      : []),
+    ...(isHub ? [{ comment: 'through this hub', expressions: [goTo(TRANSIT)] }] : []),
+  ],
+});
+
+const outputChain = (isHub: boolean, isGuarded: boolean): NftChain => ({
+  ...hooked('tunnel', 'output'),
+  rules: [
+    notTcp,
+    { comment: 'sockets of the agent', expressions: [...matchKind(MARK.own), accept] },
+    { comment: 'sockets of the agent, with another mark', expressions: [...fromAgentSocket, accept] },
+    ...checkOpener,
+    dropRestoredMark,
+    ...recallTunnel,
+    ...(isGuarded ? followParent(markSent) : []),
+    ...answers(markSent),
+    // An answer to what came directly cannot be told from a question then; and it is servers that are left untracked.
+    { comment: 'not tracked', expressions: [...matchCtState('untracked'), accept] },
+    {
+      // A wide route to the client's site may cover the server, and that site would send the quote back unencrypted.
+      comment: 'errors to the server of what came out of a tunnel',
+      expressions: [...errorToAnswerer, ...cameByTunnel, isHub ? goTo(TRANSIT) : accept],
+    },
+    redirected,
+    ...onLinkOnly,
+    classify,
+    { ...noteCarried, expressions: [...matchKind(MARK.tunnel), ...noteCarried.expressions] },
+    { comment: 'claimed by a route', expressions: [...matchKind(MARK.tunnel), ...markSent, probe] },
+  ],
+});
+
+/** What the first look has sent into a tunnel. */
+const taken: NftRule = {
+  comment: 'into a tunnel',
+  expressions: [...matchIntoTunnel, accept],
+};
+/** What the chains behind ours pass by while a table takes another's place. */
+export const SECOND_LOOK: SecondLook = new Map([
+  ['prerouting_again', { repeats: 'prerouting', decided: [] }],
+  ['output_again', { repeats: 'output', decided: [taken] }],
+  // A flow whose first packet was missed would leave with its own address for ever. The kernel passes by what has been bound.
+  ['postrouting_again', { repeats: 'postrouting', decided: [] }],
+]);
+const secondLook: readonly NftChain[] = [
+  {
+    ...hooked('tunnel', 'prerouting_again'),
+    rules: [],
+  },
+  {
+    ...hooked('tunnel', 'output_again'),
+    rules: [],
+  },
+  {
+    ...hooked('tunnel', 'postrouting_again'),
+    rules: [],
+  },
+];
+
+/** The first to translate a connection is the only one. */
+const postroutingChain = ({
+  beforeNat,
+  beforeMasquerade,
+}: ReturnType<typeof compileKeptSources>): NftChain => ({
+  ...hooked('tunnel', 'postrouting'),
+  rules: [
+    ...beforeNat,
+    // The peer lets in whom the routes name, and not this host, as which others (Docker, a gateway) send what leaves.
+    ...(['ipv4', 'ipv6'] as const).map((family) => ({
+      comment: `into a tunnel as who it is, ${family}`,
+      expressions: [
+        ...matchOutputInterface(DEVICES),
+        ...matchFamily(family),
+        loadAddress(family, 'source'),
+        sourceNat(family),
+      ],
+    })),
+    ...FAMILIES.map((family) => ({
+      comment: `an answer, or a call whose next packets enter a tunnel, ${family}`,
+      expressions: [
+        ...matchCtLabel(LABEL.unseenAnswer),
+        ...matchFamily(family),
+        loadAddress(family, 'source'),
+        sourceNat(family),
+      ],
+    })),
+    ...beforeMasquerade,
+    {
+      comment: 'out of a tunnel and on as this host',
+      expressions: [...matchInputInterface(DEVICES), masquerade()],
+    },
+  ],
+});
