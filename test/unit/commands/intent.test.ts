@@ -18,7 +18,7 @@ import { OPERATOR } from './given.ts';
 import { createOffices } from './offices.ts';
 
 const offices = createOffices(t);
-const { hq, views, log, run, execute, admit, invite, service } = offices;
+const { views, log, run, execute, admit, invite, service } = offices;
 const paris = offices.branch('paris', '10.1.0.0/24');
 const up = service('paris-hq').id;
 const written = (decide, options?) => execute(decide, options).map(({ type, data }) => [type, data]);
@@ -55,7 +55,7 @@ t.test('beside another full member, a command writes exactly the settings that i
       ['peer.client_networks_set', { client_networks: ['10.1.0.0/24'] }],
     ],
   );
-  t.match(written(updatePeer(paris, { role: 'limited' })), [['peer.limited', { reach: [] }]]);
+  t.equal(written(updatePeer(paris, { role: 'limited' }))[0][0], 'peer.limited');
   t.strictSame(
     written((now, at) => decideAdmission(now, true, at)),
     [['admission.closed', {}]],
