@@ -40,6 +40,7 @@ export const FEATURES = {
   silenceLimit: { since: '1.9.0', title: 'probes of an unresponsive peer while idle' },
   trafficClasses: { since: '1.9.0', title: 'traffic classes' },
   standbyUse: { since: '1.9.0', title: 'services that avoid standby uplinks' },
+  recordCopies: { since: '1.10.0', title: "copies of the members' records" },
   sites: { since: '1.10.0', title: 'sites' },
 } as const satisfies Record<string, { readonly since: string; readonly title: string }>;
 

@@ -33,3 +33,12 @@ export function exceededJsonLimit(text: string, mostValues = MOST_VALUES): strin
   }
   return undefined;
 }
+
+/** Undefined for a text that is not JSON, or exceeds a limit. */
+export function parseBounded(text: string): unknown {
+  try {
+    return exceededJsonLimit(text) === undefined ? JSON.parse(text) : undefined;
+  } catch {
+    return undefined;
+  }
+}

@@ -134,6 +134,32 @@ export interface CheckpointStore {
   put(checkpoint: StoredCheckpoint): void;
 }
 
+/** A page of a member's record, with that member's signature (audit/record-page.ts). */
+export interface SignedPage {
+  readonly text: string;
+  readonly signature: string;
+}
+
+/** The place of a page in this host's copy of a record (audit/copies.ts). */
+export interface PageEntry {
+  /** Counts from 1. */
+  readonly number: number;
+  /** The page that it continues; 0 for none. */
+  readonly parent: number;
+  /** The record had no later event up to this time of this host, ms since the epoch. */
+  readonly until: number;
+  readonly state: string;
+}
+
+export interface CopyStore {
+  /** The last of a member's pages, or the last up to a number. */
+  entry(origin: PeerId, upTo?: number): PageEntry | undefined;
+  content(origin: PeerId, number: number): SignedPage;
+  add(origin: PeerId, entry: PageEntry, page: SignedPage): void;
+  /** Stores a later `until` of these pages. */
+  extend(ends: readonly (readonly [origin: PeerId, entry: PageEntry])[]): void;
+}
+
 /** What can be asked of a log without changing it: the live one, or a file opened read-only. */
 export interface LogReader {
   readonly origin: PeerId;
@@ -147,6 +173,8 @@ export interface LogReader {
   range(origin: PeerId, fromSeq: number, maxEvents: number, inParts?: boolean): readonly AnyEvent[];
   /** Up to `limit` events of one chain from a sequence number on, whatever their transactions. */
   chain(origin: PeerId, stream: Stream, fromSeq: number, limit: number): readonly StoredEvent[];
+  /** The same as rows. */
+  chainRows(origin: PeerId, stream: Stream, fromSeq: number, limit: number): readonly EventRow[];
   get(id: EventId): StoredEvent | undefined;
   /** Passes a stored event through the gate (gate/gate.ts), by the roles that the whole log states. */
   check(event: StoredEvent): Entry;
@@ -239,6 +267,7 @@ export interface Log extends LogReader {
     latest(name: string): Snapshot | undefined;
   };
   readonly checkpoints: CheckpointStore;
+  readonly copies: CopyStore;
   /** Resolves once the index of blocks has caught up or cannot be written. Until then some searches read many rows. */
   indexed(): Promise<void>;
   readonly waypoints: WaypointStore;

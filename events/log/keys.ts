@@ -43,17 +43,13 @@ export type KeyRow = [
   entity: string,
 ];
 
-const INSERT_KEY = `INSERT INTO event_keys (${KEY_COLUMNS.join(', ')}) VALUES (?, ?, ?, ?, ?, ?, ?)`;
+export const INSERT_KEY = `INSERT INTO event_keys (${KEY_COLUMNS.join(', ')}) VALUES (?, ?, ?, ?, ?, ?, ?)`;
 
-const keyOf = (event: AnyEvent): KeyRow => [
-  event.position,
-  event.id,
-  event.origin,
-  event.stream,
-  event.seq,
-  event.type,
-  event.entity,
-];
+export const keyOf = (
+  event: Pick<AnyEvent, 'position' | 'id' | 'origin' | 'stream' | 'seq' | 'entity'> & {
+    readonly type: string;
+  },
+): KeyRow => [event.position, event.id, event.origin, event.stream, event.seq, event.type, event.entity];
 
 export interface KeyWriter {
   /** Whether these events make the batch full: then `statement` belongs in the transaction that stores them. */

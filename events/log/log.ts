@@ -17,6 +17,7 @@ import { createIndexer } from './blocks.ts';
 import { CHECKPOINTS_KEPT, createCheckpointReads } from './checkpoints.ts';
 import type { AppendContext, Log, LogReader, PinnedChain, ReceiveOutcome, Snapshot } from './contract.ts';
 import { MAX_TRANSACTION } from './contract.ts';
+import { createCopyStore } from './copies.ts';
 import { type Draft, draftEvent } from './draft.ts';
 import { LogError, logError } from './errors.ts';
 import { chainKey } from './heads.ts';
@@ -88,13 +89,16 @@ export function openLog(options: LogOptions, deps: LogDeps): Log {
 
 /** Opens a log for reading: a live agent's, or a copy. `verify` defaults to `none`, for this is also how damage is looked at. */
 export function openLogReader(options: { readonly path: string; readonly verify?: Scope }): LogReader {
-  const { path } = options;
-  const db = openDatabaseReadOnly(path);
+  return readerOn(openDatabaseReadOnly(options.path), options.path, options.verify);
+}
+
+/** Reads a database that is open already, and closes it with the reader. `path` names it in errors. */
+export function readerOn(db: Database.Database, path: string, verify: Scope = 'none'): LogReader {
   try {
     const queries = createRowQueries(db, path);
     const origin = ownOrigin(queries, path);
     // Of one moment, while an agent may be writing.
-    db.transaction(() => expectSound(queries, path, options.verify ?? 'none'))();
+    db.transaction(() => expectSound(queries, path, verify))();
     const own = {
       origin,
       get head() {
@@ -332,6 +336,7 @@ function createLog(opened: Opened, deps: LogDeps): Log {
         }),
     },
     indexed,
+    copies: createCopyStore(db, queries, durably),
     waypoints: createWaypointStore('waypoints', db, queries, durably),
     timeWaypoints: createWaypointStore('time_waypoints', db, queries, durably),
     checkpoints: {

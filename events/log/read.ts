@@ -127,12 +127,14 @@ export function createReads(
     if (page.length > 0) yield page;
   }
 
+  function intact(page: readonly EventRow[]): readonly EventRow[] {
+    for (const row of page)
+      if (!isIntact(row)) throw damaged(path, 'the stored row does not match its checksum', row[0]);
+    return page;
+  }
+
   function* rows(filter: ReadFilter): IterableIterator<readonly EventRow[]> {
-    for (const page of rowPages(filter, false)) {
-      for (const row of page)
-        if (!isIntact(row)) throw damaged(path, 'the stored row does not match its checksum', row[0]);
-      yield page;
-    }
+    for (const page of rowPages(filter, false)) yield intact(page);
   }
 
   const claims = (until?: number): readonly Claim[] => currentGate().claims(until);
@@ -171,6 +173,8 @@ export function createReads(
       lookUp(queries, { terms: chainTerms(origin, stream, '>= ?', fromSeq), order: 'seq', limit }).map(
         (row) => decode(row, false),
       ),
+    chainRows: (origin, stream, fromSeq, limit) =>
+      intact(lookUp(queries, { terms: chainTerms(origin, stream, '>= ?', fromSeq), order: 'seq', limit })),
     range(origin, fromSeq, maxEvents, inParts) {
       const events: AnyEvent[] = [];
       let from = fromSeq;

@@ -7,13 +7,14 @@ import { createIds, newCorrelationId } from '../ids.ts';
 import { atOnce } from '../slices.ts';
 import { isoTime } from '../time/hlc.ts';
 import type { Cut, Log, LogReader } from './contract.ts';
+import { COPIES_TABLE } from './copies.ts';
 import { logError } from './errors.ts';
 import { type LogDeps, openLog, openLogReader } from './log.ts';
 import { openDatabase } from './schema.ts';
 
 const BATCH = 5_000;
 
-/** Everything but `meta` and the ends of the chains is derived again from the events. */
+/** Everything but `meta`, the copies of other records and the ends of the chains is derived again from the events. */
 const COPY = [
   'INSERT INTO events SELECT * FROM present.events WHERE position <= :last',
   `INSERT INTO chain_heads
@@ -30,6 +31,8 @@ function copyBeginning(from: string, to: string, last: number, { meta }: Cut): v
     db.transaction(() => {
       for (const sql of COPY) db.prepare(sql).run({ last });
       db.exec('INSERT OR REPLACE INTO meta SELECT * FROM present.meta');
+      if (db.prepare("SELECT 1 FROM present.sqlite_schema WHERE name = 'copied_pages'").get())
+        db.exec(`${COPIES_TABLE}; INSERT INTO main.copied_pages SELECT * FROM present.copied_pages`);
       for (const entry of Object.entries(meta))
         db.prepare('INSERT OR REPLACE INTO meta VALUES (?, ?)').run(entry);
     })();

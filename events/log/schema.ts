@@ -129,6 +129,13 @@ export function openDatabase(path: string, birth: () => Birth): Database.Databas
   }
 }
 
+/** A new log without a name. SQLite keeps it in memory or in an unlinked temporary file, until it is closed. */
+export function openScratchDatabase(birth: Birth): Database.Database {
+  const db = new Database('');
+  create(db, birth);
+  return db;
+}
+
 function whyUnreadable(path: string): string | undefined {
   try {
     // access(2) asks for the real user. Closing a descriptor of the file would drop this process's locks on it.

@@ -30,7 +30,7 @@ const HELD_IDLE_MS = 2_000;
 
 export function wireApi(
   core: Core,
-  { gossip, advertise, announceCertificate, sockets, uplinks }: Peering,
+  { gossip, copies, advertise, announceCertificate, sockets, uplinks }: Peering,
   { engine, tunnel }: Engines,
   { reconcilers, failover, networks, coveringRoutes, hub, guardFacts, outcomes }: Enforcement,
   { executor }: Decisions,
@@ -113,6 +113,7 @@ export function wireApi(
       trustRoots,
       advertise,
       peerSide: gossip,
+      copies,
       isHeld: (socket) => held?.isServed(socket) === true,
       serviceClientOf: (socket) => engine.clientOf(descriptorOf(socket)),
       acceptLink: (socket, hello) => engine.acceptLink(descriptorOf(socket), hello),

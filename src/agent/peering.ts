@@ -1,6 +1,7 @@
 /** Wires gossip, and the tunnel with it: gossip probes the tunnel's port, and the tunnel takes its keys from gossip. */
 import { X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
+import { createCopies } from '../../events/audit/copies.ts';
 import type { PeerId } from '../../events/brand.ts';
 import { splitAddress } from '../../events/net/address.ts';
 import { createWitness } from '../../events/proof/witness.ts';
@@ -114,6 +115,7 @@ export async function wirePeering(
     },
   );
   undo.add('probes', tries.stop);
+  const copies = createCopies({ log, signer: identity, clock });
   const gossip: GossipService = createGossip(
     {
       heartbeatSeconds: settings.heartbeatSeconds,
@@ -140,6 +142,7 @@ export async function wirePeering(
       report,
       damp: core.damper.damp,
       witness: createWitness({ log, signer: identity, clock }),
+      copies,
       mark: createHistoryMark(join(settings.dataDir, 'history.mark'), {
         peerId: identity.peerId,
         report,
@@ -172,6 +175,7 @@ export async function wirePeering(
 
   return {
     gossip,
+    copies,
     addresses,
     uplinks,
     enginePaths: wireEnginePaths(core, { uplinks, addresses, gossip, probe: tries.probe }),

@@ -3,6 +3,7 @@ import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
 import Fastify from 'fastify';
 import type { Clock } from '../../events/clock.ts';
 import { ArcticError } from '../../events/errors.ts';
+import type { LogReader } from '../../events/log/contract.ts';
 import { LogError } from '../../events/log/errors.ts';
 import { openLogReader } from '../../events/log/log.ts';
 import { RECORD_END } from '../../events/time/gaps.ts';
@@ -28,8 +29,11 @@ export interface OfflineApi {
 }
 
 /** Folds the whole log first. Throws LogError. */
-export async function openOfflineApi(path: string, clock: Clock): Promise<OfflineApi> {
-  const reader = openLogReader({ path });
+export const openOfflineApi = async (path: string, clock: Clock): Promise<OfflineApi> =>
+  offlineApiOn(openLogReader({ path }), clock);
+
+/** The same for an open log, which the API closes. */
+export async function offlineApiOn(reader: LogReader, clock: Clock): Promise<OfflineApi> {
   // An agent may be writing to the file, so the head is read once.
   const log = { ...reader, indexed: async () => {} };
   const { fold: views } = await foldAt(log, { position: log.head }).catch((error: unknown) => {

@@ -29,6 +29,7 @@ import { bootstrapEndpoints } from './handlers/bootstrap.ts';
 import { changeEndpoints } from './handlers/changes.ts';
 import { clusterEndpoints } from './handlers/cluster.ts';
 import { consoleEndpoints } from './handlers/console.ts';
+import { copyEndpoints } from './handlers/copies.ts';
 import { credentialEndpoints } from './handlers/credentials.ts';
 import { driftEndpoints } from './handlers/drift.ts';
 import { dryRunRoute } from './handlers/dry-run.ts';
@@ -219,6 +220,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps & { readonly listen
     trafficEndpoints(routes, context);
     measurementEndpoints(routes, context);
     auditEndpoints(routes, context);
+    copyEndpoints(routes, context);
     timelineEndpoints(routes, context);
     consoleEndpoints(routes, context);
     consoleLinkEndpoints(routes, context);

@@ -50,6 +50,8 @@ export interface Gossip {
   sync(timeoutMs?: number): Promise<void>;
   /** Has the witnesses cosign this host's history now. Resolves when they have answered, or after `timeoutMs`. */
   witness(timeoutMs: number): Promise<void>;
+  /** Brings this host's copy of a member's record up to date. Resolves when it is or cannot be, or after `timeoutMs`. */
+  copy(peer: PeerId, timeoutMs: number): Promise<void>;
   clones(): CloneReport;
   /** What this host observes of a peer. */
   observed(peer: PeerId): PeerObservation;

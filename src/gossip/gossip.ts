@@ -57,6 +57,7 @@ export interface GossipDeps {
   readonly damp?: (events: readonly AnyNewEvent[]) => readonly AnyNewEvent[];
   /** Makes and judges checkpoints. */
   readonly witness?: Witness;
+  readonly copies?: MachineDeps['copies'];
   /** Tries the ports of the data planes, at a join and while one is closed. */
   readonly dataPlane?: DataPlane;
   /** Kept beside the database (history-mark.ts). */
@@ -191,6 +192,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
       ...(deps.dataPlane === undefined ? {} : { dataPlane: deps.dataPlane }),
       ...(deps.uplinkHosts && { uplinkHosts: deps.uplinkHosts }),
       ...(deps.standbys && { standbys: deps.standbys }),
+      ...(deps.copies && { copies: deps.copies }),
       ...(deps.rewind && { rewind: deps.rewind }),
       ...(deps.witness === undefined ? {} : { witness: deps.witness }),
       ...(deps.damp === undefined ? {} : { damp: deps.damp }),
@@ -260,6 +262,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
     },
     sync: (timeoutMs = SYNC_LIMIT) => within(timeoutMs, (done) => machine.round(done)),
     witness: (timeoutMs) => within(timeoutMs, machine.witness),
+    copy: (peer, timeoutMs) => within(timeoutMs, (done) => machine.copy(peer, done)),
     renewSessions: machine.renewSessions,
     sightings: machine.sightings,
     forgetSightings: machine.forgetSightings,

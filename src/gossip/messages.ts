@@ -1,5 +1,6 @@
 import { type Static, type TSchema, Type } from 'typebox';
 import { Compile } from 'typebox/compile';
+import { MAX_PAGE_LENGTH, Mark } from '../../events/audit/record-page.ts';
 import {
   AddressField,
   ClusterIdField,
@@ -211,6 +212,8 @@ export const Request = Type.Union([
     kind: Type.Literal('witness_local'),
     offer: Type.Optional(Type.Object({ note: Note, proof: Type.Array(Bytes32, { maxItems: 64 }) })),
   }),
+  /** A full member asks for the page of the receiver's record after the first of these marks that its log has. */
+  Type.Object({ kind: Type.Literal('copy'), marks: Type.Array(Mark, { maxItems: 64 }) }),
   /** Are the ports of the data planes open? With `found`, the sender's conclusion: closed from there to here, and from here to there. */
   Type.Object({
     kind: Type.Literal('reach'),
@@ -247,6 +250,14 @@ export const Reply = Type.Union([
   Type.Object({ kind: Type.Literal('events'), ...Parcel.properties }),
   /** The checkpoint with the receiver's cosignature; null when it gives none (yet). Of local events: the last that it has cosigned. */
   Type.Object({ kind: Type.Literal('witnessed'), note: Type.Union([Note, Type.Null()]) }),
+  /** `PageAnswer` of events/audit/copies.ts. */
+  Type.Object({
+    kind: Type.Literal('copied'),
+    after: Type.Union([Mark, Type.Null()]),
+    page: Type.Optional(
+      Type.Object({ text: Type.String({ maxLength: MAX_PAGE_LENGTH }), signature: Signature }),
+    ),
+  }),
   /** Ports of the sender of the question that the receiver does not reach (null: not known yet), and whether its token came in. */
   Type.Object({
     kind: Type.Literal('reached'),

@@ -98,6 +98,11 @@ export const HASHING_PAUSE = 50;
 /** Peers asked to cosign a checkpoint; one honest of them is enough to catch a rewritten past. */
 export const WITNESSES = 8;
 
+/** The first so many full members keep a copy of every other member's record. */
+export const COPY_HOLDERS = 8;
+/** Members whose pages one host fetches at once. Each page costs a synced write. */
+export const COPY_REQUESTS = 8;
+
 /** Members asked to probe a silent peer (SWIM's k). */
 export const INDIRECT_PROBES = 3;
 /** memberlist's SuspicionMult. */

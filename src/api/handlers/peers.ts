@@ -55,6 +55,9 @@ export function requireReplaceScope({ scopes }: Caller): void {
   );
 }
 
+/** A stolen host can delay its removal by so long, ms. */
+const LAST_COPY_MS = 1_500;
+
 export function peerEndpoints(app: App, context: ApiContext): void {
   const { views, executor, log, peerSide } = context;
   const withLine = (peer: PeerView) => {
@@ -108,6 +111,10 @@ export function peerEndpoints(app: App, context: ApiContext): void {
     });
   }
 
+  /** A removed peer is never asked again, so its last events are copied before. */
+  const copyFirst = async ({ params }: { readonly params: unknown }): Promise<void> =>
+    peerSide.copy((params as { readonly id: PeerId }).id, LAST_COPY_MS);
+
   app.post('/v1/peers', { schema: { body: AddPeerBody } }, async (request, reply) => {
     const { address, invitation_secret, approved, replaces } = request.body;
     const command = commandOf(request);
@@ -141,7 +148,7 @@ export function peerEndpoints(app: App, context: ApiContext): void {
 
   app.post(
     '/v1/peers/:id/replace',
-    { schema: { params: PeerParams, body: ReplacePeerBody } },
+    { schema: { params: PeerParams, body: ReplacePeerBody }, preHandler: copyFirst },
     async (request) => {
       requireReplaceScope(request.caller);
       const id = request.params.id as PeerId;
@@ -172,7 +179,7 @@ export function peerEndpoints(app: App, context: ApiContext): void {
     return reply.header('etag', etag(peer.version)).send(withLine(peer));
   });
 
-  app.delete('/v1/peers/:id', { schema: { params: PeerParams } }, (request) => {
+  app.delete('/v1/peers/:id', { schema: { params: PeerParams }, preHandler: copyFirst }, (request) => {
     const id = request.params.id as PeerId;
     const { events, result } = executor.execute(commandOf(request, id), (now, at) => {
       const held = log.versionVector()[id] ?? 0;

@@ -12,6 +12,7 @@ import {
   Rewound,
   Triggered,
 } from './cluster.ts';
+import { CopyList } from './copies.ts';
 import { Credential, NewCredential, RotatedCredential, SharedCredential } from './credentials.ts';
 import { Drift, DriftThen } from './drift.ts';
 import { DryRunAnswer, RoutesUsage } from './effect.ts';
@@ -694,6 +695,28 @@ export const OPERATIONS = {
     scope: 'audit.read',
     transient: true,
     answers: { 200: BundleSeal },
+  },
+  'GET /v1/copies': {
+    id: 'listCopies',
+    lane: 'list',
+    summary: "List this host's copies of the records of other members",
+    scope: 'audit.read',
+    orScope: 'history.read',
+    answers: { 200: CopyList },
+  },
+  'GET /v1/copies/:id': {
+    id: 'exportCopy',
+    lane: 'export',
+    summary: "Export the copy of a member's record with its proof",
+    scope: 'audit.read',
+    answers: { 200: { content: { 'application/x-ndjson': text('A file of an audit bundle.') } } },
+  },
+  'GET /v1/copies/:id/query': {
+    id: 'askCopy',
+    lane: 'past',
+    summary: "Serve a request about the past from the copy of a member's record",
+    scope: 'history.read',
+    answers: { 200: Type.Object({}, { description: 'The response to that request.' }) },
   },
   'GET /v1/reconcilers': {
     id: 'listReconcilers',

@@ -1,3 +1,4 @@
+import type { Copies } from '../../../events/audit/copies.ts';
 import type { PeerId } from '../../../events/brand.ts';
 import type { Clock, Random } from '../../../events/clock.ts';
 import type { Actor, AnyNewEvent } from '../../../events/envelope.ts';
@@ -47,6 +48,8 @@ export interface MachineDeps {
   readonly damp?: (events: readonly AnyNewEvent[]) => readonly AnyNewEvent[];
   /** Makes and judges checkpoints; without it none are exchanged. */
   readonly witness?: Witness;
+  /** Without it no record is copied. */
+  readonly copies?: Copies;
   /** Tries the data planes' ports; without it they are named at most. */
   readonly dataPlane?: DataPlane;
   /** The IP address of each uplink of a peer that this host may dial. */

@@ -1,7 +1,7 @@
 import type { PeerId } from '../../../events/brand.ts';
 import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
 import type { ArcticError } from '../../../events/errors.ts';
-import { supports } from '../../../events/features.ts';
+import { type Feature, supports } from '../../../events/features.ts';
 import { createIds, newCorrelationId } from '../../../events/ids.ts';
 import { outlineOf } from '../../../events/log/outline.ts';
 import type { DataPort } from '../../../events/net/data-ports.ts';
@@ -24,6 +24,7 @@ import { createAbandoned } from './abandoned.ts';
 import { acceptanceOf } from './acceptance.ts';
 import { type CallResult, createChannel } from './channel.ts';
 import { type Clones, createClones } from './clones.ts';
+import { createCopying } from './copying.ts';
 import { cannotChange, type JoinCommand, type MachineDeps, once, SYSTEM } from './core.ts';
 import { createDelivery } from './delivery.ts';
 import { createExchange } from './exchange.ts';
@@ -83,6 +84,8 @@ export interface Machine {
   round(done: () => void): void;
   /** Has the witnesses cosign this host's history now; `done` when each has answered or failed. */
   witness(done: () => void): void;
+  /** Brings the copy of a member's record up to date; `done` when it is, or cannot be. */
+  copy(peer: PeerId, done: () => void): void;
   /** A job like those of `MachineDeps.write`. */
   handling(request: PeerRequest): Work<PeerResponse>;
   observed(peer: PeerId): PeerObservation;
@@ -307,6 +310,14 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
     },
     { heartbeat },
   );
+  const canAskFor = (feature: Feature) => (link: Link) =>
+    link.state === 'active' &&
+    ways.isOpen(link) &&
+    supports(sessions.forSending(link.peer)?.version, feature);
+  const copying = createCopying(
+    { machine: deps, links, call, running: () => running && !leaving, canAsk: canAskFor('recordCopies') },
+    heartbeat,
+  );
   const localWitnessing = createLocalWitnessing(
     {
       machine: deps,
@@ -320,10 +331,7 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
         ),
       record,
       running: () => running,
-      canAsk: (link) =>
-        link.state === 'active' &&
-        ways.isOpen(link) &&
-        supports(sessions.forSending(link.peer)?.version, 'localWitnesses'),
+      canAsk: canAskFor('localWitnesses'),
       withholds: exchange.withholds,
     },
     heartbeat,
@@ -356,6 +364,7 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
     membership,
     witnessing,
     localWitnessing,
+    copying,
     reach,
     sightings,
     links,
@@ -426,6 +435,7 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
     reviewNames();
     witnessing.tick();
     localWitnessing.tick();
+    copying.tick();
     reach.tick();
     sightings.tick();
     exchange.flush();
@@ -488,6 +498,7 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
       running = false;
       for (const end of [...atStop]) end();
       ownHistory.stop();
+      copying.stop();
       cancelTick();
       unsubscribe();
       if (keepsSessions) links.clear();
@@ -533,6 +544,10 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
     },
     witness(done) {
       if (running && !leaving) localWitnessing.refresh(done);
+      else done();
+    },
+    copy(peer, done) {
+      if (running && !leaving) copying.refresh(peer, done);
       else done();
     },
     *handling(request) {

@@ -18,6 +18,7 @@ import {
 import { JOIN_LIMIT, MAX_BODY } from '../parameters.ts';
 import type { CallResult, Channel } from './channel.ts';
 import type { Clones } from './clones.ts';
+import type { Copying } from './copying.ts';
 import type { Exchange } from './exchange.ts';
 import {
   answerHello,
@@ -44,6 +45,7 @@ export interface ReceptionDeps extends InboundJoinDeps {
   readonly membership: Membership;
   readonly witnessing: Witnessing;
   readonly localWitnessing: LocalWitnessing;
+  readonly copying: Copying;
   readonly reach: Reach;
   readonly recall: Recall;
   readonly sightings: Sightings;
@@ -178,6 +180,8 @@ export function createReception(deps: ReceptionDeps): Reception {
         return deps.witnessing.answer(link, request.note);
       case 'witness_local':
         return deps.localWitnessing.answer(link, request.offer);
+      case 'copy':
+        return deps.copying.answer(link, request.marks);
       case 'reach':
         return deps.reach.answer(link, request);
       case 'sighted':

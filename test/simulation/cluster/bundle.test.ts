@@ -44,6 +44,7 @@ const said = await withSimulatedCluster(plan, 1, async (cluster) => {
   await lasts('outage', 60_000);
   await cluster.acts.start('hq');
   await cluster.sleep(60_000);
+  const killedAt = cluster.now();
   await cluster.acts.stop('branch-3', 'kill');
   await lasts('quiet', 150_000);
 
@@ -87,11 +88,21 @@ const said = await withSimulatedCluster(plan, 1, async (cluster) => {
     );
     return arctic(`audit verify ${join(place, 'audit.tar.gz')} --root-key ${key}`);
   }
+  const { copies } = await call(cluster, 'hq', 'GET', '/v1/copies');
+  const dead = copies.find(({ name }) => name === 'branch-3');
+  const request = `/v1/problems?since=${times['well']}&at=${times['quiet']}`;
+  const ofCopy = await call(
+    cluster,
+    'hq',
+    'GET',
+    `/v1/copies/${dead.peer_id}/query?${new URLSearchParams({ request })}`,
+  );
   await single('branch.jsonl', '--peer branch-1');
   await single('concise.csv', '--concise');
   await single('hq.jsonl', '');
   return {
-    ...{ exported, key, service, dest_cidr, times, auditor: made.client_id },
+    ofLimited: await call(cluster, 'branch-1', 'GET', '/v1/copies'),
+    ...{ copies, dead, ofCopy, killedAt, exported, key, service, dest_cidr, times, auditor: made.client_id },
     verified: await arctic(`audit verify ${file} --root-key ${key}`),
     witnessed: await arctic(`audit verify ${file} --root-key ${key},${branchKey} --witnesses 1 --json`),
     which: [await which('well'), await which('typo'), await which('outage'), await which('quiet')],
@@ -137,6 +148,16 @@ t.test('the bundle names the member that is missing', async (t) => {
     said.refused.map(({ code }) => code),
     [2, 2, 2],
   );
+});
+
+t.test('the head office answers for a dead branch from its copy, and a branch has no copies', async (t) => {
+  t.same(said.copies.map(({ name }) => name).sort(), ['branch-1', 'branch-2', 'branch-3']);
+  const age = said.killedAt - Date.parse(said.dead.until);
+  t.ok(age >= 0 && age < 30_000, `the copy ends ${age} ms before the kill`);
+  t.match(said.ofCopy, { host: 'branch-3' });
+  t.ok(said.ofCopy.periods.some(({ cause }) => cause === 'exit_down'));
+  t.match(said.ofCopy.downtimes, [{ cause: 'log_ended', from: said.dead.until, until: null }]);
+  t.same(said.ofLimited, { copies: [] });
 });
 
 t.test('a new seal hides neither swapped histories nor an omitted member', async (t) => {

@@ -8,6 +8,7 @@ const pathOf = (url: string) =>
   url
     .replace('/services/:id', '/services/svc_01JD0000000000000000000000')
     .replace('/peers/:id', '/peers/peer_01JD0000000000000000000000')
+    .replace('/copies/:id', '/copies/peer_01JD0000000000000000000000')
     .replace('/events/:id', '/events/evt_01JD0000000000000000000000')
     .replace(':client_id', 'cli_01JD0000000000000000000000')
     .replace(':route_id', '1')

@@ -5,6 +5,7 @@ import { Registry } from 'prom-client';
 import type { Test } from 'tap';
 import { Compile } from 'typebox/compile';
 import { Agent, request } from 'undici';
+import { createCopies } from '../../../events/audit/copies.ts';
 import type { PeerId } from '../../../events/brand.ts';
 import type { OutcomeSource } from '../../../events/deviation.ts';
 import type { Actor } from '../../../events/envelope.ts';
@@ -179,6 +180,7 @@ export function createHarness(
     holdReason: () => undefined,
     ownFork: () => undefined,
     witness: async () => {},
+    copy: async () => {},
     rewind: () => ({ ...PLAN, aside: null }),
     planRewind: () => PLAN,
     locksOut: listen.locksOut ?? (() => false),
@@ -295,6 +297,7 @@ export function createHarness(
       trustRoots: () => [{ name: 'test', publicKey: root.publicKey }],
       advertise: () => ({ address: '192.0.2.1:8080', endpoints: ['http://192.0.2.1:8080'] }),
       peerSide,
+      copies: createCopies({ log, signer: identity, clock }),
       ...(listen.isHeld && { isHeld: listen.isHeld }),
       ...(listen.acceptLink && { acceptLink: listen.acceptLink }),
       acknowledgedBytes,

@@ -135,6 +135,7 @@ const useWaypoints = (store: Log['waypoints']) =>
 type Uses<Of> = Record<keyof Of, () => unknown>;
 const useAll = <Of>(uses: Uses<Of>) => Object.values<() => unknown>(uses).map((use) => use());
 const state = new Uint8Array(1);
+const entry = { number: 1, parent: 0, until: 0, state: '' };
 useAll<Omit<Log, 'origin' | 'head' | 'writes' | 'subscribe' | 'indexed'>>({
   append: () => log.append([{ ...agentStarted, id }], { ...operator, idempotencyKey: 'key' }),
   appending: () => atOnce(log.appending([agentStarted], operator)),
@@ -148,6 +149,7 @@ useAll<Omit<Log, 'origin' | 'head' | 'writes' | 'subscribe' | 'indexed'>>({
   recallsPrefix: () => log.recallsPrefix('k'),
   range: () => log.range(origin, 2_200, 10),
   chain: () => log.chain(origin, 'config', 2_200, 10),
+  chainRows: () => log.chainRows(origin, 'config', 2_200, 10),
   get: () => log.get(id),
   countTypes: () => log.countTypes(first, last),
   chains: log.chains,
@@ -175,6 +177,13 @@ useAll<Omit<Log, 'origin' | 'head' | 'writes' | 'subscribe' | 'indexed'>>({
       latest: () => log.checkpoints.latest(origin),
       all: log.checkpoints.all,
       hashes: () => [...log.checkpoints.hashes(origin, 0, 1)],
+    }),
+  copies: () =>
+    useAll<Log['copies']>({
+      add: () => log.copies.add(far.origin, entry, { text: '', signature: '' }),
+      entry: () => log.copies.entry(far.origin),
+      content: () => log.copies.content(far.origin, 1),
+      extend: () => log.copies.extend([[far.origin, entry]]),
     }),
   close: () => [log.close(), far.close()],
 });

@@ -1,0 +1,134 @@
+/** Writes a log from events that were verified elsewhere: those of an export (import.ts), or of a copy (copy-log.ts). */
+import type Database from 'better-sqlite3';
+import type { Position } from '../brand.ts';
+import type { AnyEvent } from '../envelope.ts';
+import { ArcticError } from '../errors.ts';
+import { createIndexer } from '../log/blocks.ts';
+import type { PinnedChain } from '../log/contract.ts';
+import { chainKey, headStatement } from '../log/heads.ts';
+import { INSERT_KEY, keyOf } from '../log/keys.ts';
+import { createRowQueries } from '../log/row-queries.ts';
+import { INSERT_EVENT, rowOf, type Statement } from '../log/rows.ts';
+import { FLAPPING, type Summary } from '../time/flapping.ts';
+import { RECORD_END } from '../time/gaps.ts';
+import type { EventBody } from './format.ts';
+
+/** Events of one transaction, about 3 ms. */
+const BATCH = 200;
+/** No release reads this version, so the gate passes such an event on without its data. */
+const UNREADABLE = 9_999;
+const PUT_META =
+  'INSERT INTO meta (key, value) VALUES (?, ?) ON CONFLICT (key) DO UPDATE SET value = excluded.value';
+
+export interface Held {
+  readonly position: number;
+  readonly recordedAt: number;
+  readonly body: EventBody;
+  readonly text: string;
+  readonly hash: string;
+  signature: string | null;
+}
+
+/** Keeps the place of an event whose data is not at hand. */
+export function standIn(
+  place: Pick<Held, 'position' | 'recordedAt' | 'hash'>,
+  known: Pick<EventBody, 'origin' | 'stream' | 'seq' | 'hlc' | 'type' | 'entity' | 'actor'>,
+): Held {
+  const id = `evt_${place.hash.slice(0, 26).toUpperCase()}`;
+  const body = { id, ...known, version: UNREADABLE, correlation_id: id, data: {}, prev_hash: '' };
+  return { ...place, body: body as EventBody, text: JSON.stringify(body), signature: null };
+}
+
+/** Without the events that the damper still holds, a record ends with its last summary. */
+function createFlappingWatch() {
+  const flapping = new Set<unknown>();
+  let lastAt = 0;
+  return {
+    take({ body: { type, stream, data }, recordedAt }: Held): void {
+      if (stream !== 'local') return;
+      if (type === 'agent.started') flapping.clear();
+      if (type === 'flapping.summarised' || (type === 'flapping.started' && flapping.size === 0))
+        lastAt = recordedAt;
+      for (const entity of Array.isArray(data['entities']) ? data['entities'] : [])
+        if (type === 'flapping.started') flapping.add(entity);
+        else if (type === 'flapping.ended') flapping.delete(entity);
+    },
+    unknownFrom: (): number | undefined => (flapping.size > 0 ? lastAt : undefined),
+  };
+}
+
+/** @param db a new log */
+export function createLogBuilder(db: Database.Database, path: string) {
+  const write = db.transaction((...statements: Statement[]) => {
+    for (const [sql, rows] of statements) {
+      const statement = db.prepare(sql);
+      for (const row of rows) statement.run(row);
+    }
+  });
+  const store = (events: readonly Held[]): void =>
+    write(
+      [
+        INSERT_EVENT,
+        events.map(({ position, hash, signature, text, recordedAt }) =>
+          rowOf({ position, hash, signature } as AnyEvent, text, recordedAt),
+        ),
+      ],
+      [INSERT_KEY, events.map(({ body, position }) => keyOf({ ...body, position: position as Position }))],
+    );
+  /** By chain: its last event, whose signature may follow. */
+  const ends = new Map<string, Held>();
+  const done: Held[] = [];
+  const flapping = createFlappingWatch();
+  let last: Held | undefined;
+
+  return {
+    last: () => last,
+    /** The number of events of a chain so far. */
+    lengthOf: (chain: string): number => ends.get(chain)?.body.seq ?? 0,
+    add(event: Held): void {
+      if (event.position !== (last?.position ?? 0) + 1)
+        throw new ArcticError(
+          'INVALID_REQUEST',
+          `the export lacks the event before position ${event.position}`,
+        );
+      const key = chainKey(event.body.origin, event.body.stream);
+      const previous = ends.get(key);
+      if (previous !== undefined && done.push(previous) >= BATCH) store(done.splice(0));
+      ends.set(key, event);
+      flapping.take(event);
+      last = event;
+    },
+    /** Signs the last event of a chain. */
+    sign(chain: string, signature: string): void {
+      const signed = ends.get(chain);
+      if (signed !== undefined) signed.signature = signature;
+    },
+    /**
+     * @param aliveUntil the time up to which the log's agent recorded nothing more
+     * @param damped the events that its damper held then; undefined if they are unknown
+     */
+    async finish(
+      keys: Readonly<Record<string, string | undefined>>,
+      aliveUntil: number | undefined,
+      damped?: Summary | null,
+    ): Promise<void> {
+      store([...done, ...ends.values()]);
+      const heads = [...ends.values()].map(
+        ({ body: { origin, stream, seq, hlc }, hash }): PinnedChain => ({
+          origin,
+          stream,
+          seq,
+          hlc,
+          hash,
+          publicKey: keys[origin] ?? '',
+        }),
+      );
+      write(headStatement(heads));
+      const end = (damped === undefined ? flapping.unknownFrom() : undefined) ?? aliveUntil;
+      if (end !== undefined) write([PUT_META, [[RECORD_END, String(end)]]]);
+      if (damped) write([PUT_META, [[FLAPPING, JSON.stringify(damped)]]]);
+      const [queries, head] = [createRowQueries(db, path), () => last?.position ?? 0];
+      await createIndexer({ db, queries, head, write: (run) => db.transaction(run)(), onError: () => {} })();
+    },
+  };
+}

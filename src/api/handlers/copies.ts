@@ -1,0 +1,139 @@
+/** Serves a full member's copies of the other members' records (events/audit/copies.ts): as a file, and as answers about the past. */
+import { Readable } from 'node:stream';
+import { Type } from 'typebox';
+import { writeCopyFile } from '../../../events/audit/copy-file.ts';
+import { buildCopyLog, type Copy } from '../../../events/audit/copy-log.ts';
+import type { PeerId } from '../../../events/brand.ts';
+import { PeerIdField } from '../../../events/catalogue/fields.ts';
+import { ArcticError } from '../../../events/errors.ts';
+import { readerOn } from '../../../events/log/log.ts';
+import { openScratchDatabase } from '../../../events/log/schema.ts';
+import { pauseIfDue } from '../../../events/slices.ts';
+import { isoTime } from '../../../events/time/hlc.ts';
+import { isLimited } from '../../../projections/roles.ts';
+import { isMember } from '../../commands/peers.ts';
+import type { ApiContext, App } from '../context.ts';
+import { type OfflineApi, offlineApiOn } from '../offline.ts';
+
+const CopyParams = Type.Object({ id: PeerIdField });
+const AnswerQuery = Type.Object(
+  {
+    request: Type.String({
+      pattern: '^/v1/[!-~]{1,4000}$',
+      description: 'The path and query of a GET request about the past.',
+      examples: ['/v1/history?of=web'],
+    }),
+  },
+  { additionalProperties: false },
+);
+
+/** Built logs that stay open for further questions, and for how long after the last one. */
+const MAX_OPEN = 8;
+const IDLE_MS = 600_000;
+
+interface Opened {
+  /** The state of the copy from which it was built. */
+  readonly stamp: string;
+  readonly api: Promise<OfflineApi>;
+  users: number;
+  cancel: () => void;
+}
+
+export function copyEndpoints(app: App, { log, views, copies, identity, clock }: ApiContext): void {
+  /** The least recently used comes first. */
+  const opened = new Map<PeerId, Opened>();
+  /** A host that was a full member once may still have copies. */
+  const summaryOf = (id: PeerId) => (isLimited(views, log.origin) ? undefined : copies.summaryOf(id));
+
+  function requireCopy(member: PeerId) {
+    const [summary, peer] = [summaryOf(member), views.peers.get(member)];
+    if (summary === undefined || peer === undefined)
+      throw new ArcticError(
+        'NOT_FOUND',
+        `this host has no copy of the record of ${peer?.name ?? member}. Ask another full member with --peer.`,
+      );
+    const copy: Copy = {
+      member,
+      publicKey: peer.public_key,
+      pageOf: (number) => copies.pageOf(member, number),
+      parentOf: (number) => copies.parentOf(member, number),
+    };
+    return { copy, ...summary };
+  }
+
+  async function build(copy: Copy, pages: number): Promise<OfflineApi> {
+    const db = openScratchDatabase({ origin: copy.member, publicKey: copy.publicKey, createdAtMs: 0 });
+    try {
+      await buildCopyLog(copy, pages, log, db);
+    } catch (error) {
+      db.close();
+      throw error;
+    }
+    return offlineApiOn(readerOn(db, `the copy of ${copy.member}`), clock);
+  }
+
+  const close = ({ api }: Opened): Promise<void> => api.then((one) => one.close()).catch(() => {});
+
+  function evict(member: PeerId): void {
+    const one = opened.get(member);
+    opened.delete(member);
+    one?.cancel();
+    if (one?.users === 0) void close(one);
+  }
+
+  async function ask(member: PeerId, url: string) {
+    const { copy, pages, until } = requireCopy(member);
+    const stamp = `${pages} ${until}`;
+    if (opened.get(member)?.stamp !== stamp) evict(member);
+    const one = opened.get(member) ?? { stamp, api: build(copy, pages), users: 0, cancel: () => {} };
+    opened.delete(member);
+    opened.set(member, one);
+    for (const oldest of [...opened.keys()].slice(0, -MAX_OPEN)) evict(oldest);
+    one.cancel();
+    one.cancel = clock.after(IDLE_MS, () => evict(member));
+    one.users += 1;
+    try {
+      return await (await one.api).get(url);
+    } catch (error) {
+      if (opened.get(member) === one) evict(member);
+      throw error;
+    } finally {
+      one.users -= 1;
+      if (one.users === 0 && opened.get(member) !== one) void close(one);
+    }
+  }
+
+  app.addHook('onClose', async () => {
+    for (const member of [...opened.keys()]) evict(member);
+  });
+
+  app.get('/v1/copies', () => ({
+    copies: views.peers.list().flatMap((peer) => {
+      const summary = summaryOf(peer.id);
+      if (summary === undefined) return [];
+      const { until, mark, versions } = summary;
+      const end = { until: isoTime(until), position: mark[0], hash: mark[2], versions };
+      return { peer_id: peer.id, name: peer.name, is_member: isMember(peer), ...end };
+    }),
+  }));
+
+  app.get('/v1/copies/:id', { schema: { params: CopyParams } }, ({ params, method }, reply) => {
+    const { copy, pages } = requireCopy(params.id as PeerId);
+    async function* pieces(): AsyncGenerator<string> {
+      for (const piece of writeCopyFile(copy, pages, identity)) {
+        yield piece;
+        await pauseIfDue();
+      }
+    }
+    return reply
+      .header('content-type', 'application/x-ndjson; charset=utf-8')
+      .header('cache-control', 'no-store')
+      .send(Readable.from(method === 'HEAD' ? [] : pieces(), { objectMode: false }));
+  });
+
+  const schema = { params: CopyParams, querystring: AnswerQuery };
+  app.get('/v1/copies/:id/query', { schema }, async ({ params, query }, reply) => {
+    const { status, text } = await ask(params.id as PeerId, query.request);
+    return reply.code(status).header('content-type', 'application/json; charset=utf-8').send(text);
+  });
+}
