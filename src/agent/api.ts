@@ -136,7 +136,7 @@ export function wireApi(
       measurements,
       paths,
       lineTester,
-      wayBack: wayBackHost(sockets.addon, sockets.mark),
+      wayBack: wayBackHost(sockets.addon),
       setLogLevel: (level, ms) => logLevel.setFor(level, ms),
       dispatcher,
       limitedDispatcher,

@@ -423,7 +423,7 @@ export interface TproxyEngine {
   onTestFlow(receive: (flow: TestFlow) => void): void;
   /** Takes a copy of a connection to the API's port as a link. `head` has been read from it. */
   acceptLink(fd: number, head: Uint8Array): void;
-  /** Undefined unless this exit has dialed the accepted connection `fd`, and has not reset it yet. */
+  /** Undefined unless this exit has dialed the accepted connection `fd`, and has not reset it yet. In doubt, a client without a service. */
   clientOf(fd: number): ServiceClient | undefined;
   /** Sets the one receiver of the addresses from which peers have made such links. */
   onProved(receive: (address: string) => void): void;

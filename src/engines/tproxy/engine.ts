@@ -32,7 +32,7 @@ import type {
   TproxyStats,
 } from './contract.ts';
 import { NO_FLOWS, NO_STATS } from './contract.ts';
-import { dialedClient } from './dialed-client.ts';
+import { createDialedClients } from './dialed-client.ts';
 import { createFailures } from './failures.ts';
 import { hubVerdict } from './hub-verdict.ts';
 import {
@@ -109,6 +109,7 @@ export function createTproxyEngine(
   /** The exits whose rules the relay has. */
   let ruled: readonly RulesOfExit[] = config.exits;
   let entries = new Map<string, TproxyConfig['entries'][number]>();
+  const dialedClients = createDialedClients(deps);
   let slot: number | undefined;
   let poll = -1;
   let holdsSyns = false;
@@ -311,6 +312,7 @@ export function createTproxyEngine(
     lastUsage = takeUsage();
     selection.stop();
     pathKinds.stop();
+    dialedClients.close();
     unsubscribe();
     addon.pollStop(poll);
     slot = undefined;
@@ -437,7 +439,8 @@ export function createTproxyEngine(
     acceptLink(fd, head) {
       if (slot !== undefined) relay.relayAcceptLink(slot, fd, head);
     },
-    clientOf: (fd) => (slot === undefined ? undefined : dialedClient(deps, slot, fd)),
+    clientOf: (fd) =>
+      slot === undefined ? undefined : dialedClients.clientOf(slot, fd, config.exits.length > 0),
     onProved(receive) {
       receiveProved = receive;
     },

@@ -10,6 +10,7 @@ import {
   loadImmediate,
   loadMeta,
   lookupMap,
+  maskRegister,
   masquerade,
   matchCtLabel,
   matchCtState,
@@ -395,6 +396,20 @@ const secondLook: readonly NftChain[] = [
   },
 ];
 
+/**
+ * Other programs choose NAT by single bits of the mark, and a number may have any of those: podman and CNI portmap masquerade for
+ * 0x2000. Routing has had its turn, and input finds the service of a connection again.
+ */
+const hideNumber: NftRule = {
+  comment: 'the NAT of other programs sees no number',
+  expressions: [
+    ...matchMark(MARK.service, MARK.ours),
+    loadMeta('mark'),
+    maskRegister(hostWord(~MARK.numberMask >>> 0)),
+    storeMeta('mark'),
+  ],
+};
+
 /** The first to translate a connection is the only one. */
 const postroutingChain = ({
   beforeNat,
@@ -422,6 +437,7 @@ const postroutingChain = ({
         sourceNat(family),
       ],
     })),
+    hideNumber,
     ...beforeMasquerade,
     {
       comment: 'out of a tunnel and on as this host',

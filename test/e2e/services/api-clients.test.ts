@@ -44,6 +44,17 @@ t.test('a client of a service is judged by its own address', { timeout: 240_000 
     "nft 'table inet host { chain in { type nat hook prerouting priority -100; tcp dport 80 redirect to 8080; }; chain out { type nat hook output priority -100; tcp dport 80 dnat ip to 10.91.3.1:8080; }; }'",
   );
   t.not(await ask(OTHER, '', `http://${EXIT}`), '200', 'a redirected port');
+  const translate = (match: string) =>
+    sh(
+      'exit',
+      `nft 'table inet other {}; flush table inet other; table inet other { chain out { type nat hook postrouting priority 100; ${match} snat ip to 10.91.2.2; }; }'`,
+    );
+  await translate('meta mark & 0x2000 == 0x2000');
+  t.same([await ask(OPERATOR), await ask(OTHER)], ['200', '403'], "podman's rule does not meet the dials");
+  await translate('oifname lo');
+  t.same([await ask(OPERATOR), await ask(OTHER)], ['403', '403'], 'a translated dial grants nothing');
+  t.equal(await ask('fd91:1::2', '', `http://${EXIT_6}:8080`), '403');
+  await translate('oifname none');
   await curl(
     'client',
     `--interface ${OPERATOR} -H 'content-type: application/json' -d '{"name":"remote"}' http://${EXIT}:8080/v1/credentials`,

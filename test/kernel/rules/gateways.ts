@@ -2,11 +2,13 @@
 
 import { createDesired } from '../../../src/desired-state/desired.ts';
 import { observed } from '../../../src/desired-state/observed.ts';
+import { createKernel } from '../../../src/kernel/kernel.ts';
 import { createFirewallReconciler } from '../../../src/reconcilers/firewall.ts';
 import { createIptunReconciler } from '../../../src/reconcilers/iptun.ts';
 import { compileLines } from '../../../src/rules/lines.ts';
 import { MARK } from '../../../src/rules/state.ts';
 import { createOffices } from '../../unit/commands/offices.ts';
+import { makeSpaces } from '../netns.ts';
 
 const [HERE, PARIS, ROME] = ['10.0.0.0/24', '10.1.0.0/24', '10.2.0.0/24'];
 const PORTS = [
@@ -74,7 +76,7 @@ function renumbered(parts, views) {
 }
 
 /** Writes the tables of a gateway with the LAN 10.0.0.0/24 and the uplink wan0. */
-export async function writeTables(kernel, { projections, views }): Promise<void> {
+async function writeTables(kernel, { projections, views }): Promise<void> {
   const state = createDesired({
     projections,
     clock: { now: () => 0 },
@@ -101,4 +103,14 @@ export async function writeTables(kernel, { projections, views }): Promise<void>
   }
   const peers = [{ address: 'cb007109', ports: PORTS }];
   await kernel.nft.replaceTable(compileLines({ ownPorts: PORTS, peers, devices: [] }));
+}
+
+export async function makeGateway(t, configure) {
+  const [gateway] = await makeSpaces(t, 'gateway');
+  await gateway.exec('sh', '-ec', 'ip link add lan0 up type veth; ip address add 10.0.0.1/24 dev lan0');
+  const kernel = createKernel({ netnsPath: gateway.path });
+  await kernel.start();
+  t.teardown(() => kernel.stop());
+  await writeTables(kernel, configure(t));
+  return { gateway, kernel };
 }
