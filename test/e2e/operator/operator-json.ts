@@ -129,6 +129,18 @@ const COMPOSE: readonly JsonRun[] = [
   { command: 'services delete', argv: put('web', '--yes') },
 ];
 
+const SITES: readonly JsonRun[] = [
+  { command: 'sites create', argv: put('near', '--gateways', 'entry', '--networks', '10.91.1.0/24') },
+  { command: 'sites create', argv: put('far', '--gateways', 'exit', '--networks', '10.91.3.0/24') },
+  { command: 'sites connect', argv: put('--dry-run') },
+  { command: 'sites connect' },
+  { command: 'sites update', argv: put('far', '--networks', '10.91.3.0/24,10.91.30.0/24') },
+  { command: 'sites list' },
+  { command: 'sites disconnect', argv: put('--yes') },
+  { command: 'sites delete', argv: put('far', '--yes') },
+  { command: 'sites delete', argv: put('near', '--yes') },
+];
+
 const LICENSE_AND_CREDENTIALS: readonly JsonRun[] = [
   { command: 'license status' },
   {
@@ -270,6 +282,7 @@ export const JSON_RUNS: readonly JsonRun[] = [
   ...PEERS,
   ...SERVICES,
   ...COMPOSE,
+  ...SITES,
   ...LICENSE_AND_CREDENTIALS,
   ...HISTORY,
   ...HOST,
