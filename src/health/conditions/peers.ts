@@ -353,8 +353,8 @@ export const PEER_CONDITIONS: readonly Condition[] = [
           text: `this host reaches ${firstNames(far)} only through ${hubs}.`,
           steps: [
             step(
-              'No action is needed, because configuration changes and CLI requests still reach these peers. To ' +
-                'carry traffic to them, relay it through a third host (a hub). See nat.md in the manual.',
+              'No action is needed, because configuration changes and CLI requests still reach these peers. ' +
+                'Traffic to them must pass through a hub, as it does between connected sites. See nat.md in the manual.',
             ),
           ],
         },
