@@ -117,6 +117,7 @@ export function factsOf(context: ApiContext): Facts {
   const siteFacts = siteFactsAt(views, {
     id: identity.peerId,
     networks: context.networks(),
+    senders: context.measurements.recentClients(),
     failing: [
       ...deviations.flatMap(({ service_id, outcome, sample }) =>
         sample && (outcome === 'dropped' || outcome === 'failed')

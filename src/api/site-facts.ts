@@ -8,10 +8,13 @@ import { missingLinks } from '../../projections/sites/links.ts';
 import { overlapsAmong, ownedNetworks, ownersIn } from '../../projections/sites/ownership.ts';
 import type { Views } from '../../projections/views.ts';
 import type { SiteFacts, UndeclaredNetwork } from '../health/facts.ts';
+import type { ServiceClient } from '../measurements/contract.ts';
 
 interface Host {
   readonly id: PeerId;
   readonly networks: readonly LocalNetwork[];
+  /** The clients that have sent traffic lately. An exit drops a refused datagram without telling the entry. */
+  readonly senders?: readonly ServiceClient[];
   /** The clients whose traffic has failed or was dropped lately. `isFailure`: the cause need not be their address. */
   readonly failing: readonly {
     readonly service: string;
@@ -22,6 +25,8 @@ interface Host {
 
 /** One summary can contain every other network. */
 const MAX_OVERLAPS = 20;
+
+const hostCidr = (address: string): string => `${address}/${address.includes(':') ? 128 : 32}`;
 
 /** Only the client's own gateway knows the prefix length. Other hosts assume the usual one of a LAN. */
 function networkAround(host: string, lans: readonly LocalNetwork[]) {
@@ -40,24 +45,27 @@ function undeclaredNetworks(
   const siteOf = (peer: PeerId) => views.sites().get(views.peers.get(peer)?.site_id);
   const own = siteOf(host.id);
   const isFree = (cidr: string) => isCidr(cidr) && !owned.some((one) => overlaps(one, cidr));
-  const used = host.failing.flatMap(({ service: id, address: client, isFailure }) => {
+  // Without another peer, no interface is known to be an uplink.
+  const lans = host.networks.some(({ leads_to }) => leads_to.length > 0)
+    ? host.networks.filter(
+        ({ cidr, interface: device, leads_to }) =>
+          leads_to.length === 0 && !isInternalInterface(device) && isFree(cidr),
+      )
+    : [];
+  const strays: Host['failing'] = (host.senders ?? []).filter(({ address }) =>
+    lans.some(({ cidr }) => isWithin(hostCidr(address), cidr)),
+  );
+  const used = [...strays, ...host.failing].flatMap(({ service: id, address: client, isFailure }) => {
     const service = views.services.get(id as ServiceId);
     const site = service?.keep_source ? siteOf(service.source_peer_id) : undefined;
-    const address = `${client}/${client.includes(':') ? 128 : 32}`;
+    const address = hostCidr(client);
     if (service === undefined || site === undefined || !isFree(address)) return [];
     const network = networkAround(address, site === own ? host.networks : []);
     // The hub's services also carry the clients of the branches, whose open connections outlast the removal of their network.
     if (isFailure && network.isAssumed && site.id === views.sites().layout?.hub_id) return [];
     return { site, ...network, refused: { service: service.name, client } };
   });
-  // Without another peer, no interface is known to be an uplink.
-  const idle = host.networks.some(({ leads_to }) => leads_to.length > 0)
-    ? host.networks.flatMap(({ cidr, interface: device, leads_to }) =>
-        own && leads_to.length === 0 && !isInternalInterface(device) && isFree(cidr)
-          ? { site: own, cidr, isAssumed: false }
-          : [],
-      )
-    : [];
+  const idle = own ? lans.map(({ cidr }) => ({ site: own, cidr, isAssumed: false })) : [];
   return [...new Map([...idle, ...used].map((one) => [`${one.site.id} ${one.cidr}`, one])).values()];
 }
 

@@ -112,10 +112,17 @@ export interface StorageFault {
   readonly detail?: string;
 }
 
+export interface ServiceClient {
+  readonly service: string;
+  readonly address: string;
+}
+
 export interface Measurements {
   /** By service, over the last reading. */
   throughput(): ReadonlyMap<string, ServiceThroughput>;
   clientsNow(most: number, namesClients: boolean): Static<typeof ClientsNow>;
+  /** The largest clients of the last minute, of the services that enter here. */
+  recentClients(): readonly ServiceClient[];
   usage(query: UsageQuery): Work<UsageAnswer>;
   speed(query: SpeedQuery): Work<SpeedAnswer>;
   /** Of a service or peer. */

@@ -70,6 +70,7 @@ export function createMeasurements(
         clients: access === 'kept' ? clientRatesOf(reading, most) : [],
       };
     },
+    recentClients: recent.clients,
     usage: (query) => usageOf(sources(), query),
     speed: (query) => speedOf(sources(), query),
     series: (id, period) => seriesOf(sources(), id, period),

@@ -1,6 +1,9 @@
-/** The readings of the last hour without their clients, for plots that move. They are kept encoded, which takes a tenth of the memory. */
+/**
+ * The readings of the last hour, for plots that move, and the clients of the last minute. The readings are kept encoded, which takes a
+ * tenth of the memory.
+ */
 import type { Work } from '../../events/slices.ts';
-import type { Period } from './contract.ts';
+import type { Period, ServiceClient } from './contract.ts';
 import { createCodec } from './encoding.ts';
 import { type Dated, HOUR_MS, type Interval, MINUTE_MS, type Subject } from './interval.ts';
 
@@ -15,6 +18,7 @@ export function createRecent() {
   const codec = createCodec();
   const rows: { readonly start: number; readonly end: number; readonly data: Buffer }[] = [];
   let bytes = 0;
+  const clients = new Map<string, ServiceClient & { readonly end: number }>();
 
   return {
     add(end: number, reading: Interval): void {
@@ -28,7 +32,11 @@ export function createRecent() {
       }
       rows.push({ start, end, data });
       bytes += data.length;
+      for (const [key, one] of clients) if (Math.abs(end - one.end) > MINUTE_MS) clients.delete(key);
+      for (const [key, { subject, address }] of reading.clients ?? [])
+        if (subject.side === 'entry') clients.set(key, { service: subject.serviceId, address, end });
     },
+    clients: (): readonly ServiceClient[] => [...clients.values()],
     /** From this time on it has every reading. */
     since: (): number | undefined => rows[0]?.start,
     /** Visits the readings whose middle lies in the period. */

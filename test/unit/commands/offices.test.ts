@@ -219,6 +219,23 @@ t.test('a refused client names the network that its site lacks', async (t) => {
   ]);
 });
 
+t.test('a gateway names the missing network of a client that sends only datagrams', async (t) => {
+  const { hq, views, branch, service } = createOffices(t);
+  const id = branch('paris', PARIS);
+  const networks = [
+    { interface: 'voice', cidr: '10.1.20.0/22', leads_to: [] },
+    { interface: 'wan0', cidr: '192.168.1.0/24', leads_to: [hq] },
+  ];
+  const refused = (...addresses) => {
+    const senders = addresses.map((address) => ({ service: service('paris-hq').id, address }));
+    return siteFactsAt(views, { id, networks, senders, failing: [] }).undeclared.map(
+      (one) => one.refused?.client,
+    );
+  };
+  t.strictSame(refused('10.1.0.7', '192.168.1.2'), [undefined]);
+  t.strictSame(refused('10.1.0.7', '10.1.21.7'), ['10.1.21.7']);
+});
+
 t.test('a rewind keeps the branches apart', async (t) => {
   const { views, change, execute } = createOffices(t);
   const [dropped] = ['hub', 'all'].map((branches_reach) =>

@@ -18,6 +18,15 @@ function crowd(
   };
 }
 
+t.test('a client counts as recent for a minute', async (t) => {
+  const host = createHost(t);
+  await host.start();
+  await host.passMinutes(1, crowd([['web', '192.0.2.1', 7]]));
+  t.match(host.measurements.recentClients(), { length: 1, 0: { service: 'web', address: '192.0.2.1' } });
+  await host.passMinutes(2, crowd([]));
+  t.strictSame(host.measurements.recentClients(), []);
+});
+
 t.test('the largest are named, also those of a small service, and the rest is one sum', async (t) => {
   const host = createHost(t);
   await host.start();
