@@ -19,20 +19,20 @@ import type { AnyEvent } from '../../events/envelope.ts';
 import { isExplanation, reasonOf } from '../../events/explanation.ts';
 import type { LogReader } from '../../events/log/contract.ts';
 import { choiceSuffix } from '../../events/net/route-choice.ts';
+import { isAgentEnd } from '../../events/problems.ts';
 import { siteText } from '../../events/sites.ts';
 import { lossText } from '../../events/text/describe.ts';
 import { narrate, tellEvent } from '../../events/text/narration.ts';
 import { happenedAt } from '../../events/time/event-time.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import { utcText } from '../../events/time/moment.ts';
-import { accountOf, servicePlans } from '../../projections/history/account.ts';
 import { annotatorOf } from '../../projections/history/annotator.ts';
 import { createChanges } from '../../projections/history/change.ts';
 import { directoryOf } from '../../projections/history/directory.ts';
+import { periodsIn, sourceOfLogs } from '../../projections/history/log-source.ts';
 import { foldAt } from '../../projections/history/past.ts';
+import { collect } from '../../projections/verdict/collect.ts';
 import { storyOf } from '../../projections/verdict/merge.ts';
-import { AGENT_ENDS } from '../../projections/verdict/outages.ts';
-import type { Account } from '../../projections/verdict/story.ts';
 import { fateLines, headlineOf } from '../../projections/verdict/story-text.ts';
 import type { Answer } from '../answers.ts';
 import { systemReason } from '../failure.ts';
@@ -114,12 +114,12 @@ function changeRows(log: LogReader, { withheld }: MemberLog, period: Period): re
   return rows;
 }
 
-/** One member's account for the merge, and the rows that only its own log has. */
+/** The rows that only a member's own log has. */
 async function memberPart(host: string, record: MemberLog, period: Period) {
   return withLog(record, async (log) => {
     const { nameOf } = directoryOf(log);
     const { header, losses } = record.report;
-    const account = await accountOf(log, host, rangeOf(period), Date.parse(header.exported_at));
+    const periods = await periodsIn(log, rangeOf(period), Date.parse(header.exported_at));
     const events = log.read({ types: LOCAL_TYPES, stream: 'local' }).flatMap((event): Partial<Row>[] => {
       const recordedAtMs = happenedAt(log, event);
       if (!isIn(period, recordedAtMs)) return [];
@@ -129,7 +129,7 @@ async function memberPart(host: string, record: MemberLog, period: Period) {
     });
     const rows = [
       ...events,
-      ...account.allPeriods.map((one) => periodRow(one, nameOf)),
+      ...periods.map((one) => periodRow(one, nameOf)),
       ...losses
         .filter((loss) => touches(loss, period))
         .map((loss) => ({
@@ -139,7 +139,7 @@ async function memberPart(host: string, record: MemberLog, period: Period) {
         })),
     ];
     // A member speaks only for itself.
-    return { account, rows: rows.map((row) => ({ ...row, Host: host })) };
+    return rows.map((row) => ({ ...row, Host: host }));
   });
 }
 
@@ -147,10 +147,11 @@ async function memberPart(host: string, record: MemberLog, period: Period) {
 export async function reportLines(records: Records, period: Period): Promise<readonly string[]> {
   const [{ name: collector, log: own }] = records;
   if (typeof own === 'string') throw new TypeError('the collector has no log');
-  const accounts: Account[] = [];
+  const { openLogReader } = await import('../../events/log/log.ts');
+  const logs = new Map<string, LogReader>();
   const missing: { host: string; error: string }[] = [];
   const ofMembers: (readonly Partial<Row>[])[] = [];
-  for (const { name: host, log } of records) {
+  for (const { peer_id, name: host, log } of records) {
     const part =
       typeof log === 'string'
         ? log
@@ -158,23 +159,31 @@ export async function reportLines(records: Records, period: Period): Promise<rea
             (error: unknown) => `its history cannot be read: ${systemReason(error)}`,
           );
     if (typeof part === 'string') missing.push({ host, error: part });
-    else {
-      accounts.push(part.account);
-      ofMembers.push(part.rows);
+    else if (typeof log !== 'string') {
+      logs.set(peer_id, openLogReader({ path: log.database }));
+      ofMembers.push(part);
     }
   }
-  const { changes, services, former } = await withLog(own, async (log) => ({
+  const { changes, collected } = await withLog(own, async (log) => ({
     changes: changeRows(log, own, period),
-    ...servicePlans(log, rangeOf(period)),
-  }));
-  const { incidents } = storyOf({ members: records.map(({ name }) => name), services, accounts, missing });
+    collected: await collect(
+      sourceOfLogs(log, async (id) => logs.get(id) ?? 'the bundle lacks its history'),
+      { since: period.since ?? isoTime(0), until: period.until ?? undefined, limit: 0 },
+    ),
+  })).finally(() => {
+    for (const log of logs.values()) log.close();
+  });
+  const { incidents } = storyOf(collected);
+  const former = collected.roster.members.flatMap(({ name, until }) =>
+    until !== null && until >= collected.since ? name : [],
+  );
   const { exported_at } = own.report.header;
   const Time = utcText(exported_at);
   const span = `${period.since === null ? 'from the start' : `from ${utcText(period.since)}`} to ${utcText(period.until ?? exported_at)}`;
   const notes = [
     {
       Host: collector,
-      Event: `report on ${accounts.length} of ${records.length} members, ${span}`,
+      Event: `report on ${ofMembers.length} of ${records.length} members, ${span}`,
       Type: 'report.period',
     },
     ...missing.map(({ host, error }) => ({
@@ -194,7 +203,7 @@ export async function reportLines(records: Records, period: Period): Promise<rea
     })),
   ].map((row) => ({ ...row, Time }));
   const ofIncidents = incidents
-    .filter(({ severity, cause }) => severity !== 'info' || AGENT_ENDS.includes(cause))
+    .filter(({ severity, cause }) => severity !== 'info' || isAgentEnd(cause))
     .map((one) => ({
       Time: utcText(one.from ?? period.since ?? isoTime(0)),
       Host: one.sites.join(', '),

@@ -236,7 +236,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
         return answer.result;
       } catch (error) {
         if (!(error instanceof Unreachable)) throw error;
-        if (error.changed || (!error.neverSent && !repeatable)) throw error.toFailure();
+        if (error.changed || error.isSlow || (!error.neverSent && !repeatable)) throw error.toFailure();
         failed ??= error;
         waitedMs = clock.monotonic() - began;
       }

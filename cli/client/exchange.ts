@@ -44,6 +44,9 @@ export interface ExchangeOptions {
 
 /** Longest wait for a connection: an agent on the far side of the world answers in well under this. */
 const CONNECT_MS = 5_000;
+/** A busy agent still responds to its liveness probe at once. */
+const LIVEZ = '/livez';
+const PROBE_MS = 1_000;
 
 const reasons: Readonly<Record<string, string>> = {
   ECONNREFUSED: 'connection refused',
@@ -87,6 +90,8 @@ export class Unreachable extends Error {
   /** It is not the pinned one. */
   readonly changed: boolean;
   readonly lacksTls: boolean;
+  /** The agent is alive, and its response took longer than the timeout. */
+  isSlow = false;
 
   constructor(base: string, reason: string, neverSent: boolean, options: ErrorOptions) {
     super(`${base}: ${reason}`, options);
@@ -102,6 +107,11 @@ export class Unreachable extends Error {
   }
 
   toFailure(): Failure {
+    if (this.isSlow)
+      return connectionFailure(
+        `the agent at ${this.base} is running, but it did not finish the request: ${this.reason}. Raise --timeout. For a question about the past, you can also give a shorter period with --since.`,
+        this,
+      );
     const remedy =
       this.trustRemedy ??
       "Check that the agent is running on that host ('systemctl status arctic') and that its port is open, or choose another agent with --url.";
@@ -124,10 +134,12 @@ export class Unreachable extends Error {
 /** The same port, asked over TLS. */
 export const secured = (base: string): string => base.replace(/^http:/, 'https:');
 
+const isTimeout = (error: unknown): boolean =>
+  error instanceof Error && (error.name === 'TimeoutError' || error.name === 'AbortError');
+
 function unreachable(base: string, error: unknown, timeoutMs: number): Unreachable {
   const code = errorCode(error) ?? '';
-  const timedOut = error instanceof Error && (error.name === 'TimeoutError' || error.name === 'AbortError');
-  const reason = timedOut
+  const reason = isTimeout(error)
     ? `no response within ${timeoutMs} ms`
     : code.startsWith('HPE_')
       ? 'it does not speak HTTP'
@@ -214,12 +226,28 @@ export function createExchange(
     }
   };
 
+  /** Tells a busy agent from a dead one. The wait for another member, which has its own timeout, is not prolonged. */
+  async function isAlive({ base, path, timeoutMs }: Request): Promise<boolean> {
+    if (timeoutMs !== undefined || path === LIVEZ) return false;
+    const probe = { method: 'GET', base, path: LIVEZ, headers: {} } as const;
+    return start(probe, AbortSignal.timeout(PROBE_MS))
+      .then(readWhole)
+      .then(
+        ({ status }) => status === 200,
+        () => false,
+      );
+  }
+
   return {
-    send: (request) =>
-      observed(request, async () => {
-        const answer = await readWhole(await start(request, AbortSignal.timeout(timeoutOf(request))));
-        return { status: answer.status, result: answer };
-      }),
+    async send(request) {
+      return observed(request, async () => {
+        const whole = await readWhole(await start(request, AbortSignal.timeout(timeoutOf(request))));
+        return { status: whole.status, result: whole };
+      }).catch(async (error: unknown) => {
+        if (error instanceof Unreachable && isTimeout(error.cause)) error.isSlow = await isAlive(request);
+        throw error;
+      });
+    },
     open: (request) =>
       observed<Answer | AsyncIterable<Uint8Array>>(request, async () => {
         // Only the wait for the head is bounded; the body goes on for as long as the person watches.

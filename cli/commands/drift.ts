@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Static } from 'typebox';
 import { EXIT } from '../../events/errors.ts';
 import { amountText, flowText, HEADLINES } from '../../events/text/deviation-text.ts';
+import { programText, repairText } from '../../events/text/repair-text.ts';
 import { isPosition, utcText } from '../../events/time/moment.ts';
 import { lengthText } from '../../events/time/period.ts';
 import type { DriftOfAll } from '../../src/api/schemas/members.ts';
@@ -16,7 +17,7 @@ import { printable } from '../output/terminal.ts';
 import { readBound } from '../parse/filters.ts';
 import { notePastEnd, readMoment } from '../parse/moment.ts';
 import { actorText } from '../text/event-line.ts';
-import { entry, programText, repairText } from '../text/story.ts';
+import { entry } from '../text/story.ts';
 
 const WATCH_MS = 2_000;
 

@@ -21,6 +21,7 @@ import { parseMoment } from '../parse/moment.ts';
 import { noteUndated } from '../text/late-note.ts';
 import { speedLines } from '../text/speed.ts';
 import { authorText, entry, exitsText, lateSection, lifeLine } from '../text/story.ts';
+import { FILTERS, timeline } from './timeline.ts';
 
 type History = Answer<'GET /v1/history'>;
 
@@ -106,6 +107,11 @@ function describe(answer: JoinedHistory, events: History['events'], range: Range
 
 export const history: Run = async (context, input) => {
   const range = rangeOf(context, input);
+  if (input.args().length === 0) return timeline(context, input, range);
+  const misplaced =
+    FILTERS.find((name) => input.text(name) !== undefined) ?? (input.flag('details') && 'details');
+  if (misplaced)
+    throw usageFailure(`--${misplaced} applies to the timeline of the cluster; leave out THING.`);
   const client = await context.hostClient();
   const query = { of: input.arg(0), ...range, limit: input.number('limit') };
   const own = await client.get('/v1/history', { query });

@@ -2,38 +2,29 @@
 import type { Static } from 'typebox';
 import { EXIT } from '../../events/errors.ts';
 import { isPosition, utcText } from '../../events/time/moment.ts';
-import { plansOf } from '../../projections/verdict/accounts.ts';
+import { collect, type Outline } from '../../projections/verdict/collect.ts';
 import { storyOf } from '../../projections/verdict/merge.ts';
-import { storyFromOnset } from '../../projections/verdict/onset.ts';
-import type { ServicePlan } from '../../projections/verdict/story.ts';
 import type { StatusThen } from '../../src/api/schemas/members.ts';
 import type { Immutable } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import type { Context } from '../context.ts';
-import { orRefusal, Refusal, usageFailure } from '../failure.ts';
+import { usageFailure } from '../failure.ts';
 import type { HubReplies } from '../members/hubs.ts';
-import { askCluster, askMembers, membersAmong, missingIn, speaksForCluster } from '../members/members.ts';
-import { problemsIn } from '../members/problems.ts';
+import type { Reply } from '../members/members.ts';
+import { pastSource } from '../members/past.ts';
+import { type Problems, problemsIn, rosterOver, withIncidents } from '../members/problems.ts';
 import { readWholeMoment } from '../parse/moment.ts';
 import { CONSEQUENCE_INDENT, storyEntries } from '../text/incidents.ts';
 import { entry } from '../text/story.ts';
 
-type Problems = Awaited<ReturnType<typeof problemsIn>>;
-
-/** The services at both ends of the range. A database, and a service that lived only within the range, have just their peers. */
-async function plansThen(client: Client, own: Problems, all: readonly Problems[]): Promise<ServicePlan[]> {
-  const states = await Promise.all(
-    [...new Set([own.since ?? own.at, own.at])].map((at) =>
-      orRefusal(client.get('/v1/timeline/state', { query: { at } })),
-    ),
-  );
-  const plans = [
-    ...all
-      .flatMap(({ services = [] }) => services)
-      .map(({ name, peers: [entry = '', ...exits] }) => ({ name, entry, exits })),
-    ...states.flatMap((one) => (one instanceof Refusal ? [] : plansOf(one.services, one.sites))),
-  ];
-  return [...new Map(plans.map((one) => [one.name, one])).values()];
+/** An agent before 1.10 has no outline of the past. */
+async function olderOutline(client: Client, own: Problems, since = own.since ?? own.at): Promise<Outline> {
+  const { peer_id, peers } = await client.get('/v1/cluster/status');
+  return {
+    ...{ peer_id, since, until: own.at, roster: await rosterOver(client, { since, until: own.at }) },
+    is_limited: peers.some(({ is_local, role }) => is_local && role === 'limited'),
+    ...{ foci: [], changes: [], has_older_changes: false },
+  };
 }
 
 /** A day, minute or second is meant whole. */
@@ -48,50 +39,39 @@ export async function statusAt(
       'a log position is specific to one host, so you cannot use a position with --all. Give a time instead.',
     );
   const client = await context.hostClient();
-  const status = client.get('/v1/cluster/status');
-  const cluster = await (all ? status : orRefusal(status));
-  const peers = cluster instanceof Refusal ? [] : cluster.peers;
+  if (all && !client.reachesMembers)
+    throw usageFailure('this file has the log of one host; leave out --all.');
   const hubs: HubReplies = new Map();
   const own = await problemsIn(client, client, since, at, hubs);
-  const ask = (far: Client, { is_local }: { readonly is_local: boolean }) =>
-    is_local ? Promise.resolve(own) : problemsIn(client, far, since, at, hubs);
-  const members = all
-    ? await askMembers(client, membersAmong(peers), ask)
-    : speaksForCluster(client, peers) && !isPosition(at)
-      ? await askCluster(client, peers, ask)
-      : [];
-  const accounts = [
-    own,
-    ...members.flatMap(({ name, is_local, answer }) =>
-      answer && !is_local ? { ...answer, host: name } : [],
-    ),
-  ];
-  const evidence = {
-    members: membersAmong(peers).map(({ name }) => name),
-    services: await plansThen(client, own, accounts),
-    accounts,
-    missing: missingIn(members),
-  };
-  async function accountsSince(onset: string) {
-    const known: HubReplies = new Map();
-    const others = members.filter(({ is_local, answer }) => answer && !is_local);
-    const replies = await askMembers(client, others, (far) => problemsIn(client, far, onset, at, known));
-    return [
-      await problemsIn(client, client, onset, at, known),
-      ...replies.flatMap(({ name, answer }) => (answer ? { ...answer, host: name } : [])),
-    ];
-  }
-  const story = isPosition(at)
-    ? storyOf(evidence)
-    : await storyFromOnset(evidence, own.since ?? own.at, accountsSince);
+  /** The replies about the asked range. The builder may ask again, from the onset of an incident. */
+  let replies: readonly Reply<Problems>[] | undefined;
+  const earlierHubs: HubReplies = new Map();
+  const source = pastSource(client, {
+    scope: all ? 'all' : isPosition(at) ? 'host' : undefined,
+    outline: (query) => olderOutline(client, own, query.since === since ? undefined : query.since),
+    async record(host, range, isLocal) {
+      if (replies) return problemsIn(client, host, range.since, at, earlierHubs);
+      return isLocal ? own : problemsIn(client, host, since, at, hubs);
+    },
+    onReplies(given) {
+      replies ??= given as readonly Reply<Problems>[];
+    },
+  });
+  const evidence = await collect(source, { since, until: at, limit: 0 });
+  const story = storyOf(evidence);
+  const { roster } = evidence;
+  const members = (replies ?? []).map((one) => ({
+    ...one,
+    answer: one.answer && withIncidents(one.peer_id, one.answer, roster),
+  }));
 
   function describe(): string {
     const { columns, style } = context.output;
     const [first, last] = [utcText(own.since ?? own.at), utcText(own.at)];
     const lines = [
-      ...storyEntries(story, { day: Date.parse(own.at), details, withNotes: true }),
-      ...accounts.flatMap(({ host, unrecorded, downtimes }) =>
-        unrecorded === null || downtimes?.length ? [] : `${host}: unknown: ${unrecorded}`,
+      ...storyEntries(story, { day: Date.parse(own.at), details, isPast: true }),
+      ...members.flatMap(({ name, answer }) =>
+        !answer?.unrecorded || answer.downtimes?.length ? [] : `${name}: unknown: ${answer.unrecorded}`,
       ),
     ].map((one) =>
       typeof one === 'string' ? entry(one, columns) : entry(one.below, columns, CONSEQUENCE_INDENT),
@@ -104,9 +84,11 @@ export async function statusAt(
       '',
     ].join('\n');
   }
-  const complete = story.missing.length === 0;
+  const complete = members.every(({ error }) => error === null);
   await context.output.either(
-    all ? ({ complete, members, story } satisfies Immutable<Static<typeof StatusThen>>) : { ...own, story },
+    all
+      ? ({ complete, members, story } satisfies Immutable<Static<typeof StatusThen>>)
+      : { ...withIncidents(evidence.peer_id, own, roster), story },
     describe,
   );
   return all && !complete ? EXIT.connection : EXIT.success;

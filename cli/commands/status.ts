@@ -2,13 +2,15 @@ import type { Static } from 'typebox';
 import { EXIT } from '../../events/errors.ts';
 import { reasonSuffix } from '../../events/text/describe.ts';
 import { FALLBACK_TEXTS } from '../../events/text/fallback-text.ts';
+import { repairText } from '../../events/text/repair-text.ts';
 import { isPosition, utcText } from '../../events/time/moment.ts';
-import { accountNow, plansOf } from '../../projections/verdict/accounts.ts';
-import { type Incident, incidentsOf, worstFirst } from '../../projections/verdict/incidents.ts';
+import { accountNow } from '../../projections/verdict/accounts.ts';
+import { incidentsOf, worstFirst } from '../../projections/verdict/incidents.ts';
 import { storyOf } from '../../projections/verdict/merge.ts';
 import { verdictIn } from '../../projections/verdict/older.ts';
-import type { Account, Story } from '../../projections/verdict/story.ts';
-import { fateOf } from '../../projections/verdict/story-text.ts';
+import { indexRoster, rosterOf } from '../../projections/verdict/roster.ts';
+import type { Account, Incident, Story } from '../../projections/verdict/story.ts';
+import { fateOf, listText } from '../../projections/verdict/story-text.ts';
 import type { StatusOfAll } from '../../src/api/schemas/members.ts';
 import type { Status } from '../../src/api/schemas/questions.ts';
 import type { Answer, BriefService, Immutable } from '../answers.ts';
@@ -26,6 +28,7 @@ import {
   membersAmong,
   missingIn,
   type Reply,
+  SILENT_THROUGH_MS,
   speaksForCluster,
 } from '../members/members.ts';
 import { readBound } from '../parse/filters.ts';
@@ -34,7 +37,7 @@ import { sizeText } from '../text/figures.ts';
 import { CONSEQUENCE_INDENT, type ListEntry, storyEntries, withoutDay } from '../text/incidents.ts';
 import { pathLines } from '../text/paths.ts';
 import { verdictLine, withoutReasons } from '../text/service-status.ts';
-import { entry, repairText } from '../text/story.ts';
+import { entry } from '../text/story.ts';
 import { statusAt } from './status-at.ts';
 
 type Cluster = Answer<'GET /v1/cluster/status'>;
@@ -111,7 +114,7 @@ function serviceSection(
   const inferred = new Map(
     story.incidents
       .flatMap((one) => one.services.filter(({ inferred }) => inferred))
-      .map((one) => [one.name, one]),
+      .map((one) => [one.id, one]),
   );
   const name = (id: string): string => peers.find((peer) => peer.id === id)?.name ?? id;
   const replies = hosts.map(({ answer, error, ...member }): Reply<readonly BriefService[]> => {
@@ -129,7 +132,7 @@ function serviceSection(
       const isAsked = asked.has(one.source_peer_id);
       const isUnknown = verdict.cause === null && verdict.status === 'unknown';
       const isWell = isUnknown ? !isAsked : verdict.cause === null && verdict.status === 'applied';
-      const guess = inferred.get(one.name);
+      const guess = inferred.get(one.id);
       const way = !isUnknown
         ? withoutDay(
             verdictLine(details ? verdict : withoutReasons(verdict, name), { ...one, ...one.entry.state }),
@@ -160,26 +163,25 @@ function accountOf(host: string, { cluster, services }: Report, own: Cluster): A
   const verdicts = (services instanceof Refusal ? [] : services).map((row) => {
     const isEntry = row.source_peer_id === cluster.peer_id;
     const entry = own.peers.find(({ id }) => id === row.source_peer_id)?.name;
-    return { name: row.name, isEntry, verdict: verdictIn(row, isEntry, entry) };
+    return { id: row.id, name: row.name, isEntry, verdict: verdictIn(row, isEntry, entry) };
   });
   return accountNow(host, cluster, verdicts);
 }
 
-const plansIn = ({ cluster, services }: Report) =>
-  plansOf(services instanceof Refusal ? [] : services, cluster.peers);
+const rosterIn = ({ cluster, services }: Report) =>
+  rosterOf(services instanceof Refusal ? [] : services, cluster.peers);
 
 /** The incidents as one host sees them. */
 function problemsOf(report: Report): readonly Incident[] {
-  const ends = new Map(plansIn(report).map(({ name, entry, exits }) => [name, [entry, ...exits]]));
-  const incidents = incidentsOf({ ...accountOf('', report, report.cluster), ends });
+  const account = accountOf(report.cluster.peer_id, report, report.cluster);
+  const incidents = incidentsOf(account, indexRoster(rosterIn(report)));
   return worstFirst(incidents.filter(({ severity }) => severity !== 'info'));
 }
 
 const storyIn = (own: Report, hosts: Hosts): Story =>
   storyOf({
-    members: membersAmong(own.cluster.peers).map(({ name }) => name),
-    services: plansIn(own),
-    accounts: hosts.flatMap(({ name, answer }) => (answer ? accountOf(name, answer, own.cluster) : [])),
+    roster: rosterIn(own),
+    accounts: hosts.flatMap(({ peer_id, answer }) => (answer ? accountOf(peer_id, answer, own.cluster) : [])),
     missing: missingIn(hosts),
   });
 
@@ -264,11 +266,12 @@ function activitySections(
   const since = `since ${short(activity.since)} UTC`;
   const [repairs, unread] = [[] as { time: string; text: string }[], [] as string[]];
   let count = 0;
+  const silent = hosts.flatMap(({ name, answer }) => (answer === null ? name : []));
+  if (silent.length > 0) unread.push(`on ${listText(silent)}: unknown`);
   for (const { name, answer } of hosts) {
     const label = labelOf(hosts, name);
-    if (answer === null) unread.push(`${label}unknown`);
-    else if (answer.activity instanceof Refusal)
-      unread.push(`${label}not available: ${answer.activity.message}`);
+    if (answer === null) continue;
+    if (answer.activity instanceof Refusal) unread.push(`${label}not available: ${answer.activity.message}`);
     else {
       count += answer.activity.repaired_count;
       for (const one of answer.activity.repaired)
@@ -352,16 +355,23 @@ async function reportOf(
   return { cluster, services, activity };
 }
 
-/** Only a member's conditions and the services that enter there, so the size of its replies does not grow with the cluster. */
-async function briefReportOf(client: Client, host: Client, id: string, hubs: HubReplies) {
-  const [cluster, services] = await Promise.all([
+/** Only a member's conditions, repairs and the services that enter there, so the size of its replies does not grow with the cluster. */
+async function briefReportOf(
+  client: Client,
+  host: Client,
+  id: string,
+  since: string | undefined,
+  hubs: HubReplies,
+) {
+  const [cluster, services, activity] = await Promise.all([
     host.get('/v1/cluster/status', { query: { brief: true } }),
     orRefusal(briefServices(host, { source_peer_id: id }).then((rows) => withHubs(client, host, rows, hubs))),
+    orRefusal(host.get('/v1/activity', { query: { since } })),
   ]);
   // An agent of 1.4 forwards no request, and answers it itself.
   if (cluster.peer_id !== id)
     throw new Failure(EXIT.general, 'the queried agent is too old to forward requests');
-  return { cluster, services };
+  return { cluster, services, activity };
 }
 
 /** A member speaks for its end of a service. The name and the entry are those that the asked host knows. */
@@ -386,11 +396,9 @@ export const status: Run = async (context, input) => {
   const since = readBound(context, input, 'since');
   const [all, details] = [input.flag('all'), input.flag('details')];
   const at = input.text('at');
-  if (input.text('db') !== undefined && (at === undefined || all))
+  if (input.text('db') !== undefined && at === undefined)
     throw usageFailure(
-      all
-        ? '--db reads a file; leave out --all.'
-        : '--db also needs a time, because a database file records only past states. Give the time with --at.',
+      '--db also needs a time, because a database file records only past states. Give the time with --at.',
     );
   if (at !== undefined && since !== undefined) throw usageFailure('give either --at or --since, not both.');
   if (at !== undefined) return statusAt(context, at, { all, details });
@@ -405,17 +413,19 @@ export const status: Run = async (context, input) => {
   const ask = async (far: Client, { peer_id, is_local }: Member): Promise<Report> => {
     if (is_local) return own;
     if (all) return asKnownHere(await reportOf(client, far, since, hubs), own);
-    return asKnownHere({ ...(await briefReportOf(client, far, peer_id, hubs)), activity }, own);
+    // A position belongs to this host's log.
+    const time = isPosition(since ?? '') && !(activity instanceof Refusal) ? activity.since : since;
+    return asKnownHere(await briefReportOf(client, far, peer_id, time, hubs), own);
   };
   const members = membersAmong(cluster.peers).filter(({ is_local }) => all || is_local);
   const hosts = await (!all && speaksForCluster(client, cluster.peers)
-    ? askCluster(client, cluster.peers, ask)
+    ? askCluster(client, cluster.peers, ask, SILENT_THROUGH_MS)
     : askMembers(client, members, ask));
   const story = storyIn(own, hosts);
   const now = context.clock.now();
   const view = { story, details, now };
-  const entriesOf = (one: Story) => storyEntries(one, { day: now, details, withNotes: false });
-  /** The hosts whose paths, notes and repairs are shown. */
+  const entriesOf = (one: Story) => storyEntries(one, { day: now, details, isPast: false });
+  /** The hosts whose paths and notes are shown. */
   const shown = hosts.filter(({ is_local }) => all || is_local);
   const answers: Immutable<Static<typeof StatusOfAll>['members']> = shown.map((one) => ({
     ...one,
@@ -431,6 +441,7 @@ export const status: Run = async (context, input) => {
           entries: entriesOf(story),
           urgent: entriesOf({
             incidents: story.incidents.filter(({ severity }) => severity === 'critical'),
+            unrouted: [],
             missing: [],
           }).length,
           more: 'status --details',
@@ -444,7 +455,7 @@ export const status: Run = async (context, input) => {
         ...outageSections(shown),
         ...(activity instanceof Refusal
           ? [refused('Changes and drift', activity)]
-          : activitySections(activity, shown, now, details || since !== undefined)),
+          : activitySections(activity, hosts, now, details || since !== undefined)),
       ],
       context,
       details,

@@ -1,5 +1,6 @@
 import { groupBy } from '../../events/group-by.ts';
 import { groupsOf } from '../../projections/verdict/incidents.ts';
+import { indexRoster, rosterOf } from '../../projections/verdict/roster.ts';
 import { listText } from '../../projections/verdict/story-text.ts';
 import type { Area, Finding } from '../../src/health/contract.ts';
 import { evaluate } from '../../src/health/evaluate.ts';
@@ -53,18 +54,28 @@ export interface Report {
 
 /** Marks the consequences of each unreachable peer, by the rules that group the incidents of `status`. */
 function traced(findings: readonly Finding[], { services = [], peers = [] }: Facts): readonly Traced[] {
-  const names = new Map(peers.map(({ id, name }) => [id, name]));
-  const outages = groupsOf({
-    conditions: findings.map((one) => ({ ...one, subject: one.subject ?? null })),
-    periods: [],
-    ends: new Map(services.map(({ name, ends = [] }) => [name, ends.flatMap((id) => names.get(id) ?? [])])),
-  }).filter(({ root }) => root.cause === 'peer-unreachable');
+  const roster = indexRoster(
+    rosterOf(
+      services.map(
+        ({ id, name, ends: [source_peer_id = '', target_peer_id = '', ...fallback_peer_ids] = [] }) => ({
+          ...{ id, name, source_peer_id, target_peer_id, fallback_peer_ids },
+        }),
+      ),
+      peers,
+    ),
+  );
+  const conditions = findings.map((one) => ({ ...one, subject: one.subject ?? null }));
+  const outages = groupsOf({ peer_id: '', conditions, periods: [] }, roster).filter(
+    ({ root }) => root.cause === 'peer-unreachable',
+  );
   return findings.map((one) => {
     const { root } =
       outages.find(({ parts }) =>
-        parts.some(({ cause, subject }) => cause === one.code && subject === one.subject),
+        parts.some(
+          ({ cause, subject }) => cause === one.code && roster.nameOf(subject ?? '') === one.subject,
+        ),
       ) ?? {};
-    return root?.subject && root.cause !== one.code ? { ...one, lostPeer: root.subject } : one;
+    return root?.subject && root.cause !== one.code ? { ...one, lostPeer: roster.nameOf(root.subject) } : one;
   });
 }
 

@@ -2,8 +2,12 @@
 
 import type { Static } from 'typebox';
 import { EXIT } from '../../events/errors.ts';
-import { isPosition } from '../../events/time/moment.ts';
-import { DETECTION_SPREAD_MS, incidentsOf } from '../../projections/verdict/incidents.ts';
+import { groupBy } from '../../events/group-by.ts';
+import { OUTAGE_EVENTS } from '../../events/problems.ts';
+import { isPosition, utcText } from '../../events/time/moment.ts';
+import { lapseText } from '../../events/time/period.ts';
+import { incidentsByPeriods } from '../../projections/verdict/merge.ts';
+import { DETECTION_SPREAD_MS } from '../../projections/verdict/spans.ts';
 import type { ClusterHistory } from '../../src/api/schemas/members.ts';
 import type { Answer, Immutable, ItemOf } from '../answers.ts';
 import type { Client } from '../client/client.ts';
@@ -14,6 +18,7 @@ import { incidentLines } from '../text/incidents.ts';
 import { entry } from '../text/story.ts';
 import { askHubs } from './hubs.ts';
 import { askMembers, noteSilent, type Reply } from './members.ts';
+import { rosterOver } from './problems.ts';
 
 type History = Answer<'GET /v1/history'>;
 export type JoinedHistory = Immutable<Static<typeof ClusterHistory>>;
@@ -104,6 +109,17 @@ export async function withEntries(
     ...one,
     label: isNamed ? `${one.service} at ${one.entry}: ` : '',
   }));
+  // A period names the host that recorded it.
+  const answering = all.filter(({ answer }) => answer !== null);
+  const idOf = (name: string) => answering.findLast((one) => one.name === name)?.peer_id ?? name;
+  const byHost = groupBy(labelled, ({ entry: name }) => idOf(name));
+  const accounts = [...new Set([...answering.map(({ peer_id }) => peer_id), ...byHost.keys()])].map(
+    (peer_id) => ({
+      peer_id,
+      conditions: [],
+      periods: byHost.get(peer_id) ?? [],
+    }),
+  );
   const cutOff = Math.max(...answers.map((one) => one.access_count - one.access.length));
   return {
     ...own,
@@ -113,7 +129,10 @@ export async function withEntries(
     period_count: sides.reduce((sum, { period_count = 0 }) => sum + period_count, hubs.periods.length),
     entries,
     exits,
-    incidents: incidentsOf({ conditions: [], periods: labelled, ends: new Map() }),
+    incidents:
+      periods.length === 0
+        ? []
+        : incidentsByPeriods({ roster: await rosterOver(client, query), accounts, missing: [] }),
   };
 }
 
@@ -158,14 +177,15 @@ export const allEvents = (
 };
 
 /** These record the start and the end of a period. */
-const OF_PERIODS = /^(service\.(unreachable|reachable|tunnel_down|tunnel_up)$|condition\.|drift\.traffic_)/;
+const isOfPeriods = (type: string): boolean =>
+  OUTAGE_EVENTS.flat().includes(type) || /^(condition\.|drift\.traffic_)/.test(type);
 
 /** An incident tells these events already. */
 export const isInIncident = (
   { type, time }: ItemOf<History['events']>,
   { incidents = [] }: JoinedHistory,
 ): boolean =>
-  OF_PERIODS.test(type) &&
+  isOfPeriods(type) &&
   incidents.some(
     ({ from, until }) =>
       Date.parse(time) >= Date.parse(from ?? time) - DETECTION_SPREAD_MS &&
@@ -174,7 +194,7 @@ export const isInIncident = (
 
 /** The lines of the section on incidents; none for a thing without an entry. */
 export function incidentSection(
-  { incidents = [], entries, exits }: JoinedHistory,
+  { incidents = [], entries, exits, periods }: JoinedHistory,
   { output, clock }: Context,
 ): readonly string[] {
   if (entries.length === 0) return [];
@@ -184,7 +204,16 @@ export function incidentSection(
   for (const { name, error } of entries) if (error !== null) lines.push(`Unknown at ${name}: ${error}.`);
   for (const { name, error } of exits)
     if (error !== null) lines.push(`The state at the exit ${name} is unknown: ${error}.`);
+  const gaps = periods.filter(({ cause }) => cause === 'no_route');
+  // The fix of a typo takes the mistyped network out, which never had traffic.
+  const unrouted = gaps.filter(
+    ({ from, until }) => until === null && !gaps.some((one) => one.until === from),
+  );
   return [
+    ...(unrouted.length === 0 ? [] : ['', output.style.bold('Traffic that a change took out of encryption')]),
+    ...unrouted.map((one) =>
+      entry(`${utcText(one.from)}  ${one.service} at ${one.entry}: ${lapseText(one)}`, output.columns),
+    ),
     '',
     output.style.bold('Incidents'),
     ...incidents.flatMap((one) =>

@@ -10,7 +10,7 @@ import type { Client } from '../client/client.ts';
 import type { Range } from '../parse/filters.ts';
 import { measured } from './measured.ts';
 import { askMembers, type Member } from './members.ts';
-import { problemsIn } from './problems.ts';
+import { problemsIn, rosterOver, withIncidents } from './problems.ts';
 
 type History = Answer<'GET /v1/history'>;
 export type Speed = Immutable<Static<typeof SpeedThen>>;
@@ -52,12 +52,17 @@ async function speedAt(
   const eventsAt = async (host: Client) => (await host.get('/v1/history', { query })).events;
   const ends = [entry, ...(own.exits ?? []).filter(({ peer_id }) => peer_id !== entry.peer_id)];
   // All at once, so that a silent host costs its timeout only once.
+  const roster = isShort ? await rosterOver(client, period) : undefined;
   const [[reply], [nearby], problems] = await Promise.all([
     askMembers(client, [entry], (far) =>
       measured(far.get('/v1/measurements', { query: { service: id, ...period } })),
     ),
     askMembers(client, isShort ? [entry] : [], eventsAt),
-    askMembers(client, isShort ? ends : [], (far) => problemsIn(client, far, period.since, period.until)),
+    roster
+      ? askMembers(client, ends, async (far, { peer_id }) =>
+          withIncidents(peer_id, await problemsIn(client, far, period.since, period.until), roster),
+        )
+      : [],
   ]);
   const measurement = reply?.answer ?? null;
   const exit = measurement?.peer_id ?? null;

@@ -20,7 +20,7 @@ export type Reply<T> = Member &
 
 /** A TLS connection and one request over a satellite link take 2.4 s. Between two such sites, through their hub, they take 4.2 s. */
 const SILENT_MS = 4_000;
-const SILENT_THROUGH_MS = 8_000;
+export const SILENT_THROUGH_MS = 8_000;
 /** Kept beside the members, which are part of the JSON output. */
 const indirect = new WeakSet<Member>();
 /** Bounds the connections of the forwarding agent. */
@@ -92,15 +92,16 @@ type Peers = Answer<'GET /v1/cluster/status'>['peers'];
 export const speaksForCluster = (client: Client, peers: Peers): boolean =>
   client.forwardedTo === undefined && peers.some(({ is_local, role }) => is_local && role !== 'limited');
 
-/** For a command that asks all members unbidden, so it waits for none that is known to be unreachable, and briefly for the others. */
+/** For a command that asks all members unbidden, so it waits for none that is known to be unreachable. */
 export async function askCluster<T>(
   client: Client,
   peers: Peers,
   ask: (client: Client, member: Member) => Promise<T>,
+  requestMs: number | undefined,
 ): Promise<readonly Reply<T>[]> {
   const isLost = ({ state, reached_by }: Peers[number]) => state === 'unreachable' && !reached_by;
   return [
-    ...(await askMembers(client, membersAmong(peers.filter((one) => !isLost(one))), ask, SILENT_THROUGH_MS)),
+    ...(await askMembers(client, membersAmong(peers.filter((one) => !isLost(one))), ask, requestMs)),
     ...peers.filter(isLost).map(({ id, name, reason }) => {
       const error = `not reachable${reason === null ? '' : `: ${reason}`}`;
       return { peer_id: id, name, is_local: false, answer: null, error };
@@ -109,7 +110,7 @@ export async function askCluster<T>(
 }
 
 export const missingIn = (replies: readonly Reply<unknown>[]) =>
-  replies.flatMap(({ name: host, error }) => (error === null ? [] : { host, error }));
+  replies.flatMap(({ peer_id, error }) => (error === null ? [] : { peer_id, error }));
 
 /** `lacking`: the part of the answer that only these members have. */
 export function noteSilent(

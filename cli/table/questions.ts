@@ -13,13 +13,12 @@ export const STATUS: Group = {
         'affected services. It then lists the peers, the services, and what changed in the last hour. On ' +
         'a full member, the output covers the whole cluster. On a limited member, it covers only that ' +
         'member. In a terminal, the output is shortened to fit one screen. For checks of the host and ' +
-        `suggested fixes, run 'arctic doctor'. ${TIMES}`,
+        `suggested fixes, run 'arctic doctor'. For the past, run 'arctic history'. ${TIMES}`,
       flags: [
         {
           ...ALL_MEMBERS,
           summary:
-            'For every member, show the version, the network paths, and any corrected drift (outside ' +
-            "changes to Arctic's rules). The exit code is 4 if any member does not respond.",
+            'For every member, also show the version and the network paths. The exit code is 4 if any member does not respond.',
         },
         {
           name: 'details',
@@ -105,13 +104,15 @@ export const WHICH: Group = {
 
 export const HISTORY: Group = {
   name: 'history',
-  summary: 'Show past changes, incidents and performance.',
+  summary: 'Show past changes, incidents, drift and repairs.',
   commands: [
     {
       name: 'history',
-      summary: 'Show who changed a service, route, peer, credential or network, and when.',
+      summary: 'Show what happened in the cluster, or the past of one object.',
       description:
-        'Lists the changes to one object, even if the object was deleted. For a network, the output ' +
+        'Without THING, shows the timeline of the cluster: changes with their author and reason, incidents, ' +
+        'drift and repairs, one line each. It covers the last 24 hours, unless you give --since or --at. ' +
+        'With THING, lists the changes to one object, even if the object was deleted. For a network, the output ' +
         'first shows which clients could reach the network, and who gave them access. For a service or ' +
         'network, the output also lists incidents: periods in which traffic was bypassed, rejected, ' +
         "failed or in an unknown state. To also see a service's past speed, bottleneck and busiest " +
@@ -119,13 +120,38 @@ export const HISTORY: Group = {
       args: [
         {
           name: 'THING',
-          required: true,
+          required: false,
           summary:
             'The object to look up. Give the name or ID of a service, peer or credential. You can also give a network, an IP address, or a route as SERVICE/NUMBER.',
           completes: 'service',
         },
       ],
       flags: [
+        {
+          name: 'service',
+          type: 'text',
+          value: 'SERVICE',
+          summary: 'Narrow the timeline to this service.',
+          completes: 'service',
+        },
+        {
+          name: 'site',
+          type: 'text',
+          value: 'NAME',
+          summary: 'Narrow the timeline to this site or peer, and its services.',
+          completes: 'peer',
+        },
+        {
+          name: 'network',
+          type: 'text',
+          value: 'CIDR',
+          summary: 'Narrow the timeline to this network or IP address.',
+        },
+        {
+          name: 'details',
+          type: 'boolean',
+          summary: "Show the timeline's whole sentences, every event of a change, and each host's report.",
+        },
         SINCE,
         UNTIL,
         {
@@ -145,6 +171,8 @@ export const HISTORY: Group = {
         DB,
       ],
       examples: [
+        { line: 'arctic history', says: 'show what happened in the last 24 hours' },
+        { line: 'arctic history --site paris --since 7d', says: 'show a week of one site' },
         { line: 'arctic history web', says: "show a service's changes, routes and incidents" },
         {
           line: 'arctic history web --at "yesterday 14:00"',
@@ -155,7 +183,7 @@ export const HISTORY: Group = {
           says: 'who could reach a network that day, and who allowed it',
         },
       ],
-      json: { api: 'ClusterHistory' },
+      json: { anyOf: [{ api: 'ClusterHistory' }, { api: 'ClusterTimeline' }] },
       load: async () => (await import('../commands/history.ts')).history,
     },
   ],

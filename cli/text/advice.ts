@@ -28,7 +28,7 @@ export const fitToAsker = (steps: readonly Step[], { tokenFile, farHost }: Asker
 /** Explains why a command without a configured cluster got nowhere: this host has no agent, or only root has its credential. */
 export async function fitFailure(failure: Failure, { url, env, config }: Context): Promise<Failure> {
   const { cause } = failure;
-  const unreachable = cause instanceof Unreachable ? cause : undefined;
+  const unreachable = cause instanceof Unreachable && !cause.isSlow ? cause : undefined;
   const isUnknownUser = failure instanceof Refusal && failure.lacksCredential;
   if (!unreachable && !isUnknownUser) return failure;
   if (url !== undefined || Object.keys((await config()).clusters).length > 0) return failure;

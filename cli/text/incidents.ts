@@ -1,8 +1,7 @@
 /** The lines of an incident: its first cause, and its consequences below it. */
 import { groupBy } from '../../events/group-by.ts';
 import { utcText } from '../../events/time/moment.ts';
-import type { Consequence, Incident } from '../../projections/verdict/incidents.ts';
-import type { Story } from '../../projections/verdict/story.ts';
+import type { Consequence, Incident, Story } from '../../projections/verdict/story.ts';
 import { fateLines, headlineOf, inOrder, listText } from '../../projections/verdict/story-text.ts';
 import { entry, periodSpan } from './story.ts';
 
@@ -37,14 +36,11 @@ export const withoutDay = (text: string, day: number): string =>
 
 const MAX_NAMES = 5;
 
-/** Each incident with the fate of its services, the worst first. `details` adds every service, and the report of each host. */
+/** Each incident with the fate of its services, the worst first. `details` adds every service, and the report of each host.
+ * The past also has notes, such as the restart of an idle host. */
 export function storyEntries(
-  { incidents, missing }: Story,
-  {
-    day,
-    details,
-    withNotes,
-  }: { readonly day: number; readonly details: boolean; readonly withNotes: boolean },
+  { incidents, unrouted, missing }: Story,
+  { day, details, isPast }: { readonly day: number; readonly details: boolean; readonly isPast: boolean },
 ): readonly ListEntry[] {
   const timeText = (time: string): string => withoutDay(utcText(time), day);
   const maxNames = details ? Number.POSITIVE_INFINITY : MAX_NAMES;
@@ -53,8 +49,8 @@ export function storyEntries(
     ({ error }) => error,
   );
   return [
-    ...inOrder(incidents)
-      .filter(({ severity }) => withNotes || severity !== 'info')
+    ...inOrder([...incidents, ...unrouted.map((one) => ({ ...one, severity: 'info' as const }))])
+      .filter(({ severity }) => isPast || severity !== 'info')
       .flatMap((one) => [
         `${one.severity === 'info' ? 'note' : one.severity}: ${headlineOf(one, timeText)}`,
         ...[
@@ -67,7 +63,7 @@ export function storyEntries(
       ]),
     ...[...silent].map(
       ([error, all]) =>
-        `no response from ${listText(
+        `no ${isPast ? 'record of' : 'response from'} ${listText(
           all.map(({ host }) => host),
           maxNames,
         )}: ${error}`,

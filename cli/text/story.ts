@@ -14,7 +14,6 @@ type History = Answer<'GET /v1/history'>;
 type LifeEvent = ItemOf<History['events']>;
 type Path = Omit<ItemOf<History['access']>, 'opened' | 'closed'>;
 type Period = ItemOf<History['periods']>;
-type Repair = ItemOf<Answer<'GET /v1/activity'>['repaired']>;
 
 /** One entry of a list, safe for a terminal and folded under itself. Nothing is folded in a pipe. */
 export function entry(text: string, columns: number | undefined, indent = '  '): string {
@@ -50,13 +49,3 @@ export const exitsText = ({ target_peer, fallback_peers = [] }: Path): string =>
 /** `route 1 of web: anywhere -> 10.2.0.0/16, from sydney to london`. */
 export const pathText = (path: Path): string =>
   `route ${path.route_id} of ${path.service}: ${path.source_cidr ?? 'anywhere'} -> ${path.dest_cidr ?? 'anywhere'}${choiceSuffix(path)}, from ${path.source_peer} to ${exitsText(path)}`;
-
-/** `nft (pid 4711)`. */
-export const programText = (by: Repair['by']): string =>
-  printable(`${by?.program ?? 'an unknown program'}${by?.pid == null ? '' : ` (pid ${by.pid})`}`);
-
-/** `ip rule 92 removed by an unknown program (3 times)`. */
-export function repairText({ item, desired, observed, by, times, clock_ahead }: Repair): string {
-  const change = observed === null ? 'removed' : desired === null ? 'added' : `changed to ${observed}`;
-  return `${item} ${change}${times === 1 ? '' : ` ${times} times, last`} by ${programText(by)}${clock_ahead ? ' (dated by a clock that was ahead)' : ''}`;
-}

@@ -59,6 +59,7 @@ const SLOW = [
   'simulation/cluster/returned-exit',
   'simulation/cluster/seeds',
   'simulation/cluster/sites',
+  'simulation/cluster/timeline',
   'simulation/convergence',
   'simulation/crowds',
   'simulation/forks',

@@ -41,7 +41,7 @@ const isChange = ({ stream, type }: StoredEvent): boolean =>
     : ['log.restored', 'log.rewound', 'log.lost', 'agent.started', 'agent.configured'].includes(type);
 
 /** A limited member's own bootstrap changes nothing in the cluster that it joins. */
-const isOfJoining = (entry: Entry): boolean => !isChecked(entry) && entry.reason === 'joining';
+export const isOfJoining = (entry: Entry): boolean => !isChecked(entry) && entry.reason === 'joining';
 
 /** The changes in a stretch of the log. A run is a series of events of one type and request. */
 interface Tally {

@@ -301,7 +301,7 @@ const hasEnded = (entry: Entry, since: Moment | undefined): boolean =>
   since !== undefined && ('position' in since ? placeOf(entry) <= since.position : entry.ms <= since.first);
 
 /** A service comes with its routes and the loss of its peers, and a route with its service. A network comes with every route that ever touched it. */
-function* concerned(log: History, of: LifeQuestion['of']) {
+export function* concerned(log: History, of: LifeQuestion['of']) {
   const entities = new Set(typeof of === 'string' ? [] : of.map(({ id }) => id));
   const routesOf = new Map<string, Set<RouteKey>>();
   const types = ADDS_ROUTE;

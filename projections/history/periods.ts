@@ -5,6 +5,7 @@ import type { Cidr, Position } from '../../events/brand.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import { groupBy } from '../../events/group-by.ts';
 import type { LogReader } from '../../events/log/contract.ts';
+import { OUTAGE_EVENTS } from '../../events/problems.ts';
 import { sorting, type Work } from '../../events/slices.ts';
 import {
   type DampedLog,
@@ -46,6 +47,8 @@ export interface PeriodQuestion {
    * again was meant to lose it, so its period counts only in a range in which it begins.
    */
   readonly exposed?: 'all' | 'problems' | Cidr | undefined;
+  /** With `problems`: only the traffic to this network counts as taken out. */
+  readonly network?: Cidr | undefined;
   /** Leaves out the periods that fail this test. */
   readonly counts?: (period: Period) => boolean;
   /** The newest so many; by default all. */
@@ -71,11 +74,6 @@ const SETTINGS = [
   'service.fallbacks_set',
   'service.standby_use_set',
   'service.deleted',
-];
-/** Each list is one state, which its last event sets. */
-const OUTAGES = [
-  ['service.unreachable', 'service.standby_only', 'service.reachable'],
-  ['service.tunnel_down', 'service.tunnel_standby_only', 'service.tunnel_up'],
 ];
 /** Sets one of two states: the exit of TCP, or that of the tunnel. */
 const SWITCH = 'service.exit_changed';
@@ -133,7 +131,7 @@ function* seeds(
   }
   const states = [
     ...RECONCILERS.flatMap((entity) => [PASSES, [FAILED]].map((types) => ({ entity, types }))),
-    ...services.flatMap((entity) => OUTAGES.map((types) => ({ entity, types }))),
+    ...services.flatMap((entity) => OUTAGE_EVENTS.map((types) => ({ entity, types }))),
     ...[...exits].map((entity) => ({ entity, types: OF_TUNNEL })),
   ];
   for (const { types, entity } of states) {
@@ -221,7 +219,7 @@ function* fold(log: PeriodLog, question: PeriodQuestion, reading: Reading): Work
   const { followsToEnd, takeUse, after = since?.position ?? (0 as Position) } = reading;
 
   const merge = createMerge();
-  const faults = [...OUTAGES.flat(), SWITCH];
+  const faults = [...OUTAGE_EVENTS.flat(), SWITCH];
   function* damped(): Pages {
     const filter = { ...scope, types: faults, after };
     for (const summary of summariesAfter(log, after))
@@ -361,7 +359,7 @@ function* exposedPeriods(log: PeriodLog, question: PeriodQuestion): Work<readonl
   const first = question.since ? pointOf(log, question.since, 'first').ms : Number.NEGATIVE_INFINITY;
   const last = question.until ? pointOf(log, question.until, 'last').ms : Number.POSITIVE_INFINITY;
   const omitsFixes = exposed === 'problems';
-  const network = exposed === 'all' || exposed === 'problems' ? undefined : exposed;
+  const network = exposed === 'all' || exposed === 'problems' ? question.network : exposed;
   const reaches = ({ from, until }: Period): boolean =>
     until === null ? !omitsFixes || Date.parse(from) >= first : Date.parse(until) > first;
   const periods = yield* exposuresOf(log, { entering, wanted, network, omitsFixes }, [

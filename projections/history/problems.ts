@@ -7,6 +7,7 @@ import { gapAt, lastBoundary } from '../../events/time/gaps.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import type { Moment } from '../../events/time/moment.ts';
 import { CAUSES } from '../../events/time/period.ts';
+import { worstFirst } from '../verdict/incidents.ts';
 import { downtimesIn } from './downtimes.ts';
 import {
   type Episode,
@@ -18,10 +19,8 @@ import {
   pointOf,
 } from './episodes.ts';
 import { namedPeriod } from './history-periods.ts';
-import { type PeriodLog, periodsOf } from './periods.ts';
+import { type PeriodLog, type PeriodQuestion, periodsOf } from './periods.ts';
 import { endsEver } from './service-ends.ts';
-
-const WORST_FIRST = ['critical', 'warning', 'info'];
 
 function whyUnrecorded(log: EpisodeLog, point: Point): string | null {
   const gap = gapAt(log, point);
@@ -34,22 +33,41 @@ function whyUnrecorded(log: EpisodeLog, point: Point): string | null {
     : `agent ${start.data.version} did not record its problems`;
 }
 
+type Range = { readonly since: Moment; readonly until: Moment };
+
 /** Both ends belong to the range, each with its whole day, minute or second. */
+export function* recordedProblems(
+  log: PeriodLog,
+  nameOf: NameOf,
+  question: Range & Pick<PeriodQuestion, 'network'>,
+) {
+  const [first, last] = [pointOf(log, question.since, 'first'), pointOf(log, question.until, 'last')];
+  const episodes: Episode[] = [];
+  yield* eachEpisode(log, question, (episode) => episodes.push(episode));
+  const { periods } = yield* periodsOf(log, { ...question, exposed: 'problems' });
+  return {
+    downtimes: yield* downtimesIn(log, first, last),
+    conditions: worstFirst(episodes).map(
+      ({ entity: _entity, traffic: _traffic, isPartial: _isPartial, ...condition }) => condition,
+    ),
+    periods: periods.map((period) => namedPeriod(log, nameOf, period)),
+  };
+}
+
+/** The same with the ends of the services, by which a command line before 1.10 groups the problems. */
 export function* problemsIn(
   log: PeriodLog,
   nameOf: NameOf,
-  range: { readonly since: Moment; readonly until: Moment },
+  range: Range,
   idOf: (name: string) => string | undefined,
 ) {
   const [first, last] = [pointOf(log, range.since, 'first'), pointOf(log, range.until, 'last')];
-  const episodes: Episode[] = [];
-  yield* eachEpisode(log, range, (episode) => episodes.push(episode));
-  const { periods } = yield* periodsOf(log, { ...range, exposed: 'problems' });
+  const problems = yield* recordedProblems(log, nameOf, range);
   const name = (id: string): string => nameOf(id) ?? id;
   const services = [];
   for (const id of new Set([
-    ...periods.map(({ service_id }) => service_id),
-    ...episodes.flatMap(({ subject }) => idOf(subject ?? '') ?? []),
+    ...problems.periods.map(({ service_id }) => service_id),
+    ...problems.conditions.flatMap(({ subject }) => idOf(subject ?? '') ?? []),
   ])) {
     const { entries, exits } = yield* endsEver(log, [id]);
     services.push({ name: name(id), peers: [...new Set([...entries, ...exits])].map(name) });
@@ -59,11 +77,7 @@ export function* problemsIn(
     at: isoTime(last.ms),
     unrecorded: whyUnrecorded(log, last) ?? whyUnrecorded(log, first),
     services,
-    downtimes: yield* downtimesIn(log, first, last),
-    conditions: episodes
-      .sort((a, b) => WORST_FIRST.indexOf(a.severity) - WORST_FIRST.indexOf(b.severity))
-      .map(({ entity: _entity, traffic: _traffic, isPartial: _isPartial, ...condition }) => condition),
-    periods: periods.map((period) => namedPeriod(log, nameOf, period)),
+    ...problems,
   };
 }
 

@@ -32,7 +32,7 @@ export interface Repair {
 
 type Finding = ArcticEvent<'drift.found'>;
 
-function* findingsAfter(log: DampedLog, after: Position): Generator<readonly AnyEvent[]> {
+export function* findingsAfter(log: DampedLog, after: Position): Generator<readonly AnyEvent[]> {
   const filter = { types: ['drift.found'], after };
   yield* withoutRepeats(log, log.pages({ ...filter, limit: 32 }));
   for (const summary of summariesAfter(log, after)) yield unpackSummary(log, summary, filter);

@@ -1,88 +1,72 @@
 /**
  * Merges the accounts of the members into the incidents of the cluster. Each host's items are grouped by their first cause
- * (incidents.ts), and those groups by the site at fault. The command line, the console and the audit report print the result. Pure.
+ * (incidents.ts), and those reports by the site at fault. The table of problems says which incident explains which report. Pure.
  */
 import { groupBy } from '../../events/group-by.ts';
-import { isPartial } from '../../events/time/period.ts';
+import { FAULTS, type Fault, type Link, problemOf } from '../../events/problems.ts';
+import { CAUSES, type Cause, isPartial } from '../../events/time/period.ts';
 import { atHubs } from './hubs.ts';
+import { groupsOf, type Item, incidentOf, mayCause, worst } from './incidents.ts';
+import { type Draft, isHearsay, lostPeers, outagesOf, type Report } from './outages.ts';
+import { indexRoster, type RosterIndex } from './roster.ts';
 import {
-  AFTERMATH,
   byStart,
+  compareTexts,
+  DETECTION_SPREAD_MS,
   distance,
-  type Evidence,
-  groupsOf,
-  type Item,
-  incidentOf,
-  NO_TUNNEL,
-  OFF_STANDBY,
-  worst,
-} from './incidents.ts';
-import { mayFollow, outagesOf, type Report, spanOver } from './outages.ts';
-import type { AffectedService, ClusterEvidence, ClusterIncident, Story } from './story.ts';
+  earlier,
+  endOf,
+  mayFollow,
+  spanOver,
+} from './spans.ts';
+import type { Account, AffectedService, ClusterIncident, Evidence, Incident, Story } from './story.ts';
 import { listText } from './story-text.ts';
 
-type Head = Pick<ClusterIncident, 'cause' | 'sites' | 'summary' | 'detail' | 'from' | 'until'>;
+type Run = readonly [Report, ...Report[]];
+type Head = Pick<Draft, 'sites' | 'summary' | 'detail'>;
 
-/** An incident that still takes reports. */
-interface Draft extends Head {
-  readonly reports: Report[];
-  readonly inferred: readonly AffectedService[];
-}
-
-const FAILED_DIALS = ['service-dials-fail', 'service-dials-time-out'];
-/** A peer that is down also raises these conditions about itself. */
-const OF_LOST_PEER = [
-  'peer-ports-closed',
-  'peer-kcp-silent',
-  'peer-one-sided',
-  'peer-lagging',
-  'replication-stalled',
-];
 const GRAVEST_FIRST = ['direct', 'refused', 'failed', 'unknown', 'fallback'];
 
-/** The subject of an uplink's condition is `DEVICE` on its own host, and `DEVICE of peer NAME` on others. */
-function uplinkOf({ host, root: { cause, subject } }: Report) {
-  const [, device, owner = host] = /^(\S+)(?: of peer (.+))?$/s.exec(subject ?? '') ?? [];
-  return cause.startsWith('uplink-') && device ? { device, owner } : undefined;
+function affectedBy({ subject: id, period, problem }: Item): Omit<AffectedService, 'name'> | undefined {
+  const traffic = period?.traffic ?? problem.fate;
+  if (id === null || traffic === undefined) return undefined;
+  const partial = !!period && (isPartial(period) || period.protocols !== 'all' || period.tcp_only === true);
+  return { id, traffic, partial, inferred: false };
 }
 
-function affectedBy({ cause, subject: name, period }: Item): AffectedService | undefined {
-  if (name === null) return undefined;
-  if (period) {
-    const partial = isPartial(period) || period.protocols !== 'all' || period.tcp_only === true;
-    return { name, traffic: period.traffic, partial, inferred: false };
-  }
-  if (cause === 'service-on-fallback') return { name, traffic: 'fallback', partial: false, inferred: false };
-  const fails = cause === 'traffic-failed' || FAILED_DIALS.includes(cause);
-  return fails ? { name, traffic: 'failed', partial: false, inferred: false } : undefined;
-}
+/** Sorts `web-2` before `web-10`. */
+const sortKey = (name: string): string =>
+  name.toLowerCase().replaceAll(/\d+/g, (digits) => digits.padStart(12, '0'));
 
-function servicesOf({ reports, inferred }: Draft): readonly AffectedService[] {
-  const items = reports.flatMap(({ parts }) => parts);
-  // An outage also resets connections and leaves direct ones behind, which say less than the outage itself.
-  const rank = ({ traffic, partial }: AffectedService, isAftermath: boolean): number =>
-    GRAVEST_FIRST.indexOf(traffic) + 10 * Number(partial) + 20 * Number(isAftermath);
+function servicesOf({ reports, inferred }: Draft, roster: RosterIndex): readonly AffectedService[] {
+  const ranked = (one: Omit<AffectedService, 'name'>, item?: Item) => ({
+    one: { ...one, name: roster.nameOf(one.id, item?.period?.service) },
+    rank:
+      GRAVEST_FIRST.indexOf(one.traffic) + 10 * Number(one.partial) + (item?.problem.isAftermath ? 20 : 0),
+  });
   const all = [
-    ...inferred.map((one) => ({ one, rank: rank(one, false) })),
-    ...items.flatMap((item) => {
-      const one = affectedBy(item);
-      return one ? { one, rank: rank(one, AFTERMATH.includes(item.cause)) } : [];
-    }),
-  ].sort((a, b) => a.rank - b.rank || a.one.name.localeCompare(b.one.name, 'en', { numeric: true }));
-  return [...groupBy(all, ({ one }) => one.name).values()].flatMap(([gravest]) => gravest?.one ?? []);
+    ...inferred.map((one) => ranked(one)),
+    ...reports
+      .flatMap(({ parts }) => parts)
+      .flatMap((item) => {
+        const one = affectedBy(item);
+        return one ? ranked(one, item) : [];
+      }),
+  ].sort((a, b) => a.rank - b.rank || compareTexts(sortKey(a.one.name), sortKey(b.one.name)));
+  return [...groupBy(all, ({ one }) => one.id).values()].flatMap(([gravest]) => gravest?.one ?? []);
 }
 
 /** Joins the reports with one key that overlap in time. */
 function mergeBy(
   reports: readonly Report[],
-  keyOf: (report: Report) => string,
-  headOf: (reports: readonly [Report, ...Report[]]) => Pick<Head, 'sites' | 'summary' | 'detail'>,
+  keyOf: (one: Report) => string,
+  headOf: (run: Run) => Head,
 ): Draft[] {
   return [...groupBy(reports, keyOf).values()].flatMap((alike) => {
     const runs: [Report, ...Report[]][] = [];
     for (const report of alike) {
       const run = runs.at(-1);
-      if (run?.some((one) => mayFollow(one, report))) run.push(report);
+      if (run?.findLast((one) => mayFollow(one, report))) run.push(report);
       else runs.push([report]);
     }
     return runs.map((run) => ({
@@ -99,172 +83,266 @@ function mergeBy(
  * Each host's incidents. A fault of a hub's service also affects the services that bring their traffic there, while their entries
  * use that hub. It counts as a report of the hub, unless the hub's own account lacks it.
  */
-function reportsOf({ accounts }: ClusterEvidence, ends: Evidence['ends']): readonly Report[] {
+function reportsOf({ accounts }: Evidence, roster: RosterIndex): readonly Report[] {
   const hubs = accounts.flatMap(({ hubs }) => hubs ?? []);
   // The hub's account may be a moment older, and have the fault of the tunnel that precedes that of TCP.
-  const isConfirmed = ({ cause, period }: Item): boolean =>
+  const isConfirmed = ({ cause, hub }: Item): boolean =>
     accounts
-      .find(({ host }) => host === period?.hub?.name)
+      .find(({ peer_id }) => peer_id === hub?.id)
       ?.periods.some(
         (one) =>
-          one.service === period?.hub?.service &&
+          one.service_id === hub?.service &&
           (one.cause === cause || cause === 'exit_down' || cause === 'standby_only'),
       ) ?? true;
   // An older member cannot read a narrowed route or one that names a site, so the ends of the service overrule it.
-  const isRefuted = (host: string, { code, subject }: Evidence['conditions'][number]): boolean => {
-    const own = code === 'service-without-route' ? ends.get(subject ?? '') : undefined;
-    return (
-      own !== undefined &&
-      !own.includes(host) &&
-      accounts.some(
-        (end) =>
-          own.includes(end.host) &&
-          !end.conditions.some((one) => one.code === code && one.subject === subject),
-      )
-    );
-  };
-  return accounts.flatMap(({ host, conditions, periods, hubs: own }) =>
-    groupsOf({
-      conditions: conditions.filter((one) => !isRefuted(host, one)),
+  function isRefuted(host: string, { code, subject, since }: Account['conditions'][number]) {
+    const from = since ?? null;
+    if (code !== 'service-without-route') return false;
+    const ends = roster.endsOf(roster.idOf('service', subject ?? '', { from }) ?? null, { from });
+    const lacksIt = ({ peer_id, conditions }: Account) =>
+      ends.includes(peer_id) && !conditions.some((one) => one.code === code && one.subject === subject);
+    return !ends.includes(host) && accounts.some(lacksIt);
+  }
+  return accounts.flatMap(({ peer_id, conditions, periods, hubs: own, downtimes = [] }) => {
+    const account = {
+      peer_id,
+      conditions: conditions.filter((one) => !isRefuted(peer_id, one)),
       periods: [...periods, ...atHubs(hubs, own?.uses ?? [])],
-      ends,
-    }).map((group) => {
-      const hub = isConfirmed(group.root) ? group.root.period?.hub : undefined;
+    };
+    // A host that is the entry of no service has no period for a lost stretch.
+    const lost = downtimes
+      .filter((one) => problemOf(one.cause).fault === 'lost_record')
+      .filter((one) => !periods.some(({ cause, from }) => cause === one.cause && from === one.from))
+      .map((one): Item => {
+        const text = CAUSES[one.cause as Cause];
+        return { ...one, text, severity: 'warning', subject: null, problem: problemOf(one.cause) };
+      });
+    return [...groupsOf(account, roster), ...lost.map((root) => ({ root, parts: [root] }))].map((group) => {
+      const hub = group.root.hub && isConfirmed(group.root) ? group.root.hub : undefined;
       const root = hub ? { ...group.root, subject: hub.service } : group.root;
-      return { root, parts: group.parts, host: hub?.name ?? host, ...spanOver(group.parts) };
-    }),
-  );
+      return { root, parts: group.parts, host: hub?.id ?? peer_id, ...spanOver(group.parts) };
+    });
+  });
 }
 
-function finish(draft: Draft): ClusterIncident {
-  const { reports, inferred, ...head } = draft;
-  const parts = reports.flatMap(({ host, parts }) => parts.map((one) => ({ ...one, host })));
+function draftsOf(evidence: Evidence, roster: RosterIndex): readonly Draft[] {
+  const namesOf = (ids: readonly string[]): string => listText(ids.map((id) => roster.nameOf(id)));
+  const endsOf = (report: Report) => roster.endsOf(report.root.subject, report);
+  function exitOf(report: Report): string {
+    const exits = endsOf(report).slice(1);
+    return exits.includes(report.host) ? report.host : (exits[0] ?? report.host);
+  }
+  /** The former member behind a report. Its partners may lose it just before they learn of the removal. */
+  function departedIn(report: Report): string | undefined {
+    const { host, root } = report;
+    if (root.cause === 'left-cluster') return host;
+    const sites = root.problem.loses ? [host, ...lostPeers(report, roster)] : endsOf(report);
+    return sites.find((site) => roster.hasLeft(site, report, DETECTION_SPREAD_MS));
+  }
+  function faultOf(report: Report): Fault {
+    const { fault = 'other', loses } = report.root.problem;
+    if (isHearsay(report)) return 'other';
+    if ((loses || fault === 'removal') && departedIn(report)) return 'removal';
+    return fault === 'removal' || (fault === 'uplink' && !report.root.uplink) ? 'other' : fault;
+  }
+
+  const onHosts = (run: Run, sites = [...new Set(run.map(({ host }) => host))]): Head => ({
+    sites,
+    summary: `on ${namesOf(sites)}`,
+    detail: incidentOf(run[0]).text,
+  });
+  const atSite = (
+    reports: readonly Report[],
+    siteOf: (one: Report) => string | undefined,
+    tell: (site: string, isOver: boolean, first: Report) => readonly [string, string | null],
+  ) =>
+    mergeBy(
+      reports,
+      (one) => siteOf(one) ?? '',
+      (run) => {
+        const site = siteOf(run[0]) ?? '';
+        const [summary, detail] = tell(roster.nameOf(site), spanOver(run).until !== null, run[0]);
+        return { sites: [site], summary, detail };
+      },
+    );
+  function sameProblem({ root: { cause, subject, text, uplink, problem } }: Report): string {
+    if (uplink) return JSON.stringify(uplink);
+    const [period = cause, more] = problem.repeats ?? [];
+    return `${more ? cause : period} ${problem.fate || roster.has(subject) ? subject : text}`;
+  }
+  const others = (reports: readonly Report[]) =>
+    mergeBy(reports, sameProblem, (run) => {
+      const { cause, subject } = run[0].root;
+      const isOfPeer = cause.startsWith('peer-') && subject !== null && roster.has(subject);
+      return { ...onHosts(run), ...(isOfPeer && { sites: [subject] }) };
+    });
+  /** Both hosts report that their clocks differ. The wrong clock is the one that differs from more of the others. */
+  function clocks(run: Run): Head {
+    const pairs = run.map(({ host, root }) => [
+      host,
+      ...(roster.has(root.subject) ? [`${root.subject}`] : []),
+    ]);
+    const all = [...new Set(pairs.flat())];
+    const common = all.filter((site) => pairs.every((pair) => pair.includes(site)));
+    const sites = common.length > 0 ? common : all;
+    const isOver = spanOver(run).until !== null;
+    const summary =
+      sites.length === 1
+        ? `the clock of ${namesOf(sites)} ${isOver ? 'was' : 'is'} wrong`
+        : `the clocks of ${namesOf(sites)} ${isOver ? 'differed' : 'differ'}`;
+    return { sites, summary, detail: `on ${namesOf([run[0].host])}: ${run[0].root.text}` };
+  }
+
+  const incidentsOf: Readonly<Record<Fault, (reports: readonly Report[]) => readonly Draft[]>> = {
+    lost_record: (reports) =>
+      atSite(
+        reports,
+        ({ host }) => host,
+        (site, _, { root }) => [`the state of ${site} is unknown`, CAUSES[root.cause as Cause]],
+      ),
+    removal: (reports) =>
+      atSite(reports, departedIn, (site, isOver, { root }) => [
+        `${site} ${isOver ? 'was' : 'is'} no longer a member`,
+        root.cause === 'left-cluster' ? root.text : null,
+      ]),
+    outage: (reports) => outagesOf(evidence, roster, reports),
+    uplink: (reports) =>
+      mergeBy(reports, sameProblem, (run) => {
+        const { owner = '' } = run[0].root.uplink ?? {};
+        return onHosts([run.find(({ host }) => host === owner) ?? run[0]], [owner]);
+      }),
+    clock: (reports) => mergeBy(reports, () => '', clocks),
+    lan: (reports) =>
+      atSite(reports, exitOf, (site, isOver) => [
+        `${site} ${isOver ? 'could not' : 'cannot'} reach the servers in its network`,
+        null,
+      ]),
+    other: others,
+  };
+
+  function isLinked(link: Link, { sites, reports, inferred }: Draft, report: Report): boolean {
+    const { subject, uplink } = report.root;
+    const isAt = (site: string | null | undefined): boolean => sites.includes(site ?? '');
+    const hasLost = () => reports.some(({ host, root }) => host === subject || root.subject === subject);
+    const affects = () =>
+      inferred.some(({ id }) => id === subject) ||
+      reports.some(({ parts }) => parts.some((one) => one.subject === subject && affectedBy(one)));
+    const tests: Readonly<Record<Link, () => boolean>> = {
+      reporter: () => isAt(report.host),
+      either: () => isAt(report.host) || isAt(subject),
+      lost: () => isAt(subject) || (isAt(report.host) && hasLost()),
+      // A host that has lost a peer cannot tell its own dead uplinks from that peer's.
+      uplink: () => isAt(uplink?.owner) || isAt(report.host),
+      owner: () => isAt(uplink?.owner),
+      ends: () => endsOf(report).some(isAt),
+      tunnel: () => endsOf(report).slice(0, 2).some(isAt),
+      service: affects,
+      exit: () => affects() || isAt(exitOf(report)),
+    };
+    return tests[link]();
+  }
+
+  const open = new Set(reportsOf(evidence, roster).toSorted(byStart));
+  const isAftermath = ({ root }: Report): number => Number(root.problem.isAftermath === true);
+  const drafts: Draft[] = [];
+  for (const fault of FAULTS) {
+    const own = incidentsOf[fault]([...open].filter((one) => !isAftermath(one) && faultOf(one) === fault));
+    for (const report of own.flatMap(({ reports }) => reports)) open.delete(report);
+    drafts.push(...own);
+    // Each report goes to the newest incident that explains it, and prefers one that it overlaps.
+    const newestFirst = own
+      .map((draft) => {
+        const problem = problemOf(draft.cause);
+        return { draft, problem, span: earlier(spanOver([draft, ...draft.reports]), problem.lagMs ?? 0) };
+      })
+      .sort((a, b) => byStart(b.draft, a.draft));
+    for (const report of [...open].sort((a, b) => isAftermath(a) - isAftermath(b))) {
+      const fitting = newestFirst.filter(({ draft, span, problem }) => {
+        const link = report.root.problem.follows?.[draft.cause === 'clock_stepped' ? 'clock' : fault];
+        const isInTime =
+          problem.acts === 'at_edges' ? mayCause(draft, problem, report) : mayFollow(span, report);
+        return link !== undefined && isInTime && isLinked(link, draft, report);
+      });
+      const { draft } = fitting.find(({ span }) => distance(span, report) === 0) ?? fitting[0] ?? {};
+      if (draft && open.delete(report)) draft.reports.push(report);
+    }
+  }
+  const first = evidence.since === undefined ? Number.NEGATIVE_INFINITY : Date.parse(evidence.since);
+  return [...drafts, ...others([...open])].filter((one) => endOf(spanOver([one, ...one.reports])) >= first);
+}
+
+function finish(draft: Draft, roster: RosterIndex): ClusterIncident {
+  const { reports, inferred, sites, ...head } = draft;
+  const parts = reports.flatMap(({ host, parts }) =>
+    parts.map((one) => ({ ...one, host: roster.nameOf(host) })),
+  );
   return {
     ...head,
+    sites: sites.map((id) => roster.nameOf(id)),
+    site_ids: sites,
     from: head.from ?? parts.flatMap(({ from }) => from ?? []).sort()[0] ?? null,
     text: head.detail === null ? head.summary : `${head.summary}: ${head.detail}`,
     severity: worst([
       ...parts.map(({ severity }) => severity),
       ...inferred.map(({ traffic }) => (traffic === 'fallback' ? 'warning' : 'critical')),
     ]),
-    services: servicesOf(draft),
+    services: servicesOf(draft, roster),
     consequences: parts
       .sort(byStart)
       .map(({ host, cause, text, from, until }) => ({ host, cause, text, from, until })),
   };
 }
 
-export function storyOf(evidence: ClusterEvidence): Story {
-  const { members, services, missing } = evidence;
-  const plans = new Map(services.map((one) => [one.name, one]));
-  const ends = new Map(services.map(({ name, entry, exits }) => [name, [entry, ...exits]]));
-  const open = new Set(reportsOf(evidence, ends).toSorted(byStart));
-  const take = (wanted: (report: Report) => unknown): readonly Report[] =>
-    [...open].filter((report) => wanted(report) && open.delete(report));
-  /** Gives each open report to the newest incident that explains it, and prefers one that it overlaps. */
-  const absorb = (drafts: readonly Draft[], explains: (draft: Draft, report: Report) => boolean): void => {
-    const newestFirst = drafts
-      .map((draft) => ({ draft, span: spanOver([draft, ...draft.reports]) }))
-      .sort((a, b) => byStart(b.draft, a.draft));
-    for (const report of open) {
-      const fitting = newestFirst.filter((one) => mayFollow(one.span, report) && explains(one.draft, report));
-      const { draft } = fitting.find(({ span }) => distance(span, report) === 0) ?? fitting[0] ?? {};
-      if (draft && open.delete(report)) draft.reports.push(report);
-    }
-  };
-  const onHosts = (reports: readonly [Report, ...Report[]], sites?: readonly string[]) => {
-    const hosts = [...new Set(reports.map(({ host }) => host))];
-    return {
-      sites: sites ?? hosts,
-      summary: `on ${listText(sites ?? hosts)}`,
-      detail: incidentOf(reports[0]).text,
-    };
-  };
+const isUnrouted = ({ cause, until }: Pick<Incident, 'cause' | 'until'>): boolean =>
+  cause === 'no_route' && until === null;
 
-  const outages = outagesOf(evidence, [...open]);
-  for (const report of outages.flatMap(({ reports }) => reports)) open.delete(report);
-  absorb(outages, ({ sites, reports }, report) => {
-    const { cause, subject } = report.root;
-    const isAbout = (site: string | null | undefined) => sites.includes(site ?? '');
-    // A host that has lost a peer cannot tell its own dead uplinks from that peer's.
-    const uplink = uplinkOf(report);
-    if (uplink) return isAbout(uplink.owner) || (isAbout(report.host) && uplink.owner !== report.host);
-    if (NO_TUNNEL.includes(cause))
-      return (
-        ends
-          .get(subject ?? '')
-          ?.slice(0, 2)
-          .some(isAbout) === true
-      );
-    if (cause === 'agent_starting' || cause === 'hub_silent') return isAbout(report.host);
-    const hasLost = (peer: string | null) =>
-      reports.some(({ host, root }) => host === peer || root.subject === peer);
-    return OF_LOST_PEER.includes(cause) && (isAbout(subject) || (isAbout(report.host) && hasLost(subject)));
-  });
+export interface Merged {
+  readonly incident: ClusterIncident;
+  /** The first cause, as its host recorded it. A host without services has no item for its downtime. */
+  readonly root: Item | undefined;
+  readonly isUnrouted: boolean;
+}
 
-  const exitOf = ({ host, root }: Report): string => {
-    const exits = plans.get(root.subject ?? '')?.exits ?? [];
-    return exits.includes(host) ? host : (exits[0] ?? host);
-  };
-  const failedDials = take(({ root }) => FAILED_DIALS.includes(root.cause));
-  const uplinks = mergeBy(
-    take((report) => uplinkOf(report) && report.root.cause !== 'uplink-standby-in-use'),
-    (report) => JSON.stringify(uplinkOf(report)),
-    (reports) => {
-      const { owner = '' } = uplinkOf(reports[0]) ?? {};
-      return onHosts([reports.find(({ host }) => host === owner) ?? reports[0]], [owner]);
-    },
-  );
-  absorb(uplinks, ({ sites }, report) => {
-    const { cause, subject } = report.root;
-    const owners = OFF_STANDBY.includes(cause) ? ends.get(subject ?? '') : [uplinkOf(report)?.owner];
-    return sites.some((site) => owners?.includes(site));
-  });
-
-  const keyOf = (report: Report): string => {
-    const { cause, subject, text } = report.root;
-    if (uplinkOf(report)) return JSON.stringify(uplinkOf(report));
-    const isShared = subject !== null && (plans.has(subject) || members.includes(subject));
-    return `${cause.replace(/^traffic-/, '').replace('-', '_')} ${isShared ? subject : text}`;
-  };
-  const ownCauses = (reports: readonly Report[]) =>
-    mergeBy(reports, keyOf, (all) => {
-      const { cause, subject } = all[0].root;
-      const isOfPeer = cause.startsWith('peer-') && subject !== null && members.includes(subject);
-      return { ...onHosts(all), ...(isOfPeer && { sites: [subject] }) };
-    });
-  const drafts: Draft[] = [
-    ...outages,
-    ...uplinks,
-    ...ownCauses(take(({ root }) => !AFTERMATH.includes(root.cause))),
-  ];
-
-  const affects = (draft: Draft, { root }: Report): boolean =>
-    servicesOf(draft).some(({ name }) => name === root.subject);
-  // A hub's dial also fails when the next exit is down.
-  for (const report of failedDials) open.add(report);
-  absorb([...outages, ...uplinks], affects);
-  const lans = mergeBy(
-    take(({ root }) => FAILED_DIALS.includes(root.cause)),
-    exitOf,
-    (reports) => {
-      const [site, { until }] = [exitOf(reports[0]), spanOver(reports)];
-      const summary = `${site} ${until === null ? 'cannot' : 'could not'} reach the servers in its network`;
-      return { sites: [site], summary, detail: null };
-    },
-  );
-  absorb(
-    lans,
-    (draft, report) =>
-      affects(draft, report) ||
-      (report.root.cause.endsWith('failed') && draft.sites.includes(exitOf(report))),
-  );
-  absorb(drafts, affects);
-  const lasting = outages.filter(({ until }) => until === null).flatMap(({ reports }) => reports);
-  const isLost = (host: string) =>
-    lasting.some(({ root }) => root.cause === 'peer-unreachable' && root.subject === host);
+/** Oldest first. */
+export function merge(evidence: Evidence): Pick<Story, 'missing'> & { readonly merged: readonly Merged[] } {
+  const roster = indexRoster(evidence.roster);
+  const drafts = draftsOf(evidence, roster);
+  const lasting = drafts.filter(({ until }) => until === null).flatMap(({ reports }) => reports);
   return {
-    incidents: [...drafts, ...lans, ...ownCauses([...open])].map(finish).sort(byStart),
-    missing: missing.map((one) => ({ ...one, explained: isLost(one.host) })),
+    merged: drafts
+      .filter((one) => !isUnrouted(one) || (one.from ?? '') >= (evidence.since ?? ''))
+      .map((one) => ({
+        incident: finish(one, roster),
+        root: one.reports[0]?.root,
+        isUnrouted: isUnrouted(one),
+      }))
+      .sort((a, b) => byStart(a.incident, b.incident)),
+    missing: evidence.missing.map((one) => ({
+      ...one,
+      host: roster.nameOf(one.peer_id),
+      explained: lasting.some(
+        ({ root }) => root.cause === 'peer-unreachable' && root.subject === one.peer_id,
+      ),
+    })),
   };
+}
+
+export function storyOf(evidence: Evidence): Story {
+  const { merged, missing } = merge(evidence);
+  const those = (unrouted: boolean) =>
+    merged.flatMap((one) => (one.isUnrouted === unrouted ? one.incident : []));
+  return { incidents: those(false), unrouted: those(true), missing };
+}
+
+/** The same incidents for the history of one service or network. Each is told by its periods, and not by the site at fault. */
+export function incidentsByPeriods(evidence: Evidence): readonly Incident[] {
+  return draftsOf(evidence, indexRoster(evidence.roster))
+    .flatMap(({ reports: [first, ...more], ...draft }) => {
+      if (first === undefined || isUnrouted(draft)) return [];
+      return incidentOf({
+        root: first.root,
+        parts: [first, ...more].flatMap(({ parts }) => parts).sort(byStart),
+      });
+    })
+    .sort(byStart);
 }

@@ -1,13 +1,36 @@
 /** Finds the site at fault when members lose each other. Each end of a dead link blames the other, so one account cannot tell. Pure. */
 import { groupBy } from '../../events/group-by.ts';
+import { isAgentEnd, problemOf } from '../../events/problems.ts';
 import { CAUSES, type Cause } from '../../events/time/period.ts';
-import { DETECTION_SPREAD_MS, distance, endOf, type Group, type Span, startOf } from './incidents.ts';
-import type { ClusterEvidence, ServicePlan } from './story.ts';
+import type { Group } from './incidents.ts';
+import type { RosterIndex } from './roster.ts';
+import {
+  DETECTION_SPREAD_MS,
+  distance,
+  endOf,
+  isNear,
+  MAX_ONSET_MS,
+  mayFollow,
+  type Span,
+  spanOver,
+  startOf,
+} from './spans.ts';
+import type { AffectedService, Evidence } from './story.ts';
 import { listText } from './story-text.ts';
 
 /** An incident as one host sees it. Its span is that of all its parts. */
 export interface Report extends Group, Span {
   readonly host: string;
+}
+
+/** An incident of the cluster that still takes reports. Hosts, sites and services are IDs. */
+export interface Draft extends Span {
+  readonly cause: string;
+  readonly sites: readonly string[];
+  readonly summary: string;
+  readonly detail: string | null;
+  readonly reports: Report[];
+  readonly inferred: readonly Omit<AffectedService, 'name'>[];
 }
 
 /** A host has lost its peers. */
@@ -30,25 +53,12 @@ interface Outage {
   until: string | null;
 }
 
-/** All hosts notice and record one fault within this time. */
-export const MAX_ONSET_MS = 60_000;
 /** The causes of a time in which a host had no working agent, the gravest first. */
-export const AGENT_ENDS = ['agent_crashed', 'agent_paused', 'agent_stopped'];
-
-export function spanOver(all: readonly Span[]): Span {
-  const [from = null] = all.flatMap((one) => one.from ?? []).sort();
-  return { from, until: all.reduce((last, one) => (endOf(one) > endOf(last) ? one : last)).until };
-}
-
-/** A fault explains nothing that began long before it. */
-export const mayFollow = (cause: Span, effect: Span): boolean =>
-  distance(cause, effect) <= DETECTION_SPREAD_MS &&
-  (effect.from === null || startOf(effect) >= startOf(cause) - MAX_ONSET_MS);
+const AGENT_ENDS: readonly Cause[] = ['agent_crashed', 'agent_paused', 'agent_stopped'];
 
 const beginTogether = (a: Span, b: Span): boolean =>
   a.from === null || b.from === null || Math.abs(startOf(a) - startOf(b)) <= MAX_ONSET_MS;
 
-const isNear = (a: number, b: number): boolean => a === b || Math.abs(a - b) <= DETECTION_SPREAD_MS;
 const endTogether = (a: Span, b: Span): boolean => isNear(endOf(a), endOf(b));
 
 /** Gossip and the traffic notice a fault at different times, so either start counts. */
@@ -59,59 +69,73 @@ const coincide = (a: Loss, b: Loss): boolean =>
     isNear(startOf(a.report.root), startOf(b.report.root)));
 
 /** The report has a period of a hub, which that hub's own account does not confirm. */
-const isHearsay = ({ host, root }: Report): boolean => (root.period?.hub?.name ?? host) !== host;
+export const isHearsay = ({ host, root }: Report): boolean => (root.hub?.id ?? host) !== host;
 
-function lostPeers({ root: { cause, subject } }: Report, service: ServicePlan | undefined) {
-  if (cause === 'peer-unreachable' || cause === 'peer-pending') return subject === null ? [] : [subject];
-  const exits = service?.exits ?? [];
-  if (cause === 'service-on-fallback') return exits.slice(0, 1);
-  if (cause === 'service-standby-down') return exits.slice(1);
-  return cause === 'exit_down' ? exits : [];
+export function lostPeers({ root }: Report, roster: RosterIndex): readonly string[] {
+  const { subject, problem } = root;
+  const { exits = [] } = roster.planOf(subject, root) ?? {};
+  const peers = {
+    peer: subject === null ? [] : [subject],
+    exits,
+    target: exits.slice(0, 1),
+    fallbacks: exits.slice(1),
+  };
+  return problem.loses ? peers[problem.loses] : [];
 }
-
-/** The host's agent did not run, or its log cannot tell. */
-const isDowntime = ({ root: { cause, period } }: Report): boolean =>
-  period !== undefined &&
-  (AGENT_ENDS.includes(cause) || (period.traffic === 'unknown' && !period.hub && cause !== 'pass_failed'));
 
 const othersIn = (losses: readonly Loss[], site: string): ReadonlySet<string> =>
   new Set(losses.flatMap(({ host, peers }) => (host === site ? peers : peers.includes(site) ? host : [])));
 
-export function outagesOf({ members, services, accounts }: ClusterEvidence, reports: readonly Report[]) {
-  const plans = new Map(services.map((one) => [one.name, one]));
-  const answered = new Set(accounts.map(({ host }) => host));
+export function outagesOf({ accounts }: Evidence, roster: RosterIndex, reports: readonly Report[]): Draft[] {
+  const nameOf = (id: string): string => roster.nameOf(id);
+  const lostStretches = new Map(
+    accounts.map(({ peer_id, downtimes = [], ends_at }) => [
+      peer_id,
+      [
+        ...downtimes.filter(({ cause }) => problemOf(cause).fault === 'lost_record'),
+        ...(ends_at ? [{ from: ends_at, until: null }] : []),
+      ],
+    ]),
+  );
+  /** The site has an account of the time at which this span begins. */
+  const answered = (site: string, { from }: Span): boolean =>
+    lostStretches.get(site)?.every((lost) => distance(lost, { from, until: from }) > 0) ?? false;
   const unreachable = groupBy(
     accounts.flatMap((one) => one.unreachable ?? []),
-    ({ name }) => name,
+    ({ id }) => id,
   );
   /** Nobody has a sign of life from the site. */
-  const isGone = (site: string): boolean =>
-    !answered.has(site) && !unreachable.get(site)?.every(({ isAlive }) => isAlive);
+  const isGone = (site: string, when: Span): boolean =>
+    !answered(site, when) && !unreachable.get(site)?.every(({ isAlive }) => isAlive);
   const losses = reports.flatMap((report): Loss[] => {
-    const peers = isHearsay(report) ? [] : lostPeers(report, plans.get(report.root.subject ?? ''));
+    const peers = lostPeers(report, roster);
     const { host, from, root } = report;
     const isSilent = root.cause === 'peer-unreachable';
     const { until } = isSilent ? root : report;
     return peers.length === 0 ? [] : [{ report, host, peers, isSilent, from, until }];
   });
 
-  const pairs = services.flatMap(({ entry, exits }) =>
-    exits.flatMap((exit) => [[entry, exit] as const, [exit, entry] as const]),
-  );
-  const partners = groupBy(pairs, ([site]) => site);
-  const partnersOf = (site: string): readonly string[] =>
-    partners.get(site)?.map(([, other]) => other) ?? members.filter((one) => one !== site);
+  function partnersOf(site: string, when: Span): readonly string[] {
+    const members = roster.membersAt(when);
+    const partners = roster
+      .plansAt(when)
+      .flatMap(({ entry, exits }) => (entry === site ? exits : exits.includes(site) ? entry : []))
+      .filter((one) => members.includes(one));
+    return partners.length > 0 ? partners : members.filter((one) => one !== site);
+  }
   const downtimes = [
-    ...accounts.flatMap(({ host, downtimes = [] }) => downtimes.map((one) => ({ ...one, host, own: [] }))),
-    ...reports
-      .filter((one) => isDowntime(one) && !isHearsay(one))
-      .map((one) => ({ ...one.root, host: one.host, own: [one] })),
-  ].sort((a, b) => startOf(a) - startOf(b));
+    ...accounts.flatMap(({ peer_id: host, downtimes = [] }) =>
+      downtimes.map((one) => ({ ...one, host, own: [] })),
+    ),
+    ...reports.map((one) => ({ ...one.root, host: one.host, own: [one] })),
+  ]
+    .filter(({ cause }) => problemOf(cause).downtime)
+    .sort((a, b) => startOf(a) - startOf(b));
   /** The peer came back when its agent did, so the loss says nothing about the host's own uplinks. */
   const isOfDownPeer = (loss: Loss): boolean =>
     downtimes.some(
       (one) =>
-        AGENT_ENDS.includes(one.cause) &&
+        isAgentEnd(one.cause) &&
         loss.peers.includes(one.host) &&
         mayFollow(one, loss) &&
         endTogether(one, loss),
@@ -128,25 +152,32 @@ export function outagesOf({ members, services, accounts }: ClusterEvidence, repo
       (one) => distance(one, onset) <= MAX_ONSET_MS && (holdsThen(one) || isNoticedLate(one)),
     );
   }
-  const isIsolated = (site: string, around: readonly Loss[]): boolean => {
+  function isIsolated(site: string, when: Span, around: readonly Loss[]): boolean {
     const lost = othersIn(around, site);
-    return partnersOf(site).every((one) => lost.has(one) || !(answered.has(site) || answered.has(one)));
-  };
+    return partnersOf(site, when).every(
+      (one) => lost.has(one) || !(answered(site, when) || answered(one, when)),
+    );
+  }
 
   /** The isolated end is at fault. Of two such ends, it is the one that lost more peers at once, and then the one that is gone. */
   function blame(loss: Loss): readonly string[] {
     const around = lossesAround(loss);
     const together = around.filter((one) => coincide(one, loss) && !isOfDownPeer(one));
     const scoreOf = (site: string): number =>
-      isGone(site) || (answered.has(site) && isIsolated(site, around))
-        ? othersIn(together, site).size + (isGone(site) ? 0.5 : 0)
+      isGone(site, loss) || (answered(site, loss) && isIsolated(site, loss, around))
+        ? othersIn(together, site).size + (isGone(site, loss) ? 0.5 : 0)
         : 0;
     // A peer that is alive and gave no account may be the isolated end just as well.
-    const isOpen = loss.peers.some((peer) => !answered.has(peer) && !isGone(peer));
+    const isOpen = loss.peers.some((peer) => !answered(peer, loss) && !isGone(peer, loss));
     const [first, second] = [...loss.peers, loss.host]
       .map((site) => ({ site, score: scoreOf(site) }))
       .sort((a, b) => b.score - a.score);
-    if (first && second && !isOpen && (first.score > second.score || (first.score > 0 && isGone(first.site))))
+    if (
+      first &&
+      second &&
+      !isOpen &&
+      (first.score > second.score || (first.score > 0 && isGone(first.site, loss)))
+    )
       return [first.site];
     return [loss.host, ...loss.peers.slice(0, 1)];
   }
@@ -171,8 +202,14 @@ export function outagesOf({ members, services, accounts }: ClusterEvidence, repo
   function explains(outage: Outage, loss: Loss): boolean {
     const isEnd = (site: string) => site === loss.host || loss.peers.includes(site);
     if (!outage.sites.every(isEnd) || !mayFollow(outage, loss)) return false;
+    // A host's own agent needs a moment to find its exits again. That explains no earlier loss, and no lasting one.
+    const isBrief = (down: Span) =>
+      startOf(loss) >= startOf(down) - DETECTION_SPREAD_MS && endOf(loss) <= endOf(down) + MAX_ONSET_MS;
     if (outage.downtimes.length > 0)
-      return !outage.sites.includes(loss.host) || (!loss.isSilent && beginTogether(outage, loss));
+      return (
+        !outage.sites.includes(loss.host) ||
+        (!loss.isSilent && beginTogether(outage, loss) && isBrief(spanOver(outage.downtimes)))
+      );
     // Both ends of a link tell of the same outage.
     const isMirror = (one: Loss) => loss.peers.includes(one.host) && one.peers.includes(loss.host);
     if (loss.isSilent) return outage.losses.some((one) => isMirror(one) && distance(one, loss) === 0);
@@ -194,55 +231,63 @@ export function outagesOf({ members, services, accounts }: ClusterEvidence, repo
 
   /** A single witness that reaches nobody may have lost its own uplink. */
   function isDown({ sites: [site = '', other], losses: own, downtimes }: Outage): boolean {
-    if (downtimes.some(({ cause }) => AGENT_ENDS.includes(cause))) return true;
+    if (downtimes.some(({ cause }) => isAgentEnd(cause))) return true;
     const first = own.find(({ isSilent }) => isSilent);
-    if (other !== undefined || first === undefined || !isGone(site)) return false;
-    return othersIn(own, site).size > 1 || !isIsolated(first.host, lossesAround(first));
+    if (other !== undefined || first === undefined || !isGone(site, first)) return false;
+    return othersIn(own, site).size > 1 || !isIsolated(first.host, first, lossesAround(first));
   }
 
   function describe(outage: Outage) {
     const { sites, downtimes, losses: own } = outage;
     const [site = '', other] = sites;
+    const name = nameOf(site);
     const silent = own.filter(({ isSilent }) => isSilent);
     const [end] = AGENT_ENDS.flatMap((cause) => downtimes.filter((one) => one.cause === cause));
     const [downtime = end] = end ? [] : downtimes;
-    const span = spanOver(end || own.length === 0 ? downtimes : own);
+    const span = spanOver(
+      end ? downtimes.filter(({ cause }) => isAgentEnd(cause)) : own.length === 0 ? downtimes : own,
+    );
     const until = end || silent.length === 0 ? span.until : spanOver(silent).until;
     const [is, has] = until === null ? ['is', 'has'] : ['was', 'had'];
     const told = (cause: string, summary: string, detail: string | null) =>
       ({ cause, sites, summary, detail, from: span.from, until }) as const;
 
     if (downtime) {
-      const summary = end || own.length > 0 ? `${site} ${is} down` : `on ${site}`;
+      const summary = end || own.length > 0 ? `${name} ${is} down` : `on ${name}`;
       return told(downtime.cause, summary, CAUSES[downtime.cause as Cause] ?? downtime.cause);
     }
-    const others = [...othersIn(own, site)];
+    const others = [...othersIn(own, site)].map(nameOf);
     const [first] = own as [Loss];
     if (silent.length === 0) {
       const { cause, period, text } = first.report.root;
-      const [from, to] = first.host === site ? [[site], others] : [others, [site]];
+      const [from, to] = first.host === site ? [[name], others] : [others, [name]];
       const summary = `${listText(from)} ${from.length > 1 && until === null ? 'have' : has} no link to ${listText(to)}`;
       return told(cause, summary, period ? period.detail : text);
     }
     const reason = unreachable.get(first.peers[0] ?? '')?.[0]?.reason ?? null;
     const cause = 'peer-unreachable';
-    if (other !== undefined) return told(cause, `${other} ${is} unreachable from ${site}`, reason);
-    if (!isGone(site)) return told(cause, `${site} ${is} cut off from ${listText(others)}`, null);
-    return told(cause, `${site} ${is} ${isDown(outage) ? 'down' : `unreachable from ${first.host}`}`, reason);
+    if (other !== undefined) return told(cause, `${nameOf(other)} ${is} unreachable from ${name}`, reason);
+    if (!isGone(site, first)) return told(cause, `${name} ${is} cut off from ${listText(others)}`, null);
+    return told(
+      cause,
+      `${name} ${is} ${isDown(outage) ? 'down' : `unreachable from ${nameOf(first.host)}`}`,
+      reason,
+    );
   }
 
   /** The services whose entry gave no account, and that have lost an exit in the outage. */
   function inferred(outage: Outage) {
     const down = isDown(outage) ? outage.sites[0] : undefined;
     const silent = outage.losses.filter(({ isSilent }) => isSilent);
-    return services.flatMap(({ name, entry, exits, on_failure }) => {
-      if (answered.has(entry)) return [];
+    const when = outage.losses[0] ?? outage;
+    return roster.plansAt(when).flatMap(({ id, entry, exits, on_failure }) => {
+      if (answered(entry, when) || roster.hasLeft(entry, when)) return [];
       const lost = othersIn(silent, entry);
       const isLost = (exit: string) => lost.has(exit) || down === entry || down === exit;
       if (!isLost(exits[0] ?? '')) return [];
       const fate = on_failure === 'reject' ? 'refused' : (on_failure ?? 'unknown');
       return {
-        name,
+        id,
         traffic: exits.every(isLost) ? fate : 'fallback',
         partial: false,
         inferred: true,

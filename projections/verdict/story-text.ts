@@ -1,5 +1,6 @@
 /** The sentences of an incident of the cluster. */
 import { groupBy } from '../../events/group-by.ts';
+import { lengthText } from '../../events/time/period.ts';
 import { worstFirst } from './incidents.ts';
 import type { AffectedService, ClusterIncident } from './story.ts';
 
@@ -27,23 +28,54 @@ export function headlineOf(incident: ClusterIncident, timeText: (time: string) =
   return `${summary}${span}${detail === null ? '' : `: ${detail}`}${services.length === 0 ? '' : `; ${count} affected`}`;
 }
 
-const FATES = {
+const FATES: Readonly<Record<AffectedService['traffic'], string>> = {
   direct: 'bypassed (NOT encrypted)',
   refused: 'rejected',
   failed: 'failing',
   unknown: 'unknown',
   fallback: 'on a fallback exit',
-} as const;
+};
 
-export const fateOf = ({ traffic, partial, inferred }: AffectedService): string =>
-  `${inferred && traffic !== 'unknown' ? 'probably ' : ''}${partial ? 'partly ' : ''}${FATES[traffic] ?? traffic}`;
+export const fateOf = ({ traffic, partial, inferred }: AffectedService, words = FATES): string =>
+  `${inferred && traffic !== 'unknown' ? 'probably ' : ''}${partial ? 'partly ' : ''}${words[traffic] ?? traffic}`;
 
 /** One line for each fate, the gravest first: `probably rejected: pay and stock`. */
-export const fateLines = ({ services }: ClusterIncident, maxNames: number): readonly string[] =>
-  [...groupBy(services, fateOf)].map(
+export const fateLines = (
+  { services }: Pick<ClusterIncident, 'services'>,
+  maxNames: number,
+  words = FATES,
+): readonly string[] =>
+  [...groupBy(services, (one) => fateOf(one, words))].map(
     ([fate, all]) =>
       `${fate}: ${listText(
         all.map(({ name }) => name),
         maxNames,
       )}`,
   );
+
+/** The part of an entry of the timeline that these words need. */
+interface Told {
+  readonly kind: string;
+  readonly time: string;
+  readonly until: string | null;
+  readonly services: readonly (Omit<AffectedService, 'traffic'> & {
+    readonly traffic: AffectedService['traffic'] | null;
+  })[];
+}
+
+/** `NOT encrypted: web; rejected: pay and stock`. */
+export const briefFates = ({ services }: Told, maxNames: number): string =>
+  fateLines(
+    { services: services.flatMap(({ traffic, ...one }) => (traffic === null ? [] : { ...one, traffic })) },
+    maxNames,
+    { ...FATES, direct: 'NOT encrypted' },
+  ).join('; ');
+
+/** `43 s` or `ongoing`. For drift it may be `repaired`. Undefined for a change and its lasting effect. */
+export function lengthOf({ kind, time, until }: Told): string | undefined {
+  if (kind === 'change' || kind === 'plaintext') return undefined;
+  if (until === null) return 'ongoing';
+  const ms = Date.parse(until) - Date.parse(time);
+  if (kind !== 'repair') return lengthText(ms);
+  return ms < 2_000 ? 'repaired' : `repaired after ${lengthText(ms)}`;
+}

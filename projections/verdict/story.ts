@@ -1,19 +1,46 @@
-/** The input and the output of `storyOf` (merge.ts). Members and services go by name, as they do in recorded conditions. */
+/** The input and the output of `storyOf` (merge.ts). The input goes by ID, and the output adds the names. */
 import type { Lapse } from '../../events/time/period.ts';
 import type { ExitUse, HubPeriod } from './hubs.ts';
-import type { Consequence, Evidence, Incident, Span } from './incidents.ts';
+import type { Roster } from './roster.ts';
+import type { Span } from './spans.ts';
+
+export type Severity = 'critical' | 'warning' | 'info';
+
+export interface Consequence extends Span {
+  /** The code of a condition, or the cause of a period. */
+  readonly cause: string;
+  readonly text: string;
+}
+
+export interface Incident extends Consequence {
+  /** The worst of all its parts. */
+  readonly severity: Severity;
+  readonly consequences: readonly Consequence[];
+}
 
 /** One member's knowledge of a time: the present, a past moment or a range. */
 export interface Account {
-  readonly host: string;
-  readonly conditions: Evidence['conditions'];
+  readonly peer_id: string;
+  readonly conditions: readonly {
+    readonly code: string;
+    readonly severity: Severity;
+    /** A name as it was at that time. */
+    readonly subject: string | null;
+    readonly text: string;
+    readonly since?: string;
+    readonly until?: string | null;
+    readonly times?: number;
+  }[];
   /** Those that the host recorded. They may include those of its hubs, in place of `hubs`. */
-  readonly periods: Evidence['periods'];
-  /** The times without a working agent. A host that is the entry of no service has no period for them. */
+  readonly periods: readonly (Lapse &
+    Span & { readonly service_id: string; readonly service: string; readonly label?: string })[];
+  /** The times without a working agent, or without a record. A host that is the entry of no service has no period for them. */
   readonly downtimes?: readonly (Span & { readonly cause: string })[] | undefined;
+  /** The account says nothing about any later time. */
+  readonly ends_at?: string | undefined;
   /** The present only. `isAlive`: the peer refuses this host, or another member hears it. */
   readonly unreachable?: readonly {
-    readonly name: string;
+    readonly id: string;
     readonly reason: string | null;
     readonly isAlive: boolean;
   }[];
@@ -21,23 +48,17 @@ export interface Account {
   readonly hubs?: { readonly uses: readonly ExitUse[]; readonly periods: readonly HubPeriod[] } | undefined;
 }
 
-export interface ServicePlan {
-  readonly name: string;
-  readonly entry: string;
-  /** The target, then the fallback exits. */
-  readonly exits: readonly string[];
-  readonly on_failure?: Lapse['on_failure'] | undefined;
-}
-
-export interface ClusterEvidence {
-  readonly members: readonly string[];
-  readonly services: readonly ServicePlan[];
+export interface Evidence {
+  readonly roster: Roster;
   readonly accounts: readonly Account[];
-  /** The members that were asked and gave no account. */
-  readonly missing: readonly { readonly host: string; readonly error: string }[];
+  /** The members that were asked and gave no account, or one that ends early. */
+  readonly missing: readonly { readonly peer_id: string; readonly error: string }[];
+  /** The start of the range in question. The accounts may begin earlier, and incidents that were over by then are left out. */
+  readonly since?: string;
 }
 
 export interface AffectedService {
+  readonly id: string;
   readonly name: string;
   /** The gravest fate. `fallback`: a fallback exit carries the traffic. */
   readonly traffic: Lapse['traffic'] | 'fallback';
@@ -51,6 +72,7 @@ export interface AffectedService {
 export interface ClusterIncident extends Incident {
   /** The members at fault, or else those that report it. */
   readonly sites: readonly string[];
+  readonly site_ids: readonly string[];
   /** `hq is down`, or `on hq`. `text` joins it with the detail. */
   readonly summary: string;
   readonly detail: string | null;
@@ -62,6 +84,11 @@ export interface ClusterIncident extends Incident {
 export interface Story {
   /** Oldest first. */
   readonly incidents: readonly ClusterIncident[];
+  /** The traffic that a change has taken out of a service, and that no route has taken since. That was the operator's choice. */
+  readonly unrouted: readonly ClusterIncident[];
   /** `explained`: an incident already says that the member is unreachable. */
-  readonly missing: readonly (ClusterEvidence['missing'][number] & { readonly explained: boolean })[];
+  readonly missing: readonly (Evidence['missing'][number] & {
+    readonly host: string;
+    readonly explained: boolean;
+  })[];
 }

@@ -1,8 +1,10 @@
 /** The metrics about members that this host cannot reach. A silent site reports nothing, but its services are in every member's log. */
+
 import { Gauge } from 'prom-client';
 import { isLimited } from '../../projections/roles.ts';
-import { accountNow, plansOf } from '../../projections/verdict/accounts.ts';
+import { accountNow } from '../../projections/verdict/accounts.ts';
 import { storyOf } from '../../projections/verdict/merge.ts';
+import { rosterOf } from '../../projections/verdict/roster.ts';
 import { isMember } from '../commands/peers.ts';
 import type { ApiContext } from './context.ts';
 import { peerStatus } from './resources.ts';
@@ -24,16 +26,15 @@ function silentServices(context: ApiContext) {
   const conditions = peers.map(
     ({ name }) => ({ code: 'peer-unreachable', severity: 'critical', subject: name, text: '' }) as const,
   );
-  const services = plansOf(views.services.list(), views.peers.list());
+  const members = views.peers.list().map((peer) => ({ ...peer, member: isMember(peer) }));
   const { incidents } = storyOf({
-    members: views.peers.list().flatMap((peer) => (isMember(peer) ? peer.name : [])),
-    services,
-    accounts: [accountNow(own.name, { conditions, peers }, [])],
+    roster: rosterOf(views.services.list(), members),
+    accounts: [accountNow(own.id, { conditions, peers }, [])],
     missing: [],
   });
-  const fates = new Map(incidents.flatMap((one) => one.services.map(({ name, traffic }) => [name, traffic])));
+  const fates = new Map(incidents.flatMap((one) => one.services.map(({ id, traffic }) => [id, traffic])));
   return views.services.list().flatMap(({ id: service, name, source_peer_id }) => {
-    const [site, traffic] = [peers.find(({ id }) => id === source_peer_id)?.name, fates.get(name)];
+    const [site, traffic] = [peers.find(({ id }) => id === source_peer_id)?.name, fates.get(service)];
     return site && traffic ? { service, name, site, traffic } : [];
   });
 }

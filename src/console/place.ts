@@ -18,6 +18,10 @@ const KEYS = [
   'host',
   'focus',
   'route',
+  // The filters of the history.
+  'service',
+  'site',
+  'network',
   // The filter of the event list.
   'search',
   'kind',

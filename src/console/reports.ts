@@ -1,8 +1,10 @@
 /** Loads the report of every member about the moment of the timeline, and merges them into the incidents of the cluster. */
+
 import type { Answer } from '../../cli/answers.ts';
-import { accountNow, plansOf } from '../../projections/verdict/accounts.ts';
+import { accountNow } from '../../projections/verdict/accounts.ts';
 import { atHubs, atSilentHubs, throughHubs } from '../../projections/verdict/hubs.ts';
 import { storyOf } from '../../projections/verdict/merge.ts';
+import { rosterOf } from '../../projections/verdict/roster.ts';
 import type { Account, Story } from '../../projections/verdict/story.ts';
 import type { Network, Observation } from './answers.ts';
 import type { Asking } from './api.ts';
@@ -25,7 +27,10 @@ export type Reports = ReadonlyMap<string, Report | undefined>;
 const optional = <T>(answer: Promise<T> | false) => (answer ? answer.catch(() => undefined) : undefined);
 
 /** `isBrief`: the members leave their healthy peers out. */
-export function useReports(network: Network | undefined, isBrief: boolean): Reports {
+export function useReports(
+  network: Network | undefined,
+  isBrief: boolean,
+): { readonly reports: Reports; readonly isLoading: boolean } {
   const { api, place, pulse } = useSession();
   // A position belongs to one log, so the members are asked by time.
   const at = place.at && network?.time;
@@ -62,11 +67,12 @@ export function useReports(network: Network | undefined, isBrief: boolean): Repo
     at,
     reports: await askEach(asked, (how) => load(how, ofHubs.has(how.host))),
   })).data;
-  return new Map([
+  const reports = new Map([
     ...(own && pulse.peerId ? [[pulse.peerId, own] as const] : []),
     ...(far && far.at === at ? [...far.reports].filter(([id]) => asked.includes(id)) : []),
     ...lost.map((id) => [id, undefined] as const),
   ]);
+  return { reports, isLoading: !own || asked.some((id) => !reports.has(id)) };
 }
 
 /** Adds the faults at hubs to the row of a service that enters at this member. */
@@ -83,20 +89,18 @@ export function withHubs(row: Observation, entry: string, reports: Reports): Obs
 }
 
 export function storyIn({ sites, services }: Network, reports: Reports): Story {
-  const nameOf = (id: string): string => sites.find((one) => one.id === id)?.name ?? id;
   const byId = new Map(services.map((one) => [one.id, one]));
   function accountOf(id: string, { observations, status, problems, hubs }: Report): Account {
-    if (problems) return { ...problems, host: nameOf(id), hubs };
+    if (problems) return { ...problems, peer_id: id, hubs };
     const verdicts = observations.flatMap(({ id: service, verdict }) => {
       const { name, source_peer_id } = byId.get(service) ?? {};
-      return name && verdict ? { name, verdict, isEntry: source_peer_id === id } : [];
+      return name && verdict ? { id: service, name, verdict, isEntry: source_peer_id === id } : [];
     });
-    return { ...accountNow(nameOf(id), status ?? { conditions: [], peers: [] }, verdicts), hubs };
+    return { ...accountNow(id, status ?? { conditions: [], peers: [] }, verdicts), hubs };
   }
   return storyOf({
-    members: sites.filter(({ member }) => member !== false).map(({ name }) => name),
-    services: plansOf(services, sites),
+    roster: rosterOf(services, sites),
     accounts: [...reports].flatMap(([id, report]) => (report ? accountOf(id, report) : [])),
-    missing: [...reports].flatMap(([id, report]) => (report ? [] : { host: nameOf(id), error: 'no reply' })),
+    missing: [...reports].flatMap(([id, report]) => (report ? [] : { peer_id: id, error: 'no reply' })),
   });
 }

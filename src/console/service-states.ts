@@ -8,9 +8,13 @@ export const rankOf = (state: string): number => WORST_FIRST.indexOf(state);
 export const stateOf = ({ id }: Service, observations: Observations): string =>
   observations.get(id)?.state ?? 'unknown';
 
+/** The row of a service or site whose host has yet to reply. */
+export const LOADING = { state: 'unknown', reason: 'loading…', bits_per_second: null } as const;
+
 /** What happens to a service's traffic, in the glossary's words. An agent before 1.8 sends no verdict. */
 export function wordOf({ id }: Pick<Service, 'id'>, observations: Observations): string {
-  const { state = 'unknown', verdict, traffic } = observations.get(id) ?? {};
+  const { state = 'unknown', verdict, traffic, reason } = observations.get(id) ?? {};
+  if (reason === LOADING.reason) return reason;
   if (state === 'up') return 'carried';
   const withoutVerdict = state === 'down' ? (traffic ?? 'not carried') : state;
   const status = verdict === undefined || verdict.status === 'applied' ? withoutVerdict : verdict.status;

@@ -1,10 +1,13 @@
 /** The frame around the pages: navigation above, the timeline below. */
+
 import { useEffect } from 'preact/hooks';
 import type { Api } from './api.ts';
+import { useClusterPast } from './cluster-past.ts';
 import { AuditPage } from './pages/audit.tsx';
 import { ChangesPage } from './pages/changes.tsx';
 import { DriftPage } from './pages/drift.tsx';
 import { HealthPage } from './pages/health.tsx';
+import { HistoryPage } from './pages/history.tsx';
 import { MapPage } from './pages/map.tsx';
 import { TrafficPage } from './pages/traffic.tsx';
 import { Link, Problem } from './parts.tsx';
@@ -15,6 +18,7 @@ import { zoneOf } from './zone.ts';
 
 const PAGES = [
   { page: 'map', title: 'Map', View: MapPage },
+  { page: 'history', title: 'History', View: HistoryPage },
   { page: 'changes', title: 'Changes', View: ChangesPage },
   { page: 'traffic', title: 'Traffic', View: TrafficPage },
   { page: 'drift', title: 'Drift', View: DriftPage },
@@ -40,6 +44,7 @@ function Frame({ onSignOut }: { readonly onSignOut: () => void }) {
     error,
     stale,
   } = useAnswer('/v1/timeline/state', { at, ...(focus?.startsWith('svc_') && { service: focus, route }) });
+  const past = useClusterPast();
   const current = PAGES.find(({ page }) => page === place.page) ?? PAGES[0];
   useEffect(() => {
     document.title = `${current.title} · Arctic`;
@@ -82,7 +87,7 @@ function Frame({ onSignOut }: { readonly onSignOut: () => void }) {
           Sign out
         </button>
       </header>
-      <Timeline network={network} stale={stale} />
+      <Timeline network={network} stale={stale} past={past.data} />
       <main aria-busy={stale}>
         <h1 class="unseen">{current.title}</h1>
         {pulse.error && (
@@ -96,6 +101,8 @@ function Frame({ onSignOut }: { readonly onSignOut: () => void }) {
         <Problem error={error} />
         {current.page === 'health' ? (
           <HealthPage network={network} />
+        ) : current.page === 'history' ? (
+          <HistoryPage past={past} />
         ) : (
           network && <current.View network={network} />
         )}

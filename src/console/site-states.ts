@@ -1,6 +1,8 @@
 /** The state of a site: the contact with it, and its uplinks. */
+
 import type { ItemOf } from '../../cli/answers.ts';
 import type { Observation, Observations, Site } from './answers.ts';
+import { LOADING } from './service-states.ts';
 
 export type Uplink = ItemOf<NonNullable<Observation['uplinks']>>;
 
@@ -48,8 +50,8 @@ export function siteStateOf(site: Site, observations: Observations): SiteState {
     return {
       state,
       uplinks,
-      note: state,
-      text: state === 'down' ? `unreachable (${reason})` : (reason ?? ''),
+      note: reason === LOADING.reason ? reason : state,
+      text: state === 'down' ? `unreachable (${reason})` : reason === LOADING.reason ? '' : (reason ?? ''),
     };
   const ill = uplinks.filter(isIll);
   const inUse = ill.find((one) => one.state === 'carrying');

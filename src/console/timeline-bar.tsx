@@ -1,6 +1,8 @@
 /** The bar of all events, with one or two marks to drag. */
+
 import { useMemo, useRef, useState } from 'preact/hooks';
 import { isoTime } from '../../events/time/hlc.ts';
+import type { Entry } from '../../projections/verdict/timeline.ts';
 import type { Summary } from './answers.ts';
 import { counted } from './format.ts';
 import { useSession } from './session.ts';
@@ -12,6 +14,31 @@ const COLUMN = 36;
 /** Rare kinds have lanes of their own above the columns, so that one drift shows beside thousands of changes. */
 const LANES = { fault: 2, drift: 9, repair: 16 } as const;
 const DAY_MS = 86_400_000;
+
+const LANE_OF: Readonly<Partial<Record<Entry['kind'], keyof typeof LANES>>> = {
+  incident: 'fault',
+  plaintext: 'fault',
+  drift: 'drift',
+  repair: 'repair',
+};
+
+/** The lanes show the incidents of the whole cluster, each for as long as it lasted, in place of this host's own events. */
+function withEntries(summary: Summary, entries: readonly Entry[]): Summary {
+  const [since, count] = [Date.parse(summary.since), summary.buckets.length];
+  const length = Math.max(1, Date.parse(summary.until) - since);
+  const indexOf = (time: string) =>
+    Math.min(count - 1, Math.floor(((Date.parse(time) - since) / length) * count));
+  const buckets = summary.buckets.map((one) => ({ ...one, fault: 0, drift: 0, repair: 0 }));
+  for (const { kind, time, until, severity, services } of entries) {
+    const lane = LANE_OF[kind];
+    // A warning about a setting, and a deleted route, may stand for months.
+    const lasts = kind !== 'plaintext' && (severity === 'critical' || services.length > 0);
+    const last = indexOf(lasts ? (until ?? summary.until) : time);
+    for (const bucket of buckets.slice(Math.max(0, indexOf(time)), Math.max(0, last + 1)))
+      if (lane) bucket[lane] += 1;
+  }
+  return { ...summary, buckets };
+}
 
 /** One SVG path for each kind. A bucket is 1 wide, and columns grow with the logarithm of their events. */
 function shapesOf({ buckets }: Summary): readonly (readonly [kind: string, path: string])[] {
@@ -33,6 +60,7 @@ function shapesOf({ buckets }: Summary): readonly (readonly [kind: string, path:
 
 export function Bar(props: {
   readonly summary: Summary;
+  readonly entries: readonly Entry[] | undefined;
   readonly at: number | undefined;
   readonly from: number | undefined;
   readonly step: (mark: Mark, forward: boolean) => void;
@@ -42,7 +70,11 @@ export function Bar(props: {
   // The scale stands still under the pointer.
   const [drag, setDrag] = useState<{ readonly mark: Mark; readonly summary: Summary } | undefined>(undefined);
   const { summary } = drag ?? props;
-  const shapes = useMemo(() => shapesOf(summary), [summary]);
+  const { entries } = props;
+  const shapes = useMemo(
+    () => shapesOf(entries ? withEntries(summary, entries) : summary),
+    [summary, entries],
+  );
   const since = Date.parse(summary.since);
   const length = Math.max(1, Date.parse(summary.until) - since);
   const within = (share: number) => Math.max(0, Math.min(1, share));

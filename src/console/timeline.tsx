@@ -1,8 +1,10 @@
 /** The controls of the time, around the bar. */
 
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { isoTime } from '../../events/time/hlc.ts';
 import { calendarSpan, durationOf, MOMENT_SHAPE, momentText } from '../../events/time/moment.ts';
+import type { Collected } from '../../projections/verdict/collect.ts';
+import { timelineOf } from '../../projections/verdict/timeline.ts';
 import type { Network } from './answers.ts';
 import { messageOf } from './api.ts';
 import { KIND_NAMES, NOTABLE } from './format.ts';
@@ -62,9 +64,11 @@ function TimeField(props: {
 export function Timeline({
   network,
   stale,
+  past,
 }: {
   readonly network: Network | undefined;
   readonly stale: boolean;
+  readonly past: Collected | undefined;
 }) {
   const { api, place, go, pulse, zone } = useSession();
   const { host } = place;
@@ -79,6 +83,7 @@ export function Timeline({
   const { data: summary } = useLoad([range, host], place.end ?? version, () =>
     api.get('/v1/timeline', range, { host }),
   );
+  const entries = useMemo(() => past && timelineOf({ ...past, has_older_changes: false }).entries, [past]);
   const first = useAnswer(
     '/v1/timeline/state',
     place.from && !timeOf(place.from) ? { at: place.from } : undefined,
@@ -176,7 +181,9 @@ export function Timeline({
         </div>
       </div>
       <Problem error={error} />
-      <div class="bar-room">{summary && <Bar summary={summary} at={at} from={from} step={step} />}</div>
+      <div class="bar-room">
+        {summary && <Bar summary={summary} entries={entries} at={at} from={from} step={step} />}
+      </div>
       <div class="caption">
         <p>
           {latest && (

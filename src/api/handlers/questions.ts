@@ -15,9 +15,11 @@ import { createRecentChanges } from '../../../projections/history/activity.ts';
 import { historyPeriods, namedPeriod } from '../../../projections/history/history-periods.ts';
 import { hubPeriods } from '../../../projections/history/hub-periods.ts';
 import { lifeOf } from '../../../projections/history/life.ts';
+import { outlineOf } from '../../../projections/history/outline.ts';
 import { pastAt } from '../../../projections/history/past.ts';
 import { instant, periodsOf, verdictsAt } from '../../../projections/history/periods.ts';
 import { problemsIn } from '../../../projections/history/problems.ts';
+import { recordOf } from '../../../projections/history/record.ts';
 import type { Contested } from '../../../projections/history/remarks.ts';
 import { recentRepairs } from '../../../projections/history/repairs.ts';
 import { routingAt, routingOf } from '../../../projections/history/routing.ts';
@@ -94,6 +96,27 @@ const HubsQuery = Type.Object(
   },
   strict,
 );
+const Network = Type.Optional(text('Only the routes and traffic of this network or IP address.'));
+const OutlineQuery = Type.Object(
+  {
+    since: Type.Optional(Moment),
+    until: Type.Optional(Moment),
+    limit: Type.Optional(
+      Type.Integer({
+        minimum: 0,
+        maximum: 10_000,
+        description: `The number of most recent changes to return. The default is ${DEFAULT_EVENTS}.`,
+      }),
+    ),
+    service: Type.Optional(text('Only the changes of the service with this name or ID.')),
+    site: Type.Optional(
+      text('Only the changes of the site or peer with this name or ID, and of its services.'),
+    ),
+    network: Network,
+  },
+  strict,
+);
+const RecordQuery = Type.Object({ since: Moment, until: Moment, network: Network }, strict);
 const ActivityQuery = Type.Object({ since: Type.Optional(Moment) }, strict);
 
 /** The questions of an incident or an audit, each answered in one request. Without an `agent`, the present is the end of the log. */
@@ -185,6 +208,36 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
       ...periods,
       exits: periods.exits.filter(({ peer_id }) => isMember(views.peers.get(peer_id as PeerId))),
     };
+  });
+
+  const networkOf = ({ network }: { readonly network?: string }) =>
+    network === undefined ? undefined : networkIn(network, 'network');
+
+  app.get('/v1/history/outline', { schema: { querystring: OutlineQuery } }, async ({ query }, reply) => {
+    await log.indexed();
+    return outlineOf(
+      { log, views, directory, contested, signal: clientGone(reply) },
+      {
+        ...query,
+        since: query.since === undefined ? undefined : pastMoment(query.since, 'since'),
+        until: pastMoment(query.until ?? 'now', 'until'),
+        limit: query.limit ?? DEFAULT_EVENTS,
+        network: networkOf(query),
+      },
+    );
+  });
+
+  app.get('/v1/history/record', { schema: { querystring: RecordQuery } }, async ({ query }, reply) => {
+    await log.indexed();
+    return recordOf(
+      { log, history: { ...projections.history, signal: clientGone(reply) }, views, nameOf },
+      {
+        since: pastMoment(query.since, 'since'),
+        until: pastMoment(query.until, 'until'),
+        network: networkOf(query),
+        networks: agent?.networks() ?? [],
+      },
+    );
   });
 
   app.get('/v1/which', { schema: { querystring: WhichQuery } }, async ({ query }, reply) => {

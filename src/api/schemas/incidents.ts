@@ -8,7 +8,7 @@ const part = {
   until: Nullable(Time, { description: 'Null while ongoing.' }),
 };
 
-const severity = Type.Enum(['critical', 'warning', 'info']);
+export const severity = Type.Enum(['critical', 'warning', 'info']);
 
 /** The command line adds these to an answer. */
 export const Incidents = Type.Optional(
@@ -25,8 +25,9 @@ export const Incidents = Type.Optional(
   ),
 );
 
-const AffectedService = Type.Object(
+export const AffectedService = Type.Object(
   {
+    id: Type.String(),
     name: Type.String(),
     traffic: Type.Enum(['direct', 'refused', 'failed', 'unknown', 'fallback']),
     partial: Type.Boolean({
@@ -46,6 +47,7 @@ const ClusterIncident = Type.Object(
     sites: Type.Array(Type.String(), {
       description: 'The members that have the problem or, if those are unknown, the members that report it.',
     }),
+    site_ids: Type.Array(Type.String(), { description: 'The IDs of `sites`.' }),
     summary: Type.String({ description: '`text` without the detail.' }),
     detail: Nullable(Type.String()),
     services: Type.Array(AffectedService),
@@ -54,22 +56,29 @@ const ClusterIncident = Type.Object(
   strict,
 );
 
+export const Missing = Type.Array(
+  Type.Object(
+    {
+      peer_id: Type.String(),
+      host: Type.String(),
+      error: Type.String(),
+      explained: Type.Boolean({ description: 'An incident says that the member is unreachable.' }),
+    },
+    strict,
+  ),
+  { description: 'The members that did not respond, or whose record ends early.' },
+);
+
 /** The command line adds this to an answer. */
 export const Story = Type.Optional(
   Type.Object(
     {
       incidents: Type.Array(ClusterIncident, { description: 'Oldest first.' }),
-      missing: Type.Array(
-        Type.Object(
-          {
-            host: Type.String(),
-            error: Type.String(),
-            explained: Type.Boolean({ description: 'An incident says that the member is unreachable.' }),
-          },
-          strict,
-        ),
-        { description: 'The members that did not respond.' },
-      ),
+      unrouted: Type.Array(ClusterIncident, {
+        description:
+          'The traffic that a change in the period took out of a service, and that no route has taken since.',
+      }),
+      missing: Missing,
     },
     { ...strict, description: 'The incidents of all queried members, merged by site and root cause.' },
   ),

@@ -13,6 +13,7 @@ export { LineTest } from './line-test.ts';
 export { ClientRate, ClientsNow, Measurement, PastPace, Usage, UsageRow } from './measurements.ts';
 export * from './members.ts';
 export * from './oauth.ts';
+export * from './past.ts';
 export * from './peers.ts';
 export { Period } from './periods.ts';
 export * from './questions.ts';

@@ -26,6 +26,7 @@ import { LineTest } from './line-test.ts';
 import { ClientsNow, Measurement, Usage } from './measurements.ts';
 import { ConsoleLink, KeySet, ServerMetadata, TokenAnswer } from './oauth.ts';
 import type { Operation } from './operation.ts';
+import { HostRecord, Outline } from './past.ts';
 import { MergePreview, Peer, PeerWithLine, RemovedPeer, ReplacedPeer } from './peers.ts';
 import { Activity, Found, History, Problems, Which } from './questions.ts';
 import { Reconcilers } from './reconcilers.ts';
@@ -650,6 +651,20 @@ export const OPERATIONS = {
     summary: 'Show the history of a resource or network',
     scope: 'history.read',
     answers: { 200: History },
+  },
+  'GET /v1/history/outline': {
+    id: 'getHistoryOutline',
+    lane: 'past',
+    summary: "List the cluster's changes, members and services in a period",
+    scope: 'history.read',
+    answers: { 200: Outline },
+  },
+  'GET /v1/history/record': {
+    id: 'getHistoryRecord',
+    lane: 'past',
+    summary: "List this host's problems, drift and repairs in a period",
+    scope: 'history.read',
+    answers: { 200: HostRecord },
   },
   'GET /v1/names': {
     id: 'lookUpName',

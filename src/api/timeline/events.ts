@@ -74,6 +74,13 @@ function isAbout(ids: readonly string[], event: Entry): boolean {
   return /^(route|peer|flapping)\./.test(event.type) && ids.some((id) => data.includes(id));
 }
 
+/** The log files failed connections under drift, but they come from a dead server or network. */
+const isFailure = (event: Entry): boolean =>
+  isChecked(event) &&
+  'traffic' in event.data &&
+  event.type.startsWith('drift.') &&
+  event.data.traffic?.outcome === 'failed';
+
 function rowOf(log: LogReader, reader: Reader, stored: StoredEvent): Row {
   const event = log.check(stored);
   const text = sentenceOf(log, reader, event);
@@ -82,7 +89,12 @@ function rowOf(log: LogReader, reader: Reader, stored: StoredEvent): Row {
     ...(event.type === 'drift.found' && { actor: event.data.program ?? 'an unknown program' }),
     ...reasonOf(log, event),
     type: stored.type,
-    kind: kindOf(stored.type),
+    kind:
+      isFailure(event) && event.type === 'drift.traffic_began'
+        ? 'fault'
+        : isFailure(event)
+          ? 'other'
+          : kindOf(stored.type),
     text: !isChecked(event) && event.reason === 'refused' ? `${text} (${REFUSED})` : text,
     differences: reader.isAdmin && event.type === 'drift.found' ? event.data.differences : [],
   };
@@ -115,7 +127,10 @@ export async function* search(
   { range, kinds, words, about, reverse }: Search,
 ): AsyncGenerator<readonly Row[]> {
   const types =
-    kinds && Object.keys(CATALOGUE).filter((type) => kinds.includes(kindOf(type)) && reader.maySee(type));
+    kinds &&
+    Object.keys(CATALOGUE).filter(
+      (type) => (kinds.includes(kindOf(type)) || type.startsWith('drift.traffic_')) && reader.maySee(type),
+    );
   const wanted = words.toLowerCase().split(/\s+/);
   const matches = ({ text, actor, address, host, type, reason }: Row): boolean => {
     const all = [text, actor, address, host, type, reason].join(' ').toLowerCase();
@@ -134,7 +149,7 @@ export async function* search(
       (event) => reader.maySee(event.type) && (!about || isAbout(about, redacted(reader, log.check(event)))),
     );
     const rows = await inSlices(eachRow(log, reader, wantedEvents));
-    yield rows.filter(matches);
+    yield rows.filter((row) => (kinds?.includes(row.kind) ?? true) && matches(row));
     const cut = events[BATCH - 1]?.position;
     if (reverse) high = cut === undefined ? after : cut - 1;
     else low = cut ?? until;

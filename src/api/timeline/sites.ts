@@ -3,6 +3,7 @@ import type { Static } from 'typebox';
 import type { PeerId, Position } from '../../../events/brand.ts';
 import { supports } from '../../../events/features.ts';
 import { uplinksOf } from '../../../events/net/uplinks.ts';
+import { isAgentEnd } from '../../../events/problems.ts';
 import type { Work } from '../../../events/slices.ts';
 import { type DampedFilter, surroundings } from '../../../events/time/flapping.ts';
 import { gapAt } from '../../../events/time/gaps.ts';
@@ -10,7 +11,6 @@ import { CAUSES } from '../../../events/time/period.ts';
 import { namedExits } from '../../../projections/desired/relevant.ts';
 import { type Episode, eachEpisode } from '../../../projections/history/episodes.ts';
 import { isLimited } from '../../../projections/roles.ts';
-import { AGENT_ENDS } from '../../../projections/verdict/outages.ts';
 import type { PeerView, Views } from '../../../projections/views.ts';
 import { isMember } from '../../commands/peers.ts';
 import { UPLINK_STATES, uplinkSubject } from '../../health/conditions/uplinks.ts';
@@ -80,9 +80,7 @@ export function* sitesThen(
   const run = last({ types: ['agent.started', 'agent.stopped'] });
   const cause = gapAt(log, moment)?.cause ?? (run?.type === 'agent.stopped' ? 'agent_stopped' : undefined);
   if (cause !== undefined)
-    return [
-      { id: log.origin, state: AGENT_ENDS.includes(cause) ? 'down' : 'unknown', reason: CAUSES[cause] },
-    ];
+    return [{ id: log.origin, state: isAgentEnd(cause) ? 'down' : 'unknown', reason: CAUSES[cause] }];
   const members = then.peers.list().filter(isMember);
   const served = servedBy(log.origin, then);
 

@@ -21,11 +21,9 @@ interface Verdict {
 }
 
 /** An agent before 1.7 counts no traffic. */
-function trafficVerdict(
-  { traffic }: Answer<'GET /v1/drift'>,
-  isPast: boolean,
-  zone: Zone,
-): readonly Verdict[] {
+function trafficVerdict(drift: Answer<'GET /v1/drift'>, isPast: boolean, zone: Zone): readonly Verdict[] {
+  // Failed connections are an incident, which the pages History and Health show.
+  const traffic = drift.traffic?.filter(({ outcome }) => outcome !== 'failed');
   if (traffic === undefined || (isPast && traffic.length === 0)) return [];
   const lines = traffic
     .slice(0, MOST_DIFFERENCES)
@@ -33,7 +31,7 @@ function trafficVerdict(
       (one) =>
         `Service ${one.service}: ${HEADLINES[one.outcome]} since ${zone.text(one.since)} (${one.at_least ? 'at least ' : ''}${measureText(one)}).`,
     );
-  const text = lines.join(' ') || 'Traffic at this host is handled as configured.';
+  const text = lines.join(' ') || 'This host neither leaks nor drops traffic.';
   return [
     { reconciler: 'traffic', state: traffic.length === 0 ? 'matched' : 'drifted', text, differences: [] },
   ];

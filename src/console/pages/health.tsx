@@ -63,7 +63,7 @@ interface Scene {
 /** Each member judges only its own conditions, so every other one is asked too. This host comes first. */
 function useMembers<T>({ network }: Scene, own: T | undefined, partOf: (report: Report) => T | undefined) {
   const { pulse } = useSession();
-  const reports = useReports(network, false);
+  const { reports } = useReports(network, false);
   const nameOf = (id: string | undefined) => network?.sites.find((one) => one.id === id)?.name;
   const far = [...reports].flatMap(([id, report]) =>
     id === pulse.peerId ? [] : { host: nameOf(id) ?? id, answer: report && partOf(report) },

@@ -8,13 +8,13 @@ import { NetworkMap } from '../network-map.tsx';
 import { Badge, Empty, NeedsScope } from '../parts.tsx';
 import { type Reports, storyIn, useReports, withHubs } from '../reports.ts';
 import { ServiceList } from '../service-list.tsx';
-import { rankOf } from '../service-states.ts';
+import { LOADING, rankOf } from '../service-states.ts';
 import { useAnswer, useSession } from '../session.ts';
 import { IllSites } from '../site-list.tsx';
 import { joinRows } from '../site-states.ts';
 
 /** Each end of a service knows only its own side, and each site its own uplinks, so the reports of all are joined. */
-function useObservations(network: Network, reports: Reports, story: Story): Observations {
+function useObservations(network: Network, reports: Reports, story: Story, isLoading: boolean): Observations {
   const { place, pulse } = useSession();
   // This answer alone follows a drag along the timeline, so it waits for no other.
   const { data } = useAnswer('/v1/timeline/observations', { at: place.at }, { measured: !place.at });
@@ -32,9 +32,9 @@ function useObservations(network: Network, reports: Reports, story: Story): Obse
   const observations = new Map(
     worstLast.filter(({ id }) => id.startsWith('svc_')).map((one) => [one.id, one]),
   );
-  const fates = new Map(story.incidents.flatMap(({ services }) => services).map((one) => [one.name, one]));
-  for (const { id, name } of network.services) {
-    const fate = fates.get(name);
+  const fates = new Map(story.incidents.flatMap(({ services }) => services).map((one) => [one.id, one]));
+  for (const { id } of network.services) {
+    const fate = fates.get(id);
     if (!fate?.inferred || observations.has(id)) continue;
     const state = fate.traffic === 'fallback' ? 'degraded' : fate.traffic === 'unknown' ? 'unknown' : 'down';
     const traffic = fate.traffic === 'fallback' ? undefined : fate.traffic;
@@ -57,14 +57,16 @@ function useObservations(network: Network, reports: Reports, story: Story): Obse
     );
     if (joined) observations.set(id, joined);
   }
+  for (const { id } of isLoading ? [...network.services, ...network.sites] : [])
+    if (!observations.has(id)) observations.set(id, { id, ...LOADING });
   return observations;
 }
 
 export function MapPage({ network }: { readonly network: Network }) {
   const { api, place, zone } = useSession();
-  const reports = useReports(network, true);
+  const { reports, isLoading } = useReports(network, true);
   const story = storyIn(network, reports);
-  const observations = useObservations(network, reports, story);
+  const observations = useObservations(network, reports, story, isLoading);
   return (
     <div class="map-page">
       <IllSites network={network} observations={observations} />

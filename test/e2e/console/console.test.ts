@@ -162,6 +162,7 @@ t.test('every page: wide and light, narrow and dark', async (t) => {
   await deleteRoutingRule();
   const pages = {
     Map: /web [\d.]+ [kM]bit\/s/,
+    History: /removed ip rule 92.*repaired.*service web.*night-shift/,
     Changes: /service <img/,
     Traffic:
       /limited by its bandwidth limit.*Largest clients.*10\.91\.1\.2[\d.]+ [kM]B.*Throughput[\d.]+ [kM]bit\/s.*for the bandwidth limit[1-9][\d.]* ms\/s.*RTT[\d.]+ ms/,

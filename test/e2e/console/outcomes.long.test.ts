@@ -43,20 +43,17 @@ t.test(
     await page.goto(url);
     await signIn(member(2).identity);
     await sees(/websydney → londonfailing/);
+    await open('History');
+    await sees(/Incidentlondon cannot reach the servers in its network \(ongoing\); failing: web/);
     await open('Drift');
-    const text = await sees(/Drift and repairs on london.*connections fail/);
-    t.match(text, /Drift and repairs on sydney/);
-    t.notMatch(text, /No matching events/);
-    await page.getByLabel('Seen from').selectOption({ label: 'sydney' });
-    await sees(/trafficdriftedService web: connections fail since/);
+    t.notMatch(await sees(/No such event on sydney, london/), /connections fail/, 'a dead LAN is no drift');
 
     const at = new Date().toISOString();
     isFailing = false;
-    await sleep(15_000);
-    t.notMatch(await sees(/trafficdrifted/), /UTCRepair/, 'the clients gave up, and the fault lasts');
+    await open('History');
     await lab.exec('london', ['ip', 'route', 'del', 'unreachable', '10.91.3.2/32']);
     await gives('10.91.3.1', 'tcp');
-    await sees(/trafficmatched.*traffic-failed ended/);
+    await sees(/london could not reach the servers in its network/);
     await open('Health');
     await page.evaluate(`location.hash += '&at=${at}'`);
     t.match(await sees(/traffic-failed.*From .* until /), /connections fail/);

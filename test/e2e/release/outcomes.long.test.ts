@@ -58,7 +58,7 @@ for (const release of releasesToTest(['1.5.0', '1.6.0']))
       );
       t.match(await run('current', 'status', '--all', '--at', at), {
         code: 4,
-        stdout: /failing: web.*no response from exit: .*older than 1.7/s,
+        stdout: /failing: web.*no record of exit: .*older than 1.7/s,
       });
       isFailing = false;
       await clients;

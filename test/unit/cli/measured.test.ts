@@ -67,8 +67,20 @@ t.test('history says why a service was slow', async (t) => {
     clients_kept: 'kept',
     clients: [rate('10.1.0.7', 2.9), rate(null, 0.2)],
   };
-  const warning = { severity: 'warning', text: 'The disk is nearly full.', since: change.time };
-  const standing = { severity: 'warning', text: 'The API has no TLS.', since: '2025-01-01T00:00:00.000Z' };
+  const warning = {
+    code: 'host-disk-low',
+    subject: null,
+    severity: 'warning',
+    text: 'The disk is nearly full.',
+    since: change.time,
+  };
+  const standing = {
+    code: 'api-plain-http',
+    subject: null,
+    severity: 'warning',
+    text: 'The API has no TLS.',
+    since: '2025-01-01T00:00:00.000Z',
+  };
   const { api, run, query } = await cluster(t, {
     'GET /v1/history': ({ query }) => ({
       body: { ...history, events: String(query.get('since')) < change.time ? [change] : [] },

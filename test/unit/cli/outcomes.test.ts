@@ -175,9 +175,7 @@ t.test('every command names the fate of a service without an exit', async (t) =>
     for (const line of ['status', `status --at ${now()}`])
       t.match(
         await says(`${line} --details`),
-        new RegExp(
-          `critical: on sydney.*: service web is stopped: london was removed.*(\\n {4}.*)+${due.text.slice(0, -9)}`,
-        ),
+        new RegExp(`critical: london is no longer a member.*(\\n {4}.*)+${due.text.slice(0, -9)}`),
         line,
       );
   }

@@ -1,12 +1,15 @@
 /** An incident names its first cause, and each consequence once. */
 import t from 'tap';
 import type { Cause, Lapse } from '../../../events/time/period.ts';
-import { type Evidence, incidentsOf } from '../../../projections/verdict/incidents.ts';
+import { incidentsOf } from '../../../projections/verdict/incidents.ts';
+import { indexRoster, rosterOf } from '../../../projections/verdict/roster.ts';
+import type { Account } from '../../../projections/verdict/story.ts';
 
 const time = (second: number) => new Date(second * 1_000).toISOString();
 const period = (service: string, cause: Cause, from: number, until: number, more: Partial<Lapse> = {}) =>
   ({
     service,
+    service_id: service,
     cause,
     traffic: 'direct',
     protocols: 'all',
@@ -36,13 +39,19 @@ const condition = (code: string, subject: string, from: number, until: number) =
     until: time(until),
   }) as const;
 
-const ends = new Map([
-  ['web', ['shop', 'hq']],
-  ['pos', ['shop', 'hq']],
-  ['logs', ['shop', 'dr']],
-]);
-const told = (evidence: Partial<Evidence>) =>
-  incidentsOf({ conditions: [], periods: [], ends, ...evidence }).map(
+const roster = indexRoster(
+  rosterOf(
+    Object.entries({ web: 'hq', pos: 'hq', logs: 'dr' }).map(([id, target_peer_id]) => ({
+      id,
+      name: id,
+      source_peer_id: 'shop',
+      target_peer_id,
+    })),
+    ['shop', 'hq', 'dr'].map((id) => ({ id, name: id })),
+  ),
+);
+const told = (account: Partial<Account>) =>
+  incidentsOf({ peer_id: 'shop', conditions: [], periods: [], ...account }, roster).map(
     ({ text, from, until, consequences }) => [
       `${Date.parse(from ?? '') / 1_000}-${Date.parse(until ?? '') / 1_000} ${text}`,
       ...consequences.map((one) => one.text),

@@ -1,19 +1,25 @@
 /** One fault is one incident that names its site, whichever members tell of it. */
 import t from 'tap';
 import type { Cause, Lapse } from '../../../events/time/period.ts';
+import { collect } from '../../../projections/verdict/collect.ts';
 import { storyOf } from '../../../projections/verdict/merge.ts';
-import { storyFromOnset } from '../../../projections/verdict/onset.ts';
-import type { Account, ServicePlan } from '../../../projections/verdict/story.ts';
+import type { Roster } from '../../../projections/verdict/roster.ts';
+import type { Account } from '../../../projections/verdict/story.ts';
 import { fateLines, headlineOf } from '../../../projections/verdict/story-text.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
 
 const members = ['hq', 'shop', 'depot', 'dr'];
-const services: readonly ServicePlan[] = [
+const services = [
   { name: 'web', entry: 'shop', exits: ['hq', 'dr'], on_failure: 'direct' },
   { name: 'tills', entry: 'hq', exits: ['shop'], on_failure: 'reject' },
   { name: 'mail', entry: 'depot', exits: ['hq'], on_failure: 'direct' },
   { name: 'stock', entry: 'depot', exits: ['hq'], on_failure: 'reject' },
-];
+] as const;
+const thing = (id: string) => ({ id, name: id, from: null, until: null });
+const roster: Roster = {
+  members: members.map(thing),
+  services: services.map(({ name, ...plan }) => ({ ...thing(name), plans: [{ from: null, ...plan }] })),
+};
 
 const time = (second: number) => new Date(second * 1_000).toISOString();
 const end = (second?: number) => (second === undefined ? null : time(second));
@@ -37,18 +43,32 @@ const down = (cause: string, from: number, until?: number) => ({
   until: end(until),
 });
 
-function story(given: Record<string, Partial<Account>>) {
-  const accounts = Object.entries(given).map(([host, one]) => ({
-    host,
-    conditions: [],
-    periods: [],
-    ...one,
-  }));
-  const missing = members.filter((host) => !(host in given)).map((host) => ({ host, error: 'timeout' }));
-  return storyOf({ members, services, accounts, missing });
+const accountsOf = (given: Record<string, Partial<Account>>) =>
+  Object.entries(given).map(([peer_id, one]) => ({ peer_id, conditions: [], periods: [], ...one }));
+
+function story(given: Record<string, Partial<Account>>, known = roster) {
+  const missing = members.filter((id) => !(id in given)).map((peer_id) => ({ peer_id, error: 'timeout' }));
+  return storyOf({ roster: known, accounts: accountsOf(given), missing });
 }
-const told = (given: Record<string, Partial<Account>>) =>
-  story(given).incidents.map((one) => [
+
+/** The story of one second, from hosts that reply with `first`, and with `again` when they are asked for an earlier start. */
+async function storyAt(second: number, first: Record<string, Partial<Account>>, again: typeof first) {
+  const range = { since: time(second), until: time(second) };
+  const outline = {
+    ...range,
+    peer_id: 'hq',
+    is_limited: false,
+    roster,
+    foci: [],
+    changes: [],
+    has_older_changes: false,
+  };
+  const records = async (_, { since }) =>
+    new Map(accountsOf(since === range.since ? first : again).map((one) => [one.peer_id, one]));
+  return storyOf(await collect({ outline: async () => outline, records }, range));
+}
+const told = (given: Record<string, Partial<Account>>, known = roster) =>
+  story(given, known).incidents.map((one) => [
     headlineOf(one, (at) => String(Date.parse(at) / 1_000)),
     ...fateLines(one, 3),
   ]);
@@ -80,7 +100,7 @@ t.test('the head office says what follows from a dead branch, also through its h
       'rejected: stock and tills',
     ],
   ]);
-  t.strictSame(story(given).missing, [{ host: 'shop', error: 'timeout', explained: true }]);
+  t.strictSame(story(given).missing, [{ peer_id: 'shop', host: 'shop', error: 'timeout', explained: true }]);
 });
 
 t.test('a fault beyond a hub is never blamed on the link to that hub', async (t) => {
@@ -142,7 +162,7 @@ t.test('a host that reaches nobody does not call the others dead', async (t) => 
     'depot is down since 1; 2 services are affected',
     'dr is down since 500',
   ]);
-  const unreachable = [{ name: 'depot', reason: 'license mismatch', isAlive: true }];
+  const unreachable = [{ id: 'depot', reason: 'license mismatch', isAlive: true }];
   t.match(headlines({ hq: { conditions: [lost('depot', 1)], unreachable }, shop: {} }), [
     /^depot is unreachable from hq since 1: license mismatch/,
   ]);
@@ -176,25 +196,22 @@ t.test('an incident at one moment has the start that it has in the report', asyn
   const tcp = period('web', 'exit_down', 118, 140);
   const tunnel = period('web', 'tunnel_blocked', 100, 118, { protocols: 'non_tcp' });
   const other = period('mail', 'agent_crashed', 60, 70, { traffic: 'unknown' });
-  const accounts = (shop: Account['periods'], depot: Account['periods']) => [
-    { host: 'shop', conditions: [], periods: shop },
-    { host: 'depot', conditions: [], periods: depot },
-  ];
-  const evidence = { members, services, accounts: accounts([tcp], []), missing: [] };
-  t.match(storyOf(evidence).incidents, { length: 1, 0: { from: time(118) } });
-  const whole = await storyFromOnset(evidence, time(125), async () => accounts([tunnel, tcp], [other]));
+  const first = { shop: { periods: [tcp] }, depot: {} };
+  t.match(story(first).incidents, { length: 1, 0: { from: time(118) } });
+  const whole = await storyAt(125, first, { shop: { periods: [tunnel, tcp] }, depot: { periods: [other] } });
   t.match(whole.incidents, { length: 1, 0: { from: time(100), until: time(140) } });
-  const unanswered = await storyFromOnset(evidence, time(125), async () => []);
-  t.strictSame(unanswered, storyOf(evidence), 'a host that no longer replies keeps its incident');
+  const unanswered = await storyAt(125, first, {});
+  t.strictSame(
+    unanswered.incidents,
+    story(first).incidents,
+    'a host that no longer replies keeps its incident',
+  );
 });
 
 t.test('an outage stays in the story when an earlier fault takes one of its consequences', async (t) => {
   const now = [period('mail', 'exit_down', 118), failed('mail', 120)];
-  const accounts = (periods: Account['periods']) => [{ host: 'depot', conditions: [], periods }];
-  const evidence = { members, services, accounts: accounts(now), missing: [] };
-  const { incidents } = await storyFromOnset(evidence, time(125), async () =>
-    accounts([period('mail', 'no_route', 100, 110), ...now]),
-  );
+  const earlier = [period('mail', 'no_route', 100, 110), ...now];
+  const { incidents } = await storyAt(125, { depot: { periods: now } }, { depot: { periods: earlier } });
   t.match(incidents.at(-1), { cause: 'exit_down', from: time(118), until: null });
 });
 

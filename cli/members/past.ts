@@ -1,0 +1,97 @@
+/** The agent at hand, or a file, as the source of the cluster's past. */
+import { EXIT } from '../../events/errors.ts';
+import {
+  type HostRecord,
+  olderRecord,
+  type RecordQuery,
+  type Source,
+} from '../../projections/verdict/collect.ts';
+import type { Client } from '../client/client.ts';
+import { Failure, orRefusal, Refusal } from '../failure.ts';
+import { askCluster, askMembers, type Member, type Reply } from './members.ts';
+import { problemsIn, recordedBy } from './problems.ts';
+
+const FORMER = 'it is no longer a member';
+
+async function recordOf(host: Client, query: RecordQuery): Promise<HostRecord> {
+  const { status, body } = await host.call('GET', '/v1/history/record', {
+    query: { ...query },
+    accept: [404],
+  });
+  if (status !== 404) return body;
+  const { since, until } = query;
+  const problems = await recordedBy(host, since, until);
+  const hubs = await orRefusal(host.get('/v1/hubs', { query: { since, until } }));
+  const activity = await orRefusal(host.get('/v1/activity', { query: { since } }));
+  return olderRecord(
+    problems,
+    hubs instanceof Refusal ? undefined : hubs,
+    activity instanceof Refusal ? [] : activity.repaired,
+  );
+}
+
+/** The other members have the faults at this host's hubs, and are not asked. So the hubs are. */
+async function recordWithHubs(client: Client, query: RecordQuery): Promise<HostRecord> {
+  const { hubs: _, ...own } = await recordOf(client, query);
+  const { periods } = await problemsIn(client, client, query.since, query.until);
+  return { ...own, periods: [...own.periods, ...periods.filter(({ hub }) => hub !== undefined)] };
+}
+
+export interface Asking {
+  /** `host`: only the asked one. `all`: every member, also one that is known to be unreachable. */
+  readonly scope?: 'host' | 'all' | undefined;
+  readonly outline?: Source['outline'];
+  readonly record?: (host: Client, query: RecordQuery, isLocal: boolean) => Promise<HostRecord>;
+  readonly onReplies?: (replies: readonly Reply<HostRecord>[]) => void;
+}
+
+/** By default a full member and a bundle speak for the cluster. A limited member, `--peer` and a single log speak for one host. */
+export function pastSource(client: Client, { scope, outline, record, onReplies }: Asking = {}): Source {
+  return {
+    async outline(query) {
+      const { status, body } = await client.call('GET', '/v1/history/outline', {
+        query: { ...query },
+        accept: [404],
+      });
+      if (status !== 404) return body;
+      if (outline) return outline(query);
+      throw new Failure(
+        EXIT.general,
+        "this agent is older than 1.10 and has no timeline of the cluster. Upgrade it, or name a service, peer or network: 'arctic history THING'.",
+      );
+    },
+    async records(members, query, { peer_id, is_limited }) {
+      const isWhole =
+        scope === 'all' ||
+        (!scope && !is_limited && client.reachesMembers && client.forwardedTo === undefined);
+      const asked = members.filter(({ id }) => isWhole || id === peer_id);
+      const ask = (host: Client, isLocal: boolean) =>
+        record ? record(host, query, isLocal) : (isWhole ? recordOf : recordWithHubs)(host, query);
+      // A failure of the asked host is one of the command.
+      const own = await ask(client, true);
+      const status = isWhole ? await orRefusal(client.get('/v1/cluster/status')) : undefined;
+      const peers = status instanceof Refusal ? [] : (status?.peers ?? []);
+      // A bundle has no status, and it also has the former members.
+      const present = asked
+        .filter(({ id, until }) => id === peer_id || until === null || peers.length === 0)
+        .map(({ id, name }) => ({ peer_id: id, name, is_local: id === peer_id }));
+      const askAny = async (host: Client, member: Member) => (member.is_local ? own : ask(host, false));
+      const replies = await (scope === 'all' || peers.length === 0
+        ? askMembers(client, present, askAny)
+        : askCluster(
+            client,
+            peers.filter(({ id }) => present.some((one) => one.peer_id === id)),
+            askAny,
+            undefined,
+          ));
+      onReplies?.(replies);
+      const answers = new Map(replies.map((one) => [one.peer_id, one.answer ?? one.error]));
+      return new Map(asked.map(({ id }) => [id, answers.get(id) ?? FORMER]));
+    },
+    copied: (id, query) =>
+      client
+        .copyOf(id)
+        .get('/v1/history/record', { query: { ...query } })
+        .catch((error: unknown) => (error instanceof Failure ? undefined : Promise.reject(error))),
+  };
+}

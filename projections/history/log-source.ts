@@ -1,0 +1,79 @@
+/** Copied logs as a source of the cluster's past. The answers depend on nothing but those logs. */
+import type { Cidr } from '../../events/brand.ts';
+import type { LogReader } from '../../events/log/contract.ts';
+import { inSlices } from '../../events/slices.ts';
+import { RECORD_END } from '../../events/time/gaps.ts';
+import { isoTime } from '../../events/time/hlc.ts';
+import type { Span } from '../../events/time/moment.ts';
+import type { Period } from '../../events/time/period.ts';
+import type { HostRecord, Source } from '../verdict/collect.ts';
+import { createDirectory } from './directory.ts';
+import { contestedFields } from './explain.ts';
+import { outlineOf } from './outline.ts';
+import { foldAt } from './past.ts';
+import { periodsOf } from './periods.ts';
+import { recordOf } from './record.ts';
+
+const instant = (ms: number): Span => ({ first: ms, last: ms });
+
+async function opened(log: LogReader) {
+  const { fold: views } = await foldAt(log, undefined);
+  const directory = createDirectory(log, views);
+  return { log, history: log, views, directory, nameOf: directory.nameOf };
+}
+
+/**
+ * The query takes ISO times. Its range ends no later than the record of `own`.
+ * @param logOf gives the log of a present or former member, or the reason why there is none
+ */
+export function sourceOfLogs(own: LogReader, logOf: (peerId: string) => Promise<LogReader | string>): Source {
+  const folded = new Map<LogReader, ReturnType<typeof opened>>();
+  function open(log: LogReader) {
+    const known = folded.get(log) ?? opened(log);
+    folded.set(log, known);
+    return known;
+  }
+  const end = Number(own.meta?.get(RECORD_END)) || (own.recordedAt(own.head) ?? 0);
+  return {
+    async outline({ since, until, network, ...query }) {
+      const source = await open(own);
+      return outlineOf(
+        { ...source, contested: (event) => contestedFields(source.views, event) },
+        {
+          ...query,
+          since: since === undefined ? undefined : instant(Date.parse(since)),
+          until: instant(until === undefined ? end : Math.min(end, Date.parse(until))),
+          network: network as Cidr | undefined,
+        },
+      );
+    },
+    async records(members, { since, until, network }) {
+      const question = { since: instant(Date.parse(since)), until: instant(Date.parse(until)) };
+      const records = new Map<string, HostRecord | string>();
+      for (const { id } of members) {
+        const log = id === own.origin ? own : await logOf(id);
+        records.set(
+          id,
+          typeof log === 'string'
+            ? log
+            : await recordOf(await open(log), { ...question, network: network as Cidr | undefined }),
+        );
+      }
+      return records;
+    },
+  };
+}
+
+/**
+ * Every period of a copied log, also those of traffic that has lost its route for good.
+ * @param copiedAt a period that lasted then has no end
+ */
+export async function periodsIn(
+  log: LogReader,
+  { first, last }: Span,
+  copiedAt: number,
+): Promise<readonly Period[]> {
+  const range = { since: instant(first), until: instant(Math.min(last, copiedAt - 1)) };
+  const { periods } = await inSlices(periodsOf(log, { ...range, exposed: 'all' }));
+  return periods.map((one) => (one.until === isoTime(copiedAt) ? { ...one, until: null } : one));
+}

@@ -1,0 +1,84 @@
+/** The names, memberships and ends of services that a log has seen, each dated by when its change was made. */
+import type { AnyEvent } from '../../events/envelope.ts';
+import type { LogReader } from '../../events/log/contract.ts';
+import { sorting, type Work } from '../../events/slices.ts';
+import type { NameOf } from '../../events/text/describe.ts';
+import { isoTime, timeOf } from '../../events/time/hlc.ts';
+import { compareStamps } from '../folds/stamp.ts';
+import { hasDeparted } from '../sites/view.ts';
+import type { Plan, Roster } from '../verdict/roster.ts';
+import type { Views } from '../views.ts';
+
+const JOINS = ['peer.registered', 'peer.admitted'];
+const ENDS = ['peer.left', 'peer.removed', 'service.deleted'];
+const SETTINGS = ['peer.updated', 'service.created', 'service.updated', 'service.fallbacks_set'];
+
+interface Life {
+  from: string;
+  until: string | null;
+  readonly names: { readonly name: string; readonly from: string; until: string | null }[];
+  readonly plans: Plan[];
+}
+
+function follow(life: Life, { type, data }: AnyEvent, time: string): void {
+  if (ENDS.includes(type)) life.until ??= time;
+  if (type === 'peer.admitted') life.until = null;
+  const last = life.names.at(-1);
+  if ('name' in data && typeof data.name === 'string' && data.name !== last?.name) {
+    if (last) last.until = time;
+    life.names.push({ name: data.name, from: time, until: null });
+  }
+  if (!type.startsWith('service.')) return;
+  const before = life.plans.at(-1);
+  const [target = '', ...fallbacks] = before?.exits ?? [];
+  const plan = {
+    entry: ('source_peer_id' in data && data.source_peer_id) || (before?.entry ?? ''),
+    exits: [
+      ('target_peer_id' in data && data.target_peer_id) || target,
+      ...('fallback_peer_ids' in data ? data.fallback_peer_ids : fallbacks),
+    ],
+    on_failure: ('on_failure' in data && data.on_failure) || before?.on_failure,
+  };
+  const keyOf = (one?: Omit<Plan, 'from'>) => [one?.entry, one?.exits, one?.on_failure].join(' ');
+  if (keyOf(plan) !== keyOf(before)) life.plans.push({ from: time, ...plan });
+}
+
+/** Every peer, and the services of the range with their plans in it. */
+export function* rosterIn(
+  log: Pick<LogReader, 'pages'>,
+  views: Pick<Views, 'peers'>,
+  nameOf: NameOf,
+  { since, until }: { readonly since: string; readonly until: string },
+): Work<Roster> {
+  const events: AnyEvent[] = [];
+  for (const page of log.pages({ types: [...JOINS, ...ENDS, ...SETTINGS] })) {
+    events.push(...page);
+    yield;
+  }
+  const lives = new Map<string, Life>();
+  for (const event of yield* sorting(events, compareStamps)) {
+    const time = isoTime(timeOf(event.hlc));
+    const life = lives.get(event.entity) ?? { from: time, until: null, names: [], plans: [] };
+    follow(life, event, time);
+    lives.set(event.entity, life);
+  }
+  const thing = (id: string, { from, names }: Life, end: string | null) => ({
+    ...{ id, name: nameOf(id) ?? id, from, until: end },
+    ...(names.length > 1 && { names: names.map((one) => ({ ...one, until: one.until ?? end })) }),
+  });
+  return {
+    // The views know which departures count.
+    members: views.peers.list().flatMap((peer) => {
+      const life = lives.get(peer.id);
+      return life ? thing(peer.id, life, hasDeparted(peer) ? (life.until ?? life.from) : null) : [];
+    }),
+    services: [...lives]
+      .filter(([id, life]) => id.startsWith('svc_') && life.from <= until && (life.until ?? since) >= since)
+      .map(([id, life]) => ({
+        ...thing(id, life, life.until),
+        plans: life.plans.filter(
+          ({ from }, at) => (from ?? '') <= until && (life.plans[at + 1]?.from ?? until) >= since,
+        ),
+      })),
+  };
+}

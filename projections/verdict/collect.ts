@@ -1,0 +1,198 @@
+/** The one builder of the merge's input for a past time. Agents and copied logs are its sources. */
+import { driftText } from '../../events/text/repair-text.ts';
+import { utcText } from '../../events/time/moment.ts';
+import { storyOf } from './merge.ts';
+import type { Roster } from './roster.ts';
+import { DETECTION_SPREAD_MS, distance, endOf, MAX_ONSET_MS, type Span } from './spans.ts';
+import type { Account, Evidence } from './story.ts';
+
+export interface Query {
+  /** By default a day before `until`. */
+  readonly since?: string | undefined;
+  readonly until?: string | undefined;
+  /** The newest so many changes; by default all. */
+  readonly limit?: number | undefined;
+  readonly service?: string | undefined;
+  readonly site?: string | undefined;
+  readonly network?: string | undefined;
+}
+
+/** The events of one request. */
+export interface Change {
+  readonly time: string;
+  readonly type: string;
+  readonly text: string;
+  /** The sentences of the first few further events, and the number of all of them. */
+  readonly details: readonly string[];
+  readonly more: number;
+  readonly author: { readonly name: string; readonly host: string; readonly address: string | null };
+  readonly reason: string | null;
+  /** The IDs of the services and peers that it changed. */
+  readonly about: readonly string[];
+}
+
+/** The services and members that one filter of the query selects. */
+export interface Focus {
+  readonly filter: 'service' | 'site' | 'network';
+  readonly services: readonly string[];
+  readonly members: readonly string[];
+}
+
+/** The part of the past that every member knows. The reply of `GET /v1/history/outline`. */
+export interface Outline {
+  readonly peer_id: string;
+  readonly is_limited: boolean;
+  readonly since: string;
+  /** No later than the present, or than the end of a copied log. */
+  readonly until: string;
+  readonly roster: Roster;
+  readonly foci: readonly Focus[];
+  /** Oldest first. */
+  readonly changes: readonly Change[];
+  readonly has_older_changes: boolean;
+}
+
+/** Something that happened on one host and is no problem of its traffic. */
+export interface Note {
+  readonly kind: 'change' | 'drift' | 'repair';
+  readonly time: string;
+  readonly until: string | null;
+  readonly type: string;
+  readonly text: string;
+  readonly details: readonly string[];
+}
+
+/** The part of the past that only one member knows. The reply of `GET /v1/history/record`. */
+export interface HostRecord extends Pick<Account, 'conditions' | 'periods' | 'downtimes' | 'hubs'> {
+  readonly notes?: readonly Note[];
+}
+
+export interface RecordQuery {
+  readonly since: string;
+  readonly until: string;
+  readonly network?: string | undefined;
+}
+
+export interface Source {
+  outline(query: Query): Promise<Outline>;
+  /** By member: its record, or the reason why there is none. A member that the source does not ask is absent. */
+  records(
+    members: Roster['members'],
+    query: RecordQuery,
+    outline: Outline,
+  ): Promise<ReadonlyMap<string, HostRecord | string>>;
+  /** The record of a silent or former member, from a full member's copy. Undefined without a copy. */
+  copied?(member: string, query: RecordQuery): Promise<HostRecord | undefined>;
+}
+
+export interface Collected extends Evidence, Omit<Outline, 'roster'> {
+  readonly since: string;
+  readonly accounts: readonly (Account & HostRecord)[];
+}
+
+/** An agent before 1.10 has the same record in three answers, with only the last repair of each item. */
+export const olderRecord = (
+  { conditions, periods, downtimes }: HostRecord,
+  hubs: HostRecord['hubs'],
+  repaired: readonly (Parameters<typeof driftText>[0] & Record<'found_at' | 'repaired_at', string>)[] = [],
+): HostRecord => ({
+  ...{ conditions, periods, downtimes, hubs },
+  notes: repaired.map((one) => ({
+    ...({ kind: 'repair', type: 'drift.found', details: [] } as const),
+    ...{ time: one.found_at, until: one.repaired_at, text: driftText(one) },
+  })),
+});
+
+/**
+ * A copied log ends, and that is no fault of its host. The problems at its end still last if the copy is as new as the question.
+ * @param keepsEnd the question is about a time after the end
+ */
+function accountOf(
+  peer_id: string,
+  record: HostRecord,
+  until: string,
+  keepsEnd: boolean,
+): Account & HostRecord {
+  const { conditions, periods, downtimes = [], hubs, notes = [] } = record;
+  const ends_at = keepsEnd ? undefined : downtimes.find(({ cause }) => cause === 'log_ended')?.from;
+  if (!ends_at) return { peer_id, conditions, periods, downtimes, hubs, notes };
+  const end = Date.parse(until) - Date.parse(ends_at) <= DETECTION_SPREAD_MS ? null : ends_at;
+  const cut = <One extends { readonly until?: string | null }>(one: One): One =>
+    (one.until ?? ends_at) === ends_at ? { ...one, until: end } : one;
+  const isRecorded = ({ cause }: { readonly cause: string }) => cause !== 'log_ended';
+  return {
+    ...{ peer_id, ends_at, notes },
+    conditions: conditions.map(cut),
+    periods: periods.filter(isRecorded).map(cut),
+    downtimes: downtimes.filter(isRecorded).map(cut),
+    hubs: hubs && {
+      uses: hubs.uses.map(cut),
+      periods: hubs.periods.flatMap((one) =>
+        isRecorded(one.period) ? { ...one, period: cut(one.period) } : [],
+      ),
+    },
+  };
+}
+
+function evidenceOf(
+  outline: Outline,
+  roster: Roster,
+  records: ReadonlyMap<string, HostRecord | string>,
+): Collected {
+  const { since, until } = outline;
+  const accounts = [...records].flatMap(([id, record]) => {
+    if (typeof record === 'string') return [];
+    const isAfterEnd = record.downtimes?.some(
+      ({ cause, from }) => cause === 'log_ended' && (from ?? '') <= since,
+    );
+    return accountOf(id, record, until, id === outline.peer_id && isAfterEnd === true);
+  });
+  const lastOf = (id: string): number =>
+    Math.min(Date.parse(until), endOf(roster.members.find((one) => one.id === id) ?? { from: null, until }));
+  const missing = [
+    ...[...records].flatMap(([peer_id, error]) => (typeof error === 'string' ? { peer_id, error } : [])),
+    ...accounts.flatMap(({ peer_id, ends_at }) =>
+      ends_at && lastOf(peer_id) - Date.parse(ends_at) > DETECTION_SPREAD_MS
+        ? { peer_id, error: `its record ends at ${utcText(ends_at)}` }
+        : [],
+    ),
+  ];
+  return { ...outline, roster, accounts, missing };
+}
+
+export async function collect(source: Source, query: Query): Promise<Collected> {
+  const outline = await source.outline(query);
+  const { peer_id, since, until } = outline;
+  const range: Span = { from: since, until };
+  const members = outline.roster.members
+    .filter((one) => one.id === peer_id || distance(one, range) === 0)
+    .sort((a, b) => Number(b.id === peer_id) - Number(a.id === peer_id));
+  const { network } = query;
+  const first = await source.records(members, { since, until, network }, outline);
+  async function withCopies(replies: typeof first, range: RecordQuery): Promise<typeof first> {
+    const all = new Map(replies);
+    for (const [id, reply] of replies)
+      if (typeof reply === 'string') all.set(id, (await source.copied?.(id, range)) ?? reply);
+    return all;
+  }
+  const records = await withCopies(first, { since, until, network });
+  const evidence = evidenceOf(outline, outline.roster, records);
+
+  // An outage often begins with a part that is over by the start of the range.
+  const onset = storyOf(evidence).incidents.reduce(
+    (ms, { from, services }) =>
+      from !== null && services.length > 0 ? Math.min(ms, Date.parse(from) - MAX_ONSET_MS) : ms,
+    Date.parse(since),
+  );
+  if (onset >= Date.parse(since)) return evidence;
+  const wider = { since: new Date(Math.max(0, onset)).toISOString(), until };
+  const { roster } = await source.outline({ ...wider, limit: 0 });
+  const answering = members.filter(({ id }) => typeof first.get(id) === 'object');
+  const again = await source.records(answering, { ...wider, network }, outline);
+  const whole = await withCopies(new Map([...first, ...again]), { ...wider, network });
+  return evidenceOf(
+    outline,
+    roster,
+    new Map([...records, ...[...whole].filter(([, one]) => typeof one !== 'string')]),
+  );
+}

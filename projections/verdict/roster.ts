@@ -1,0 +1,115 @@
+/** The members and the services of the cluster over time. Hosts record names, and the roster turns them into IDs and back. Pure. */
+import { groupBy } from '../../events/group-by.ts';
+import type { Lapse } from '../../events/time/period.ts';
+import { distance, endOf, type Span, startOf } from './spans.ts';
+
+/** It existed, or was a member, for its span. A null `from` is any earlier time. */
+interface Thing extends Span {
+  readonly id: string;
+  readonly name: string;
+  /** Every name that it has had, if it was renamed. */
+  readonly names?: readonly (Span & { readonly name: string })[];
+}
+
+export interface Plan {
+  readonly from: string | null;
+  readonly entry: string;
+  /** The target, then the fallback exits. */
+  readonly exits: readonly string[];
+  readonly on_failure?: Lapse['on_failure'] | undefined;
+}
+
+export interface Roster {
+  readonly members: readonly Thing[];
+  /** Each plan lasts until the next one. */
+  readonly services: readonly (Thing & { readonly plans: readonly Plan[] })[];
+}
+
+const LONG_AGO = new Date(0).toISOString();
+
+/** The roster of one moment, from the lists of the API. */
+export const rosterOf = (
+  services: readonly {
+    readonly id: string;
+    readonly name: string;
+    readonly source_peer_id: string;
+    readonly target_peer_id: string;
+    readonly fallback_peer_ids?: readonly string[] | undefined;
+    readonly on_failure?: Plan['on_failure'];
+  }[],
+  peers: readonly {
+    readonly id: string;
+    readonly name: string;
+    readonly state?: string;
+    readonly member?: boolean | null;
+  }[],
+): Roster => ({
+  members: peers.map(({ id, name, state, member }) => {
+    const isFormer = member === false || state === 'left' || state === 'removed';
+    return { id, name, from: null, until: isFormer ? LONG_AGO : null };
+  }),
+  services: services.map(({ id, name, source_peer_id, target_peer_id, fallback_peer_ids, on_failure }) => ({
+    ...{ id, name, from: null, until: null },
+    plans: [
+      {
+        from: null,
+        entry: source_peer_id,
+        exits: [target_peer_id, ...(fallback_peer_ids ?? [])],
+        on_failure,
+      },
+    ],
+  })),
+});
+
+/** A problem without a start belongs to the present. */
+type When = Pick<Span, 'from'>;
+const timeOf = ({ from }: When): number => (from === null ? Number.MAX_VALUE : Date.parse(from));
+const holds = (span: Span, when: When): boolean =>
+  startOf(span) <= timeOf(when) && timeOf(when) < endOf(span);
+
+export type RosterIndex = ReturnType<typeof indexRoster>;
+
+export function indexRoster({ members, services }: Roster) {
+  const things = new Map([...members, ...services].map((one) => [one.id, one]));
+  const plans = new Map(services.map((one) => [one.id, one.plans]));
+  const holdersIn = (all: readonly Thing[]) =>
+    groupBy(
+      all.flatMap((one) =>
+        (one.names ?? [one]).map(({ name, from, until }) => ({ id: one.id, name, from, until })),
+      ),
+      ({ name }) => name,
+    );
+  const holders = { peer: holdersIn(members), service: holdersIn(services) };
+
+  function planOf(id: string | null, when: When): Plan | undefined {
+    const all = plans.get(id ?? '');
+    return all?.findLast(({ from }) => from === null || Date.parse(from) <= timeOf(when)) ?? all?.[0];
+  }
+  return {
+    has: (id: string | null): boolean => things.has(id ?? ''),
+    nameOf: (id: string, otherwise = id): string => things.get(id)?.name ?? otherwise,
+    /** The holder of the name at that time. A host may learn of a rename late, so the nearest holder counts too. */
+    idOf(kind: keyof typeof holders, name: string, when: When): string | undefined {
+      const all = holders[kind].get(name) ?? [];
+      const moment = { from: when.from, until: when.from };
+      const [nearest] = all.toSorted((a, b) => distance(a, moment) - distance(b, moment));
+      return (all.findLast((one) => holds(one, when)) ?? nearest)?.id;
+    },
+    planOf,
+    endsOf(id: string | null, when: When): readonly string[] {
+      const plan = planOf(id, when);
+      return plan ? [plan.entry, ...plan.exits] : [];
+    },
+    plansAt: (when: When) =>
+      services.flatMap((one) => {
+        const plan = holds(one, when) && planOf(one.id, when);
+        return plan ? { ...plan, id: one.id } : [];
+      }),
+    membersAt: (when: When): readonly string[] => members.flatMap((one) => (holds(one, when) ? one.id : [])),
+    /** `slackMs`: the peer may also have left so much later. */
+    hasLeft(id: string, when: When, slackMs = 0): boolean {
+      const member = things.get(id);
+      return member !== undefined && endOf(member) <= timeOf(when) + slackMs;
+    },
+  };
+}

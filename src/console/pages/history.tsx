@@ -1,0 +1,133 @@
+/** The timeline of `arctic history`, newest first. */
+import { useMemo } from 'preact/hooks';
+import type { Collected } from '../../../projections/verdict/collect.ts';
+import { briefFates, lengthOf } from '../../../projections/verdict/story-text.ts';
+import { type Entry, timelineOf } from '../../../projections/verdict/timeline.ts';
+import { MAX_ENTRIES } from '../cluster-past.ts';
+import { Author, Badge, Empty, Link, NeedsScope, Pending, Problem, Table, Time } from '../parts.tsx';
+import { type Loaded, useSession } from '../session.ts';
+
+const MAX_NAMES = 8;
+const KINDS: Readonly<Record<Entry['kind'], string>> = {
+  change: 'Change',
+  incident: 'Incident',
+  plaintext: 'Plaintext',
+  drift: 'Drift',
+  repair: 'Drift',
+  unknown: 'Unknown',
+};
+
+const toneOf = ({ kind, severity }: Entry): string =>
+  kind === 'incident' || kind === 'plaintext' ? (severity === 'critical' ? 'fault' : 'warning') : kind;
+
+function Row({ entry }: { readonly entry: Entry }) {
+  const { time, kind, text, author, reason, details } = entry;
+  const [length, fates] = [lengthOf(entry), briefFates(entry, MAX_NAMES)];
+  const sentence = `${text}${length ? ` (${length})` : ''}${fates && `; ${fates}`}`;
+  return (
+    <tr>
+      <td>
+        <Link to={{ page: 'map', at: time }}>
+          <Time of={time} />
+        </Link>
+      </td>
+      <td>
+        <Badge tone={toneOf(entry)}>{KINDS[kind]}</Badge>
+      </td>
+      <td>
+        {details.length === 0 ? (
+          sentence
+        ) : (
+          <details>
+            <summary>{sentence}</summary>
+            <ul class="differences">
+              {details.map((line) => (
+                <li key={line}>{line}</li>
+              ))}
+            </ul>
+          </details>
+        )}
+      </td>
+      <td>
+        {author && <Author by={{ ...author, actor: author.name, ...(reason !== null && { reason }) }} />}
+      </td>
+    </tr>
+  );
+}
+
+function Choice({
+  label,
+  filter,
+  among = [],
+}: {
+  readonly label: string;
+  readonly filter: 'service' | 'site';
+  readonly among: Collected['roster']['members'] | undefined;
+}) {
+  const { place, go } = useSession();
+  return (
+    <label>
+      {label}
+      <select value={place[filter] ?? ''} onChange={(event) => go({ [filter]: event.currentTarget.value })}>
+        <option value="">All</option>
+        {among.map(({ id, name, until }) => (
+          <option key={id} value={id}>
+            {until === null ? name : `${name} (former)`}
+          </option>
+        ))}
+      </select>
+    </label>
+  );
+}
+
+export function HistoryPage({ past: { data, error, stale } }: { readonly past: Loaded<Collected> }) {
+  const { api, place, go } = useSession();
+  const timeline = useMemo(() => data && timelineOf(data, MAX_ENTRIES), [data]);
+  if (!api.may('history.read')) return <NeedsScope scope="history.read" />;
+  return (
+    <div class="stack">
+      <section class="card" aria-busy={stale}>
+        <div class="heading">
+          <h2 class="grow">
+            {data?.is_limited ? 'Changes, and the incidents of this host' : 'History of the cluster'}
+          </h2>
+          <Choice label="Service" filter="service" among={data?.roster.services} />
+          <Choice label="Site" filter="site" among={data?.roster.members} />
+          <label>
+            Network
+            <input
+              type="search"
+              placeholder="10.1.0.0/16"
+              maxLength={64}
+              defaultValue={place.network ?? ''}
+              onChange={(event) => go({ network: event.currentTarget.value.trim() })}
+            />
+          </label>
+        </div>
+        {timeline === undefined ? <Pending error={error} /> : <Problem error={error} />}
+        {timeline?.missing
+          .filter(({ explained }) => !explained)
+          .map(({ peer_id, host, error }) => (
+            <p key={peer_id} class="muted">
+              No record of {host}: {error}.
+            </p>
+          ))}
+        {timeline?.entries.length === 0 && <Empty>Nothing happened in this period.</Empty>}
+        {!!timeline?.entries.length && (
+          <div class="events">
+            <Table columns={['Time', 'Kind', 'What happened', 'By']}>
+              {timeline.entries.toReversed().map((entry) => (
+                <Row key={`${entry.time} ${entry.text}`} entry={entry} />
+              ))}
+            </Table>
+          </div>
+        )}
+        {timeline?.is_complete === false && (
+          <p class="heading">
+            <Link to={{ span: place.span ?? '30d', end: timeline.entries[0]?.time }}>Older entries</Link>
+          </p>
+        )}
+      </section>
+    </div>
+  );
+}
