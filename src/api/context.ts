@@ -38,6 +38,8 @@ export interface Caller {
   readonly address: string;
 }
 
+import { isWriteBack } from './http/write-back.ts';
+
 declare module 'fastify' {
   interface FastifyRequest {
     caller: Caller;
@@ -96,6 +98,7 @@ export function* readingCommand(request: FastifyRequest, entity?: string, parts 
     correlationId: request.id,
     ...(yield* idempotencyOf(request, [request.caller.kind, actorOf(request.caller).id])),
     expected: expectedOf(request, entity, parts),
+    isWriteBack: isWriteBack(request),
     fence: fenceOf(request),
     site: request.caller.site,
     covers: (request.body as { readonly covers?: readonly string[] } | undefined)?.covers,

@@ -29,6 +29,8 @@ export interface CommandRequest {
   readonly exclusivePrefix?: string | undefined;
   /** The versions that the caller accepts (If-Match); CONFLICT when the entity has another. */
   readonly expected?: { readonly entity: string; readonly versions: readonly number[] } | undefined;
+  /** The command repeats all values that its caller has read, and means only those that differ. */
+  readonly isWriteBack?: boolean | undefined;
   /** Number of the cluster lock the caller holds. */
   readonly fence?: number | undefined;
   readonly site?: Site | undefined;
@@ -111,7 +113,9 @@ export function createExecutor(deps: {
         if (site !== undefined && !isAuthorized)
           yield* requiringSiteRights(views, site.id, some, context.now);
       }
-      const written = yield* restating(views, localPeer, decision, checkRights);
+      // A caller that edits a version which it has read does not mean to overwrite changes that it has not seen.
+      const written =
+        request.isWriteBack || expected ? events : yield* restating(views, localPeer, decision, checkRights);
       if (written.length === 0 && !request.dryRun) return { events: [], result };
       const transaction = explained(views, localPeer, written, request.reason);
       yield* checkRights(events);

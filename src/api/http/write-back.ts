@@ -11,10 +11,16 @@ export function readOnlyFields({ method, url, schema }: RouteOptions, { answers 
   return Object.fromEntries(Object.entries(answer.properties).filter(([name]) => !(name in body.properties)));
 }
 
+const writeBacks = new WeakSet<FastifyRequest>();
+
+/** Whether the body had read-only fields, so the client has copied its other values from a GET. */
+export const isWriteBack = (request: FastifyRequest): boolean => writeBacks.has(request);
+
 export function allowWriteBack(route: RouteOptions, operation: Operation): void {
   const ignored = Object.keys(readOnlyFields(route, operation));
   if (ignored.length === 0) return;
-  const drop = async ({ body }: FastifyRequest) => {
+  const drop = async (request: FastifyRequest) => {
+    const { body } = request;
     // A body of read-only fields alone is a mistake: validation names them.
     if (
       typeof body !== 'object' ||
@@ -22,6 +28,7 @@ export function allowWriteBack(route: RouteOptions, operation: Operation): void 
       Object.keys(body).every((name) => ignored.includes(name))
     )
       return;
+    if (ignored.some((name) => name in body)) writeBacks.add(request);
     for (const name of ignored) Reflect.deleteProperty(body, name);
   };
   route.preValidation = [route.preValidation ?? [], drop].flat();
