@@ -14,6 +14,7 @@ import { isLimited } from '../../../projections/roles.ts';
 import { isMember } from '../../commands/peers.ts';
 import type { ApiContext, App } from '../context.ts';
 import { type OfflineApi, offlineApiOn } from '../offline.ts';
+import { operationOf } from '../schemas/operations.ts';
 
 const CopyParams = Type.Object({ id: PeerIdField });
 const AnswerQuery = Type.Object(
@@ -26,6 +27,15 @@ const AnswerQuery = Type.Object(
   },
   { additionalProperties: false },
 );
+
+/** A copy also serves the raw events, which have the license. Only the scope `admin` may read those. */
+function requireHistoryRequest(request: string): void {
+  const [path = ''] = request.split('?');
+  const { scope, orScope } = operationOf('GET', path) ?? {};
+  if (scope === 'history.read' || orScope === 'history.read') return;
+  const message = `a copy serves only the requests of the scope history.read, which excludes ${path}`;
+  throw new ArcticError('INVALID_REQUEST', `${message}.`, [{ pointer: 'querystring/request', message }]);
+}
 
 /** Built logs that stay open for further questions, and for how long after the last one. */
 const MAX_OPEN = 8;
@@ -133,6 +143,7 @@ export function copyEndpoints(app: App, { log, views, copies, identity, clock }:
 
   const schema = { params: CopyParams, querystring: AnswerQuery };
   app.get('/v1/copies/:id/query', { schema }, async ({ params, query }, reply) => {
+    requireHistoryRequest(query.request);
     const { status, text } = await ask(params.id as PeerId, query.request);
     return reply.code(status).header('content-type', 'application/json; charset=utf-8').send(text);
   });

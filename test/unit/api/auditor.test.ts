@@ -25,6 +25,21 @@ async function given(t: Parameters<typeof createHarness>[0], scopes: readonly st
   };
 }
 
+t.test('a copy of a record gives history.read no raw events', async (t) => {
+  const { send, token } = await given(t, ['history.read']);
+  const statusOf = async (request: string) =>
+    (
+      await send(
+        'GET',
+        `/v1/copies/peer_01JD0000000000000000000000/query?${new URLSearchParams({ request })}`,
+        { token },
+      )
+    ).status;
+  t.equal(await statusOf('/v1/problems?at=1'), 404, 'the request is allowed, and there is no such copy');
+  for (const path of ['/v1/events', '/v1/%65vents', '/v1/replay/../events', '/v1/replay/verify'])
+    t.equal(await statusOf(path), 400, path);
+});
+
 t.test('an auditor exports, and gets nothing that grants access', async (t) => {
   const { send, admin, token, made, recorded } = await given(t, ['audit.read']);
   t.same(made.scopes, ['audit.read']);
