@@ -24,7 +24,7 @@ import {
 } from '../../events/time/gaps.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import type { Moment } from '../../events/time/moment.ts';
-import { countedLapse, type Lapse, type Period } from '../../events/time/period.ts';
+import { countedLapse, type Lapse, lapseText, type Period } from '../../events/time/period.ts';
 import { timesOf } from '../../events/time/two-times.ts';
 import type { Exits, Fault, Verdict } from '../../events/verdict.ts';
 import type { ExitUse } from '../verdict/hubs.ts';
@@ -296,8 +296,14 @@ function* fold(log: PeriodLog, question: PeriodQuestion, reading: Reading): Work
       const facts = carriage.factsOf(id);
       const { faults: [fault] = [], exits: inUse = null } = facts ? findingsOf(facts) : {};
       if (takeUse) use(id, inUse, ms);
-      const lapse = fault && withoutTime(fault);
-      if (isDeepStrictEqual(lapse, open.get(id)?.lapse)) continue;
+      const known = open.get(id)?.lapse;
+      // A copy of the log may end with the very event that began an outage, which then has no length.
+      const isCutShort = fault?.cause === 'log_ended' && known !== undefined && known.cause !== 'log_ended';
+      const lapse = fault && {
+        ...withoutTime(fault),
+        ...(isCutShort && { detail: `until then ${lapseText(known)}` }),
+      };
+      if (isDeepStrictEqual(lapse, known)) continue;
       close(id, ms);
       if (lapse !== undefined && !isPast) open.set(id, { lapse, from: ms, position: step.position });
       yield;
