@@ -49,6 +49,8 @@ const REASONS: Readonly<Record<string, string>> = {
 const OF_ROUTES = [...ADDS_ROUTE, 'route.updated', 'route.choice_set', 'route.deleted'];
 /** The number of flows that a period names. */
 const MAX_NAMED = 3;
+/** The updates of up to so many routes are looked up one by one, which spares reading those of all others. */
+const MAX_LOOKUPS = 200;
 
 /** A destination that a route has had. */
 type Destination = Box & { readonly key: RouteKey };
@@ -76,14 +78,22 @@ const serviceOf = ({ entity, data }: AnyEvent): string => ('service_id' in data 
 const isOfSites = ({ type }: AnyEvent): boolean => SITE_TYPES.includes(type);
 
 const mayExpose = ({ type, data }: AnyEvent): boolean =>
-  type in REASONS && (type !== 'service.updated' || 'source_peer_id' in data);
+  type in REASONS &&
+  (type !== 'service.updated' || 'source_peer_id' in data) &&
+  (type !== 'route.updated' || 'source_cidr' in data || 'dest_cidr' in data);
+
+/** The events of these types, and then the updates that set a route's network. Most updates change only a priority. */
+function* withNetworks(log: ExposureLog, types: readonly string[]): Generator<readonly AnyEvent[]> {
+  yield* log.pages({ types: types.filter((type) => type !== 'route.updated') });
+  yield* log.pages({ types: ['route.updated'], setsNetwork: true });
+}
 
 /** The routes of the services, each with every destination that it has had. */
 function* destinationsOf(log: ExposureLog, { entering, network }: ExposureQuestion) {
   const found: Destination[] = [];
   const ofService = new Map<string, Set<RouteKey>>();
   const following: RouteKey[] = [];
-  for (const page of log.pages({ types: [...ADDS_ROUTE, 'route.updated'] })) {
+  for (const page of withNetworks(log, ADDS_ROUTE)) {
     for (const event of page) {
       const [service, key] = [serviceOf(event), event.entity as RouteKey];
       const cidr = 'dest_cidr' in event.data ? event.data.dest_cidr : undefined;
@@ -163,7 +173,7 @@ export function* exposuresOf(
   const isCause = (event: AnyEvent): boolean =>
     mayExpose(event) && (isOfSites(event) ? siteRoute !== undefined : wanted.has(serviceOf(event)));
   const causes = new Map<string, AnyEvent>();
-  for (const page of log.pages({ types: Object.keys(REASONS) })) {
+  for (const page of withNetworks(log, Object.keys(REASONS))) {
     for (const event of page) if (isCause(event)) causes.set(event.entity, event);
     yield;
   }
@@ -235,8 +245,22 @@ export function* exposuresOf(
   }
 
   function* relevantPages(): Generator<readonly AnyEvent[]> {
-    for (const page of log.pages({ types: [...new Set([...stateTypes, ...SITE_TYPES, ...OF_ROUTES])] }))
-      yield page.filter(({ type, entity }) => !OF_ROUTES.includes(type) || relevant.has(entity as RouteKey));
+    const isFew = relevant.size <= MAX_LOOKUPS;
+    const updates: AnyEvent[] = [];
+    for (const entity of isFew ? relevant : [])
+      for (const page of log.pages({ entity, types: ['route.updated'] })) updates.push(...page);
+    updates.sort((a, b) => b.position - a.position);
+    const types = new Set([...stateTypes, ...SITE_TYPES, ...OF_ROUTES]);
+    if (isFew) types.delete('route.updated');
+    for (const page of log.pages({ types: [...types] })) {
+      const events = page.filter(
+        ({ type, entity }) => !OF_ROUTES.includes(type) || relevant.has(entity as RouteKey),
+      );
+      const last = page.at(-1)?.position ?? 0;
+      events.push(...updates.splice(updates.findLastIndex(({ position }) => position > last) + 1));
+      yield events.sort((a, b) => a.position - b.position);
+    }
+    yield updates.reverse();
   }
   for (const change of changesOf(relevantPages())) {
     const exposes = change.some(isCause);

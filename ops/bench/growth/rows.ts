@@ -123,6 +123,7 @@ export const ROWS: Readonly<Record<string, Row>> = {
   'replay-services': command((site) => `replay --until ${middle(site) + 1_500} --projection services`),
   'replay-diff': command((site) => `replay --until ${middle(site)} --diff-with ${middle(site) - 500}`),
   'rollback-plan': command(({ size }) => `compose rollback --dry-run --to ${size.events - 500}`),
+  'history-cluster': command('history'),
   history: command('history s1'),
   'history-network': command('history 20.0.0.0/16'),
   'which-at': command((site) => `which 20.0.2.1 --at ${middle(site) + 2_000}`),
