@@ -1,4 +1,5 @@
 /** Plays a schedule on a cluster, records its life, and judges it. */
+import { askAfterwards } from './afterwards.ts';
 import { alarmsOf } from './alarms.ts';
 import { askFinal } from './ask-final.ts';
 import { askPast } from './ask-past.ts';
@@ -23,6 +24,8 @@ export interface Options<C extends Cluster> extends Partial<Pace> {
   readonly directory?: string;
   /** Older copies of the hosts. By default each host that the schedule restores is copied at the start. */
   readonly copies?: Record<Site, Copy[]>;
+  /** Draws renames and a removal at the end. The cluster can then play no further schedule. */
+  readonly lastSeed?: number;
   /** Gets the record before it is judged. */
   onRecord?(life: Life): void;
 }
@@ -100,7 +103,11 @@ export async function observe<C extends Cluster>(
   const final = await askFinal(cluster, span, options.directory);
   const witnessed = Object.fromEntries(plan.workloads.map((one) => [one.name, cluster.witnessed(one)]));
   const { effects, complaints } = journal;
-  return { plan, began, ended: span.until, effects, complaints, witnessed, present, past, final };
+  const life = { plan, began, ended: span.until, effects, complaints, witnessed, present, past, final };
+  const { lastSeed } = options;
+  return lastSeed === undefined
+    ? life
+    : { ...life, afterwards: await askAfterwards(cluster, span, lastSeed) };
 }
 
 /** Gives the breaches of each rule. */

@@ -123,6 +123,13 @@ export interface Final {
   readonly scraped: Readonly<Record<Site, boolean>>;
 }
 
+/** The same questions about the life, before and after renames and a removal. Each text is one statement, without names. */
+export interface Afterwards {
+  readonly done: string;
+  readonly before: readonly string[];
+  readonly after: readonly string[];
+}
+
 export interface Life {
   readonly plan: Plan;
   readonly began: number;
@@ -134,4 +141,5 @@ export interface Life {
   readonly present: Present;
   readonly past: Past;
   readonly final: Final;
+  readonly afterwards?: Afterwards;
 }

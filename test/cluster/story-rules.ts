@@ -110,6 +110,14 @@ export const STORY_RULES: Rules = {
     }),
   ],
 
+  'renames and removals leave the past as it was'({ afterwards }) {
+    const { done, before = [], after = [] } = afterwards ?? {};
+    return [
+      ...before.filter((one) => !after.includes(one)).map((one) => `${done} loses ${one}`),
+      ...after.filter((one) => !before.includes(one)).map((one) => `${done} adds ${one}`),
+    ];
+  },
+
   'status answers in time, and calls no healthy site down': (life) =>
     (life.present.stories ?? []).flatMap((told) => {
       const isLost = (site: Site) =>

@@ -26,7 +26,7 @@ export function simulate(plan: Plan, seed: number, schedule: Schedule) {
     const onRecord = (given) => {
       life = given;
     };
-    const all = await live(cluster, schedule, { steps, directory, onRecord });
+    const all = await live(cluster, schedule, { steps, directory, onRecord, lastSeed: seed });
     const breaches = Object.fromEntries(Object.entries(all).filter(([, list]) => list.length > 0));
     return { rules: Object.keys(all), breaches, life, output };
   });
