@@ -5,7 +5,7 @@
 import type { Cause } from './time/period.ts';
 
 /** The kinds of incidents of the cluster, in the order in which they claim the hosts' reports. `other` is any further problem. */
-export const FAULTS = ['lost_record', 'removal', 'outage', 'uplink', 'clock', 'lan', 'other'] as const;
+export const FAULTS = ['removal', 'outage', 'uplink', 'clock', 'lan', 'lost_record', 'other'] as const;
 export type Fault = (typeof FAULTS)[number];
 
 /**
@@ -13,7 +13,7 @@ export type Fault = (typeof FAULTS)[number];
  * `reporter`: the site made the report. `either`: it made it, or is its subject. `lost`: it is the subject, or made the report about a
  * peer that it has lost. `uplink`: it owns the uplink, or reports one of a peer. `owner`: it owns the uplink.
  * `ends`: it is an entry or exit of the service. `tunnel`: it is the entry or the target. `service`: the incident affects the service.
- * `exit`: the same, or the site is the service's exit.
+ * `entry` and `exit`: the same, or the site alone is at fault and is that end of the service.
  */
 export type Link =
   | 'reporter'
@@ -24,6 +24,7 @@ export type Link =
   | 'ends'
   | 'tunnel'
   | 'service'
+  | 'entry'
   | 'exit';
 
 export interface Problem<Code extends string = string> {
@@ -111,11 +112,11 @@ const uplink = { fault: 'uplink', follows: { outage: 'uplink' } } as const;
 const deadUplink = { ...uplink, ...explains(5, 'host', 'uplink-standby-in-use', ...OFF_STANDBY) } as const;
 const clock = { fault: 'clock' } as const;
 /** A hub's dial also fails when the next exit is down. */
-const BEYOND_EXIT = { removal: 'service', outage: 'service', uplink: 'service' } as const;
+const BEYOND_EXIT = { removal: 'service', outage: 'entry', uplink: 'service' } as const;
 const failedDials = { fault: 'lan', fate: 'failed', follows: BEYOND_EXIT } as const;
 const aftermath = {
   isAftermath: true,
-  follows: { ...BEYOND_EXIT, lan: 'service', other: 'service' },
+  follows: { ...BEYOND_EXIT, lan: 'service', lost_record: 'service', other: 'service' },
 } as const;
 const failed = { ...aftermath, fate: 'failed', follows: { ...aftermath.follows, lan: 'exit' } } as const;
 
@@ -123,10 +124,11 @@ const OF_PERIODS = {
   agent_crashed: agentEnd,
   agent_paused: { ...halt, downtime: 'sure', fault: 'outage' },
   agent_stopped: agentEnd,
-  agent_starting: { ...detour, follows: { lost_record: 'reporter', outage: 'reporter' } },
+  agent_starting: { ...detour, follows: { outage: 'reporter' } },
   clock_stepped: { downtime: 'possible', fault: 'outage' },
   log_stalled: { downtime: 'possible', fault: 'outage' },
-  log_restored: { fault: 'lost_record' },
+  // Nobody knows what happened within it, so it explains only the restart at its end.
+  log_restored: { fault: 'lost_record', acts: 'at_edges' },
   log_ended: { fault: 'lost_record' },
   exit_down: { ...noExit, fault: 'outage', loses: 'exits' },
   tunnel_blocked: noTunnel,

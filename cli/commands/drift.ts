@@ -13,6 +13,7 @@ import type { Context } from '../context.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import { show, showTime } from '../fields.ts';
 import { askMembers, membersAmong, type Reply } from '../members/members.ts';
+import { membersOfBundle, ONE_HOST } from '../members/past.ts';
 import { printable } from '../output/terminal.ts';
 import { readBound } from '../parse/filters.ts';
 import { notePastEnd, readMoment } from '../parse/moment.ts';
@@ -186,6 +187,7 @@ function describeThen(answer: DriftThen, { style }: Context['output']): string {
 }
 
 interface Question {
+  readonly isFile: boolean;
   readonly query: { readonly at: string } | { readonly since: string | undefined };
   /** Undefined: every member is asked. Otherwise the name for a host that is too old to give its own. */
   readonly host: string | undefined;
@@ -207,7 +209,7 @@ function describeMember({ name, answer, error }: Reply<Drift | DriftThen>, conte
 async function look(
   context: Context,
   client: Client,
-  { query, host }: Question,
+  { query, host, isFile }: Question,
   heading = '',
 ): Promise<number> {
   const ask = (one: Client) => one.get('/v1/drift', { query });
@@ -220,8 +222,10 @@ async function look(
     );
     return answer.drift ? EXIT.different : EXIT.success;
   }
-  const { peers } = await client.get('/v1/cluster/status');
-  const members = await askMembers(client, membersAmong(peers), ask);
+  const asked = isFile
+    ? await membersOfBundle(client)
+    : membersAmong((await client.get('/v1/cluster/status')).peers);
+  const members = await askMembers(client, asked, ask);
   const drift = members.some(({ answer }) => answer?.drift);
   const complete = members.every(({ answer }) => answer !== null);
   await context.output.either(
@@ -257,15 +261,17 @@ export const drift: Run = async (context, input) => {
     throw usageFailure('give either --at or --since, not both.');
   const at = given === undefined ? undefined : readMoment(context, given, 'at');
   const all = input.flag('all');
-  if (input.text('db') !== undefined && (all || input.flag('watch')))
-    throw usageFailure(`--db reads a file; leave out --${all ? 'all' : 'watch'}.`);
+  const isFile = input.text('db') !== undefined;
+  if (isFile && input.flag('watch')) throw usageFailure('--db reads a file; leave out --watch.');
   if (all && isPosition(at ?? since ?? ''))
     throw usageFailure(
       'a log position is specific to one host, so you cannot use a position with --all. Give a time instead.',
     );
   const client = await context.hostClient();
+  if (isFile && all && !client.reachesMembers) throw usageFailure(ONE_HOST);
   const { peerName, base } = client.endpoint();
   const question = {
+    isFile,
     query: at === undefined ? { since } : { at },
     host: all ? undefined : (input.text('peer') ?? peerName ?? base),
   };

@@ -11,7 +11,7 @@ import type { Context } from '../context.ts';
 import { usageFailure } from '../failure.ts';
 import type { HubReplies } from '../members/hubs.ts';
 import type { Reply } from '../members/members.ts';
-import { pastSource } from '../members/past.ts';
+import { ONE_HOST, pastSource } from '../members/past.ts';
 import { type Problems, problemsIn, rosterOver, withIncidents } from '../members/problems.ts';
 import { readWholeMoment } from '../parse/moment.ts';
 import { CONSEQUENCE_INDENT, storyEntries } from '../text/incidents.ts';
@@ -39,8 +39,7 @@ export async function statusAt(
       'a log position is specific to one host, so you cannot use a position with --all. Give a time instead.',
     );
   const client = await context.hostClient();
-  if (all && !client.reachesMembers)
-    throw usageFailure('this file has the log of one host; leave out --all.');
+  if (all && !client.reachesMembers) throw usageFailure(ONE_HOST);
   const hubs: HubReplies = new Map();
   const own = await problemsIn(client, client, since, at, hubs);
   /** The replies about the asked range. The builder may ask again, from the onset of an incident. */

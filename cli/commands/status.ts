@@ -133,16 +133,26 @@ function serviceSection(
       const isUnknown = verdict.cause === null && verdict.status === 'unknown';
       const isWell = isUnknown ? !isAsked : verdict.cause === null && verdict.status === 'applied';
       const guess = inferred.get(one.id);
-      const way = !isUnknown
-        ? withoutDay(
-            verdictLine(details ? verdict : withoutReasons(verdict, name), { ...one, ...one.entry.state }),
-            now,
-          )
-        : guess
-          ? fateOf(guess)
-          : isAsked
-            ? `state unknown: no response from ${source}`
-            : `state: run 'arctic status' on ${source}`;
+      // An agent that has just started presumes for some seconds that its exit works.
+      const awaited = hosts
+        .find(({ peer_id }) => peer_id === one.source_peer_id)
+        ?.answer?.cluster.peers.find(({ id, state }) => id === verdict.exits?.tcp && state === 'pending');
+      const way =
+        awaited && verdict.cause === null
+          ? `not connected: waiting for ${name(awaited.id)}`
+          : !isUnknown
+            ? withoutDay(
+                verdictLine(details ? verdict : withoutReasons(verdict, name), {
+                  ...one,
+                  ...one.entry.state,
+                }),
+                now,
+              )
+            : guess
+              ? fateOf(guess)
+              : isAsked
+                ? `state unknown: no response from ${source}`
+                : `state: run 'arctic status' on ${source}`;
       // Of two gateways, the one with the shared address is the usual exit.
       const used = one.entry.state?.carried_by;
       const exit = (used?.skipped ? used.skipped[0]?.peer_id : used?.peer_id) ?? one.target_peer_id;

@@ -8,9 +8,10 @@ import {
 } from '../../projections/verdict/collect.ts';
 import type { Client } from '../client/client.ts';
 import { Failure, orRefusal, Refusal } from '../failure.ts';
-import { askCluster, askMembers, type Member, type Reply } from './members.ts';
+import { askCluster, askMembers, type Member, membersAmong, type Reply } from './members.ts';
 import { problemsIn, recordedBy } from './problems.ts';
 
+export const ONE_HOST = 'this file has the log of one host; leave out --all.';
 const FORMER = 'it is no longer a member';
 
 async function recordOf(host: Client, query: RecordQuery): Promise<HostRecord> {
@@ -94,4 +95,17 @@ export function pastSource(client: Client, { scope, outline, record, onReplies }
         .get('/v1/history/record', { query: { ...query } })
         .catch((error: unknown) => (error instanceof Failure ? undefined : Promise.reject(error))),
   };
+}
+
+/** A bundle has no status of the cluster. The host that answers comes first. */
+export async function membersOfBundle(client: Client): Promise<readonly Member[]> {
+  const { peer_id, roster } = await client.get('/v1/history/outline', { query: { limit: 0 } });
+  return membersAmong(
+    roster.members.map(({ id, name, until }) => ({
+      id,
+      name,
+      is_local: id === peer_id,
+      state: until === null ? 'active' : 'removed',
+    })),
+  );
 }

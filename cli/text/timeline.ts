@@ -31,6 +31,10 @@ function cutEnd(text: string, width: number): string {
   return `${kept.join('').replace(/(?<=.{12})[ ,;:(]+\S{0,12}$/, '')}...`;
 }
 
+/** A sentence that is too long loses its afterthought first. */
+const shortened = (text: string, width: number): string =>
+  widthOf(text) <= width ? text : cutEnd(text.replace(/(?:, after |; its |, priority ).*/, ''), width);
+
 const lastsText = (one: Entry): string => (lengthOf(one) === undefined ? '' : ` (${lengthOf(one)})`);
 
 function brief(one: Entry, width: number): string {
@@ -42,7 +46,7 @@ function brief(one: Entry, width: number): string {
       fates ? `${lastsText(one)}; ${fates}` : more + lastsText(one),
       width - Math.min(widthOf(sentence), MIN_SENTENCE),
     );
-    return cutEnd(sentence, width - widthOf(tail)) + tail;
+    return shortened(sentence, width - widthOf(tail)) + tail;
   }
   const author = `${cutEnd(printable(one.author.name), MAX_AUTHOR)}: `;
   const room = width - widthOf(author + more);
@@ -54,7 +58,7 @@ function brief(one: Entry, width: number): string {
     ? sentence
     : sentence.replace(' changed: ', ': ').replaceAll(/ from [^,]+? to /g, ' now ');
   const why = cutEnd(reason, Math.max(MIN_REASON, room - widthOf(text)));
-  return `${author}${cutEnd(text, room - widthOf(why))}${more}${why}`;
+  return `${author}${shortened(text, room - widthOf(why))}${more}${why}`;
 }
 
 function whole(one: Entry): string {

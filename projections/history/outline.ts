@@ -1,4 +1,5 @@
 /** The part of a past time that every member knows: who was there, and who changed what. */
+
 import type { Cidr, Position } from '../../events/brand.ts';
 import type { StoredEvent } from '../../events/envelope.ts';
 import { isExplanation } from '../../events/explanation.ts';
@@ -6,9 +7,10 @@ import { isChecked } from '../../events/gate/gate.ts';
 import { isVoid } from '../../events/reasons/conflict.ts';
 import { inSlices, type Work } from '../../events/slices.ts';
 import type { NameOf } from '../../events/text/describe.ts';
+import { tellEvent } from '../../events/text/narration.ts';
 import { gapBetween, lastBoundary } from '../../events/time/gaps.ts';
-import { endOfMs, formatHlc, isoTime, MAX_SKEW_MS, timeOf } from '../../events/time/hlc.ts';
-import type { Moment } from '../../events/time/moment.ts';
+import { endOfMs, isoTime, MAX_SKEW_MS, timeOf } from '../../events/time/hlc.ts';
+import type { Moment, Span } from '../../events/time/moment.ts';
 import { isLimited } from '../roles.ts';
 import type { Change, Focus, Outline } from '../verdict/collect.ts';
 import type { Roster } from '../verdict/roster.ts';
@@ -17,7 +19,7 @@ import type { Views } from '../views.ts';
 import { isOfJoining, tellChange } from './activity.ts';
 import type { Directory } from './directory.ts';
 import { pointOf } from './episodes.ts';
-import { concerned, type History, isDefaultOfNewRoutes } from './life.ts';
+import { concerned, eventAt, type History, isDefaultOfNewRoutes } from './life.ts';
 import type { PeriodLog } from './periods.ts';
 import { type Contested, createRemarks } from './remarks.ts';
 import { rosterIn } from './roster.ts';
@@ -47,6 +49,7 @@ const MAX_TOLD = 6;
 const MAX_ABOUT = 100;
 /** The events of one request are no further apart. */
 const REQUEST_MS = 5_000;
+const PAGE = 32;
 
 /** The agents make these changes by themselves, and an operator wants to see them all the same. */
 const NOTABLE =
@@ -103,29 +106,53 @@ interface Request {
   count: number;
 }
 
-/** The newest requests of the range, newest first, and one more if there is one. */
+/** The number of events directly before this one that belong to its request. */
+function runBefore(log: History, { position, origin, correlation_id }: StoredEvent): number {
+  function isOfRun(back: number): boolean {
+    const event = back < position ? eventAt(log, position - back) : undefined;
+    return event?.stream === 'config' && event.origin === origin && event.correlation_id === correlation_id;
+  }
+  let [low, high] = [0, PAGE];
+  while (isOfRun(high)) [low, high] = [high, 2 * high];
+  while (high - low > 1) {
+    const middle = Math.floor((low + high) / 2);
+    if (isOfRun(middle)) low = middle;
+    else high = middle;
+  }
+  return low;
+}
+
+/**
+ * The newest requests of the range, newest first, and one more if there is one.
+ * @param isNarrowed each event must be tested. Otherwise the middle of a bulk change is only counted
+ */
 function* requestsIn(
   log: History,
-  first: number,
-  last: number,
+  { first, last }: Span,
   limit: number,
-  wants: Filter['wants'],
+  { wants, isNarrowed }: { readonly wants: Filter['wants']; readonly isNarrowed: boolean },
 ): Work<Request[]> {
   const requests: Request[] = [];
   const latest = new Map<string, Request>();
-  const after = log.positionAt(first - MAX_SKEW_MS - 1) as Position;
-  const filter = { stream: 'config', after, sinceHlc: formatHlc(first, 0), untilHlc: endOfMs(last) } as const;
-  for (const page of log.stored(filter, { reverse: true })) {
+  const after = log.positionAt(first - MAX_SKEW_MS - 1);
+  const filter = {
+    stream: 'config',
+    after,
+    untilHlc: endOfMs(last),
+    limit: isNarrowed ? 8 * PAGE : PAGE,
+  } as const;
+  for (let until = log.head; until > after; yield) {
+    const [page = []] = log.stored({ ...filter, until }, { reverse: true });
+    const oldest = page.at(-1);
+    if (oldest === undefined) break;
     for (const event of page) {
-      if (isExplanation(event) || isRoutine(event) || !wants(event)) continue;
+      if (timeOf(event.hlc) < first || isExplanation(event) || isRoutine(event) || !wants(event)) continue;
       if (isOfJoining(log.check(event)) || isDefaultOfNewRoutes(log, event)) continue;
       let request = latest.get(event.origin);
       const next = request?.told.at(-1);
-      if (
-        !request ||
-        next?.correlation_id !== event.correlation_id ||
-        timeOf(next.hlc) - timeOf(event.hlc) > REQUEST_MS
-      ) {
+      const isSame =
+        next?.correlation_id === event.correlation_id && timeOf(next.hlc) - timeOf(event.hlc) <= REQUEST_MS;
+      if (!request || !isSame) {
         request = { told: [], about: new Set(), count: 0 };
         latest.set(event.origin, request);
         if (requests.push(request) > limit) return requests;
@@ -135,7 +162,16 @@ function* requestsIn(
       for (const id of [event.entity, String(serviceOf(event))])
         if (/^(svc|peer)_/.test(id) && request.about.size < MAX_ABOUT) request.about.add(id);
     }
-    yield;
+    const open = latest.get(oldest.origin);
+    const isBulk =
+      !isNarrowed &&
+      open?.told.at(-1) === oldest &&
+      open.count > MAX_TOLD &&
+      oldest.type.startsWith('route.');
+    // The request may begin with its reason.
+    const skipped = isBulk ? Math.max(0, runBefore(log, oldest) - MAX_TOLD - 1) : 0;
+    if (open) open.count += skipped;
+    until = (oldest.position - skipped - 1) as Position;
   }
   return requests;
 }
@@ -156,14 +192,19 @@ function* changesOf(
   }
   const changes: Change[] = [];
   for (const { told, about, count } of requests.toReversed()) {
-    const [head, ...rest] = told.toReversed().map(tell);
-    if (head === undefined) continue;
+    const [first, ...others] = told.toReversed();
+    if (first === undefined) continue;
+    const head = tell(first);
+    // The former values cost a fold for each event, so a bulk change goes without them.
+    const details = others.map((one) =>
+      count > MAX_TOLD ? tellEvent(log.check(one), nameOf) : tell(one).text,
+    );
     changes.push({
       ...{
         time: head.time,
         type: head.type,
         text: head.text,
-        details: rest.map(({ text }) => text),
+        details,
         more: count - 1,
       },
       author: { name: head.actor_name, host: head.origin_name, address: head.actor.address },
@@ -187,8 +228,20 @@ export async function outlineOf(source: OutlineSource, question: OutlineQuestion
   const range = { since: isoTime(first), until: isoTime(last) };
   const roster = await inSlices(rosterIn(log, views, directory.nameOf, range), signal);
   const filters = await filtersOf(source, question, roster);
-  const wants = (event: StoredEvent) => filters.every((one) => one.wants(event));
-  const requests = limit === 0 ? [] : await inSlices(requestsIn(log, first, last, limit, wants), signal);
+  const joined = new Map(roster.members.map(({ id, from }) => [id, from ?? '']));
+  /** A new member also admits the host that it joins, which is no news. */
+  const isCounterpart = ({ type, entity, origin, data }: StoredEvent): boolean =>
+    type === 'peer.admitted' &&
+    !Object(data).readmits?.length &&
+    (joined.get(entity) ?? '') < (joined.get(origin) ?? '');
+  const wants = (event: StoredEvent) => !isCounterpart(event) && filters.every((one) => one.wants(event));
+  const requests =
+    limit === 0
+      ? []
+      : await inSlices(
+          requestsIn(log, { first, last }, limit, { wants, isNarrowed: filters.length > 0 }),
+          signal,
+        );
   return {
     peer_id: log.origin,
     is_limited: isLimited(views, log.origin),

@@ -153,7 +153,7 @@ function evidenceOf(
     ...[...records].flatMap(([peer_id, error]) => (typeof error === 'string' ? { peer_id, error } : [])),
     ...accounts.flatMap(({ peer_id, ends_at }) =>
       ends_at && lastOf(peer_id) - Date.parse(ends_at) > DETECTION_SPREAD_MS
-        ? { peer_id, error: `its record ends at ${utcText(ends_at)}` }
+        ? { peer_id, error: `the copy of its log ends at ${utcText(ends_at)}` }
         : [],
     ),
   ];

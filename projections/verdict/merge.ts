@@ -237,6 +237,7 @@ function draftsOf(evidence: Evidence, roster: RosterIndex): readonly Draft[] {
       ends: () => endsOf(report).some(isAt),
       tunnel: () => endsOf(report).slice(0, 2).some(isAt),
       service: affects,
+      entry: () => affects() || (sites.length === 1 && isAt(endsOf(report)[0])),
       exit: () => affects() || isAt(exitOf(report)),
     };
     return tests[link]();

@@ -44,6 +44,8 @@ export interface Timeline {
   readonly missing: Story['missing'];
 }
 
+const WRITE_MS = 100;
+
 function kindOf({ incident: { cause }, isUnrouted }: Merged): Entry['kind'] {
   const { fault, isDrift } = problemOf(cause);
   return isUnrouted ? 'plaintext' : fault === 'lost_record' ? 'unknown' : isDrift ? 'drift' : 'incident';
@@ -77,10 +79,23 @@ export function timelineOf(collected: Collected, limit = Number.POSITIVE_INFINIT
     ...{ kind, time, until, cause: type, text: `on ${roster.nameOf(host)}: ${text}`, sites: [named(host)] },
     ...{ severity: kind === 'drift' ? 'warning' : 'info', services: [], author: null, reason: null, details },
   });
+  /** A host dates the effect of a change by the start of its write, which precedes the change's own time by some milliseconds. */
+  function behindChange(from: string, cause: string): string {
+    if (cause !== 'no_route' && problemOf(cause).fault !== 'removal') return from;
+    const next = collected.changes.find(({ time }) => time >= from);
+    return next && Date.parse(next.time) - Date.parse(from) < WRITE_MS ? next.time : from;
+  }
   function ofIncident(one: Merged): Entry {
     const { from, until, severity, cause, site_ids, services, consequences } = one.incident;
     return {
-      ...{ kind: kindOf(one), time: from ?? since, until, severity, cause, text: textOf(one) },
+      ...{
+        kind: kindOf(one),
+        time: from === null ? since : behindChange(from, cause),
+        until,
+        severity,
+        cause,
+        text: textOf(one),
+      },
       ...{ sites: site_ids.map(named), services, author: null, reason: null },
       details: [...new Set(consequences.map(({ host, text }) => `on ${host}: ${text}`))],
     };

@@ -15,11 +15,11 @@ const COLUMN = 36;
 const LANES = { fault: 2, drift: 9, repair: 16 } as const;
 const DAY_MS = 86_400_000;
 
-const LANE_OF: Readonly<Partial<Record<Entry['kind'], keyof typeof LANES>>> = {
-  incident: 'fault',
-  plaintext: 'fault',
-  drift: 'drift',
-  repair: 'repair',
+const LANES_OF: Readonly<Partial<Record<Entry['kind'], readonly (keyof typeof LANES)[]>>> = {
+  incident: ['fault'],
+  plaintext: ['fault'],
+  drift: ['drift'],
+  repair: ['drift', 'repair'],
 };
 
 /** The lanes show the incidents of the whole cluster, each for as long as it lasted, in place of this host's own events. */
@@ -30,12 +30,11 @@ function withEntries(summary: Summary, entries: readonly Entry[]): Summary {
     Math.min(count - 1, Math.floor(((Date.parse(time) - since) / length) * count));
   const buckets = summary.buckets.map((one) => ({ ...one, fault: 0, drift: 0, repair: 0 }));
   for (const { kind, time, until, severity, services } of entries) {
-    const lane = LANE_OF[kind];
     // A warning about a setting, and a deleted route, may stand for months.
     const lasts = kind !== 'plaintext' && (severity === 'critical' || services.length > 0);
     const last = indexOf(lasts ? (until ?? summary.until) : time);
     for (const bucket of buckets.slice(Math.max(0, indexOf(time)), Math.max(0, last + 1)))
-      if (lane) bucket[lane] += 1;
+      for (const lane of LANES_OF[kind] ?? []) bucket[lane] += 1;
   }
   return { ...summary, buckets };
 }

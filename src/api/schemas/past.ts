@@ -72,7 +72,9 @@ export const Outline = Type.Object(
           more: Type.Integer({ minimum: 0, description: 'The number of further events in the request.' }),
           author: Author,
           reason: Nullable(Type.String()),
-          about: Texts('The IDs of the services and peers that it changed.'),
+          about: Texts(
+            'The IDs of the services and peers that it changed. A bulk change of routes may name only some.',
+          ),
         },
         strict,
       ),

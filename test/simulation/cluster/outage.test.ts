@@ -68,6 +68,10 @@ await t.test('a colleague moves a service, its exit stops, and then its entry di
     await acts.stop('hq', 'kill');
     await settle();
     await acts.start('hq');
+    t.match(
+      (await run('hq', 'status')).stdout,
+      'web: hq -> london, 1 route, not connected: waiting for london',
+    );
     await sleep(SILENCE);
     for (const line of ['history web', 'events list --type agent.crashed --peer hq'])
       await show('rome', line);

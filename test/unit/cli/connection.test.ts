@@ -2,6 +2,7 @@
 
 import dns from 'node:dns';
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
+import { createServer as createHttpServer } from 'node:http';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import t from 'tap';
@@ -46,6 +47,20 @@ t.test('a name server that is silent is not taken for a silent agent', async (t)
   dns.lookup = (() => {}) as unknown as typeof lookup;
   await t.rejects(ask('london.example'), { code: 'EAI_AGAIN' });
   await t.rejects(ask('[::1]'), { code: 'ECONNREFUSED' });
+});
+
+t.test('an agent that is alive and slow is not called unreachable', async (t) => {
+  const [home] = await scene(t, {});
+  const busy = createHttpServer(({ url }, response) => url === '/livez' && response.end('{}'));
+  await new Promise<void>((resolve) => {
+    busy.listen(0, '127.0.0.1', resolve);
+  });
+  t.teardown(() => busy.close().closeAllConnections());
+  const url = `http://127.0.0.1:${(busy.address() as AddressInfo).port}`;
+  t.match(await home.run(['history', '--url', url, '--token', 'any', '--timeout', '200ms']), {
+    code: 4,
+    stderr: /^Error: the agent at \S+ is running, but it did not finish .* 200 ms\. Raise --timeout\./m,
+  });
 });
 
 t.test('a silent server and a foreign one are exit code 4', async (t) => {

@@ -1,11 +1,15 @@
 /** One fault is one incident that names its site, whichever members tell of it. */
+
 import t from 'tap';
+import { PROBLEMS } from '../../../events/problems.ts';
 import type { Cause, Lapse } from '../../../events/time/period.ts';
+import { CAUSES } from '../../../events/time/period.ts';
 import { collect } from '../../../projections/verdict/collect.ts';
 import { storyOf } from '../../../projections/verdict/merge.ts';
 import type { Roster } from '../../../projections/verdict/roster.ts';
 import type { Account } from '../../../projections/verdict/story.ts';
 import { fateLines, headlineOf } from '../../../projections/verdict/story-text.ts';
+import { CONDITIONS } from '../../../src/health/table.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
 
 const members = ['hq', 'shop', 'depot', 'dr'];
@@ -276,4 +280,121 @@ t.test('the ends of a service overrule a member that cannot read its routes', as
   t.strictSame(sitesIn({ hq: {}, depot: {}, dr: blind }), []);
   t.strictSame(sitesIn({ hq: {}, depot: blind }), ['depot']);
   t.strictSame(sitesIn({ dr: blind }), ['dr']);
+});
+
+t.test('every problem in the table exists, and none explains one that precedes it', async (t) => {
+  const known = [...Object.keys(CAUSES), ...CONDITIONS.map(({ code }) => code)];
+  t.same(
+    Object.keys(PROBLEMS).filter((code) => !known.includes(code)),
+    [],
+  );
+  const rows = Object.values(PROBLEMS).flatMap(({ explains }) => explains ?? []);
+  const isWrong = ({ rank, effects }) =>
+    effects.some((code) => (PROBLEMS[code].explains?.rank ?? Number.POSITIVE_INFINITY) <= rank) ||
+    rows.some((one) => one.rank === rank && String(one.effects) !== String(effects));
+  t.same(rows.filter(isWrong), []);
+});
+
+t.test('a rename in the middle of an outage leaves one incident, under the present names', async (t) => {
+  const renamed = (one, names: Record<string, string>) =>
+    one.id in names
+      ? {
+          ...one,
+          name: names[one.id],
+          names: [
+            { name: one.id, from: null, until: time(150) },
+            { name: names[one.id], from: time(150), until: null },
+          ],
+        }
+      : one;
+  // Another member takes the name that has become free.
+  const known = {
+    members: roster.members.map((one) => renamed(one, { shop: 'paris', dr: 'shop' })),
+    services: roster.services.map((one) => renamed(one, { tills: 'cash' })),
+  };
+  const conditions = [
+    ...[lost('shop', 100, 150), lost('paris', 150, 200)],
+    ...[condition('service-cut-off', 'tills', 101, 150), condition('service-cut-off', 'cash', 150, 200)],
+  ];
+  const hq = { conditions, periods: [period('tills', 'exit_down', 100, 200)] };
+  t.strictSame(told({ hq, depot: {}, dr: {} }, known), [
+    [
+      'paris was down from 100 to 200; 2 services were affected',
+      'probably bypassed (NOT encrypted): web',
+      'rejected: cash',
+    ],
+  ]);
+});
+
+t.test('an outage is blamed on the exit that the service had then', async (t) => {
+  const plans = [
+    { from: null, entry: 'depot', exits: ['dr'] },
+    { from: time(500), entry: 'depot', exits: ['hq'] },
+  ];
+  const known = { ...roster, services: [{ ...thing('mail'), plans }] };
+  const depot = { periods: [period('mail', 'exit_down', 100, 130)] };
+  t.match(story({ hq: {}, depot }, known).incidents, [{ sites: ['dr'] }]);
+});
+
+t.test('a deleted route is no incident, and explains no later fault', async (t) => {
+  const lan = { conditions: [condition('service-dials-fail', 'mail', 305, 330)] };
+  for (const until of [undefined, 900]) {
+    const periods = [
+      period('mail', 'no_route', 100, until),
+      failed('mail', 100, 101),
+      failed('mail', 300, 330),
+    ];
+    const { incidents, unrouted } = story({ hq: {}, depot: { periods }, dr: lan });
+    const causes = (all) => all.map(({ cause, consequences }) => [cause, consequences.length]);
+    t.same(causes([...unrouted, ...incidents]), [
+      ['no_route', 2],
+      ['service-dials-fail', 2],
+    ]);
+    t.equal(unrouted.length, until ? 0 : 1, 'only a route that came back was an incident');
+  }
+});
+
+t.test('the stretch that a restored host has lost is unknown, and no outage', async (t) => {
+  const branch = { conditions: [lost('hq', 880, 905)] };
+  t.strictSame(
+    told({
+      hq: { downtimes: [down('agent_stopped', 0, 1), down('log_restored', 1, 900)] },
+      ...{ shop: branch, depot: branch, dr: {} },
+    }).map(([headline]) => headline),
+    [
+      'hq was down from 0 to 1: agent stopped',
+      'the state of hq is unknown from 1 to 900: log rewound, or restored from a backup or snapshot',
+      'hq was down from 880 to 905; 1 service was affected',
+    ],
+  );
+});
+
+t.test('a removal is one incident, and so is a wrong clock', async (t) => {
+  const members = roster.members.map((one) => (one.id === 'depot' ? { ...one, until: time(100) } : one));
+  const orphans = {
+    conditions: ['mail', 'stock'].map((name) => condition('service-without-peer', name, 102)),
+  };
+  const depot = {
+    conditions: [lost('hq', 101), condition('left-cluster', null, 130)],
+    periods: [period('mail', 'exit_down', 100, 110), period('mail', 'entry_removed', 110)],
+  };
+  t.match(story({ hq: orphans, shop: orphans, dr: {}, depot }, { ...roster, members }).incidents, {
+    length: 1,
+    0: { summary: 'depot is no longer a member' },
+  });
+  const skew = (peer: string) => condition('peer-clock-skew', peer, 100);
+  const shop = { conditions: [skew('hq'), skew('dr'), condition('changes-refused', null, 100)] };
+  t.match(story({ hq: { conditions: [skew('shop')] }, dr: { conditions: [skew('shop')] }, shop }).incidents, {
+    length: 1,
+    0: { summary: 'the clock of shop is wrong' },
+  });
+});
+
+t.test('the crash of an entry does not explain an exit that was down before it', async (t) => {
+  const periods = [period('mail', 'exit_down', 70, 100), period('mail', 'exit_down', 106)];
+  const { incidents } = story({ depot: { downtimes: [down('agent_crashed', 100, 105)], periods } });
+  t.same(
+    incidents.map(({ cause }) => cause),
+    ['exit_down', 'agent_crashed'],
+  );
 });
