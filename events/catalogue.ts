@@ -34,6 +34,8 @@ import {
   AgentPaused,
   AgentStarted,
   AgentStopped,
+  AuditExported,
+  AuditSealed,
   CheckpointInconsistent,
   ClockSkewDetected,
   ClockStepped,
@@ -575,6 +577,13 @@ export const CATALOGUE = {
     'Flapping ended. The other events in this transaction record the latest state of each entity.',
   ),
   'recovery.used': row('local', 1, RecoveryUsed, 'The recovery token was used for one request.'),
+  'audit.exported': row(
+    'local',
+    1,
+    AuditExported,
+    "This host exported its history, or its copy of a member's record. The entity is the host whose record it is.",
+  ),
+  'audit.sealed': row('local', 1, AuditSealed, 'This host signed the list of files of an audit bundle.'),
 } as const;
 
 export type EventType = keyof typeof CATALOGUE;

@@ -52,4 +52,9 @@ export function supports(version: string | null | undefined, feature: Feature): 
   return numbers !== undefined && sortable(numbers) >= sortable(FEATURES[feature].since);
 }
 
+/** Compares the three numbers of two versions. */
+export const isOlder = (version: string, than: string): boolean => numbersOf(version) < numbersOf(than);
+
+const numbersOf = (version: string): string => sortable(/\d+\.\d+\.\d+/.exec(version)?.[0] ?? '');
+
 const sortable = (numbers: string): string => numbers.replace(/\d+/g, (part) => part.padStart(10, '0'));

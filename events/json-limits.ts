@@ -35,9 +35,9 @@ export function exceededJsonLimit(text: string, mostValues = MOST_VALUES): strin
 }
 
 /** Undefined for a text that is not JSON, or exceeds a limit. */
-export function parseBounded(text: string): unknown {
+export function parseBounded(text: string, mostValues?: number): unknown {
   try {
-    return exceededJsonLimit(text) === undefined ? JSON.parse(text) : undefined;
+    return exceededJsonLimit(text, mostValues) === undefined ? JSON.parse(text) : undefined;
   } catch {
     return undefined;
   }

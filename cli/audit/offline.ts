@@ -1,10 +1,9 @@
 /** `--db` with an export or a bundle. Each history that a command needs is verified, and then made into a database. */
 import { join } from 'node:path';
-import type { BundleMember } from '../../events/audit/bundle.ts';
 import { EXIT } from '../../events/errors.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import { linesOf, verifyFile } from '../files/audit-files.ts';
-import { isSound, openBundle } from './bundle.ts';
+import { openBundle } from './bundle.ts';
 
 /** Gives the database of a member by its id. Throws a Failure with the reason if the bundle has none. */
 export type MemberDatabases = (peerId: string) => Promise<string>;
@@ -26,27 +25,26 @@ export async function databaseOfExport(path: string, directory: string): Promise
 
 /** @param peer the name or id of the member that answers; by default the collector */
 export async function databasesOfBundle(path: string, directory: string, peer: string | undefined) {
-  const bundle = await openBundle(path, directory, []);
-  const { index } = bundle;
-  if (index === undefined || bundle.faults.length > 0) throw unsound(path);
-  async function databaseOf(member: BundleMember | undefined): Promise<string> {
-    const history = member && (await bundle.historyOf(member));
-    if (history === undefined)
-      throw new Failure(
-        EXIT.general,
-        `the bundle lacks its history: ${member?.missing ?? 'it is no longer a member'}`,
-      );
-    if (!isSound(history)) throw new Failure(EXIT.general, 'its history in the bundle does not verify');
-    return (await bundle.importOf(history)).database;
+  const { opened } = await openBundle(path, directory, []);
+  if (opened === undefined) throw unsound(path);
+  const { index, records } = opened;
+  async function databaseOf(id: string): Promise<string> {
+    const record = await records.recordOf(id);
+    if (typeof record === 'string')
+      throw new Failure(EXIT.general, `the bundle lacks its history: ${record}`);
+    return record.database;
   }
   const wanted = peer ?? index.collector;
-  const [first, ...others] = index.members.filter(({ peer_id, name }) => [peer_id, name].includes(wanted));
+  const named = records.peers.filter(({ peer_id, name }) => [peer_id, name].includes(wanted));
+  // A successor may have the name of a former member.
+  const present = named.filter(({ is_member }) => is_member);
+  const [first, ...others] = present.length > 0 ? present : named;
   if (first === undefined || others.length > 0)
     throw usageFailure(
       `--peer: ${path} has ${first ? 'several members' : 'no member'} named '${wanted}'. To list the IDs of its members, run 'arctic audit verify ${path} --json'.`,
     );
-  const members: MemberDatabases = (id) => databaseOf(index.members.find(({ peer_id }) => peer_id === id));
-  const database = await databaseOf(first).catch((error: unknown) => {
+  const members: MemberDatabases = databaseOf;
+  const database = await databaseOf(first.peer_id).catch((error: unknown) => {
     throw error instanceof Failure
       ? new Failure(error.exit, `${first.name} cannot be queried: ${error.message}.`)
       : error;

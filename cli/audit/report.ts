@@ -1,8 +1,9 @@
-/** The two tables of a bundle, for people: the report of the whole cluster, and the use of its routes. */
-import type { BundleIndex } from '../../events/audit/bundle.ts';
+/** The files of a bundle's report. All but `routes.csv` follow from its records. */
+import { FILES, jsonFile } from '../../events/audit/bundle.ts';
 import { unheardText } from '../../events/audit/extent.ts';
-import type { EventBody } from '../../events/audit/format.ts';
+import { type EventBody, statedLoss } from '../../events/audit/format.ts';
 import { MARK, periodRow } from '../../events/audit/report.ts';
+import { reportPage } from '../../events/audit/report-page.ts';
 import {
   cellsOf,
   eventRow,
@@ -13,11 +14,13 @@ import {
   spreadsheetRow,
   wordsOf,
 } from '../../events/audit/report-rows.ts';
+import type { ReportSummary } from '../../events/audit/summary.ts';
 import { touches } from '../../events/audit/wholeness.ts';
 import type { Position } from '../../events/brand.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import { isExplanation, reasonOf } from '../../events/explanation.ts';
 import type { LogReader } from '../../events/log/contract.ts';
+import { lossesIn } from '../../events/log/lost-events.ts';
 import { choiceSuffix } from '../../events/net/route-choice.ts';
 import { isAgentEnd } from '../../events/problems.ts';
 import { siteText } from '../../events/sites.ts';
@@ -29,33 +32,31 @@ import { utcText } from '../../events/time/moment.ts';
 import { annotatorOf } from '../../projections/history/annotator.ts';
 import { createChanges } from '../../projections/history/change.ts';
 import { directoryOf } from '../../projections/history/directory.ts';
-import { periodsIn, sourceOfLogs } from '../../projections/history/log-source.ts';
 import { foldAt } from '../../projections/history/past.ts';
-import { collect } from '../../projections/verdict/collect.ts';
 import { storyOf } from '../../projections/verdict/merge.ts';
 import { fateLines, headlineOf } from '../../projections/verdict/story-text.ts';
 import type { Answer } from '../answers.ts';
-import { systemReason } from '../failure.ts';
-import type { ImportedHistory, SoundHistory } from './bundle.ts';
+import type { Findings, MemberFindings, ReportPeriod as Period } from './findings.ts';
+import type { ImportedHistory } from './history.ts';
+import { asUnreadable, type Records } from './records.ts';
+import { lackingIn, periodLines, summaryOf } from './summary.ts';
 
-type MemberLog = ImportedHistory & Pick<SoundHistory, 'report'>;
+/** The measured use of an entry's routes, or the reason why there is none. */
+export type Usage = Answer<'GET /v1/usage/routes'>['routes'] | string;
 
-/** A text in the place of `log` or `usage` is the reason why there is none. */
-export interface MemberRecord {
-  readonly peer_id: string;
-  readonly name: string;
-  readonly log: MemberLog | string;
-  readonly usage: Answer<'GET /v1/usage/routes'>['routes'] | string;
+export interface Report {
+  /** The text of each file, in pieces. */
+  readonly files: ReadonlyMap<string, readonly string[]>;
+  readonly summary: ReportSummary;
+  /** The rows of `report.csv` that every release must have: the changes, and the periods of plaintext. */
+  readonly essential: readonly string[];
 }
-
-/** The collector comes first, and has a log. */
-type Records = readonly [MemberRecord, ...MemberRecord[]];
-type Period = Pick<BundleIndex, 'since' | 'until'>;
 
 /** The local events that concern an auditor. Incidents and periods stand for the outages, and the histories have the routine. */
 const LOCAL_TYPES = [
   ...['agent.started', 'agent.stopped', 'agent.crashed', 'agent.paused', 'agent.configured', 'clock.stepped'],
   ...['guard.lifted', 'recovery.used', 'license.state_changed', 'drift.found', 'service.line_tested'],
+  ...['audit.exported', 'audit.sealed'],
   ...[
     'log.restored',
     'log.rewound',
@@ -66,19 +67,6 @@ const LOCAL_TYPES = [
   ],
 ];
 
-async function withLog<Result>(
-  { database }: MemberLog,
-  use: (log: LogReader) => Promise<Result>,
-): Promise<Result> {
-  const { openLogReader } = await import('../../events/log/log.ts');
-  const log = openLogReader({ path: database });
-  try {
-    return await use(log);
-  } finally {
-    log.close();
-  }
-}
-
 const rangeOf = ({ since, until }: Period) => ({
   first: since === null ? 0 : Date.parse(since),
   last: until === null ? Number.POSITIVE_INFINITY : Date.parse(until),
@@ -88,7 +76,7 @@ const isIn = (period: Period, ms: number): boolean =>
   ms >= rangeOf(period).first && ms <= rangeOf(period).last;
 
 /** The changes that were made in the period. The reason of a change is a remark on its rows, and has no row of its own. */
-function changeRows(log: LogReader, { withheld }: MemberLog, period: Period): readonly Partial<Row>[] {
+function changeRows(log: LogReader, { withheld }: ImportedHistory, period: Period): readonly Partial<Row>[] {
   const [changes, names, annotator] = [createChanges(), new ReportNames(), annotatorOf(log)];
   const { nameOf } = names;
   const rows: Partial<Row>[] = [];
@@ -114,108 +102,111 @@ function changeRows(log: LogReader, { withheld }: MemberLog, period: Period): re
   return rows;
 }
 
-/** The rows that only a member's own log has. */
-async function memberPart(host: string, record: MemberLog, period: Period) {
-  return withLog(record, async (log) => {
-    const { nameOf } = directoryOf(log);
-    const { header, losses } = record.report;
-    const periods = await periodsIn(log, rangeOf(period), Date.parse(header.exported_at));
-    const events = log.read({ types: LOCAL_TYPES, stream: 'local' }).flatMap((event): Partial<Row>[] => {
-      const recordedAtMs = happenedAt(log, event);
-      if (!isIn(period, recordedAtMs)) return [];
-      const { reason } = reasonOf(log, event);
-      const sentence = [tellEvent(event, nameOf), ...(reason ? [`reason: ${reason}`] : [])].join(MARK);
-      return [eventRow({ body: event, recordedAtMs, hash: event.hash }, [sentence, '', ''], nameOf)];
-    });
-    const rows = [
-      ...events,
-      ...periods.map((one) => periodRow(one, nameOf)),
-      ...losses
-        .filter((loss) => touches(loss, period))
-        .map((loss) => ({
-          Time: utcText(loss.until),
-          Event: `${host} ${lossText(loss)}`,
-          Type: 'report.lost',
-        })),
-    ];
-    // A member speaks only for itself.
-    return rows.map((row) => ({ ...row, Host: host }));
+/** The rows that only a member's own record has. */
+function memberRows(
+  { name: Host, record, periods }: MemberFindings,
+  period: Period,
+): readonly Partial<Row>[] {
+  if (typeof record === 'string') return [];
+  const { log } = record;
+  const { nameOf } = directoryOf(log);
+  const events = log.read({ types: LOCAL_TYPES, stream: 'local' }).flatMap((event): Partial<Row>[] => {
+    const recordedAtMs = happenedAt(log, event);
+    if (!isIn(period, recordedAtMs)) return [];
+    const { reason } = reasonOf(log, event);
+    const sentence = [tellEvent(event, nameOf), ...(reason ? [`reason: ${reason}`] : [])].join(MARK);
+    return [eventRow({ body: event, recordedAtMs, hash: event.hash }, [sentence, '', ''], nameOf)];
   });
+  const losses = lossesIn(log)
+    .map(({ position, data }) => statedLoss(position, data))
+    .filter((loss) => touches(loss, period))
+    .map((loss) => ({ Time: utcText(loss.until), Event: `${Host} ${lossText(loss)}`, Type: 'report.lost' }));
+  // A copy ends, and with it the periods that lasted then.
+  const ended = periods.map((one) =>
+    record.history ? one : { ...one, until: one.until ?? isoTime(record.end) },
+  );
+  // A member speaks only for itself.
+  return [...events, ...ended.map((one) => periodRow(one, nameOf)), ...losses].map((row) => ({
+    ...row,
+    Host,
+  }));
 }
 
-/** The notes about the report itself come first. All other rows are in the order of time. */
-export async function reportLines(records: Records, period: Period): Promise<readonly string[]> {
-  const [{ name: collector, log: own }] = records;
-  if (typeof own === 'string') throw new TypeError('the collector has no log');
-  const { openLogReader } = await import('../../events/log/log.ts');
-  const logs = new Map<string, LogReader>();
-  const missing: { host: string; error: string }[] = [];
-  const ofMembers: (readonly Partial<Row>[])[] = [];
-  for (const { peer_id, name: host, log } of records) {
-    const part =
-      typeof log === 'string'
-        ? log
-        : await memberPart(host, log, period).catch(
-            (error: unknown) => `its history cannot be read: ${systemReason(error)}`,
-          );
-    if (typeof part === 'string') missing.push({ host, error: part });
-    else if (typeof log !== 'string') {
-      logs.set(peer_id, openLogReader({ path: log.database }));
-      ofMembers.push(part);
-    }
-  }
-  const { changes, collected } = await withLog(own, async (log) => ({
-    changes: changeRows(log, own, period),
-    collected: await collect(
-      sourceOfLogs(log, async (id) => logs.get(id) ?? 'the bundle lacks its history'),
-      { since: period.since ?? isoTime(0), until: period.until ?? undefined, limit: 0 },
-    ),
-  })).finally(() => {
-    for (const log of logs.values()) log.close();
-  });
-  const { incidents } = storyOf(collected);
-  const former = collected.roster.members.flatMap(({ name, until }) =>
-    until !== null && until >= collected.since ? name : [],
-  );
-  const { exported_at } = own.report.header;
-  const Time = utcText(exported_at);
-  const span = `${period.since === null ? 'from the start' : `from ${utcText(period.since)}`} to ${utcText(period.until ?? exported_at)}`;
-  const notes = [
+function absenceRow({ name, is_member, record, absence }: MemberFindings): Partial<Row> {
+  const Event =
+    typeof record === 'string'
+      ? `this report lacks the record of ${name}: ${absence}`
+      : `this report has a copy of the record of ${name} up to ${utcText(record.end)}: ${absence}`;
+  return { Host: name, Event, Type: is_member ? 'report.missing' : 'report.former' };
+}
+
+function noteRows(findings: Findings, { own }: Records, period: Period): readonly Partial<Row>[] {
+  const { members, range } = findings;
+  const { header, extent } = own.report;
+  const concerned = members.filter(({ leftAt }) => leftAt === null || Date.parse(leftAt) >= range.from);
+  const count = concerned.filter(({ record }) => typeof record !== 'string').length;
+  const span = `${period.since === null ? 'from the start' : `from ${utcText(period.since)}`} to ${utcText(period.until ?? header.exported_at)}`;
+  return [
     {
-      Host: collector,
-      Event: `report on ${ofMembers.length} of ${records.length} members, ${span}`,
+      Host: members[0]?.name ?? '',
+      Event: `report on ${count} of ${concerned.length} members, ${span}`,
       Type: 'report.period',
     },
-    ...missing.map(({ host, error }) => ({
-      Host: host,
-      Event: `this report lacks the record of ${host}: ${error}`,
-      Type: 'report.missing',
+    ...concerned.filter(({ absence }) => absence !== undefined).map(absenceRow),
+    ...lackingIn(findings).map((one) => ({
+      Host: one.name,
+      Event: `this report ${lackText(one)}`,
+      Type: 'report.gap',
     })),
-    ...former.map((Host) => ({
-      Host,
-      Event: `this report lacks the record of ${Host}, which is no longer a member`,
-      Type: 'report.former',
-    })),
-    ...(own.report.extent?.unheard ?? []).map((one) => ({
+    ...(extent?.unheard ?? []).map((one) => ({
       Host: one.name,
       Event: unheardText(one),
       Type: 'report.unheard',
     })),
-  ].map((row) => ({ ...row, Time }));
-  const ofIncidents = incidents
-    .filter(({ severity, cause }) => severity !== 'info' || isAgentEnd(cause))
+  ].map((row) => ({ ...row, Time: utcText(header.exported_at) }));
+}
+
+export const lackText = ({ name, from, until, reason }: ReportSummary['lacking'][number]): string =>
+  `lacks the record of ${name} from ${utcText(from)} to ${utcText(until)}: ${reason}`;
+
+export function reportOf(findings: Findings, records: Records, period: Period): Report {
+  const changes = changeRows(findings.own, records.own, period);
+  const incidents = storyOf(findings.collected)
+    .incidents.filter(({ severity, cause }) => severity !== 'info' || isAgentEnd(cause))
     .map((one) => ({
-      Time: utcText(one.from ?? period.since ?? isoTime(0)),
+      Time: utcText(one.from ?? findings.range.from),
       Host: one.sites.join(', '),
       Event: [headlineOf(one, utcText), ...fateLines(one, Number.POSITIVE_INFINITY)].join(MARK),
       Type: `incident.${one.severity}`,
     }));
-  const dated = [...changes, ...ofIncidents, ...ofMembers.flat()].sort(
-    ({ Time: a = '' }, { Time: b = '' }) => (a < b ? -1 : Number(a > b)),
+  const ofMembers = findings.members.flatMap((member) => {
+    try {
+      return memberRows(member, period);
+    } catch (error) {
+      const Event = `this report lacks the rows of ${member.name}: ${asUnreadable(error)}`;
+      return { Time: utcText(findings.range.from), Host: member.name, Event, Type: 'report.missing' };
+    }
+  });
+  const dated = [...changes, ...incidents, ...ofMembers].sort(({ Time: a = '' }, { Time: b = '' }) =>
+    a < b ? -1 : Number(a > b),
   );
-  return [REPORT_HEAD, ...[...notes, ...dated].map((row) => spreadsheetRow(cellsOf(row)))];
+  const lineOf = (row: Partial<Row>): string => spreadsheetRow(cellsOf(row));
+  const summary = summaryOf(findings, records.own.report.header.exported_at);
+  return {
+    summary,
+    essential: [...changes, ...ofMembers.filter(({ Type }) => Type === 'traffic.direct')].map(lineOf),
+    files: new Map<string, readonly string[]>([
+      [FILES.page, [reportPage(summary)]],
+      [FILES.summary, [jsonFile(summary)]],
+      [FILES.periods, periodLines(findings)],
+      // The notes about the report itself come first.
+      [FILES.report, [REPORT_HEAD, ...[...noteRows(findings, records, period), ...dated].map(lineOf)]],
+    ]),
+  };
 }
 
+/** So many columns of `routes.csv` follow from the changes. The others are measurements. */
+export const ROUTE_IDENTITY = 5;
 const ROUTE_COLUMNS = [
   'Service',
   'Route',
@@ -230,13 +221,13 @@ const ROUTE_COLUMNS = [
 ];
 
 /** Every present route, with the measurements of its entry. */
-export async function routeLines(records: Records): Promise<readonly string[]> {
-  const [{ log: own }] = records;
-  if (typeof own === 'string') throw new TypeError('the collector has no log');
-  const { fold } = await withLog(own, (log) => foldAt(log, undefined));
+export async function routeLines(
+  own: LogReader,
+  usageOf: (entry: string) => Usage,
+): Promise<readonly string[]> {
+  const { fold } = await foldAt(own, undefined);
   const rows = fold.services.list().flatMap(({ id, name, source_peer_id }) => {
-    const { usage = 'it is no longer a member' } =
-      records.find(({ peer_id }) => peer_id === source_peer_id) ?? {};
+    const usage = usageOf(source_peer_id);
     const entry = fold.peers.get(source_peer_id)?.name ?? source_peer_id;
     const measured = new Map(
       (typeof usage === 'string' ? [] : usage)
@@ -264,5 +255,5 @@ export async function routeLines(records: Records): Promise<readonly string[]> {
       ].map(String);
     });
   });
-  return ['\ufeff', ...[ROUTE_COLUMNS, ...rows].map(spreadsheetRow)];
+  return [`\ufeff${spreadsheetRow(ROUTE_COLUMNS)}`, ...rows.map(spreadsheetRow)];
 }

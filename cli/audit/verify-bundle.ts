@@ -5,18 +5,27 @@ import { EXIT } from '../../events/errors.ts';
 import { lossText } from '../../events/text/describe.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import { utcText } from '../../events/time/moment.ts';
+import { readBuild } from '../../src/version.ts';
 import type { Context } from '../context.ts';
 import { inTemporaryDirectory } from '../files/temporary.ts';
 import { withProgress } from '../output/progress.ts';
 import { printable } from '../output/terminal.ts';
 import { counted } from '../text/audit-verdict.ts';
-import { type Bundle, isSound, openBundle } from './bundle.ts';
+import { type Bundle, type OpenedBundle, openBundle } from './bundle.ts';
+import { checkReport } from './check-report.ts';
+import { withFindings } from './findings.ts';
+import { isSound } from './history.ts';
+import { lackText, reportOf } from './report.ts';
 
 type Demand = Omit<WitnessDemand, 'period'>;
 
-async function checkMember(bundle: Bundle, member: BundleMember, demand: Demand | undefined) {
+async function checkMember(
+  { index, records }: OpenedBundle,
+  member: BundleMember,
+  demand: Demand | undefined,
+) {
   const { peer_id, name, file, missing } = member;
-  const { since = null, until = null, members = [] } = bundle.index ?? {};
+  const { since, until, members } = index;
   const row = {
     peer_id,
     name,
@@ -28,7 +37,7 @@ async function checkMember(bundle: Bundle, member: BundleMember, demand: Demand 
     witnesses: [],
     losses: [],
   };
-  const history = await bundle.historyOf(member);
+  const history = await records.historyOf(peer_id);
   if (history === undefined)
     return { row, faults: demand ? [`${name} is missing, so no witness has countersigned its history`] : [] };
   if (!isSound(history)) return { row, faults: history.faults.map((what) => `${file}: ${what}`) };
@@ -38,7 +47,7 @@ async function checkMember(bundle: Bundle, member: BundleMember, demand: Demand 
   // The collector vouches for the member's own key. Without a demand it vouches for those of the witnesses too.
   const rootKeys = demand
     ? [...demand.rootKeys, header.keys[header.exporter] ?? '']
-    : Object.values(bundle.keys).map(String);
+    : Object.values(records.keys).map(String);
   const judged = judgeWitnesses(
     { header, witnessed },
     { count: 1, until: undefined, ...demand, rootKeys, period },
@@ -59,39 +68,80 @@ async function checkMember(bundle: Bundle, member: BundleMember, demand: Demand 
   };
 }
 
-async function verdictOn(bundle: Bundle, demand: Demand | undefined, show: (text: string) => void) {
-  const { index, seal, keys } = bundle;
-  const checked = [];
-  for (const member of bundle.faults.length === 0 ? (index?.members ?? []) : []) {
-    show(printable(member.name));
-    checked.push(await checkMember(bundle, member, demand));
+async function copyFaults({ index, records }: OpenedBundle): Promise<readonly string[]> {
+  const faults = [];
+  for (const { peer_id, file } of index.copies) {
+    const copy = await records.copyOf(peer_id);
+    if (typeof copy === 'string') faults.push(`${file}: ${copy}`);
   }
-  const faults = [...bundle.faults, ...checked.flatMap((one) => one.faults)];
-  const members = checked.map(({ row }) => row);
+  return faults;
+}
+
+const recompute = (bundle: OpenedBundle, version: string) =>
+  withFindings(bundle.records, bundle.index, async (findings) => {
+    const report = reportOf(findings, bundle.records, bundle.index);
+    return { ...report.summary, check: await checkReport(bundle, findings, report, version) };
+  });
+
+/** @param version of the program that verifies */
+export async function verdictOn(
+  bundle: Bundle,
+  demand: Demand | undefined,
+  version: string,
+  show: (text: string) => void,
+) {
+  const { index, seal, opened } = bundle;
+  const checked = [];
+  for (const member of opened?.index.members ?? []) {
+    show(printable(member.name));
+    if (opened) checked.push(await checkMember(opened, member, demand));
+  }
+  const ofCopies = opened ? await copyFaults(opened) : [];
+  show('computing the report');
+  const { check, records = [], lacking = [] } = opened ? await recompute(opened, version) : {};
+  const faults = [
+    ...bundle.faults,
+    ...checked.flatMap((one) => one.faults),
+    ...ofCopies,
+    ...(check?.faults ?? []),
+  ];
+  const copyOf = (id: string) => {
+    const { holder = null, until = null } = records.find(({ peer_id }) => peer_id === id) ?? {};
+    return { copied_by: holder, copied_until: holder === null ? null : until };
+  };
+  const members = checked.map(({ row }) => ({ ...row, ...copyOf(row.peer_id) }));
   return {
     sound: faults.length === 0,
     complete: faults.length === 0 && members.every(({ missing }) => missing === null),
     bundle_faults: faults,
     collector: index?.collector ?? null,
-    collector_key: keys[index?.collector ?? ''] ?? null,
+    collector_key: opened?.records.keys[opened.index.collector] ?? null,
     sealed_at: seal?.sealed_at ?? null,
     requested_by: seal?.requested_by ?? null,
     since: index?.since ?? null,
     until: index?.until ?? null,
     members,
+    former: records.flatMap(({ peer_id, name, left_at }) =>
+      members.some((one) => one.peer_id === peer_id) ? [] : { peer_id, name, left_at, ...copyOf(peer_id) },
+    ),
+    lacking,
+    written_by: index?.written_by ?? null,
+    report_check: check?.level ?? null,
+    warnings: check?.warnings ?? [],
   };
 }
 
 type Verdict = Awaited<ReturnType<typeof verdictOn>>;
 
-function memberText({
-  missing,
-  events,
-  exported_at,
-  countersigned_until,
-  witnesses,
-}: Verdict['members'][number]): string {
-  if (missing !== null) return `MISSING: ${missing}`;
+const copyText = ({
+  copied_by,
+  copied_until,
+}: Pick<Verdict['former'][number], 'copied_by' | 'copied_until'>): string =>
+  copied_until === null ? 'no copy of its record' : `a copy by ${copied_by} up to ${utcText(copied_until)}`;
+
+function memberText(member: Verdict['members'][number]): string {
+  const { missing, events, exported_at, countersigned_until, witnesses } = member;
+  if (missing !== null) return `MISSING, with ${copyText(member)}: ${missing}`;
   if (exported_at === null) return 'does not verify';
   const signed =
     countersigned_until === null
@@ -100,11 +150,36 @@ function memberText({
   return `${counted(events, 'event')} up to ${utcText(exported_at)}, ${signed}`;
 }
 
-function describe(path: string, verdict: Verdict, pinned: boolean, { output: { style } }: Context): string {
-  const { members, bundle_faults: faults, sealed_at, since, until } = verdict;
-  const collector = members.find(({ peer_id }) => peer_id === verdict.collector)?.name;
+function checkText({ report_check, written_by }: Verdict): string {
+  if (report_check === 'exact') return 'The report was computed again from the histories, and is the same.';
+  return report_check === 'figures'
+    ? `The figures of the report follow from the histories. To compare its sentences too, verify it with Arctic ${written_by}, which wrote it.`
+    : 'This bundle has the format of Arctic 1.9, so the sentences of its report were not compared with the histories.';
+}
+
+function lastLine(path: string, verdict: Verdict, { output: { style } }: Context): string {
+  const { members, former, lacking, bundle_faults: faults } = verdict;
   const missing = members.filter((one) => one.missing !== null).map(({ name }) => name);
-  const width = Math.max(0, ...members.map(({ name }) => name.length));
+  const others = [...new Set(lacking.map(({ name }) => name))].filter((name) => !missing.includes(name));
+  const lacks = [
+    ...(missing.length > 0 ? [`${missing.length} of ${members.length} members: ${missing.join(', ')}`] : []),
+    ...(others.length > 0 ? [`all or part of the record of ${others.join(', ')}`] : []),
+  ];
+  if (faults.length > 0)
+    return style.red(printable(`${path} does not verify: ${counted(faults.length, 'fault')}.`));
+  if (lacks.length > 0)
+    return style.yellow(printable(`${path} verifies, but lacks ${lacks.join('; and ')}.`));
+  const copies = former.filter(({ copied_until }) => copied_until !== null).length;
+  const also = copies > 0 ? `, and the record of ${counted(copies, 'former member')}` : '';
+  const color = verdict.report_check === 'exact' ? style.green : style.yellow;
+  return color(printable(`${path} verifies, and has the history of every member${also}.`));
+}
+
+function describe(path: string, verdict: Verdict, pinned: boolean, context: Context): string {
+  const { style } = context.output;
+  const { members, former, bundle_faults: faults, sealed_at, since, until } = verdict;
+  const collector = members.find(({ peer_id }) => peer_id === verdict.collector)?.name;
+  const width = Math.max(0, ...[...members, ...former].map(({ name }) => name.length));
   const facts =
     collector === undefined || sealed_at === null
       ? []
@@ -113,6 +188,13 @@ function describe(path: string, verdict: Verdict, pinned: boolean, { output: { s
           `Key of ${collector}: ${verdict.collector_key}${pinned ? '' : ' (trusted on first use)'}`,
           `The report covers ${since === null ? 'the whole history' : `the time from ${utcText(since)}`}${until === null ? '' : ` up to ${utcText(until)}`}.`,
           ...members.map((one) => `  ${one.name.padEnd(width)}  ${memberText(one)}`),
+          ...former.map(
+            (one) =>
+              `  ${one.name.padEnd(width)}  former member${one.left_at === null ? '' : ` since ${utcText(one.left_at)}`}, with ${copyText(one)}`,
+          ),
+          ...(faults.length === 0 ? [checkText(verdict)] : []),
+          ...verdict.warnings.map((text) => `Warning: ${text}.`),
+          ...verdict.lacking.map((one) => `Warning: the bundle ${lackText(one)}.`),
           ...members.flatMap(({ name, losses }) =>
             losses.map((loss) => `Warning: ${name} ${lossText(loss)}.`),
           ),
@@ -122,20 +204,10 @@ function describe(path: string, verdict: Verdict, pinned: boolean, { output: { s
                 `To confirm who made this bundle, compare its key with the output of 'arctic cluster identity' on ${collector}. You can also pass the expected key with --root-key.`,
               ]),
         ];
-  const last =
-    faults.length > 0
-      ? style.red(printable(`${path} does not verify: ${counted(faults.length, 'fault')}.`))
-      : missing.length > 0
-        ? style.yellow(
-            printable(
-              `${path} verifies, but lacks ${missing.length} of ${members.length} members: ${missing.join(', ')}.`,
-            ),
-          )
-        : style.green(printable(`${path} verifies, and has the history of every member.`));
   return [
     ...faults.map((what) => style.red(printable(`${path}: ${what}`))),
     ...facts.map(printable),
-    last,
+    lastLine(path, verdict, context),
     '',
   ].join('\n');
 }
@@ -148,7 +220,7 @@ export async function verifyBundle(
 ): Promise<number> {
   const verdict = await inTemporaryDirectory('arctic-audit-', (directory) =>
     withProgress(context, 'verifying', async (show) =>
-      verdictOn(await openBundle(path, directory, rootKeys), demand, show),
+      verdictOn(await openBundle(path, directory, rootKeys), demand, readBuild().version, show),
     ),
   );
   await context.output.either(verdict, () => describe(path, verdict, rootKeys.length > 0, context));

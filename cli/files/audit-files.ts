@@ -33,11 +33,15 @@ export async function* linesOf(path: string): AsyncGenerator<string> {
   for await (const { texts } of batchesOf(path)) yield* texts;
 }
 
-/** Undefined if the file is a report. */
+/**
+ * Undefined if the file is a report.
+ * @param maxFaults the rest of the file is not read after so many
+ */
 export async function verifyFile(
   path: string,
   rootKeys: readonly string[],
   show: Report,
+  maxFaults = Number.POSITIVE_INFINITY,
 ): Promise<AuditReport | undefined> {
   const verifier = createAuditVerifier({ rootKeys, changes: createChanges() });
   let isReport: boolean | undefined;
@@ -52,7 +56,7 @@ export async function verifyFile(
   for await (const lines of batchesOf(path, unlessReport())) {
     for (const [index, line] of lines.texts.entries()) {
       verifier.push(line, lines.flaws.get(index));
-      if (verifier.isForeign()) return verifier.finish();
+      if (verifier.isForeign() || verifier.faultCount() >= maxFaults) return verifier.finish();
     }
     bytes += lines.bytes;
     show(`${mebibytes(bytes)} verified`);

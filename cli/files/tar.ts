@@ -70,6 +70,13 @@ export interface TarFile {
   readonly content: AsyncIterable<Uint8Array>;
 }
 
+/** A header that `writeTar` does not write. */
+export class ForeignArchive extends RangeError {
+  constructor() {
+    super('the file is not an Arctic archive');
+  }
+}
+
 const text = (block: Buffer, at: number, length: number): string =>
   block.toString('utf8', at, at + length).replace(/\0.*$/s, '');
 
@@ -105,8 +112,7 @@ export async function* readTar(source: AsyncIterable<Uint8Array>): AsyncGenerato
     if (block.every((byte) => byte === 0)) return;
     const size = Number.parseInt(text(block, 124, 12), 8);
     const isFile = text(block, 257, 5) === 'ustar' && text(block, 156, 1) === '0';
-    if (!isFile || !Number.isSafeInteger(size) || size < 0)
-      throw new RangeError('the file is not an Arctic archive');
+    if (!isFile || !Number.isSafeInteger(size) || size < 0) throw new ForeignArchive();
     let left = size;
     async function* content(): AsyncGenerator<Uint8Array> {
       while (left > 0) {

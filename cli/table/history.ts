@@ -405,7 +405,8 @@ export const AUDIT: Group = {
       description:
         'Verifies audit files, and exits with code 1 if a record is missing, added, moved, altered or ' +
         'forged. Verification also fails if the exporting host lost some of its own events in the ' +
-        'exported period, unless a restore from a backup explains the loss. To prove who made the ' +
+        'exported period, unless a restore from a backup explains the loss. For a bundle, it also computes ' +
+        'the report again, and names every former member and every gap. To prove who made the ' +
         "export, pass the exporting host's public key with --root-key. Otherwise, the command trusts the " +
         "key inside the file, and you should compare that key with the output of 'arctic cluster " +
         "identity' on the exporting host. If you give several exports from one host, in any order, they " +

@@ -2,17 +2,25 @@
 import { type Static, Type } from 'typebox';
 import { Value } from 'typebox/value';
 import { PeerIdField, TimestampField } from '../catalogue/fields.ts';
+import { parseBounded } from '../json-limits.ts';
 
-export const BUNDLE_FORMAT = 'arctic-bundle/1';
+export const BUNDLE_FORMAT = 'arctic-bundle/2';
+/** Of 1.9. It has no copies, and of the report only `report.csv`. */
+export const FIRST_FORMAT = 'arctic-bundle/1';
 /** Every file of the archive is in this directory. */
 export const BUNDLE_ROOT = 'arctic-audit/';
 export const FILES = {
   index: 'bundle.json',
   report: 'report.csv',
   routes: 'routes.csv',
+  page: 'report.html',
+  summary: 'report.json',
+  periods: 'periods.csv',
   sums: 'SHA256SUMS',
   seal: 'seal.json',
 } as const;
+
+const SINCE_SECOND_FORMAT: readonly string[] = [FILES.page, FILES.summary, FILES.periods];
 
 const Nullable = <Schema extends Type.TSchema>(schema: Schema) => Type.Union([schema, Type.Null()]);
 const Text = Type.String({ maxLength: 2_000 });
@@ -26,8 +34,8 @@ const Member = Type.Object({
 });
 export type BundleMember = Readonly<Static<typeof Member>>;
 
-const Index = Type.Object({
-  format: Type.Literal(BUNDLE_FORMAT),
+const FirstIndex = Type.Object({
+  format: Type.Literal(FIRST_FORMAT),
   /** The member whose agent has gathered the histories, and seals the bundle. */
   collector: PeerIdField,
   /** The period of the report. The histories are always whole. */
@@ -35,7 +43,21 @@ const Index = Type.Object({
   until: Nullable(TimestampField),
   members: Type.Array(Member),
 });
-export type BundleIndex = Readonly<Static<typeof Index>>;
+const Index = Type.Object({
+  ...FirstIndex.properties,
+  format: Type.Literal(BUNDLE_FORMAT),
+  /** The version of the program that computed the report. */
+  written_by: Type.String({ pattern: '^\\d{1,6}\\.\\d{1,6}\\.\\d{1,6}[\\w.+-]{0,40}$' }),
+  /** The records that a full member has kept (copy-file.ts). */
+  copies: Type.Array(Type.Object({ peer_id: PeerIdField, file: Text })),
+});
+export type BundleIndex = Readonly<Omit<Static<typeof Index>, 'format'> & { format: string }>;
+
+/** Every file that a bundle with this index must have. */
+export const filesOf = ({ format, members, copies }: BundleIndex): readonly string[] => [
+  ...Object.values(FILES).filter((name) => format !== FIRST_FORMAT || !SINCE_SECOND_FORMAT.includes(name)),
+  ...[...members, ...copies].flatMap(({ file }) => file ?? []),
+];
 
 const Sha256Field = Type.String({ pattern: '^[0-9a-f]{64}$', examples: ['0'.repeat(64)] });
 export const BundleSeal = Type.Object(
@@ -68,21 +90,14 @@ export const jsonFile = (value: object): string => `${JSON.stringify(value, null
 export const sealFile = ({ peer_id, sha256, sealed_at, requested_by, signature }: Seal): string =>
   jsonFile({ peer_id, sha256, sealed_at, requested_by, signature });
 
-function parsed(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
-}
-
 export function readIndex(text: string): BundleIndex | undefined {
-  const index = parsed(text);
+  const index = parseBounded(text);
+  if (Value.Check(FirstIndex, index)) return { ...index, written_by: '1.9.0', copies: [] };
   return Value.Check(Index, index) ? index : undefined;
 }
 
 export function readSeal(text: string): Seal | undefined {
-  const seal = parsed(text);
+  const seal = parseBounded(text);
   return Value.Check(BundleSeal, seal) && sealFile(seal) === text ? seal : undefined;
 }
 
@@ -107,8 +122,9 @@ export function sumFaults(text: string, found: Sums): readonly string[] {
   ];
 }
 
-/** By the id of each member, the name of its history's file. A name that two members share gets the id too. */
-export function historyFiles(
+/** By the id of each peer, the name of its file in a directory. A name that two peers share gets the id too. */
+export function fileNames(
+  directory: 'members' | 'copies',
   members: readonly Pick<BundleMember, 'peer_id' | 'name'>[],
 ): ReadonlyMap<string, string> {
   const stemOf = (name: string): string => name.replaceAll(/[^A-Za-z0-9-]/g, '_').slice(0, 36);
@@ -116,7 +132,7 @@ export function historyFiles(
   return new Map(
     members.map(({ peer_id, name }, at) => {
       const isShared = stems.some((stem, other) => other !== at && stem === stems[at]);
-      return [peer_id, `members/${stemOf(name)}${isShared ? `.${peer_id}` : ''}.jsonl`];
+      return [peer_id, `${directory}/${stemOf(name)}${isShared ? `.${peer_id}` : ''}.jsonl`];
     }),
   );
 }

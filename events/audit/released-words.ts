@@ -35,6 +35,8 @@ export const UNKNOWN_TO_1_7: ReadonlySet<string> = new Set([
   'history.rewound',
   'history.change_dropped',
   'peer.history_pinned',
+  'audit.exported',
+  'audit.sealed',
 ]);
 
 export function narrateAsReleased(event: AnyEvent, change: FieldChange, nameOf: NameOf): string {

@@ -75,6 +75,7 @@ export interface AuditVerifier {
   push(text: string, flaw?: LineFlaw): void;
   /** So many lines were not those of an export that the rest need not be read. */
   isForeign(): boolean;
+  faultCount(): number;
   finish(): AuditReport;
 }
 
@@ -139,6 +140,10 @@ class Verifier implements AuditVerifier {
 
   isForeign(): boolean {
     return this.#faultCount >= MOST_FOREIGN_FAULTS && this.#header === undefined && this.#counts.events === 0;
+  }
+
+  faultCount(): number {
+    return this.#faultCount;
   }
 
   finish(): AuditReport {

@@ -148,6 +148,15 @@ export const RecoveryUsed = Type.Object(
   { method: Type.String({ maxLength: 10 }), path: Type.String({ maxLength: 500 }) },
   strict,
 );
+export const AuditExported = Type.Object(
+  {
+    format: Type.Enum(['jsonl', 'csv', 'report', 'copy']),
+    is_filtered: Type.Boolean(),
+    without_license: Type.Boolean(),
+  },
+  strict,
+);
+export const AuditSealed = Type.Object({ sha256: Digest }, strict);
 
 /** Null is the routing of a host without uplinks. */
 const End = Type.Union([UplinkField, Type.Null()]);

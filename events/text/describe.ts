@@ -308,6 +308,11 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'flapping.ended': (d, _, name) =>
     `damping of ${some(d.entities, name)} ended: the last state is recorded again`,
   'recovery.used': (d) => `recovery token used for ${d.method} ${d.path}`,
+  'audit.exported': (d, entity, name) =>
+    d.format === 'copy'
+      ? `copy of the record of ${name(entity)} exported`
+      : `${d.is_filtered ? 'part of the ' : ''}history exported as ${d.format}${d.without_license ? ', without the license' : ''}`,
+  'audit.sealed': (d) => `audit bundle sealed: its SHA256SUMS has the hash ${d.sha256}`,
 };
 
 /** One line for a person. Control characters that a peer's data may hold never reach the terminal. */

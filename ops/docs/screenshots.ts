@@ -53,3 +53,5 @@ await large.signIn(identity);
 await take('sites', 'light', large.page);
 await large.close();
 for (const end of endings) await end();
+
+await import('./report-picture.ts');

@@ -136,6 +136,8 @@ export const ROWS: Readonly<Record<string, Row>> = {
   },
   'replay-verify': command('replay --verify'),
   'audit-export': command('audit export --file audit.jsonl'),
+  'bundle-export': command('audit export --all --file audit.tar.gz --yes'),
+  'bundle-verify': command('audit verify audit.tar.gz'),
   backup: command('backup backup.tar.gz --yes'),
   'one-route': {
     run: (site, round) =>

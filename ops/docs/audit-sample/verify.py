@@ -4,6 +4,7 @@
 usage: verify.py FILE KEY    KEY is the public key of the collector or exporter, in base64
 """
 import base64, csv, hashlib, io, json, re, sys, tarfile
+from datetime import datetime, timezone
 
 sha256 = lambda data: hashlib.sha256(data).digest()
 b64 = lambda text: base64.b64decode(text, validate=True)
@@ -79,7 +80,7 @@ def witness_of(note, header, chains):
 
 
 def verify_export(data):
-    """Gives the header, the events and the witnesses."""
+    """Gives the header, the events and the witnesses. The header gets the losses that the events or the trailer state."""
     require(data.endswith(b'\n'), 'the last line is cut')
     link, chains, events, others = '0' * 64, {}, [], []
     for count, raw in enumerate(data[:-1].split(b'\n'), 1):
@@ -118,7 +119,58 @@ def verify_export(data):
     require(ends == {key: (one['seq'], one['hashes'][-1]) for key, one in chains.items()}, 'the trailer lists other chains')
     message = b'arctic/audit-export/v1\0' + bytes.fromhex(before)
     check_signature(header['keys'][header['exporter']], message, b64(seal['signature']), 'the export')
+    recorded = [event['data'] for event in events if (event['type'], event['stream']) == ('log.lost', 'local')]
+    header['losses'] = {loss['until']: loss for loss in trailer.get('extent', {}).get('losses', []) + recorded}.values()
     return header, events, {witness_of(note, header, chains) for note in header.get('cosigned', [])} - {None}
+
+
+def check_losses(name, losses, period):
+    """A loss without a recorded restore fails the period that it touches. A position counts as an open end."""
+    since, until = (bound if bound and not bound.isdigit() else None for bound in (period['since'], period['until']))
+    for loss in losses:
+        print(f'{name}: LOST {loss["count"]} or more events between {loss["from"] or "its start"} and {loss["until"]}')
+        is_outside = (since and loss['until'] < since) or (until and loss['from'] and loss['from'] > until)
+        require(loss['restored'] or is_outside, f'the history of {name} is not whole')
+
+
+def verify_copy(data, peer_id, keys):
+    """Gives the time up to which each version of the record reaches, oldest first."""
+    raws = data.splitlines(keepends=True)
+    header, seal = json.loads(raws[0]), json.loads(raws[-1])
+    require((header['format'], header['peer_id']) == ('arctic-copy/1', peer_id), 'a copy is of another host')
+    message = b'arctic/record-copy/v1\0' + sha256(b''.join(raws[:-1]))
+    check_signature(keys[header['holder']], message, b64(seal['signature']), 'a copy')
+    ends, versions, page = [([0, 0, '0' * 64], 0, '0' * 64)], [], []
+    for raw in raws[1:-1]:
+        held = json.loads(raw)
+        if held['kind'] != 'held':
+            page.append(raw)
+            continue
+        check_signature(keys[peer_id], b'arctic/record-page/v1\0' + sha256(b''.join(page)), b64(held['signature']), 'a page')
+        (mark, seq, last), head = ends[held['parent']], json.loads(page[0])
+        require((head['peer_id'], head['after']) == (peer_id, mark), 'a page does not continue its parent')
+        for text in page[1:]:
+            line = json.loads(text)
+            if line['kind'] == 'event':
+                require((line['event']['seq'], line['event']['prev_hash']) == (seq + 1, last), 'a page skips an event')
+                seq, last = seq + 1, sha256(text[text.index(b',"event":') + 9:-2]).hex()
+            mark = [mark[0] + line.get('count', 1), line['recorded_ms'], line.get('hash', last)]
+        until = datetime.fromtimestamp(held['until_ms'] // 1000, timezone.utc).isoformat()
+        versions = (versions[:-1] if held['parent'] == len(ends) - 1 else versions) + [until]
+        ends.append((mark, seq, last))
+        page = []
+    require(not page, 'a page is not signed')
+    return versions
+
+
+def check_totals(files):
+    """The table of the report is the sum of periods.csv. Only Arctic derives those periods from the records."""
+    rows = list(csv.DictReader(io.StringIO(files['periods.csv'].decode('utf-8-sig'), newline='')))
+    for service in json.loads(files['report.json'])['services']:
+        for traffic in ('encrypted', 'rejected', 'plaintext', 'unknown'):
+            own = [row for row in rows if (row['Service id'], row['Traffic']) == (service['id'], traffic)]
+            total = sum(round(float(row['Seconds']) * 1000) for row in own)
+            require(total == service[traffic]['ms'], f'the totals of {service["name"]} differ from periods.csv')
 
 
 def verify_bundle(data, key):
@@ -136,8 +188,12 @@ def verify_bundle(data, key):
     require(listed == {name: sha256(content).hex() for name, content in files.items()}, 'the files differ from SHA256SUMS')
     index = json.loads(files['bundle.json'])
     members = {member['peer_id']: member for member in index['members']}
-    named = {member['file'] for member in members.values()} - {None}
-    require(set(files) == named | {'bundle.json', 'report.csv', 'routes.csv'}, 'the files differ from bundle.json')
+    copies = {copy['peer_id']: copy['file'] for copy in index.get('copies', [])}
+    named = {member['file'] for member in members.values()} - {None} | set(copies.values())
+    added = {'arctic-bundle/1': set(), 'arctic-bundle/2': {'report.html', 'report.json', 'periods.csv'}}[index['format']]
+    require(set(files) == named | added | {'bundle.json', 'report.csv', 'routes.csv'}, 'the files differ from bundle.json')
+    if added:
+        check_totals(files)
     histories = {id: verify_export(files[member['file']]) for id, member in members.items() if member['file']}
     own, events, _ = histories[index['collector']]
     require(seal['peer_id'] == index['collector'] and own['keys'][index['collector']] == key, 'the collector has another key')
@@ -146,9 +202,14 @@ def verify_bundle(data, key):
     for id, (header, _, _) in histories.items():
         require(header['exporter'] == id and header['keys'][id] == own['keys'][id], f'{members[id]["file"]} is of another host')
         require(not any(header['filter'][name] for name in ('since', 'until', 'types', 'actor')), 'a history is filtered')
-    for id, member in members.items():
-        _, events, witnesses = histories.get(id, (None, None, None))
-        print(f'{member["name"]}:', 'MISSING' if events is None else f'{len(events)} events, {len(witnesses)} witnesses')
+    names = {event['entity']: event['data']['name'] for event in events if event['type'] == 'peer.registered'}
+    for id, name in {**names, **{id: member['name'] for id, member in members.items()}}.items():
+        header, events, witnesses = histories.get(id, (None, None, None))
+        absence = 'MISSING' if id in members else 'FORMER MEMBER'
+        print(f'{name}:', absence if events is None else f'{len(events)} events, {len(witnesses)} witnesses')
+        for until in verify_copy(files[copies[id]], id, own['keys']) if id in copies else []:
+            print(f'{name}: a copy up to {until}')
+        check_losses(name, header['losses'] if header else [], index)
 
 
 def verify_report(text, key):
@@ -161,6 +222,8 @@ def verify_report(text, key):
     covered.append([last[0], '', '', last[3], last[4], '', '', '', '', ''])
     digests = sorted(sha256(json.dumps(row, separators=(',', ':'), ensure_ascii=False).encode()).hex() for row in covered)
     require(sha256(''.join(digests).encode()).hex() == json.loads(summary)['annotations'], 'an annotation was altered')
+    stated = json.loads(summary)
+    check_losses(stated['exporter'], stated.get('losses', []), stated['filter'])
 
 
 def verify(data, key):
@@ -170,6 +233,7 @@ def verify(data, key):
         return verify_report(data.decode('utf-8-sig'), key)
     header, _, _ = verify_export(data)
     require(header['keys'][header['exporter']] == key, 'the exporter has another key')
+    check_losses(header['exporter'], header['losses'], header['filter'])
 
 
 if __name__ == '__main__':

@@ -178,6 +178,13 @@ export const AUDITED_SERIES = Type.Object(
   strict,
 );
 
+const COPIED = {
+  copied_by: Nullable(
+    Type.String({ description: "The full member whose copy stands in for this peer's history." }),
+  ),
+  copied_until: Nullable(Time),
+};
+
 /** `audit verify` for the file of `audit export --all`. */
 export const AUDITED_BUNDLE = Type.Object(
   {
@@ -202,11 +209,30 @@ export const AUDITED_BUNDLE = Type.Object(
           countersigned_until: Nullable(Time),
           witnesses: Texts,
           losses: AUDITED.properties.losses,
+          ...COPIED,
         },
         strict,
       ),
       { description: 'Empty if the archive or its seal has a fault.' },
     ),
+    former: Type.Array(
+      Type.Object({ peer_id: PeerIdField, name: Type.String(), left_at: Nullable(Time), ...COPIED }, strict),
+    ),
+    lacking: Type.Array(
+      Type.Object(
+        { peer_id: PeerIdField, name: Type.String(), from: Time, until: Time, reason: Type.String() },
+        strict,
+      ),
+      { description: "The parts of the report's period for which the bundle has no record of a member." },
+    ),
+    written_by: Nullable(Type.String({ description: 'The version of Arctic that computed the report.' })),
+    report_check: Nullable(
+      Type.Enum(['exact', 'figures', 'rows'], {
+        description:
+          'The comparison of the report with the histories: every byte, all but the sentences of an older release, or the rows of a bundle of 1.9.',
+      }),
+    ),
+    warnings: Texts,
   },
   strict,
 );

@@ -1,23 +1,24 @@
 import { Readable } from 'node:stream';
-import type { FastifyReply } from 'fastify';
+import type { FastifyReply, FastifyRequest } from 'fastify';
 import { type Static, Type } from 'typebox';
 import { BundleSeal, bundleMessage, type Seal } from '../../../events/audit/bundle.ts';
 import type { AuditOptions } from '../../../events/audit/contract.ts';
 import { exportAudit } from '../../../events/audit/export.ts';
-import type { AuditFilter, ChainEnd } from '../../../events/audit/format.ts';
+import { type AuditFilter, type ChainEnd, isWhole } from '../../../events/audit/format.ts';
 import { boundMs } from '../../../events/audit/selection.ts';
 import { expectSameCluster } from '../../../events/audit/series.ts';
 import { HlcField, PeerIdField } from '../../../events/catalogue/fields.ts';
+import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { ArcticError } from '../../../events/errors.ts';
 import { GENESIS_HASH } from '../../../events/proof/chain.ts';
-import { nextSlice } from '../../../events/slices.ts';
+import { calling, nextSlice } from '../../../events/slices.ts';
 import { isoTime } from '../../../events/time/hlc.ts';
 import { momentText, type Span } from '../../../events/time/moment.ts';
 import { expectTypes } from '../../../events/wanted-types.ts';
 import { createAnnotator } from '../../../projections/history/annotator.ts';
 import { createChanges } from '../../../projections/history/change.ts';
 import { covers } from '../../commands/scopes.ts';
-import type { ApiContext, App } from '../context.ts';
+import { type ApiContext, type App, actorOf } from '../context.ts';
 import { Moment, momentIn } from '../http/moment.ts';
 
 const AuditQuery = Type.Object(
@@ -96,6 +97,24 @@ const CONTENT_TYPES = {
   csv: 'text/csv; charset=utf-8; header=present',
 };
 
+/** A full disk must not block the audit of that host. The agent's log then has the only record. */
+export async function recordAudit(
+  { executor, logger }: ApiContext,
+  { caller, id }: FastifyRequest,
+  event: AnyNewEvent,
+): Promise<void> {
+  try {
+    await executor.executeInSlices({ actor: actorOf(caller), correlationId: id }, () =>
+      calling(() => ({ events: [event], result: null })),
+    );
+  } catch (error) {
+    logger.warn(
+      { err: error, client: caller.clientId, ...event },
+      'an audit request was not recorded as an event',
+    );
+  }
+}
+
 /** The history with its proof, streamed: a page of the log is read when the one before it is on its way. */
 export function auditEndpoints(app: App, context: ApiContext): void {
   const { log, identity, clock, directory, peerSide, projections } = context;
@@ -105,10 +124,27 @@ export function auditEndpoints(app: App, context: ApiContext): void {
     return { heardAt: Date.parse(seen?.last_seen_at ?? '') || 0, reachable: seen?.state === 'active' };
   };
 
-  async function* pieces(asked: Omit<AuditOptions, 'exportedAtMs'>): AsyncGenerator<string> {
+  async function* pieces(
+    asked: Omit<AuditOptions, 'exportedAtMs'>,
+    request: FastifyRequest,
+  ): AsyncGenerator<string> {
     await log.indexed();
     if (asked.witnesses) await peerSide.witness(WITNESS_TIMEOUT_MS);
+    const { format, filter } = asked;
+    let isRecorded = false;
     for (const piece of exportAudit(log, createChanges(), { ...asked, exportedAtMs: clock.now() })) {
+      // The export has fixed its end by now, so the next one has this event.
+      if (!isRecorded)
+        await recordAudit(context, request, {
+          type: 'audit.exported',
+          entity: log.origin,
+          data: {
+            format,
+            is_filtered: !isWhole(filter) || filter.until !== null,
+            without_license: filter.without_license === true,
+          },
+        });
+      isRecorded = true;
       if (piece !== '') yield piece;
       await nextSlice();
     }
@@ -167,15 +203,18 @@ export function auditEndpoints(app: App, context: ApiContext): void {
     const text =
       method === 'HEAD'
         ? []
-        : pieces({
-            format,
-            filter,
-            after,
-            annotator,
-            contact,
-            seal: identity,
-            witnesses: query.with_witnesses,
-          });
+        : pieces(
+            {
+              format,
+              filter,
+              after,
+              annotator,
+              contact,
+              seal: identity,
+              witnesses: query.with_witnesses,
+            },
+            reply.request,
+          );
     const extension = format === 'jsonl' ? format : 'csv';
     const day = new Date(clock.now()).toISOString().slice(0, 10);
     return reply
@@ -186,7 +225,12 @@ export function auditEndpoints(app: App, context: ApiContext): void {
   }
 
   app.get('/v1/audit', { schema: { querystring: AuditQuery } }, ({ query }, reply) => answer(query, reply));
-  app.post('/v1/audit/seal', { schema: { body: SealBody } }, ({ body: { sha256 }, caller }): Seal => {
+  app.post('/v1/audit/seal', { schema: { body: SealBody } }, async (request): Promise<Seal> => {
+    const {
+      body: { sha256 },
+      caller,
+    } = request;
+    await recordAudit(context, request, { type: 'audit.sealed', entity: log.origin, data: { sha256 } });
     const said = {
       peer_id: log.origin,
       sha256,

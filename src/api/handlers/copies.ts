@@ -15,6 +15,7 @@ import { isMember } from '../../commands/peers.ts';
 import type { ApiContext, App } from '../context.ts';
 import { type OfflineApi, offlineApiOn } from '../offline.ts';
 import { operationOf } from '../schemas/operations.ts';
+import { recordAudit } from './audit.ts';
 
 const CopyParams = Type.Object({ id: PeerIdField });
 const AnswerQuery = Type.Object(
@@ -49,7 +50,8 @@ interface Opened {
   cancel: () => void;
 }
 
-export function copyEndpoints(app: App, { log, views, copies, identity, clock }: ApiContext): void {
+export function copyEndpoints(app: App, context: ApiContext): void {
+  const { log, views, copies, identity, clock } = context;
   /** The least recently used comes first. */
   const opened = new Map<PeerId, Opened>();
   /** A host that was a full member once may still have copies. */
@@ -127,9 +129,12 @@ export function copyEndpoints(app: App, { log, views, copies, identity, clock }:
     }),
   }));
 
-  app.get('/v1/copies/:id', { schema: { params: CopyParams } }, ({ params, method }, reply) => {
+  app.get('/v1/copies/:id', { schema: { params: CopyParams } }, (request, reply) => {
+    const { params, method } = request;
     const { copy, pages } = requireCopy(params.id as PeerId);
     async function* pieces(): AsyncGenerator<string> {
+      const data = { format: 'copy', is_filtered: false, without_license: true } as const;
+      await recordAudit(context, request, { type: 'audit.exported', entity: copy.member, data });
       for (const piece of writeCopyFile(copy, pages, identity)) {
         yield piece;
         await pauseIfDue();

@@ -66,7 +66,8 @@ export function usageOf(
   return {
     bytes: days.reduce((sum, bytes) => sum + bytes, 0),
     measured_seconds: Math.floor(measured / 1_000),
-    last_used_at: use === undefined ? null : isoTime(use.last),
+    // A clock that was ahead has dated the use. The stored time stays, because the present clock may be the wrong one.
+    last_used_at: use === undefined ? null : isoTime(Math.min(use.last, now)),
     unused_seconds: Math.floor(unusedMs(spans, Math.max(since, doubted, use?.last ?? 0), now) / 1_000),
   };
 }

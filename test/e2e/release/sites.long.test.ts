@@ -94,7 +94,14 @@ t.test('a third member runs 1.9.0', { timeout: 900_000 }, async (t) => {
     // The report comes first: its export must not be older.
     for (const format of ['report', 'jsonl', 'csv'])
       await run(`audit export --format ${format} --file ${fileOf(format)}`);
-    await run(`audit export --all --file ${fileOf('tar.gz')}`);
+    // A bundle has the format of the program that wrote it, and the release knows only its own.
+    await run(`audit export --all --file ${fileOf('new.tar.gz')}`);
+    await run(`audit verify ${fileOf('new.tar.gz')}`);
+    t.match(await attempt(`audit verify ${fileOf('new.tar.gz')}`, released), {
+      code: 1,
+      stdout: /by a newer Arctic/,
+    });
+    t.match(await attempt(`audit export --all --file ${fileOf('tar.gz')}`, released), { code: 0 });
     for (const files of [
       ...['jsonl', 'csv', 'tar.gz'].map(fileOf),
       `${fileOf('report')} --against ${fileOf('jsonl')}`,

@@ -4,7 +4,11 @@ import { mkdirSync, mkdtempSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { packBundle, unpackBundle, writePart } from '../../../cli/audit/archive.ts';
+import { openBundle } from '../../../cli/audit/bundle.ts';
+import { verdictOn } from '../../../cli/audit/verify-bundle.ts';
 import { sealFile, sumsFile } from '../../../events/audit/bundle.ts';
+import { reportPage } from '../../../events/audit/report-page.ts';
+import { readBuild } from '../../../src/version.ts';
 import { iso } from '../../cluster/ask-past.ts';
 import { call, run } from '../../cluster/world.ts';
 import { temporaryDirectory } from '../../unit/events/given-log.ts';
@@ -15,7 +19,10 @@ t.setTimeout(300_000);
 const VERIFIER = join(import.meta.dirname, '../../../ops/docs/audit-sample/verify.py');
 const directory = temporaryDirectory(t);
 const file = join(directory, 'audit.tar.gz');
+const later = join(directory, 'later.tar.gz');
 const plan = star(3);
+const tarFile = (path: string, name: string): string =>
+  spawnSync('tar', ['-xzOf', path, `arctic-audit/${name}`], { encoding: 'utf8' }).stdout;
 
 const said = await withSimulatedCluster(plan, 1, async (cluster) => {
   const { services, to } =
@@ -67,26 +74,67 @@ const said = await withSimulatedCluster(plan, 1, async (cluster) => {
   const which = (time: string) => both(`which ${address} --at ${times[time]} --peer branch-1 --json`);
   const single = (name: string, flags: string) =>
     arctic(`audit export --file ${join(directory, name)} ${flags}`.trim());
-  /** The holder of a credential edits the index, and has the agent seal the bundle again. */
-  async function resealed(edit: (index) => unknown) {
+  /** The holder of a credential edits the files, and has the agent seal the bundle again. Undefined drops a file. */
+  async function resealed(edits: Record<string, (text: string) => string | undefined>) {
     const place = mkdtempSync(join(directory, 'forged-'));
-    const { parts } = await unpackBundle(file, place);
-    const [index, ...others] = parts.slice(0, -2);
-    const fields = JSON.parse(readFileSync(index.path, 'utf8'));
-    edit(fields);
-    const write = (name: string, text: string) => writePart(name, join(place, name), [text]);
-    const files = [await write(index.name, JSON.stringify(fields)), ...others];
+    const write = (name: string, text: string) =>
+      writePart(name, join(place, name.replace('/', '-')), [text]);
+    const files = [];
+    for (const part of (await unpackBundle(file, place)).parts.slice(0, -2)) {
+      const text = (edits[part.name] ?? String)(readFileSync(part.path, 'utf8'));
+      if (text !== undefined) files.push(await write(part.name, text));
+    }
     const sums = await write(
       'SHA256SUMS',
       sumsFile(new Map(files.map(({ name, sha256 }) => [name, sha256]))),
     );
     const seal = await call(cluster, 'hq', 'POST', '/v1/audit/seal', { sha256: sums.sha256 });
-    await packBundle(
-      [...files, sums, await write('seal.json', sealFile(seal))],
-      seal.sealed_at,
-      join(place, 'audit.tar.gz'),
+    const path = join(place, 'audit.tar.gz');
+    await packBundle([...files, sums, await write('seal.json', sealFile(seal))], seal.sealed_at, path);
+    return path;
+  }
+  const inJson = (edit: (fields) => unknown) => (text: string) => {
+    const fields = JSON.parse(text);
+    edit(fields);
+    return JSON.stringify(fields);
+  };
+  const dropping = (pattern: RegExp) => (text: string) =>
+    text
+      .split(/(?<=\n)/)
+      .filter((row) => !pattern.test(row))
+      .join('');
+  let reworded: string;
+  /** As a later release would see the report of this one. */
+  const rewording = (edit: (summary) => unknown) => ({
+    'report.html': () => {
+      reworded = inJson(edit)(tarFile(file, 'report.json'));
+      return reportPage(JSON.parse(reworded));
+    },
+    'report.json': () => reworded,
+  });
+  const reword = (summary) => Object.assign(summary.incidents[0], { text: 'in other words' });
+  const gone = () => undefined;
+
+  /** branch-2 loses a period of plaintext with its disk, and branch-1 is removed. */
+  async function laterBundle() {
+    const backup = await cluster.acts.copy('branch-2');
+    const other = ['routes', 'update', '1', '--service', 'from-branch-2', '--yes', '--dest-cidr'];
+    const [route] = JSON.parse(
+      await run(cluster, 'hq', 'routes', 'list', '--service', 'from-branch-2', '--json'),
     );
-    return arctic(`audit verify ${join(place, 'audit.tar.gz')} --root-key ${key}`);
+    await cluster.sleep(5_000);
+    for (const cidr of ['10.98.0.0/24', route.dest_cidr]) {
+      await run(cluster, 'hq', ...other, cidr);
+      await cluster.sleep(12_000);
+    }
+    await cluster.acts.destroy('branch-2');
+    await cluster.acts.restore('branch-2', backup);
+    await cluster.acts.start('branch-2');
+    await cluster.sleep(40_000);
+    await run(cluster, 'hq', 'peers', 'delete', 'branch-1', '--yes');
+    await cluster.sleep(5_000);
+    await arctic(`audit export --all --file ${later}`);
+    return arctic(`audit verify ${later} --json`);
   }
   const { copies } = await call(cluster, 'hq', 'GET', '/v1/copies');
   const dead = copies.find(({ name }) => name === 'branch-3');
@@ -114,17 +162,38 @@ const said = await withSimulatedCluster(plan, 1, async (cluster) => {
     concise: await arctic(
       `audit verify ${join(directory, 'concise.csv')} --against ${join(directory, 'hq.jsonl')}`,
     ),
-    forged: [
-      await resealed(({ members: [, one, two] }) => {
-        [one.file, two.file] = [two.file, one.file];
+    fates: plan.workloads.map((one) => [one.services[0].name, cluster.witnessed(one).fates.tcp]),
+    forged: {
+      swapped: await resealed({
+        'bundle.json': inJson(({ members: [, one, two] }) => {
+          [one.file, two.file] = [two.file, one.file];
+        }),
       }),
-      await resealed(({ members }) => members.pop()),
-    ],
+      unlisted: await resealed({ 'bundle.json': inJson(({ members }) => members.pop()) }),
+      edited: await resealed({
+        'report.csv': dropping(/"traffic\.direct"/),
+        'periods.csv': dropping(/"plaintext"/),
+        'routes.csv': dropping(/"branch-1"/),
+        ...rewording(({ services }) => Object.assign(services[0].plaintext, { ms: 0 })),
+      }),
+      reworded: await resealed(rewording(reword)),
+      backdated: await resealed({
+        ...rewording(reword),
+        'bundle.json': inJson((index) => Object.assign(index, { written_by: '1.9.9' })),
+      }),
+      downgraded: await resealed({
+        'bundle.json': inJson((index) => Object.assign(index, { format: 'arctic-bundle/1' })),
+        'report.csv': dropping(/"traffic\.direct"/),
+        ...{ 'report.html': gone, 'report.json': gone, 'periods.csv': gone, 'copies/branch-3.jsonl': gone },
+      }),
+    },
+    audits: (await call(cluster, 'hq', 'GET', '/v1/events?type=audit.exported,audit.sealed')).events,
     refused: [
       await arctic('audit export --all'),
       await arctic(`audit export --all --file ${file} --since 5`),
       await arctic(`audit export --all --file ${file} --actor system`),
     ],
+    later: await laterBundle(),
   };
 });
 
@@ -136,9 +205,14 @@ const independent = (path: string) => spawnSync('python3', [VERIFIER, path, said
 t.test('the bundle names the member that is missing', async (t) => {
   t.match(said.exported, {
     code: 4,
-    stderr: /Wrote the history of 3 of 4 members to .*\nWarning: the bundle lacks branch-3: .*\n$/,
+    stderr:
+      /Wrote the history of 3 of 4 members to .*\n.*\nWarning: the bundle has only a copy of the record of branch-3, up to .*\n$/,
   });
   t.match(said.verified, { code: 0, stdout: /verifies, but lacks 1 of 4 members: branch-3\.\n$/ });
+  t.match(
+    said.verified.stdout,
+    /Warning: the bundle lacks the record of branch-3 from .* to .*: not reachable/,
+  );
   t.match(said.verified.stdout, `at the request of ${said.auditor}`);
   t.match(said.verified.stdout, /branch-1 +\d+ events up to .*, countersigned by \d member/);
   t.same(JSON.parse(said.witnessed.stdout).bundle_faults, [
@@ -160,11 +234,113 @@ t.test('the head office answers for a dead branch from its copy, and a branch ha
   t.same(said.ofLimited, { copies: [] });
 });
 
+async function verdictOf(path: string, version = readBuild().version) {
+  const bundle = await openBundle(path, mkdtempSync(join(directory, 'verified-')), [said.key]);
+  const { bundle_faults, report_check } = await verdictOn(bundle, undefined, version, () => {});
+  return `${report_check}: ${bundle_faults.join('; ').replaceAll(' does not follow from the histories in the bundle', '')}`;
+}
+
 t.test('a new seal hides neither swapped histories nor an omitted member', async (t) => {
-  t.match(said.forged, [
-    { code: 1, stdout: /branch-2\.jsonl: it is the history of peer_\w+, not of peer_/ },
-    { code: 1, stdout: /the member branch-3 is not listed/ },
+  t.match(
+    await verdictOf(said.forged.swapped),
+    /branch-2\.jsonl: it is the history of peer_\w+, not of peer_/,
+  );
+  t.match(await verdictOf(said.forged.unlisted), /the member branch-3 is not listed/);
+});
+
+t.test('an edited report fails under a new seal, whichever version it claims', async (t) => {
+  const { edited, reworded, backdated, downgraded } = said.forged;
+  t.equal(await verdictOf(edited), 'exact: report.html; report.json; periods.csv; report.csv; routes.csv');
+  t.equal(await verdictOf(backdated), 'exact: report.html; report.json');
+  t.match(await verdictOf(downgraded), /^rows: report\.csv lacks \d+ rows of changes or plaintext/);
+  t.equal(await verdictOf(reworded, '99.0.0'), 'figures: ', 'a later release accepts other words');
+  t.match(
+    await verdictOf(edited, '99.0.0'),
+    /^figures: report\.json; periods\.csv; routes\.csv; report\.csv lacks/,
+  );
+});
+
+t.test('exports and seals are events, with their authors', async (t) => {
+  const seal = JSON.parse(readFileSync(inside('seal.json'), 'utf8'));
+  const actor = { id: said.auditor };
+  t.match(said.audits.slice(0, 3), [
+    { type: 'audit.exported', actor, data: { format: 'jsonl', without_license: true } },
+    { type: 'audit.exported', actor, entity: said.dead.peer_id, data: { format: 'copy' } },
+    { type: 'audit.sealed', actor, data: { sha256: seal.sha256 } },
   ]);
+});
+
+const periodsIn = (path: string) =>
+  tarFile(path, 'periods.csv')
+    .split('\r\n')
+    .slice(1, -1)
+    .map((row) => {
+      const [service, site, start, end, seconds, traffic, extent, cause] = row.slice(1).split('","');
+      const [from, until] = [start, end].map((time) => Date.parse(`${time}Z`));
+      return { service, site, from, until, seconds: Number(seconds), traffic, extent, cause };
+    });
+
+t.test("the periods agree with the clients' own records, and the table is their sum", async (t) => {
+  const periods = periodsIn(file);
+  const { services } = JSON.parse(tarFile(file, 'report.json'));
+  const [FATES, wrong] = [{ encrypted: 'carried', plaintext: 'direct', rejected: 'blocked' }, []];
+  for (const [name, fates] of said.fates) {
+    const own = periods.filter(({ service }) => service === name);
+    t.strictSame(
+      own.slice(1).map(({ from }) => from),
+      own.slice(0, -1).map(({ until }) => until),
+      `${name} has no hole`,
+    );
+    // An entry needs some seconds to notice a stopped exit.
+    for (const { from, until, traffic, extent } of own.filter(
+      (one) => one.seconds > 10 && one.traffic !== 'unknown',
+    ))
+      for (let ms = from + 3_000; ms < until - (traffic === 'encrypted' ? 10_000 : 3_000); ms += 1_000) {
+        const fate = fates.find((one) => one.from <= ms && ms < one.until)?.fate;
+        if (fate && fate !== FATES[traffic] && !(fate === 'mixed' && extent === 'part'))
+          wrong.push(`${name} at ${iso(ms)}: ${traffic}, but ${fate}`);
+      }
+    for (const traffic of [...Object.keys(FATES), 'unknown'])
+      t.equal(
+        services.find((one) => one.name === name)[traffic].ms,
+        own.reduce((ms, one) => ms + (one.traffic === traffic ? one.until - one.from : 0), 0),
+      );
+  }
+  t.strictSame(wrong.slice(0, 5), []);
+  t.same(new Set(periods.map(({ traffic }) => traffic)), new Set([...Object.keys(FATES), 'unknown']));
+  t.match(periods.at(-1), { site: 'branch-3', traffic: 'unknown', from: Date.parse(said.dead.until) });
+});
+
+t.test('a removed, a dead and a restored branch keep their past in a later bundle', async (t) => {
+  const [before, after] = [file, later].map((path) =>
+    periodsIn(path).filter(({ traffic }) => traffic !== 'encrypted'),
+  );
+  const past = before.filter(({ traffic }) => traffic !== 'unknown');
+  t.strictSame(
+    after
+      .filter(({ from }) => from < Date.parse(said.times['quiet']))
+      .filter(({ traffic }) => traffic !== 'unknown'),
+    past,
+  );
+  t.match(past, [{ site: 'branch-1', traffic: 'plaintext', cause: 'no_route' }]);
+  const lost = after.filter(
+    ({ site, from }) => site === 'branch-2' && from > Date.parse(said.times['quiet']),
+  );
+  t.match(lost.slice(0, 3), [
+    { traffic: 'unknown' },
+    { traffic: 'plaintext', cause: 'no_route' },
+    { traffic: 'unknown' },
+  ]);
+  const verdict = JSON.parse(said.later.stdout);
+  t.match(verdict, { sound: true, report_check: 'exact', former: [{ name: 'branch-1', copied_by: 'hq' }] });
+  t.strictSame(
+    verdict.lacking.map(({ name }) => name),
+    ['branch-2', 'branch-3'],
+  );
+  t.match(independent(later), {
+    status: 0,
+    stdout: /branch-1: FORMER[\s\S]*(branch-2: a copy up to .*\n){2}/,
+  });
 });
 
 t.test('ordinary tools open and check it, and so does the verifier of the manual', async (t) => {
@@ -179,7 +355,7 @@ t.test('ordinary tools open and check it, and so does the verifier of the manual
 
 t.test('the report tells each fault once, in plain words', async (t) => {
   const report = readFileSync(inside('report.csv'), 'utf8');
-  t.match(report, /"branch-3","this report lacks the record of branch-3: .*"report\.missing"/);
+  t.match(report, /"branch-3","this report has a copy of the record of branch-3 up to .*"report\.missing"/);
   t.equal(report.match(/"hq was down from .*"incident\./g)?.length, 1);
   t.match(
     report,
@@ -209,7 +385,7 @@ t.test('history, which and replay answer from the bundle as the agents did', asy
   );
   t.same(json(said.replay.offline).state, json(said.replay.live).state);
   t.match(said.replay.offline.stdout, '10.99.0.0/24');
-  t.match(said.ofMissing, { code: 1, stderr: /branch-3 cannot be queried: the bundle lacks its history/ });
+  t.match(said.ofMissing, { code: 0, stdout: /on branch-3 at / });
   t.match(said.ofExport, { code: 0, stdout: /NOT encrypted/ });
 });
 

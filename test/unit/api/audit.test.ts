@@ -25,7 +25,7 @@ t.test('the export is streamed, sealed and filtered; a reader that goes away cos
   };
   const whole = await send('GET', '/v1/audit', { token });
   t.equal(whole.headers['content-type'], 'application/x-ndjson; charset=utf-8');
-  t.match(verify(whole.text), { sound: true, sealed: true, changesRecomputed: true, events: log.head });
+  t.match(verify(whole.text), { sound: true, sealed: true, changesRecomputed: true, events: log.head - 1 });
   const csv = await send('GET', `/v1/audit?format=csv&type=service.created`, { token });
   t.match(verify(csv.text), { sound: true, sealed: true });
   for (const query of ['format=xml', 'since=lately', 'until=-1', 'x=1'])

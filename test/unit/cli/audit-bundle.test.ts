@@ -1,13 +1,18 @@
 /** The sample and the test vectors of audit-format.md, by Arctic and by the independent verifier beside that page. */
 import { spawnSync } from 'node:child_process';
-import { createPublicKey, hash, verify } from 'node:crypto';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { createPublicKey, hash, randomBytes, verify } from 'node:crypto';
+import { mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import t from 'tap';
-import { checkHistory, importHistory, isSound } from '../../../cli/audit/bundle.ts';
-import { reportLines } from '../../../cli/audit/report.ts';
+import { openBundle } from '../../../cli/audit/bundle.ts';
+import { withFindings } from '../../../cli/audit/findings.ts';
+import { checkHistory, isSound } from '../../../cli/audit/history.ts';
+import { openRecords } from '../../../cli/audit/records.ts';
+import { reportOf } from '../../../cli/audit/report.ts';
+import { verdictOn } from '../../../cli/audit/verify-bundle.ts';
 import { writeTar } from '../../../cli/files/tar.ts';
+import { reportPage } from '../../../events/audit/report-page.ts';
 import { createSigner } from '../../../events/proof/ed25519.ts';
 import { EMPTY_FRONTIER, extend, rootOf } from '../../../events/proof/merkle.ts';
 import { peerIdOf } from '../../../events/proof/peer-id.ts';
@@ -18,6 +23,7 @@ import { createHome } from './run-cli.ts';
 t.setTimeout(180_000);
 const DOCS = join(import.meta.dirname, '../../../ops/docs');
 const SAMPLE = join(DOCS, 'audit-sample/audit.tar.gz');
+const STORED = join(import.meta.dirname, '../../../fixtures/audit');
 const page = readFileSync(join(DOCS, 'audit-format.md'), 'utf8');
 const vector = (name: string): string =>
   new RegExp(`^\\| ${name}.* \\| \`(\\S+)\` \\|$`, 'm').exec(page)?.[1] ?? '';
@@ -73,18 +79,39 @@ t.test('the test vectors are true', async (t) => {
 });
 
 t.test('the sample bundle verifies, and answers questions', async (t) => {
-  t.match(await arctic(SAMPLE, COLLECTOR_KEY), { code: 0, stdout: /lacks 1 of 4 members: branch-3/ });
-  t.match(independent(SAMPLE, COLLECTOR_KEY), { status: 0, stdout: /hq: \d+ events, 3 witnesses/ });
+  t.match(
+    await arctic(SAMPLE, COLLECTOR_KEY),
+    { code: 0, stdout: /paris +former member since .*, with a copy by hq[\s\S]*lacks 1 of 3 members: oslo/ },
+    'after a change of the report, run test/simulation/cluster/sample-bundle.ts',
+  );
+  t.match(independent(SAMPLE, COLLECTOR_KEY), {
+    status: 0,
+    stdout: /hq: \d+ events, \d witnesses\nparis: FORMER MEMBER\nparis: a copy up to /,
+  });
   t.match(await arctic(SAMPLE, vector('Public key')), { code: 1, stdout: /nothing vouches for the key/ });
   t.match(independent(SAMPLE, vector('Public key')), { status: 1 });
-  t.match(await home.run(['history', '10.91.1.10', '--db', SAMPLE]), {
+  t.match(await home.run(['history', '10.91.1.10', '--db', SAMPLE, '--peer', 'paris']), {
     code: 0,
-    stdout: /for 20 s .*NOT encrypted/,
+    stdout: /for 1 min 35 s .*NOT encrypted/,
   });
-  t.match(await home.run(['replay', '--db', SAMPLE, '--peer', 'paris']), {
+  t.match(await home.run(['replay', '--db', SAMPLE, '--peer', 'lima']), {
     code: 2,
-    stderr: /no member named 'paris'/,
+    stderr: /no member named 'lima'/,
   });
+});
+
+t.test('the bundle of every release verifies, also in a later one', async (t) => {
+  const levels = {};
+  for (const name of readdirSync(STORED).filter((one) => one.startsWith('bundle-'))) {
+    const bundle = await openBundle(join(STORED, name), mkdtempSync(join(home.directory, 'open-')), [
+      COLLECTOR_KEY,
+    ]);
+    const { bundle_faults, warnings, report_check } = await verdictOn(bundle, undefined, '99.0.0', () => {});
+    t.strictSame([...bundle_faults, ...warnings], [], name);
+    levels[name] = report_check;
+  }
+  t.match(levels, { 'bundle-1.9.0.tar.gz': 'rows', 'bundle-1.10.0.tar.gz': /exact|figures/ });
+  t.match(independent(join(STORED, 'bundle-1.9.0.tar.gz'), COLLECTOR_KEY), { status: 0 });
 });
 
 t.test('the export of every release gets its rows in the merged report', async (t) => {
@@ -95,10 +122,11 @@ t.test('the export of every release gets its rows in the merged report', async (
       { rootKeys: [] },
     );
     if (!isSound(history)) throw new Error(`${release}: ${history.faults}`);
-    const log = { ...(await importHistory(history)), report: history.report };
-    const record = { peer_id: history.report.header.exporter, name: 'old', log, usage: 'too old' };
-    const report = (await reportLines([record], { since: null, until: null })).join('');
-    t.match(report, /report on 1 of 1 members.*"agent\.started".*"traffic\..*"route\.added"/s, release);
+    const records = await openRecords(history, { history() {}, copy() {}, missing: () => 'down' });
+    const period = { since: null, until: null };
+    const { files } = await withFindings(records, period, async (all) => reportOf(all, records, period));
+    const report = files.get('report.csv').join('');
+    t.match(report, /report on 1 of \d members.*"agent\.started".*"traffic\..*"route\.added"/s, release);
   }
 });
 
@@ -147,7 +175,7 @@ function summed(files: Files): Files {
   );
 }
 
-const [ONE, TWO] = ['members/branch-1.jsonl', 'members/branch-2.jsonl'];
+const [ONE, TWO] = ['members/rome.jsonl', 'members/hq.jsonl'];
 const swapped = edited(
   ONE,
   () => textOf(TWO),
@@ -202,4 +230,57 @@ t.test('both verifiers find every altered, dropped, swapped or added part', asyn
     stdout: /^$/,
     stderr: /does not verify/,
   });
+});
+
+t.test('a bundle past a limit is refused before it is parsed, and so is one with a wrong sum', async (t) => {
+  const noise = (bytes: number) => randomBytes(bytes / 2).toString('hex');
+  const withHistory = (text: string) => summed(edited(TWO, () => text));
+  const many = (count: number, one: (at: number) => unknown) =>
+    Array.from({ length: count }, (_, at) => one(at));
+  const refusals: readonly (readonly [Files, RegExp])[] = [
+    [withHistory('x'.repeat(9_000_000)), /refused: it unpacks to more than \d+ bytes/],
+    [withHistory(noise(400_000).repeat(11)), /hq\.jsonl has a line of more than 4 MiB/],
+    [withHistory(`{"line":1,"a":${'['.repeat(100)}\n`), /hq\.jsonl has JSON of more than 80 levels/],
+    [withHistory('\n'.repeat(2_000)), /hq\.jsonl has more than one line for every 64 bytes/],
+    [
+      summed(edited('bundle.json', () => JSON.stringify(many(4_001, () => ({ missing: 1 }))))),
+      /more than 4000 members/,
+    ],
+    [
+      edited(TWO, () => 'no export\n'),
+      /^\S+ members\/hq\.jsonl was altered or replaced\n\S+ does not verify: 1 fault/,
+    ],
+  ];
+  for (const [files, stdout] of refusals)
+    t.match(await arctic(write('bad.tar.gz', await packed(files)), COLLECTOR_KEY), { code: 1, stdout });
+});
+
+t.test('a bundle that tar has packed again is refused as such', async (t) => {
+  const directory = mkdtempSync(join(home.directory, 'open-'));
+  spawnSync('tar', ['-xzf', SAMPLE], { cwd: directory });
+  const files = FILES.map(([name]) => `arctic-audit/${name}`);
+  for (const names of [['arctic-audit'], ['--format=pax', './arctic-audit'], files]) {
+    t.equal(spawnSync('tar', ['-czf', '../again.tar.gz', ...names], { cwd: directory }).status, 0);
+    t.match(await arctic(join(home.directory, 'again.tar.gz'), COLLECTOR_KEY), {
+      code: 1,
+      stdout: /^\S+ the archive was packed again by another program.*\n\S+ does not verify: 1 fault/,
+    });
+  }
+});
+
+t.test("a member's text stays text in the page, which has no script and loads nothing", async (t) => {
+  const hostile = `"'><script src=//a>&\u202e`;
+  const isTime = (text: string) => /^\d{4}-\d\d-\d\dT/.test(text);
+  const summary = JSON.parse(textOf('report.json'), (key, value) =>
+    typeof value === 'string' && !isTime(value) && !(key === 'kind' && value === 'change') ? hostile : value,
+  );
+  const tagsOf = (text: string) =>
+    new Set(text.match(/<[^>]*>/g)?.map((tag) => tag.replace(/ class="[\w ]*"/, '')));
+  const html = reportPage(summary);
+  t.match(html, '&#34;&#39;&#62;&#60;script src=//a&#62;&#38;\ufffd');
+  t.strictSame(
+    [...tagsOf(html)].filter((tag) => !tagsOf(textOf('report.html')).has(tag)),
+    [],
+  );
+  t.notMatch(textOf('report.html'), /<script|<link|<img|url\(|href=|src=/);
 });

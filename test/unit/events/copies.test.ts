@@ -4,6 +4,7 @@ import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { createCopies, MAX_VERSIONS } from '../../../events/audit/copies.ts';
+import { readCopyFile, writeCopyFile } from '../../../events/audit/copy-file.ts';
 import { buildCopyLog } from '../../../events/audit/copy-log.ts';
 import { backUpLog } from '../../../events/log/backup.ts';
 import { readerOn } from '../../../events/log/log.ts';
@@ -62,7 +63,16 @@ function pair(t) {
     t.teardown(() => db.close());
     return readerOn(db, 'copy');
   }
-  return { directory, clock, open, hq, branch, id, sync, rebuilt };
+  const fileOf = () =>
+    [
+      ...writeCopyFile(copyIn(hq), hq.copies.summaryOf(id).pages, {
+        peerId: hq.log.origin,
+        ...createSigner(seedOf(1)),
+      }),
+    ].join('');
+  const read = (text, holder = base64(keyOf(1))) =>
+    readCopyFile(text.trimEnd().split('\n'), id, { member: base64(keyOf(2)), holder: () => holder });
+  return { directory, clock, open, hq, branch, id, sync, rebuilt, fileOf, read };
 }
 
 t.test("the log that is built from a copy is the member's own, row by row", async (t) => {
@@ -98,7 +108,7 @@ t.test('a change that the holder lacks keeps its place, and hides no later event
 });
 
 t.test('a rewritten record stands beside the earlier one, for a limited number of times', async (t) => {
-  const { directory, open, hq, branch, id, sync, rebuilt } = pair(t);
+  const { directory, open, hq, branch, id, sync, rebuilt, fileOf, read } = pair(t);
   branch.log.append([agentStarted], operator);
   sync();
   await backUpLog(join(directory, 'branch.db'), join(directory, 'old.db'));
@@ -115,8 +125,9 @@ t.test('a rewritten record stands beside the earlier one, for a limited number o
     return { rows, outcome };
   }
   const { rows } = rewrite(2);
-  t.same(rowsOf(await rebuilt(hq, 4)), rowsOf(branch.log));
-  t.same(rowsOf(await rebuilt()), rows);
+  const { versions } = await read(fileOf());
+  t.same(rowsOf(await rebuilt(hq, versions[0].page)), rowsOf(branch.log));
+  t.same(rowsOf(await rebuilt(hq, versions[1].page)), rows);
   for (let n = 3; n <= MAX_VERSIONS; n += 1) rewrite(n);
   t.match(rewrite(99).outcome, /has replaced its record 32 times/);
   t.equal(hq.copies.summaryOf(id).versions, MAX_VERSIONS);
@@ -173,6 +184,20 @@ t.test('only a signed page of local events that continues the copy is stored', a
     t.match(hq.copies.take(id, keyOf(2), after, forged), fault);
   t.equal(hq.copies.summaryOf(id), undefined);
   t.equal(hq.copies.take(id, keyOf(2), after, signed(page.text)), true);
+});
+
+t.test('the file of a copy cannot be shortened, extended in time, or sealed by another host', async (t) => {
+  const { branch, sync, fileOf, read } = pair(t);
+  for (const event of [agentStarted, agentStopped('x')]) {
+    branch.log.append([event], operator);
+    sync();
+  }
+  const text = fileOf();
+  t.match(await read(text), { versions: [{ page: 2 }] });
+  t.match(await read(text.split('\n').toSpliced(4, 3).join('\n')), /not sealed by a full member/);
+  t.match(await read(text.replace('"until_ms":1', '"until_ms":2')), /not sealed by a full member/);
+  t.match(await read(text.replace('"x"', '"y"')), /page 2: the member has not signed it/);
+  t.match(await read(text, base64(keyOf(2))), /not sealed by a full member/);
 });
 
 t.test('a backup and a rewind keep the copies, and their saved ends', async (t) => {

@@ -1,6 +1,7 @@
 /**
  * Peers witness local events, and an auditor finds a history that its host has changed.
  */
+import { spawnSync } from 'node:child_process';
 import { hash } from 'node:crypto';
 import t from 'tap';
 import { closeLine, linkOf, sealMessage, splitLink } from '../../../events/audit/format.ts';
@@ -99,15 +100,16 @@ t.test('a bundle does not verify once its member has lost events', async (t) => 
     const bundle = await sealedBundle(home.directory, exported({}, false), isoTime(clock.now()));
     const { code, stdout } = await home.run(['audit', 'verify', bundle, '--json']);
     const { sound, members } = JSON.parse(stdout);
-    return { code, sound, losses: members[0]?.losses.length };
+    const independent = spawnSync('python3', ['ops/docs/audit-sample/verify.py', bundle, public_key]).status;
+    return { code, independent, sound, losses: members[0]?.losses.length };
   };
   const snapshot = [...host.script];
   host.write(...some(3));
   pass(2);
-  t.same(await verified(), { code: 0, sound: true, losses: 0 });
+  t.same(await verified(), { code: 0, independent: 0, sound: true, losses: 0 });
   start(1, snapshot).write(agentStarted);
   pass(5);
-  t.same(await verified(), { code: 1, sound: false, losses: 1 });
+  t.same(await verified(), { code: 1, independent: 1, sound: false, losses: 1 });
 });
 
 t.test('a host that went back records the loss once, however late each witness tells it', async (t) => {

@@ -1,11 +1,11 @@
-/** An audit bundle with one member, sealed as its agent would. */
+/** An audit bundle of 1.9 with one member and no report, sealed as its agent would. */
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { packBundle, writePart } from '../../../cli/audit/archive.ts';
 import {
-  BUNDLE_FORMAT,
   bundleMessage,
   FILES,
+  FIRST_FORMAT,
   jsonFile,
   sealFile,
   sumsFile,
@@ -26,7 +26,7 @@ export async function sealedBundle(
     writePart(name, join(directory, name.replace('/', '-')), [text]);
   const peer_id = peerIdOf(keyOf(1));
   const member = { peer_id, name: 'hq', file: 'members/hq.jsonl', missing: null };
-  const index = { format: BUNDLE_FORMAT, collector: peer_id, since: null, until: null, members: [member] };
+  const index = { format: FIRST_FORMAT, collector: peer_id, since: null, until: null, members: [member] };
   const parts = [
     await write(FILES.index, jsonFile(index)),
     await write(FILES.report, ''),

@@ -42,6 +42,16 @@ t.test('a route has the bytes of a week and its last use, across restarts', asyn
   });
 });
 
+t.test('a use under a clock that was ahead does not lie in the future', async (t) => {
+  const host = createHost(t);
+  await host.start();
+  host.now += DAY;
+  await host.pass(2_000, use('a', 1));
+  host.now -= DAY;
+  await host.pass(MINUTE);
+  t.has(usage(host, 'a'), { last_used_at: new Date(host.now).toISOString(), unused_seconds: 0 });
+});
+
 const UNMEASURED: Readonly<Record<string, (host: Host) => Promise<unknown>>> = {
   'a long stop': async (host) => {
     await host.stop();

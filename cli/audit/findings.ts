@@ -1,0 +1,248 @@
+/** Reads the records of a bundle for its report. The result depends on nothing else, so `audit verify` gets it again. */
+import type { BundleIndex } from '../../events/audit/bundle.ts';
+import type { LogReader } from '../../events/log/contract.ts';
+import { lastLocal, localEvent } from '../../events/log/local-chain.ts';
+import { inSlices } from '../../events/slices.ts';
+import { RECORD_END } from '../../events/time/gaps.ts';
+import { isoTime, MAX_SKEW_MS } from '../../events/time/hlc.ts';
+import { CAUSES, type Period } from '../../events/time/period.ts';
+import { periodsIn, sourceOfLogs } from '../../projections/history/log-source.ts';
+import { exitUses, periodsOf } from '../../projections/history/periods.ts';
+import {
+  type Claim,
+  claimOf,
+  MIN_LACKING_MS,
+  overlapOf,
+  type Stretch,
+  serviceTimes,
+  stretchOf,
+} from '../../projections/history/service-times.ts';
+import { type Collected, collect, type HostRecord, type Source } from '../../projections/verdict/collect.ts';
+import { type Peer, withLog } from './history.ts';
+import { asUnreadable, type MemberRecord, type Records } from './records.ts';
+
+/** The newest so many changes are put into words for the page. */
+export const MAX_ENTRIES = 2_000;
+const REPLACED = 'the member has lost or rewritten its record; the copy has the earlier one';
+
+export type ReportPeriod = Pick<BundleIndex, 'since' | 'until'>;
+
+export interface MemberFindings extends Peer {
+  /** The time at which a former member left. */
+  readonly leftAt: string | null;
+  /** A text is the reason why there is none. */
+  readonly record: (MemberRecord & { readonly log: LogReader; readonly end: number }) | string;
+  /** Why the bundle lacks the member's own history; undefined if it has it. */
+  readonly absence: string | undefined;
+  /** With the plaintext that only an earlier version of the record has. */
+  readonly periods: readonly Period[];
+  /** The parts of the report's period, and of the membership, about which the record says nothing reliable. */
+  readonly lacking: readonly (Stretch & { readonly reason: string })[];
+}
+
+export interface Findings {
+  readonly own: LogReader;
+  readonly range: Stretch;
+  readonly collected: Collected;
+  /** The collector comes first. */
+  readonly members: readonly MemberFindings[];
+  /** The life of each service, without overlaps. */
+  readonly times: readonly Claim[];
+}
+
+const endOf = (log: LogReader): number =>
+  Number(log.meta?.get(RECORD_END)) || (log.recordedAt(log.head) ?? 0);
+const instant = (ms: number) => ({ first: ms, last: ms });
+
+/** The periods of one log, and its claims about the services. `end` may lie a little past the end of the log. */
+async function readLog(log: LogReader, range: Stretch, end: number) {
+  const [peer_id, recorded] = [log.origin, endOf(log)];
+  if (recorded <= range.from) return { periods: [], claims: [] };
+  const question = { since: instant(range.from), until: instant(Math.min(range.until, recorded - 1)) };
+  const lasting = <Span extends { readonly until: string | null }>(span: Span): Span =>
+    span.until === isoTime(recorded) ? { ...span, until: null } : span;
+  const { periods } = await inSlices(periodsOf(log, { ...question, exposed: 'problems' }));
+  const carried = (await inSlices(exitUses(log, question))).map(
+    (use): Claim => ({
+      ...overlapOf(stretchOf(lasting(use)), { from: 0, until: end }),
+      ...{
+        service_id: use.service_id,
+        peer_id,
+        traffic: 'encrypted',
+        is_partial: false,
+        cause: '',
+        text: '',
+      },
+    }),
+  );
+  return {
+    periods: await periodsIn(log, { first: range.from, last: range.until }, recorded),
+    claims: [...carried, ...periods.flatMap((one) => claimOf(peer_id, lasting(one), end) ?? [])],
+  };
+}
+
+/** The time in which another version of a record has events that the present one lacks, with the plaintext that it shows then. */
+async function readReplaced(present: LogReader, other: LogReader, range: Stretch) {
+  const kept = lastLocal(other, ({ seq, hash }) => localEvent(present, seq)?.hash === hash);
+  const [lost, instead] = [other, present].map((log) => {
+    const event = localEvent(log, kept + 1);
+    return event && log.recordedAt(event.position);
+  });
+  // A copy may also be newer than the history.
+  if (lost === undefined || (instead === undefined && lost >= endOf(present))) return undefined;
+  const stretch = overlapOf(range, { from: Math.min(lost, instead ?? lost), until: endOf(other) });
+  if (stretch.from >= stretch.until) return undefined;
+  const { periods, claims } = await readLog(other, stretch, stretch.until);
+  const unknown = {
+    traffic: 'unknown',
+    is_partial: false,
+    cause: 'record_replaced',
+    text: `unknown: ${REPLACED}`,
+  } as const;
+  return {
+    stretch,
+    periods: periods
+      .filter(({ traffic }) => traffic === 'direct')
+      .map((one) => ({ ...one, until: one.until ?? isoTime(endOf(other)) })),
+    claims: claims.map((one) => ({
+      ...one,
+      ...overlapOf(one, stretch),
+      ...(one.traffic !== 'plaintext' && unknown),
+    })),
+  };
+}
+
+async function readMember(record: MemberRecord & { readonly log: LogReader }, range: Stretch) {
+  const { log, history, others } = record;
+  const recorded = endOf(log);
+  // Each member exports by its own clock, and a little after the collector.
+  const isCurrent =
+    recorded === Date.parse(history?.report.header.exported_at ?? '') &&
+    range.until - recorded <= MAX_SKEW_MS;
+  const end = isCurrent ? Math.max(recorded, range.until) : recorded;
+  const own = await readLog(log, range, end);
+  const replaced = [];
+  for (const database of others)
+    replaced.push((await withLog(database, (other) => readReplaced(log, other, range))) ?? []);
+  const all = [own, ...replaced.flat()];
+  return {
+    end,
+    periods: [
+      ...new Map(
+        all.flatMap((one) => one.periods.map((period) => [JSON.stringify(period), period] as const)),
+      ).values(),
+    ],
+    claims: all.flatMap(({ claims }) => claims),
+    replaced: replaced.flat().map(({ stretch }) => ({ ...stretch, reason: REPLACED })),
+  };
+}
+
+/** Overlapping stretches become one, with the reason of the earliest. */
+function joined<One extends Stretch>(stretches: readonly One[]): readonly One[] {
+  const all: One[] = [];
+  for (const one of stretches.toSorted((a, b) => a.from - b.from)) {
+    const last = all.at(-1);
+    if (last === undefined || last.until < one.from) all.push(one);
+    else all[all.length - 1] = { ...last, until: Math.max(last.until, one.until) };
+  }
+  return all;
+}
+
+/** One member whose record cannot be read leaves the others readable. */
+const oneByOne = (source: Source): Source => ({
+  outline: source.outline,
+  async records(members, query, outline) {
+    const all = new Map<string, HostRecord | string>();
+    for (const member of members) {
+      const found = await source
+        .records([member], query, outline)
+        .then((one) => one.get(member.id), asUnreadable);
+      if (found !== undefined) all.set(member.id, found);
+    }
+    return all;
+  },
+});
+
+async function findingsIn(
+  records: Records,
+  opened: ReadonlyMap<string, (MemberRecord & { readonly log: LogReader }) | string>,
+  period: ReportPeriod,
+): Promise<Findings> {
+  const logOf = (id: string): LogReader | string => {
+    const record = opened.get(id) ?? 'it was never a member';
+    return typeof record === 'string' ? record : record.log;
+  };
+  const own = logOf(records.collector);
+  if (typeof own === 'string') throw new TypeError('the collector has no log');
+  const query = { since: period.since ?? isoTime(0), until: period.until ?? undefined, limit: MAX_ENTRIES };
+  const collected = await collect(oneByOne(sourceOfLogs(own, async (id) => logOf(id))), query);
+  const { roster, accounts } = collected;
+  const until = Math.min(Date.parse(collected.until), endOf(own));
+  const founded = Math.min(until, ...roster.members.map((one) => stretchOf(one).from));
+  const range = { from: period.since === null ? founded : Math.min(until, Date.parse(period.since)), until };
+
+  const members: MemberFindings[] = [];
+  const claims: (readonly Claim[])[] = [];
+  const isOwn = ({ peer_id }: Peer): number => Number(peer_id === records.collector);
+  for (const peer of records.peers.toSorted((a, b) => isOwn(b) - isOwn(a))) {
+    const { peer_id, is_member } = peer;
+    const life = roster.members.find(({ id }) => id === peer_id) ?? { from: null, until: null };
+    const source = opened.get(peer_id) ?? '';
+    const read =
+      typeof source === 'string'
+        ? source
+        : await readMember(source, range).then(
+            (one) => ({ ...one, record: { ...source, end: one.end } }),
+            asUnreadable,
+          );
+    const {
+      record,
+      end = 0,
+      periods = [],
+      replaced = [],
+      claims: found = [],
+    } = typeof read === 'string' ? { record: read } : read;
+    const absence = typeof record === 'string' ? record : record.absence;
+    const lost = (accounts.find((one) => one.peer_id === peer_id)?.downtimes ?? []).flatMap((one) =>
+      one.cause === 'log_restored' || one.cause === 'log_stalled'
+        ? { ...stretchOf(one), reason: CAUSES[one.cause] }
+        : [],
+    );
+    const rest = { from: end, until: range.until, reason: absence ?? 'its history ends there' };
+    const lacking = [...joined([...lost, ...replaced]), rest]
+      .map((one) => ({ ...one, ...overlapOf(one, range, stretchOf(life)) }))
+      .filter(({ from, until }) => until - from >= MIN_LACKING_MS);
+    members.push({
+      ...peer,
+      leftAt: is_member ? null : (life.until ?? null),
+      record,
+      absence,
+      periods,
+      lacking,
+    });
+    claims.push(found);
+  }
+  return { own, range, collected, members, times: serviceTimes(roster, range, claims.flat()) };
+}
+
+/** The logs of the findings are open only while `use` runs. */
+export async function withFindings<Result>(
+  records: Records,
+  period: ReportPeriod,
+  use: (findings: Findings) => Promise<Result>,
+): Promise<Result> {
+  const { openLogReader } = await import('../../events/log/log.ts');
+  const opened = new Map<string, (MemberRecord & { readonly log: LogReader }) | string>();
+  try {
+    for (const { peer_id } of records.peers) {
+      const record = await records.recordOf(peer_id);
+      opened.set(
+        peer_id,
+        typeof record === 'string' ? record : { ...record, log: openLogReader({ path: record.database }) },
+      );
+    }
+    return await use(await findingsIn(records, opened, period));
+  } finally {
+    for (const record of opened.values()) if (typeof record !== 'string') record.log.close();
+  }
+}

@@ -1,0 +1,102 @@
+/** The figures of a bundle's report: `periods.csv`, and the summary from which its page is made. */
+import { spreadsheetRow } from '../../events/audit/report-rows.ts';
+import type { ReportSummary } from '../../events/audit/summary.ts';
+import { groupBy } from '../../events/group-by.ts';
+import { isoTime } from '../../events/time/hlc.ts';
+import type { Claim, Traffic } from '../../projections/history/service-times.ts';
+import { indexRoster } from '../../projections/verdict/roster.ts';
+import { compareTexts } from '../../projections/verdict/spans.ts';
+import { fateLines } from '../../projections/verdict/story-text.ts';
+import { type Entry, timelineOf } from '../../projections/verdict/timeline.ts';
+import { type Findings, MAX_ENTRIES } from './findings.ts';
+
+/** Only the last one is wording. */
+export const PERIOD_COLUMNS = [
+  ...['Service', 'Site', 'Start', 'End', 'Seconds', 'Traffic', 'Extent', 'Cause'],
+  ...['Service id', 'Site id', 'Description'],
+];
+/** Of one entry. An outage of a hub has a report of every branch. */
+const MAX_DETAILS = 6;
+
+/** A form that spreadsheets read as a time. */
+const cellTime = (ms: number): string => isoTime(ms).replace('T', ' ').replace('Z', '');
+
+export function periodLines({ times, collected }: Findings): readonly string[] {
+  const { nameOf } = indexRoster(collected.roster);
+  const rows = times.map(({ service_id, peer_id, from, until, traffic, is_partial, cause, text }) => [
+    ...[nameOf(service_id), nameOf(peer_id), cellTime(from), cellTime(until), String((until - from) / 1_000)],
+    ...[traffic, is_partial ? 'part' : 'all', cause, service_id, peer_id, text],
+  ]);
+  return [`\ufeff${spreadsheetRow(PERIOD_COLUMNS)}`, ...rows.map(spreadsheetRow)];
+}
+
+function totalsOf({ times, collected: { roster }, range }: Findings): ReportSummary['services'] {
+  const { nameOf } = indexRoster(roster);
+  const byService = groupBy(times, ({ service_id }) => service_id);
+  const sum = (all: readonly Claim[]): number => all.reduce((ms, { from, until }) => ms + until - from, 0);
+  return roster.services
+    .flatMap(({ id, name, plans, until }) => {
+      const own = byService.get(id);
+      function lengthOf(traffic: Traffic) {
+        const all = own?.filter((one) => one.traffic === traffic) ?? [];
+        return { ms: sum(all), partial_ms: sum(all.filter(({ is_partial }) => is_partial)) };
+      }
+      if (own === undefined) return [];
+      return {
+        ...{ id, name, entries: [...new Set(plans.map(({ entry }) => nameOf(entry)))] },
+        is_deleted: until != null && Date.parse(until) <= range.until,
+        ...{ encrypted: lengthOf('encrypted'), rejected: lengthOf('rejected') },
+        ...{ plaintext: lengthOf('plaintext'), unknown: lengthOf('unknown') },
+      };
+    })
+    .sort((a, b) => compareTexts(a.name, b.name));
+}
+
+function entryOf({ kind, time, until, severity, text, services, details, author, reason }: Entry) {
+  const affected = services.flatMap(({ traffic, ...one }) => (traffic === null ? [] : { ...one, traffic }));
+  const more = details.length - MAX_DETAILS;
+  return {
+    ...{ kind, time, until, severity, text, author, reason },
+    effects: [...fateLines({ services: affected }, 50)],
+    details: [...details.slice(0, MAX_DETAILS), ...(more > 0 ? [`and ${more} more`] : [])],
+  };
+}
+
+export const lackingIn = ({ members }: Findings): ReportSummary['lacking'] =>
+  members.flatMap(({ peer_id, name, lacking }) =>
+    lacking.map(({ from, until, reason }) => ({
+      peer_id,
+      name,
+      from: isoTime(from),
+      until: isoTime(until),
+      reason,
+    })),
+  );
+
+export function summaryOf(findings: Findings, exported_at: string): ReportSummary {
+  const { collected, members, range } = findings;
+  const { nameOf } = indexRoster(collected.roster);
+  const timeline = timelineOf(collected, MAX_ENTRIES);
+  // Many changes must not push the incidents off the page.
+  const problems = timelineOf({ ...collected, changes: [], has_older_changes: false }).entries.filter(
+    ({ kind, severity }) => kind !== 'change' && (kind !== 'repair' || severity !== 'info'),
+  );
+  return {
+    ...{
+      collector: members[0]?.name ?? '',
+      exported_at,
+      since: isoTime(range.from),
+      until: isoTime(range.until),
+    },
+    services: totalsOf(findings),
+    records: members.map(({ peer_id, name, leftAt, record }) => ({
+      ...{ peer_id, name, left_at: leftAt },
+      holder: typeof record === 'string' || record.history || !record.holder ? null : nameOf(record.holder),
+      until: typeof record === 'string' ? null : isoTime(record.end),
+    })),
+    lacking: lackingIn(findings),
+    timeline: timeline.entries.map(entryOf),
+    incidents: problems.slice(-MAX_ENTRIES).map(entryOf),
+    is_complete: timeline.is_complete,
+  };
+}
