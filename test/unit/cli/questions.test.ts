@@ -203,7 +203,9 @@ Incidents
       writeFileSync(at('report.csv'), text);
       return run('audit verify ./report.csv --against ./all.jsonl');
     };
-    t.match(await verify(report), { code: 0, stdout: /has (\d+) rows\. The export .* has \1 events/ });
+    const { code, stdout } = await verify(report);
+    const [, rows, events] = /has (\d+) rows\. The export .* has (\d+) events/.exec(stdout) ?? [];
+    t.same([code, Number(events) - Number(rows)], [0, 1], "the later export also has the report's export");
     t.equal((await verify(read('early.csv'))).code, 0, 'a name given later does not outdate a report');
     t.match(await verify(report.replace('"network-team"', '"sydney-admin"')), {
       code: 1,
