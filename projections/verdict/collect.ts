@@ -179,7 +179,13 @@ export async function collect(source: Source, query: Query): Promise<Collected> 
   const evidence = evidenceOf(outline, outline.roster, records);
 
   // An outage often begins with a part that is over by the start of the range.
-  const onset = storyOf(evidence).incidents.reduce(
+  const soon = new Date(Date.parse(since) + 2 * MAX_ONSET_MS).toISOString();
+  const accounts = evidence.accounts.map((one) => ({
+    ...one,
+    conditions: one.conditions.filter(({ since = '' }) => since < soon),
+    periods: one.periods.filter(({ from }) => (from ?? '') < soon),
+  }));
+  const onset = storyOf({ ...evidence, accounts }).incidents.reduce(
     (ms, { from, services }) =>
       from !== null && services.length > 0 ? Math.min(ms, Date.parse(from) - MAX_ONSET_MS) : ms,
     Date.parse(since),

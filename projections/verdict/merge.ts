@@ -260,9 +260,10 @@ function draftsOf(evidence: Evidence, roster: RosterIndex): readonly Draft[] {
     for (const report of [...open].sort((a, b) => isAftermath(a) - isAftermath(b))) {
       const fitting = newestFirst.filter(({ draft, span, problem }) => {
         const link = report.root.problem.follows?.[draft.cause === 'clock_stepped' ? 'clock' : fault];
+        if (link === undefined) return false;
         const isInTime =
           problem.acts === 'at_edges' ? mayCause(draft, problem, report) : mayFollow(span, report);
-        return link !== undefined && isInTime && isLinked(link, draft, report);
+        return isInTime && isLinked(link, draft, report);
       });
       const { draft } = fitting.find(({ span }) => distance(span, report) === 0) ?? fitting[0] ?? {};
       if (draft && open.delete(report)) draft.reports.push(report);

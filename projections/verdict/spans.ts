@@ -12,10 +12,21 @@ export const DETECTION_SPREAD_MS = 15_000;
 /** All hosts notice and record one fault within this time. */
 export const MAX_ONSET_MS = 60_000;
 
-export const startOf = ({ from }: Span): number =>
-  from === null ? Number.NEGATIVE_INFINITY : Date.parse(from);
-export const endOf = ({ until }: Span): number =>
-  until === null ? Number.POSITIVE_INFINITY : Date.parse(until);
+/** The merge compares each time with many others, and parsing them would be most of its work. */
+const parsed = new Map<string, number>();
+const MAX_PARSED = 50_000;
+
+function msOf(time: string): number {
+  const known = parsed.get(time);
+  if (known !== undefined) return known;
+  if (parsed.size >= MAX_PARSED) parsed.clear();
+  const ms = Date.parse(time);
+  parsed.set(time, ms);
+  return ms;
+}
+
+export const startOf = ({ from }: Span): number => (from === null ? Number.NEGATIVE_INFINITY : msOf(from));
+export const endOf = ({ until }: Span): number => (until === null ? Number.POSITIVE_INFINITY : msOf(until));
 /** Zero if they overlap. */
 export const distance = (a: Span, b: Span): number =>
   Math.max(0, startOf(a) - endOf(b), startOf(b) - endOf(a));
