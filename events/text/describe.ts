@@ -7,8 +7,11 @@ import { siteText } from '../sites.ts';
 import { utcText } from '../time/moment.ts';
 import { HEADLINES, measureText } from './deviation-text.ts';
 import { FALLBACK_TEXTS } from './fallback-text.ts';
+import { printable } from './printable.ts';
 import { reachText } from './role-text.ts';
 import { carryingText, switchText, uplinksText } from './uplink-text.ts';
+
+export { printable };
 
 /** Gives an id (`svc_...`, `peer_...`, `cli_...`) the name people know it by; undefined when it has none. */
 export type NameOf = (id: string) => string | undefined;
@@ -349,7 +352,3 @@ function sentence<T extends EventType>(type: T, event: AnyEvent, name: (id: stri
     return `${type} of ${name(event.entity)} (version ${event.version})`;
   }
 }
-
-/** C0, DEL, C1 and the bidirectional controls that can turn a line around. */
-export const printable = (text: string): string =>
-  text.replaceAll(/[\p{Cc}\u200e\u200f\u202a-\u202e\u2066-\u2069]/gu, '\ufffd');

@@ -1,5 +1,5 @@
 /** The words for drift in the kernel or an engine. */
-import { printable } from './describe.ts';
+import { printable } from './printable.ts';
 
 interface Finding {
   readonly item: string;

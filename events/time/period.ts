@@ -1,8 +1,8 @@
 /** A period in which the traffic of a service was not carried, and the words for it. */
 
 import { OUTCOMES } from '../deviation.ts';
-import { printable } from '../text/describe.ts';
 import { isDrift, type Measure, measureText } from '../text/deviation-text.ts';
+import { printable } from '../text/printable.ts';
 import { utcText } from './moment.ts';
 
 export const CAUSES = {

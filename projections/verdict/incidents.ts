@@ -106,11 +106,11 @@ function itemsOf({ peer_id, conditions, periods }: Account, roster: RosterIndex)
   for (const condition of conditions.map((one) => itemOfCondition(one, peer_id, roster))) {
     const { subject, severity, problem } = condition;
     const at = items.findIndex(
-      ({ period, ...one }) =>
+      (one) =>
         one.subject === subject &&
-        period &&
-        !period.hub &&
-        problem.repeats?.includes(period.cause) &&
+        one.period &&
+        !one.hub &&
+        problem.repeats?.includes(one.period.cause) &&
         distance(one, condition) === 0,
     );
     const same = items[at];
