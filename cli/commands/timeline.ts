@@ -1,10 +1,13 @@
 /** `arctic history` without an argument: the timeline of the cluster. */
+import type { Static } from 'typebox';
 import { EXIT } from '../../events/errors.ts';
 import { groupBy } from '../../events/group-by.ts';
 import { isPosition, utcText } from '../../events/time/moment.ts';
 import { collect } from '../../projections/verdict/collect.ts';
 import { listText } from '../../projections/verdict/story-text.ts';
 import { timelineOf } from '../../projections/verdict/timeline.ts';
+import type { ClusterTimeline } from '../../src/api/schemas/past.ts';
+import type { Immutable } from '../answers.ts';
 import type { Context } from '../context.ts';
 import { usageFailure } from '../failure.ts';
 import { pastSource } from '../members/past.ts';
@@ -64,7 +67,7 @@ export async function timeline(context: Context, input: Input, range: Range): Pr
       '',
     ].join('\n');
   }
-  await context.output.either(answer, describe);
+  await context.output.either(answer satisfies Immutable<Static<typeof ClusterTimeline>>, describe);
   for (const { filter, services, members } of collected.foci)
     if (services.length + members.length === 0)
       context.terminal.note(printable(`Note: ${UNMATCHED[filter]} '${input.text(filter)}'.`));

@@ -336,15 +336,21 @@ export function storyOf(evidence: Evidence): Story {
   return { incidents: those(false), unrouted: those(true), missing };
 }
 
-/** The same incidents for the history of one service or network. Each is told by its periods, and not by the site at fault. */
-export function incidentsByPeriods(evidence: Evidence): readonly Incident[] {
-  return draftsOf(evidence, indexRoster(evidence.roster))
-    .flatMap(({ reports: [first, ...more], ...draft }) => {
-      if (first === undefined || isUnrouted(draft)) return [];
-      return incidentOf({
-        root: first.root,
-        parts: [first, ...more].flatMap(({ parts }) => parts).sort(byStart),
-      });
+/**
+ * The same incidents for the history of one service or network, told by their periods. Periods alone cannot prove that one cause
+ * explains another, so each cause stays an incident of its own, with the aftermath that follows it.
+ */
+export const incidentsByPeriods = (evidence: Evidence): readonly Incident[] =>
+  draftsOf(evidence, indexRoster(evidence.roster))
+    .filter((draft) => !isUnrouted(draft))
+    .flatMap(({ reports }) => {
+      const causes = reports.filter(({ root }) => !root.problem.isAftermath).sort(byStart);
+      const causeOf = (one: Report) =>
+        causes.includes(one) ? one : (causes.findLast((cause) => byStart(cause, one) <= 0) ?? causes[0]);
+      return [...groupBy(reports, (one) => causeOf(one)?.root.cause).values()];
+    })
+    .flatMap((run) => {
+      const parts = run.flatMap((one) => one.parts).sort(byStart);
+      return run[0] ? incidentOf({ root: run[0].root, parts }) : [];
     })
     .sort(byStart);
-}

@@ -55,14 +55,14 @@ const said = await withSimulatedCluster(star(2), 1, async (cluster, world) => {
 
   const range = `${since} --until ${iso(cluster.now())}`;
   const before = await json(`history ${range}`);
-  const file = join(world.directory, 'audit.tar.gz');
-  await must(`audit export --all --file ${file}`);
   await must('peers delete branch-2 --yes --reason', 'office closed');
   await must('services update web --name shop');
   await must(`peers update ${cluster.peers['branch-1']} --name paris`);
   await sleep(20_000);
 
   const whole = `history ${since} --until ${iso(cluster.now())}`;
+  const file = join(world.directory, 'audit.tar.gz');
+  await must(`audit export --all --file ${file}`);
   const kindsOf = async (flags: string) =>
     (await json(`${whole} ${flags}`)).entries.map(({ cause }) => cause);
   return {
@@ -70,7 +70,8 @@ const said = await withSimulatedCluster(star(2), 1, async (cluster, world) => {
     screen: await must(whole),
     details: await must(`${whole} --details`),
     live: await json(whole),
-    offline: await json(`history ${range} --db ${file}`),
+    offline: await json(`${whole} --db ${file}`),
+    driftOffline: JSON.parse((await arctic(`drift --all --json --db ${file}`)).stdout),
     dayOffline: await json(`status --at ${iso(died + 40_000)} --db ${file}`),
     ofBranch: (await arctic(whole, 'branch-1')).stdout,
     narrowed: [
@@ -129,7 +130,8 @@ t.test('renames and a removal leave the past as it was', async (t) => {
 });
 
 t.test('a bundle gives the same timeline, and a branch its own part', async (t) => {
-  t.strictSame(said.offline.entries, said.before.entries);
+  t.strictSame(said.offline.entries, said.live.entries);
+  t.match(said.driftOffline.members, [{ name: 'hq' }, { name: 'paris', answer: { repaired_count: Number } }]);
   t.match(said.dayOffline.story.incidents.at(-1), { summary: 'hq was down' });
   t.match(said.ofBranch, /those that paris recorded[\s\S]*no route for/);
   t.notMatch(said.ofBranch, 'branch-2 was down');
