@@ -1,55 +1,151 @@
 /**
- * Traffic that an entry and an exit only forward, because no route matches it: with the last release and with this tree, in turns.
- * Run as root after `npm run build`: `node --import=tsx ops/bench/forwarding.ts [rounds]`.
+ * What the rules cost. Two gateways have a plain firewall, and a service with `reject` and `keep_source` in each direction.
+ *
+ *   node --import=tsx ops/bench/forwarding.ts [--part=unrouted|carried] [--rounds=21] [--seconds=0.5]
+ *
+ * `unrouted` compares the kernel's time for a packet that no route matches with that of a gateway without Arctic. `carried` compares the
+ * relay and the tunnel with the last release. Run it as root after `npm run build`.
  */
-import { createCluster, eventually } from '../../test/e2e/scenes/cluster.ts';
-import { siteOf } from '../../test/e2e/scenes/routed-site.ts';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
+import { applied } from '../../test/e2e/scenes/barrier.ts';
+import { callerOf, createCluster, eventually } from '../../test/e2e/scenes/cluster.ts';
 import { arcticCommand } from '../lab/agent.ts';
 import { compileTool } from '../lab/build-tools.ts';
-import type { Lab } from '../lab/lab.ts';
+import { CLIENT_NETWORK, createLab, type Lab, SERVER_NETWORK } from '../lab/lab.ts';
 import { LAST_RELEASE, releaseCommand } from '../lab/release.ts';
 import { describeMachine } from './machine.ts';
 import { median } from './statistics.ts';
 
-const ROUNDS = Number(process.argv[2] ?? 11);
+const { values: options } = parseArgs({
+  options: {
+    part: { type: 'string' },
+    rounds: { type: 'string', default: '21' },
+    seconds: { type: 'string', default: '0.5' },
+  },
+});
+const { part, seconds } = options;
+if (part !== undefined && part !== 'unrouted' && part !== 'carried')
+  throw new Error('--part takes unrouted or carried');
 const [tcp, udp] = [await compileTool('loadtool'), await compileTool('udptool')];
-/** The server. The service routes other networks. */
-const FAR = '10.91.3.2';
-const WORKS = [
-  { name: 'download, Mbit/s', argv: [tcp, 'down', FAR, '80', '1', '0.5'], field: 'mbit' },
-  { name: 'connections/s', argv: [tcp, 'crr', FAR, '80', '16', '0.5', '64', '64'], field: 'ops_s' },
-  { name: 'datagrams of 64 bytes/s', argv: [udp, 'flood', FAR, '7700', '64', '0.5'], field: 'steady' },
-];
+/** The server behind the exit, and its second address on a link to the entry alone. */
+const [ROUTED, UNROUTED] = ['10.91.3.2', '192.0.2.9'];
+const FIREWALL = `table inet host { chain through { type filter hook forward priority 0; policy drop;
+  ct state established,related accept; iifname lan0 accept; iifname "arctun*" accept; oifname lan0 accept; }; }`;
+const SINK =
+  'table ip sink { chain in { type filter hook prerouting priority -300; iifname net0 ip length 64 counter drop; }; }';
+const ECHO = `import socket
+s = socket.socket(type=socket.SOCK_DGRAM); s.bind(('${UNROUTED}', 80))
+while True: s.sendto(*s.recvfrom(9))`;
 
-const labs: Lab[] = [];
-try {
-  for (const program of [await releaseCommand(LAST_RELEASE), arcticCommand()]) {
-    const { lab, member } = await createCluster({ programOf: async () => program });
-    labs.push(lab);
-    await siteOf(lab, member(0), member(1)).route(['10.99.0.0/16', 'fd99::/64']);
-    // Otherwise the client runs out of ports.
-    await lab.exec('client', [
-      'sysctl',
-      '-w',
-      'net.ipv4.ip_local_port_range=10240 60999',
-      'net.ipv4.tcp_tw_reuse=1',
-    ]);
-    lab.spawn('server', [tcp, 'serve', '80']);
-    lab.spawn('server', [udp, 'serve', '7700']);
-    await eventually('the server answers', () => lab.exec('client', [tcp, 'get', FAR, '80', '1', '1']));
+async function prepare(lab: Lab): Promise<void> {
+  const sh = (host: string, script: string) => lab.exec(host, ['sh', '-ec', script]);
+  await sh(
+    'entry',
+    `ip link add net0 up type veth peer name net0 netns ${lab.host('server').namespace}; ip address add 192.0.2.1/24 dev net0`,
+  );
+  await sh(
+    'server',
+    `ip link set net0 up; ip address add ${UNROUTED}/24 dev net0
+    ip rule add from ${UNROUTED} lookup 9; ip route add default via 192.0.2.1 table 9`,
+  );
+  await lab.exec('server', ['nft', SINK]);
+  for (const host of ['entry', 'exit']) await lab.exec(host, ['nft', FIREWALL]);
+  // Otherwise the client runs out of ports.
+  await sh('client', "sysctl -w net.ipv4.ip_local_port_range='10240 60999' net.ipv4.tcp_tw_reuse=1");
+  for (const argv of [
+    [tcp, 'serve', '80'],
+    [udp, 'serve', '7700'],
+    ['python3', '-Sc', ECHO],
+  ])
+    lab.spawn('server', argv);
+  await eventually('the server answers', () => lab.exec('client', [tcp, 'get', ROUTED, '80', '1', '1']));
+}
+
+async function connectSites(labs: Lab[], program: readonly string[]): Promise<void> {
+  const { lab, member, members } = await createCluster({ programOf: async () => program });
+  labs.push(lab);
+  for (const [at, { ipv4 }] of [SERVER_NETWORK, CLIENT_NETWORK].entries()) {
+    const call = callerOf(member(at));
+    const service = {
+      target_peer_id: member(1 - at).identity.peer_id,
+      on_failure: 'reject',
+      keep_source: true,
+    };
+    const { id } = JSON.parse(await call('POST', '/v1/services', service));
+    await call('POST', `/v1/services/${id}/routes`, { routes: [{ priority: 1, dest_cidr: ipv4 }] });
+    await applied(members);
   }
-  console.log(`${describeMachine()}\n\n| work | ${LAST_RELEASE} | this tree | ratio |\n|---|---|---|---|`);
-  for (const { name, argv, field } of WORKS) {
+}
+
+async function timePerPacket(lab: Lab, protocol: string): Promise<number> {
+  const arrived = async () =>
+    Number(/packets (\d+)/.exec((await lab.exec('server', ['nft', 'list table ip sink'])).stdout)?.[1]);
+  const before = await arrived();
+  const argv = [
+    'python3',
+    '-S',
+    join(import.meta.dirname, 'forwarding.py'),
+    protocol,
+    UNROUTED,
+    '80',
+    seconds,
+  ];
+  const { us, sent } = JSON.parse((await lab.exec('client', argv)).stdout);
+  if ((await arrived()) - before < 0.99 * sent)
+    throw new Error(`the gateway has lost packets of ${protocol}`);
+  return us;
+}
+
+const rate =
+  (field: string, ...argv: string[]) =>
+  async (lab: Lab): Promise<number> =>
+    JSON.parse((await lab.exec('client', argv)).stdout)[field];
+
+type Works = Record<string, (lab: Lab) => Promise<number>>;
+const UNROUTED_WORKS: Works = {
+  'TCP, µs a packet': (lab) => timePerPacket(lab, 'tcp'),
+  'UDP, µs a packet': (lab) => timePerPacket(lab, 'udp'),
+};
+const CARRIED_WORKS: Works = {
+  'relay: download, Mbit/s': rate('mbit', tcp, 'down', ROUTED, '80', '1', seconds),
+  'relay: requests/s': rate('ops_s', tcp, 'rr', ROUTED, '80', '16', seconds, '64', '64'),
+  'relay: connections/s': rate('ops_s', tcp, 'crr', ROUTED, '80', '16', seconds, '64', '64'),
+  'tunnel: datagrams of 64 bytes/s': rate('steady', udp, 'flood', ROUTED, '7700', '64', seconds),
+  'tunnel: datagrams of 1,372 bytes/s': rate('steady', udp, 'flood', ROUTED, '7700', '1372', seconds),
+};
+
+/** The labs take turns. Each ratio is to the first of them. */
+async function compare(works: Works, labs: readonly Lab[], names: readonly string[]): Promise<void> {
+  console.log(`\n| work | ${names.join(' | ')} |\n|${'---|'.repeat(names.length + 1)}`);
+  for (const [name, measure] of Object.entries(works)) {
     const rounds: number[][] = [];
-    for (let round = 0; round < ROUNDS; round += 1) {
-      const rates: number[] = [];
-      for (const lab of labs) rates.push(JSON.parse((await lab.exec('client', argv)).stdout)[field]);
-      rounds.push(rates);
+    for (let round = 0; round < Number(options.rounds); round += 1) {
+      const values: number[] = [];
+      for (const lab of labs) values.push(await measure(lab));
+      rounds.push(values);
     }
-    const medians = labs.map((_, at) => median(rounds.map((rates) => rates[at] ?? 0)).toFixed(0));
-    const ratio = median(rounds.map(([released = 0, current = 0]) => current / released));
-    console.log(`| ${name} | ${medians.join(' | ')} | ${ratio.toFixed(2)} |`);
+    const cells = labs.map((_, at) => {
+      const value = median(rounds.map((values) => values[at] ?? 0));
+      const ratio = median(rounds.map((values) => (values[at] ?? 0) / (values[0] ?? 1)));
+      return `${value.toFixed(value < 100 ? 2 : 0)}${at === 0 ? '' : ` (${ratio.toFixed(2)}×)`}`;
+    });
+    console.log(`| ${name} | ${cells.join(' | ')} |`);
   }
+}
+
+const labs = [await createLab()];
+try {
+  for (const program of [await releaseCommand(LAST_RELEASE), arcticCommand()])
+    await connectSites(labs, program);
+  for (const lab of labs) await prepare(lab);
+  // A new table tests the openers of flows for 3 s.
+  await sleep(3_000);
+  console.log(describeMachine());
+  const names = ['without Arctic', LAST_RELEASE, 'this tree'];
+  if (part !== 'carried') await compare(UNROUTED_WORKS, labs, names);
+  if (part !== 'unrouted') await compare(CARRIED_WORKS, labs.slice(1), names.slice(1));
 } finally {
   for (const lab of labs) await lab.destroy();
 }
