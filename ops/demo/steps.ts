@@ -282,7 +282,7 @@ const repair: Step = {
   does: 'Deletes the rule that hands connections to the engine, with the nft program, as root.',
   proves: 'drift is seen and repaired at once, without waiting for the 60 s pass, and the log tells of it.',
   async run({ lab }) {
-    const victim = (await readRules(lab)).find(({ text }) => text.includes('tproxy'));
+    const victim = (await readRules(lab)).find(({ text }) => text.includes('to the TCP engine'));
     if (victim === undefined) throw new Error('table inet arctic holds no tproxy rule');
     await deleteRule(lab, victim);
     const same = (rule: TableRule): boolean => rule.chain === victim.chain && rule.text === victim.text;

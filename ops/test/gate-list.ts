@@ -27,6 +27,7 @@ export const GATE_LIST: readonly string[] = [
     'large-writes.long',
     'own-address.long',
     'plain-http.long',
+    'rules.long',
     'sites.long',
     'tunnel-line.long',
     'tunnel-threads.long',

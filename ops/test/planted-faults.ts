@@ -161,6 +161,13 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     test: 'test/unit/agent/inner-networks.test.ts',
   },
   {
+    name: 'the-shortcut-outlasts-a-new-route',
+    file: 'src/rules/shared/frames.ts',
+    text: 'const key = JSON.stringify(steering);',
+    replacement: "const key = '';",
+    test: 'test/e2e/leaks/seeds.test.ts',
+  },
+  {
     name: 'guard-lets-an-expected-flow-pass',
     file: 'src/rules/guard/known-clients.ts',
     text: '...matchCtStatus({ expected: true }),',

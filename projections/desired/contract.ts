@@ -157,6 +157,8 @@ export interface DesiredFirewall {
   /** Services whose source is this peer and that carry TCP; each has its mark. */
   readonly services: readonly {
     readonly service_id: ServiceId;
+    /** For people who read the rules. */
+    readonly name?: string;
     readonly mark: number;
     readonly interface_name: string | null;
     /** What becomes of its new connections while no engine takes them. */

@@ -55,6 +55,7 @@ export function firewallServices(
       if (name !== null) named.add(name);
       return {
         service_id: service.id,
+        name: service.name,
         mark: marks.get(service.id) ?? 0,
         interface_name: first ? name : null,
         on_failure: service.on_failure,

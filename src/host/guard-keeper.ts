@@ -18,8 +18,9 @@ import type { Kernel } from '../kernel/contract.ts';
 import { hostWord } from '../kernel/nft/expressions.ts';
 import { wholeTable } from '../reconcilers/nftables/difference.ts';
 import { withTimedKeys } from '../reconcilers/nftables/tables.ts';
-import { compileGuard, LASTING_SETS } from '../rules/guard/table.ts';
-import { routeMaps } from '../rules/shared/route-maps.ts';
+import { guardTemplate, LASTING_SETS } from '../rules/guard/table.ts';
+import { commentsOf, routeMaps } from '../rules/shared/route-maps.ts';
+import { steeringOf } from '../rules/shared/unrouted.ts';
 import { hasGuard, loadSavedGuard, readSavedGuard, saveGuard } from './saved-guard.ts';
 
 export interface GuardKeeperDeps {
@@ -85,7 +86,7 @@ export function createGuardKeeper(configDir: string, deps: GuardKeeperDeps) {
       desired.digest('firewall'),
       log.versionVector(),
     ];
-    const compiled = compileGuard(firewall, hasLabels);
+    const compiled = guardTemplate(firewall, hasLabels)?.(steeringOf(firewall));
     const frame = compiled && (await withTimedKeys(kernel.nft, compiled, LASTING_SETS));
     const records = frame?.sets.filter(({ name }) => LASTING_SETS.includes(name)) ?? [];
     facts = { ...facts, full: records.some(({ elements }) => elements.length >= NEARLY_FULL) };
@@ -95,7 +96,11 @@ export function createGuardKeeper(configDir: string, deps: GuardKeeperDeps) {
       : '';
     if (content === saved) return;
     const marks = new Map(firewall.services.map(({ service_id, mark }) => [service_id, hostWord(mark)]));
-    const table = frame && (await inSlices(wholeTable(frame, routeMaps(firewall.classes, marks))));
+    const table =
+      frame &&
+      (await inSlices(
+        wholeTable(frame, routeMaps(firewall.classes, marks, undefined, commentsOf(firewall.services))),
+      ));
     await saveGuard(configDir, table && { vector, table });
     saved = content;
   }

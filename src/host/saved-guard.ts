@@ -66,7 +66,9 @@ function* jsonParts({ vector, table: { chains, sets } }: SavedGuard): Generator<
   for (const [index, { elements, ...head }] of sets.entries()) {
     yield `${index > 0 ? ',' : ''}${opened(head, 'elements')}`;
     for (let at = 0; at < elements.length; at += ELEMENTS_PER_WRITE) {
-      const part = elements.slice(at, at + ELEMENTS_PER_WRITE).map(({ key, data }) => ({ key, data }));
+      const part = elements
+        .slice(at, at + ELEMENTS_PER_WRITE)
+        .map(({ key, data, comment }) => ({ key, data, comment }));
       yield `${at > 0 ? ',' : ''}${JSON.stringify(part).slice(1, -1)}`;
     }
     yield ']}';

@@ -52,6 +52,8 @@ export interface NftElement {
   readonly key: string;
   /** Raw map value, lower-case hex; absent for a plain set. */
   readonly data?: string;
+  /** `nft list` prints it. At most 127 bytes. */
+  readonly comment?: string;
 }
 
 export interface NftSet {
@@ -100,6 +102,8 @@ export type NftChange =
   | { readonly kind: 'delete-elements'; readonly set: string; readonly elements: readonly NftElement[] }
   | { readonly kind: 'add-set'; readonly set: NftSet }
   | { readonly kind: 'delete-set'; readonly set: string }
+  | { readonly kind: 'add-chain'; readonly chain: Omit<NftChain, 'rules'> }
+  | { readonly kind: 'delete-chain'; readonly chain: string }
   | { readonly kind: 'replace-rules'; readonly chain: string; readonly rules: readonly NftRule[] };
 
 export interface NftSnapshot {

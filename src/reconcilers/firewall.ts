@@ -4,12 +4,14 @@ import { memoLast } from '../../projections/desired/memo.ts';
 import type { IpFamily, Kernel } from '../kernel/contract.ts';
 import { hostWord } from '../kernel/nft/expressions.ts';
 import { GAP_TABLE } from '../rules/capture/gap.ts';
-import { compileRuleset, type RulesetOptions, SECOND_LOOK, TABLE } from '../rules/capture/table.ts';
+import { type RulesetOptions, rulesetTemplates, SECOND_LOOK, TABLE } from '../rules/capture/table.ts';
 import { ONLY_KNOWN_CLIENTS } from '../rules/guard/known-clients.ts';
 import { GUARD_TABLE } from '../rules/guard/table.ts';
-import { type RouteMaps, routeMaps } from '../rules/shared/route-maps.ts';
+import type { Template } from '../rules/shared/finish.ts';
+import { createFrames } from '../rules/shared/frames.ts';
+import { commentsOf, type RouteMaps, routeMaps } from '../rules/shared/route-maps.ts';
 import { shapeOf } from '../rules/shared/select.ts';
-import { canonicalFrame, type TableFrame } from '../rules/shared/table-frame.ts';
+import type { TableFrame } from '../rules/shared/table-frame.ts';
 import type { ObserveScope, Plan, Reconciler, SysctlMemory } from './contract.ts';
 import { hasFilteredBridges } from './firewall/bridges.ts';
 import {
@@ -85,6 +87,7 @@ export function createFirewallReconciler(
     pause,
     beforeSwap: ONLY_KNOWN_CLIENTS,
   });
+  const framesOf = createFrames();
   const sweeps = createSweeps();
   /** The kernel features that the tables use; asked for once. */
   let features: Features | undefined;
@@ -92,11 +95,12 @@ export function createFirewallReconciler(
   let host: Pick<RulesetOptions, 'ipv4Only' | 'bridged' | 'othersUnmarked' | 'stampsSyns'> = {};
   let maps: RouteMaps | undefined;
   let compiled:
-    | { readonly key: string; readonly services: unknown; readonly frames: readonly TableFrame[] }
+    | { readonly key: string; readonly services: unknown; readonly templates: readonly Template[] }
     | undefined;
 
   const marksOf = memoLast((services: DesiredFirewall['services']) => ({
     values: new Map(services.map(({ service_id, mark }) => [service_id, hostWord(mark)])),
+    comments: commentsOf(services),
     names: elementNames(services, deps.serviceName),
   }));
 
@@ -107,16 +111,21 @@ export function createFirewallReconciler(
     ...host,
   });
 
-  /** The frames stay the same objects while only routes change within their classes. */
+  /** The templates stay the same while only routes change within their classes. */
   function compile(desired: DesiredFirewall): Ruleset {
     const { services, classes, ...flags } = desired;
     const rulesetOptions = optionsNow();
     const key = JSON.stringify([rulesetOptions, flags, shapeOf(classes)]);
     if (compiled?.key !== key || compiled.services !== services)
-      compiled = { key, services, frames: compileRuleset(desired, rulesetOptions).map(canonicalFrame) };
-    const { values, names } = marksOf(services);
-    maps = routeMaps(classes, values, maps);
-    return { frames: compiled.frames, maps, names, kept: deps.keepsGuard?.() ? GUARD_TABLE.name : undefined };
+      compiled = { key, services, templates: rulesetTemplates(desired, rulesetOptions) };
+    const { values, comments, names } = marksOf(services);
+    maps = routeMaps(classes, values, maps, comments);
+    return {
+      frames: framesOf(compiled.templates, desired),
+      maps,
+      names,
+      kept: deps.keepsGuard?.() ? GUARD_TABLE.name : undefined,
+    };
   }
 
   async function askFeatures(): Promise<Features> {
@@ -226,11 +235,10 @@ export function createFirewallReconciler(
         await restoreSysctls(kernel, memory, 'shutdown');
         const { table } = await kernel.nft.readTable(TABLE.family, TABLE.name, { elements: false });
         // Without the engine the rules would hand connections to nobody; the maps can wait for the next start.
-        const active = table?.chains.filter((chain) => chain.base || chain.name === 'apply') ?? [];
-        if (table && active.length > 0)
+        if (table && table.chains.length > 0)
           await kernel.nft.changeTable(
             table,
-            active.map((chain) => ({ kind: 'replace-rules', chain: chain.name, rules: [] })),
+            table.chains.map((chain) => ({ kind: 'replace-rules', chain: chain.name, rules: [] })),
           );
         return;
       }

@@ -7,9 +7,10 @@ import { hostWord } from '../kernel/nft/expressions.ts';
 import type { UdpTimeouts } from '../kernel/nft/udp-timeouts.ts';
 import { isCapturing } from '../rules/capture/table.ts';
 import { deviceName } from '../rules/shared/devices.ts';
-import { NO_VALUES, type RouteMaps, routeMaps } from '../rules/shared/route-maps.ts';
+import type { Template } from '../rules/shared/finish.ts';
+import { createFrames } from '../rules/shared/frames.ts';
+import { commentsOf, NO_VALUES, type RouteMaps, routeMaps } from '../rules/shared/route-maps.ts';
 import { shapeOf } from '../rules/shared/select.ts';
-import { canonicalFrame, type TableFrame } from '../rules/shared/table-frame.ts';
 import {
   carriesIpv6,
   type DesiredTunnels,
@@ -20,7 +21,7 @@ import {
 import { createKeptPlan, keptFlows, NOTHING_KEPT } from '../rules/tunnel/kept-plan.ts';
 import { TESTING } from '../rules/tunnel/openers.ts';
 import { createPermits } from '../rules/tunnel/permits.ts';
-import { compileTunnelRuleset, SECOND_LOOK, TUNNEL_TABLE } from '../rules/tunnel/table.ts';
+import { SECOND_LOOK, TUNNEL_TABLE, tunnelTemplate } from '../rules/tunnel/table.ts';
 import type { Difference, ObserveScope, Plan, Reconciler, SysctlMemory } from './contract.ts';
 import { readIpFamilies } from './ip-families.ts';
 import { createTunnelConfig, type EndpointOf, type PathsOf } from './iptun/config.ts';
@@ -91,6 +92,7 @@ export interface IptunPlan extends Plan {
 export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnels, ObservedIptun, IptunPlan> {
   const { kernel, engine, pause } = deps;
   const tables = createTables([TUNNEL_TABLE], SECOND_LOOK, { nft: kernel.nft, pause, initialSet: TESTING });
+  const framesOf = createFrames();
   const sweeps = createSweeps();
   const configOf = createTunnelConfig(deps.endpointOf, deps.pathsOf);
   const permitsOf = createPermits();
@@ -104,7 +106,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
   let mss: ObservedClamps | undefined;
   let maps: RouteMaps | undefined;
   let compiled:
-    | { readonly key: string; readonly values: unknown; readonly frames: readonly TableFrame[] }
+    | { readonly key: string; readonly values: unknown; readonly templates: readonly Template[] }
     | undefined;
   /** Undefined unless the last pass left everything in place. */
   let applied: DesiredTunnels | undefined;
@@ -116,6 +118,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
       values: new Map(
         Array.from(marksOfServices({ iptun, firewall: { services } }), ([id, mark]) => [id, hostWord(mark)]),
       ),
+      comments: commentsOf(services),
       names: elementNames(
         iptun.peers.map(({ peer_id, mark }) => ({ service_id: peer_id, mark })),
         deps.nameOf ?? ((id) => id),
@@ -133,12 +136,12 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
       ),
   );
 
-  /** The frame stays the same object while only routes change within their classes. */
+  /** The template stays the same while only routes change within their classes. */
   async function compile(desired: DesiredTunnels): Promise<Ruleset> {
     const permits = await inSlices(permitsOf(desired));
     kept = await inSlices(keptOf(desired, addresses));
     const { services, classes } = desired.firewall;
-    const { values, names } = marksOf(desired.iptun, services);
+    const { values, comments, names } = marksOf(desired.iptun, services);
     const key = JSON.stringify([
       owned,
       features?.ctZones,
@@ -150,19 +153,20 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
       isCapturing(desired.firewall),
       mss?.clamps,
       shapeOf(classes),
+      carriesIpv6(desired),
       kept.entries.map((one) => ({ ...one, classes: shapeOf(one.classes) })),
       kept.own,
       timeouts,
     ]);
     if (compiled?.key !== key || compiled.values !== values) {
-      const frame = compileTunnelRuleset(desired, owned ?? false, mss?.clamps, features, permits, {
+      const template = tunnelTemplate(desired, owned ?? false, mss?.clamps, features, permits, {
         kept,
         timeouts,
       });
-      compiled = { key, values, frames: frame ? [canonicalFrame(frame)] : [] };
+      compiled = { key, values, templates: template ? [template] : [] };
     }
     maps = new Map([
-      ...routeMaps(classes, values, maps),
+      ...routeMaps(classes, values, maps, comments),
       ...routeMaps(permits.classes, NO_VALUES, maps),
       ...routeMaps(
         kept.entries.flatMap((one) => one.classes),
@@ -170,7 +174,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
         maps,
       ),
     ]);
-    return { frames: compiled.frames, maps, names };
+    return { frames: framesOf(compiled.templates, desired.firewall), maps, names };
   }
 
   async function parametersFor(

@@ -1,5 +1,7 @@
 /**
  * Every base chain of Arctic, in the order in which a packet meets them. A table has only those that its configuration needs.
+ * ops/docs/rules.md follows a SYN, a datagram and a reply through them.
+ * The step behind a chain with a second look stays free for it (shared/table-frame.ts).
  */
 import type { NftBaseChain, NftChain } from '../kernel/contract.ts';
 
@@ -52,30 +54,22 @@ const HOOKS = {
     ['capture', 'answers', BEFORE_RAW, "drops a server's late answer to a captured SYN"],
     ['tunnel', 'received', BEFORE_RAW, 'tracks an answer as its question was tracked'],
     ['guard', 'received', BEHIND_CONNTRACK, 'notes the ends that speak through a tunnel'],
-    ['tunnel', 'border', PRIORITY - 2, 'admits the packets of peers, before destination NAT'],
-    ['tunnel', 'source_checks', PRIORITY, 'lets reverse path filters find the tunnel'],
+    ['tunnel', 'border', PRIORITY, 'admits the packets of peers, before destination NAT'],
     ['capture', 'prerouting', BEHIND_FILTERS, 'captures TCP'],
-    ['capture', 'prerouting_again', BEHIND_FILTERS + 1, 'second look'],
     ['tunnel', 'prerouting', BEHIND_FILTERS + 2, 'chooses the tunnel'],
     ['gap', 'prerouting', BEHIND_FILTERS + 2, 'delivers open connections between two agents'],
-    ['tunnel', 'prerouting_again', BEHIND_FILTERS + 3, 'second look'],
-    ['capture', 'before_guard', BEFORE_GUARD, 'counts the exempt traffic that the guard will refuse'],
     ['guard', 'prerouting', BEFORE_GUARD + 1, 'notes direct ends, and refuses a SYN'],
   ],
   input: [
     ['capture', 'input', PRIORITY, "gives a captured packet the agent's mark, for the host's filters"],
     ['lines', 'received', PRIORITY, 'counts the packets of peers'],
-    ['capture', 'input_again', PRIORITY + 1, 'second look'],
-    ['capture', 'arrived', PRIORITY + 2, 'marks the clients on the interface of a service'],
     ['tunnel', 'clamp_input', BEHIND_DESTINATION_NAT, "applies the host's MSS clamps"],
     ['tunnel', 'delivered', BEHIND_FILTERS, 'strikes out probes, and expects answers'],
     ['capture', 'filtered', BEHIND_FILTERS + 1, 'restores the service, and holds a SYN for its destination'],
-    ['guard', 'own_servers', BEHIND_FILTERS + 2, "notes the clients of this exit's own servers"],
-    ['guard', 'input', BEFORE_GUARD + 1, 'notes untracked servers'],
+    ['guard', 'input', BEFORE_GUARD + 1, "notes the clients of this host's own servers"],
   ],
   forward: [
-    ['capture', 'undelivered', BEFORE_RAW, "drops the relay's packets while their routing rule is missing"],
-    ['tunnel', 'carried_on', PRIORITY, 'checks kept sources at a hub'],
+    ['capture', 'undelivered', BEFORE_RAW, "with filtered bridges, drops the relay's packets while their routing rule is missing"],
     ['guard', 'forward', BEFORE_GUARD + 1, 'refuses a packet that no engine has claimed'],
   ],
   output: [
@@ -86,23 +80,17 @@ const HOOKS = {
     ['tunnel', 'clamp_output', BEHIND_DESTINATION_NAT, "applies the host's MSS clamps"],
     ['capture', 'output', BEHIND_FILTERS, "captures this host's TCP", 'route'],
     ['tunnel', 'output', BEHIND_FILTERS, 'chooses the tunnel', 'route'],
-    ['capture', 'output_again', BEHIND_FILTERS + 1, 'second look', 'route'],
-    ['tunnel', 'output_again', BEHIND_FILTERS + 1, 'second look', 'route'],
     ['gap', 'output', BEHIND_FILTERS + 2, 'delivers open connections between two agents', 'route'],
-    ['capture', 'agent', BEFORE_GUARD, "restores the mark of the agent's packets"],
-    ['capture', 'own_before_guard', BEFORE_GUARD, 'counts the exempt traffic that the guard will refuse'],
+    ['capture', 'agent', BEFORE_GUARD, "restores the mark of the agent's packets, and counts the exempt traffic that the guard will refuse"],
     ['guard', 'output', BEFORE_GUARD + 1, 'refuses a packet that no engine has claimed'],
+    ['lines', 'sent', BEFORE_GUARD + 2, 'counts the packets to peers'],
   ],
   postrouting: [
-    ['capture', 'handshakes', BEFORE_RAW, 'ends the wait for a late answer'],
     ['guard', 'postrouting', BEFORE_MANGLE, 'drops a packet that would leave unencrypted: the guarantee'],
-    ['lines', 'sent', PRIORITY, 'counts the packets to peers, where their interface is final'],
     ['capture', 'leaving', BEFORE_SOURCE_NAT, 'counts the packets that pass unencrypted'],
-    ['tunnel', 'leaving', BEFORE_SOURCE_NAT, 'withholds misrouted answers, and strikes out probes'],
+    ['tunnel', 'leaving', BEFORE_SOURCE_NAT, 'withholds misrouted answers and forged sources, and strikes out probes'],
     ['tunnel', 'postrouting', BEFORE_SOURCE_NAT, 'masquerades a new flow, or keeps its source', 'nat'],
-    ['tunnel', 'postrouting_again', BEFORE_SOURCE_NAT + 1, 'second look', 'nat'],
-    ['guard', 'behind_nat', BEHIND_FILTERS, 'notes the clients that servers have seen'],
-    ['guard', 'masqueraded', BEHIND_FILTERS, "notes this exit's addresses that servers have seen"],
+    ['guard', 'behind_nat', BEHIND_FILTERS, 'notes the addresses that servers have seen'],
     ['tunnel', 'left', BEHIND_FILTERS, 'expects answers, by their addresses behind NAT'],
   ],
 } as const satisfies Partial<Record<NftBaseChain['hook'], readonly Row[]>>;

@@ -4,7 +4,7 @@
  * A packet counts if it has one of this agent's ports here, or one of a peer's ports there. A peer behind NAT sends before its address
  * is known, so unknown addresses count too. They have a small set of their own, which a scan may fill.
  *
- * Every packet of the host passes these chains. The kernel compares a port far faster than it searches a set, so the ports come first.
+ * Every packet of the host's own passes these chains. The kernel compares a port far faster than it searches a set, so the ports come first.
  */
 
 import type { DataPort } from '../../events/net/data-ports.ts';
@@ -19,9 +19,11 @@ import {
   loadMeta,
   loadPayload,
   lookupSet,
+  maskRegister,
   matchFamily,
   matchInputInterface,
   matchL4Protocol,
+  matchMark,
   matchOutputInterface,
   outsideOfRange,
   portBytes,
@@ -30,7 +32,7 @@ import {
 import { hooked, TABLES } from './hooks.ts';
 import { accept } from './shared/packets.ts';
 import { ADDRESSES, FAMILIES, loadAddress } from './shared/select.ts';
-import { TIMED_SETS, timedSet } from './state.ts';
+import { MARK, TIMED_SETS, timedSet } from './state.ts';
 
 export const LINES_TABLE = { family: 'inet', name: TABLES.lines } as const;
 
@@ -111,6 +113,18 @@ const matchLong = (family: IpFamily): NftExpression[] => [
   outsideOfRange(portBytes(1), portBytes(family === 'ipv4' ? ETHERNET_MTU : ETHERNET_MTU - 40)),
 ];
 
+/** In output a packet still shows the interface that it had before a route claimed it. */
+const claimed = {
+  comment: 'claimed by a route',
+  expressions: [
+    ...matchMark(MARK.service, MARK.ours),
+    loadMeta('mark'),
+    maskRegister(hostWord(MARK.ownMask)),
+    compare('!=', hostWord(MARK.arrived)),
+    accept,
+  ],
+};
+
 function chainsOf(direction: 'sent' | 'received', { ownPorts, peers, devices }: LineEnds): NftChain[] {
   const isSent = direction === 'sent';
   const counting = `count_${direction}`;
@@ -122,6 +136,24 @@ function chainsOf(direction: 'sent' | 'received', { ownPorts, peers, devices }: 
     compare('==', portBytes(port)),
   ];
   const theirPorts = [...new Set(peers.flatMap(({ ports }) => ports.map(({ port }) => port)))].sort();
+  const notAmong = (offset: number, ports: readonly number[]) =>
+    ports.length === 0
+      ? []
+      : [
+          loadPayload('transport', offset, 2),
+          ...[...new Set(ports)].map((port) => compare('!=', portBytes(port))),
+        ];
+  const otherPorts = {
+    comment: 'no port of an agent',
+    expressions: [
+      ...notAmong(
+        ownPort,
+        ownPorts.map(({ port }) => port),
+      ),
+      ...notAmong(theirPort, theirPorts),
+      accept,
+    ],
+  };
   const toPeers = goTo(`peers_${direction}`);
   const matchInterface = isSent ? matchOutputInterface : matchInputInterface;
   const device = loadMeta(isSent ? 'oifname' : 'iifname');
@@ -159,9 +191,7 @@ function chainsOf(direction: 'sent' | 'received', { ownPorts, peers, devices }: 
     {
       ...hooked('lines', direction),
       rules: [
-        ...(isSent
-          ? [{ comment: 'forwarded', expressions: [loadMeta('iif'), compare('!=', hostWord(0)), accept] }]
-          : []),
+        ...(theirPorts.length > MOST_COMPARED ? [] : [otherPorts]),
         ...ownPorts.map(({ protocol, port }) => ({
           comment: `this agent's port ${port}, ${protocol}`,
           expressions: [
@@ -199,6 +229,7 @@ function chainsOf(direction: 'sent' | 'received', { ownPorts, peers, devices }: 
           comment: `${name} is no line`,
           expressions: [...matchInterface(name), accept],
         })),
+        ...(isSent ? [claimed] : []),
         ...[...new Set(devices)].map((name) => ({
           comment: `on the uplink ${name}`,
           expressions: [device, compare('==', hexOfDevice(name)), jumpTo(`uplink_${direction}`)],
@@ -210,7 +241,10 @@ function chainsOf(direction: 'sent' | 'received', { ownPorts, peers, devices }: 
     },
     {
       name: `uplink_${direction}`,
-      rules: FAMILIES.flatMap((family) => [countOnUplink(family, true), countOnUplink(family, false)]),
+      rules: (devices.length > 0 ? FAMILIES : []).flatMap((family) => [
+        countOnUplink(family, true),
+        countOnUplink(family, false),
+      ]),
     },
   ];
 }

@@ -66,21 +66,21 @@ export const LOCAL_DELIVERY = { table: 4100, fwmark: MARK.service, fwmask: 0xffa
 /** Other programs rewrite connection marks, but no rule can clear a conntrack label. Operators number their labels from 0. */
 export const LABELS = {
   /** The relay has dialed it to a server. */
-  dial: [120, ['guard'], ['guard']],
+  dial: [120, ['guard'], ['capture', 'guard', 'tunnel']],
   /** It came out of a tunnel, for a service with `keep_source`. */
-  kept: [121, ['tunnel'], ['guard', 'tunnel']],
+  kept: [121, ['tunnel'], ['capture', 'guard', 'tunnel']],
   /** Its first packet was taken for the answer to a question that did not pass this host. */
-  unseenAnswer: [122, ['tunnel'], ['capture', 'tunnel']],
+  unseenAnswer: [122, ['tunnel'], ['capture', 'guard', 'tunnel']],
   /** Rules have seen the real first packet of the connection, so conntrack has not guessed its opener. */
   opened: [123, ['capture', 'guard', 'tunnel'], ['capture', 'guard', 'tunnel']],
   /** The opener's packets have gone directly, past a service. */
   direct: [124, ['capture', 'tunnel'], ['capture', 'tunnel']],
   /** This host has captured the opener's packets, or has led them into a tunnel. */
-  carried: [125, ['capture', 'tunnel'], ['capture', 'tunnel']],
+  carried: [125, ['capture', 'tunnel'], ['capture', 'guard', 'tunnel']],
   /** The opener speaks through Arctic: out of a tunnel, or through a socket of the relay. */
   opener: [126, ['capture', 'guard', 'tunnel'], ['capture', 'guard', 'tunnel']],
   /** The other end does. */
-  answerer: [127, ['guard'], ['guard']],
+  answerer: [127, ['guard', 'tunnel'], ['capture', 'guard', 'tunnel']],
 } as const satisfies Record<string, Row>;
 
 export const LABEL = valuesOf(LABELS);
@@ -134,13 +134,13 @@ export const TIMED_SETS = {
   /** TCP ports of this host that clients use directly and without conntrack. The lifetime is that of a connection in conntrack. */
   untracked_ports: ['guard', 5 * DAY, 'input', 'check'],
   /** Clients whose address a server has seen: alone, with a protocol, and with the server's UDP port. */
-  clients: ['guard', DAY, 'note_answer note_client note_helped', 'error_to_client to_client'],
+  clients: ['guard', DAY, 'note_answer note_client note_helped', 'error_to_client forward output postrouting to_client'],
   protocols: ['guard', DAY, 'note_answer note_client to_client', 'to_client'],
   server_ports: ['guard', DAY, 'note_answer note_client to_client', 'to_client'],
   /** For servers that answer from another port (TFTP). Short, because a resolver asks from a new port each time. */
   client_ports: ['guard', 30 * SECOND, 'note_answer note_client to_client', 'to_client'],
   /** This exit's addresses that servers have seen. Servers give up sooner, and the address may get a new owner. */
-  own_addresses: ['guard', HOUR, 'masqueraded received sent', 'from_outside'],
+  own_addresses: ['guard', HOUR, 'behind_nat received sent', 'from_outside'],
 
   /** Counts of the packets between agents. Unknown addresses have a small set of their own, which a scan may fill. */
   peers: ['lines', MINUTE, 'count_*', 'agent'],

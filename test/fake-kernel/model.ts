@@ -43,14 +43,11 @@ export function modelCompare(
     if (set.timeoutMs !== undefined) return { ...set, elements: [] };
     const wanted = expected.get(set.name);
     if (wanted === undefined || !isSameKind(set, wanted)) return set;
-    const held = new Map(set.elements.map((element) => [element.key, element.data]));
-    const foreign = set.elements.filter(({ key, data }) => {
-      const other = wanted.elements.find(key)?.element;
-      return other === undefined || other.data !== data;
-    });
-    const missing = [...wanted.elements.values()].filter(
-      ({ key, data }) => !held.has(key) || held.get(key) !== data,
-    );
+    const held = new Map(set.elements.map((element) => [element.key, element]));
+    const differs = (one, other) =>
+      other === undefined || other.data !== one.data || other.comment !== one.comment;
+    const foreign = set.elements.filter((one) => differs(one, wanted.elements.find(one.key)?.element));
+    const missing = [...wanted.elements.values()].filter((one) => differs(one, held.get(one.key)));
     if (foreign.length + missing.length > 0) deviations.push({ set: set.name, missing, foreign });
     return { ...set, elements: [] };
   });
@@ -99,6 +96,21 @@ export function modelChange(table: NftTable, changes: readonly NftChange[]): Out
           throw new KernelError('EBUSY', EBUSY, `delete set ${change.set}`, 'a rule looks it up');
         }
         sets.delete(change.set);
+        changed = true;
+        break;
+      }
+      case 'add-chain':
+        changed ||= !chains.has(change.chain.name);
+        chains.set(change.chain.name, chains.get(change.chain.name) ?? { ...change.chain, rules: [] });
+        break;
+      case 'delete-chain': {
+        const subject = `delete chain ${change.chain}`;
+        if (!chains.delete(change.chain))
+          throw new KernelError('ENOENT', ENOENT, subject, 'the kernel knows no such chain');
+        const calls = ({ expressions }) =>
+          expressions.some(({ data }) => jumpTarget(data?.data) === change.chain);
+        if ([...chains.values()].some(({ rules }) => rules.some(calls)))
+          throw new KernelError('EBUSY', EBUSY, subject, 'a rule jumps to it');
         changed = true;
         break;
       }
@@ -201,9 +213,7 @@ function ours(set: string, type: NftSet['keyTypes'][number]): Parameters<typeof 
 
 function isReferenced(set: string, chains: NftTable['chains']): boolean {
   return chains.some((chain) =>
-    chain.rules.some((rule) =>
-      rule.expressions.some((expression) => expression.name === 'lookup' && expression.data?.['set'] === set),
-    ),
+    chain.rules.some((rule) => rule.expressions.some((expression) => expression.data?.['set'] === set)),
   );
 }
 

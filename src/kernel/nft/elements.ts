@@ -2,6 +2,7 @@
  * Set elements by the 100,000: a writer and a reader made by hand, because the schema-driven ones cost some 20 times
  * as much per element. Layout: nest 1 { KEY 1 { VALUE 1 }, DATA 2 { VALUE 1 } }.
  */
+
 import { readHost16, writeHost16 } from '../../native/byte-order.ts';
 import { KernelError, type NftElement } from '../contract.ts';
 import {
@@ -11,11 +12,13 @@ import {
   NLA_F_NESTED,
   NLA_TYPE_MASK,
 } from '../netlink/writer.ts';
+import { decodeComment } from './userdata.ts';
 
 const NFTA_LIST_ELEM = 1;
 const NFTA_SET_ELEM_KEY = 1;
 const NFTA_SET_ELEM_DATA = 2;
 const NFTA_SET_ELEM_FLAGS = 3;
+const NFTA_SET_ELEM_USERDATA = 6;
 const NFTA_SET_ELEM_KEY_END = 10;
 const NFTA_DATA_VALUE = 1;
 const NFTA_SET_ELEM_LIST_ELEMENTS = 3;
@@ -28,6 +31,8 @@ export interface ElementLayout {
   readonly keyLength: number;
   /** Bytes; undefined for a set without values. */
   readonly dataLength: number | undefined;
+  /** In hex, the same for all elements. */
+  readonly userdata?: string | undefined;
 }
 
 /** Bytes of one encoded element. */
@@ -36,7 +41,8 @@ export function elementSize(layout: ElementLayout): number {
   return (
     ATTRIBUTE_HEADER +
     value(layout.keyLength) +
-    (layout.dataLength === undefined ? 0 : value(layout.dataLength))
+    (layout.dataLength === undefined ? 0 : value(layout.dataLength)) +
+    (layout.userdata === undefined ? 0 : ATTRIBUTE_HEADER + align4(layout.userdata.length / 2))
   );
 }
 
@@ -49,6 +55,7 @@ const templates = new Map<string, Buffer>();
 
 /** The constant bytes of an element: its six attribute headers with zeros in place of key and value. */
 function template(layout: ElementLayout): Buffer {
+  if (layout.userdata !== undefined) return makeTemplate(layout);
   const kind = `${layout.keyLength}:${layout.dataLength}`;
   let bytes = templates.get(kind);
   if (bytes === undefined) {
@@ -72,7 +79,11 @@ function makeTemplate(layout: ElementLayout): Buffer {
     return at + 2 * ATTRIBUTE_HEADER + align4(length);
   };
   const next = value(ATTRIBUTE_HEADER, NFTA_SET_ELEM_KEY, layout.keyLength);
-  if (layout.dataLength !== undefined) value(next, NFTA_SET_ELEM_DATA, layout.dataLength);
+  const last = layout.dataLength === undefined ? next : value(next, NFTA_SET_ELEM_DATA, layout.dataLength);
+  if (layout.userdata !== undefined) {
+    head(last, ATTRIBUTE_HEADER + layout.userdata.length / 2, NFTA_SET_ELEM_USERDATA);
+    bytes.write(layout.userdata, last + ATTRIBUTE_HEADER, 'hex');
+  }
   return bytes;
 }
 
@@ -157,6 +168,7 @@ function readElement(bytes: Buffer, from: number, to: number): NftElement {
   let key = '';
   let data: string | undefined;
   let suffix = '';
+  let comment = '';
   for (let at = from; at + ATTRIBUTE_HEADER <= to; ) {
     const length = readHost16(bytes, at);
     if (length < ATTRIBUTE_HEADER || at + length > to) break;
@@ -170,13 +182,17 @@ function readElement(bytes: Buffer, from: number, to: number): NftElement {
       case NFTA_SET_ELEM_KEY_END:
         suffix += `-${readData(bytes, at + ATTRIBUTE_HEADER, at + length)}`;
         break;
+      case NFTA_SET_ELEM_USERDATA:
+        comment = decodeComment(bytes.toString('hex', at + ATTRIBUTE_HEADER, at + length));
+        break;
       case NFTA_SET_ELEM_FLAGS:
         if (bytes.readUInt32BE(at + ATTRIBUTE_HEADER) !== 0) suffix += '!';
         break;
     }
     at += align4(length);
   }
-  return data === undefined ? { key: key + suffix } : { key: key + suffix, data };
+  const element = data === undefined ? { key: key + suffix } : { key: key + suffix, data };
+  return comment === '' ? element : { ...element, comment };
 }
 
 function readData(bytes: Buffer, start: number, end: number): string {

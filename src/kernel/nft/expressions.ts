@@ -290,23 +290,23 @@ export function deleteFromMap(map: string, slot: number): NftExpression {
 
 // Deciding.
 
-const VERDICTS = { drop: 0, accept: 1, continue: -1, return: -5 } as const;
-const NFT_JUMP = -3;
-const NFT_GOTO = -4;
+export const VERDICTS = { drop: 0, accept: 1, continue: -1, return: -5 } as const;
+export const NFT_JUMP = -3;
+export const NFT_GOTO = -4;
 const NFT_REG_VERDICT = 0;
 
 export function verdict(kind: keyof typeof VERDICTS): NftExpression {
   return expression('immediate', { dreg: NFT_REG_VERDICT, data: { verdict: { code: VERDICTS[kind] } } });
 }
 
-export function jumpTo(chain: string): NftExpression {
-  return expression('immediate', { dreg: NFT_REG_VERDICT, data: { verdict: { code: NFT_JUMP, chain } } });
+export function callTo(code: typeof NFT_JUMP | typeof NFT_GOTO, chain: string): NftExpression {
+  return expression('immediate', { dreg: NFT_REG_VERDICT, data: { verdict: { code, chain } } });
 }
 
+export const jumpTo = (chain: string): NftExpression => callTo(NFT_JUMP, chain);
+
 /** Like a jump that never comes back. */
-export function goTo(chain: string): NftExpression {
-  return expression('immediate', { dreg: NFT_REG_VERDICT, data: { verdict: { code: NFT_GOTO, chain } } });
-}
+export const goTo = (chain: string): NftExpression => callTo(NFT_GOTO, chain);
 
 const NFT_REJECT_TCP_RST = 1;
 
@@ -407,7 +407,7 @@ export function matchLocalSource(operator: '==' | '!='): NftExpression[] {
   return [loadAddressType('source'), compare(operator, hostWord(RTN_LOCAL))];
 }
 
-const CT_STATE_BITS = { invalid: 1, established: 2, related: 4, new: 8, untracked: 64 } as const;
+export const CT_STATE_BITS = { invalid: 1, established: 2, related: 4, new: 8, untracked: 64 } as const;
 
 /** `ct state established,related` */
 export function matchCtState(...states: readonly (keyof typeof CT_STATE_BITS)[]): NftExpression[] {
@@ -450,6 +450,11 @@ const labelBytes = (...bits: readonly number[]): string =>
 export function matchCtLabel(bits: number | readonly number[], isSet = true): NftExpression[] {
   const mask = labelBytes(...[bits].flat());
   return [loadCt('labels'), maskRegister(mask), compare(isSet ? '!=' : '==', '00'.repeat(16))];
+}
+
+/** The connection has all of the first labels, and none of the second. */
+export function matchCtLabels(set: readonly number[], unset: readonly number[]): NftExpression[] {
+  return [loadCt('labels'), maskRegister(labelBytes(...set, ...unset)), compare('==', labelBytes(...set))];
 }
 
 export const usesCtLabels = ({ name, data }: NftExpression): boolean =>

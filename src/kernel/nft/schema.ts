@@ -13,6 +13,7 @@ export const NFT_MSG = {
   deleteTable: 2,
   newChain: 3,
   getChain: 4,
+  deleteChain: 5,
   newRule: 6,
   getRule: 7,
   deleteRule: 8,

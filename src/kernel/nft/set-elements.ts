@@ -64,7 +64,12 @@ export async function compareElementsOf(
     await each((element) => {
       count += 1;
       const wanted = expected.elements.find(element.key);
-      if (wanted === undefined || wanted.element.data !== element.data) foreign.set(element.key, element);
+      if (
+        wanted === undefined ||
+        wanted.element.data !== element.data ||
+        wanted.element.comment !== element.comment
+      )
+        foreign.set(element.key, element);
       else if (seen[wanted.index] === 0) {
         seen[wanted.index] = 1;
         right += 1;

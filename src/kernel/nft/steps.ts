@@ -30,6 +30,12 @@ export function addChanges(
       case 'delete-set':
         transaction.deleteSet(change.set);
         break;
+      case 'add-chain':
+        transaction.addChain({ ...change.chain, rules: [] });
+        break;
+      case 'delete-chain':
+        transaction.deleteChain(change.chain);
+        break;
       case 'replace-rules':
         transaction.flushChain(change.chain);
         transaction.addRules(change.chain, change.rules);

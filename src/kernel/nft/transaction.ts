@@ -1,4 +1,5 @@
 /** Encodes an nf_tables transaction: BATCH_BEGIN with the generation it was computed from, the steps, BATCH_END. */
+import { groupBy } from '../../../events/group-by.ts';
 import { atOnce, type Work } from '../../../events/slices.ts';
 import type {
   NftBaseChain,
@@ -160,7 +161,14 @@ export class Transaction {
   }
 
   addElements(set: NftSet, elements: readonly NftElement[]): void {
-    this.#elements(NFT_MSG.newSetElements, NLM_F_CREATE, 'add', set.name, layoutOf(set), elements);
+    // The elements of one message have one length.
+    const groups = elements.some(({ comment }) => comment)
+      ? groupBy(elements, ({ comment = '' }) => comment)
+      : [['', elements] as const];
+    for (const [comment, group] of groups) {
+      const layout = comment === '' ? layoutOf(set) : { ...layoutOf(set), userdata: encodeComment(comment) };
+      this.#elements(NFT_MSG.newSetElements, NLM_F_CREATE, 'add', set.name, layout, group);
+    }
   }
 
   /** Only keys count. */
@@ -222,6 +230,15 @@ export class Transaction {
             policy: POLICIES[base.policy],
             type: base.type,
           }),
+    });
+  }
+
+  /** No rule may jump to it. */
+  deleteChain(chain: string): void {
+    this.flushChain(chain);
+    this.#push(NFT_MSG.deleteChain, 0, `delete chain ${chain}`, chainSchema, {
+      table: this.#table,
+      name: chain,
     });
   }
 

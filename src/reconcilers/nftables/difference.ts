@@ -108,7 +108,9 @@ type ElementPair = readonly [held: RouteElement | undefined, wanted: RouteElemen
 class Steps {
   readonly differences: Difference[] = [];
   readonly #addSets: NftChange[] = [];
+  readonly addChains: NftChange[] = [];
   readonly rules: NftChange[] = [];
+  readonly deleteChains: NftChange[] = [];
   readonly deleteSets: NftChange[] = [];
   elements = 0;
   readonly #elementChanges: NftChange[] = [];
@@ -136,7 +138,11 @@ class Steps {
     let count = 0;
     yield* forEachOf(pairs, ([held, wanted]) => {
       const element = wanted ?? held;
-      if (element === undefined || (held && wanted && held.data === wanted.data)) return;
+      if (
+        element === undefined ||
+        (held && wanted && held.data === wanted.data && held.comment === wanted.comment)
+      )
+        return;
       if (held) remove.push(held);
       if (wanted) add.push(wanted);
       if (this.differences.length >= MOST_NAMED) count += 1;
@@ -144,7 +150,9 @@ class Steps {
         this.differences.push({
           ...names.of(set, element),
           desired: wanted ? names.value(wanted.data) : null,
-          observed: held ? names.value(held.data) : null,
+          observed: held
+            ? `${names.value(held.data)}${held.data === wanted?.data ? ', with another comment' : ''}`
+            : null,
         });
     });
     if (count > 0)
@@ -173,9 +181,16 @@ class Steps {
     yield* this.changeElements(set, pairs());
   }
 
-  /** Sets are added before the rules that use them, and deleted after those. */
+  /** Sets and chains are added before the rules that use them, and deleted after those. */
   inOrder(): readonly NftChange[] {
-    return [...this.#addSets, ...this.#elementChanges, ...this.rules, ...this.deleteSets];
+    return [
+      ...this.#addSets,
+      ...this.#elementChanges,
+      ...this.addChains,
+      ...this.rules,
+      ...this.deleteChains,
+      ...this.deleteSets,
+    ];
   }
 }
 
@@ -209,13 +224,18 @@ function compareChains(
         desired: describeBase(chain),
         observed: other ? describeBase(other) : null,
       });
-      whole = true;
-    } else if (compareRules(chain, other, differences))
-      steps.rules.push({ kind: 'replace-rules', chain: chain.name, rules: chain.rules });
+      // A hook would be at work before its rules are.
+      if (chain.base || other) whole = true;
+      steps.addChains.push({ kind: 'add-chain', chain: { name: chain.name } });
+    } else if (!compareRules(chain, other, differences)) continue;
+    steps.rules.push({ kind: 'replace-rules', chain: chain.name, rules: chain.rules });
   }
   for (const chain of held.values()) {
     differences.push({ item: `chain ${chain.name}`, desired: null, observed: describeBase(chain) });
-    whole = true;
+    if (chain.base) whole = true;
+    // It may jump to another chain that goes.
+    steps.rules.push({ kind: 'replace-rules', chain: chain.name, rules: [] });
+    steps.deleteChains.push({ kind: 'delete-chain', chain: chain.name });
   }
   return whole;
 }

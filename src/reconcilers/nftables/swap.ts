@@ -11,18 +11,18 @@ import type { SecondLook } from '../../rules/shared/table-frame.ts';
 /** Far longer than a packet takes through the hooks, ms. */
 export const UNDER_WAY_MS = 50;
 
-const withoutLook = (chain: NftChain): NftChain => ({ ...chain, rules: [] });
-
-/** The table with its second look at work. */
-export function lookingTwice(table: NftTable, looks: SecondLook): NftTable {
-  const chains = table.chains.map((chain) => {
-    const look = looks.get(chain.name);
-    if (look === undefined) return chain;
-    const rules = table.chains.find(({ name }) => name === look.repeats)?.rules ?? [];
-    return { ...chain, rules: [...look.decided, ...rules] };
+/** The chains that repeat those of the table, each one step behind. */
+const secondLookOf = (table: NftTable, looks: SecondLook): readonly NftChain[] =>
+  table.chains.flatMap(({ name, base, rules }) => {
+    const decided = looks[table.name]?.[name];
+    return base && decided
+      ? {
+          name: `${name}_again`,
+          base: { ...base, priority: base.priority + 1 },
+          rules: [...decided, ...rules],
+        }
+      : [];
   });
-  return { ...table, chains };
-}
 
 /** Puts the table in the place of one that is there, so that no packet slips between the two. */
 export async function swapTable(
@@ -32,13 +32,13 @@ export async function swapTable(
   pause: (ms: number) => Promise<void>,
   lock?: { readonly generation: number },
 ): Promise<NftCommit> {
-  const idle = table.chains.filter(({ name }) => looks.has(name)).map(withoutLook);
-  const commit = await nft.replaceTable(lookingTwice(table, looks), lock);
-  if (idle.length === 0) return commit;
+  const again = secondLookOf(table, looks);
+  const commit = await nft.replaceTable({ ...table, chains: [...table.chains, ...again] }, lock);
+  if (again.length === 0) return commit;
   await pause(UNDER_WAY_MS);
   return nft.changeTable(
     table,
-    idle.map(({ name, rules }) => ({ kind: 'replace-rules', chain: name, rules })),
+    again.map(({ name }) => ({ kind: 'delete-chain', chain: name })),
     lock && { generation: commit.generation },
   );
 }

@@ -4,6 +4,7 @@
  * The rules look at a packet after routing, as the guard does, and find its service in the same maps. They rely on no mark, so
  * the cause does not matter. They change no packet. src/outcomes reads the counts.
  */
+
 import type { Outcome } from '../../../events/deviation.ts';
 import type { IpFamily, NftChain, NftExpression, NftRule, NftTable } from '../../kernel/contract.ts';
 import {
@@ -16,7 +17,6 @@ import {
   loadAddressType,
   loadMeta,
   loadPayload,
-  maskRegister,
   matchCtLabel,
   matchCtState,
   matchCtStatus,
@@ -27,6 +27,7 @@ import {
   matchOutputInterface,
   portBytes,
   setCtLabel,
+  verdict,
 } from '../../kernel/nft/expressions.ts';
 import { hooked } from '../hooks.ts';
 import { DEVICES } from '../shared/devices.ts';
@@ -40,12 +41,11 @@ import {
   isOriginal,
   isRedirected,
   isReply,
+  loadTcpFlags,
   matchCtKind,
   matchIntoTunnel,
   matchSyn,
   onLinkOnly,
-  onlySyn,
-  onlyTcp,
   peekInterface,
   sentByThisHost,
 } from '../shared/packets.ts';
@@ -61,6 +61,7 @@ import {
 } from '../shared/select.ts';
 import { tally, tallyMap } from '../shared/tally.ts';
 import { LABEL, MARK } from '../state.ts';
+import { endWait } from './late-answers.ts';
 
 /** One chain each. Its place in this list stands in the key, above the service's number. */
 export const COUNTS = [
@@ -81,7 +82,6 @@ const RTN_UNICAST = 1;
 const PORT_UNREACHABLE = { ipv4: '0303', ipv6: '0104' } as const;
 
 const tcp = matchL4Protocol(IPPROTO_TCP);
-const tcpFlags = (mask: string) => [loadPayload('transport', 13, 1), maskRegister(mask)];
 const count = (chain: (typeof COUNTS)[number]['chain']): NftExpression => goTo(`count_${chain}`);
 
 function countChains(classes: readonly ClassHead[], hasInterfaces: boolean): readonly NftChain[] {
@@ -96,7 +96,8 @@ function countChains(classes: readonly ClassHead[], hasInterfaces: boolean): rea
         compare('==', hostWord(RTN_UNICAST), 1),
         loadMeta('l4proto', 1),
         ...tally(clearMap(family).name, family, 2),
-        accept,
+        // The capture goes on after that count.
+        chain === 'refused' ? verdict('return') : accept,
       ],
     });
     return {
@@ -137,6 +138,7 @@ const sortChains: readonly NftChain[] = [
   {
     ...hooked('capture', 'leaving'),
     rules: [
+      endWait,
       { comment: 'sockets of the agent', expressions: [...fromAgent, accept] },
       { comment: 'sent by this host', expressions: [...sentByThisHost, jumpTo('leaving_own')] },
       { comment: 'into a tunnel', expressions: [...matchOutputInterface(DEVICES), accept] },
@@ -220,47 +222,41 @@ const sortChains: readonly NftChain[] = [
   {
     name: 'leaving_open',
     rules: [
-      { comment: 'FIN or RST', expressions: [...tcpFlags('05'), compare('!=', '00'), accept] },
-      { comment: 'SYN and ACK', expressions: [...tcpFlags('02'), compare('!=', '00'), count('answered')] },
+      { comment: 'FIN or RST', expressions: [...loadTcpFlags('05'), compare('!=', '00'), accept] },
+      {
+        comment: 'SYN and ACK',
+        expressions: [...loadTcpFlags('02'), compare('!=', '00'), count('answered')],
+      },
       ...ifSigned(count('exempt')),
       { comment: 'it began directly', expressions: [count('older')] },
     ],
   },
 ];
 
-const refusedRedirection: NftRule = {
+const refusedRedirection = (then: NftExpression): NftRule => ({
   comment: 'sent elsewhere by this host',
-  expressions: [...isRedirected, ...isOriginal, ...matchInputInterface(DEVICES, '!='), count('refused')],
-};
+  expressions: [...isRedirected, ...isOriginal, ...matchInputInterface(DEVICES, '!='), then],
+});
 
-/** The guard refuses exempt traffic of a service with `reject` before it gets to postrouting. */
-const refusedChains: readonly NftChain[] = [
-  {
-    ...hooked('capture', 'before_guard'),
-    rules: [refusedRedirection, onlyTcp, onlySyn, ...ifSigned(count('refused'))],
-  },
-  {
-    ...hooked('capture', 'own_before_guard'),
-    rules: [
-      { comment: 'claimed', expressions: [...matchMark(MARK.service, MARK.ours), accept] },
-      { comment: 'sockets of the agent', expressions: [...fromAgentSocket, accept] },
-      { comment: 'an open connection', expressions: [...tcp, ...matchSyn('!='), accept] },
-      ...onLinkOnly,
-      ...ifSigned(count('refused')),
-      refusedRedirection,
-      { comment: 'not tracked', expressions: [...matchCtState('untracked'), count('refused')] },
-    ],
-  },
-];
+/** The guard refuses exempt traffic of a service with `reject` before it gets to postrouting, so these rules count it earlier. */
+export const countRefused = {
+  arriving: [refusedRedirection(jumpTo('count_refused'))],
+  arrivingSyn: ifSigned(jumpTo('count_refused')),
+  sent: [
+    { comment: 'claimed', expressions: [...matchMark(MARK.service, MARK.ours), accept] },
+    { comment: 'an open connection', expressions: [...tcp, ...matchSyn('!='), accept] },
+    { comment: 'sockets of the agent', expressions: [...fromAgentSocket, accept] },
+    ...onLinkOnly,
+    ...ifSigned(count('refused')),
+    refusedRedirection(count('refused')),
+    { comment: 'not tracked', expressions: [...matchCtState('untracked'), count('refused')] },
+  ],
+} satisfies Record<string, readonly NftRule[]>;
 
 export const compileClearCounts = (
   classes: readonly ClassHead[],
-  { hasInterfaces, hasGuard }: { readonly hasInterfaces: boolean; readonly hasGuard: boolean },
+  hasInterfaces: boolean,
 ): Pick<NftTable, 'sets' | 'chains'> => ({
   sets: FAMILIES.map(clearMap),
-  chains: [
-    ...sortChains,
-    ...(hasGuard ? refusedChains : []),
-    ...countChains(classes, hasInterfaces).filter(({ name }) => hasGuard || name !== 'count_refused'),
-  ],
+  chains: [...sortChains, ...countChains(classes, hasInterfaces)],
 });

@@ -8,8 +8,8 @@
 import type { NftRule, NftTable } from '../../kernel/contract.ts';
 import { matchCtLabel, setCtLabel, verdict } from '../../kernel/nft/expressions.ts';
 import { hooked, TABLES } from '../hooks.ts';
+import { forKernel } from '../shared/finish.ts';
 import { matchCtKind, matchLoopback, matchSyn, onlyTcp, taken } from '../shared/packets.ts';
-import { forKernel } from '../shared/table-frame.ts';
 import { LABEL, MARK } from '../state.ts';
 import { forgetCaptureRules } from './admission.ts';
 import { openInOutput } from './output.ts';

@@ -19,7 +19,7 @@ import {
   verdict,
 } from '../../kernel/nft/expressions.ts';
 import { hooked } from '../hooks.ts';
-import { matchSyn, matchSynAck } from '../shared/packets.ts';
+import { matchSyn, matchSynAck, matchSynFlag } from '../shared/packets.ts';
 import { ADDRESSES, FAMILIES, loadAddress } from '../shared/select.ts';
 import { LABEL, timedSet } from '../state.ts';
 
@@ -65,6 +65,12 @@ export const dropAnsweredSyn: NftRule = {
   ],
 };
 
+/** For postrouting. */
+export const endWait: NftRule = {
+  comment: 'a handshake',
+  expressions: [...tcp, ...matchSynFlag, jumpTo('handshake')],
+};
+
 export const lateAnswerSets: readonly NftSet[] = FAMILIES.map((family) =>
   timedSet('repeated_syns', family, [`${family}_addr`, `${family}_addr`, 'inet_service', 'inet_service']),
 );
@@ -81,7 +87,7 @@ export const lateAnswerChains: readonly NftChain[] = [
     rules: withKey('the engine will answer', 'answer', (set) => [lookupSet(set), verdict('drop')]),
   },
   {
-    ...hooked('capture', 'handshakes'),
+    name: 'handshake',
     rules: [
       { comment: 'SYN and ACK', expressions: [...tcp, ...matchSynAck, jumpTo('syn_answered')] },
       {

@@ -116,10 +116,13 @@ export const outputChain = (ipv4Only: boolean, transparentExit: boolean): NftCha
  * The mark of another program may choose the uplink for the agent's own packets. If a route covers their destination, they then
  * get the agent's mark back, or the guard and the counts would take them for a service's. This chain does not route again.
  */
-export const agentChains: readonly NftChain[] = [
+export const agentChains = (then: readonly NftRule[]): readonly NftChain[] => [
   {
     ...hooked('capture', 'agent'),
-    rules: [{ comment: 'with another mark', expressions: [...notOurs, ...fromAgentSocket, goTo('covered')] }],
+    rules: [
+      { comment: 'with another mark', expressions: [...notOurs, ...fromAgentSocket, goTo('covered')] },
+      ...then,
+    ],
   },
   {
     name: 'covered',

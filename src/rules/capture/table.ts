@@ -23,8 +23,9 @@ import {
   tproxyTo,
   verdict,
 } from '../../kernel/nft/expressions.ts';
-import { compileGuard } from '../guard/table.ts';
+import { guardTemplate } from '../guard/table.ts';
 import { hooked, TABLES } from '../hooks.ts';
+import { finish, forFamilies, type Template } from '../shared/finish.ts';
 import { noteSyn } from '../shared/openers.ts';
 import {
   accept,
@@ -53,15 +54,15 @@ import {
 } from '../shared/packets.ts';
 import {
   byFamily,
-  type ClassHead,
   describeClass,
+  entersIpv6,
   type Lookup,
   peekClass,
   selectChains,
   type View,
 } from '../shared/select.ts';
-import type { SecondLook, TableFrame } from '../shared/table-frame.ts';
-import { forKernel } from '../shared/table-frame.ts';
+import type { SecondLook } from '../shared/table-frame.ts';
+import type { Steering } from '../shared/unrouted.ts';
 import { LABEL, MARK } from '../state.ts';
 import {
   admit,
@@ -70,7 +71,8 @@ import {
   forgetCaptureRules,
   restoreServiceRules,
 } from './admission.ts';
-import { compileClearCounts } from './clear-counts.ts';
+import { compileClearCounts, countRefused } from './clear-counts.ts';
+import { CAPTURE_PATHS } from './fast-paths.ts';
 import {
   dropAnsweredSyn,
   dropStaleAttempt,
@@ -129,57 +131,58 @@ export interface RulesetOptions {
 }
 
 /** The tables of a desired state; none when this host has nothing to classify. */
-export function compileRuleset(
-  desired: Omit<DesiredFirewall, 'classes'> & { readonly classes: readonly ClassHead[] },
-  options: RulesetOptions,
-): readonly TableFrame[] {
-  const { classes } = desired;
-  const interfaces = desired.services.filter((service) => service.interface_name !== null);
-  const resting = desired.services.filter((service) => service.rests === true);
-  const arrivalMaps = interfaces.length === 0 ? [] : [interfacesMap(interfaces, ({ mark }) => mark)];
-  const admission = compileAdmission(options.queue, options.listenPort);
-  const counts = compileClearCounts(classes, {
-    hasInterfaces: interfaces.length > 0,
-    hasGuard: desired.services.some(({ on_failure }) => on_failure === 'reject'),
-  });
-  const { labels = true } = options;
-  const main: TableFrame = {
-    ...TABLE,
-    ...(options.owned ? { owned: true } : {}),
-    sets: [
-      ...arrivalMaps,
-      ...admission.sets,
-      ...lateAnswerSets,
-      ...counts.sets,
-      ...(resting.length === 0 ? [] : [restingSet(marksOf(resting))]),
-    ],
-    chains: forKernel(
-      [
-        preroutingChain(options, interfaces.length > 0, resting.length > 0),
-        ...openChains([toEngine]),
-        loopedChain,
-        passedChain(labels),
-        { ...hooked('capture', 'input'), rules: [INPUT_RULE] },
-        undeliveredChain,
-        outputChain(options.ipv4Only === true, desired.transparent_exit),
-        ...agentChains,
-        ...admission.chains,
-        ...lateAnswerChains,
-        ...filteredChains(interfaces.length > 0, options),
-        ...(options.stampsSyns ? [earlyAnswersChain] : []),
-        ...selectChains(classes, notToSelf, resting.length > 0 ? pastResting : undefined),
-        applyChain(options.listenPort),
-        ...counts.chains,
-        ...(options.bridged === true ? [outOfBridge(options.listenPort)] : []),
-        ...secondLook,
-        ...(interfaces.length > 0 ? [arrivedChain] : []),
-      ],
-      labels,
-    ),
-  };
-  const guard = compileGuard(desired, labels);
+export function rulesetTemplates(desired: DesiredFirewall, options: RulesetOptions): readonly Template[] {
+  const guard = guardTemplate(desired, options.labels ?? true);
   const ownership = options.owned && options.persists === true ? { owned: true, persist: true } : {};
-  return [...(isCapturing(desired) ? [main] : []), ...(guard ? [{ ...guard, ...ownership }] : [])];
+  return [
+    ...(isCapturing(desired) ? [captureTemplate(desired, options)] : []),
+    ...(guard ? [(steering: Steering) => ({ ...guard(steering), ...ownership })] : []),
+  ];
+}
+
+function captureTemplate(desired: DesiredFirewall, options: RulesetOptions): Template {
+  const { classes, services } = desired;
+  const interfaces = services.filter((service) => service.interface_name !== null);
+  const resting = services.filter((service) => service.rests === true);
+  const [hasInterfaces, hasResting] = [interfaces.length > 0, resting.length > 0];
+  const hasGuard = services.some(({ on_failure }) => on_failure === 'reject');
+  const admission = compileAdmission(options.queue, options.listenPort);
+  const counts = compileClearCounts(classes, hasInterfaces);
+  const { labels = true } = options;
+  const sets = [
+    interfacesMap(interfaces, ({ mark }) => mark),
+    ...admission.sets,
+    ...lateAnswerSets,
+    ...counts.sets,
+    restingSet(marksOf(resting)),
+  ];
+  const chains = [
+    preroutingChain(options, { hasInterfaces, hasResting, hasGuard }),
+    ...openChains([toEngine], options.listenPort),
+    loopedChain,
+    passedChain(labels),
+    { ...hooked('capture', 'input'), rules: inputRules(hasInterfaces) },
+    outputChain(options.ipv4Only === true, desired.transparent_exit),
+    ...agentChains(hasGuard ? countRefused.sent : []),
+    ...admission.chains,
+    ...lateAnswerChains,
+    ...filteredChains(hasInterfaces, options),
+    ...(options.stampsSyns ? [earlyAnswersChain] : []),
+    ...selectChains(classes, notToSelf, hasResting ? pastResting : undefined),
+    applyChain(options.listenPort),
+    ...counts.chains,
+    ...(options.bridged === true ? [outOfBridge(options.listenPort), undeliveredChain] : []),
+  ];
+  return finish(
+    {
+      ...TABLE,
+      ...(options.owned ? { owned: true } : {}),
+      sets,
+      chains: forFamilies(chains, entersIpv6(desired)),
+    },
+    CAPTURE_PATHS,
+    labels,
+  );
 }
 
 /** Whether this host has the table. */
@@ -189,7 +192,6 @@ export const isCapturing = (desired: Omit<DesiredFirewall, 'classes'>): boolean 
 const marksOf = (services: DesiredFirewall['services']): readonly number[] =>
   services.map(({ mark }) => mark);
 
-const divert = [...setMark(MARK.divert), accept];
 const loopback: NftRule = { comment: 'loopback', expressions: [...matchLoopback('=='), accept] };
 const toEngine: NftRule = { comment: 'claimed', expressions: [...matchClaimed, goTo('apply')] };
 /** The start of prerouting. Only a SYN passes it. */
@@ -197,8 +199,19 @@ export const toOpenChains: readonly NftRule[] = [
   onlyTcp,
   { comment: 'packets of open connections', expressions: [...matchSyn('!='), goTo('open')] },
 ];
+
+/**
+ * With `listenPort` the packet also gets its socket, and Linux forwards no such packet. While another program has deleted the
+ * `ip rule`, it would otherwise go to the server unencrypted, and the server or the guard would reset the connection.
+ */
+const divert = (listenPort?: number) => [
+  ...setMark(MARK.divert),
+  ...(listenPort === undefined ? [] : tproxyTo(listenPort)),
+  accept,
+];
+
 /** `unowned` are the rules for a packet that has no socket. */
-export const openChains = (unowned: readonly NftRule[]): readonly NftChain[] => [
+export const openChains = (unowned: readonly NftRule[], listenPort?: number): readonly NftChain[] => [
   {
     name: 'open',
     rules: [
@@ -221,7 +234,7 @@ export const openChains = (unowned: readonly NftRule[]): readonly NftChain[] => 
       { comment: 'went directly after a capture', expressions: [...matchCtKind(MARK.passed), accept] },
       {
         comment: 'established flows of our sockets',
-        expressions: [loadSocket('wildcard'), compare('==', '00'), ...divert],
+        expressions: [loadSocket('wildcard'), compare('==', '00'), ...divert(listenPort)],
       },
       loopback,
       { comment: 'addressed to this host', expressions: [...matchLocalDestination(), accept] },
@@ -231,15 +244,20 @@ export const openChains = (unowned: readonly NftRule[]): readonly NftChain[] => 
         expressions: [loadSocket('wildcard'), compare('==', '01'), verdict('return')],
       },
       // These have no full socket, so neither test of `wildcard` matches them.
-      { comment: 'opening and closing flows of our sockets', expressions: divert },
+      { comment: 'opening and closing flows of our sockets', expressions: divert(listenPort) },
     ],
   },
 ];
 
-const preroutingChain = (options: RulesetOptions, hasInterfaces: boolean, hasResting: boolean): NftChain => ({
+const preroutingChain = (
+  options: RulesetOptions,
+  { hasInterfaces, hasResting, hasGuard }: Record<'hasInterfaces' | 'hasResting' | 'hasGuard', boolean>,
+): NftChain => ({
   ...hooked('capture', 'prerouting'),
   rules: [
+    ...(hasGuard ? countRefused.arriving : []),
     ...toOpenChains,
+    ...(hasGuard ? countRefused.arrivingSyn : []),
     { comment: 'loopback', expressions: [...matchLoopback('=='), goTo('looped')] },
     noteSyn,
     ...forgetCaptureRules,
@@ -345,10 +363,7 @@ const outOfBridge = (listenPort: number): NftChain => ({
   ],
 });
 
-/**
- * While another program has deleted the `ip rule`, the packets of carried connections would go to the server unencrypted, and it or
- * the guard would reset them. Their senders repeat them after the repair.
- */
+/** A packet that has left a bridge has no socket to keep it from being forwarded (`divert`). */
 const undeliveredChain: NftChain = {
   ...hooked('capture', 'undelivered'),
   rules: [
@@ -356,43 +371,33 @@ const undeliveredChain: NftChain = {
   ],
 };
 
-/** What the chains behind ours pass by while a table takes another's place (swap.ts). */
-export const SECOND_LOOK: SecondLook = new Map([
-  [
-    'prerouting_again',
-    {
-      repeats: 'prerouting',
-      decided: [
-        toEngine,
-        { comment: 'a flow of our sockets', expressions: [...matchKind(MARK.divert), accept] },
-      ],
-    },
-  ],
-  ['input_again', { repeats: 'input', decided: [] }],
-  ['output_again', { repeats: 'output', decided: [taken] }],
-]);
-const secondLook: readonly NftChain[] = [
-  { ...hooked('capture', 'prerouting_again'), rules: [] },
-  { ...hooked('capture', 'input_again'), rules: [] },
-  { ...hooked('capture', 'output_again'), rules: [] },
-];
+export const SECOND_LOOK: SecondLook = {
+  [TABLES.capture]: {
+    prerouting: [
+      toEngine,
+      { comment: 'a flow of our sockets', expressions: [...matchKind(MARK.divert), accept] },
+    ],
+    input: [],
+    output: [taken],
+  },
+  [TABLES.guard]: { postrouting: [] },
+};
 
-/** Behind the second look too: either may have given the packet the own mark. */
-const arrivedChain: NftChain = {
-  ...hooked('capture', 'arrived'),
-  rules: [
-    {
-      comment: 'clients on the interface of a service',
-      expressions: [
-        ...matchKind(MARK.own),
-        loadMeta('iifname'),
-        lookupMap(INTERFACES),
-        bitwise(hostWord(0xffff_ffff), hostWord((MARK.service ^ MARK.arrived) >>> 0)),
-        storeMeta('mark'),
-      ],
-    },
+const ARRIVED_RULE: NftRule = {
+  comment: 'clients on the interface of a service',
+  expressions: [
+    ...matchKind(MARK.own),
+    loadMeta('iifname'),
+    lookupMap(INTERFACES),
+    bitwise(hostWord(0xffff_ffff), hostWord((MARK.service ^ MARK.arrived) >>> 0)),
+    storeMeta('mark'),
   ],
 };
+
+const inputRules = (hasInterfaces: boolean): readonly NftRule[] => [
+  INPUT_RULE,
+  ...(hasInterfaces ? [ARRIVED_RULE] : []),
+];
 
 /**
  * The engine finds the service by the number in the mark, which the host's input filters may have changed. The chain follows the
@@ -422,8 +427,7 @@ const filteredChains = (
           jumpTo('renumber'),
         ],
       },
-      INPUT_RULE,
-      ...(hasInterfaces ? arrivedChain.rules : []),
+      ...inputRules(hasInterfaces),
       ...(othersUnmarked ? [unmarkOthers] : []),
       ...(stampsSyns ? [stampSyn] : []),
       { comment: 'a new connection', expressions: admit },

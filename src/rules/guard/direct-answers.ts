@@ -14,11 +14,10 @@ import {
   renewInSet,
   verdict,
 } from '../../kernel/nft/expressions.ts';
-import { flowSet, forEachKey, ifOpenerIsKnown } from '../shared/flow-keys.ts';
+import { flowSet, forEachKey, withoutOpener } from '../shared/flow-keys.ts';
 import { unprovenAnswer } from '../shared/openers.ts';
 import { accept, isOriginal, isReply, sentByThisHost } from '../shared/packets.ts';
 import { FAMILIES } from '../shared/select.ts';
-import { forKernel } from '../shared/table-frame.ts';
 
 const tcp = matchL4Protocol(IPPROTO_TCP);
 const back = verdict('return');
@@ -32,7 +31,7 @@ export const acceptAnswers: NftRule = {
 /** For a packet that enters a tunnel. */
 export const noteCarriedCall: NftRule = {
   comment: 'a client sends',
-  expressions: [...isOriginal, jumpTo('note_call')],
+  expressions: [...isOriginal, ...withoutOpener, jumpTo('note_call')],
 };
 /** For a packet that the guard refuses. Without an entry it may as well be an answer whose flow conntrack has lost. */
 export const noteRefusedCall: NftExpression = jumpTo('refused_call');
@@ -47,36 +46,36 @@ const renewKnown = forEachKey('a client of this site', (key, family) => [
   back,
 ]);
 
-export const directAnswerChains = (hasLabels: boolean): readonly NftChain[] =>
-  forKernel(
-    [
-      {
-        name: 'answer',
-        rules: [
-          { comment: 'TCP of this host', expressions: [...tcp, ...sentByThisHost, accept] },
-          { comment: 'a client whose connection was picked up', expressions: [...unprovenAnswer, back] },
-          ...ifOpenerIsKnown('accept'),
-          ...renewKnown,
-          { comment: 'the far end has begun', expressions: [accept] },
-        ],
-      },
-      {
-        name: 'note_call',
-        rules: [
-          ...ifOpenerIsKnown('return'),
-          ...forEachKey('its flow', (key, family) => [...key('packet'), renewInSet(`calls_${family}`)]),
-        ],
-      },
-      {
-        name: 'refused_call',
-        rules: [
-          {
-            comment: 'it has gone directly before',
-            expressions: [...isOriginal, ...matchCtStatus({ confirmed: true }), goTo('note_call')],
-          },
-          ...renewKnown,
-        ],
-      },
+/** Only an entry has calls to remember. */
+export const directAnswerChains = (isEntry: boolean): readonly NftChain[] => [
+  {
+    name: 'answer',
+    rules: [
+      { comment: 'TCP of this host', expressions: [...tcp, ...sentByThisHost, accept] },
+      { comment: 'a client whose connection was picked up', expressions: [...unprovenAnswer, back] },
+      ...(isEntry ? renewKnown : []),
+      { comment: 'the far end has begun', expressions: [accept] },
     ],
-    hasLabels,
-  );
+  },
+  {
+    name: 'note_call',
+    rules: isEntry
+      ? forEachKey('its flow', (key, family) => [...key('packet'), renewInSet(`calls_${family}`)])
+      : [],
+  },
+  {
+    name: 'refused_call',
+    rules: [
+      {
+        comment: 'it has gone directly before',
+        expressions: [
+          ...isOriginal,
+          ...matchCtStatus({ confirmed: true }),
+          ...withoutOpener,
+          goTo('note_call'),
+        ],
+      },
+      ...renewKnown,
+    ],
+  },
+];

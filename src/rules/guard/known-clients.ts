@@ -26,11 +26,13 @@ import {
   matchL4Protocol,
   matchLocalSource,
   matchMark,
+  notInSet,
   renewInSet,
   storeCtMark,
   verdict,
 } from '../../kernel/nft/expressions.ts';
 import { hooked } from '../hooks.ts';
+import { intoTunnel, outOfTunnel } from '../shared/flow-kinds.ts';
 import { accept, devicesSet, isOriginal, isReply, matchSyn, sentByThisHost } from '../shared/packets.ts';
 import { ADDRESSES, FAMILIES, ICMP, ifIcmpError, loadAddress } from '../shared/select.ts';
 import { LABEL, MARK, timedSet } from '../state.ts';
@@ -52,7 +54,7 @@ export const LASTING_CLIENT_SETS = FAMILIES.flatMap((family) =>
 
 /** The tunnels to the entries of services with `reject`. */
 const ENTRIES = 'entries';
-export const fromEntry = [loadMeta('iifname'), lookupSet(ENTRIES)];
+export const fromEntry = [...outOfTunnel, loadMeta('iifname'), lookupSet(ENTRIES)];
 const udp = matchL4Protocol(17);
 const notUdp = [loadMeta('l4proto'), compare('!=', '11')];
 const tcp = matchL4Protocol(IPPROTO_TCP);
@@ -83,23 +85,32 @@ const NO_ROOM: NftRule = {
   expressions: [verdict('drop')],
 };
 
-const noteChain = (name: string, sender: Sender): NftChain => ({
-  name,
-  rules: [
-    ...forEachSet(['clients'], sender, (set, key) => [...key, renewInSet(set)]),
-    // All the traffic of such a site passes here, and its ports would soon fill the sets.
-    ...forEachSet(['protocols'], sender, (set, key) => [
-      ...matchCtLabel(LABEL.kept),
-      ...key,
-      renewInSet(set),
-      back,
-    ]),
-    ...forEachSet(['client_ports'], sender, (set, key) => [...key, renewInSet(set)]),
-    ...forEachSet(['server_ports'], sender, (set, key) => [...key, renewInSet(set), back]),
-    ...forEachSet(['protocols'], sender, (set, key) => [...notUdp, ...key, renewInSet(set), back]),
-    NO_ROOM,
-  ],
-});
+function noteChain(name: string, sender: Sender): NftChain {
+  const rulesOf = (family: IpFamily): readonly NftRule[] => {
+    const renew = (
+      record: RecordName,
+      when: readonly NftExpression[] = [],
+      ...then: readonly NftExpression[]
+    ) => ({
+      comment: `${record}, ${family}`,
+      expressions: [
+        ...when,
+        ...loadKey(record, family, sender),
+        renewInSet(setName(record, family)),
+        ...then,
+      ],
+    });
+    return [
+      renew('clients'),
+      // All the traffic of such a site passes here, and its ports would soon fill the sets.
+      renew('protocols', matchCtLabel(LABEL.kept), back),
+      renew('protocols', notUdp, back),
+      renew('client_ports'),
+      renew('server_ports', [], back),
+    ];
+  };
+  return { name, rules: [...FAMILIES.flatMap(rulesOf), NO_ROOM] };
+}
 /** While the sets are copied into a new table, a further key would be lost. */
 export const ONLY_KNOWN_CLIENTS: NftChain = {
   name: 'note_client',
@@ -147,6 +158,12 @@ export const noteDial: readonly NftRule[] = [
 /** For a packet that answers nothing, as far as conntrack knows. It is dropped if it may answer a known client. */
 export const checkClients: NftRule = { comment: 'to a known client', expressions: [jumpTo('to_client')] };
 
+/** `checkClients` drops no such packet. */
+export const notToKnownClient = (family: IpFamily): readonly NftExpression[] => [
+  loadAddress(family, 'dest'),
+  notInSet(setName('clients', family)),
+];
+
 /** These packets cannot be answers. */
 export const passOpeners: readonly NftRule[] = [
   { comment: 'a new connection', expressions: [...tcp, ...matchSyn('=='), back] },
@@ -183,27 +200,21 @@ const toClient: NftChain = {
   ],
 };
 
-export const knownClientChains: readonly NftChain[] = [
+/** For input. */
+export const noteOwnClients: readonly NftRule[] = [
+  { comment: 'other protocols', expressions: [...fromEntry, ...isOriginal, ...notUdp, note] },
   {
-    ...hooked('guard', 'own_servers'),
-    rules: [
-      { comment: 'other protocols', expressions: [...fromEntry, ...isOriginal, ...notUdp, note] },
-      {
-        comment: 'UDP with a socket: a port scan fills no set',
-        expressions: [
-          ...fromEntry,
-          ...isOriginal,
-          ...udp,
-          loadSocket('transparent'),
-          compare('<=', '01'),
-          note,
-        ],
-      },
-    ],
+    comment: 'UDP with a socket: a port scan fills no set',
+    expressions: [...fromEntry, ...isOriginal, ...udp, loadSocket('transparent'), compare('<=', '01'), note],
   },
+];
+
+/** `first`: more rules for the place behind source NAT. */
+export const knownClientChains = (first: readonly NftRule[]): readonly NftChain[] => [
   {
     ...hooked('guard', 'behind_nat'),
     rules: [
+      ...first,
       { comment: 'TCP', expressions: [...tcp, accept] },
       { comment: 'errors', expressions: [...matchCtState('related'), accept] },
       {
@@ -214,6 +225,7 @@ export const knownClientChains: readonly NftChain[] = [
         comment: 'a stream from this host',
         expressions: [
           ...sentByThisHost,
+          ...intoTunnel,
           loadMeta('oifname'),
           lookupSet(ENTRIES),
           ...isReply,

@@ -17,7 +17,6 @@ import {
   renewInSet,
   verdict,
 } from '../../kernel/nft/expressions.ts';
-import { hooked } from '../hooks.ts';
 import { isOriginal, isReply, matchCtKind } from '../shared/packets.ts';
 import { FAMILIES, loadAddress } from '../shared/select.ts';
 import { LABEL, MARK, timedSet } from '../state.ts';
@@ -45,6 +44,13 @@ export const noteRepliedAddress = note('a reply to a masqueraded client', 'dest'
   ...matchLocalDestination(),
 ]);
 
+/** For postrouting, behind NAT. */
+export const noteMasquerade = note('a masqueraded client', 'source', [
+  ...fromEntry,
+  ...isOriginal,
+  ...matchLocalSource('=='),
+]);
+
 /** For prerouting, behind NAT. */
 export const checkLostAddress: readonly NftRule[] = FAMILIES.map((family) => ({
   comment: `to an address that this host has lost, ${family}`,
@@ -58,10 +64,6 @@ export const checkLostAddress: readonly NftRule[] = FAMILIES.map((family) => ({
 }));
 
 export const lostAddressChains: readonly NftChain[] = [
-  {
-    ...hooked('guard', 'masqueraded'),
-    rules: note('a masqueraded client', 'source', [...fromEntry, ...isOriginal, ...matchLocalSource('==')]),
-  },
   {
     name: 'to_lost_address',
     rules: [

@@ -40,6 +40,7 @@ import {
 } from '../../kernel/nft/expressions.ts';
 import { hooked, TABLES } from '../hooks.ts';
 import { DEVICES } from '../shared/devices.ts';
+import { finish, forFamilies, type Template } from '../shared/finish.ts';
 import { noteSyn } from '../shared/openers.ts';
 import {
   accept,
@@ -62,17 +63,16 @@ import {
   unmark,
 } from '../shared/packets.ts';
 import {
-  type ClassHead,
   classify,
   classifyChains,
   describeClass,
+  entersIpv6,
+  familiesWith,
   type Lookup,
   matchDestination,
   peekClass,
   type View,
 } from '../shared/select.ts';
-import type { TableFrame } from '../shared/table-frame.ts';
-import { forKernel } from '../shared/table-frame.ts';
 import { MARK, timedSet } from '../state.ts';
 import {
   errorToCarriedAnswerer,
@@ -89,6 +89,7 @@ import {
   noteCarriedCall,
   noteRefusedCall,
 } from './direct-answers.ts';
+import { guardPaths } from './fast-paths.ts';
 import { checkCaptured, checkInner, compileInner, labelDial } from './inner-networks.ts';
 import {
   checkClients,
@@ -97,6 +98,7 @@ import {
   LASTING_CLIENT_SETS,
   noteDial,
   noteHelped,
+  noteOwnClients,
   noteUntracked,
 } from './known-clients.ts';
 import {
@@ -104,6 +106,7 @@ import {
   lostAddressChains,
   lostAddressSets,
   noteDialAddress,
+  noteMasquerade,
   noteRepliedAddress,
 } from './lost-addresses.ts';
 import { compilePartnerCheck } from './partner-gateway.ts';
@@ -170,10 +173,11 @@ const routeExceptions = (one: Lookup, view: View): readonly NftRule[] => [
 interface Shape {
   readonly hasInterfaces: boolean;
   readonly hasLabels: boolean;
+  readonly isEntry: boolean;
   readonly isExit: boolean;
 }
 
-const checkRules = ({ hasInterfaces, hasLabels, isExit }: Shape): readonly NftRule[] => [
+const checkRules = ({ hasInterfaces, hasLabels, isEntry, isExit }: Shape): readonly NftRule[] => [
   // First, because a firewall that restores marks from conntrack can give any packet the agent's mark.
   ...(hasLabels ? toLabelledEnd(forbid) : []),
   ...toMarkedEnd(forbid),
@@ -197,8 +201,9 @@ const checkRules = ({ hasInterfaces, hasLabels, isExit }: Shape): readonly NftRu
     ],
   },
   ...(hasInterfaces ? [arrivals(goTo('decide'))] : []),
-  classify,
-  { comment: 'by service', expressions: [goTo('decide')] },
+  ...(isEntry
+    ? [classify, { comment: 'by service', expressions: [goTo('decide')] }]
+    : [{ comment: 'no route', expressions: [accept] }]),
 ];
 
 const decideRules: readonly NftRule[] = [
@@ -248,6 +253,7 @@ const evidenceChains = (
   {
     ...hooked('guard', 'input'),
     rules: [
+      ...(isExit ? noteOwnClients : []),
       {
         comment: 'a client of an untracked server',
         expressions: [
@@ -273,7 +279,7 @@ const evidenceChains = (
       ...(hasLabels ? [...releaseSender, noteSyn] : []),
     ],
   },
-  ...(isExit ? forKernel([...knownClientChains, ...lostAddressChains], hasLabels) : []),
+  ...(isExit ? [...knownClientChains(noteMasquerade), ...lostAddressChains] : []),
 ];
 
 const verdictChains = (shape: Shape): readonly NftChain[] => [
@@ -319,19 +325,17 @@ const verdictChains = (shape: Shape): readonly NftChain[] => [
 export const LASTING_SETS = [...LASTING_CLIENT_SETS, ...lostAddressSets.map(({ name }) => name)];
 
 /** Undefined if no service of this host has `reject`. `hasLabels`: the kernel has conntrack labels. */
-export function compileGuard(
-  desired: Omit<DesiredFirewall, 'classes'> & { readonly classes: readonly ClassHead[] },
-  hasLabels: boolean,
-): TableFrame | undefined {
+export function guardTemplate(desired: DesiredFirewall, hasLabels: boolean): Template | undefined {
   const { services, classes, guarded_peers: peers = [] } = desired;
   const refused = services.filter((service) => service.on_failure === 'reject');
   const isExit = desired.guarded_exit === true;
   if (refused.length === 0 && !isExit) return undefined;
   const interfaces = services.filter((service) => service.interface_name !== null);
-  const shape = { hasInterfaces: interfaces.length > 0, hasLabels, isExit };
+  const shape = { hasInterfaces: interfaces.length > 0, hasLabels, isEntry: services.length > 0, isExit };
+  const hasIpv6 = entersIpv6(desired);
   const inner = compileInner(desired.inner_networks ?? []);
   const partner = compilePartnerCheck(desired.partner_sources ?? []);
-  return {
+  const frame = {
     ...GUARD_TABLE,
     sets: [
       marksSet(
@@ -351,12 +355,21 @@ export function compileGuard(
       ...(isExit ? knownClientSets(peers.filter((peer) => peer.is_entry).map(({ mark }) => mark)) : []),
     ],
     chains: [
-      ...evidenceChains(shape, partner.rules),
-      ...partner.chains,
-      ...verdictChains(shape),
-      ...forKernel(inner.chains, hasLabels),
-      ...directAnswerChains(hasLabels),
-      ...classifyChains(classes, notToSelf, routeExceptions),
+      // An exit holds back the answers to a client long after the last route of its family has gone.
+      ...forFamilies(
+        [
+          ...evidenceChains(shape, partner.rules),
+          ...partner.chains,
+          ...verdictChains(shape),
+          ...inner.chains,
+        ],
+        hasIpv6 || isExit,
+      ),
+      ...forFamilies(
+        [...directAnswerChains(shape.isEntry), ...classifyChains(classes, notToSelf, routeExceptions)],
+        hasIpv6,
+      ),
     ],
   };
+  return finish(frame, guardPaths(familiesWith(hasIpv6), isExit), hasLabels);
 }

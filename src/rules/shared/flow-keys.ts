@@ -3,14 +3,13 @@
 import type { IpFamily, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
 import {
   compare,
-  loadImmediate,
   loadMeta,
   loadPayload,
   lookupMap,
+  maskRegister,
   matchFamily,
   matchL4Protocol,
   portBytes,
-  verdict,
 } from '../../kernel/nft/expressions.ts';
 import { type TimedSetName, timedSet } from '../state.ts';
 import { ADDRESSES, FAMILIES, loadAddress } from './select.ts';
@@ -29,7 +28,16 @@ export const flowSet = (name: TimedSetName, family: IpFamily, dataType?: 'mark' 
   );
 
 /** The comparison always holds. Without it, `nft list` omits the lookup. */
-export const inMap = (map: string): readonly NftExpression[] => [lookupMap(map), compare('!=', 'ffffffff')];
+export const inMap = (map: string, slot = 0): readonly NftExpression[] => [
+  lookupMap(map, slot),
+  compare('!=', 'ffffffff', slot),
+];
+
+/** Loads 0. `nft list` would print a constant in a key as "invalid type". */
+export const loadNoPort = (slot: number): readonly NftExpression[] => [
+  loadMeta('mark', slot),
+  maskRegister('00000000', slot),
+];
 
 /** Loads the key of this packet, or that of its answer. */
 export type Key = (of: 'packet' | 'answer') => readonly NftExpression[];
@@ -39,13 +47,13 @@ export const FORMS = FAMILIES.flatMap((family) =>
   [true, false].map((isUdp) => {
     const words = ADDRESSES[family].length / 4;
     const port = (offset: number, slot: number) =>
-      isUdp ? loadPayload('transport', offset, 2, slot) : loadImmediate('0000', slot);
+      isUdp ? [loadPayload('transport', offset, 2, slot)] : loadNoPort(slot);
     const key: Key = (of) => [
       loadAddress(family, 'source', of),
       loadAddress(family, 'dest', of, words),
       loadMeta('l4proto', 2 * words),
-      port(of === 'packet' ? 0 : 2, 2 * words + 1),
-      port(of === 'packet' ? 2 : 0, 2 * words + 2),
+      ...port(of === 'packet' ? 0 : 2, 2 * words + 1),
+      ...port(of === 'packet' ? 2 : 0, 2 * words + 2),
     ];
     const protocol = isUdp ? matchL4Protocol(17) : [loadMeta('l4proto'), compare('!=', '11')];
     return {
@@ -67,11 +75,11 @@ export const forEachKey = (
     expressions: [...match, ...act(key, family)],
   }));
 
-export const ifOpenerIsKnown = (then: 'return' | 'accept'): readonly NftRule[] =>
-  Object.entries(WITH_OPENER).map(([name, protocol]) => ({
-    comment: `${name} names its opener`,
-    expressions: [...matchL4Protocol(protocol), verdict(then)],
-  }));
+/** Conntrack can only guess which end has begun such a flow. */
+export const withoutOpener: readonly NftExpression[] = Object.values(WITH_OPENER).flatMap((protocol) => [
+  loadMeta('l4proto'),
+  compare('!=', protocol.toString(16).padStart(2, '0')),
+]);
 
 export const matchPort = (side: 'source' | 'dest', owner: 'client' | 'server'): readonly NftExpression[] => [
   loadPayload('transport', side === 'source' ? 0 : 2, 2),

@@ -1,8 +1,10 @@
 import type { NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
 import {
   bitwise,
+  CT_STATE_BITS,
   compare,
   hostWord,
+  IPPROTO_TCP,
   interfaceNameBytes,
   loadAddressType,
   loadCt,
@@ -81,11 +83,19 @@ const LOOPBACK_INDEX = 1;
 /** The register behind the one a mark is held in. */
 const AFTER_MARK = 4;
 
-const loadFlags = [loadPayload('transport', TCP_FLAGS, 1), maskRegister(FIN_SYN_RST_ACK)];
+/** `nft list` names a field only behind a test of its protocol. finish.ts removes the repeated tests. */
+export const loadTcpFlags = (mask: string): NftExpression[] => [
+  ...matchL4Protocol(IPPROTO_TCP),
+  loadPayload('transport', TCP_FLAGS, 1),
+  maskRegister(mask),
+];
+const loadFlags = loadTcpFlags(FIN_SYN_RST_ACK);
 
 export const accept = verdict('accept');
 /** The first packet of a connection, or not. */
 export const matchSyn = (operator: '==' | '!='): NftExpression[] => [...loadFlags, compare(operator, SYN)];
+/** A SYN, or the answer to one. */
+export const matchSynFlag: readonly NftExpression[] = [...loadTcpFlags(SYN), compare('!=', '00')];
 export const matchSynAck: readonly NftExpression[] = [...loadFlags, compare('==', SYN_ACK)];
 /** Ends the rule's work for whatever is not the first packet of a connection. */
 export const onlySyn: NftRule = { comment: 'only new connections', expressions: [...matchSyn('!='), accept] };
@@ -114,6 +124,7 @@ export const matchCtKind = (kind: number): NftExpression[] => [
   maskRegister(hostWord(MARK.kindMask)),
   compare('==', hostWord(kind)),
 ];
+export const matchCtMark = (mark: number): NftExpression[] => [loadCt('mark'), compare('==', hostWord(mark))];
 export const matchLoopback = (operator: '==' | '!='): NftExpression[] => [
   loadMeta('iif'),
   compare(operator, hostWord(LOOPBACK_INDEX)),
@@ -174,6 +185,12 @@ export const taken: NftRule = { comment: 'taken by the engine', expressions: [..
 
 export const isOriginal: readonly NftExpression[] = [loadCt('direction'), compare('==', '00')];
 export const isReply: readonly NftExpression[] = [loadCt('direction'), compare('==', '01')];
+
+/** Both ends have sent a packet, and this one is no error. */
+export const isEstablished: readonly NftExpression[] = [
+  loadCt('state'),
+  compare('==', hostWord(CT_STATE_BITS.established)),
+];
 
 /** Conntrack gives an ICMP error the entry of the flow that it quotes, so an error must not change that entry. */
 export const notAnError = matchCtState('new', 'established');

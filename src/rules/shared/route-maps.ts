@@ -2,6 +2,7 @@
 import type { ServiceId } from '../../../events/brand.ts';
 import type {
   Cell,
+  DesiredFirewall,
   Piece,
   RouteClass,
   SortedClass,
@@ -26,6 +27,7 @@ type Row = TableRoute | Spared | Piece | Cell;
 export interface RouteMap extends NftExpectedSet {
   readonly blocks: SortedClass<Row>['blocks'];
   readonly values: MapValues;
+  readonly comments: MapValues;
 }
 
 /** By name. */
@@ -34,16 +36,30 @@ export type RouteMaps = ReadonlyMap<string, RouteMap>;
 /** In place of values, it makes sets. */
 export const NO_VALUES: MapValues = new Map();
 
-function elementOf(row: Row, values: MapValues): RouteElement {
+/** Nobody reads a longer map, and its names would only slow its commit. */
+const MAX_COMMENTED = 1_000;
+
+/** The name of each service, in printable ASCII. */
+export const commentsOf = (services: DesiredFirewall['services']): MapValues =>
+  new Map(
+    services.flatMap(({ service_id, name }) =>
+      name ? [[service_id, name.replaceAll(/[^ !#-~]/g, '?').slice(0, 127)]] : [],
+    ),
+  );
+
+function elementOf(row: Row, { values, comments }: Pick<RouteMap, 'values' | 'comments'>): RouteElement {
   const route = 'service_id' in row ? row : 'route' in row ? row.route : undefined;
   if (route === undefined) return { key: row.addresses };
-  return values === NO_VALUES
-    ? { key: row.addresses, route }
-    : { key: row.addresses, data: values.get(route.service_id) ?? '', route };
+  if (values === NO_VALUES) return { key: row.addresses, route };
+  const [data = '', comment] = [values.get(route.service_id), comments.get(route.service_id)];
+  return comment === undefined
+    ? { key: row.addresses, data, route }
+    : { key: row.addresses, data, comment, route };
 }
 
-function mapOf(name: string, one: SortedClass<Row>, values: MapValues): RouteMap {
+function mapOf(name: string, one: SortedClass<Row>, values: MapValues, comments: MapValues): RouteMap {
   const { blocks, size } = one;
+  const written = { values, comments };
   const starts = [0];
   for (const block of blocks) starts.push((starts.at(-1) ?? 0) + block.length);
   return {
@@ -51,28 +67,35 @@ function mapOf(name: string, one: SortedClass<Row>, values: MapValues): RouteMap
     keyTypes: keyTypesOf(one),
     ...(values === NO_VALUES ? {} : { dataType: 'mark' }),
     blocks,
-    values,
+    ...written,
     elements: {
       size,
       find(key) {
         const found = findRow(blocks, key);
         return (
-          found && { element: elementOf(found.row, values), index: (starts[found.block] ?? 0) + found.at }
+          found && { element: elementOf(found.row, written), index: (starts[found.block] ?? 0) + found.at }
         );
       },
       *values() {
-        for (const row of rowsOf(blocks)) yield elementOf(row, values);
+        for (const row of rowsOf(blocks)) yield elementOf(row, written);
       },
     },
   };
 }
 
 /** A map that did not change stays the object that it is in `before`. */
-export function routeMaps(classes: readonly RouteClass[], values: MapValues, before?: RouteMaps): RouteMaps {
+export function routeMaps(
+  classes: readonly RouteClass[],
+  values: MapValues,
+  before?: RouteMaps,
+  names = NO_VALUES,
+): RouteMaps {
   const maps = new Map<string, RouteMap>();
   const put = (name: string, one: SortedClass<Row>, its: MapValues): void => {
     const known = before?.get(name);
-    maps.set(name, known?.blocks === one.blocks && known.values === its ? known : mapOf(name, one, its));
+    const comments = one.size > MAX_COMMENTED ? NO_VALUES : names;
+    const isSame = known?.blocks === one.blocks && known.values === its && known.comments === comments;
+    maps.set(name, isSame ? known : mapOf(name, one, its, comments));
   };
   for (const one of classes) {
     if (!one.narrowed && !one.pieces) put(className(one), one, values);
@@ -92,8 +115,11 @@ export function agree(before: MapValues, after: MapValues): boolean {
 
 /** The elements that may differ between two versions of a map, paired by key. */
 export function* pairElements(before: RouteMap, after: RouteMap) {
-  const isSameValues = agree(before.values, after.values);
+  const isSameValues =
+    agree(before.values, after.values) &&
+    agree(before.comments, after.comments) &&
+    (before.comments === NO_VALUES) === (after.comments === NO_VALUES);
   for (const [was, is] of (isSameValues ? pairChangedRows : pairRows)(before.blocks, after.blocks))
     if (was !== is || !isSameValues)
-      yield [was && elementOf(was, before.values), is && elementOf(is, after.values)] as const;
+      yield [was && elementOf(was, before), is && elementOf(is, after)] as const;
 }

@@ -1,7 +1,7 @@
 import type { Cidr } from '../../../events/brand.ts';
 import { addressHex, familyOf, prefixLength } from '../../../events/net/cidr.ts';
 import { LINK_LOCAL } from '../../../events/net/route-choice.ts';
-import type { StepHead as Head, RouteClass } from '../../../projections/desired/contract.ts';
+import type { DesiredFirewall, StepHead as Head, RouteClass } from '../../../projections/desired/contract.ts';
 import { skipsLinkLocal } from '../../../projections/desired/precedence.ts';
 import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
 import {
@@ -95,6 +95,11 @@ export function routeOfKey(
 }
 
 export const FAMILIES = ['ipv4', 'ipv6'] as const;
+export const familiesWith = (hasIpv6: boolean): readonly IpFamily[] => (hasIpv6 ? FAMILIES : ['ipv4']);
+
+/** Whether a service that enters here may carry IPv6. One with an interface carries whatever arrives there. */
+export const entersIpv6 = ({ classes, services }: Pick<DesiredFirewall, 'classes' | 'services'>): boolean =>
+  classes.some((one) => one.family === 'ipv6') || services.some((one) => one.interface_name !== null);
 
 /**
  * Where a route's source and destination are read: in the packet, in an answer, or in the answer that an ICMP error quotes. Such an
@@ -252,13 +257,15 @@ export const selectChains = (
   FAMILIES.map((family) => ({
     name: selectName(family, view),
     rules: [
-      ...lookupsOf(classes.filter((one) => one.family === family)).flatMap((one) => [
-        ...ahead(one, view),
-        {
-          comment: describeClass(one),
-          expressions: [...matchClass(one, view), ...condition, storeMeta('mark'), verdict('return')],
-        },
-      ]),
+      ...lookupsOf(classes.filter((one) => one.family === family))
+        .flatMap((one) => [
+          ...ahead(one, view),
+          {
+            comment: describeClass(one),
+            expressions: [...matchClass(one, view), ...condition, storeMeta('mark'), verdict('return')],
+          },
+        ])
+        .map((rule) => ({ ...rule, expressions: [...matchFamily(family), ...rule.expressions] })),
       ...(view === 'packet'
         ? []
         : [{ comment: 'by its own addresses', expressions: [goTo(selectName(family))] }]),

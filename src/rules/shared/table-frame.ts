@@ -1,6 +1,5 @@
-import type { NftChain, NftRule, NftSet, NftTable } from '../../kernel/contract.ts';
+import type { NftRule, NftSet, NftTable } from '../../kernel/contract.ts';
 import { canonicalTable } from '../../kernel/nft/canonical.ts';
-import { usesCtLabels } from '../../kernel/nft/expressions.ts';
 
 /** A table without the maps of routes, which all our tables share. */
 export type TableFrame = Omit<NftTable, 'sets'> & {
@@ -14,17 +13,8 @@ export function canonicalFrame(frame: TableFrame): TableFrame {
   return { ...head, sets, chains };
 }
 
-/** By chain that is empty but while a table takes another's place: the one it repeats, behind what that one has decided. */
-export type SecondLook = ReadonlyMap<
-  string,
-  { readonly repeats: string; readonly decided: readonly NftRule[] }
->;
-
-/** A kernel without labels gets only the rules that rely on connection marks. */
-export const forKernel = (chains: readonly NftChain[], hasLabels: boolean): readonly NftChain[] =>
-  hasLabels
-    ? chains
-    : chains.map((chain) => ({
-        ...chain,
-        rules: chain.rules.filter(({ expressions }) => !expressions.some(usesCtLabels)),
-      }));
+/**
+ * By table and base chain, the chains that look at every packet again just after their table has replaced another
+ * (reconcilers/nftables/swap.ts). The rules come first there, and end the work on a packet that the first look has decided.
+ */
+export type SecondLook = Readonly<Record<string, Readonly<Record<string, readonly NftRule[]>>>>;

@@ -4,13 +4,15 @@
  * Conntrack knows the flows, also after a restart of the agent. The maps of way-back.ts know those that conntrack does not track.
  * A flow that came out of the same tunnel never counts: its peer could have given it any source address.
  */
+
 import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
 import {
+  bitwise,
   compare,
   goTo,
+  hostWord,
   jumpTo,
   loadCt,
-  loadImmediate,
   loadMeta,
   loadPayload,
   lookupMap,
@@ -21,12 +23,15 @@ import {
   matchFamily,
   matchInputInterface,
   matchL4Protocol,
+  matchMark,
   notInSet,
+  setMark,
+  storeMeta,
   verdict,
 } from '../../kernel/nft/expressions.ts';
 import { hooked } from '../hooks.ts';
 import { DEVICES } from '../shared/devices.ts';
-import { forEachKey, ifOpenerIsKnown } from '../shared/flow-keys.ts';
+import { forEachKey, loadNoPort, withoutOpener } from '../shared/flow-keys.ts';
 import { accept, devicesSet, isOriginal, isReply } from '../shared/packets.ts';
 import {
   ADDRESSES,
@@ -40,10 +45,10 @@ import {
   matchClass,
   peek,
 } from '../shared/select.ts';
-import { LABEL } from '../state.ts';
+import { LABEL, MARK } from '../state.ts';
 import { discard } from './openers.ts';
 import type { Permits } from './permits.ts';
-import { PAIRS } from './twins.ts';
+import { PAIRS, TUNNELS } from './twins.ts';
 import { ifExpected, restoreCopy } from './way-back.ts';
 
 const EXACT = 'checked_by_engine';
@@ -66,13 +71,13 @@ function keyOfQuote(family: IpFamily, quoted: 'question' | 'answer', isUdp: bool
   const { size, protocol } = HEADERS[family];
   const [sender, receiver] = quoted === 'answer' ? [0, 1] : [1, 0];
   const port = (offset: number, slot: number) =>
-    isUdp ? loadPayload('transport', ICMP_HEADER + size + offset, 2, slot) : loadImmediate('0000', slot);
+    isUdp ? [loadPayload('transport', ICMP_HEADER + size + offset, 2, slot)] : loadNoPort(slot);
   return [
     loadAddress(family, 'dest', 'packet', sender * words),
     loadAddress(family, 'source', 'quote', receiver * words),
     loadPayload('transport', ICMP_HEADER + protocol, 1, 2 * words),
-    port(0, 2 * words + 1 + sender),
-    port(2, 2 * words + 1 + receiver),
+    ...port(0, 2 * words + 1 + sender),
+    ...port(2, 2 * words + 1 + receiver),
   ];
 }
 
@@ -102,12 +107,32 @@ export const otherAnswers: NftRule = {
   expressions: [jumpTo('other_answers')],
 };
 
+/** Behind the rules with which other programs set marks. */
+const markForSourceChecks: readonly NftRule[] = [
+  {
+    comment: 'not back into it, by a mark that others took from conntrack',
+    expressions: [...matchMark(MARK.service, MARK.ours), ...setMark(0)],
+  },
+  {
+    // As what this host sends, or the question would be answered past our rules (policy-rules.ts).
+    comment: 'firewalls that check sources find the way back',
+    expressions: [
+      ...matchMark(0),
+      loadMeta('iifname'),
+      lookupMap(TUNNELS),
+      bitwise(hostWord(~MARK.sent >>> 0), hostWord(MARK.sent)),
+      storeMeta('mark'),
+    ],
+  },
+];
+
 /** `checkSource`: the rules of kept-sources.ts. */
 export const borderChains = ({ classes }: Permits, checkSource: readonly NftRule[]): readonly NftChain[] => [
   {
     ...hooked('tunnel', 'border'),
     rules: [
       { comment: 'out of no tunnel', expressions: [...matchInputInterface(DEVICES, '!='), accept] },
+      ...markForSourceChecks,
       {
         comment: 'it answers a tunnel',
         expressions: [...isReply, ...matchCtLabel(LABEL.opener), goTo('relayed')],
@@ -162,8 +187,11 @@ export const borderChains = ({ classes }: Permits, checkSource: readonly NftRule
         ...ofAnotherSide,
         accept,
       ]),
-      { comment: 'conntrack may have lost its flow', expressions: [...matchCtState('new'), jumpTo('lost')] },
+      {
+        comment: 'conntrack may have lost its flow',
+        expressions: [...matchCtState('new'), ...withoutOpener, jumpTo('lost')],
+      },
     ],
   },
-  { name: 'lost', rules: [...ifOpenerIsKnown('return'), ...ifExpected(verdict('return'))] },
+  { name: 'lost', rules: ifExpected(verdict('return')) },
 ];

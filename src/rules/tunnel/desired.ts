@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto';
 import type { ServiceId } from '../../../events/brand.ts';
 import type { DesiredFirewall, DesiredIptun, DesiredTproxy } from '../../../projections/desired/contract.ts';
+import { entersIpv6 } from '../shared/select.ts';
 
 /** The tunnel carries what the other planes do not, by the same routes: so it follows from all three. */
 export interface DesiredTunnels {
@@ -14,8 +15,7 @@ export const tunnelDigest = (parts: readonly string[]): string => hash('sha256',
 
 /** Whether any service may carry IPv6; one with an interface of its own carries whatever arrives there. */
 export const carriesIpv6 = ({ firewall, tproxy, iptun }: DesiredTunnels): boolean =>
-  firewall.classes.some((one) => one.family === 'ipv6') ||
-  firewall.services.some((service) => service.interface_name !== null) ||
+  entersIpv6(firewall) ||
   tproxy.exits.some((exit) => exit.has_interface) ||
   iptun.peers.some(({ peer_id }) => tproxy.routes.get(peer_id)?.some((one) => one.family === 'ipv6'));
 

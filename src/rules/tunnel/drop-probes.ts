@@ -22,6 +22,7 @@ import {
   storeMeta,
   verdict,
 } from '../../kernel/nft/expressions.ts';
+import { inMap } from '../shared/flow-keys.ts';
 import { accept } from '../shared/packets.ts';
 import { ADDRESSES, FAMILIES, ifIcmpError, loadAddress } from '../shared/select.ts';
 import { loadSample, tally, tallyMap } from '../shared/tally.ts';
@@ -91,7 +92,7 @@ export const refuseSource: readonly NftRule[] = [
 
 const hasNote = (family: IpFamily) => [
   ...loadKey(family),
-  lookupMap(notesMap(family).name, behindKey(family)),
+  ...inMap(notesMap(family).name, behindKey(family)),
 ];
 
 /** Nearly every packet ends in the first chain: it is long, or its sender has had a probe that passed. */

@@ -24,7 +24,6 @@ import {
   sourceNat,
   verdict,
 } from '../../kernel/nft/expressions.ts';
-import { hooked } from '../hooks.ts';
 import { DEVICES, deviceName } from '../shared/devices.ts';
 import { networkSets } from '../shared/network-sets.ts';
 import { accept, devicesSet, isOriginal, marksSet, notAnError, sentByThisHost } from '../shared/packets.ts';
@@ -143,27 +142,12 @@ function entryChains(
         ...translations,
       ],
     },
-    {
-      ...hooked('tunnel', 'carried_on'),
-      rules: [
-        {
-          comment: 'from one tunnel into another',
-          expressions: [
-            ...matchInputInterface(DEVICES),
-            ...toKeepingExit,
-            ...isOriginal,
-            ...notAnError,
-            goTo('onward_source'),
-          ],
-        },
-      ],
-    },
-    { name: 'onward_source', rules: [...granted.ifSource(accept), ...shown.ifSource(withhold)] },
+    { name: 'onward_source', rules: [...granted.ifSource(back), ...shown.ifSource(withhold)] },
   ];
 }
 
 /**
- * `border`: the rules for a question out of a tunnel. `beforeNat` and `beforeMasquerade` go into the chain of source NAT.
+ * `border`: the rules for a question out of a tunnel. `onward`: those behind routing. `beforeNat` and `beforeMasquerade` go into the chain of source NAT.
  * @param classes the routes of the services that enter here
  * @param otherAnswers accepts the answers that conntrack takes for questions
  */
@@ -198,6 +182,16 @@ export function compileKeptSources(
       ...atEntry(...entryChains(own, [granted, shown], classes)),
     ],
     border: atExit<NftRule>({ comment: 'its source', expressions: [jumpTo('keeps_source')] }),
+    onward: atEntry<NftRule>({
+      comment: 'from one tunnel into another',
+      expressions: [
+        ...matchInputInterface(DEVICES),
+        ...toKeepingExit,
+        ...isOriginal,
+        ...notAnError,
+        jumpTo('onward_source'),
+      ],
+    }),
     beforeNat: atEntry(
       ownFlow('a flow of this host, with keep_source', toKeepingExit),
       ownFlow('a connection of this host, with keep_source', [

@@ -10,7 +10,6 @@ import type { IpFamily, NftChain, NftExpression } from '../../kernel/contract.ts
 import {
   compare,
   hostWord,
-  loadPayload,
   loadSocket,
   maskRegister,
   matchFamily,
@@ -20,13 +19,13 @@ import {
 } from '../../kernel/nft/expressions.ts';
 import { clampMss } from '../../kernel/nft/tcp-options.ts';
 import { hooked } from '../hooks.ts';
-import { accept, onlyTcp } from '../shared/packets.ts';
+import { accept, loadTcpFlags, onlyTcp } from '../shared/packets.ts';
 import { FAMILIES } from '../shared/select.ts';
 import { MARK } from '../state.ts';
 
 export type MssClamps = Readonly<Partial<Record<IpFamily, number>>>;
 
-const withoutSynFlag = [loadPayload('transport', 13, 1), maskRegister('02'), compare('==', '00')];
+const withoutSynFlag = [...loadTcpFlags('02'), compare('==', '00')];
 const markedByUs = matchMark(MARK.service, MARK.ours);
 const toOurSocket = [
   loadSocket('mark'),

@@ -34,7 +34,7 @@ import {
   verdict,
 } from '../../kernel/nft/expressions.ts';
 import { DEVICES } from '../shared/devices.ts';
-import { flowSet, forEachKey, ifOpenerIsKnown, matchPort } from '../shared/flow-keys.ts';
+import { flowSet, forEachKey, matchPort, withoutOpener } from '../shared/flow-keys.ts';
 import { isReply, notAnError, sentByThisHost, toAnotherHost } from '../shared/packets.ts';
 import { type ClassHead, FAMILIES, ifRouted } from '../shared/select.ts';
 import { LABEL, timedSet } from '../state.ts';
@@ -64,7 +64,12 @@ export const openerSets: readonly NftSet[] = [
 export const checkOpener: readonly NftRule[] = [
   {
     comment: 'it would open an entry',
-    expressions: [...matchCtStatus({ confirmed: false }), ...matchCtState('new'), jumpTo('first_packet')],
+    expressions: [
+      ...matchCtStatus({ confirmed: false }),
+      ...matchCtState('new'),
+      ...withoutOpener,
+      jumpTo('first_packet'),
+    ],
   },
   {
     comment: 'an answer to a direct question',
@@ -91,7 +96,6 @@ export const openerChains = (classes: readonly ClassHead[], isExit: boolean): re
   {
     name: 'first_packet',
     rules: [
-      ...ifOpenerIsKnown('return'),
       ...ifExpected(discard),
       ...forEachKey('it answers the far site', (key, family) => [
         ...key('packet'),

@@ -2,21 +2,16 @@
 
 import type { NftChain, NftRule } from '../../kernel/contract.ts';
 import {
-  bitwise,
   compare,
   hostWord,
   IPPROTO_TCP,
   jumpTo,
   loadMeta,
-  lookupMap,
   matchCtLabel,
   matchCtState,
   matchInputInterface,
   matchL4Protocol,
-  matchMark,
   matchOutputInterface,
-  setMark,
-  storeMeta,
   verdict,
 } from '../../kernel/nft/expressions.ts';
 import { hooked } from '../hooks.ts';
@@ -24,7 +19,6 @@ import { DEVICES } from '../shared/devices.ts';
 import { accept, matchAccepted, matchKind, matchSyn } from '../shared/packets.ts';
 import { LABEL, MARK } from '../state.ts';
 import { probe, strikeOut } from './drop-probes.ts';
-import { TUNNELS } from './twins.ts';
 import { expectAnswer, expectAnswerFromTunnel, trackAsAsked, withholdAnswers } from './way-back.ts';
 
 const fromTunnel = matchInputInterface(DEVICES);
@@ -61,31 +55,14 @@ export const earlyChains = (isExit: boolean, capturesTcp: boolean): readonly Nft
       ...(isExit ? [{ comment: 'an answer', expressions: [trackAsAsked] }] : []),
     ],
   },
-  {
-    ...hooked('tunnel', 'source_checks'),
-    rules: [
-      {
-        comment: 'not back into it, by a mark that others took from conntrack',
-        expressions: [...fromTunnel, ...matchMark(MARK.service, MARK.ours), ...setMark(0)],
-      },
-      {
-        // As what this host sends, or the question would be answered past our rules (policy-rules.ts).
-        comment: 'firewalls that check sources find the way back',
-        expressions: [
-          ...fromTunnel,
-          ...matchMark(0),
-          loadMeta('iifname'),
-          lookupMap(TUNNELS),
-          bitwise(hostWord(~MARK.sent >>> 0), hostWord(MARK.sent)),
-          storeMeta('mark'),
-        ],
-      },
-    ],
-  },
 ];
 
 /** Behind the filters of other programs. A host that captures no TCP probes none. */
-export const lateChains = (isExit: boolean, capturesTcp: boolean): readonly NftChain[] => [
+export const lateChains = (
+  isExit: boolean,
+  capturesTcp: boolean,
+  checkOnward: readonly NftRule[],
+): readonly NftChain[] => [
   {
     ...hooked('tunnel', 'delivered'),
     rules: [...(capturesTcp ? [...strikeOut, notTcp] : [notTcp, ...strikeOut]), ...expectAnswer],
@@ -104,6 +81,7 @@ export const lateChains = (isExit: boolean, capturesTcp: boolean): readonly NftC
           accept,
         ],
       },
+      ...checkOnward,
       { comment: 'may be an answer', expressions: [...matchCtLabel(LABEL.opener), jumpTo('answers_only')] },
       ...(isExit
         ? [

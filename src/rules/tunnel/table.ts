@@ -30,6 +30,7 @@ import type { UdpTimeouts } from '../../kernel/nft/udp-timeouts.ts';
 import { isCapturing } from '../capture/table.ts';
 import { hooked, TABLES } from '../hooks.ts';
 import { DEVICES, deviceName } from '../shared/devices.ts';
+import { finish, forFamilies, type Template } from '../shared/finish.ts';
 import {
   accept,
   dropRestoredMark,
@@ -57,17 +58,24 @@ import {
   classifyChains,
   describeClass,
   FAMILIES,
+  familiesWith,
   type Lookup,
   loadAddress,
   peekClass,
   type View,
 } from '../shared/select.ts';
-import type { SecondLook, TableFrame } from '../shared/table-frame.ts';
-import { forKernel } from '../shared/table-frame.ts';
+import type { SecondLook } from '../shared/table-frame.ts';
 import { LABEL, LOCAL_DELIVERY, MARK } from '../state.ts';
 import { borderChains, borderSet, otherAnswers } from './border.ts';
-import { type DesiredTunnels, guardedEntries, marksOfServices, restingMarks } from './desired.ts';
+import {
+  carriesIpv6,
+  type DesiredTunnels,
+  guardedEntries,
+  marksOfServices,
+  restingMarks,
+} from './desired.ts';
 import { probe, probeChains, probeSets } from './drop-probes.ts';
+import { tunnelPaths } from './fast-paths.ts';
 import { NOTHING_KEPT } from './kept-plan.ts';
 import { compileKeptSources, type KeptSources } from './kept-sources.ts';
 import { clampChains, type MssClamps } from './mss-clamps.ts';
@@ -105,7 +113,6 @@ import {
  *                A packet that enters a tunnel keeps its source.
  *   probe        finds the packets of both engines that this host drops (drop-probes.ts).
  *   clamp_...    only on a host with MSS clamps (mss-clamps.ts).
- *   ..._again    empty but while a table takes another's place (reconcilers/nftables/swap.ts).
  *
  * Never captured: TCP (the other engine's), what is addressed to this host or to a group, what it sends elsewhere by destination NAT, neighbour discovery, what carries
  * the own mark. An operator's mark on a packet is overwritten only where a route claims the packet.
@@ -116,14 +123,14 @@ export const TUNNEL_TABLE = { family: 'inet', name: TABLES.tunnel } as const;
  * The table without its maps of routes, or undefined when this host has no tunnel. `owned` claims the owner flag, so that a
  * foreign `flush ruleset` passes it by; then it goes with the agent, as the devices do.
  */
-export function compileTunnelRuleset(
+export function tunnelTemplate(
   desired: DesiredTunnels,
   owned: boolean,
   clamps: MssClamps = {},
   { ctZones = true, ctLabels = true }: Partial<KernelFeatures> = {},
   permits: Permits = { exact: [], classes: [] },
   { kept = NOTHING_KEPT, timeouts }: { kept?: KeptSources; timeouts?: UdpTimeouts | undefined } = {},
-): TableFrame | undefined {
+): Template | undefined {
   if (desired.iptun.peers.length === 0) return undefined;
   const marks = marksOfServices(desired);
   const { classes } = desired.firewall;
@@ -147,6 +154,7 @@ export function compileTunnelRuleset(
     sets.push(interfacesMap(interfaces, ({ service_id }) => marks.get(service_id) ?? 0));
   if (resting.length > 0) sets.push(restingSet(resting));
   const tunnels = desired.iptun.peers.map(({ mark }) => mark);
+  const isEntry = desired.firewall.services.length > 0;
   const isExit = desired.tproxy.exits.length > 0;
   const capturesTcp = isCapturing(desired.firewall);
   const twins =
@@ -172,23 +180,22 @@ export function compileTunnelRuleset(
     preroutingChain(capturesTcp, isExit, isGuarded),
     ...openerChains(classes, isExit),
     capturedChain,
-    chooseChain(interfaces.length > 0),
+    isEntry ? chooseChain(interfaces.length > 0) : { name: 'choose', rules: [] },
     arrivedChain(twins !== undefined, isHub),
     { name: 'whence', rules: rememberTunnel },
     claimedChain(desired.firewall.services.every(({ on_failure }) => on_failure === 'direct')),
     unseenAnswerChain,
     ...(twins?.chains ?? []),
     ...(isHub ? [transitChain] : []),
-    outputChain(isHub, isGuarded),
+    outputChain(isHub, isGuarded, isEntry),
     ...wayBackChains(classes, isExit, ctZones, timeouts),
     ...probeChains,
-    ...lateChains(isExit, capturesTcp),
+    ...lateChains(isExit, capturesTcp, sources.onward),
     postroutingChain(sources),
-    ...clampChains(clamps),
-    ...secondLook,
     ...classifyChains(classes, toAnotherHost, ahead),
   ];
-  return {
+  const hasIpv6 = carriesIpv6(desired);
+  const frame = {
     ...TUNNEL_TABLE,
     ...(owned ? { owned: true } : {}),
     sets: [
@@ -201,8 +208,10 @@ export function compileTunnelRuleset(
       ...probeSets,
       ...(twins?.sets ?? []),
     ],
-    chains: forKernel(chains, ctLabels),
+    // The agent's own links may have either family.
+    chains: [...forFamilies(chains, hasIpv6), ...clampChains(clamps)],
   };
+  return finish(frame, tunnelPaths(familiesWith(hasIpv6), isExit), ctLabels);
 }
 
 /** Of a connection that came out of a tunnel. */
@@ -343,7 +352,22 @@ const arrivedChain = (hasTwins: boolean, isHub: boolean): NftChain => ({
   ],
 });
 
-const outputChain = (isHub: boolean, isGuarded: boolean): NftChain => ({
+const ownQuestions = (isHub: boolean): readonly NftRule[] => [
+  // An answer to what came directly cannot be told from a question then; and it is servers that are left untracked.
+  { comment: 'not tracked', expressions: [...matchCtState('untracked'), accept] },
+  {
+    // A wide route to the client's site may cover the server, and that site would send the quote back unencrypted.
+    comment: 'errors to the server of what came out of a tunnel',
+    expressions: [...errorToAnswerer, ...cameByTunnel, isHub ? goTo(TRANSIT) : accept],
+  },
+  redirected,
+  ...onLinkOnly,
+  classify,
+  { ...noteCarried, expressions: [...matchKind(MARK.tunnel), ...noteCarried.expressions] },
+  { comment: 'claimed by a route', expressions: [...matchKind(MARK.tunnel), ...markSent, probe] },
+];
+
+const outputChain = (isHub: boolean, isGuarded: boolean, isEntry: boolean): NftChain => ({
   ...hooked('tunnel', 'output'),
   rules: [
     notTcp,
@@ -354,18 +378,7 @@ const outputChain = (isHub: boolean, isGuarded: boolean): NftChain => ({
     ...recallTunnel,
     ...(isGuarded ? followParent(markSent) : []),
     ...answers(markSent),
-    // An answer to what came directly cannot be told from a question then; and it is servers that are left untracked.
-    { comment: 'not tracked', expressions: [...matchCtState('untracked'), accept] },
-    {
-      // A wide route to the client's site may cover the server, and that site would send the quote back unencrypted.
-      comment: 'errors to the server of what came out of a tunnel',
-      expressions: [...errorToAnswerer, ...cameByTunnel, isHub ? goTo(TRANSIT) : accept],
-    },
-    redirected,
-    ...onLinkOnly,
-    classify,
-    { ...noteCarried, expressions: [...matchKind(MARK.tunnel), ...noteCarried.expressions] },
-    { comment: 'claimed by a route', expressions: [...matchKind(MARK.tunnel), ...markSent, probe] },
+    ...(isEntry ? ownQuestions(isHub) : []),
   ],
 });
 
@@ -374,27 +387,10 @@ const taken: NftRule = {
   comment: 'into a tunnel',
   expressions: [...matchIntoTunnel, accept],
 };
-/** What the chains behind ours pass by while a table takes another's place. */
-export const SECOND_LOOK: SecondLook = new Map([
-  ['prerouting_again', { repeats: 'prerouting', decided: [] }],
-  ['output_again', { repeats: 'output', decided: [taken] }],
-  // A flow whose first packet was missed would leave with its own address for ever. The kernel passes by what has been bound.
-  ['postrouting_again', { repeats: 'postrouting', decided: [] }],
-]);
-const secondLook: readonly NftChain[] = [
-  {
-    ...hooked('tunnel', 'prerouting_again'),
-    rules: [],
-  },
-  {
-    ...hooked('tunnel', 'output_again'),
-    rules: [],
-  },
-  {
-    ...hooked('tunnel', 'postrouting_again'),
-    rules: [],
-  },
-];
+/** A flow whose first packet missed postrouting would leave with its own address for ever. */
+export const SECOND_LOOK: SecondLook = {
+  [TABLES.tunnel]: { prerouting: [], output: [taken], postrouting: [] },
+};
 
 /**
  * Other programs choose NAT by single bits of the mark, and a number may have any of those: podman and CNI portmap masquerade for

@@ -40,7 +40,7 @@ import {
 } from '../../kernel/nft/expressions.ts';
 import type { UdpTimeouts } from '../../kernel/nft/udp-timeouts.ts';
 import { DEVICES } from '../shared/devices.ts';
-import { FORMS, flowSet, forEachKey, ifOpenerIsKnown, inMap, type Key } from '../shared/flow-keys.ts';
+import { FORMS, flowSet, forEachKey, inMap, type Key, withoutOpener } from '../shared/flow-keys.ts';
 import { accept, cameDirectly, isOriginal, isReply, matchCtKind, notAnError } from '../shared/packets.ts';
 import { type ClassHead, FAMILIES, ifIcmpError, ifRouted } from '../shared/select.ts';
 import { LABEL, MARK, timedSet } from '../state.ts';
@@ -210,7 +210,13 @@ export const expectHere = (of: 'packet' | 'answer', when: readonly NftExpression
  */
 export const followReplies: NftRule = {
   comment: 'the way of a reply',
-  expressions: [...isReply, ...notAnError, ...matchCtStatus({ snat: false, dnat: false }), jumpTo('replied')],
+  expressions: [
+    ...isReply,
+    ...notAnError,
+    ...matchCtStatus({ snat: false, dnat: false }),
+    ...withoutOpener,
+    jumpTo('replied'),
+  ],
 };
 
 /** For a packet that leaves by no tunnel. A routing rule or a later mark may have misled it, or its tunnel is forgotten. */
@@ -266,7 +272,6 @@ const repliedChains = (classes: readonly ClassHead[]): readonly NftChain[] => [
   {
     name: 'replied',
     rules: [
-      ...ifOpenerIsKnown('return'),
       { comment: 'out of a tunnel', expressions: [...fromTunnel, goTo('replied_by_tunnel')] },
       ...questionLeftTunnel,
     ],
@@ -285,6 +290,7 @@ const repliedChains = (classes: readonly ClassHead[]): readonly NftChain[] => [
       ]),
       // The routes then lead the other direction, and can bypass it.
       ...ifRouted(classes, 'answer', back),
+      { comment: 'it ends the shortcut of the flow', expressions: setCtLabel(LABEL.answerer) },
       ...expectUntracked('a question', loadTunnelOfArrival),
     ],
   },
@@ -337,18 +343,18 @@ export const wayBackChains = (
       expressions: [...match, goTo(`track_${name}`)],
     })),
   },
-  ...FORMS.map(({ family, key, name }) => ({
+  ...FORMS.map(({ family, key, match, name }) => ({
     name: `track_${name}`,
     rules: [
       {
         comment: 'conntrack has no entry of its question',
-        expressions: [...key('packet'), ...inMap(`untracked_${family}`), notrack(), back],
+        expressions: [...match, ...key('packet'), ...inMap(`untracked_${family}`), notrack(), back],
       },
       ...(hasZones
         ? [
             {
               comment: 'in the zone of its question',
-              expressions: [...key('packet'), lookupMap(`zone_${family}`), storeZone()],
+              expressions: [...match, ...key('packet'), lookupMap(`zone_${family}`), storeZone()],
             },
           ]
         : []),

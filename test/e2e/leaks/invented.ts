@@ -2,6 +2,7 @@
  * Invents a site and its troubles from a seed, and searches the line for plaintext.
  * `LEAK_RELEASE=1.5.0` runs the search on that release.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Test } from 'tap';
 import { type Release, releaseCommand } from '../../../ops/lab/release.ts';
@@ -11,6 +12,7 @@ import { seededRandom } from '../../simulation/virtual-clock.ts';
 import { eventually } from '../scenes/cluster.ts';
 import type { Topology } from '../topologies/table.ts';
 import { DISTURBANCES, throughHub } from './disturbances.ts';
+import { LATE_ROUTES } from './late-routes.ts';
 import { createSite, type Gateway, ROUTES, type Shape } from './site.ts';
 
 const GATEWAYS = ['entry', 'exit'] as const;
@@ -38,12 +40,15 @@ function invent(seed: number) {
     const names = Array.from({ length: 1 + below(3) }, () => left.splice(below(left.length), 1)).flat();
     rounds.push(names.map((name) => [name, pick([usual, usual, ...GATEWAYS])]));
   }
-  return { shape, rounds };
+  // The agent ends in some way just after each of these.
+  const ends = ['kill', 'stop', 'restart, clients silent', 'reboot', 'failed start'] as const;
+  const late = Object.keys(LATE_ROUTES).map((name) => [name, pick(ends)] as const);
+  return { shape, rounds, late };
 }
 
 /** Gives the readable packets of each round that had any. Throws if traffic does not flow again after a round. */
 export async function findLeaks(t: Test, seed: number, release?: Release, topology?: Topology) {
-  const { shape: invented, rounds } = invent(seed);
+  const { shape: invented, rounds, late } = invent(seed);
   // Two sites behind NAT have no direct service back.
   const chained = topology?.lines['hub'] && { back: undefined, transparent: false };
   const shape = topology ? { ...invented, hub: false, ...chained } : invented;
@@ -60,6 +65,13 @@ export async function findLeaks(t: Test, seed: number, release?: Release, topolo
     if (leaks.length > 0) found[name] = leaks;
   }
   await recover('the start', []);
+  // A release has no sites, and may save no guard.
+  for (const [name, end] of release ? [] : late) {
+    const undo = await LATE_ROUTES[name](site);
+    await sleep(300);
+    await recover(`${name}; ${end} on the entry`, [await DISTURBANCES[end](site, 'entry')]);
+    await undo();
+  }
   for (const [at, round] of rounds.entries()) {
     const exit = topology?.changes?.[at % topology.changes.length];
     if (exit !== undefined) await site.nat.setLines({ exit });

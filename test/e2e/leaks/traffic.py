@@ -2,13 +2,15 @@
 
 serve ADDRESS... !OTHER... streams to every client but OTHER, asked or not; SIGUSR1 ends the streams from another port
 ask SOURCE,DESTINATION...  keeps a flow of each protocol alive, and prints the flows that were answered
+late DESTINATION KIND...   keeps harmless flows of tcp or udp alive; SIGUSR1 puts the marker into them
+echo ADDRESS               answers those flows without the marker
 capture DEVICE...          prints each packet that holds the marker
 """
 import os, signal, socket, struct, sys, time
 
 MARKER = b'<plaintext>'
 TICK = 0.05
-STREAM, ANY_ADDRESS, OTHER_PORT = 7001, 7002, 7003
+STREAM, ANY_ADDRESS, OTHER_PORT, LATE = 7001, 7002, 7003, 7004
 TFTP_READ = b'\0\1'  # with it, conntrack's helper expects an answer from another port
 EXPERIMENT = 253  # RFC 3692: a protocol without ports
 
@@ -92,6 +94,30 @@ def ask(pairs):
         time.sleep(TICK)
 
 
+def late(destination, *names):
+    signals, answered = [], set()
+    signal.signal(signal.SIGUSR1, lambda *_: signals.append(1))
+    flows = {kind: make('0.0.0.0', kind) for kind in map({'tcp': socket.SOCK_STREAM, 'udp': socket.SOCK_DGRAM}.get, names)}
+    while True:
+        for kind, s in flows.items():
+            if kind not in answered: s.connect_ex((destination, LATE))
+            attempt(s.send, MARKER if signals else b'harmless')
+            if drain(s.recvfrom, 999): answered.add(kind)
+        if len(answered) == len(flows): print('established', flush=True)
+        time.sleep(TICK)
+
+
+def echo(address):
+    listener, datagrams = (make(address, kind, port=LATE) for kind in (socket.SOCK_STREAM, socket.SOCK_DGRAM))
+    listener.listen()
+    connections = []
+    while True:
+        connections += [c for c, _ in drain(listener.accept)]
+        for c in connections: attempt(c.recv, 1 << 16, socket.MSG_DONTWAIT) and attempt(c.send, b'harmless')
+        for _, peer in drain(datagrams.recvfrom, 999): attempt(datagrams.sendto, b'harmless', peer)
+        time.sleep(TICK)
+
+
 def capture(devices):
     s = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(3))
     s.setsockopt(socket.SOL_SOCKET, 33, 1 << 26)  # SO_RCVBUFFORCE
@@ -106,4 +132,4 @@ def capture(devices):
         print(source, '>', destination, 'protocol', packet[protocol], *ports, flush=True)
 
 
-{'serve': serve, 'ask': ask, 'capture': capture}[sys.argv[1]](sys.argv[2:])
+{'serve': serve, 'ask': ask, 'late': lambda words: late(*words), 'echo': lambda words: echo(*words), 'capture': capture}[sys.argv[1]](sys.argv[2:])

@@ -87,7 +87,7 @@ export async function createSite(t: Test, services: readonly Service[], options:
     strayPackets: () => linesOf(captures, /^(?!ready|$)/).slice(0, 10),
 
     /** In the gap, client and server send on every connection. Afterwards each makes a round trip, unless one has ended. */
-    async restart(hosts: readonly string[]): Promise<void> {
+    async restart(hosts: readonly string[], start = (host: string) => lab.restartAgent(host)): Promise<void> {
       const until = (what: string, probe: () => Promise<boolean>) =>
         eventually(what, async () => ends().length > 0 || (await probe()), LIMIT_MS);
       const rounds = () => linesOf(clients, /^moved/).length;
@@ -96,7 +96,7 @@ export async function createSite(t: Test, services: readonly Service[], options:
       for (const program of [...clients, ...servers]) program.kill('SIGUSR1');
       for (const host of hosts)
         await until(`the sockets of ${host} receive`, async () => (await filled(host)) >= connections);
-      await Promise.all(hosts.map((host) => lab.restartAgent(host)));
+      await Promise.all(hosts.map((host) => start(host)));
       await until('all connections move', async () => rounds() >= wanted);
       for (const host of hosts)
         await until('the gap table goes', async () => !(await tables(host)).includes('arctic_gap'));

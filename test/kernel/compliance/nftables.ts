@@ -242,6 +242,35 @@ export function nftablesCompliance(t: Test, make: MakeSubject): void {
     t.strictSame((await kernel.nft.readTable('inet', 'arctic')).table, canonicalTable(table));
   });
 
+  t.test('nftables: elements keep their comments', async (t) => {
+    const { kernel } = await make(t);
+    const comments = [undefined, 'a', 'paris', 'x'.repeat(127)];
+    const table = exampleTable(
+      routeElements(9).map((one, at) => (comments[at % 4] ? { ...one, comment: comments[at % 4] } : one)),
+    );
+    await kernel.nft.replaceTable(table);
+    t.strictSame((await kernel.nft.readTable('inet', 'arctic')).table, canonicalTable(table));
+  });
+
+  t.test('nftables: a chain comes and goes', async (t) => {
+    const { kernel } = await make(t);
+    const table = exampleTable([]);
+    await kernel.nft.replaceTable(table);
+    const change = (...changes) => kernel.nft.changeTable(table, changes);
+    const base = { type: 'filter', hook: 'forward', priority: 7, policy: 'accept' };
+    const caller = { name: 'caller', base, rules: [{ comment: 'call', expressions: [jumpTo('called')] }] };
+    await change(
+      { kind: 'add-chain', chain: { name: 'called' } },
+      { kind: 'add-chain', chain: { name: 'caller', base } },
+      { kind: 'replace-rules', chain: 'caller', rules: caller.rules },
+    );
+    const chains = [...table.chains, caller, { name: 'called', rules: [] }];
+    t.strictSame((await kernel.nft.readTable('inet', 'arctic')).table, canonicalTable({ ...table, chains }));
+    await refused(t, change({ kind: 'delete-chain', chain: 'called' }), 'EBUSY', /delete chain called/);
+    await change({ kind: 'delete-chain', chain: 'caller' }, { kind: 'delete-chain', chain: 'called' });
+    t.strictSame((await kernel.nft.readTable('inet', 'arctic')).table, canonicalTable(table));
+  });
+
   t.test('nftables: 10,000 elements', async (t) => {
     const { kernel } = await make(t);
     const table = exampleTable(routeElements(10_000));

@@ -9,9 +9,10 @@ import { createKernel } from '../../../src/kernel/kernel.ts';
 import { swapTable } from '../../../src/reconcilers/nftables/swap.ts';
 import { deviceName } from '../../../src/rules/shared/devices.ts';
 import { MARK } from '../../../src/rules/state.ts';
-import { compileTunnelRuleset, SECOND_LOOK } from '../../../src/rules/tunnel/table.ts';
+import { SECOND_LOOK } from '../../../src/rules/tunnel/table.ts';
 import { joinByVeth, makeSpaces, mayMakeNamespaces, type Netns } from '../netns.ts';
 import { desiredOf, withRoutes } from '../reconcilers/lab.ts';
+import { compileTunnelRuleset } from '../rules/compile.ts';
 
 if (!mayMakeNamespaces()) t.bailout('these tests need root, to make network namespaces');
 

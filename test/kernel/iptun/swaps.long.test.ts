@@ -7,9 +7,10 @@ import type { PeerId } from '../../../events/brand.ts';
 import { compileTool } from '../../../ops/lab/build-tools.ts';
 import { swapTable } from '../../../src/reconcilers/nftables/swap.ts';
 import { MARK } from '../../../src/rules/state.ts';
-import { compileTunnelRuleset, SECOND_LOOK } from '../../../src/rules/tunnel/table.ts';
+import { SECOND_LOOK } from '../../../src/rules/tunnel/table.ts';
 import { mayMakeNamespaces, type Netns } from '../netns.ts';
 import { desiredOf, makeLab, withRoutes } from '../reconcilers/lab.ts';
+import { compileTunnelRuleset } from '../rules/compile.ts';
 
 if (!mayMakeNamespaces()) t.bailout('these tests need root, to make network namespaces');
 

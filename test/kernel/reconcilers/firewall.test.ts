@@ -332,12 +332,13 @@ t.test('changes are told in words and applied one element at a time', async (t) 
   const plan = await reconciler.plan(state.desired, await reconciler.observe());
   t.match(plan.tables.steps, [{ kind: 'change' }]);
   t.match(plan.differences, [
+    { item: 'chain leaving rule "no route concerns this flow, ipv4"' },
     { item: 'route 3 of name-of-2: any -> 172.19.0.0/16', route: 3, desired: 'to name-of-2', observed: null },
   ]);
   await reconciler.apply(plan);
   t.strictSame(await pass(), []);
   const withoutClass = async () =>
-    (await pass(desiredOf(first.slice(0, 1)))).filter((item) => !item.startsWith('chain count_'));
+    (await pass(desiredOf(first.slice(0, 1)))).filter((item) => !/^chain (count_|leaving)/.test(item));
   t.match(await withoutClass(), ['chain sel4 rule "ipv4 destination /16"', 'map m4_d16']);
   t.strictSame(await pass(), []);
   t.match(await pass(desiredOf([])), [

@@ -30,13 +30,14 @@ import { BEFORE_GUARD } from '../../../src/rules/hooks.ts';
 import { type RouteMaps, routeMaps } from '../../../src/rules/shared/route-maps.ts';
 import { canonicalFrame } from '../../../src/rules/shared/table-frame.ts';
 import { marksOfServices } from '../../../src/rules/tunnel/desired.ts';
-import { compileTunnelRuleset, SECOND_LOOK, TUNNEL_TABLE } from '../../../src/rules/tunnel/table.ts';
+import { SECOND_LOOK, TUNNEL_TABLE } from '../../../src/rules/tunnel/table.ts';
 import fc from '../../properties.ts';
 import { changesOf, UNLIMITED } from '../../unit/projections/effect-flows.ts';
 import { History, id, peer } from '../../unit/projections/history.ts';
 import { MemoryLog } from '../../unit/projections/memory-log.ts';
 import { desiredIn } from '../../unit/reconcilers/kernel-reconcilers.ts';
 import { VirtualClock } from '../../unit/reconcilers/virtual-clock.ts';
+import { compileTunnelRuleset } from '../rules/compile.ts';
 import { firewallOf, makeLab, WORLD } from './lab.ts';
 import { errorAboutAnswer, type Flow, firstPacket, numberOf, UNTRACKED_HOPS } from './packets.ts';
 

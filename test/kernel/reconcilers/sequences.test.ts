@@ -170,10 +170,9 @@ function objectsOf(listing: string): readonly NftObject[] {
                 map: {
                   table,
                   name,
-                  elem: [...inner.matchAll(/([\d.]+) : (0x[0-9a-f]+)/g)].map(([, to = '', mark]) => [
-                    to,
-                    Number(mark),
-                  ]),
+                  elem: [...inner.matchAll(/([\d.]+)(?: comment "(.*?)")? : (0x[0-9a-f]+)/g)].map(
+                    ([, val, comment, mark]) => [{ elem: { val, comment } }, Number(mark)],
+                  ),
                 },
               },
             ];
@@ -197,7 +196,7 @@ async function seen(netns: Netns, owned: boolean) {
     nftables
       .flatMap(({ map }) =>
         map?.table === table && map.name.startsWith('m')
-          ? (map.elem ?? []).map(([to, mark]) => `${map.name} ${to} ${mark}`)
+          ? (map.elem ?? []).map(([to, mark]) => `${map.name} ${to.elem?.val} ${to.elem?.comment} ${mark}`)
           : [],
       )
       .sort();
@@ -219,7 +218,9 @@ async function seen(netns: Netns, owned: boolean) {
 function expected(history: History) {
   const fold = foldOf(history.events);
   const firewall = deriveOne('firewall', fold, peer(1));
-  const marks = new Map(firewall.services.map((service) => [service.service_id, service.mark]));
+  const marks = new Map(
+    firewall.services.map((service) => [service.service_id, `${service.name} ${service.mark}`]),
+  );
   const elements = firewall.classes
     .flatMap((one) =>
       one.routes.map(

@@ -1,7 +1,8 @@
 /** Whole tables replaced while connections are made through them; for the test and the bench. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { swapTable } from '../../../src/reconcilers/nftables/swap.ts';
-import { compileRuleset, SECOND_LOOK } from '../../../src/rules/capture/table.ts';
+import { SECOND_LOOK } from '../../../src/rules/capture/table.ts';
+import { compileRuleset } from '../rules/compile.ts';
 import { desiredOf, firewallOf, type Lab, LISTEN_PORT, WORLD, withRoutes } from './lab.ts';
 
 /** Enough for a commit to leave on the thread pool, so that packets meet it half way. */

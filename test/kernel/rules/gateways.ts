@@ -6,6 +6,7 @@ import { createKernel } from '../../../src/kernel/kernel.ts';
 import { createFirewallReconciler } from '../../../src/reconcilers/firewall.ts';
 import { createIptunReconciler } from '../../../src/reconcilers/iptun.ts';
 import { compileLines } from '../../../src/rules/lines.ts';
+import { deviceName } from '../../../src/rules/shared/devices.ts';
 import { MARK } from '../../../src/rules/state.ts';
 import { createOffices } from '../../unit/commands/offices.ts';
 import { makeSpaces } from '../netns.ts';
@@ -77,6 +78,7 @@ function renumbered(parts, views) {
 
 /** Writes the tables of a gateway with the LAN 10.0.0.0/24 and the uplink wan0. */
 async function writeTables(kernel, { projections, views }): Promise<void> {
+  const links = await kernel.rt.links();
   const state = createDesired({
     projections,
     clock: { now: () => 0 },
@@ -91,7 +93,17 @@ async function writeTables(kernel, { projections, views }): Promise<void> {
   );
   const nameOf = (id) => (views.services.get(id) ?? views.peers.get(id)).name;
   const deps = { kernel, memory: new Map(), pause: async () => undefined };
-  const engine = { configure: async () => {}, configured: () => ({ peers: [] }), devices: () => new Map() };
+  const engine = {
+    configure: async () => {},
+    configured: () => ({ peers: [] }),
+    devices: () =>
+      new Map(
+        desired.iptun.peers.map(({ peer_id, mark }) => [
+          peer_id,
+          links.find(({ name }) => name === deviceName(mark)),
+        ]),
+      ),
+  };
   for (const reconciler of [
     createFirewallReconciler(
       { listenPort: () => 61_001 },
@@ -105,9 +117,13 @@ async function writeTables(kernel, { projections, views }): Promise<void> {
   await kernel.nft.replaceTable(compileLines({ ownPorts: PORTS, peers, devices: [] }));
 }
 
-export async function makeGateway(t, configure) {
+const alone = (gateway): Promise<unknown> =>
+  gateway.exec('sh', '-ec', 'ip link add lan0 up type veth; ip address add 10.0.0.1/24 dev lan0');
+
+/** `wire` may give the gateway its interfaces. One with the name of a tunnel's device stands in for that tunnel. */
+export async function makeGateway(t, configure, wire = alone) {
   const [gateway] = await makeSpaces(t, 'gateway');
-  await gateway.exec('sh', '-ec', 'ip link add lan0 up type veth; ip address add 10.0.0.1/24 dev lan0');
+  await wire(gateway);
   const kernel = createKernel({ netnsPath: gateway.path });
   await kernel.start();
   t.teardown(() => kernel.stop());

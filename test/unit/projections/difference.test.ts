@@ -97,7 +97,10 @@ t.test('a difference names the thing, the field and the event, in both direction
   );
   t.match(
     difference.changes.filter(({ projection }) => projection === 'firewall'),
-    exactly([{ kind: 'removed', item: gone, event: { id: deleted.id } }]),
+    exactly([
+      { kind: 'changed', fields: [{ field: 'name' }] },
+      { kind: 'removed', item: gone, event: { id: deleted.id } },
+    ]),
   );
   t.notOk(
     difference.changes.some(({ item }) => item === route),

@@ -138,6 +138,10 @@ t.test('change by change gives the same tables and policies as a start', async (
   t.pass();
 });
 
+/** A few rules have the ranges of all routes. */
+const withoutShortcuts = (differences) =>
+  differences.filter(({ item }) => !/no route (concerns|leads on)/.test(item));
+
 t.test('one route among many costs the work of one', async (t) => {
   const { kernel, engines, follow } = await makeHost();
   const history = new History();
@@ -164,7 +168,7 @@ t.test('one route among many costs the work of one', async (t) => {
       const { relay, tunnel } = engines;
       const elements = event.type === 'route.updated' ? 2 : 1;
       t.strictSame(
-        (await follow([event])).map(countOf),
+        (await follow([event])).map(withoutShortcuts).map(countOf),
         side === 'entry' ? [2 * elements, 0, 1 + elements] : [0, 1, 1 + elements],
         `${event.type} at the ${side}`,
       );
@@ -184,7 +188,7 @@ t.test('one route among many costs the work of one', async (t) => {
   for (let n = 0; n < 24; n += 2) history.add(peer(1), 'service.deleted', id('svc', n), {});
   const [firewall = []] = await follow(history.events.slice(-12));
   t.equal(firewall.length, 2 * 1_001, 'two tables name 1,000 differences each');
-  t.equal(countOf(firewall), 2 * 1_200 + 2 * 12, 'and count the others');
+  t.equal(countOf(withoutShortcuts(firewall)), 2 * 1_200 + 2 * 12, 'and count the others');
 });
 
 for (const operation of ['sysctl.write', 'rt.addRule', 'nft.replaceTable'] as const)

@@ -144,7 +144,7 @@ async function play(
     };
     const items = [...plans.network.differences, ...plans.firewall.differences]
       .map((one) => one.item)
-      .filter((item) => !item.startsWith('chain count_'));
+      .filter((item) => !item.startsWith('chain '));
     if (step.differences) t.strictSame(items.sort(), [...step.differences].sort(), `${step.title}: plan`);
     if (step.apply === false) continue;
     await network.apply(plans.network);

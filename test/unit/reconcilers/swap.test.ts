@@ -1,9 +1,10 @@
 /** A table that takes another's place looks twice at each packet until those under way have left. */
 import t from 'tap';
 import { canonicalTable } from '../../../src/kernel/nft/canonical.ts';
-import { lookingTwice, swapTable } from '../../../src/reconcilers/nftables/swap.ts';
-import { compileRuleset, SECOND_LOOK } from '../../../src/rules/capture/table.ts';
+import { swapTable } from '../../../src/reconcilers/nftables/swap.ts';
+import { SECOND_LOOK } from '../../../src/rules/capture/table.ts';
 import { createFakeKernel } from '../../fake-kernel/kernel.fake.ts';
+import { compileRuleset } from '../../kernel/rules/compile.ts';
 
 const [frame] = compileRuleset(
   { services: [], classes: [], transparent_exit: true },
@@ -21,22 +22,14 @@ t.test('the second look is there while it is needed, and gone after', async (t) 
   await swapTable(kernel.nft, frame, SECOND_LOOK, async () => {
     between = await held();
   });
-  t.strictSame(between, canonicalTable(lookingTwice(frame, SECOND_LOOK)));
-  t.strictSame(await held(), canonicalTable(frame));
-});
-
-t.test('it repeats the first behind what that has decided, and behind every hook of the first', async (t) => {
-  if (frame === undefined) throw new Error('no table');
-  const { chains } = lookingTwice(frame, SECOND_LOOK);
   for (const name of ['prerouting', 'input', 'output']) {
-    const first = chains.find((chain) => chain.name === name);
-    const again = chains.find((chain) => chain.name === `${name}_again`);
-    const count = first?.rules.length ?? 0;
-    t.ok(count > 0);
-    t.strictSame(again?.rules.slice(-count), first?.rules);
-    t.equal(again?.base?.hook, first?.base?.hook);
-    t.equal(again?.base?.priority, (first?.base?.priority ?? 0) + 1);
+    const [first, again] = [name, `${name}_again`].map((one) =>
+      between.chains.find((chain) => chain.name === one),
+    );
+    t.strictSame(again.rules.slice(-first.rules.length), first.rules);
+    t.strictSame(again.base, { ...first.base, priority: first.base.priority + 1 });
   }
+  t.strictSame(await held(), canonicalTable(frame));
 });
 
 t.test('another program that commits meanwhile makes the rest stale', async (t) => {

@@ -1,0 +1,171 @@
+/**
+ * The shortcut for the flows that no route concerns. Pure.
+ *
+ * It keeps no state. The rule itself has the addresses that routes may claim, and it changes in the same transaction as its table's
+ * maps. So a new route ends the shortcut before the next packet, and a saved guard or a dead agent leaves no outdated verdict.
+ */
+
+import type { Cidr } from '../../../events/brand.ts';
+import { addressHex, familyOf, prefixLength } from '../../../events/net/cidr.ts';
+import type { DesiredFirewall, RouteClass, TableRoute } from '../../../projections/desired/contract.ts';
+import type { IpFamily, NftExpression, NftRule } from '../../kernel/contract.ts';
+import {
+  compare,
+  hostWord,
+  loadCt,
+  maskRegister,
+  matchCtLabels,
+  matchFamily,
+  matchInputInterface,
+  outsideOfRange,
+} from '../../kernel/nft/expressions.ts';
+import { LABEL, MARK } from '../state.ts';
+import { DEVICES } from './devices.ts';
+import { accept, isEstablished, notOurs } from './packets.ts';
+import { ADDRESSES, FAMILIES, loadAddress } from './select.ts';
+
+type Side = 'source' | 'dest';
+type Span = readonly [first: bigint, last: bigint];
+/** Ranges of addresses, in hex. A packet whose addresses are in none of them matches no route. */
+export type Routed = Readonly<Record<IpFamily, Readonly<Record<Side, readonly (readonly string[])[]>>>>;
+
+/** Each costs every packet a comparison. Further ranges are joined, and the flows between them take the long way. */
+const MAX_RANGES = 8;
+const order = (a: bigint, b: bigint): number => (a < b ? -1 : Number(a > b));
+
+/** Covers the spans with at most `limit`, and leaves the widest gaps out. */
+function cover(spans: readonly Span[], limit: number): readonly Span[] {
+  const sorted = spans.toSorted(([a], [b]) => order(a, b));
+  const gaps: Span[] = [];
+  let [first, last] = sorted[0] ?? [];
+  if (first === undefined || last === undefined) return [];
+  for (const [from, to] of sorted) {
+    if (from > last + 1n) gaps.push([last, from]);
+    if (to > last) last = to;
+  }
+  const widest = gaps.sort(([a, b], [c, d]) => order(d - c, b - a)).slice(0, limit - 1);
+  const covering: Span[] = [];
+  for (const [end, next] of widest.sort(([a], [b]) => order(a, b))) {
+    covering.push([first, end]);
+    first = next;
+  }
+  return [...covering, [first, last]];
+}
+
+/** Either side of a route bounds its traffic. A source rarely does so well, because it is a whole LAN. */
+const sideOf = ({ source_length, dest_length }: RouteClass): Side =>
+  source_length && !dest_length ? 'source' : 'dest';
+
+function spanOf(hex: string, length: number): Span {
+  const hosts = (1n << BigInt(4 * hex.length - length)) - 1n;
+  return [BigInt(`0x${hex}`) & ~hosts, BigInt(`0x${hex}`) | hosts];
+}
+
+/** A change of a route replaces one block, and the others keep their spans. */
+const spansOfBlocks = new WeakMap<readonly TableRoute[], readonly Span[]>();
+
+function spansOf(one: RouteClass, block: readonly TableRoute[]): readonly Span[] {
+  const known = spansOfBlocks.get(block);
+  if (known !== undefined) return known;
+  const digits = 2 * ADDRESSES[one.family].length;
+  const isSource = sideOf(one) === 'source';
+  const length = (isSource ? one.source_length : one.dest_length) ?? 0;
+  const spans = block.map(({ addresses }) =>
+    spanOf((isSource ? addresses.slice(0, digits) : addresses.slice(-digits)).padStart(digits, '0'), length),
+  );
+  const made = cover(spans, MAX_RANGES);
+  spansOfBlocks.set(block, made);
+  return made;
+}
+
+/** `sources`: more networks whose packets the rules must see. */
+function routedOf(classes: readonly RouteClass[], sources: readonly Cidr[]): Routed {
+  const rangesOf = (family: IpFamily, side: Side) => {
+    const own = classes.filter((one) => one.family === family && sideOf(one) === side);
+    // A large class needs no detail within its blocks.
+    const spans = own.flatMap((one) =>
+      one.blocks.flatMap((block) =>
+        cover(spansOf(one, block), one.blocks.length > MAX_RANGES ? 1 : MAX_RANGES),
+      ),
+    );
+    const more = (side === 'source' ? sources : []).flatMap((cidr) =>
+      familyOf(cidr) === family ? [spanOf(addressHex(cidr), prefixLength(cidr))] : [],
+    );
+    const digits = 2 * ADDRESSES[family].length;
+    return cover([...spans, ...more], MAX_RANGES).map((span) =>
+      span.map((end) => end.toString(16).padStart(digits, '0')),
+    );
+  };
+  const of = (family: IpFamily) => ({ source: rangesOf(family, 'source'), dest: rangesOf(family, 'dest') });
+  return { ipv4: of('ipv4'), ipv6: of('ipv6') };
+}
+
+/** Undefined if a route may claim every address of the family. */
+export function matchUnrouted(routed: Routed, family: IpFamily): readonly NftExpression[] | undefined {
+  const sides = (['source', 'dest'] as const).filter((side) => routed[family][side].length > 0);
+  if (sides.some((side) => /^0+,f+$/.test(routed[family][side].join()))) return undefined;
+  return [
+    ...matchFamily(family),
+    ...sides.flatMap((side) => [
+      loadAddress(family, side),
+      ...routed[family][side].map(([first = '', last = '']) => outsideOfRange(first, last)),
+    ]),
+  ];
+}
+
+/** A flow keeps these labels for life, so it never takes the shortcut once an engine has touched it. */
+const TOUCHED = [LABEL.dial, LABEL.kept, LABEL.unseenAnswer, LABEL.carried, LABEL.opener, LABEL.answerer];
+
+/** `labels`: those that the flow must have. */
+export const matchUntouched = (...labels: readonly number[]): readonly NftExpression[] => [
+  ...matchCtLabels(labels, TOUCHED),
+  ...isEstablished,
+  loadCt('mark'),
+  maskRegister(hostWord(MARK.ours)),
+  compare('!=', hostWord(MARK.service)),
+  ...notOurs,
+];
+
+export interface Steering {
+  readonly routed: Routed;
+  /** Patterns of the interfaces whose traffic is Arctic's, whatever its addresses. */
+  readonly devices: readonly string[];
+}
+
+function commonPrefix([first = '', ...others]: readonly string[]): string {
+  const length = [...first].findIndex((letter, at) => others.some((name) => name[at] !== letter));
+  return length < 0 ? first : first.slice(0, length);
+}
+
+export function steeringOf({ classes, services, partner_sources = [] }: DesiredFirewall): Steering {
+  const interfaces = services.flatMap(({ interface_name }) => interface_name ?? []);
+  return {
+    routed: routedOf(classes, partner_sources),
+    devices: [DEVICES, ...(interfaces.length > 0 ? [`${commonPrefix(interfaces)}*`] : [])],
+  };
+}
+
+/** One rule for each family, for the top of a base chain. */
+export const skipUnrouted =
+  ({
+    labels = [],
+    unless = () => [],
+  }: {
+    labels?: readonly number[];
+    unless?: (family: IpFamily) => readonly NftExpression[];
+  } = {}): ((steering: Steering) => readonly NftRule[]) =>
+  ({ routed, devices }) =>
+    FAMILIES.flatMap((family) => {
+      const unrouted = matchUnrouted(routed, family);
+      if (unrouted === undefined || devices.includes('*')) return [];
+      return {
+        comment: `no route concerns this flow, ${family}`,
+        expressions: [
+          ...unrouted,
+          ...matchUntouched(...labels),
+          ...devices.flatMap((name) => matchInputInterface(name, '!=')),
+          ...unless(family),
+          accept,
+        ],
+      };
+    });
