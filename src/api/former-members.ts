@@ -27,10 +27,7 @@ export function formerMemberFacts(context: Context): FormerMemberFacts {
       claim.kind === 'fork' && !wasLimited(roles, claim) && !isPastEnd(roles, claim) ? claim : [],
     );
   const held = log.versionVector();
-  const others = othersOf(context).map((peer) => ({
-    peer,
-    disputes: context.peerSide.observed(peer.id).disputes,
-  }));
+  const others = othersOf(context).map((peer) => ({ peer, seen: context.peerSide.observed(peer.id) }));
   return {
     olderFullMembers: older.filter(({ role }) => role === undefined).map(({ name }) => name),
     all: formers.map(({ id, name, role, last_seq = 0 }) => {
@@ -39,7 +36,15 @@ export function formerMemberFacts(context: Context): FormerMemberFacts {
       // An older agent follows the longest removal and every reported fork.
       const differs =
         roles.ends.has(id) && (last_seq > end || forks.some(({ peer, after }) => peer === id && after < end));
-      const disputedBy = others.flatMap(({ peer, disputes }) => (disputes?.includes(id) ? peer : []));
+      const removedAt = (wasFull && roles.ends.get(id)?.asOf) || 0;
+      const missing = others.filter(
+        ({ seen }) => seen.state === 'unreachable' && Date.parse(seen.last_seen_at ?? '') < removedAt,
+      );
+      // A member that has removed this host sends no heartbeat, so its refusal is the only sign.
+      const refusing = missing.filter(({ seen }) => seen.reason_code === 'removed_there');
+      const disputedBy = others.flatMap((one) =>
+        one.seen.disputes?.includes(id) || refusing.includes(one) ? one.peer : [],
+      );
       const ignored = wasFull ? Math.max(0, (held[id] ?? 0) - end) : 0;
       const [newest] = ignored > 0 ? log.chain(id, 'config', end + ignored, 1) : [];
       return {
@@ -48,6 +53,7 @@ export function formerMemberFacts(context: Context): FormerMemberFacts {
         wasFull,
         ignored,
         ignoredAt: (newest && log.recordedAt(newest.position)) ?? 0,
+        missedBy: missing.flatMap(({ peer }) => (disputedBy.includes(peer) ? [] : peer.name)),
         olderAgents: older.filter((peer) => differs || disputedBy.includes(peer)).map((peer) => peer.name),
         disputedBy: disputedBy.filter((peer) => !older.includes(peer)).map((peer) => peer.name),
       };

@@ -288,6 +288,8 @@ export interface FormerMemberFacts {
     /** Names of the members that count other events of it: those before 1.9, and the others. */
     readonly olderAgents: readonly string[];
     readonly disputedBy: readonly string[];
+    /** Names of the unreachable members that were last heard before the removal of this full member. */
+    readonly missedBy: readonly string[];
   }[];
   /** Names of the full members before 1.9. */
   readonly olderFullMembers: readonly string[];

@@ -1,11 +1,21 @@
 /** The conditions about the history of a member that was removed or has left. */
-import { asFullMember, asOperator, on, step } from '../../../events/remedy.ts';
+import { asFullMember, asOperator, asRoot, on, step } from '../../../events/remedy.ts';
+import { shellWord } from '../../../events/text/shell-word.ts';
 import type { Condition } from '../contract.ts';
 import { upgradeOn } from '../steps.ts';
 import { of } from './of-facts.ts';
 
 /** Dropped changes stay dropped, so their condition ends by itself. */
 const NOTICE_MS = 7 * 86_400_000;
+
+/** A peer accepts nothing from a member that it has removed. Without a third full member, it can only join again. */
+const joinAgain = (peer: string, when: string) => [
+  on(peer, asRoot(`${when}, uninstall the agent and delete its data.`, 'arctic agent uninstall --purge')),
+  asFullMember(
+    `Then invite ${peer} again. It gets its services back.`,
+    `arctic peers invite --replace ${shellWord(peer)}`,
+  ),
+];
 
 export const FORMER_MEMBER_CONDITIONS: readonly Condition[] = [
   {
@@ -15,7 +25,7 @@ export const FORMER_MEMBER_CONDITIONS: readonly Condition[] = [
     summary: "This host and a peer disagree about which of a removed member's changes are valid.",
     symptoms: ['Applied state does not match the database'],
     dependsOn: ['left-cluster'],
-    detect: ({ formerMembers }) =>
+    detect: ({ formerMembers, ownRole }) =>
       formerMembers?.all.flatMap(({ id, name, olderAgents, disputedBy }) => [
         ...olderAgents.map((peer) => ({
           subject: `${peer} about ${name}`,
@@ -28,17 +38,37 @@ export const FORMER_MEMBER_CONDITIONS: readonly Condition[] = [
         ...disputedBy.map((peer) => ({
           subject: `${peer} about ${name}`,
           text: `peer ${peer} has not accepted the removal of ${name}, and still applies changes from ${name}. This happens when two members remove each other.`,
-          steps: [
-            on(
-              `a full member that ${peer} still lists`,
-              asFullMember(`Remove ${name} again.`, `arctic peers delete ${id}`),
-            ),
-            step(
-              `If ${name} is compromised, also replace ${peer}. An attacker on ${name} could have changed anything on ${peer}.`,
-            ),
-          ],
+          steps:
+            ownRole !== undefined && ownRole.otherFull.length + Number(!ownRole.isLimited) < 2
+              ? joinAgain(peer, `To keep ${name} out of the cluster`)
+              : [
+                  on(
+                    `a full member that ${peer} still lists`,
+                    asFullMember(`Remove ${name} again.`, `arctic peers delete ${id}`),
+                  ),
+                  ...joinAgain(peer, `If ${peer} lists no such member, or ${name} is compromised`),
+                ],
         })),
       ]),
+  },
+  {
+    code: 'removal-not-received',
+    severity: 'info',
+    area: 'peers',
+    summary:
+      'A peer has been unreachable since before a full member was removed, so it may still trust that member.',
+    dependsOn: ['left-cluster'],
+    detect: ({ formerMembers }) =>
+      formerMembers?.all.flatMap(({ name, missedBy }) =>
+        missedBy.map((peer) => ({
+          subject: `${peer} about ${name}`,
+          text: `peer ${peer} may have missed the removal of ${name}. If ${name} has removed the other full members there, ${peer} does not reconnect.`,
+          steps: [
+            on(peer, asOperator('List the members.', 'arctic peers list')),
+            ...joinAgain(peer, `If ${name} is the only full member there`),
+          ],
+        })),
+      ),
   },
   {
     code: 'former-member-changes-ignored',
