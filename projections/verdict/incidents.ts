@@ -71,8 +71,8 @@ function itemOfPeriod(given: Account['periods'][number], roster: RosterIndex): I
     text: `${period.label}${lapseText(period)}`,
     ...(hub && {
       hub: {
-        id: roster.idOf('peer', hub.name, period) ?? hub.name,
-        service: roster.idOf('service', hub.service, period) ?? hub.service,
+        id: roster.idOfPresent('peer', hub.name, period) ?? hub.name,
+        service: roster.idOfPresent('service', hub.service, period) ?? hub.service,
       },
     }),
   };

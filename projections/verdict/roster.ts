@@ -95,6 +95,11 @@ export function indexRoster({ members, services }: Roster) {
       const [nearest] = all.toSorted((a, b) => distance(a, moment) - distance(b, moment));
       return (all.findLast((one) => holds(one, when)) ?? nearest)?.id;
     },
+    /** The same for a name that a host has looked up just now. A replaced host has the name of its successor. */
+    idOfPresent(kind: keyof typeof holders, name: string, when: When): string | undefined {
+      const all = (kind === 'peer' ? members : services).filter((one) => one.name === name);
+      return (all.find((one) => holds(one, when)) ?? all.at(-1) ?? holders[kind].get(name)?.at(-1))?.id;
+    },
     planOf,
     endsOf(id: string | null, when: When): readonly string[] {
       const plan = planOf(id, when);

@@ -227,7 +227,12 @@ export const VERDICT_RULES: Rules = {
         const named = life.past.incidents.filter(
           (one) => one.service === service.name && names.includes(one.cause),
         );
-        return without(mustRecord(life, service, cause), union(named)).map(
+        // A route that never came back was meant to go. The history has its period, and no incident.
+        const intended = life.past.periods.filter(
+          (one) => one.service === service.name && one.cause === 'no_route' && one.until === FOREVER,
+        );
+        const told = union(named, cause === 'no_route' ? intended : []);
+        return without(mustRecord(life, service, cause), told).map(
           (span) => `${life.when(span)}: no incident of ${service.name} begins with ${cause}`,
         );
       }),

@@ -326,6 +326,25 @@ t.test('a rename in the middle of an outage leaves one incident, under the prese
   ]);
 });
 
+t.test('a hub is named as it is now, also if its former name has a new holder', async (t) => {
+  const swapped = { hq: 'dr', dr: 'hq' };
+  const members = roster.members.map((one) => {
+    const name = swapped[one.id] ?? one.id;
+    const names = [
+      { name: one.id, from: null, until: time(500) },
+      { name, from: time(500), until: null },
+    ];
+    return { ...one, name, names };
+  });
+  const hub = { name: 'dr', service: 'tills', is_whole: true };
+  const depot = { periods: [period('stock', 'exit_down', 108, 130, { hub })] };
+  const hq = { periods: [period('tills', 'exit_down', 108, 130)] };
+  t.match(story({ hq, depot, dr: {} }, { ...roster, members }).incidents, {
+    length: 1,
+    0: { site_ids: ['shop'] },
+  });
+});
+
 t.test('an outage is blamed on the exit that the service had then', async (t) => {
   const plans = [
     { from: null, entry: 'depot', exits: ['dr'] },
