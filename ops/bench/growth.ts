@@ -8,7 +8,7 @@
  */
 import './lab-programs.ts';
 import { execFileSync } from 'node:child_process';
-import { mkdirSync } from 'node:fs';
+import { mkdirSync, readFileSync } from 'node:fs';
 import { loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
@@ -46,9 +46,16 @@ const COLUMNS = [
   'longest turn, ms',
   '`/livez` p99, ms',
   'peak memory, MB',
+  'CPU of the commands, ms',
 ];
 const show = (value: number | undefined): string =>
   value?.toLocaleString('en', { maximumFractionDigits: value < 10 ? 1 : 0 }) ?? 'failed';
+
+/** Of the child processes that have ended: cutime and cstime of proc_pid_stat(5), in ticks of 10 ms. */
+function commandCpuMs(): number {
+  const fields = readFileSync('/proc/self/stat', 'utf8').split(') ').at(-1)?.split(' ') ?? [];
+  return 10 * (Number(fields[13]) + Number(fields[14]));
+}
 
 async function measure(site: Site, name: string, { prepare, run, rounds = 1 }: Row): Promise<number[]> {
   await prepare?.(site);
@@ -56,6 +63,7 @@ async function measure(site: Site, name: string, { prepare, run, rounds = 1 }: R
   execFileSync('sync', ['-f', site.lab.directory]);
   if (run !== isApplied) await isApplied(site).then(site.quiet);
   const times: number[] = [];
+  const cpuBefore = commandCpuMs();
   const readings = await site.measure(name, async () => {
     for (let round = 0; round < rounds; round += 1) {
       const began = performance.now();
@@ -64,6 +72,7 @@ async function measure(site: Site, name: string, { prepare, run, rounds = 1 }: R
       await sleep(BETWEEN_ROUNDS_MS);
     }
   });
+  const commands = (commandCpuMs() - cpuBefore) / rounds;
   const each = (field: keyof Reading): number[] => readings.map((reading) => reading[field]);
   // The meter and the probes cost as much as a small change. The lower share is that without background work.
   const idle = await site.measure('idle', () => sleep(IDLE_MS));
@@ -74,7 +83,7 @@ async function measure(site: Site, name: string, { prepare, run, rounds = 1 }: R
   console.error(
     `${site.scale}x ${name}: ${show(median(times))} ms; entry / exit: CPU ${cpus}, turn ${turns}, /livez ${waits}, MB ${peaks}`,
   );
-  return [median(times), ...cpu, ...worst.map((pair) => Math.max(...pair))];
+  return [median(times), ...cpu, ...worst.map((pair) => Math.max(...pair)), commands];
 }
 
 for (const scale of scales) {
