@@ -162,9 +162,9 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
   },
   {
     name: 'the-shortcut-outlasts-a-new-route',
-    file: 'src/rules/shared/frames.ts',
-    text: 'const key = JSON.stringify(steering);',
-    replacement: "const key = '';",
+    file: 'src/rules/shared/unrouted.ts',
+    text: "dest: rangesOf(family, 'dest')",
+    replacement: 'dest: []',
     test: 'test/e2e/leaks/seeds.test.ts',
   },
   {
