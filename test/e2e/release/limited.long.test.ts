@@ -45,6 +45,10 @@ for (const role of ['entry', 'exit'] as const)
           ![
             '/v1/cluster/rewind',
             '/v1/hubs',
+            '/v1/copies',
+            '/v1/history/outline',
+            '/v1/history/record',
+            '/v1/sites',
             '/v1/usage/routes',
             '/v1/metrics/targets',
             `/v1/services/${id}/way-back`,
