@@ -65,8 +65,9 @@ t.test("a client network in the exit's own LAN", async (t) => {
 
 t.test('a dead head office is one problem at a branch', async (t) => {
   const examine = (code, exit = PEER.id) => {
-    const services = ['web', 'calls', 'mail'].map((name) => ({
+    const services = ['web', 'calls', 'mail'].map((name, at) => ({
       ...ILL[code].services[0],
+      id: id('svc', at + 1),
       name,
       ends: [exit],
     }));
