@@ -157,6 +157,12 @@ t.test('a limited member', { timeout: 300_000 }, async (t) => {
       ],
       deleteRoute: [[`/v1/services/${till}/routes/1`]],
       applyChanges: [['/v1/changes', { changes: [{ kind: 'delete_service', id: till }] }]],
+      createSite: [['/v1/sites', { name: 'mine', gateway_ids: [branchId], networks: ['10.99.0.0/16'] }]],
+      joinSite: [['/v1/sites/join', { networks: ['10.99.0.0/16'] }]],
+      connectSites: [['/v1/sites/connect', { adopt: true }]],
+      updateSite: [[`/v1/sites/site_${'0'.repeat(26)}`, { networks: ['10.99.0.0/16'] }]],
+      deleteSite: [[`/v1/sites/site_${'0'.repeat(26)}`]],
+      reportSharedAddress: [['/v1/sites/shared-address', { held: true }]],
       renameCredential: [[`/v1/credentials/${hq.identity.client_id}`, { name: 'mine' }]],
       revokeCredential: [[`/v1/credentials/${shop.identity.client_id}`]],
       acquireLock: [['/v1/cluster/lock', {}]],
@@ -164,8 +170,12 @@ t.test('a limited member', { timeout: 300_000 }, async (t) => {
       initCluster: [['/v1/cluster/init', { force: true }]],
       bootstrap: [['/v1/bootstrap', { license }]],
     };
-    // These two are refused for a full member, too.
-    const otherCodes = { bootstrap: 'ALREADY_BOOTSTRAPPED', setAdmission: 'INVALID_REQUEST' };
+    // These are refused for a full member, too.
+    const otherCodes = {
+      bootstrap: 'ALREADY_BOOTSTRAPPED',
+      setAdmission: 'INVALID_REQUEST',
+      reportSharedAddress: 'INVALID_REQUEST',
+    };
     const ofItself = ['leaveCluster', 'createCredential', 'resumeChanges', 'rewindHistory', 'writeAsPeer'];
     for (const [name, operation] of Object.entries(OPERATIONS)) {
       const [method = ''] = name.split(' ');
