@@ -17,6 +17,7 @@ const MASKS: readonly (readonly [RegExp | string, string])[] = [
   [/\b[\da-f]{12,64}\b/g, 'HASH'],
   [/\d{4}-\d\d-\d\d/g, 'YYYY-MM-DD'],
   [/(?<![\d:])\d\d:\d\d:\d\d(\.\d+)?/g, 'HH:MM:SS'],
+  [/(?<=YYYY-MM-DD )\d\d:\d\d\b/g, 'HH:MM'],
   [/(?<= {2})(now {4}|\ds ago |\d\ds ago)(?= {2})/g, 'RECENT '],
   [/\b\d+(\.\d+)? ?(ms|s|min|minutes?|seconds?)\b( \d+ s\b)?/g, 'DURATION'],
   [/(\bevent|\bposition|--to|--at) \d+\b/g, '$1 N'],

@@ -68,6 +68,7 @@ await t.test('a colleague moves a service, its exit stops, and then its entry di
     await acts.stop('hq', 'kill');
     await settle();
     await acts.start('hq');
+    await sleep(1_000);
     t.match(
       (await run('hq', 'status')).stdout,
       'web: hq -> london, 1 route, not connected: waiting for london',
