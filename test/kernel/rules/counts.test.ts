@@ -1,4 +1,4 @@
-/** What one packet of an established flow meets on a gateway of connected offices, by the kernel's own trace. */
+/** What one packet of an established flow, or of a stream without replies, meets on a gateway of connected offices, by the kernel's own trace. */
 import { join } from 'node:path';
 import t from 'tap';
 import { TESTING } from '../../../src/rules/tunnel/openers.ts';
@@ -18,6 +18,9 @@ const BUDGET = {
   'carried at the exit': [12, 34, 31],
   'tunneled at the entry': [13, 49, 58],
   'tunneled at the exit': [13, 74, 56],
+  'a stream unrouted': [13, 190],
+  'a stream at the entry': [13, 118],
+  'a stream at the exit': [13, 227],
   "the relay's link": [12, 42, 35],
   "the tunnel's datagrams": [12, 42, 39],
 };
@@ -51,7 +54,7 @@ const counts = JSON.parse(
   await gateway.exec('python3', '-S', join(import.meta.dirname, 'trace.py'), ...paths),
 );
 for (const [flow, [maxChains, ...maxRules]] of Object.entries(BUDGET))
-  for (const [at, direction] of ['request', 'reply'].entries()) {
+  for (const [at, direction] of ['request', 'reply'].slice(0, maxRules.length).entries()) {
     const { chains, rules, path } = counts[`${flow}, ${direction}`];
     const isWithin = chains > 0 && chains <= maxChains && rules <= maxRules[at];
     t.ok(isWithin, `${flow}, ${direction}: ${chains} base chains, ${rules} rules`, { path });

@@ -89,6 +89,12 @@ flows['tunneled at the entry'] = connect(make(LAN, UDP, '10.0.0.2'), make(FAR, U
 flows['tunneled at the exit'] = connect(make(FAR, UDP, '10.1.0.2'), make(LAN, UDP, '10.0.0.2', 443))
 flows["the relay's link"] = connect(make(GATEWAY, TCP, '203.0.113.1', 0, OWN), make(WAN, TCP, '203.0.113.9', 61000))
 flows["the tunnel's datagrams"] = connect(make(GATEWAY, UDP, '203.0.113.1', 51840, OWN), make(WAN, UDP, '203.0.113.9', 51840))
+for name, (client, server) in {
+    'unrouted': ((LAN, '10.0.0.2'), (WAN, '203.0.113.9')),
+    'at the entry': ((LAN, '10.0.0.2'), (FAR, '10.1.0.2')),
+    'at the exit': ((FAR, '10.1.0.2'), (LAN, '10.0.0.2')),
+}.items():
+    flows[f'a stream {name}'] = connect(make(client[0], UDP, client[1]), make(server[0], UDP, server[1], 514))
 
 enter(GATEWAY)
 netlink = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, 12)
@@ -104,6 +110,7 @@ counts = {}
 for name, (client, server) in flows.items():
     for size in 1, 1, 500:
         for direction, sender, receiver in ('request', client, server), ('reply', server, client):
+            if direction == 'reply' and name.startswith('a stream'): continue
             sender.send(bytes(size))
             receiver.recv(999)
             events = list(messages(socket.MSG_DONTWAIT))
