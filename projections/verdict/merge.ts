@@ -165,8 +165,11 @@ function draftsOf(evidence: Evidence, roster: RosterIndex): readonly Draft[] {
         return { sites: [site], summary, detail };
       },
     );
-  function sameProblem({ root: { cause, subject, text, uplink, problem } }: Report): string {
+  function sameProblem({ root }: Report): string {
+    const { cause, subject, text, uplink, problem } = root;
     if (uplink) return JSON.stringify(uplink);
+    // A change of one site's networks takes the same traffic out of a service at every other site.
+    if (cause === 'no_route') return `${cause} ${root.until === null} ${root.period?.detail ?? subject}`;
     const [period = cause, more] = problem.repeats ?? [];
     return `${more ? cause : period} ${problem.fate || roster.has(subject) ? subject : text}`;
   }

@@ -373,6 +373,16 @@ t.test('a deleted route is no incident, and explains no later fault', async (t) 
   }
 });
 
+t.test('a network that loses its route at several sites is one incident', async (t) => {
+  const at = (service, detail) => ({ periods: [period(service, 'no_route', 100, 200, { detail })] });
+  const sitesWith = (other) =>
+    story({ hq: {}, shop: at('web', 'any -> 10.1.0.0/24'), depot: at('mail', other) }).incidents.map(
+      ({ sites, services }) => `${sites.toSorted()} ${services.length}`,
+    );
+  t.strictSame(sitesWith('any -> 10.1.0.0/24'), ['depot,shop 2']);
+  t.strictSame(sitesWith('any -> 10.2.0.0/24').sort(), ['depot 1', 'shop 1']);
+});
+
 t.test('the stretch that a restored host has lost is unknown, and no outage', async (t) => {
   const branch = { conditions: [lost('hq', 880, 905)] };
   t.strictSame(
