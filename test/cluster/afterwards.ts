@@ -65,7 +65,7 @@ export async function askAfterwards(cluster: Cluster, life: Span, seed: number):
   const ofPeer = (one: string) => `/v1/peers/${peers[one]}`;
   const changes: [method: string, path: string, body?: object][] = [
     ['PUT', pathOf(cluster, service), { name: 'renamed' }],
-    ['PUT', pathOf(cluster, heir), { name: service }],
+    ...(heir ? [['PUT', pathOf(cluster, heir), { name: service }]] : []),
     ['PUT', ofPeer(site), { name: 'renamed' }],
     ['PUT', ofPeer(heirSite), { name: site }],
     ['DELETE', ofPeer(branch)],
@@ -75,7 +75,7 @@ export async function askAfterwards(cluster: Cluster, life: Span, seed: number):
     await retried(cluster, `hq takes ${method} ${path}`, () => call(cluster, HUB, method, path, body));
   await cluster.sleep(SETTLE_MS);
   return {
-    done: `renaming ${service}, ${heir}, ${site} and ${heirSite}, and removing ${branch}`,
+    done: `renaming ${[service, heir, site].filter(Boolean).join(', ')} and ${heirSite}, and removing ${branch}`,
     before,
     after: await pastOf(cluster, life),
   };

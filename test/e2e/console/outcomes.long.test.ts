@@ -55,7 +55,7 @@ t.test(
     await gives('10.91.3.1', 'tcp');
     await sees(/london could not reach the servers in its network/);
     await open('Health');
-    await page.evaluate(`location.hash += '&at=${at}'`);
+    await page.evaluate(`location.hash = '#/health?at=${at}'`);
     t.match(await sees(/traffic-failed.*From .* until /), /connections fail/);
   },
 );
