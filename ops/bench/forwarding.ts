@@ -1,5 +1,5 @@
 /**
- * What the rules cost. Two gateways have a plain firewall, and a service with `reject` and `keep_source` in each direction.
+ * Measures the cost of the rules. Two gateways have a plain firewall, and a service with `reject` and `keep_source` in each direction.
  *
  *   node --import=tsx ops/bench/forwarding.ts [--part=unrouted|carried] [--rounds=21] [--seconds=0.5]
  *

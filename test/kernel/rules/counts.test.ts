@@ -1,4 +1,4 @@
-/** What one packet of an established flow, or of a stream without replies, meets on a gateway of connected offices, by the kernel's own trace. */
+/** Counts the chains and rules that one packet meets on a gateway of connected offices, by the kernel's own trace. */
 import { join } from 'node:path';
 import t from 'tap';
 import { TESTING } from '../../../src/rules/tunnel/openers.ts';
