@@ -2,7 +2,7 @@
 
 /** behavior.md: `on_failure` applies after 5 s without a link. */
 export const MIN_OUTAGE = 5_000;
-/** behavior.md: a silent failure is noticed, and traffic switches to a fallback exit, within about 15 s. */
+/** failover.md: a silent failure is noticed, and traffic switches to a fallback exit, within about 15 s. */
 export const DETECTION = 15_000;
 /** behavior.md: the links to an exit are back within 5 s of the return of its line or agent. */
 export const RECONNECT = 5_000;
@@ -12,19 +12,19 @@ export const HOLD_DOWN = { min: 5_000, max: 300_000, relapse: 10 };
 export const FALLBACK_HOLD_DOWN = 10_000;
 /** behavior.md: the entry reviews its exits once a second. */
 export const REVIEW = 1_000;
-/** behavior.md: traffic leaves a dead path, a closed port or a narrow hop within about 5 s. */
+/** failover.md and behavior.md: traffic leaves a dead path, a closed port or a narrow hop within about 5 s. */
 export const PATH_SWITCH = 5_000;
-/** behavior.md: a connection is reset after 30 s without its own exit, if a fallback exit has taken over. */
+/** failover.md: a connection is reset after 30 s without its own exit, if a fallback exit has taken over. */
 export const ORPHANED = 30_000;
-/** behavior.md: a connection waits for up to 300 s. */
+/** failover.md: a connection waits for up to 300 s. */
 export const RESUME = 300_000;
 /** behavior.md: a silent peer shows as unreachable within 30 s. */
 export const SILENCE = 30_000;
 /** behavior.md: plain `status` ends within 30 s while members die. */
 export const STATUS = 30_000;
-/** security-design.md: an agent tries an unreachable peer again every 30 s. behavior.md: an idle pair exchanges a heartbeat in 25 s. */
+/** behavior.md: an agent tries an unreachable peer again every 30 s, and an idle pair exchanges a heartbeat in 25 s. */
 export const GOSSIP = 30_000;
-/** security-design.md: it tries every 3 s if the two share a service. */
+/** behavior.md: it tries every 3 s if the two share a service. */
 export const PARTNER_RETRY = 3_000;
 /** tunnel.md: a peer without traffic gets a probe every 25 s, and a path is down 5 s later (behavior.md). */
 export const IDLE_PATH = 30_000;

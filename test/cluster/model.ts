@@ -279,7 +279,7 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
     ),
   );
 
-  /** behavior.md: the end of an agent resets its connections. Its peer learns of that at once, or else from the next agent. */
+  /** failover.md and behavior.md: the end of an agent resets its connections. Its peer learns of that at once, or else from the next agent. */
   const resets = memo((workload: Workload) =>
     union(
       ...workload.services.flatMap((service) =>
