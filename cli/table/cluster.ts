@@ -91,7 +91,8 @@ export const CLUSTER: Group = {
         'a host to a snapshot and then change the configuration on that host. The command lists the ' +
         'changes that you made after the revert, and discards them. The agent then restarts, which ' +
         'resets open connections, and fetches its history from the other members. If a discarded change ' +
-        'removed a peer, restricted a role or revoked a credential, that change is applied again. ' +
+        'restricted access, that change is applied again. Examples are a removed peer, a revoked ' +
+        "credential, a deleted route, and a service that was set to 'reject'. " +
         'Limited members that received the discarded changes also discard them. Every member records the ' +
         'rewind, and the old event log stays in DATA_DIR.',
       flags: [
@@ -111,7 +112,7 @@ export const CLUSTER: Group = {
           negated: true,
           type: 'boolean',
           summary:
-            'Also discard the changes that removed a peer, restricted a role or revoked a credential. By default, the rewind applies those changes again.',
+            "Also discard the changes that restricted access, such as a removed peer, a revoked credential, a deleted route or 'reject'. By default, the rewind applies those changes again.",
         },
       ],
       examples: [
