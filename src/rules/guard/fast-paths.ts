@@ -16,6 +16,7 @@ import {
   fromSite,
   intoTunnel,
   isOurs,
+  isUnderWay,
   notFromHere,
   notIntoTunnel,
   notOutOfTunnel,
@@ -23,8 +24,9 @@ import {
   perFamily,
   segment,
   udp,
+  underWay,
 } from '../shared/flow-kinds.ts';
-import { accept, fromAgent, isEstablished, isOriginal, isReply, notOurs } from '../shared/packets.ts';
+import { accept, fromAgent, isOriginal, isReply, notOurs } from '../shared/packets.ts';
 import { matchUnrouted, skipUnrouted } from '../shared/unrouted.ts';
 import { LABEL, MARK } from '../state.ts';
 import { isDial } from './inner-networks.ts';
@@ -69,7 +71,7 @@ export function guardPaths(families: readonly IpFamily[], isExit: boolean): Fast
             ...notIntoTunnel,
             ...(match ?? []),
             ...udp,
-            ...isEstablished,
+            ...isUnderWay,
             ...notOurs,
             ...unless(family),
             then,
@@ -80,7 +82,7 @@ export function guardPaths(families: readonly IpFamily[], isExit: boolean): Fast
   return {
     received: [
       { name: 'direct', when: [...notOutOfTunnel, ...ctKindIsNot(MARK.tunnel)] },
-      established('request', [...outOfTunnel, ...isOriginal, ...matchCtLabels([LABEL.opener], [])]),
+      underWay('request', [...outOfTunnel, ...isOriginal, ...matchCtLabels([LABEL.opener], [])]),
       established('answer', [...outOfTunnel, ...isReply, ...matchCtLabels([LABEL.answerer], [])]),
     ],
     prerouting: [
@@ -88,7 +90,7 @@ export function guardPaths(families: readonly IpFamily[], isExit: boolean): Fast
       { name: 'decrypted', when: outOfTunnel },
       ...perFamily(
         families,
-        established('request', [
+        underWay('request', [
           ...isOurs,
           ...fromSite,
           ...isOriginal,
@@ -117,17 +119,14 @@ export function guardPaths(families: readonly IpFamily[], isExit: boolean): Fast
       unrouted,
       established('request_of_the_agent', [...fromAgent, ...notIntoTunnel, ...toDirectAnswerer]),
       established('answer_of_the_agent', [...fromAgent, ...notIntoTunnel, ...toDirectOpener]),
-      ...perFamily(
-        families,
-        established('into_a_tunnel', [...intoTunnel, ...udp], { follows: ['note_call'] }),
-      ),
+      ...perFamily(families, underWay('into_a_tunnel', [...intoTunnel, ...udp], { follows: ['note_call'] })),
       delivered(goTo('inner')),
     ],
     behind_nat: [
       { name: 'direct', when: [...notOutOfTunnel, ...notIntoTunnel] },
       { name: 'into_a_tunnel', when: [...notOutOfTunnel, ...notFromHere] },
       { name: 'answer', when: [...isReply, ...notFromHere] },
-      ...perFamily(families, established('request', [...outOfTunnel, ...udp], { implies: notFromHere })),
+      ...perFamily(families, underWay('request', [...outOfTunnel, ...udp], { implies: notFromHere })),
     ],
   };
 }

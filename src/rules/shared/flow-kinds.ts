@@ -2,6 +2,7 @@
 
 import type { IpFamily, NftExpression } from '../../kernel/contract.ts';
 import {
+  CT_STATE_BITS,
   compare,
   hostWord,
   loadCt,
@@ -48,6 +49,21 @@ export const established = (
   name,
   when: [...when, ...isEstablished],
   implies: [...implies, ...matchCtStatus({ confirmed: true })],
+  ...more,
+});
+
+/** From its second packet on, whether or not the other end has replied. */
+export const isUnderWay: readonly NftExpression[] = [
+  loadCt('state'),
+  maskRegister(hostWord(CT_STATE_BITS.invalid | CT_STATE_BITS.related | CT_STATE_BITS.untracked)),
+  compare('==', hostWord(0)),
+  ...matchCtStatus({ confirmed: true }),
+];
+
+/** A path for the requests of such flows. */
+export const underWay: typeof established = (name, when, more = {}) => ({
+  name,
+  when: [...when, ...isUnderWay],
   ...more,
 });
 

@@ -12,6 +12,7 @@ import {
   outOfTunnel,
   perFamily,
   udp,
+  underWay,
 } from '../shared/flow-kinds.ts';
 import { isOriginal, isReply, matchCtMark, matchKind, notOurs, sentByThisHost } from '../shared/packets.ts';
 import { matchUntouched, skipUnrouted } from '../shared/unrouted.ts';
@@ -40,7 +41,7 @@ export const tunnelPaths = (families: readonly IpFamily[], isExit: boolean): Fas
     established('answer', [...isReply, ...notExited, ...outOfTunnel]),
     ...perFamily(
       families,
-      established('request', [...isOriginal, ...decrypted], { follows: ['check_source', 'keep_source'] }),
+      underWay('request', [...isOriginal, ...decrypted], { follows: ['check_source', 'keep_source'] }),
     ),
   ],
   prerouting: [
@@ -49,7 +50,7 @@ export const tunnelPaths = (families: readonly IpFamily[], isExit: boolean): Fas
     ...perFamily(
       families,
       { ...tcp, follows: ['probe'] },
-      established(
+      underWay(
         'request_in',
         [...isOriginal, ...unmarked, ...entered, ...matchCtStatus({ expected: false, dnat: false })],
         { follows: ['claimed'] },
@@ -57,7 +58,7 @@ export const tunnelPaths = (families: readonly IpFamily[], isExit: boolean): Fas
       established('answer_out', [...isReply, ...decrypted, ...entered], isDecrypted),
       ...(isExit
         ? [
-            established('request_out', [...isOriginal, ...decrypted, ...exited], isDecrypted),
+            underWay('request_out', [...isOriginal, ...decrypted, ...exited], isDecrypted),
             established('answer_in', [...isReply, ...unmarked, ...exited, ...notExpected], {
               follows: ['replied', 'probe'],
             }),
@@ -84,7 +85,7 @@ export const tunnelPaths = (families: readonly IpFamily[], isExit: boolean): Fas
       established('own_request', [...sentByThisHost, ...isOriginal], { implies: notOutOfTunnel }),
       established('own_answer', [...sentByThisHost, ...notExited], { implies: notOutOfTunnel }),
       { name: 'into_a_tunnel', when: [...intoTunnel, ...notOutOfTunnel, ...udp] },
-      established('request_out', [...isOriginal, ...decrypted, ...notIntoTunnel], isDecrypted),
+      underWay('request_out', [...isOriginal, ...decrypted, ...notIntoTunnel], isDecrypted),
       established('answer_out', [...notExited, ...decrypted, ...notIntoTunnel], isDecrypted),
     ),
   ],
@@ -93,8 +94,8 @@ export const tunnelPaths = (families: readonly IpFamily[], isExit: boolean): Fas
     established('answer', isReply),
     ...perFamily(
       families,
-      established('request_in', [...notOutOfTunnel, ...intoTunnel, ...udp, ...isOriginal]),
-      ...(isExit ? [established('request_out', [...decrypted, ...isOriginal])] : []),
+      underWay('request_in', [...notOutOfTunnel, ...intoTunnel, ...udp, ...isOriginal]),
+      ...(isExit ? [underWay('request_out', [...decrypted, ...isOriginal])] : []),
     ),
   ],
 });
