@@ -1,7 +1,7 @@
 /**
  * Throughput by number of threads. README.md has the method. Needs root and `npm run build`.
  *
- *   node --import=tsx ops/bench/threads.ts [--parts=relay,cost,release,tunnel,tunnel-cost] [--threads=1,2,4,8] [--share=0.1]
+ *   node --import=tsx ops/bench/threads.ts [--parts=relay,cost,tunnel,tunnel-cost] [--threads=1,2,4,8] [--share=0.1]
  *     [--rounds=3] [--seconds=2] [--flows=64] [--by=haproxy,haproxy-64k]
  */
 import './lab-programs.ts';
@@ -10,13 +10,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { INSIDE, makeLab } from '../../test/kernel/iptun/lab.ts';
 import { compileTool } from '../lab/build-tools.ts';
-import { LAST_RELEASE, releaseCommand } from '../lab/release.ts';
 import { cpuSecondsOf, LEAST_SHARE, threadsOf, withQuota } from './cpu-quota.ts';
 import { describeMachine } from './machine.ts';
 import { median, spread } from './statistics.ts';
 import { createTcpLab, type Outcome } from './tcp-lab.ts';
 import { installPeers } from './tcp-peers.ts';
-import { scenes } from './tcp-works.ts';
 import { awaitContender } from './tunnel-peers.ts';
 import { flood, serveLoad } from './tunnel-works.ts';
 
@@ -196,36 +194,9 @@ async function compare(
   }
 }
 
-/** The works of `tcp.ts` on a clean link. */
-async function besideRelease(): Promise<void> {
-  const labs = [];
-  for (const programs of [{ program: await releaseCommand(LAST_RELEASE), threads: 1 }, { threads: 1 }]) {
-    const lab = await createTcpLab([], undefined, ['tcp'], programs);
-    teardowns.push(lab.destroy);
-    labs.push(lab);
-  }
-  printHead('One relay thread beside the release, no quota', 'work', 'release', 'this tree', 'ratio');
-  for (const work of scenes(true).find(({ key }) => key === 'clean')?.works ?? []) {
-    const columns = labs.map((lab) => ({ lab, outcomes: [] as Outcome[] }));
-    for (let round = 0; round < ROUNDS; round += 1)
-      for (const { lab, outcomes } of columns)
-        for (const one of lab.contenders) if (one.name === 'arctic') outcomes.push(await work.run(lab, one));
-    for (const { name, unit, digits, read } of work.measures) {
-      const [before = [], now = []] = columns.map(({ outcomes }) => outcomes.map(read));
-      printRow(
-        `${work.name}: ${name}, ${unit}`,
-        spread(before, digits),
-        spread(now, digits),
-        ratio(now, before),
-      );
-    }
-  }
-}
-
 const PARTS: Readonly<Record<string, () => Promise<void>>> = {
   relay: () => compare('Relay', relays, COUNTS, SHARE),
   cost: () => compare('Relay', relays, [1, 2]),
-  release: besideRelease,
   tunnel: () => compare('Tunnel', tunnels, COUNTS, TUNNEL_SHARE),
   'tunnel-cost': () => compare('Tunnel', tunnels, [1, 2]),
 };

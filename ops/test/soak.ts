@@ -1,7 +1,9 @@
 /**
  * `npm run soak -- --minutes=N [PATH...]` searches for faults, in all tests or in those whose path begins so. It draws new seeds, and runs
  * the long files and the variants that have waited longest. It stores each failure in cases.txt, and then exits with 1.
+ * A soak of all tests for an hour or more first compares the speed with the last release.
  */
+import { spawnSync } from 'node:child_process';
 import { parseArgs } from 'node:util';
 import { CASES_FILE, storeCase } from './cases.ts';
 import { ROOT } from './checks.ts';
@@ -18,6 +20,16 @@ import { commandOf } from './variants.ts';
 const SIMULATED_CLUSTER = ['seeds', 'sites'].map((name) => `test/simulation/cluster/${name}.test.ts`);
 /** A timer cannot wait longer than 24 days. */
 const MAX_MINUTES = 30_000;
+
+const MINUTES_FOR_COMPARISON = 60;
+
+/** A lower speed is no stored case, because the gate runs no benchmark. */
+function keepsSpeed(): boolean {
+  const run = (...argv: string[]): boolean =>
+    spawnSync(process.execPath, argv, { cwd: ROOT, stdio: 'inherit' }).status === 0;
+  say('Comparing the speed with the last release. This takes up to 15 minutes.');
+  return run('ops/setup/prepare.mjs', 'build') && run('--import=tsx', 'ops/bench/compare.ts');
+}
 
 async function main(): Promise<boolean> {
   const { values, positionals } = parseArgs({
@@ -43,7 +55,8 @@ async function main(): Promise<boolean> {
     { share: 1, subjects: seeded.filter((file) => !SIMULATED_CLUSTER.includes(file)).map(newSeeds) },
   ];
   const record = () => readResults(RESULTS_FILE);
-  return runTests({
+  const lostSpeed = positionals.length === 0 && minutes >= MINUTES_FOR_COMPARISON && !keepsSpeed();
+  const passed = await runTests({
     names: [...seeded, ...others],
     environment: withoutSettings(process.env),
     ...(positionals.length === 0 && { builds: BUILDS.long }),
@@ -56,6 +69,9 @@ async function main(): Promise<boolean> {
       say(`   -> stored in ${CASES_FILE}. To repeat it: ${commandOf(name)}`);
     },
   });
+  if (lostSpeed)
+    say('The comparison with the last release has failed. Its table is at the top of this output.');
+  return passed && !lostSpeed;
 }
 
 try {

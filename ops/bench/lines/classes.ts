@@ -42,7 +42,7 @@ async function downloads(sites: Sites, [serviceClass, clients]: Group, seconds: 
 
 const work = (title: string, run: Work['run']): Work => ({
   title,
-  skips: ['kcptun'],
+  skips: ['kcptun', 'api-port'],
   prepare: addClasses,
   run,
 });

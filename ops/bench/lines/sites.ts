@@ -1,7 +1,7 @@
 /** Two sites on one emulated line, with one way between them. No two ways share a line or an agent. */
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { createCluster, eventually, type TestCluster } from '../../../test/e2e/scenes/cluster.ts';
+import { callerOf, createCluster, eventually, type TestCluster } from '../../../test/e2e/scenes/cluster.ts';
 import { compileTool, preloadTool } from '../../lab/build-tools.ts';
 import {
   createLab,
@@ -18,7 +18,8 @@ import { addService } from '../tcp-lab.ts';
 import { kcptun } from '../tcp-peers.ts';
 import { startWireguard } from './wireguard.ts';
 
-export const TRANSPORTS = ['tcp', 'kcp', 'auto'];
+/** `api-port` is `tcp` to an exit that has only its API port open. */
+export const TRANSPORTS = ['tcp', 'kcp', 'auto', 'api-port'];
 export const WAYS = ['cubic', 'bbr', 'bbr-tuned', 'wireguard', 'kcptun', ...TRANSPORTS];
 
 export const SERVER = '10.91.3.2';
@@ -35,6 +36,10 @@ const TUNED_BUFFERS = {
 /** On the exit, drops client packets that bypass the way under test. */
 const NO_BYPASS = `table ip no_bypass { chain in { type filter hook prerouting priority -500;
   iifname wan0 ip daddr ${SERVER_NETWORK.ipv4} ip daddr != ${BYPASS} drop; }; }`;
+const ONLY_API = `table inet only_api { chain in { type filter hook prerouting priority -500;
+  iifname != wan0 accept; tcp dport 8080 accept; meta l4proto { tcp, udp } drop; }; }`;
+/** A pair of veths without an emulator. */
+export const UNLIMITED: LinkOptions = { rateMbit: Number.POSITIVE_INFINITY, delayMs: 0 };
 /** Bytes a millisecond. The slowest line carries 62 under load. */
 const QUIET_RATE = 20;
 
@@ -85,6 +90,14 @@ function kcptunWindows({ rateMbit, upMbit = rateMbit, delayMs }: LinkOptions): {
   return { down: packets(rateMbit), up: packets(upMbit) };
 }
 
+async function addServiceOnApiPort(cluster: TestCluster): Promise<void> {
+  await cluster.lab.exec('exit', ['nft', ONLY_API]);
+  await addService(cluster, 'tcp', SERVER);
+  const path = `/v1/peers/${cluster.member(1).identity.peer_id}`;
+  const fallbacks = async () => JSON.parse(await callerOf(cluster.member(0))('GET', path)).fallbacks ?? [];
+  await eventually('the ports are found', async () => (await fallbacks()).length === 2, 60_000);
+}
+
 /** `program`: another `arctic` than that of this tree. A lab that fails here is removed when the process ends. */
 export async function createSites(way: string, link: LinkOptions, program?: string): Promise<Sites> {
   if (!TRANSPORTS.includes(way)) {
@@ -96,10 +109,10 @@ export async function createSites(way: string, link: LinkOptions, program?: stri
     return equipSites(lab, way, link);
   }
   const cluster = await createCluster({
-    link,
+    ...(link === UNLIMITED ? {} : { link }),
     ...(program === undefined ? {} : { programOf: async () => [program] }),
   });
-  await addService(cluster, way, SERVER);
+  await (way === 'api-port' ? addServiceOnApiPort(cluster) : addService(cluster, way, SERVER));
   await cluster.lab.exec('exit', ['nft', NO_BYPASS]);
   return { ...(await equipSites(cluster.lab, way, link)), cluster };
 }

@@ -31,12 +31,12 @@ const REFERENCES: Readonly<Record<string, readonly Reference[]>> = {
   'neighbour, Mbit/s': beside('cubic'),
 };
 
-function show(value: number): string {
+export function show(value: number): string {
   if (!Number.isFinite(value)) return '-';
   return value.toFixed(value >= 100 ? 0 : value >= 10 ? 1 : 2);
 }
 
-const markdown = (head: readonly string[], rows: readonly (readonly string[])[]): string =>
+export const markdown = (head: readonly string[], rows: readonly (readonly string[])[]): string =>
   [head, head.map(() => '---'), ...rows].map((row) => `| ${row.join(' | ')} |`).join('\n');
 
 const valuesOf = (result: Result | undefined, column: string): number[] =>

@@ -17,8 +17,18 @@ async function alone(line: LinkOptions): Promise<Sites> {
 
 const slower = ([first, second]: Pair): LinkOptions => (first.delayMs >= second.delayMs ? first : second);
 
-async function both(pair: Pair, transport: string, standbys: readonly string[] = []): Promise<Sites> {
-  const cluster = await createUplinkCluster({ uplinks: { entry: pair }, standbys });
+/** `program`: another `arctic` than that of this tree. */
+export async function both(
+  pair: Pair,
+  transport: string,
+  standbys: readonly string[] = [],
+  program?: string,
+): Promise<Sites> {
+  const cluster = await createUplinkCluster({
+    uplinks: { entry: pair },
+    standbys,
+    ...(program && { programOf: async () => [program] }),
+  });
   await addService(cluster, transport, SERVER);
   return equipSites(cluster.lab, transport, slower(pair));
 }
