@@ -4,6 +4,10 @@ import { totalmem } from 'node:os';
 const poolFor = (mostFlows: number) => ({
   /** Idle links kept ready while the peer has services. */
   warm: 8,
+  /** The same once the peer has had no flow for `idleAfter`. The first flow fills the pool again. */
+  idleWarm: 2,
+  /** Above a minute, so that a monitor with that period causes no dials. */
+  idleAfter: 65_000,
   /** Links to one peer, leased and idle. A flow is a link: fewer would make flows wait that may be had. */
   most: mostFlows,
   /** Time without a new link after which a waiting flow is reset. */

@@ -8,6 +8,14 @@
 #include "flow/handover.h"
 
 namespace arctic::relay {
+namespace {
+
+// The timers that follow an order or a lost link run out within this time.
+constexpr int64_t kIdleAfterUs = 5 * path::kSecond;
+// Between the beats of an idle thread, and of one that also has no link and no peer to review.
+constexpr int64_t kIdleBeatUs = path::kSecond, kEmptyBeatUs = 10 * path::kSecond;
+
+}  // namespace
 
 Loop::Loop(size_t index, Shared& shared)
     : shared_(shared),
@@ -74,6 +82,9 @@ void Loop::OnRoundEnd() {
   thread_.usage().Commit();
   // The other threads may be gone.
   if (quit_) return;
+  // Any event or timer may end the idle time, so the beat looks as soon as a busy thread's would.
+  if (thread_.idle() && beat_at_ != thread_.now() && std::exchange(beat_at_, 0) != 0)
+    thread_.After(&beating_, path::kBeatUs, [this] { Beat(); });
   if (congestion_.TakeBulk()) pacing_.Wake();
   pool_.Exchange();
   resumption_.Exchange();
@@ -283,6 +294,7 @@ void Loop::Obey(const Order& order) {
       [this](const Quit&) { quit_ = true; },
       [this](const auto& other) { Apply(other); },
   };
+  busy_at_ = thread_.now();
   std::visit(obey, order);
 }
 
@@ -396,7 +408,6 @@ void Loop::Apply(const DialTunnel& order) {
 
 void Loop::Beat() {
   if (directory_.HasOtherStrays()) Configure();
-  thread_.After(&beating_, path::kBeatUs, [this] { Beat(); });
   liveness_.Check();
   sizer_.Review();
   port_search_.Review();
@@ -405,10 +416,28 @@ void Loop::Beat() {
   callbacks_.Review();
   caller_.Review();
   line_reports_.Send();
+  const bool was_idle = thread_.idle();
+  thread_.SetIdle(IsIdle());
+  if (was_idle || thread_.idle()) {
+    Sample();
+    lines_.Review();
+  }
+  beat_at_ = thread_.now();
+  const bool is_empty = !thread_.first() && links_.all().empty();
+  thread_.After(&beating_, !thread_.idle() ? path::kBeatUs : is_empty ? kEmptyBeatUs : kIdleBeatUs, [this] { Beat(); });
+}
+
+// No verdict is near: the relay has no flow, and no link of this thread waits for an answer.
+bool Loop::IsIdle() {
+  const auto is_busy = [](const Link* link) { return link->stage != Link::Stage::kEstablished || link->in_use() || link->tail != nullptr; };
+  const auto is_asking = [](const Link* link) { return link->watch.asked_at != 0; };
+  const LinkSet& links = links_.all();
+  if (shared_.counters.flows > 0 || std::any_of(links.begin(), links.end(), is_busy)) busy_at_ = thread_.now();
+  return thread_.now() - busy_at_ >= kIdleAfterUs && std::none_of(links.begin(), links.end(), is_asking);
 }
 
 void Loop::Sample() {
-  thread_.After(&sampling_, 2 * path::kBeatUs, [this] { Sample(); });
+  thread_.AfterUnlessIdle(&sampling_, 2 * path::kBeatUs, [this] { Sample(); });
   congestion_.Review(links_.all());
   memory_.Review(links_.all());
 }

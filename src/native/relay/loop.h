@@ -55,6 +55,7 @@ class Loop final : private Thread::Handler, private Links::Handler {
   bool OnCallFrame(Link* link, FrameType type, const uint8_t* payload);
   void Sample();
   void Beat();
+  bool IsIdle();
 
   Shared& shared_;
   // Each part uses only those before it.
@@ -86,6 +87,8 @@ class Loop final : private Thread::Handler, private Links::Handler {
   Configuration config_;
   Pollable mailbox_{Pollable::Kind::kMail};
   Timer sampling_, beating_;
+  // When the thread last had a flow, a handshake or an order, and when it last ran its beat; 0 once the next is hastened.
+  int64_t busy_at_ = 0, beat_at_ = 0;
   bool quit_ = false;
 };
 

@@ -68,6 +68,7 @@ class Fields {
 inline void Read(Fields& in, Limits& to) {
   bool aegis = false;
   in("warm", to.warm)("most", to.most_links)("waitTimeout", to.wait_timeout)("idleTimeout", to.idle_timeout)
+    ("idleWarm", to.idle_warm)("idleAfter", to.idle_after)
     ("pingEvery", to.ping_every)("handshakeTimeout", to.handshake_timeout)("rekeyFrames", to.rekey_frames)
     ("rekeyAfter", to.rekey_after)("userTimeout", to.user_timeout)("silenceTimeout", to.silence_timeout)
     ("mostFlows", to.most_flows)("mostServiceFlows", to.most_service_flows)("mostPeerFlows", to.most_peer_flows)

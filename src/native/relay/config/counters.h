@@ -91,6 +91,8 @@ struct PathCounters {
   DatagramCounters datagrams;
   // Watchdog: when an idle link last had its turn, and when one was lost.
   Latest polled, lost;
+  // When a flow of the peer last used or awaited a link, on any path.
+  Latest needed;
   // When a bulk flow last ended, and when the peer last got a report of the line.
   Latest bulk_ended, reported;
   // Training: the links that came up for it, and those that got it since that time.

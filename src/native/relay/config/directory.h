@@ -68,9 +68,9 @@ struct Peer {
   // The two ends learn of uplinks at different times, and a full disk keeps one behind for long. An exit behind NAT can only be
   // reached on the paths that it has, so its call link makes a path usable that is not declared here.
   bool Offers(const Path& path) const { return configured && TellsPaths() && path.pool->calls.holder().number != 0; }
-  size_t WarmLinks(const Path& path, const Limits& limits) const {
+  size_t WarmLinks(const Path& path, const Limits& limits, int64_t now_us) const {
     if (!warm || !path.configured) return path.witnessed ? 1 : 0;
-    return path.standby ? std::min<size_t>(limits.warm, 1) : limits.warm;
+    return std::min(limits.warm, path.standby ? 1 : path.IsIdle(now_us, limits) ? limits.idle_warm : limits.warm);
   }
   path::Rank BestRank(int64_t now_us, bool avoids_standby = false) const;
   bool HasOnlyStandby(int64_t now_us) const { return BestRank(now_us) == path::Rank::kStandby; }

@@ -13,6 +13,7 @@ constexpr int64_t kLeastBackoffUs = 50'000, kMostBackoffUs = 2'000'000;
 // src/engines/tproxy/relay-options.ts describes each. Times in milliseconds, sizes in bytes.
 struct Limits {
   uint32_t warm = 0, most_links = 0, wait_timeout = 0, idle_timeout = 0, ping_every = 0;
+  uint32_t idle_warm = 0, idle_after = UINT32_MAX;
   uint32_t handshake_timeout = 0, rekey_frames = 0, rekey_after = 0, user_timeout = 0, silence_timeout = 0;
   uint32_t most_flows = 0, most_service_flows = 0, most_peer_flows = 0, flow_idle_timeout = 0, keepalive = 0;
   uint32_t most_handshakes = 0, most_source_handshakes = 0;

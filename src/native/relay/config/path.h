@@ -38,6 +38,10 @@ struct Path {
   // When it was configured, or last failed while the peer's paths changed.
   int64_t configured_at = 0;
 
+  // The peer has had no flow for a while, so the pool is small and only keeps its links open.
+  bool IsIdle(int64_t now_us, const Limits& limits) const {
+    return now_us - std::max<int64_t>(counters->needed, configured_at) >= int64_t{limits.idle_after} * 1000;
+  }
   // Such callbacks are better than links to the exit's API port, because they also open the path for KCP.
   bool IsCalledAtCarrierPort() const {
     const Calls::Holder holder = pool->calls.holder();

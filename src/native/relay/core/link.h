@@ -80,6 +80,8 @@ struct LinkWatch {
   bool suspect = false;
   // When Watchdog last saw an answer to a keepalive.
   int64_t checked_at = 0;
+  // When it last sent a heartbeat, which only the peer's kernel answers.
+  int64_t heartbeat_at = 0;
 };
 
 // The options of its socket as they were last set.

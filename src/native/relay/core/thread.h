@@ -77,6 +77,12 @@ class Thread {
   void Emit(const char* kind, Json fields = Json::Object()) { events_.Emit(kind, std::move(fields)); }
   Timers* timers() { return &timers_; }
   void After(Timer* timer, int64_t us, std::function<void()> run) { timer->Set(&timers_, now_us_ + us, std::move(run)); }
+  // The same for a periodic review. While the thread is idle, the loop's beat runs those reviews instead.
+  void AfterUnlessIdle(Timer* timer, int64_t us, std::function<void()> run) {
+    idle_ ? timer->Cancel() : After(timer, us, std::move(run));
+  }
+  bool idle() const { return idle_; }
+  void SetIdle(bool idle) { idle_ = idle; }
 
   // Waits, then handles events, timers and turns.
   void RunRound(Handler* handler);
@@ -96,7 +102,7 @@ class Thread {
   const Descriptor epoll_{epoll_create1(EPOLL_CLOEXEC)};
   int64_t now_us_ = MonotonicUs();
   uint64_t busy_us_ = 0;
-  bool crowded_ = false;
+  bool crowded_ = false, idle_ = false;
   ShortSleeps sleeps_;
   Timers timers_;
   std::vector<Pollable*> ready_, turns_;

@@ -45,6 +45,14 @@ bool HasVanished(Flow* flow, int64_t now_us, int64_t patience_us) {
   return flow->alive_at != 0 && now_us - flow->alive_at >= patience_us;
 }
 
+bool IsUnanswered(const Link* link, int64_t now_us, int64_t timeout_us) {
+  if (link->pinged_at > link->heard_at) return now_us - link->pinged_at >= timeout_us;
+  const int64_t waited = now_us - link->watch.heartbeat_at;
+  PathSample path;
+  if (link->watch.heartbeat_at <= link->heard_at || waited < timeout_us || !SamplePath(link->fd, &path)) return false;
+  return path.Owed() && int64_t{path.heard_ms} * 1000 >= timeout_us;
+}
+
 }  // namespace
 
 void Watchdog::Check() {
@@ -96,35 +104,66 @@ void Watchdog::Check() {
       if (link->out.empty()) links_.Close(link, nullptr);
       continue;
     }
-    const bool beyond = link->path->counters->idle > link->peer->WarmLinks(*link->path, limits);
-    const bool silent = link->pinged_at > link->heard_at && thread_.now() - link->pinged_at >= ping_every;
-    if (silent) {
+    if (IsUnanswered(link, thread_.now(), ping_every)) {
       links_.Close(link, "the peer does not answer on an idle link");
-    } else if (beyond && thread_.now() - link->idle_since >= Micros(limits.idle_timeout)) {
-      links_.Close(link, nullptr);
     } else {
       idle[link->path].push_back(link);
     }
   }
-  for (const auto& [path, links] : idle) PingIdle(path, links);
+  for (auto& [path, links] : idle) {
+    CloseSurplus(path, &links);
+    if (!links.empty()) PingIdle(path, links);
+  }
+}
+
+// The links with the widest windows stay.
+void Watchdog::CloseSurplus(Path* path, std::vector<Link*>* links) {
+  const int64_t now = thread_.now();
+  const size_t warm = path->peer->WarmLinks(*path, thread_.limits(), now);
+  std::sort(links->begin(), links->end(), [](Link* a, Link* b) { return a->congestion.worth < b->congestion.worth; });
+  for (Link* link : *links) {
+    if (!link->dead && path->counters->idle > warm && now - link->idle_since >= Micros(thread_.limits().idle_timeout))
+      links_.Close(link, nullptr);
+  }
+  links->erase(std::remove_if(links->begin(), links->end(), [](const Link* link) { return link->dead; }), links->end());
 }
 
 // One link in each period shows that the peer is there. The others only have to stay open, until a link is lost. So does a standby's.
 void Watchdog::PingIdle(Path* path, const std::vector<Link*>& links) {
-  const int64_t now = thread_.now(), period = Micros(thread_.limits().ping_every);
+  const Limits& limits = thread_.limits();
+  const bool is_idle = path->IsIdle(thread_.now(), limits);
+  // An exit calls back after 5/3 of `ping_every` (caller.cc).
+  const int64_t now = thread_.now(), period = Micros(limits.ping_every) * (is_idle ? 4 : 3) / 3;
+  // The links of the other direction prove the same path.
+  const bool is_proven = is_idle && !path->standby && now - path->tcp->dialed_in < Micros(limits.ping_every) * 5 / 3;
   // The acceptor's own frames do not count: it does not learn that they arrive.
-  const auto used_at = [](const Link* link) { return std::max(link->pinged_at, link->idle_since); };
+  const auto used_at = [](const Link* link) { return std::max({link->pinged_at, link->idle_since, link->watch.heartbeat_at}); };
   const Link* oldest = *std::min_element(links.begin(), links.end(), [&](Link* a, Link* b) { return used_at(a) < used_at(b); });
   const bool polls = !path->standby && now - used_at(oldest) >= period && path->counters->polled.Due(now, period);
   // The acceptor closes a silent link. A third of its patience is left for the next check and for retransmissions.
-  const int64_t due_before = std::max<int64_t>(now - Micros(thread_.limits().silence_timeout) / 3 * 2, path->counters->lost);
+  const int64_t due_before = std::max<int64_t>(now - Micros(limits.silence_timeout) / 3 * 2, path->counters->lost);
   for (Link* link : links) {
     if (link->dead || link->pinged_at > link->heard_at) continue;
     const bool due = used_at(link) < due_before || (polls && link == oldest);
     if (path->rest->rests(now) ? !path->rest->HasTurn(now, used_at(link)) : !due) continue;
+    if (is_proven && link->resumes() && used_at(link) >= path->counters->lost) {
+      SendHeartbeat(link);
+      continue;
+    }
     link->pinged_at = now;
     links_.Ping(link, 0);
   }
+}
+
+// A PONG without a PING keeps a link open with two packets instead of three. Liveness must not wait for an answer to it, or
+// that wait would count against the link's next flow.
+void Watchdog::SendHeartbeat(Link* link) {
+  const LinkWatch before = link->watch;
+  const uint8_t token[8] = {};
+  links_.Append(link, FrameType::kPong, token, sizeof token);
+  links_.Flush(link);
+  link->watch = before;
+  link->watch.heartbeat_at = thread_.now();
 }
 
 // A client or server that reads slowly takes for a long time what has been written to it long ago.

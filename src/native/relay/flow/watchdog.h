@@ -14,7 +14,9 @@ class Watchdog {
 
  private:
   void CheckFlows();
+  void CloseSurplus(Path* path, std::vector<Link*>* links);
   void PingIdle(Path* path, const std::vector<Link*>& links);
+  void SendHeartbeat(Link* link);
   int64_t MovedAt(Flow* flow);
 
   Thread& thread_;

@@ -232,7 +232,8 @@ void Lines::OnLineDown(kcp::Line* line, const char* reason) {
 }
 
 void Lines::Review() {
-  thread_.After(&reviewing_, kReviewEveryUs, [this] { Review(); });
+  if (endpoint_ == nullptr) return;
+  thread_.AfterUnlessIdle(&reviewing_, kReviewEveryUs, [this] { Review(); });
   for (const auto& [id, peer] : directory_.peers()) {
     for (const Path* path : peer->configured_paths) {
       if (const kcp::Line* line = endpoint_->UpTo(path->id)) {
@@ -272,7 +273,7 @@ void Lines::CountPaths() {
     counters.sent += association.totals().sent_bytes - std::exchange(line->counted_sent, association.totals().sent_bytes);
     counters.received += association.totals().received_bytes - std::exchange(line->counted_received, association.totals().received_bytes);
     counters.rtt_us = static_cast<uint64_t>(association.srtt);
-    if (thread_.now() - association.heard_at < kReviewEveryUs) {
+    if (thread_.now() - association.heard_at <= (thread_.idle() ? path::kSecond : kReviewEveryUs)) {
       const UdpName name = UdpName::Of(line->path.remote);
       sockaddr_storage remote{};
       memcpy(&remote, &name, sizeof name);

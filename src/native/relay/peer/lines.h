@@ -43,6 +43,8 @@ class Lines : private kcp::Owner {
   void OnDatagrams(DatagramSocket* socket);
   // Call at the end of each round.
   void Flush();
+  // Judges and counts the associations. It repeats itself unless the thread is idle.
+  void Review();
 
  private:
   std::shared_ptr<Session> FindSession(const SessionId& id, bool ask) override;
@@ -57,7 +59,6 @@ class Lines : private kcp::Owner {
   void Watch(int fd, bool watched);
   void Judge(path::Transport* state, const kcp::Line& line);
   void Pause(DatagramSocket* socket, int64_t us);
-  void Review();
   void Count(const Path* path, const kcp::Association& association);
   void CountPaths();
 

@@ -49,6 +49,7 @@ void Pool::Publish(Stock& stock) {
 
 void Pool::Lease(Path* path, Flow* flow) {
   Stock& stock = StockOf(path);
+  path->counters->needed.Note(thread_.now());
   if (stock.idle.empty() || !stock.waiting.empty()) {
     if (stock.waiting.empty()) stock.waiting_since = thread_.now();
     flow->waits_for = path;
@@ -180,6 +181,7 @@ void Pool::Beat(Peer* peer) {
   }
   if (thread_.first()) ReviewStandbys(peer);
   if (!thread_.first() || !peer->wanted) return;
+  ReviewNeed(peer);
   const path::Phase phase = peer->TcpPhase();
   if (std::exchange(peer->told_tcp, phase) != phase) thread_.Emit("phase", {{"peer", peer->id}, {"state", NameOf(phase)}});
 }
@@ -195,6 +197,21 @@ void Pool::ReviewQueue(const Stock& stock) {
   const auto is_new = [](const Flow* flow) { return !flow->suspended(); };
   if (std::any_of(all.begin(), all.end(), has_link) && std::any_of(stock.waiting.begin(), stock.waiting.end(), is_new))
     path->tcp->OnStarved(thread_.now(), stock.waiting_since, static_cast<int64_t>(path->counters->rtt_us));
+}
+
+// A flow may move to any path, also from KCP, so all pools of its peer grow.
+void Pool::ReviewNeed(Peer* peer) {
+  const int64_t now = thread_.now();
+  int64_t needed_at = peer->roster->size() > 0 ? now : 0;
+  for (const Path* path : peer->configured_paths) {
+    const PathCounters& counters = *path->counters;
+    needed_at = std::max<int64_t>({needed_at, counters.leased > 0 ? now : int64_t{counters.needed}, path->tcp->watched, path->tcp->awaited});
+  }
+  for (Path* path : peer->configured_paths) {
+    const bool was_idle = path->IsIdle(now, thread_.limits());
+    path->counters->needed.Note(needed_at);
+    if (was_idle && !path->IsIdle(now, thread_.limits())) Refill(StockOf(path));
+  }
 }
 
 // A standby rests unless it carries flows, or may have to.
@@ -341,8 +358,8 @@ void Pool::Refill(Stock& stock) {
   const Path& path = *stock.path;
   const bool allowed =
       path.rest->Allows(path::Rest::kLink, thread_.now(), path.tcp->phase() == path::Phase::kDown && !path.tcp->reached());
-  while (stock.ledger->BeginDial(allowed ? path.peer->WarmLinks(path, thread_.limits()) : 0, thread_.limits().most_links))
-    Dial(stock);
+  const size_t warm = allowed ? path.peer->WarmLinks(path, thread_.limits(), thread_.now()) : 0;
+  while (stock.ledger->BeginDial(warm, thread_.limits().most_links)) Dial(stock);
 }
 
 void Pool::Dial(Stock& stock) {

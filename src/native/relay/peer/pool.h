@@ -83,6 +83,7 @@ class Pool {
   // `full`: either host has no room.
   void NoteFailed(Stock& stock, size_t count, bool full, int64_t begun_at, path::Cause cause);
   void ReviewQueue(const Stock& stock);
+  void ReviewNeed(Peer* peer);
   void ReviewStandbys(Peer* peer);
   bool Exchange(Stock& stock);
   bool Send(Stock& stock, Place place, size_t to);
