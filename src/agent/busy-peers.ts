@@ -1,4 +1,4 @@
-/** Keeps gossip at its full pace with the peers whose services have traffic, and tells it when the tunnel last heard each peer. */
+/** Keeps gossip and the tunnel's probes at their full pace with the peers that have traffic. Tells gossip when the tunnel last heard each peer. */
 import type { PeerId } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
 import { recurring } from '../../events/recurring.ts';
@@ -10,7 +10,7 @@ import type { GossipService } from '../gossip/gossip.ts';
 export interface BusyPeersDeps {
   readonly clock: Pick<Clock, 'monotonic' | 'after'>;
   readonly engine: Pick<TproxyEngine, 'configured' | 'stats'>;
-  readonly tunnel: Pick<TunnelEngine, 'stats'>;
+  readonly tunnel: Pick<TunnelEngine, 'stats' | 'noteTraffic'>;
   readonly gossip: Pick<GossipService, 'wake' | 'heardInTunnel'>;
 }
 
@@ -42,7 +42,11 @@ export function watchBusyPeers(deps: BusyPeersDeps) {
     for (const { peerId, heardAgoMs } of tunnels.peers)
       if (heardAgoMs !== null) deps.gossip.heardInTunnel(peerId as PeerId, heardAgoMs);
     const sums = trafficByPeer(deps, tunnels);
-    for (const [peer, sum] of sums) if (sum !== before.get(peer)) deps.gossip.wake(peer as PeerId);
+    for (const [peer, sum] of sums) {
+      if (sum === before.get(peer)) continue;
+      deps.gossip.wake(peer as PeerId);
+      deps.tunnel.noteTraffic(peer);
+    }
     before = sums;
   });
 }

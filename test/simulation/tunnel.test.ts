@@ -78,7 +78,7 @@ onEveryLine('a sound tunnel stays up', ({ run }) => {
   const { suspect, down, probes } = run(300_000);
   return {
     'no doubt': Math.min(suspect, down) === Infinity,
-    'a probe in 3 s': probes <= 101,
+    'a probe in 3 s for a minute, and then in 10 s': probes <= 20 + 24,
   };
 });
 
@@ -110,6 +110,52 @@ onEveryLine('the address in use vanishes, and the configured one works', ({ run 
 }));
 
 const FEW = 20;
+
+onEveryLine(
+  'an idle tunnel finds a block later, unless the pair has other traffic',
+  ({ run, fraction, end }) => {
+    const blocked = (wake = () => {}, lossBack = 1) => {
+      run(70_000 + 20_000 * fraction());
+      wake();
+      const { down } = run(25_000, { lossOut: 1, lossBack });
+      run(10_000);
+      return down;
+    };
+    const [idle, used] = [Math.max(blocked(), blocked(undefined, 0)), blocked(() => end.paths.noteTraffic())];
+    run(70_000 + 20_000 * fraction());
+    const busy = run(25_000, { busy: true, lossOut: 1, lossBack: 1 }).down;
+    return {
+      [`idle: down after ${idle} ms`]: idle <= 20_000,
+      [`beside TCP: down after ${used} ms`]: used <= 12_000,
+      [`with its own traffic: down after ${busy} ms`]: busy <= 10_000,
+    };
+  },
+  FEW,
+);
+
+t.test('the ends of an idle pair take turns, and each hears the other within 12 s', async (t) => {
+  for (let seed = 1; seed <= FEW; seed += 1) {
+    const { fraction } = seededRandom(seed);
+    const rtt = 10 + 600 * fraction() ** 2;
+    const ends = [createSingle(), createSingle()].map((end) => ({ end, arrivals: [] as number[] }));
+    let [probes, silence] = [0, 0];
+    for (let now = 0; now < 900_000; now += TICK_MS)
+      for (const [at, { end, arrivals }] of ends.entries()) {
+        end.role = at === 0 || seed % 2 === 0 ? 'exit' : 'other';
+        while ((arrivals[0] ?? Infinity) <= now) end.hear(Math.max(now, arrivals.shift()));
+        end.tick(now, () => {
+          ends[1 - at].arrivals.push(now + rtt / 2);
+          probes += Number(now >= 300_000);
+          return rtt + fraction();
+        });
+        silence = Math.max(silence, now - (end.heardAt ?? now));
+      }
+    t.ok(
+      probes <= 61 && silence <= 12_300,
+      `seed ${seed}: ${probes} probes in 600 s, silent for ${silence} ms`,
+    );
+  }
+});
 
 onEveryLine(
   'under traffic a block is found sooner, and heavy loss is no outage either',
@@ -164,7 +210,7 @@ onEveryLine(
   'a line that comes back narrower is fitted, and one that passes only small packets is down',
   ({ run, end }) => {
     const comesBackWith = (mtu: number) => {
-      run(8_000, { lossOut: 1 });
+      run(18_000, { lossOut: 1 });
       run(20_000, { mtu });
       return `${end.paths.phase} ${end.paths.largest + 28}`;
     };

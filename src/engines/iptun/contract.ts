@@ -160,6 +160,8 @@ export interface TunnelEngine {
   devices(): ReadonlyMap<string, TunnelDevice>;
   /** Names this host's exits, and whether each answers probes. Only their tunnels can be down. */
   review(exits: ReadonlyMap<string, boolean>): void;
+  /** The pair has traffic of any protocol, so its tunnel is probed at the full pace. */
+  noteTraffic(peerId: string): void;
   /** Sets the maker of the links for paths without UDP. `switched`: `isOverLink` may have changed. */
   onLinks(links: { dial(peerId: string, path: number): void; switched(): void }): void;
   /** The calls to the peer take a TCP link in place of UDP. */

@@ -394,6 +394,10 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
         state.role = answers === undefined ? 'other' : answers ? 'exit' : 'mute';
       }
     },
+    noteTraffic(peerId) {
+      states.get(peerId)?.paths.noteTraffic();
+      hurry();
+    },
 
     onLinks(given) {
       links = given;

@@ -139,6 +139,11 @@ export class PeerPaths {
     this.#steering.greet(this.#steering.calls);
   }
 
+  noteTraffic(): void {
+    this.#restsUntil = Number.NEGATIVE_INFINITY;
+    this.#steering.noteTraffic();
+  }
+
   /** The peer should learn on every path that this host has a new session, and from where it speaks. */
   renew(): void {
     this.#restsUntil = Number.NEGATIVE_INFINITY;
@@ -163,7 +168,7 @@ export class PeerPaths {
       const isRoutine =
         hasNoChoice && totals.echoes === path.totals.echoes && packetsOf(totals) !== packetsOf(path.totals);
       const isSwitched = (totals.link === LINK.open) !== (path.totals.link === LINK.open);
-      if (!isRoutine || isSwitched) this.#restsUntil = Number.NEGATIVE_INFINITY;
+      if (!isRoutine || isSwitched || this.#steering.isIdle) this.#restsUntil = Number.NEGATIVE_INFINITY;
       if (isSwitched) {
         if (totals.link === LINK.open) this.#steering.judgeOf(path.number)?.retry();
         this.#steering.greet(path.number);

@@ -6,7 +6,7 @@
  * too, and now and then from a fresh port. The threads move the path to the ends that are answered (native/tunnel/path.h).
  *
  * A NAT forgets a quiet path, so only the end behind it may be able to begin. An end that hears the other's echo therefore sends
- * its own at once, and then waits a little longer than the other.
+ * its own at once, and then waits a little longer than the other. The two ends of an idle pair take turns instead.
  */
 import type { Budget } from './budget.ts';
 import type { Judge } from './judge.ts';
@@ -29,13 +29,23 @@ const MAX_FRESH_MS = 30_000;
 const RETURN_MS = 600_000;
 /** The paths of a standby with a longer period than this take turns, so that one of them soon finds its death. */
 const TURNS_FROM_MS = 100_000;
+/**
+ * An idle pair's next echo leaves after this silence, from the end that did not send the last. The other end steps in a second later.
+ * Gossip takes these packets as signs of life, and misses them after 14 s (gossip/parameters.ts).
+ */
+const ALTERNATE_MS = { next: 10_000, last: 11_000, spread: 500 };
 
 const NEVER = Number.NEGATIVE_INFINITY;
+
+/** From 0 to 1. The last digits of a round trip are noise, and the golden ratio spreads them. */
+const noiseOf = ({ rttUs }: PathTotals): number => (rttUs * 0.618_033_988_75) % 1;
 
 export interface Duty {
   /** Between echoes while all is well, and the most between those of a dead path. */
   readonly period: number;
   readonly retry: number;
+  /** It is the path of an idle pair's calls, and it works. */
+  readonly alternates: boolean;
   /** Only for a standby that is not needed. */
   readonly budget: Budget | undefined;
   /** This host has no address of the peer for the path, and only knows where the peer was heard. */
@@ -56,6 +66,8 @@ export class Prober {
   #greets = false;
   /** The peer has been heard since the last echo; `woken`: after a long silence. */
   #heard: false | 'again' | 'woken' = false;
+  /** How often it has been heard since then, apart from the answer. */
+  #hearings = 0;
   #follows = false;
   /** Since when the answers return on another path: the peer does not know this one yet. */
   #unknownSince: number | undefined;
@@ -88,18 +100,20 @@ export class Prober {
       (judge.answers === 0
         ? affords && since >= SPACING_MS
         : !answersOnly &&
+          !duty.alternates &&
           period >= FOLLOWS_FROM_MS &&
           judge.heardAt === now &&
           since >= (this.#heard === 'woken' && affords ? FOLLOWS_FROM_MS : 0.9 * period));
     const returns = totals.onFreshPort > 0 && judge.works && now >= this.#returnAt;
     const isAsked = called || (affords && !answersOnly && (this.#greets || returns));
     const spacing = budget && !isAsked ? SPACING_MS : 0;
-    this.dueAt = Math.max(isAsked ? now : this.#nextAt(now, duty), this.#probedAt + spacing);
+    this.dueAt = Math.max(isAsked ? now : this.#nextAt(now, totals, duty), this.#probedAt + spacing);
     if (now < this.dueAt)
       return this.#takesTurn(now, totals, duty) ? { ticket: 0, targets: ['current'] } : undefined;
     this.#follows = duty.waits || (called && judge.works);
     this.#probedAt = now;
     this.#greets = this.#heard = false;
+    this.#hearings = 0;
     if (returns) this.#returnAt = now + RETURN_MS;
     return { ticket: judge.echo(now), targets: returns ? ['configured'] : this.#targets(now, totals, duty) };
   }
@@ -113,12 +127,13 @@ export class Prober {
       const wakes = heardAt - this.#heardAt >= FOLLOWS_FROM_MS;
       // The answer to this end's own echo calls for nothing.
       this.#heard = isAnswered && answers > 0 ? false : wakes ? 'woken' : 'again';
+      if (this.#heard !== false) this.#hearings += 1;
     }
     [this.#echoes, this.#heardAt] = [echoes, heardAt];
     if (onFreshPort === 0) this.#returnAt = NEVER;
   }
 
-  #nextAt(now: number, { period, retry, budget, answersOnly }: Duty): number {
+  #nextAt(now: number, totals: PathTotals, { period, retry, budget, answersOnly, alternates }: Duty): number {
     const judge = this.#judge;
     if (judge.overdue > 0 && judge.awaits && !(judge.dead && budget?.lends === false)) return now;
     if (answersOnly) return Number.POSITIVE_INFINITY;
@@ -128,15 +143,22 @@ export class Prober {
     }
     if (this.#unknownSince !== undefined && budget?.lends !== false)
       return this.#probedAt + Math.min(period, 1_000 + (now - this.#unknownSince) / 4);
+    if (alternates) {
+      const { next, last, spread } = ALTERNATE_MS;
+      // A peer that does not wait for its turn is older, or misses this end's answers.
+      if (this.#hearings > 1) return this.#probedAt + next;
+      // The noise separates two ends whose echoes cross.
+      const silence = this.#heard === false ? last + spread * noiseOf(totals) : next;
+      return Math.max(this.#probedAt, this.#heardAt) + silence;
+    }
     if (!this.#follows || period < FOLLOWS_FROM_MS) return this.#probedAt + period;
     return Math.max(this.#probedAt, this.#heardAt) + period + Math.min(period / 10, FOLLOWS_FROM_MS);
   }
 
   /** All paths begin together. Once, at a random point of the period, each of them begins again. */
-  #takesTurn(now: number, { rttUs }: PathTotals, { period, budget, waits, answersOnly }: Duty): boolean {
+  #takesTurn(now: number, totals: PathTotals, { period, budget, waits, answersOnly }: Duty): boolean {
     if (period <= TURNS_FROM_MS || waits || answersOnly || !this.#judge.works || !budget?.lends) return false;
-    // The last digits of a round trip are noise, and the golden ratio spreads them.
-    this.#turnAt ??= now + period * ((rttUs * 0.618_033_988_75) % 1);
+    this.#turnAt ??= now + period * noiseOf(totals);
     if (now < this.#turnAt) return false;
     this.#turnAt = Number.POSITIVE_INFINITY;
     return true;

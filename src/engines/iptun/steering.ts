@@ -27,6 +27,8 @@ const PERIOD = { beside: 500, alone: 2_000, exit: 3_000, rest: 25_000 };
  * A NAT that has lost its state drops all that the peer sends, and only this end can mend that.
  */
 const SILENCE_MS = { busy: 1_000, rest: 4_000 };
+/** A pair without any traffic for so long is idle. Its ends then take turns (prober.ts), in place of the periods above. */
+const IDLE_MS = 60_000;
 /** An echo costs twice as much on a link, so both times at rest are this much longer there. */
 const LINK_REST_MS = 4_000;
 /** The most between the echoes on that path while it is dead: to an exit, and to another peer. */
@@ -103,6 +105,7 @@ interface Way {
   savedAt: number;
   /** Such a standby gets no probes from this end. */
   answersOnly: boolean;
+  alternates: boolean;
 }
 
 function wayOf(path: SteeredPath, budget = new Budget()): Way {
@@ -119,6 +122,7 @@ function wayOf(path: SteeredPath, budget = new Budget()): Way {
     saves: false,
     savedAt: NEVER,
     answersOnly: false,
+    alternates: false,
   };
 }
 
@@ -143,12 +147,19 @@ export class Steering {
   #peer = new PeerPhase();
   #updatedAt: number | undefined;
   #keepaliveAt = NEVER;
+  /** When the pair last had traffic; undefined if that is now. */
+  #usedAt: number | undefined;
   /** No verdict is near, so `update` need not be called before this time unless a count changes. */
   restsUntil = NEVER;
 
   /** Of the peer as a whole. */
   get phase(): Phase {
     return this.#peer.phase;
+  }
+
+  /** It may rest for long, so even a packet needs an `update`. */
+  get isIdle(): boolean {
+    return this.#ways.some(({ alternates }) => alternates);
   }
 
   of(number: number): { carries: boolean; bytesPerSecond: number } {
@@ -183,6 +194,11 @@ export class Steering {
     for (const { path, prober } of this.#ways) if (path.number === (number ?? path.number)) prober.greet();
   }
 
+  /** The pair has traffic outside the tunnel. */
+  noteTraffic(): void {
+    this.#usedAt = undefined;
+  }
+
   /** The peer has a new session. If no path works, it may have restarted. */
   renew(): void {
     if (this.#rank === RANK.none) for (const { judge } of this.#ways) judge.retry();
@@ -196,6 +212,7 @@ export class Steering {
     this.#updatedAt = now;
     const answers = this.#answers();
     this.#ways = paths.map((path) => this.#observe(now, step, path, peer));
+    this.#usedAt = Math.max(this.#usedAt ?? now, ...this.#ways.map(({ carriedAt }) => carriedAt));
     const spare = this.#ways.at(-1) as Way;
     this.#mute = !peer.numbered && !peer.answers && now - spare.judge.heardAt < MUTE_MS;
     const calls = this.#mute ? spare : this.#choose(now, peer);
@@ -214,7 +231,9 @@ export class Steering {
   }
 
   #rest(now: number, calls: Way, peer: SteeredPeer): number {
-    let rest = this.#insists(calls, peer) ? 0 : REST_MS;
+    // Only its next echo and the peer's datagrams can change the only path of an idle pair.
+    const sleeps = calls.alternates && this.#ways.length === 1 && calls.path.totals.link === LINK.closed;
+    let rest = this.#insists(calls, peer) ? 0 : sleeps ? PERIOD.rest : REST_MS;
     for (const { judge, prober, path, carriedAt } of this.#ways) {
       if ((judge.awaits && !this.#mute) || path.size.checks) return 0;
       if (prober.dueAt > now) rest = Math.min(rest, prober.dueAt - now);
@@ -357,7 +376,9 @@ export class Steering {
       return judge.works && carrying(way) ? 0 : PERIOD.beside;
     };
     let [period, retry] = [periodOf(), Infinity];
-    if (way === calls && !way.saves) {
+    const isIdle = now - (this.#usedAt ?? now) >= IDLE_MS && period === PERIOD.rest;
+    way.alternates = isIdle && way === calls && !way.saves && judge.proven;
+    if (way === calls && !way.saves && !way.alternates) {
       const longer = path.totals.link === LINK.open ? LINK_REST_MS : 0;
       const silence = busy ? SILENCE_MS.busy : SILENCE_MS.rest + longer;
       if (peer.role === 'exit') period = Math.min(period, PERIOD.exit + longer);
@@ -367,6 +388,7 @@ export class Steering {
     return {
       period,
       retry: Math.min(period, retry),
+      alternates: way.alternates,
       budget: way.saves ? way.budget : undefined,
       waits: path.waits,
       answersOnly: way.answersOnly,

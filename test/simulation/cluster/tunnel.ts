@@ -104,6 +104,7 @@ export function createTunnel(
     review(given) {
       exits = given;
     },
+    noteTraffic() {},
     onLinks(links) {
       switched = links.switched;
     },

@@ -13,11 +13,11 @@ function start(restMs: number) {
   return { clock, at, ticker };
 }
 
-t.test('an engine ticks as often as it has work, between ten times and once a second', async (t) => {
+t.test('an engine ticks as often as it has work, between ten times a second and once in 10 s', async (t) => {
   for (const [restMs, ticks] of [
     [-Infinity, 99],
     [500, 20],
-    [Infinity, 10],
+    [Infinity, 1],
   ] as const) {
     const { clock, at } = start(restMs);
     clock.advance(10_000);
