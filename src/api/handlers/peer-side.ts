@@ -31,6 +31,9 @@ export function peerSideEndpoints(app: App, context: ApiContext): void {
           held: context.isHeld?.(request.socket) === true,
         });
         request.isProvenPeer = answer.isProven === true;
+        // No peer reads these two headers, which would be an eighth of an idle pair's heartbeats.
+        if (request.isProvenPeer && answer.status === 200)
+          reply.removeHeader('x-request-id').raw.sendDate = false;
         return reply.code(answer.status).headers(answer.headers).send(Buffer.from(answer.body));
       },
     });

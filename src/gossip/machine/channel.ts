@@ -4,6 +4,7 @@ import { open, seal, sealedHeader } from '../seal.ts';
 import type { Session, Sessions } from '../sessions.ts';
 import type { CallResult, Channel, Opened } from './channel-contract.ts';
 import type { MachineDeps } from './core.ts';
+import { createRepeats, type Repeat } from './repeats.ts';
 import { boundsOf } from './skew.ts';
 
 export type { CallResult, Channel, Opened };
@@ -14,6 +15,7 @@ export function createChannel(
   sessions: Sessions,
   path = GOSSIP_PATH,
 ): Channel {
+  const repeats = createRepeats();
   const other = (session: Session) => (session.side === 'initiator' ? 'responder' : 'initiator');
 
   const sealNext = (
@@ -22,7 +24,7 @@ export function createChannel(
     method: string,
     path: string,
     inReplyTo: number,
-    value: Request | Reply,
+    value: Request | Reply | Repeat,
   ): { readonly counter: number; readonly body: Uint8Array } => {
     session.sent += 1;
     const counter = session.sent;
@@ -38,9 +40,10 @@ export function createChannel(
     call(peer, endpoints, request, timeoutMs, done) {
       const session = sessions.forSending(peer);
       if (session === undefined || endpoints.length === 0) return done({ ok: false, fault: 'no_session' });
+      const { sent, read } = repeats.ask(session, request, readReply);
       let sealed: ReturnType<typeof sealNext>;
       try {
-        sealed = sealNext(session, 'request', 'POST', path, 0, request);
+        sealed = sealNext(session, 'request', 'POST', path, 0, sent);
       } catch (error) {
         if (!(error instanceof RangeError)) throw error;
         return done({ ok: false, fault: 'too_large', session });
@@ -72,7 +75,7 @@ export function createChannel(
           );
           if (opened === undefined) return foreign();
           outcome.judge?.(true);
-          const reply = readReply(opened.value);
+          const reply = read(opened.value, sealed.counter);
           if (reply === undefined) return done(invalid);
           const skew = boundsOf(deps.clock.now() - header.time, deps.clock.monotonic() - startedAt);
           done({ ok: true, reply, session, skew, endpoint: outcome.endpoint });
@@ -93,13 +96,16 @@ export function createChannel(
       // Authenticity first: a forged counter must not move the window.
       if (opened === undefined || !session.window.accept(header.counter)) return 'refused';
       if (!timely(session, header.time)) return 'unknown';
-      const request = readRequest(opened.value);
+      const received = repeats.receive(session, header.counter, opened.value);
+      if (received === undefined) return 'unknown';
+      const request = readRequest(received.value);
       if (request === undefined) return 'refused';
       return {
         session,
         request,
         skew: boundsOf(deps.clock.now() - header.time),
-        answer: (reply) => sealNext(session, 'answer', method, path, header.counter, reply).body,
+        answer: (reply) =>
+          sealNext(session, 'answer', method, path, header.counter, received.shorten(request, reply)).body,
       };
     },
   };
