@@ -20,7 +20,7 @@ const ROOMS = {
   'src/gossip': ['events', 'projections', 'src/commands', 'src/identity'],
   'src/rules': ['events', 'projections', ...NFT_BUILDERS],
   'src/reconcilers': ['events', 'projections', 'src/kernel', 'src/engines', 'src/rules'],
-  'src/kernel': ['src/native', 'events/group-by.ts'],
+  'src/kernel': ['src/native', 'events/group-by.ts', 'events/clock.ts'],
   'src/engines': ['src/kernel', 'src/native'],
   'src/line-test': ['events', 'src/kernel', 'src/native'],
   'src/native': ['src/installation.ts'],

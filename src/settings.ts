@@ -41,11 +41,15 @@ export interface Settings {
   readonly clientHistoryDays: number;
   readonly dataDir: string;
   readonly configDir: string;
+  /** In memory. It is the unit's RuntimeDirectory. */
+  readonly runtimeDir: string;
   readonly logLevel: 'trace' | 'debug' | 'info' | 'warn' | 'error' | 'fatal';
   readonly logFormat: 'logfmt' | 'json';
   /** Undefined: the interface of the default route. */
   readonly parentInterface: string | undefined;
   readonly resyncSeconds: number;
+  /** An idle host reads the whole kernel less often, unless the operator has set that pace. */
+  readonly resyncRests: boolean;
   readonly heartbeatSeconds: number;
   /** Idle peers save heartbeats, unless the operator has set their pace. */
   readonly heartbeatRests: boolean;
@@ -110,7 +114,9 @@ export const SETTING_NAMES = [
 ] as const;
 
 type SettingName = (typeof SETTING_NAMES)[number];
-type Environment = Readonly<Partial<Record<SettingName | 'ARCTIC_TLS_COPIES', string | undefined>>>;
+type Environment = Readonly<
+  Partial<Record<SettingName | 'ARCTIC_TLS_COPIES' | 'ARCTIC_RUNTIME_DIR', string | undefined>>
+>;
 
 const refuse = (name: SettingName, value: string, wants: string, cause?: unknown): never => {
   throw new ArcticError(
@@ -236,6 +242,7 @@ export function readSettings(env: Environment, isHere = true): Settings {
     clientHistoryDays: integer(env, 'CLIENT_HISTORY_DAYS', 30, 0, 90),
     dataDir: directory(env, 'DATA_DIR', '/opt/tillered'),
     configDir: directory(env, 'CONFIG_DIR', '/etc/arctic'),
+    runtimeDir: env.ARCTIC_RUNTIME_DIR || '/run/arctic-agent',
     logLevel: oneOf(env, 'LOG_LEVEL', 'info', ['trace', 'debug', 'info', 'warn', 'error', 'fatal']),
     logFormat: oneOf(env, 'LOG_FORMAT', 'logfmt', ['logfmt', 'json']),
     parentInterface: pattern(
@@ -245,6 +252,7 @@ export function readSettings(env: Environment, isHere = true): Settings {
       'an interface name of 1 to 15 characters',
     ),
     resyncSeconds: integer(env, 'RESYNC_SECONDS', 60, 1, 86_400),
+    resyncRests: !env.RESYNC_SECONDS,
     heartbeatSeconds: integer(env, 'HEARTBEAT_SECONDS', 5, 1, 3_600),
     heartbeatRests: !env.HEARTBEAT_SECONDS,
     firewallOwner: oneOf(env, 'FIREWALL_OWNER', '1', ['1', '0']) === '1',

@@ -15,6 +15,7 @@ import { loadTrustRoots } from '../identity/trust-roots.ts';
 import { releaseRouting } from '../reconcilers/release-routing.ts';
 import type { Settings } from '../settings.ts';
 import { readVersion } from '../version.ts';
+import { createActivity } from './activity.ts';
 import { createDamper } from './damper.ts';
 import { loadIdentity } from './identity.ts';
 import type { Platform } from './platform.ts';
@@ -37,7 +38,7 @@ export async function openCore(
   const relay = platform.loadRelayAddon();
   const ids = createIds({ clock, random });
   const registry = new Registry();
-  platform.measureProcess(registry);
+  undo.add('metrics of the process', platform.measureProcess(registry, clock));
 
   const logPath = join(settings.dataDir, 'arctic.db');
   const identity = loadIdentity(settings, logPath, logger, { clock, random });
@@ -119,6 +120,7 @@ export async function openCore(
     record,
     writerClock,
     damper,
+    activity: createActivity(clock, log),
     kernel,
     kernelFacts,
   };

@@ -8,7 +8,7 @@ import type { PeerView } from '../../projections/views.ts';
 import { isMember } from '../commands/peers.ts';
 import type { PathReport } from '../engines/contract.ts';
 import type { TproxyEngine } from '../engines/tproxy/contract.ts';
-import type { Bytes, Counts } from '../measurements/contract.ts';
+import type { Bytes, Counted, Counts } from '../measurements/contract.ts';
 import { createLineCounts } from '../measurements/counts/lines.ts';
 import { addBytes, sumPayload } from '../measurements/counts/payload.ts';
 import type { PeerPlace } from '../measurements/counts/peer-places.ts';
@@ -16,6 +16,9 @@ import { createUplinkShares } from '../measurements/counts/uplinks.ts';
 import { MARK } from '../rules/state.ts';
 import type { Core } from './core.ts';
 import type { Peering } from './peering.ts';
+
+/** An idle host reads the bytes on its lines so often, and books them on that reading. */
+const IDLE_READING_MS = 10_000;
 
 const dataPorts = ({ tproxy_port, tunnel_port }: DataPorts): DataPort[] => [
   { protocol: 'tcp', port: tproxy_port },
@@ -38,7 +41,7 @@ export async function startCounts(
   engine: TproxyEngine,
   pathReports: () => readonly PathReport[],
 ): Promise<Counts & { ofUplinks(): ReadonlyMap<string, Bytes> }> {
-  const { settings, logger, undo, clock, addon, kernel, identity, projections, views } = core;
+  const { settings, logger, undo, clock, addon, kernel, identity, projections, views, activity } = core;
 
   const ownUplinks = () => uplinksOf(views.peers.get(identity.peerId) ?? {});
   /** By peer, as of the last reading. */
@@ -97,14 +100,24 @@ export async function startCounts(
 
   const share = createUplinkShares();
   const totals = new Map<string, Bytes>();
+  let readAt = Number.NEGATIVE_INFINITY;
+  let ofPeers: Counted['lines'] = null;
+  let isStopped = false;
+  undo.add('last reading of the lines', () => {
+    isStopped = true;
+  });
   return {
     ofUplinks: () => totals,
     async take() {
       const reports = pathReports();
       paths = groupBy(reports, ({ peerId }) => peerId);
       const payload = sumPayload({ tcp: engine.takeUsage(), other: tunnel.takeUsage() });
-      const ofPeers = (await lines?.take(payload.services)) ?? null;
-      const uplinks = share(lines?.takeDevices() ?? new Map(), ownUplinks(), reports);
+      if (payload.services.length > 0) activity.noteTraffic();
+      const waits =
+        !isStopped && ofPeers !== null && activity.isIdle() && clock.monotonic() - readAt < IDLE_READING_MS;
+      if (!waits) readAt = clock.monotonic();
+      ofPeers = waits ? [] : ((await lines?.take(payload.services)) ?? null);
+      const uplinks = waits ? [] : share(lines?.takeDevices() ?? new Map(), ownUplinks(), reports);
       for (const row of uplinks) addBytes(totals, row.uplink, row);
       return { ...payload, lines: ofPeers, uplinks, tunnels: tunnel.stats().peers };
     },

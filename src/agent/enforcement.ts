@@ -105,6 +105,7 @@ export function wireEnforcement(
   });
   const reconcilers = createReconciliation(settings, {
     keepsGuard: () => guard.facts().kept,
+    isIdle: core.activity.isIdle,
     clock,
     random,
     logger,
@@ -172,6 +173,7 @@ export function wireEnforcement(
       const { firewall, iptun } = reconcilers.serviceStatus(id as ServiceId);
       return firewall.state === 'pending' || iptun.state === 'pending';
     },
+    isIdle: core.activity.isIdle,
     explain: createSuspects({ kernel, clock }),
     logger,
   });

@@ -1,6 +1,5 @@
 /** Everything that the agent takes from its host. test/simulation/cluster gives it another one, in virtual time. */
 import { hostname } from 'node:os';
-import { collectDefaultMetrics, type Registry } from 'prom-client';
 import { systemClock, systemRandom } from '../../events/clock.ts';
 import { openDatabase } from '../../events/log/schema.ts';
 import { listen } from '../api/server.ts';
@@ -17,6 +16,7 @@ import { openMarked } from '../kernel/marked-connector.ts';
 import { loadAddon } from '../native/addon.ts';
 import { loadRelayAddon } from '../native/relay/addon.ts';
 import { holdGapTable } from './gap-keeper.ts';
+import { measureProcess } from './process-metrics.ts';
 
 export const LINUX = {
   clock: systemClock,
@@ -26,9 +26,7 @@ export const LINUX = {
   hostFacts,
   freeBytes,
   openDatabase,
-  // Each sample wakes the process; the default of 10 ms would double the CPU time of an idle agent.
-  measureProcess: (register: Registry) =>
-    collectDefaultMetrics({ register, eventLoopMonitoringPrecision: 50 }),
+  measureProcess,
 
   loadAddon,
   loadRelayAddon,

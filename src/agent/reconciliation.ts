@@ -34,6 +34,7 @@ export interface ReconciliationDeps {
   readonly projections: Projections;
   readonly desired: Desired;
   readonly keepsGuard: () => boolean;
+  readonly isIdle: () => boolean;
   readonly kernel: Kernel;
   readonly gossip: Pick<GossipService, 'observed' | 'onPathsChanged' | 'apiPort'>;
   readonly addresses: Pick<PeerAddresses, 'of' | 'onChanged'>;
@@ -77,7 +78,11 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
     pathsOf,
   });
   const reconcilers: Reconcilers = createReconcilers(
-    { resyncMs: settings.resyncSeconds * 1_000, observeOnly: settings.observeOnly },
+    {
+      resyncMs: settings.resyncSeconds * 1_000,
+      isIdle: settings.resyncRests ? deps.isIdle : undefined,
+      observeOnly: settings.observeOnly,
+    },
     {
       clock,
       random,

@@ -8,7 +8,7 @@ import { fullMembers, isLimited } from '../../projections/roles.ts';
 import { isMember } from '../commands/peers.ts';
 import { observed } from '../desired-state/observed.ts';
 import { pathsTo, uplinksTo } from '../desired-state/paths.ts';
-import type { Gossip } from '../gossip/contract.ts';
+import type { GossipService } from '../gossip/gossip.ts';
 import { formerUplinks, watchStranding } from '../host/stranding.ts';
 import { createUplinkRace } from '../host/uplink-race.ts';
 import { NO_UPLINKS, type OwnUplinks, type UplinkState } from '../reconcilers/uplinks/contract.ts';
@@ -83,7 +83,7 @@ export async function wireUplinks(
     onInputs: (listener: () => void): void => void inputListeners.add(listener),
     race,
     /** Lets gossip use other lines while it reaches no member. */
-    watch(gossip: Pick<Gossip, 'observed' | 'sync'>) {
+    watch(gossip: Pick<GossipService, 'isReached' | 'sync'>) {
       const self = identity.peerId;
       return watchStranding({
         clock,
@@ -91,7 +91,7 @@ export async function wireUplinks(
           // Changes come from full members.
           const members = isLimited(views, self) ? fullMembers(views) : views.peers.list().filter(isMember);
           const others = members.filter(({ id }) => id !== self);
-          return others.length === 0 || others.some(({ id }) => gossip.observed(id).reached_by != null);
+          return others.length === 0 || others.some(({ id }) => gossip.isReached(id));
         },
         isInUse: race.hasDetour,
         changed(isStranded) {

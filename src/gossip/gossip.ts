@@ -104,6 +104,7 @@ export interface GossipService extends Gossip {
   /** Call often while connections wait for the peer: it is then tried once a second. True while it answers. */
   hurry(peer: PeerId): boolean;
   isSilent: Machine['isSilent'];
+  isReached: Machine['isReached'];
   /** Call at least once a heartbeat while services have traffic with the peer: it then gets every heartbeat. */
   wake(peer: PeerId): void;
   heardInTunnel: Machine['heardInTunnel'];
@@ -275,6 +276,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
     },
     hurry: machine.hurry,
     isSilent: machine.isSilent,
+    isReached: machine.isReached,
     wake: machine.wake,
     heardInTunnel: machine.heardInTunnel,
     async findOriginal(limitMs) {

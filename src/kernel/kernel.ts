@@ -139,7 +139,8 @@ export function createKernel(options: KernelOptions = {}): Kernel {
     onChange: () => notify({ subsystem: 'address' }),
   });
 
-  const parameters = watchSysctl(withDeviceSysctls(createSysctl(addon, netnsPath), rt));
+  const files = createSysctl(addon, netnsPath);
+  const parameters = watchSysctl(withDeviceSysctls(files, rt), files.holdOpen);
   const sysctl = trackLockedSysctls(parameters.sysctl);
 
   return {

@@ -1,3 +1,5 @@
+import { systemClock } from '../../events/clock.ts';
+import { recurring } from '../../events/recurring.ts';
 import type { PlainSysctl } from './contract.ts';
 
 /**
@@ -8,8 +10,8 @@ const POLL_MS = 1_000;
 /** Hundreds of interfaces have thousands of parameters. Those are read in rotation, so many at each poll. */
 const KEYS_A_POLL = 250;
 
-/** A netconf notice follows each change of these. */
-const ANNOUNCED = /\.(forwarding|ip_forward|rp_filter)$/;
+/** A netconf notice follows each change of the first three, and the last two are no settings. */
+const UNPOLLED = /\.(forwarding|ip_forward|rp_filter|boot_id|tcp_available_congestion_control)$/;
 
 export interface WatchedSysctl {
   readonly sysctl: PlainSysctl;
@@ -20,7 +22,7 @@ export interface WatchedSysctl {
 }
 
 /** Keeps in mind what parameters were when they were last read or written here. */
-export function watchSysctl(plain: PlainSysctl): WatchedSysctl {
+export function watchSysctl(plain: PlainSysctl, holdOpen: () => () => void): WatchedSysctl {
   const known = new Map<string, string>();
 
   function note(key: string, value: string | undefined): void {
@@ -63,14 +65,18 @@ export function watchSysctl(plain: PlainSysctl): WatchedSysctl {
     },
     poll(onChange) {
       let unread: string[] = [];
-      const timer = setInterval(() => {
-        if (unread.length === 0) unread = [...known.keys()].filter((key) => !ANNOUNCED.test(key));
+      const polls = recurring(systemClock, POLL_MS, () => {
+        if (unread.length === 0) unread = [...known.keys()].filter((key) => !UNPOLLED.test(key));
         void reread(unread.splice(0, KEYS_A_POLL)).then((changed) => {
           if (changed) onChange();
         });
-      }, POLL_MS);
-      timer.unref();
-      return () => clearInterval(timer);
+      });
+      const release = holdOpen();
+      polls.start();
+      return () => {
+        polls.stop();
+        release();
+      };
     },
   };
 }

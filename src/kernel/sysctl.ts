@@ -20,8 +20,32 @@ export function sysctlPath(key: string): string {
 const READ_ONLY = ['EROFS', 'EACCES', 'EPERM'];
 /** The kernel gives a value in one read. Dozens are polled each second, so they share a buffer. */
 const room = Buffer.allocUnsafeSlow(65_536);
+/** A gateway with few interfaces polls fewer parameters than this. */
+const MAX_HELD = 32;
 
-export function createSysctl(addon: NativeAddon, netnsPath: string | undefined): PlainSysctl {
+export interface SysctlFiles extends PlainSysctl {
+  /** Keeps the files open between reads, until the function it answers is called. Opening one costs more than reading it. */
+  holdOpen(): () => void;
+}
+
+export function createSysctl(addon: NativeAddon, netnsPath: string | undefined): SysctlFiles {
+  let held: Map<string, number> | undefined;
+  const textOf = (fd: number): string =>
+    room.toString('utf8', 0, readSync(fd, room, 0, room.length, 0)).trim();
+
+  /** The file of a device fails once that device is deleted or renamed, even if another one has its name now. */
+  function readHeld(key: string): string | undefined {
+    const fd = held?.get(key);
+    if (fd === undefined) return undefined;
+    try {
+      return textOf(fd);
+    } catch {
+      held?.delete(key);
+      closeSync(fd);
+      return undefined;
+    }
+  }
+
   /** Opens the file; undefined when there is no such key. */
   function open(key: string, flags: number): number | undefined {
     const path = sysctlPath(key);
@@ -44,13 +68,23 @@ export function createSysctl(addon: NativeAddon, netnsPath: string | undefined):
   return {
     read: async (key) => {
       await pauseIfDue();
+      const value = readHeld(key);
+      if (value !== undefined) return value;
       const fd = open(key, constants.O_RDONLY);
       if (fd === undefined) return undefined;
+      if (held !== undefined && held.size < MAX_HELD) held.set(key, fd);
       try {
-        return room.toString('utf8', 0, readSync(fd, room)).trim();
+        return textOf(fd);
       } finally {
-        closeSync(fd);
+        if (!held?.has(key)) closeSync(fd);
       }
+    },
+    holdOpen() {
+      held ??= new Map();
+      return () => {
+        for (const fd of held?.values() ?? []) closeSync(fd);
+        held = undefined;
+      };
     },
     isWritable: async (key) => {
       try {

@@ -25,6 +25,8 @@ export interface CountedDeps {
   readonly applied: () => string;
   /** Whether the rules of a service still wait for a pass. */
   readonly isPending: (serviceId: string) => boolean;
+  /** The host has had no traffic and no change for a while. */
+  readonly isIdle: () => boolean;
   /** Names the rule of another program that may be the cause. */
   readonly explain: (growth: Growth, sample: SampleFlow) => Promise<Suspect | null>;
   readonly watchRecovery: WatchRecovery;
@@ -32,6 +34,8 @@ export interface CountedDeps {
 }
 
 const POLL_MS = 1_000;
+/** The same on an idle host whose rules have counted nothing. The kernel keeps each count for longer. */
+const IDLE_POLL_MS = 3_000;
 /** The tables do not change in one step, so packets may take the old way around a change. One reading later that has shown. */
 const SETTLE_MS = 2 * POLL_MS;
 /** A busy host may take this long to apply a change. Its old rules are no fault meanwhile. */
@@ -78,13 +82,16 @@ export function createCountedOutcomes(deps: CountedDeps): OutcomeSource & Recurr
   let last: { readonly state: readonly unknown[]; readonly at: number } | undefined;
   let changedAt = clock.monotonic();
   let isReading = false;
+  let hasCounts = false;
   let failure: string | undefined;
 
   async function tallies(
     table: Pick<NftTable, 'family' | 'name'>,
     mapOf: (family: 'ipv4' | 'ipv6') => NftSet,
   ) {
-    return (await Promise.all(FAMILIES.map((family) => nft.tallies(table, mapOf(family))))).flat();
+    const all = (await Promise.all(FAMILIES.map((family) => nft.tallies(table, mapOf(family))))).flat();
+    hasCounts ||= all.length > 0;
+    return all;
   }
 
   /** Other traffic of the service may pass beside a rule that certainly refuses the sample. */
@@ -149,6 +156,7 @@ export function createCountedOutcomes(deps: CountedDeps): OutcomeSource & Recurr
     const since = before?.at ?? clock.monotonic() - POLL_MS;
     const at = clock.monotonic();
     const checksSources = desired.tproxy.exits.some(({ kept_sources }) => kept_sources);
+    hasCounts = false;
     const grown = [
       ...readClear(desired.firewall.services.length > 0 ? await tallies(TABLE, clearMap) : [], desired),
       ...readDrops(desired.iptun.peers.length > 0 ? await tallies(TUNNEL_TABLE, notesMap) : [], desired),
@@ -168,7 +176,8 @@ export function createCountedOutcomes(deps: CountedDeps): OutcomeSource & Recurr
   }
 
   const poll = recurring(clock, POLL_MS, () => {
-    if (isReading) return;
+    const rests = !hasCounts && streaks.size === 0 && deps.isIdle();
+    if (isReading || (rests && clock.monotonic() - (last?.at ?? 0) < IDLE_POLL_MS - POLL_MS / 2)) return;
     isReading = true;
     read()
       .then(

@@ -18,6 +18,8 @@ import type { Passable, Problem } from './pass.ts';
 export interface LoopOptions {
   /** Milliseconds between passes that observe everything, when nothing else asks for one. */
   readonly resyncMs: number;
+  /** While this holds, most of those passes rely on the kernel's notices. */
+  readonly isIdle?: (() => boolean) | undefined;
   /** Report what differs, and apply nothing. Default false. */
   readonly observeOnly?: boolean;
 }
@@ -37,6 +39,8 @@ export interface LoopDeps {
 type PassScope = 'change' | 'notice' | 'full';
 const STRENGTH: Readonly<Record<PassScope, number>> = { change: 0, notice: 1, full: 2 };
 
+/** An idle host observes everything in one resync of so many. Reading the tables back is its largest cost. */
+const IDLE_RESYNCS = 10;
 /** First retry after a failure; doubles up to the longest, each jittered by half so that hosts do not retry in step. */
 const FIRST_RETRY_MS = 100;
 const LONGEST_RETRY_MS = 60_000;
@@ -263,7 +267,8 @@ export class ReconcileLoop {
   /** Observes and applies; answers how many differences there were. */
   async #attempt(): Promise<number> {
     const { clock } = this.#deps;
-    const isDue = clock.monotonic() - this.#observedAt >= this.#options.resyncMs;
+    const { resyncMs, isIdle } = this.#options;
+    const isDue = clock.monotonic() - this.#observedAt >= resyncMs * (isIdle?.() ? IDLE_RESYNCS : 1);
     let scope: PassScope = isDue ? 'full' : this.#scope;
     this.#scope = 'change';
     for (let attempt = 1; ; attempt += 1) {

@@ -5,7 +5,7 @@ import type { ProjectionName } from '../../projections/history/replay.ts';
 import type { LineLogger } from '../engines/contract.ts';
 import type { KernelNotice } from '../kernel/contract.ts';
 import type { ReconcilerName, Reconcilers, ServiceReconcileStatus } from './contract.ts';
-import { ReconcileLoop } from './loop.ts';
+import { type LoopOptions, ReconcileLoop } from './loop.ts';
 import type { Passable } from './pass.ts';
 
 /** One reconciler with what wakes it. */
@@ -22,6 +22,7 @@ export interface ReconcilerEntry {
 export interface ReconcilersOptions {
   /** Default 60,000 (SPEC section 10). */
   readonly resyncMs?: number;
+  readonly isIdle?: LoopOptions['isIdle'];
   readonly observeOnly?: boolean;
 }
 
@@ -54,7 +55,7 @@ export function createReconcilers(options: ReconcilersOptions, deps: Reconcilers
     const logger = deps.logger.child({ reconciler: entry.passable.name });
     const loop = new ReconcileLoop(
       entry.passable,
-      { resyncMs: options.resyncMs ?? 60_000, observeOnly: options.observeOnly ?? false },
+      { resyncMs: 60_000, ...options },
       {
         clock,
         random,

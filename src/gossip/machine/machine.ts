@@ -109,6 +109,8 @@ export interface Machine {
   hurry(peer: PeerId): boolean;
   /** The peer has missed its last ping, or has never answered. */
   isSilent(peer: PeerId): boolean;
+  /** `observed` names a way to the peer. */
+  isReached(peer: PeerId): boolean;
   /** See `Rest.wake`. */
   wake(peer: PeerId): void;
   /** See `Silence.heardInTunnel`. */
@@ -613,6 +615,10 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
       return running && !leaving && link !== undefined && membership.hurry(link);
     },
     isSilent: (peer) => links.get(peer)?.state !== 'active',
+    isReached(peer) {
+      const link = links.get(peer);
+      return link !== undefined && ways.reachedBy(link) != null;
+    },
     wake(peer) {
       const link = links.get(peer);
       if (link !== undefined) rest.wake(link);

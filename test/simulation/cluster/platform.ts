@@ -132,7 +132,7 @@ export function platformOf(host: Host, run: Run): Platform {
     }),
     freeBytes,
     openDatabase: (...given) => withDisk(host, openDatabase(...given)),
-    measureProcess() {},
+    measureProcess: () => () => {},
 
     loadAddon: () => ({ raiseFileLimit() {}, close: host.descriptors.close }),
     loadRelayAddon: () => ({ relayAtlas() {} }),

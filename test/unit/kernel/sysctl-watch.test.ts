@@ -5,7 +5,10 @@ t.test('a burst of notices reads the parameters twice, and finds a change made d
   let value = '0';
   const read = t.captureFn(async () => value);
   const onChange = t.captureFn(() => undefined);
-  const { sysctl, check } = watchSysctl({ read, write: async () => undefined, isWritable: async () => true });
+  const { sysctl, check } = watchSysctl(
+    { read, write: async () => undefined, isWritable: async () => true },
+    () => () => {},
+  );
   await sysctl.read('net.ipv4.ip_forward');
   const first = check(onChange);
   value = '1';

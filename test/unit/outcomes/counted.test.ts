@@ -29,6 +29,8 @@ function watch() {
     isPending: false,
     suspect: { text: 'a rule', isCertain: false } as Suspect | null,
     opened: 0,
+    isIdle: false,
+    dumps: 0,
   };
   const watchRecovery = createRecovery({
     desired: () => desired,
@@ -38,9 +40,12 @@ function watch() {
     tunnels: () => [],
   });
   const source = createCountedOutcomes({
+    isIdle: () => kernel.isIdle,
     clock,
     nft: {
       async tallies(_, { name }) {
+        kernel.dumps += 1;
+        if (kernel.isIdle && kernel.clear === 0) return [];
         if (name === 'clear_ipv4')
           return [{ key: `${hostWord(1)}06000000`, data: FLOW, packets: kernel.clear, bytes: 0, idleMs: 0 }];
         return name === 'unfinished_ipv4' && kernel.note
@@ -65,6 +70,17 @@ function watch() {
   }
   return { clock, kernel, desired, source, seconds, watchRecovery };
 }
+
+t.test('an idle host reads empty counts every 3 s, and still reports the first packet', async (t) => {
+  const { kernel, seconds } = watch();
+  await seconds(30);
+  const busy = kernel.dumps;
+  Object.assign(kernel, { isIdle: true, dumps: 0 });
+  await seconds(31);
+  t.equal(kernel.dumps, (busy / 30) * 11);
+  kernel.clear = 1;
+  t.strictSame(await seconds(3), ['unencrypted 1']);
+});
 
 t.test('one packet in the clear is a deviation, with its sample and suspect', async (t) => {
   const { kernel, source, seconds } = watch();

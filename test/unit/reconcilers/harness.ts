@@ -17,7 +17,7 @@ export interface LogLine {
 /** A runner under virtual time, with everything it says and records in the test's hands. */
 export function makeRunner(
   entries: readonly ReconcilerEntry[],
-  options: { readonly ready?: boolean; readonly observeOnly?: boolean } = {},
+  options: { readonly ready?: boolean; readonly observeOnly?: boolean; isIdle?(): boolean } = {},
 ) {
   const clock = new VirtualClock();
   const recorded: AnyNewEvent[] = [];
@@ -31,7 +31,7 @@ export function makeRunner(
   let changed: ((name: ProjectionName) => void) | undefined;
   let noticed: ((notice: KernelNotice) => void) | undefined;
   const reconcilers: Reconcilers = createReconcilers(
-    { observeOnly: options.observeOnly ?? false },
+    { observeOnly: options.observeOnly ?? false, isIdle: options.isIdle },
     {
       clock,
       random: { fraction: () => 1 },

@@ -23,6 +23,23 @@ t.test('nothing is touched before the log was read and the agent bootstrapped', 
   t.match(run.reconcilers.serviceStatus(serviceId(1)), { firewall: { state: 'applied', reason: null } });
 });
 
+t.test(
+  'an idle host observes everything every ten minutes, and within a minute of new traffic',
+  async (t) => {
+    const { entry } = makeShelf();
+    const prepare = t.capture(entry.passable, 'prepare', entry.passable.prepare);
+    const fullPasses = () => prepare().filter(({ args }) => args[1] === 'full').length;
+    let isIdle = true;
+    const run = makeRunner([entry], { isIdle: () => isIdle });
+    await run.reconcilers.start();
+    await run.clock.advance(1_500_000);
+    t.equal(fullPasses(), 3);
+    isIdle = false;
+    await run.clock.advance(60_000);
+    t.equal(fullPasses(), 1);
+  },
+);
+
 t.test('transitions become events, passes do not', async (t) => {
   const { shelf, entry } = makeShelf();
   const run = makeRunner([entry]);
