@@ -121,6 +121,7 @@ export async function startLabAgent(
     API_PORT: String(apiPort),
     DATA_DIR: dataDir,
     CONFIG_DIR: configDir,
+    ARCTIC_RUNTIME_DIR: join(host.directory, 'run'),
     ADVERTISE_ADDRESS: address,
     PARENT_INTERFACE: host.address.name,
     RELAY_THREADS,

@@ -23,6 +23,9 @@ const FAMILIES: Readonly<Record<string, number>> = {
 const IMPOSED: Readonly<Record<string, string>> = {
   User: '_arctic',
   Environment: 'ARCTIC_TLS_COPIES=/run/arctic',
+  RuntimeDirectory: 'arctic-agent',
+  RuntimeDirectoryMode: '0700',
+  RuntimeDirectoryPreserve: 'yes',
   NoNewPrivileges: 'yes',
   ProtectSystem: 'strict',
   ProtectControlGroups: 'yes',
@@ -53,7 +56,9 @@ const PREPARE = `script=$1 confine=$2 families=$3; shift 3
   mount -t tmpfs -o mode=755 none /dev/net; mknod /dev/net/tun c 10 200
   export ARCTIC_TLS_COPIES=/run/arctic
   USER=${LAB_USER} sh "$script" prepare
-  exec "$confine" "$families" "$DATA_DIR:$CONFIG_DIR/guard:$CONFIG_DIR/recovery.token" "$@"`;
+  runtime=\${ARCTIC_RUNTIME_DIR:-/run/arctic-agent}
+  mkdir -p "$runtime"; chown -R ${LAB_USER}:${LAB_USER} "$runtime"
+  exec "$confine" "$families" "$runtime:$DATA_DIR:$CONFIG_DIR/guard:$CONFIG_DIR/recovery.token" "$@"`;
 
 const AS_USER = ['setpriv', `--reuid=${LAB_USER}`, `--regid=${LAB_USER}`, '--clear-groups'] as const;
 

@@ -1,7 +1,6 @@
 /** The composition root: makes the parts, starts them in order and stops them in reverse. It decides nothing. */
 
 import { release } from 'node:os';
-import { join } from 'node:path';
 import type { Logger } from 'pino';
 import type { Cut } from '../../events/log/contract.ts';
 import { isEphemeral } from '../health/volume.ts';
@@ -10,6 +9,7 @@ import { createSharedAddressWatch } from '../host/shared-address-watch.ts';
 import { takeBack } from '../identity/take-back.ts';
 import { loadFault } from '../installation.ts';
 import type { Settings } from '../settings.ts';
+import { prepareMarks } from './alive-mark.ts';
 import { wireApi } from './api.ts';
 import { createConditionWatch } from './condition-watch.ts';
 import { openCore } from './core.ts';
@@ -92,9 +92,10 @@ async function assemble(
   const api = wireApi(core, peering, engines, enforcement, decisions, measurements, paths);
 
   const { identity, version, damper } = core;
-  const run = createRunRecord(join(settings.dataDir, 'alive.mark'), {
+  const run = createRunRecord(prepareMarks(settings, identity.peerId), {
     ...core,
     isRecorded: enforcement.isRecorded,
+    traffic: core.activity.trafficAt,
   });
   const conditions = createConditionWatch({
     ...core,

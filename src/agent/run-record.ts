@@ -1,6 +1,9 @@
-/** Records the start and the end of a run. A small file holds the last moment alive, so that the next start can date a crash. */
+/**
+ * Records the start and the end of a run. Two small files hold the last moment alive, so that the next start can date a crash. One is in
+ * memory. Only a power cut needs the one on the disk, where each write costs a flash card a commit of its journal.
+ */
 
-import { closeSync, constants, openSync, readFileSync, writeSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import type { EventData } from '../../events/catalogue.ts';
 import type { Clock } from '../../events/clock.ts';
@@ -9,58 +12,61 @@ import type { LogReader } from '../../events/log/contract.ts';
 import { isRunning, lastBoundary, lastSignOfLife, type RunLog } from '../../events/time/gaps.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import { settingsAt } from '../../projections/history/host-settings.ts';
+import { type MarkPaths, readMark, writeMark } from './alive-mark.ts';
 
-/** A crash is dated at most this much too early. The file is never synced, so the kernel batches its writes. */
+/** A crash is dated at most this much too early. */
 const MARK_EVERY_MS = 10_000;
-/** Both numbers have this width, so the file is overwritten in place and needs no new block on a full disk. */
-const DIGITS = 16;
+/** The same for a power cut: while the host carries traffic, and otherwise. */
+const DISK_EVERY_MS = { busy: 60_000, idle: 900_000 };
 
 export interface RunRecordDeps {
-  readonly clock: Pick<Clock, 'now' | 'after'>;
+  readonly clock: Pick<Clock, 'now' | 'monotonic' | 'after'>;
   readonly log: RunLog & Pick<LogReader, 'origin' | 'pages'>;
   readonly record: (events: readonly AnyNewEvent[]) => void;
   /** False while events wait in memory. A crash would lose them, so that time must count as unknown. */
   readonly isRecorded: () => boolean;
+  /** A number that changes when the host carries traffic. */
+  readonly traffic: () => number;
   readonly logger: { warn(fields: object, text: string): void };
 }
 
-export function createRunRecord(path: string, { clock, log, record, isRecorded, logger }: RunRecordDeps) {
+export function createRunRecord(paths: MarkPaths, deps: RunRecordDeps) {
+  const { clock, log, record, isRecorded, logger } = deps;
   const entity = log.origin;
   let cancel = (): void => {};
-  let hasFailed = false;
+  const failing = new Set<string>();
+  let onDisk = { at: Number.NEGATIVE_INFINITY, traffic: deps.traffic() };
 
   function lastAlive(): number {
-    const recorded = lastSignOfLife(log, log.head);
+    const marks = [paths.disk, paths.memory].flatMap((path) => (path && readMark(path)) || []);
+    // A mark beyond the end of the log belongs to a newer copy of the database.
+    const valid = marks.filter(({ ms, position }) => position <= log.head && ms <= clock.now());
+    return Math.max(lastSignOfLife(log, log.head), ...valid.map(({ ms }) => ms));
+  }
+
+  function tryToWrite(path: string): boolean {
     try {
-      const [, ms, position] = /^(\d+) (\d+)\n$/.exec(readFileSync(path, 'utf8')) ?? [];
-      // A mark beyond the end of the log belongs to a newer copy of the database.
-      const isValid = Number(position) <= log.head && Number(ms) <= clock.now();
-      return isValid ? Math.max(recorded, Number(ms)) : recorded;
-    } catch {
-      return recorded;
+      writeMark(path, { ms: clock.now(), position: log.head });
+      failing.delete(path);
+    } catch (err) {
+      if (!failing.has(path))
+        logger.warn(
+          { err },
+          'could not write the liveness mark, so a crash would be recorded with too early a time',
+        );
+      failing.add(path);
     }
+    return !failing.has(path);
   }
 
   function mark(): void {
     cancel = clock.after(MARK_EVERY_MS, mark);
     if (!isRecorded()) return;
-    const numbers = [Math.floor(clock.now()), log.head].map((one) => String(one).padStart(DIGITS, '0'));
-    try {
-      const file = openSync(path, constants.O_WRONLY | constants.O_CREAT | constants.O_NOFOLLOW, 0o600);
-      try {
-        writeSync(file, `${numbers.join(' ')}\n`);
-      } finally {
-        closeSync(file);
-      }
-      hasFailed = false;
-    } catch (error) {
-      if (!hasFailed)
-        logger.warn(
-          { err: error },
-          'could not write the liveness mark, so a crash would be recorded with too early a time',
-        );
-      hasFailed = true;
-    }
+    const isInMemory = paths.memory !== undefined && tryToWrite(paths.memory);
+    const now = { at: clock.monotonic(), traffic: deps.traffic() };
+    const period = now.traffic === onDisk.traffic ? DISK_EVERY_MS.idle : DISK_EVERY_MS.busy;
+    const isDue = !isInMemory || now.at - onDisk.at > period - MARK_EVERY_MS / 2;
+    if (isDue && tryToWrite(paths.disk)) onDisk = now;
   }
 
   return {
@@ -83,6 +89,7 @@ export function createRunRecord(path: string, { clock, log, record, isRecorded, 
       cancel();
       try {
         record([{ type: 'agent.stopped', entity, data: { reason: reason.slice(0, 2_000) } }]);
+        if (paths.memory !== undefined) rmSync(paths.memory, { force: true });
       } catch (error) {
         logger.warn({ err: error }, 'could not record the stop');
       }

@@ -1,6 +1,7 @@
 /** Collects readings into minutes, and saves them. While the file cannot take them, the minutes wait in memory. Nothing here throws. */
 import { rmSync } from 'node:fs';
 import type { Clock } from '../../events/clock.ts';
+import { groupBy } from '../../events/group-by.ts';
 import type { Work } from '../../events/slices.ts';
 import type { LineLogger } from '../engines/contract.ts';
 import { addMinute, beginHour, expire, hasMinutes, rest, salvage } from './archive.ts';
@@ -32,8 +33,10 @@ import { clientsSince, doubtingClock, EARLIEST } from './retention.ts';
 const RESERVE_BYTES = 100 * 2 ** 20;
 /** A failing disk damages each new file, and a copy writes the whole history. */
 const REPLACE_AFTER_MS = HOUR_MS;
-/** Minutes without payload are saved together. */
-const IDLE_MINUTES = 15;
+/** Minutes without payload are saved together when their hour ends, because the hour's expiry syncs the file anyway. */
+const IDLE_MINUTES = 60;
+/** The idle minutes of one transaction. It divides an hour, and keeps the event loop's pause short on a hub with many peers. */
+const IDLE_BATCH_MS = 15 * MINUTE_MS;
 /** Three hours. With 50 busy services they take about 10 MB. */
 const MOST_UNSAVED = 180;
 /** A client must outlast the readings of the unfinished minute to be among its largest. */
@@ -51,8 +54,8 @@ export interface StoreDeps {
   readonly logger: Pick<LineLogger, 'warn'>;
   /** On the file system of the file; undefined if unknown. */
   readonly freeBytes: () => number | undefined;
-  /** Writes more into the file, about once a minute. `all`: nothing may stay in memory. */
-  readonly onSave?: (file: MeasurementFile, all: boolean) => Promise<void>;
+  /** Writes more into the file, about once a minute. `all`: nothing may stay in memory. `isIdle`: the store has written nothing. */
+  readonly onSave?: (file: MeasurementFile, all: boolean, isIdle: boolean) => Promise<void>;
 }
 
 export interface Scan extends Selection {
@@ -121,19 +124,26 @@ export function createStore(
     isDamaged ||= isDamage(error);
   }
 
-  async function saveMinutes(into: MeasurementFile, all: boolean): Promise<void> {
+  /** False if the finished minutes can wait. */
+  async function saveMinutes(into: MeasurementFile, all: boolean): Promise<boolean> {
     const finished = [...unsaved].filter(([start]) => all || start !== unfinished);
-    const isIdle = finished.length < IDLE_MINUTES && !finished.some(([, minute]) => hasPayload(minute));
-    if (isIdle && !all && fault === undefined) return;
-    for (const [start] of finished) {
-      await beginHour(into, floorTo(HOUR_MS, start));
-      const minute = unsaved.get(start);
-      // In one tick, so that a scan sees the minute exactly once.
-      if (minute !== undefined) addMinute(into, start, minute);
-      unsaved.delete(start);
+    const canWait = ([start, minute]: [number, Interval]): boolean =>
+      !hasPayload(minute) && floorTo(HOUR_MS, start) === floorTo(HOUR_MS, unfinished ?? start);
+    if (finished.length < IDLE_MINUTES && finished.every(canWait) && !all && fault === undefined)
+      return false;
+    // A transaction writes each of its pages once.
+    const unit = finished.some(([, minute]) => hasPayload(minute)) ? MINUTE_MS : IDLE_BATCH_MS;
+    for (const [first, batch] of groupBy(finished, ([start]) => floorTo(unit, start))) {
+      await beginHour(into, floorTo(HOUR_MS, first));
+      // In one tick, so that a scan sees each minute exactly once.
+      into.transaction(() => {
+        for (const [start, minute] of batch) if (unsaved.has(start)) addMinute(into, start, minute);
+      });
+      for (const [start] of batch) unsaved.delete(start);
       await rest(into);
     }
     fault = undefined;
+    return true;
   }
 
   async function save(all: boolean): Promise<void> {
@@ -144,7 +154,7 @@ export function createStore(
     if (into === undefined) return;
     if (hasRoom(0))
       await saveMinutes(into, all)
-        .then(() => onSave?.(into, all))
+        .then((hasSaved) => onSave?.(into, all, !hasSaved))
         .catch(fail);
     else fault = { path, cause: 'disk_low' };
     const now = believedNow();

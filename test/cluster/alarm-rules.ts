@@ -52,7 +52,7 @@ function recordable({ model, began, blurred, within }: Case, site: Site, { must 
   const starts = plus(union(model.absent(site).may, [{ from: began - 1, until: began }]), settle - look);
   const seen = moved(without(within(must), starts, model.down(site).may), look, -confirm);
   // An episode ends at the date of a crash, as a period does.
-  return without(seen, blurred(site), moved(model.had(`killed ${site}`).may, -manual.ALIVE_MARK, 0));
+  return without(seen, blurred(site), model.crashed(site));
 }
 
 export const ALARM_RULES: Rules = {

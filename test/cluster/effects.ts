@@ -5,6 +5,8 @@ import { type Truth, union } from './spans.ts';
 export type EffectName =
   /** No agent works at the site. A restart keeps the connections. */
   | `${'stopped' | 'killed' | 'restarted' | 'frozen'} ${Site}`
+  /** Around `killed`, if the host has lost its power. */
+  | `rebooted ${Site}`
   /** `rebuilt`: the host knows older services or none, and may lack its guard. `lost`: its record of that time is gone. */
   | `${'rebuilt' | 'lost' | 'forked' | 'replaced'} ${Site}`
   /** `tampered`: another program deleted a kernel object of the agent. `forgotten`: a NAT or conntrack lost its entries. */

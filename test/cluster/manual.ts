@@ -38,6 +38,8 @@ export const COUNT_END = 10_000;
 export const MIN_PAUSE = 5_000;
 /** behavior.md: a crash is dated up to 10 s early. */
 export const ALIVE_MARK = 10_000;
+/** behavior.md: a power cut is dated up to 15 minutes early. The simulated disk loses no write. */
+export const DISK_MARK = 900_000;
 /** behavior.md: the log has the conditions that lasted 5 s after the agent's first 30 s. It sees a change within 15 s. */
 export const RECORD = { confirm: 5_000, settle: 30_000, look: 15_000 };
 /** behavior.md: a starting agent asks its peers for lost events for up to 15 s. */

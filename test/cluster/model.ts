@@ -314,6 +314,14 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
     ),
   );
 
+  /** The history may call these times unknown, because it dates the end of a killed agent early. */
+  const crashed = memo((site: Site) =>
+    union(
+      moved(had(`killed ${site}`).may, -manual.ALIVE_MARK, 0),
+      moved(common(had(`killed ${site}`).may, had(`rebooted ${site}`).may), -manual.DISK_MARK, 0),
+    ),
+  );
+
   /** By the cause of a verdict or a period at the entry (behavior.md). */
   const causes = memo((service: Service): Readonly<Record<string, Truth>> => {
     const { name, entry, exits } = service;
@@ -333,7 +341,7 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
       agent_stopped: stopped,
       agent_crashed: {
         must: killed.must,
-        may: moved(killed.may, -manual.ALIVE_MARK - manual.REVIEW, 0),
+        may: moved(crashed(entry), -manual.REVIEW, 0),
       },
       agent_starting: maybe(without(absent(entry).may, absent(entry).must)),
       log_restored: maybe(unrecorded(entry)),
@@ -357,6 +365,6 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
   return {
     ...hosts,
     ...{ plan, sites, had, broken, out, rejects, offStandby, exitsDown, standbyOnly, noExit, uses, tampered },
-    ...{ fates, fatesOfService, waits, resets, unrecorded, causes, guarded },
+    ...{ fates, fatesOfService, waits, resets, unrecorded, crashed, causes, guarded },
   };
 }

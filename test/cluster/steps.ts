@@ -128,7 +128,10 @@ export const STEPS: Steps = {
     ...onAgent,
     lengths,
     needs: ['reboot', 'start'],
-    run: (world, site) => whileDown(world, site, `killed ${site}`, () => world.acts.reboot(site)),
+    run: (world, site) =>
+      world.during([`rebooted ${site}`], () =>
+        whileDown(world, site, `killed ${site}`, () => world.acts.reboot(site)),
+      ),
   },
   'freeze the agent': {
     ...onAgent,

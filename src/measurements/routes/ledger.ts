@@ -120,7 +120,8 @@ export function createLedger({ clock, routeFinder, isLive, lastStart }: LedgerDe
       day = Math.floor(until / DAY_MS);
     },
 
-    async save(file: MeasurementFile, all: boolean): Promise<void> {
+    async save(file: MeasurementFile, all: boolean, isIdle: boolean): Promise<void> {
+      if (isIdle && unsaved.size === 0 && savedAt !== undefined) return;
       const [own, end] = [spans, spans.at(-1)?.until];
       const isDue = all || savedAt === undefined || clock.monotonic() - savedAt >= SAVE_MS;
       await saveUses(file, [...unsaved.keys()].filter((key) => isDue || !savedToday.has(key)).sort());

@@ -3,6 +3,7 @@ import { cpSync, lstatSync, mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import type { LabAgent } from '../../../ops/lab/lab.ts';
 import type { Cluster, Site } from '../../cluster/contract.ts';
+import { markSnapshot } from '../../cluster/snapshot-mark.ts';
 
 export interface Copy {
   /** No later than either was made. */
@@ -24,6 +25,7 @@ export async function copyState({ agentAt, arctic }: Hosts, site: Site): Promise
   const [backup, snapshot] = [join(directory, 'backup.tar.gz'), join(directory, 'data')];
   kill('SIGSTOP');
   cpSync(dataDir, snapshot, { recursive: true, filter: (path) => !lstatSync(path).isSocket() });
+  markSnapshot(join(host.directory, 'run'), snapshot);
   kill('SIGCONT');
   const { code, stderr } = await arctic(site, 'backup', backup, '--yes');
   if (code !== 0) throw new Error(`the backup of ${site} failed: ${stderr}`);

@@ -28,6 +28,7 @@ export function hostOf(
     ...operatorEnvironment(host),
     DATA_DIR: join(directory, 'data'),
     CONFIG_DIR: join(directory, 'config'),
+    ARCTIC_RUNTIME_DIR: join(directory, 'run'),
   };
   return {
     directory,

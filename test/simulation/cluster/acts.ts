@@ -2,6 +2,7 @@
 import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Acts } from '../../cluster/contract.ts';
+import { markSnapshot } from '../../cluster/snapshot-mark.ts';
 import type { Host } from './host.ts';
 import { arctic } from './operator.ts';
 import type { World } from './world.ts';
@@ -34,6 +35,7 @@ export function actsOf(world: World, replace: Acts['replace']): Acts {
     copy: on(async (host) => {
       const copy = { ms: world.now(), directory: mkdtempSync(join(host.directory, 'copy-')) };
       cpSync(host.env['DATA_DIR'], join(copy.directory, 'data'), { recursive: true });
+      markSnapshot(host.env['ARCTIC_RUNTIME_DIR'], join(copy.directory, 'data'));
       await run(host, 'backup', join(copy.directory, 'backup.tar.gz'), '--yes');
       return copy;
     }),
@@ -45,7 +47,7 @@ export function actsOf(world: World, replace: Acts['replace']): Acts {
     restore: on((host, { directory }) => run(host, 'restore', join(directory, 'backup.tar.gz'), '--yes')),
     revert: on(async (host, { directory }) => {
       await host.kill();
-      rmSync(host.env['DATA_DIR'], { recursive: true });
+      for (const name of ['DATA_DIR', 'ARCTIC_RUNTIME_DIR']) rmSync(host.env[name], { recursive: true });
       cpSync(join(directory, 'data'), host.env['DATA_DIR'], { recursive: true });
     }),
     replace,

@@ -58,6 +58,7 @@ export class Host {
       XDG_CONFIG_HOME: this.directory,
       DATA_DIR: join(this.directory, 'data'),
       CONFIG_DIR: join(this.directory, 'etc'),
+      ARCTIC_RUNTIME_DIR: join(this.directory, 'run'),
       CONSOLE: '0',
       // The simulated network ignores it. It spares the warning about an API without TLS, which only the real cluster has.
       API_BIND: '127.0.0.1',
@@ -72,6 +73,7 @@ export class Host {
 
   /** An empty kernel with the host's network, and the saved guard as the unit loads it. */
   async boot(): Promise<void> {
+    rmSync(this.env['ARCTIC_RUNTIME_DIR'], { recursive: true, force: true });
     const kernel = createFakeKernel({
       sysctl: GATEWAY,
       changed: () => {
@@ -220,9 +222,9 @@ export class Host {
     const { run, directory } = this;
     if (run === undefined) return;
     const agent = await run.agent;
-    const kept = [this.env['DATA_DIR'], this.env['CONFIG_DIR']].map((path, at) => [
-      path,
-      join(directory, `kept-${at}`),
+    const kept = ['DATA_DIR', 'CONFIG_DIR', 'ARCTIC_RUNTIME_DIR'].map((name) => [
+      this.env[name],
+      join(directory, `kept-${name}`),
     ]);
     for (const [path, copy] of kept) cpSync(path, copy, { recursive: true });
     run.isKilled = true;

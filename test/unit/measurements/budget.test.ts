@@ -13,5 +13,11 @@ t.test('50 busy services, 1,000 clients and a scan', async (t) => {
   const megabytes = (busy.megabytes() / 123) * (10_080 + 9_528 / 2);
   t.ok(megabytes < 200, `${megabytes.toFixed(1)} MB in 13 months`);
   const idle = await busy.idleWrites(360);
-  t.ok(idle < 5, `${idle.toFixed(1)} MB on an idle day`);
+  t.ok(idle < 3, `${idle.toFixed(1)} MB on an idle day`);
+  const states = new Set<string>();
+  for (let minute = 0; minute < 180; minute += 1) {
+    await busy.idleWrites(1);
+    states.add(busy.host.onDisk().toString('latin1'));
+  }
+  t.ok(states.size <= 4, `the files change ${states.size - 1} times in three idle hours`);
 });

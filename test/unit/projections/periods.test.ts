@@ -1,6 +1,6 @@
 /** One entry with a `direct` and a `reject` service, on a real log with the agent's damper and record of runs. */
 
-import { writeFileSync } from 'node:fs';
+import { chmodSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
@@ -16,6 +16,7 @@ import { eachEpisode } from '../../../projections/history/episodes.ts';
 import type { EventSource } from '../../../projections/history/past.ts';
 import { type PeriodLog, periodsOf, verdictsAt } from '../../../projections/history/periods.ts';
 import { faultOfPeriod } from '../../../projections/verdict/verdict.ts';
+import { prepareMarks } from '../../../src/agent/alive-mark.ts';
 import { createDamper } from '../../../src/agent/damper.ts';
 import { createRunRecord } from '../../../src/agent/run-record.ts';
 import { createTimeWatch } from '../../../src/agent/time-watch.ts';
@@ -81,7 +82,8 @@ function createEntry(t: Test, watchesTime = false) {
     after: (ms: number, run: () => void) => clock.after(ms, () => (host.held ? host.held.push(run) : run())),
   };
   const directory = temporaryDirectory(t);
-  const [path, mark] = [join(directory, 'a.db'), join(directory, 'alive.mark')];
+  const path = join(directory, 'a.db');
+  const marks = prepareMarks({ dataDir: directory, runtimeDir: join(directory, 'run') }, 'peer');
   const log = openHost({
     path,
     clock: hostClock,
@@ -95,7 +97,7 @@ function createEntry(t: Test, watchesTime = false) {
   const ids = createIds({ clock, random: seededRandom(1) });
   const append = (events: readonly AnyNewEvent[]) =>
     void log.append(events, { ...operator, correlationId: newCorrelationId(ids) });
-  const state = { isRecorded: true, runs: 0 };
+  const state = { isRecorded: true, runs: 0, traffic: 0 };
   function launch() {
     const own = ++state.runs;
     const timers = {
@@ -110,11 +112,12 @@ function createEntry(t: Test, watchesTime = false) {
       onError: t.error,
     });
     const logger = { warn: (_: object, text: string) => t.fail(text) };
-    const run = createRunRecord(mark, {
+    const run = createRunRecord(marks, {
       clock: timers,
       log,
       record: append,
       isRecorded: () => state.isRecorded,
+      traffic: () => state.traffic,
       logger,
     });
     damper.start();
@@ -164,7 +167,7 @@ function createEntry(t: Test, watchesTime = false) {
   return {
     log,
     path,
-    mark,
+    marks,
     state,
     checkMoments,
     time: (second: number) => isoTime(began + second * 1_000),
@@ -289,7 +292,7 @@ t.test('a change of on_failure that arrives in a start counts from the first pas
 });
 
 t.test('a crash is unknown from the last moment alive', async (t) => {
-  const { at, kill, start, periods, drift, checkMoments, state, mark, log, time } = createEntry(t);
+  const { at, kill, start, periods, drift, checkMoments, state, marks, log, time } = createEntry(t);
   await kill(125);
   await start(170);
   await at(171, ...FIRST_PASSES);
@@ -303,7 +306,7 @@ t.test('a crash is unknown from the last moment alive', async (t) => {
   await start(310);
   await at(311, ...FIRST_PASSES);
   await kill(400);
-  writeFileSync(mark, `${Date.parse(time(400))} ${log.head + 1}\n`);
+  for (const mark of Object.values(marks)) writeFileSync(mark, `${Date.parse(time(400))} ${log.head + 1}\n`);
   await start(410);
   t.same(periods(WEB), [
     '120-170 unknown agent_crashed',
@@ -317,6 +320,57 @@ t.test('a crash is unknown from the last moment alive', async (t) => {
   ]);
   checkMoments();
 });
+
+t.test(
+  'a power cut is unknown from the last mark on the disk, which an idle agent seldom writes',
+  async (t) => {
+    const { at, kill, start, periods, checkMoments, state, marks } = createEntry(t);
+    const written = new Set<string>();
+    for (let second = 0; second < 3_500; second += 10) {
+      await at(second);
+      written.add(readFileSync(marks.disk, 'utf8'));
+    }
+    t.equal(written.size, 4);
+    await kill(3_505);
+    rmSync(marks.memory);
+    await start(4_000);
+    await at(4_001, ...FIRST_PASSES);
+    for (state.traffic = 4_010; state.traffic < 4_300; state.traffic += 10) await at(state.traffic);
+    await kill(4_295);
+    rmSync(marks.memory);
+    await start(4_400);
+    t.same(periods(WEB), [
+      '2700-4000 unknown agent_crashed',
+      '4000-4001 direct agent_starting',
+      // Under traffic the mark is a minute old at most.
+      '4240-4400 unknown agent_crashed',
+      '4400- direct agent_starting',
+    ]);
+    checkMoments();
+  },
+);
+
+t.test('without a mark in memory, the disk dates a crash', async (t) => {
+  const { kill, start, periods, marks } = createEntry(t);
+  Object.assign(marks, { memory: undefined });
+  await kill(125);
+  await start(170);
+  t.equal(periods(WEB)[0], '120-170 unknown agent_crashed');
+});
+
+t.test(
+  'each agent of a host has its own mark in memory, and none in a place that it cannot trust',
+  async (t) => {
+    const runtimeDir = join(temporaryDirectory(t), 'run');
+    const memoryOf = (dataDir: string, peer: string) => prepareMarks({ dataDir, runtimeDir }, peer).memory;
+    t.equal(
+      new Set([memoryOf('/a', 'one'), memoryOf('/b', 'one'), memoryOf('/a', 'two'), undefined]).size,
+      4,
+    );
+    chmodSync(runtimeDir, 0o777);
+    t.equal(memoryOf('/a', 'one'), undefined);
+  },
+);
 
 t.test('the log of an older agent: two starts in a row, and the bypass of a tunnel', async (t) => {
   const { at, periods, drift, checkMoments } = createEntry(t);
