@@ -20,7 +20,7 @@ import { createNetworkReconciler } from '../reconcilers/network.ts';
 import { passable, together } from '../reconcilers/pass.ts';
 import { createReconcilers, type ReconcilersDeps } from '../reconcilers/runner.ts';
 import { createTproxyReconciler } from '../reconcilers/tproxy.ts';
-import { tunnelDigest } from '../rules/tunnel/desired.ts';
+import { exitsIpv6, tunnelDigest } from '../rules/tunnel/desired.ts';
 import type { Settings } from '../settings.ts';
 import type { EnginePaths } from './engine-paths.ts';
 import type { PeerAddresses } from './peer-addresses.ts';
@@ -136,6 +136,7 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
               {
                 kernel,
                 desired: () => desired.part('firewall'),
+                exitsIpv6: () => exitsIpv6(desired.part('tproxy')),
                 keepsGuard: deps.keepsGuard,
                 serviceName: (id) => nameOfService(views, id),
                 memory,
@@ -146,7 +147,7 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
           ),
           // The changes that follow the release of a kept guard are no drift.
           digest: () => (deps.keepsGuard() ? sha256(desired.digest('firewall')) : desired.digest('firewall')),
-          wakesOn: ['firewall'],
+          wakesOn: ['firewall', 'tproxy'],
           watches: ['nftables', 'rule', 'route', 'bridge', 'sysctl'],
         },
         {

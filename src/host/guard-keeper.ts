@@ -16,11 +16,13 @@ import type { Desired } from '../desired-state/contract.ts';
 import type { GuardFacts } from '../health/facts.ts';
 import type { Kernel } from '../kernel/contract.ts';
 import { hostWord } from '../kernel/nft/expressions.ts';
+import { hasIpv6Records } from '../reconcilers/firewall/ipv6-records.ts';
 import { wholeTable } from '../reconcilers/nftables/difference.ts';
 import { withTimedKeys } from '../reconcilers/nftables/tables.ts';
 import { guardTemplate, LASTING_SETS } from '../rules/guard/table.ts';
 import { commentsOf, routeMaps } from '../rules/shared/route-maps.ts';
 import { steeringOf } from '../rules/shared/unrouted.ts';
+import { exitsIpv6 } from '../rules/tunnel/desired.ts';
 import { hasGuard, loadSavedGuard, readSavedGuard, saveGuard } from './saved-guard.ts';
 
 export interface GuardKeeperDeps {
@@ -86,13 +88,16 @@ export function createGuardKeeper(configDir: string, deps: GuardKeeperDeps) {
       desired.digest('firewall'),
       log.versionVector(),
     ];
-    const compiled = guardTemplate(firewall, hasLabels)?.(steeringOf(firewall));
+    const recordsIpv6 =
+      firewall.guarded_exit === true &&
+      (exitsIpv6(desired.part('tproxy')) || (await hasIpv6Records(kernel.nft)));
+    const compiled = guardTemplate(firewall, hasLabels, recordsIpv6)?.(steeringOf(firewall));
     const frame = compiled && (await withTimedKeys(kernel.nft, compiled, LASTING_SETS));
     const records = frame?.sets.filter(({ name }) => LASTING_SETS.includes(name)) ?? [];
     facts = { ...facts, full: records.some(({ elements }) => elements.length >= NEARLY_FULL) };
     if (records.length > 0) reviewAfter(REVIEW_MS);
     const content = frame
-      ? [digest, ...records.map(({ elements }) => elements.map(({ key }) => key))].join()
+      ? [digest, recordsIpv6, ...records.map(({ elements }) => elements.map(({ key }) => key))].join()
       : '';
     if (content === saved) return;
     const marks = new Map(firewall.services.map(({ service_id, mark }) => [service_id, hostWord(mark)]));
@@ -147,7 +152,7 @@ export function createGuardKeeper(configDir: string, deps: GuardKeeperDeps) {
       subscriptions = [
         log.subscribe(follow),
         desired.onChanged((name) => {
-          if (name === 'firewall' || name === 'cluster') reviewAfter(AFTER_CHANGE_MS);
+          if (['firewall', 'tproxy', 'cluster'].includes(name)) reviewAfter(AFTER_CHANGE_MS);
         }),
       ];
       reviewAfter(AFTER_CHANGE_MS);

@@ -14,6 +14,7 @@ import { shapeOf } from '../rules/shared/select.ts';
 import type { TableFrame } from '../rules/shared/table-frame.ts';
 import type { ObserveScope, Plan, Reconciler, SysctlMemory } from './contract.ts';
 import { hasFilteredBridges } from './firewall/bridges.ts';
+import { hasIpv6Records } from './firewall/ipv6-records.ts';
 import {
   applyRouting,
   type ObservedRouting,
@@ -52,6 +53,8 @@ export interface FirewallDeps {
   /** What people call a service. */
   readonly serviceName: (id: string) => string;
   readonly memory: SysctlMemory;
+  /** Whether a service that exits here may carry IPv6. Default true. */
+  readonly exitsIpv6?: () => boolean;
   /** True while the guard in the kernel may be newer than the log. */
   readonly keepsGuard?: () => boolean;
   /** Waits that many milliseconds; not at all by default. */
@@ -81,7 +84,7 @@ export function createFirewallReconciler(
   options: FirewallOptions,
   deps: FirewallDeps,
 ): Reconciler<DesiredFirewall, ObservedFirewall, FirewallPlan> {
-  const { kernel, memory, pause = async () => undefined } = deps;
+  const { kernel, memory, pause = async () => undefined, exitsIpv6 = () => true } = deps;
   const tables = createTables(TABLES, SECOND_LOOK, {
     nft: kernel.nft,
     pause,
@@ -92,7 +95,8 @@ export function createFirewallReconciler(
   /** The kernel features that the tables use; asked for once. */
   let features: Features | undefined;
   /** What of the host the rules depend on, at the last look; a change of it is noticed and looked at. */
-  let host: Pick<RulesetOptions, 'ipv4Only' | 'bridged' | 'othersUnmarked' | 'stampsSyns'> = {};
+  let host: Pick<RulesetOptions, 'ipv4Only' | 'bridged' | 'othersUnmarked' | 'stampsSyns' | 'recordsIpv6'> =
+    {};
   let maps: RouteMaps | undefined;
   let compiled:
     | { readonly key: string; readonly services: unknown; readonly templates: readonly Template[] }
@@ -147,6 +151,8 @@ export function createFirewallReconciler(
       bridged: await hasFilteredBridges(kernel),
       othersUnmarked: await hadUnmarkedSockets(kernel, memory),
       stampsSyns: await keepsSocketsUnmarked(kernel),
+      recordsIpv6:
+        deps.desired().guarded_exit === true && (exitsIpv6() || (await hasIpv6Records(kernel.nft))),
     };
     return families;
   }
@@ -197,7 +203,8 @@ export function createFirewallReconciler(
 
     change(desired) {
       const applied = tables.applied();
-      if (applied === undefined) return undefined;
+      if (applied === undefined || (desired.guarded_exit && !host.recordsIpv6 && exitsIpv6()))
+        return undefined;
       const ruleset = compile(desired);
       const before = applied.held.map(({ frame }) => frame);
       // Routing and kernel parameters come and go with the tables.

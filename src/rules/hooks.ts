@@ -53,12 +53,11 @@ const HOOKS = {
     ['tunnel', 'before_conntrack', BEFORE_REASSEMBLY, 'gives twins their conntrack zones'],
     ['capture', 'answers', BEFORE_RAW, "drops a server's late answer to a captured SYN"],
     ['tunnel', 'received', BEFORE_RAW, 'tracks an answer as its question was tracked'],
-    ['guard', 'received', BEHIND_CONNTRACK, 'notes the ends that speak through a tunnel'],
     ['tunnel', 'border', PRIORITY, 'admits the packets of peers, before destination NAT'],
     ['capture', 'prerouting', BEHIND_FILTERS, 'captures TCP'],
     ['tunnel', 'prerouting', BEHIND_FILTERS + 2, 'chooses the tunnel'],
     ['gap', 'prerouting', BEHIND_FILTERS + 2, 'delivers open connections between two agents'],
-    ['guard', 'prerouting', BEFORE_GUARD + 1, 'notes direct ends, and refuses a SYN'],
+    ['guard', 'prerouting', BEFORE_GUARD + 1, 'notes which ends speak through a tunnel, and refuses a SYN'],
   ],
   input: [
     ['capture', 'input', PRIORITY, "gives a captured packet the agent's mark, for the host's filters"],
@@ -88,10 +87,9 @@ const HOOKS = {
   postrouting: [
     ['guard', 'postrouting', BEFORE_MANGLE, 'drops a packet that would leave unencrypted: the guarantee'],
     ['capture', 'leaving', BEFORE_SOURCE_NAT, 'counts the packets that pass unencrypted'],
-    ['tunnel', 'leaving', BEFORE_SOURCE_NAT, 'withholds misrouted answers and forged sources, and strikes out probes'],
     ['tunnel', 'postrouting', BEFORE_SOURCE_NAT, 'masquerades a new flow, or keeps its source', 'nat'],
     ['guard', 'behind_nat', BEHIND_FILTERS, 'notes the addresses that servers have seen'],
-    ['tunnel', 'left', BEHIND_FILTERS, 'expects answers, by their addresses behind NAT'],
+    ['tunnel', 'leaving', BEHIND_FILTERS, 'withholds misrouted answers and forged sources, strikes out probes, and expects answers'],
   ],
 } as const satisfies Partial<Record<NftBaseChain['hook'], readonly Row[]>>;
 

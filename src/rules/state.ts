@@ -93,6 +93,9 @@ const STREAM_MS = 3 * MINUTE;
 /** The usual nf_conntrack_max. */
 const MAX_FLOWS = 262_144;
 
+/** The chains that strike out probes. */
+const STRIKERS = 'check_source delivered discard leaving request_left strike_out*';
+
 /** Writers and readers are chains of the table, or the agent. A set holds 65,535 keys unless it has a size. */
 type SetRow = readonly [table: TableKey, lifetimeMs: number, writers: string, readers: string, size?: number];
 
@@ -106,21 +109,23 @@ export const TIMED_SETS = {
   clear: ['capture', 5 * SECOND, 'count_*', 'agent'],
 
   /** The tunnel that a connection came from, in case another program overwrites its mark. */
-  tunnel_of_connection: ['tunnel', QUIET_MS, 'output prerouting remember', 'answers_only output prerouting relayed', MAX_FLOWS],
+  tunnel_of_connection: ['tunnel', QUIET_MS, 'decrypted output prerouting remember', 'answers_only decrypted output prerouting relayed', MAX_FLOWS],
   /** Expected answers, with the conntrack zone of their question. */
-  zone: ['tunnel', QUIET_MS, 'expect', 'track_ip*', MAX_FLOWS],
+  zone: ['tunnel', QUIET_MS, 'expect leaving', 'track_ip*', MAX_FLOWS],
   /** Expected answers, with the tunnel that their question came from, or 0. */
-  expected: ['tunnel', STREAM_MS, 'bypass expect forget_expected hold_back', 'first_packet lost replied_by_tunnel unseen_answer', MAX_FLOWS],
+  expected: ['tunnel', STREAM_MS, 'bypass expect forget_expected hold_back leaving', 'first_packet lost replied_by_tunnel unseen_answer', MAX_FLOWS],
   /** The same for the answers that conntrack must not see, because it has no entry of their question. */
-  untracked: ['tunnel', STREAM_MS, 'answer_untracked expect_untracked first_packet lost replied replied_by_tunnel track_answers', 'answer_untracked expect_untracked other_answers replied track_ip* unrelated_error withhold_untracked', MAX_FLOWS],
+  untracked: ['tunnel', STREAM_MS, 'answer_untracked expect_untracked first_packet lost replied replied_by_tunnel reply_to_tunnel request_left track_answers', 'answer_untracked expect_untracked other_answers replied reply_to_tunnel track_ip* unrelated_error withhold_untracked', MAX_FLOWS],
   /** This site's answers to direct flows. Conntrack's timeouts are longer, so a host can soon begin a flow with the same ports. */
   answering: ['tunnel', 5 * SECOND, 'note_answering', 'first_packet', MAX_FLOWS],
   /** Its only element is there while the test for running calls lasts. Calls send many packets a second. */
   testing_openers: ['tunnel', 3 * SECOND, 'agent', 'first_packet'],
   /** Senders that have had their probe. The size bounds the notes under a flood. */
   probed: ['tunnel', SECOND, 'probe_ip*', 'probe_ip*', 512],
+  /** Senders whose probe has passed this host. */
+  passed: ['tunnel', SECOND, STRIKERS, 'captured choose_again probe reply_to_tunnel sent track_ip*'],
   /** Probes that have not passed this host, with their counts. */
-  unfinished: ['tunnel', 5 * SECOND, 'check_source delivered discard leaving note_ip* withhold', 'agent probe_ip*'],
+  unfinished: ['tunnel', 5 * SECOND, `${STRIKERS} probe_ip* withhold`, `agent ${STRIKERS} probe_ip*`],
   /** Counts of the packets whose source an exit has refused. */
   refused: ['tunnel', 5 * SECOND, 'check_source', 'agent'],
   /** Addresses that a tunnel holds. Conntrack keeps no silent flow longer, except for TCP and SCTP. */
@@ -130,17 +135,17 @@ export const TIMED_SETS = {
   twins: ['tunnel', 30 * MINUTE, 'hold zones', 'hold zone_of_error zones'],
 
   /** Flows that a client of this site has begun, whichever end conntrack takes for the opener. */
-  calls: ['guard', STREAM_MS, 'answer note_call refused_call', 'answer refused_call', MAX_FLOWS],
+  calls: ['guard', STREAM_MS, 'answer note_call postrouting refused_call', 'answer refused_call', MAX_FLOWS],
   /** TCP ports of this host that clients use directly and without conntrack. The lifetime is that of a connection in conntrack. */
   untracked_ports: ['guard', 5 * DAY, 'input', 'check'],
   /** Clients whose address a server has seen: alone, with a protocol, and with the server's UDP port. */
-  clients: ['guard', DAY, 'note_answer note_client note_helped', 'error_to_client forward output postrouting to_client'],
+  clients: ['guard', DAY, 'held_back note_answer note_client note_helped', 'error_to_client forward output postrouting to_client'],
   protocols: ['guard', DAY, 'note_answer note_client to_client', 'to_client'],
   server_ports: ['guard', DAY, 'note_answer note_client to_client', 'to_client'],
   /** For servers that answer from another port (TFTP). Short, because a resolver asks from a new port each time. */
   client_ports: ['guard', 30 * SECOND, 'note_answer note_client to_client', 'to_client'],
   /** This exit's addresses that servers have seen. Servers give up sooner, and the address may get a new owner. */
-  own_addresses: ['guard', HOUR, 'behind_nat received sent', 'from_outside'],
+  own_addresses: ['guard', HOUR, 'behind_nat dial prerouting replied', 'from_outside prerouting replied'],
 
   /** Counts of the packets between agents. Unknown addresses have a small set of their own, which a scan may fill. */
   peers: ['lines', MINUTE, 'count_*', 'agent'],

@@ -126,6 +126,24 @@ export function loadCt(key: keyof typeof CT_KEYS, slot = 0): NftExpression {
   return expression('ct', { dreg: register(slot), key: CT_KEYS[key] });
 }
 
+/** NFT_CT_SRC_IP and its kin. */
+const CT_TUPLE_KEYS = {
+  ipv4: { source: 19, dest: 20 },
+  ipv6: { source: 21, dest: 22 },
+  port: { source: 11, dest: 12 },
+} as const;
+
+/** `ct original ip saddr`: a field as the packets of that direction have it before NAT. */
+export function loadCtTuple(
+  direction: 'original' | 'reply',
+  field: keyof typeof CT_TUPLE_KEYS,
+  side: 'source' | 'dest',
+  slot = 0,
+): NftExpression {
+  const key = CT_TUPLE_KEYS[field][side];
+  return expression('ct', { dreg: register(slot), key, direction: Number(direction === 'reply') });
+}
+
 export function storeCtMark(slot = 0): NftExpression {
   return expression('ct', { key: CT_KEYS.mark, sreg: register(slot) });
 }
@@ -292,14 +310,14 @@ export function deleteFromMap(map: string, slot: number): NftExpression {
 
 export const VERDICTS = { drop: 0, accept: 1, continue: -1, return: -5 } as const;
 export const NFT_JUMP = -3;
-export const NFT_GOTO = -4;
+const NFT_GOTO = -4;
 const NFT_REG_VERDICT = 0;
 
 export function verdict(kind: keyof typeof VERDICTS): NftExpression {
   return expression('immediate', { dreg: NFT_REG_VERDICT, data: { verdict: { code: VERDICTS[kind] } } });
 }
 
-export function callTo(code: typeof NFT_JUMP | typeof NFT_GOTO, chain: string): NftExpression {
+function callTo(code: typeof NFT_JUMP | typeof NFT_GOTO, chain: string): NftExpression {
   return expression('immediate', { dreg: NFT_REG_VERDICT, data: { verdict: { code, chain } } });
 }
 
@@ -368,8 +386,8 @@ export function matchL4Protocol(protocol: number): NftExpression[] {
 }
 
 /** `meta nfproto ipv4` */
-export function matchFamily(family: 'ipv4' | 'ipv6'): NftExpression[] {
-  return [loadMeta('nfproto'), compare('==', byte(family === 'ipv4' ? NFPROTO_IPV4 : NFPROTO_IPV6))];
+export function matchFamily(family: 'ipv4' | 'ipv6', operator: '==' | '!=' = '=='): NftExpression[] {
+  return [loadMeta('nfproto'), compare(operator, byte(family === 'ipv4' ? NFPROTO_IPV4 : NFPROTO_IPV6))];
 }
 
 /** A name, or with an asterisk at its end how it begins. */
@@ -455,6 +473,11 @@ export function matchCtLabel(bits: number | readonly number[], isSet = true): Nf
 /** The connection has all of the first labels, and none of the second. */
 export function matchCtLabels(set: readonly number[], unset: readonly number[]): NftExpression[] {
   return [loadCt('labels'), maskRegister(labelBytes(...set, ...unset)), compare('==', labelBytes(...set))];
+}
+
+/** The connection lacks at least one of these labels. */
+export function lacksCtLabel(...bits: readonly number[]): NftExpression[] {
+  return [loadCt('labels'), maskRegister(labelBytes(...bits)), compare('!=', labelBytes(...bits))];
 }
 
 export const usesCtLabels = ({ name, data }: NftExpression): boolean =>

@@ -23,7 +23,6 @@ import {
   matchFamily,
   matchInputInterface,
   matchL4Protocol,
-  matchMark,
   matchOutputInterface,
   portBytes,
   setCtLabel,
@@ -38,6 +37,7 @@ import {
   fromAgent,
   fromAgentSocket,
   ifSigned,
+  isEstablished,
   isOriginal,
   isRedirected,
   isReply,
@@ -60,8 +60,10 @@ import {
   type View,
 } from '../shared/select.ts';
 import { tally, tallyMap } from '../shared/tally.ts';
+import { skipUnrouted } from '../shared/unrouted.ts';
 import { LABEL, MARK } from '../state.ts';
 import { endWait } from './late-answers.ts';
+import { deliveredShortcut, notRefusedShortcut } from './shortcuts.ts';
 
 /** One chain each. Its place in this list stands in the key, above the service's number. */
 export const COUNTS = [
@@ -138,10 +140,12 @@ const sortChains: readonly NftChain[] = [
   {
     ...hooked('capture', 'leaving'),
     rules: [
+      skipUnrouted(isEstablished),
+      { comment: 'into a tunnel', expressions: [...matchOutputInterface(DEVICES), accept] },
+      deliveredShortcut,
       endWait,
       { comment: 'sockets of the agent', expressions: [...fromAgent, accept] },
       { comment: 'sent by this host', expressions: [...sentByThisHost, jumpTo('leaving_own')] },
-      { comment: 'into a tunnel', expressions: [...matchOutputInterface(DEVICES), accept] },
       {
         comment: 'out of a tunnel',
         expressions: [...matchInputInterface(DEVICES), jumpTo('leaving_tunnel')],
@@ -169,7 +173,6 @@ const sortChains: readonly NftChain[] = [
     name: 'leaving_own',
     rules: [
       { comment: 'loopback', expressions: [...matchOutputInterface('lo'), accept] },
-      { comment: 'into a tunnel', expressions: [...matchOutputInterface(DEVICES), accept] },
       { comment: 'servers of this host', expressions: [...isReply, accept] },
       { comment: 'errors', expressions: [...matchCtState('related', 'invalid'), accept] },
       ...onLinkOnly,
@@ -243,8 +246,8 @@ export const countRefused = {
   arriving: [refusedRedirection(jumpTo('count_refused'))],
   arrivingSyn: ifSigned(jumpTo('count_refused')),
   sent: [
-    { comment: 'claimed', expressions: [...matchMark(MARK.service, MARK.ours), accept] },
     { comment: 'an open connection', expressions: [...tcp, ...matchSyn('!='), accept] },
+    notRefusedShortcut,
     { comment: 'sockets of the agent', expressions: [...fromAgentSocket, accept] },
     ...onLinkOnly,
     ...ifSigned(count('refused')),

@@ -17,9 +17,9 @@ import {
   accept,
   carried,
   fromAgentSocket,
+  hasSocket,
   ifSigned,
   isReply,
-  loadSocketMark,
   markSent,
   matchAccepted,
   matchClaimed,
@@ -28,14 +28,15 @@ import {
   matchSyn,
   newByFamily,
   notDelivered,
-  notOurs,
   onlySyn,
   onlyTcp,
   redirected,
 } from '../shared/packets.ts';
 import { byFamily } from '../shared/select.ts';
+import { isOurs } from '../shared/shortcuts.ts';
 import { LABEL, MARK } from '../state.ts';
 import { noteRepeatedSyn } from './late-answers.ts';
+import { linkShortcut, sentShortcuts } from './shortcuts.ts';
 
 const hasOwnMark = matchMark(MARK.arrived, MARK.ownMask);
 
@@ -45,10 +46,15 @@ const dialsAsClient = [...matchSyn('=='), ...fromAgentSocket, ...matchLocalSourc
  * the client. They do not come in anywhere either: nothing but conntrack knows them in output.
  */
 const dialsThisHost = [...dialsAsClient, ...matchLocalDestination()];
+/** The replies then need no lookup of their socket in prerouting. */
+const noteOwnSyn: NftRule = {
+  comment: 'the agent begins a connection',
+  expressions: [...matchSyn('=='), ...hasOwnMark, ...matchLocalSource('=='), ...setCtLabel(LABEL.opened)],
+};
 const toEngineSocket = setMark(MARK.divert | MARK.sent);
 const transparentDials: readonly NftRule[] = [
   {
-    // The tunnel's table withholds an answer that misses the engine's socket (iptun/way-back.ts).
+    // The tunnel's table withholds an answer that misses the engine's socket (tunnel/way-back.ts).
     comment: 'a dial with the address of a client',
     expressions: [...dialsAsClient, ...setCtLabel(LABEL.opener)],
   },
@@ -65,14 +71,21 @@ const answersFromThisHost: readonly NftRule[] = Object.entries({
   expressions: [...noted, ...toEngineSocket, accept],
 }));
 
-/** The start of output: connections of this host that are captured already. */
-export const openInOutput = (transparentExit: boolean): readonly NftRule[] => [
+/** The start of output: connections of this host that are captured already. `more` follows the rule for the engine's replies. */
+export const openInOutput = (transparentExit: boolean, more: readonly NftRule[] = []): readonly NftRule[] => [
   onlyTcp,
   {
     // The mark of another program could send them out of an uplink.
     comment: 'replies of the engine keep their mark',
-    expressions: [...matchAccepted(...loadSocketMark), loadSocket('mark'), storeMeta('mark'), accept],
+    expressions: [
+      ...hasSocket,
+      ...matchAccepted(loadSocket('mark')),
+      loadSocket('mark'),
+      storeMeta('mark'),
+      accept,
+    ],
   },
+  ...more,
   ...(transparentExit ? [...transparentDials, ...answersFromThisHost] : []),
   {
     comment: 'replies of the engine without a full socket',
@@ -97,7 +110,8 @@ export const openInOutput = (transparentExit: boolean): readonly NftRule[] => [
 export const outputChain = (ipv4Only: boolean, transparentExit: boolean): NftChain => ({
   ...hooked('capture', 'output'),
   rules: [
-    ...openInOutput(transparentExit),
+    linkShortcut,
+    ...openInOutput(transparentExit, [...sentShortcuts, noteOwnSyn]),
     onlySyn,
     ...notDelivered(ipv4Only),
     ...ifSigned(accept),
@@ -120,7 +134,8 @@ export const agentChains = (then: readonly NftRule[]): readonly NftChain[] => [
   {
     ...hooked('capture', 'agent'),
     rules: [
-      { comment: 'with another mark', expressions: [...notOurs, ...fromAgentSocket, goTo('covered')] },
+      { comment: 'with our mark', expressions: [...isOurs, accept] },
+      { comment: 'with another mark', expressions: [...fromAgentSocket, goTo('covered')] },
       ...then,
     ],
   },

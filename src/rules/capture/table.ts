@@ -72,7 +72,6 @@ import {
   restoreServiceRules,
 } from './admission.ts';
 import { compileClearCounts, countRefused } from './clear-counts.ts';
-import { CAPTURE_PATHS } from './fast-paths.ts';
 import {
   dropAnsweredSyn,
   dropStaleAttempt,
@@ -81,6 +80,7 @@ import {
   noteRepeatedSyn,
 } from './late-answers.ts';
 import { agentChains, outputChain } from './output.ts';
+import { arrivingShortcuts, filteredShortcuts } from './shortcuts.ts';
 import { earlyAnswersChain, stampSyn } from './stamp.ts';
 
 /**
@@ -99,7 +99,7 @@ import { earlyAnswersChain, stampSyn } from './stamp.ts';
  *               on its host keep the divert mark there, so that the answers find the engine's socket.
  *   postrouting counts the packets that pass unencrypted (clear-counts.ts).
  *
- * Each hook decides behind the chains of other programs, from sockets, routes and labels (labels.ts). A mark is only the result.
+ * Each hook decides behind the chains of other programs, from sockets, routes and labels (state.ts). A mark is only the result.
  *
  * Never captured: what is addressed to this host, whatever interface it came in on, and what this host answers (SSH and the
  * API stay reachable under a route for 0.0.0.0/0); what it sends elsewhere by destination NAT, as to the pods of a Kubernetes service;
@@ -120,6 +120,8 @@ export interface RulesetOptions {
   readonly persists?: boolean;
   /** The kernel has conntrack labels. Default true. */
   readonly labels?: boolean;
+  /** The guard of an exit needs its rules for IPv6. Default true. */
+  readonly recordsIpv6?: boolean;
   /** IPv6 is switched off on loopback, by which captured connections are delivered. Default false. */
   readonly ipv4Only?: boolean;
   /** Bridged packets pass the hooks of IP here. Default false. */
@@ -132,7 +134,7 @@ export interface RulesetOptions {
 
 /** The tables of a desired state; none when this host has nothing to classify. */
 export function rulesetTemplates(desired: DesiredFirewall, options: RulesetOptions): readonly Template[] {
-  const guard = guardTemplate(desired, options.labels ?? true);
+  const guard = guardTemplate(desired, options.labels ?? true, options.recordsIpv6);
   const ownership = options.owned && options.persists === true ? { owned: true, persist: true } : {};
   return [
     ...(isCapturing(desired) ? [captureTemplate(desired, options)] : []),
@@ -180,7 +182,6 @@ function captureTemplate(desired: DesiredFirewall, options: RulesetOptions): Tem
       sets,
       chains: forFamilies(chains, entersIpv6(desired)),
     },
-    CAPTURE_PATHS,
     labels,
   );
 }
@@ -255,6 +256,7 @@ const preroutingChain = (
 ): NftChain => ({
   ...hooked('capture', 'prerouting'),
   rules: [
+    ...arrivingShortcuts(divert(options.listenPort)),
     ...(hasGuard ? countRefused.arriving : []),
     ...toOpenChains,
     ...(hasGuard ? countRefused.arrivingSyn : []),
@@ -401,7 +403,7 @@ const inputRules = (hasInterfaces: boolean): readonly NftRule[] => [
 
 /**
  * The engine finds the service by the number in the mark, which the host's input filters may have changed. The chain follows the
- * one that strikes out a probe (iptun/drop-probes.ts), because a SYN that waits is not dropped.
+ * one that strikes out a probe (tunnel/drop-probes.ts), because a SYN that waits is not dropped.
  */
 const filteredChains = (
   hasInterfaces: boolean,
@@ -410,6 +412,7 @@ const filteredChains = (
   {
     ...hooked('capture', 'filtered'),
     rules: [
+      ...filteredShortcuts,
       onlyTcp,
       // The kernel repeats a queued SYN from here, or from an earlier chain if one was added meanwhile.
       { comment: 'refused by the engine', expressions: [...matchMark(MARK.refused), ...admit] },

@@ -3,7 +3,7 @@
  * because it lost the flow and then saw the server first. They need no agent. Pure.
  */
 
-import type { NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
+import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
 import {
   goTo,
   IPPROTO_TCP,
@@ -14,7 +14,7 @@ import {
   renewInSet,
   verdict,
 } from '../../kernel/nft/expressions.ts';
-import { flowSet, forEachKey, withoutOpener } from '../shared/flow-keys.ts';
+import { flowKey, flowSet, forEachKey, withoutOpener } from '../shared/flow-keys.ts';
 import { unprovenAnswer } from '../shared/openers.ts';
 import { accept, isOriginal, isReply, sentByThisHost } from '../shared/packets.ts';
 import { FAMILIES } from '../shared/select.ts';
@@ -35,6 +35,12 @@ export const noteCarriedCall: NftRule = {
 };
 /** For a packet that the guard refuses. Without an entry it may as well be an answer whose flow conntrack has lost. */
 export const noteRefusedCall: NftExpression = jumpTo('refused_call');
+
+/** The work of `noteCarriedCall` on a datagram of UDP. */
+export const renewCall = (family: IpFamily): readonly NftExpression[] => [
+  ...flowKey(family, true)('packet'),
+  renewInSet(`calls_${family}`),
+];
 
 export const directAnswerSets: readonly NftSet[] = FAMILIES.map((family) => flowSet('calls', family));
 

@@ -1,7 +1,7 @@
 /** The guard's rules that keep a service's packets for an inner network off the default route. They stand before any port fails. Pure. */
 import { addressHex, familyOf, prefixLength } from '../../../events/net/cidr.ts';
 import type { InnerNetwork } from '../../../projections/desired/contract.ts';
-import type { NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
+import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
 import {
   IPPROTO_TCP,
   jumpTo,
@@ -17,6 +17,7 @@ import {
   matchMark,
   matchOutputInterface,
   matchRouteToSource,
+  notInSet,
   setCtLabel,
   verdict,
 } from '../../kernel/nft/expressions.ts';
@@ -29,10 +30,10 @@ const drop = verdict('drop');
 
 export const isDial = [...matchMark(MARK.dial, (MARK.kindMask | MARK.numberMask) >>> 0), ...sentByThisHost];
 
-/** For output, before the chains of other programs can change the mark. After a flush, conntrack may take the server for the opener. */
+/** For a dial in output, before the chains of other programs can change the mark. After a flush, conntrack may take the server for the opener. */
 export const labelDial: NftRule = {
-  comment: 'a dial to a server',
-  expressions: [...isDial, ...setCtLabel(LABEL.dial)],
+  comment: 'in a label',
+  expressions: setCtLabel(LABEL.dial),
 };
 
 /** For a packet that leaves by no tunnel. */
@@ -52,7 +53,7 @@ const setOf = ({ cidr, behind }: InnerNetwork): string =>
   `${behind ?? 'inner'}_${familyOf(cidr)}_${prefixLength(cidr)}`;
 
 /** A key has its network twice, so that one set also tells whether a packet stays within a network. */
-const inSetOf = (
+const keyOf = (
   network: InnerNetwork,
   first: 'source' | 'dest',
   second: 'source' | 'dest' = 'dest',
@@ -64,10 +65,15 @@ const inSetOf = (
     loadAddress(family, side, 'packet', slot),
     maskRegister(maskBytes(prefixLength(cidr), length), slot),
   ];
-  return [...matchFamily(family), ...load(first, 0), ...load(second, length / 4), lookupSet(setOf(network))];
+  return [...matchFamily(family), ...load(first, 0), ...load(second, length / 4)];
 };
+const inSetOf: typeof keyOf = (network, ...sides) => [...keyOf(network, ...sides), lookupSet(setOf(network))];
 
-export function compileInner(networks: readonly InnerNetwork[]): { sets: NftSet[]; chains: NftChain[] } {
+export function compileInner(networks: readonly InnerNetwork[]): {
+  sets: NftSet[];
+  chains: NftChain[];
+  notWithin(family: IpFamily): readonly NftExpression[];
+} {
   // All networks of a set have the same outer interfaces.
   const samples = [...new Map(networks.map((one) => [setOf(one), one])).values()];
   const routedOut = [...new Set(networks.flatMap((one) => one.routed))].map((cidr) => ({
@@ -94,6 +100,10 @@ export function compileInner(networks: readonly InnerNetwork[]): { sets: NftSet[
     },
   ];
   return {
+    notWithin: (family) =>
+      connected
+        .filter(({ cidr }) => familyOf(cidr) === family)
+        .flatMap((one) => [...keyOf(one, 'source'), notInSet(setOf(one))]),
     sets: samples.map((sample) => ({
       name: setOf(sample),
       keyTypes: [`${familyOf(sample.cidr)}_addr`, `${familyOf(sample.cidr)}_addr`],

@@ -32,9 +32,17 @@ import {
   verdict,
 } from '../../kernel/nft/expressions.ts';
 import { hooked } from '../hooks.ts';
-import { intoTunnel, outOfTunnel } from '../shared/flow-kinds.ts';
-import { accept, devicesSet, isOriginal, isReply, matchSyn, sentByThisHost } from '../shared/packets.ts';
+import {
+  accept,
+  devicesSet,
+  isOriginal,
+  isReply,
+  matchSyn,
+  notAnError,
+  sentByThisHost,
+} from '../shared/packets.ts';
 import { ADDRESSES, FAMILIES, ICMP, ifIcmpError, loadAddress } from '../shared/select.ts';
+import { intoTunnel, notOutOfTunnel, otherThanTcp, outOfTunnel } from '../shared/shortcuts.ts';
 import { LABEL, MARK, timedSet } from '../state.ts';
 
 /** By set: the key behind the client's address. The ports are those of UDP. */
@@ -100,13 +108,14 @@ function noteChain(name: string, sender: Sender): NftChain {
         ...then,
       ],
     });
+    // The shortcuts look only at `clients`, so no client passes without a key there.
+    const client = renew('clients').expressions;
     return [
-      renew('clients'),
-      // All the traffic of such a site passes here, and its ports would soon fill the sets.
-      renew('protocols', matchCtLabel(LABEL.kept), back),
-      renew('protocols', notUdp, back),
-      renew('client_ports'),
-      renew('server_ports', [], back),
+      // All the traffic of a site with `keep_source` passes here, and its ports would soon fill the sets.
+      renew('protocols', [...matchCtLabel(LABEL.kept), ...client], back),
+      renew('protocols', [...notUdp, ...client], back),
+      renew('client_ports', client),
+      renew('server_ports', client, back),
     ];
   };
   return { name, rules: [...FAMILIES.flatMap(rulesOf), NO_ROOM] };
@@ -128,7 +137,7 @@ export const noteUntracked: NftRule = {
 };
 
 /** Prerouting. A conntrack helper reads this flow, and may let the server begin another one to the client's own address. */
-export const noteHelped: NftRule = {
+const noteHelped: NftRule = {
   comment: 'a client of a helper',
   expressions: [
     loadCt('helper'),
@@ -195,7 +204,7 @@ const toClient: NftChain = {
       lookupSet(set),
       ...key,
       renewInSet(set),
-      verdict('drop'),
+      goTo('held_back'),
     ]),
   ],
 };
@@ -209,31 +218,43 @@ export const noteOwnClients: readonly NftRule[] = [
   },
 ];
 
-/** `first`: more rules for the place behind source NAT. */
-export const knownClientChains = (first: readonly NftRule[]): readonly NftChain[] => [
+/** For postrouting. The client of a stream may be silent. */
+export const noteOwnStream: NftRule = {
+  comment: 'a stream from this host',
+  expressions: [
+    ...sentByThisHost,
+    ...intoTunnel,
+    loadMeta('oifname'),
+    lookupSet(ENTRIES),
+    ...otherThanTcp,
+    ...isReply,
+    ...notAnError,
+    jumpTo('note_answer'),
+  ],
+};
+
+/** `masqueraded`: the rules for a request that leaves with an address of this host. */
+export const knownClientChains = (masqueraded: readonly NftRule[]): readonly NftChain[] => [
   {
     ...hooked('guard', 'behind_nat'),
     rules: [
-      ...first,
-      { comment: 'TCP', expressions: [...tcp, accept] },
-      { comment: 'errors', expressions: [...matchCtState('related'), accept] },
+      { comment: 'out of no tunnel', expressions: [...notOutOfTunnel, accept] },
       {
         comment: 'not masqueraded',
-        expressions: [...fromEntry, ...isOriginal, ...matchLocalSource('!='), note],
-      },
-      {
-        comment: 'a stream from this host',
         expressions: [
-          ...sentByThisHost,
-          ...intoTunnel,
-          loadMeta('oifname'),
-          lookupSet(ENTRIES),
-          ...isReply,
-          jumpTo('note_answer'),
+          ...isOriginal,
+          ...fromEntry,
+          ...otherThanTcp,
+          ...notAnError,
+          ...matchLocalSource('!='),
+          goTo('note_client'),
         ],
       },
+      { comment: 'a reply', expressions: [...isReply, accept] },
+      ...masqueraded,
     ],
   },
+  { name: 'helped', rules: [noteHelped] },
   {
     name: 'note_helped',
     rules: [...forEachSet(['clients'], 'client', (set, key) => [...key, renewInSet(set), back]), NO_ROOM],
@@ -241,6 +262,13 @@ export const knownClientChains = (first: readonly NftRule[]): readonly NftChain[
   noteChain('note_client', 'client'),
   noteChain('note_answer', 'server'),
   toClient,
+  {
+    name: 'held_back',
+    rules: [
+      ...forEachSet(['clients'], 'server', (set, key) => [...key, renewInSet(set)]),
+      { comment: 'it may answer that client', expressions: [verdict('drop')] },
+    ],
+  },
   {
     name: 'error_to_client',
     rules: [

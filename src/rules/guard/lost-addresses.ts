@@ -8,44 +8,83 @@
 import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
 import {
   jumpTo,
+  loadCtTuple,
   lookupSet,
   matchCtLabel,
   matchCtState,
+  matchCtStatus,
   matchFamily,
   matchLocalDestination,
   matchLocalSource,
+  notInSet,
   renewInSet,
   verdict,
 } from '../../kernel/nft/expressions.ts';
 import { isOriginal, isReply, matchCtKind } from '../shared/packets.ts';
 import { FAMILIES, loadAddress } from '../shared/select.ts';
 import { LABEL, MARK, timedSet } from '../state.ts';
-import { isDial } from './inner-networks.ts';
 import { fromEntry, passOpeners } from './known-clients.ts';
 
 const setName = (family: IpFamily): string => `own_addresses_${family}`;
 
-const note = (comment: string, side: 'source' | 'dest', when: readonly NftExpression[]): readonly NftRule[] =>
+const note = (comment: string, when: readonly NftExpression[]): readonly NftRule[] =>
   FAMILIES.map((family) => ({
     comment: `${comment}, ${family}`,
-    expressions: [...matchFamily(family), ...when, loadAddress(family, side), renewInSet(setName(family))],
+    expressions: [
+      ...matchFamily(family),
+      ...when,
+      loadAddress(family, 'source'),
+      renewInSet(setName(family)),
+    ],
   }));
 
-/** For output, before the chains of other programs can change the mark. */
-export const noteDialAddress = note('the address of a dial', 'source', [
-  ...isDial,
-  ...matchLocalSource('=='),
-]);
+/** For a dial in output, before the chains of other programs can change the mark. */
+export const noteDialAddress = note('the address of a dial', matchLocalSource('=='));
 
-/** For prerouting, before NAT. The client of a stream may be silent. */
-export const noteRepliedAddress = note('a reply to a masqueraded client', 'dest', [
-  ...matchCtKind(MARK.tunnel),
-  ...isReply,
-  ...matchLocalDestination(),
-]);
+const loadRepliedAddress = (family: IpFamily): NftExpression => loadCtTuple('reply', family, 'dest');
+
+/** For a reply to a tunnel. The tunnel's table masquerades every such flow, unless it keeps its source or enters another tunnel. */
+export const renewRepliedAddress = (family: IpFamily): readonly NftExpression[] => [
+  ...matchCtStatus({ snat: true }),
+  ...matchCtLabel([LABEL.kept, LABEL.answerer], false),
+  loadRepliedAddress(family),
+  renewInSet(setName(family)),
+];
+
+/** For prerouting. The client of a stream may be silent. */
+export const noteRepliedAddress: NftRule = {
+  comment: 'a reply to a tunnel',
+  expressions: [...matchCtKind(MARK.tunnel), ...isReply, ...matchCtStatus({ snat: true }), jumpTo('replied')],
+};
+
+const repliedChain: NftChain = {
+  name: 'replied',
+  rules: FAMILIES.flatMap((family) => [
+    {
+      comment: `to a masqueraded client, ${family}`,
+      expressions: [...matchFamily(family), ...renewRepliedAddress(family), verdict('return')],
+    },
+    {
+      comment: `to a client that another program has masqueraded, ${family}`,
+      expressions: [
+        ...matchFamily(family),
+        loadRepliedAddress(family),
+        lookupSet(setName(family)),
+        loadRepliedAddress(family),
+        renewInSet(setName(family)),
+      ],
+    },
+  ]),
+};
+
+/** `checkLostAddress` drops no such packet. */
+export const notToOwnAddress = (family: IpFamily): readonly NftExpression[] => [
+  loadAddress(family, 'dest'),
+  notInSet(setName(family)),
+];
 
 /** For postrouting, behind NAT. */
-export const noteMasquerade = note('a masqueraded client', 'source', [
+export const noteMasquerade = note('a masqueraded client', [
   ...fromEntry,
   ...isOriginal,
   ...matchLocalSource('=='),
@@ -64,6 +103,7 @@ export const checkLostAddress: readonly NftRule[] = FAMILIES.map((family) => ({
 }));
 
 export const lostAddressChains: readonly NftChain[] = [
+  repliedChain,
   {
     name: 'to_lost_address',
     rules: [

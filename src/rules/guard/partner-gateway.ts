@@ -4,7 +4,7 @@
  * only if its answer would leave by the same interface. Pure.
  */
 import type { Cidr } from '../../../events/brand.ts';
-import type { NftChain, NftRule, NftSet } from '../../kernel/contract.ts';
+import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
 import { jumpTo, matchNoReversePath, verdict } from '../../kernel/nft/expressions.ts';
 import { networkSets } from '../shared/network-sets.ts';
 
@@ -15,8 +15,10 @@ export function compilePartnerCheck(remote: readonly Cidr[]): {
   readonly sets: readonly NftSet[];
   readonly rules: readonly NftRule[];
   readonly chains: readonly NftChain[];
+  /** Matches a packet that `rules` leave alone. Undefined if there are none. */
+  readonly notRemote: ((family: IpFamily) => readonly NftExpression[]) | undefined;
 } {
-  const { sets, ifSource } = networkSets(
+  const { sets, ifSource, notSource } = networkSets(
     'remote',
     remote.map((cidr) => ({ cidr })),
   );
@@ -26,6 +28,7 @@ export function compilePartnerCheck(remote: readonly Cidr[]): {
   };
   return {
     sets,
+    notRemote: remote.length === 0 ? undefined : notSource,
     rules: ifSource(jumpTo(CHAIN)),
     chains: remote.length === 0 ? [] : [{ name: CHAIN, rules: [drop] }],
   };

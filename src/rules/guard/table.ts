@@ -27,6 +27,7 @@ import {
   loadSocket,
   lookupSet,
   matchCtState,
+  matchFamily,
   matchInputInterface,
   matchL4Protocol,
   matchLocalSource,
@@ -67,6 +68,7 @@ import {
   classifyChains,
   describeClass,
   entersIpv6,
+  FAMILIES,
   familiesWith,
   type Lookup,
   matchDestination,
@@ -89,16 +91,15 @@ import {
   noteCarriedCall,
   noteRefusedCall,
 } from './direct-answers.ts';
-import { guardPaths } from './fast-paths.ts';
-import { checkCaptured, checkInner, compileInner, labelDial } from './inner-networks.ts';
+import { checkCaptured, checkInner, compileInner, isDial, labelDial } from './inner-networks.ts';
 import {
   checkClients,
   knownClientChains,
   knownClientSets,
   LASTING_CLIENT_SETS,
   noteDial,
-  noteHelped,
   noteOwnClients,
+  noteOwnStream,
   noteUntracked,
 } from './known-clients.ts';
 import {
@@ -110,6 +111,7 @@ import {
   noteRepliedAddress,
 } from './lost-addresses.ts';
 import { compilePartnerCheck } from './partner-gateway.ts';
+import { type GuardShortcuts, guardShortcuts } from './shortcuts.ts';
 
 export const GUARD_TABLE = { family: 'inet', name: TABLES.guard } as const;
 
@@ -131,8 +133,12 @@ const intoTunnel: NftRule = {
   expressions: [...matchOutputInterface(DEVICES), accept],
 };
 const check: NftRule = { comment: 'may it leave unencrypted', expressions: [jumpTo('check')] };
-const refuseUnclaimed: readonly NftRule[] = [
-  { comment: 'claimed by an engine', expressions: [...matchMark(MARK.service, MARK.ours), accept] },
+const claimed: NftRule = {
+  comment: 'claimed by an engine',
+  expressions: [...matchMark(MARK.service, MARK.ours), accept],
+};
+const toRefusal: NftRule = { comment: 'claimed by no engine', expressions: [goTo('refuse')] };
+const refuseRules: readonly NftRule[] = [
   check,
   // A reset for a stray segment could end a connection that is allowed.
   { comment: 'invalid', expressions: [...matchCtState('invalid'), drop] },
@@ -227,32 +233,40 @@ const unmarkDial: NftRule = {
   ],
 };
 
+/** An engine may get its first route of IPv6 a moment before the guard does. */
+const onlyIpv4: NftRule = {
+  comment: 'the guard has no rules for its family yet',
+  expressions: [...matchFamily('ipv4', '!='), drop],
+};
+
+const speaksForAnother: NftRule = {
+  comment: 'the TCP engine speaks for another host',
+  expressions: [...tcp, ...fromAgent, ...matchLocalSource('!='), goTo('from_engine')],
+};
+
 /** These chains note how each end of a connection speaks. */
 const evidenceChains = (
   { hasLabels, isExit }: Shape,
   checkPartner: readonly NftRule[],
+  shortcuts: GuardShortcuts,
+  otherFamilies: readonly NftRule[],
 ): readonly NftChain[] => [
-  {
-    ...hooked('guard', 'received'),
-    rules: [
-      { comment: 'out of a tunnel', expressions: [...fromTunnel, goTo('from_tunnel')] },
-      ...(isExit ? noteRepliedAddress : []),
-    ],
-  },
   {
     ...hooked('guard', 'sent'),
     rules: [
-      ...(hasLabels && isExit ? [labelDial] : []),
-      ...(isExit ? noteDialAddress : []),
-      {
-        comment: 'the TCP engine speaks for another host',
-        expressions: [...tcp, ...fromAgent, ...matchLocalSource('!='), goTo('from_engine')],
-      },
+      shortcuts.sent,
+      ...(isExit ? [{ comment: 'a dial to a server', expressions: [...isDial, goTo('dial')] }] : []),
+      speaksForAnother,
     ],
+  },
+  {
+    name: 'dial',
+    rules: [shortcuts.dial, labelDial, ...noteDialAddress, ...otherFamilies, speaksForAnother],
   },
   {
     ...hooked('guard', 'input'),
     rules: [
+      ...shortcuts.input,
       ...(isExit ? noteOwnClients : []),
       {
         comment: 'a client of an untracked server',
@@ -267,41 +281,56 @@ const evidenceChains = (
       ...(isExit ? [unmarkDial] : []),
     ],
   },
-  { name: 'from_tunnel', rules: [...(hasLabels ? labelSender : []), ...(isExit ? [noteUntracked] : [])] },
+  {
+    name: 'from_tunnel',
+    rules: [
+      ...(hasLabels ? labelSender : []),
+      ...(isExit ? [noteUntracked, { comment: 'a helper may read it', expressions: [goTo('helped')] }] : []),
+    ],
+  },
   { name: 'from_engine', rules: [...(hasLabels ? labelSender : []), ...(isExit ? noteDial : [])] },
   {
     name: 'from_outside',
     rules: [
       ...checkPartner,
       checkCaptured,
-      ...(isExit ? checkLostAddress : []),
+      ...(isExit ? [...checkLostAddress, noteRepliedAddress] : []),
       cameDirectly,
       ...(hasLabels ? [...releaseSender, noteSyn] : []),
     ],
   },
-  ...(isExit ? [...knownClientChains(noteMasquerade), ...lostAddressChains] : []),
+  ...(isExit ? [...knownClientChains([...noteMasquerade, ...otherFamilies]), ...lostAddressChains] : []),
 ];
 
-const verdictChains = (shape: Shape): readonly NftChain[] => [
+const verdictChains = (shape: Shape, shortcuts: GuardShortcuts): readonly NftChain[] => [
   {
     ...hooked('guard', 'prerouting'),
     rules: [
-      ...(shape.isExit ? [noteHelped] : []),
-      { comment: 'out of a tunnel', expressions: [...fromTunnel, accept] },
+      ...shortcuts.prerouting,
+      { comment: 'out of a tunnel', expressions: [...fromTunnel, goTo('from_tunnel')] },
       { comment: 'came directly', expressions: [...matchLoopback('!='), jumpTo('from_outside')] },
       onlyTcp,
       onlySyn,
-      ...refuseUnclaimed,
+      claimed,
+      toRefusal,
     ],
   },
   {
     ...hooked('guard', 'forward'),
-    rules: [intoTunnel, dropRestoredMark, ...refuseUnclaimed],
+    rules: [
+      shortcuts.unclaimed('ipv4'),
+      intoTunnel,
+      shortcuts.delivered,
+      shortcuts.unclaimed('ipv6'),
+      dropRestoredMark,
+      toRefusal,
+    ],
   },
-  { ...hooked('guard', 'output'), rules: refuseUnclaimed },
+  { ...hooked('guard', 'output'), rules: [claimed, ...FAMILIES.map(shortcuts.unclaimed), toRefusal] },
   {
     ...hooked('guard', 'postrouting'),
     rules: [
+      ...shortcuts.postrouting,
       { comment: 'loopback', expressions: [...matchOutputInterface('lo'), accept] },
       ...(shape.hasLabels
         ? [
@@ -310,12 +339,14 @@ const verdictChains = (shape: Shape): readonly NftChain[] => [
           ]
         : []),
       { ...noteCarriedCall, expressions: [...matchOutputInterface(DEVICES), ...noteCarriedCall.expressions] },
+      ...(shape.isExit ? [noteOwnStream] : []),
       intoTunnel,
       checkInner,
       check,
       { comment: 'would leave unencrypted', expressions: [drop] },
     ],
   },
+  { name: 'refuse', rules: refuseRules },
   { name: 'check', rules: checkRules(shape) },
   { name: 'on_link', rules: staysOnLink },
   { name: 'decide', rules: decideRules },
@@ -324,8 +355,15 @@ const verdictChains = (shape: Shape): readonly NftChain[] => [
 /** The sets that packets fill, and that the guard still needs after a boot. */
 export const LASTING_SETS = [...LASTING_CLIENT_SETS, ...lostAddressSets.map(({ name }) => name)];
 
-/** Undefined if no service of this host has `reject`. `hasLabels`: the kernel has conntrack labels. */
-export function guardTemplate(desired: DesiredFirewall, hasLabels: boolean): Template | undefined {
+/**
+ * Undefined if no service of this host has `reject`. `hasLabels`: the kernel has conntrack labels.
+ * `recordsIpv6`: this exit delivers IPv6, or still holds back the answers to such clients (reconcilers/firewall/ipv6-records.ts).
+ */
+export function guardTemplate(
+  desired: DesiredFirewall,
+  hasLabels: boolean,
+  recordsIpv6 = true,
+): Template | undefined {
   const { services, classes, guarded_peers: peers = [] } = desired;
   const refused = services.filter((service) => service.on_failure === 'reject');
   const isExit = desired.guarded_exit === true;
@@ -335,6 +373,16 @@ export function guardTemplate(desired: DesiredFirewall, hasLabels: boolean): Tem
   const hasIpv6 = entersIpv6(desired);
   const inner = compileInner(desired.inner_networks ?? []);
   const partner = compilePartnerCheck(desired.partner_sources ?? []);
+  const guardsIpv6 = hasIpv6 || (isExit && recordsIpv6);
+  const families = familiesWith(guardsIpv6);
+  const shortcuts = guardShortcuts({
+    families,
+    calling: shape.isEntry ? familiesWith(hasIpv6) : [],
+    recorded: isExit ? families : [],
+    notWithinInner: inner.notWithin,
+    notFromPartner: partner.notRemote,
+    toInner: inner.sets.length > 0 ? goTo('inner') : accept,
+  });
   const frame = {
     ...GUARD_TABLE,
     sets: [
@@ -355,15 +403,14 @@ export function guardTemplate(desired: DesiredFirewall, hasLabels: boolean): Tem
       ...(isExit ? knownClientSets(peers.filter((peer) => peer.is_entry).map(({ mark }) => mark)) : []),
     ],
     chains: [
-      // An exit holds back the answers to a client long after the last route of its family has gone.
       ...forFamilies(
         [
-          ...evidenceChains(shape, partner.rules),
+          ...evidenceChains(shape, partner.rules, shortcuts, guardsIpv6 ? [] : [onlyIpv4]),
           ...partner.chains,
-          ...verdictChains(shape),
+          ...verdictChains(shape, shortcuts),
           ...inner.chains,
         ],
-        hasIpv6 || isExit,
+        guardsIpv6,
       ),
       ...forFamilies(
         [...directAnswerChains(shape.isEntry), ...classifyChains(classes, notToSelf, routeExceptions)],
@@ -371,5 +418,5 @@ export function guardTemplate(desired: DesiredFirewall, hasLabels: boolean): Tem
       ),
     ],
   };
-  return finish(frame, guardPaths(familiesWith(hasIpv6), isExit), hasLabels);
+  return finish(frame, hasLabels);
 }

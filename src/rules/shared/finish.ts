@@ -1,11 +1,17 @@
-/** The last steps of every compiler: the rules that this host cannot use or does not need go, and the fast paths come. Pure. */
+/** The last steps of every compiler: the rules that this host cannot use or does not need go. Pure. */
 
-import type { NftChain, NftRule } from '../../kernel/contract.ts';
-import { META_KEYS, matchFamily, NFT_JUMP, usesCtLabels } from '../../kernel/nft/expressions.ts';
-import { factsOf, outcomeOf, verdictOf } from './facts.ts';
-import { type FastPaths, withFastPaths } from './fast-paths.ts';
+import { isDeepStrictEqual } from 'node:util';
+import type { NftChain, NftExpression, NftRule } from '../../kernel/contract.ts';
+import {
+  META_KEYS,
+  matchFamily,
+  matchL4Protocol,
+  NFT_JUMP,
+  usesCtLabels,
+} from '../../kernel/nft/expressions.ts';
+import { ICMP } from './select.ts';
 import type { TableFrame } from './table-frame.ts';
-import type { Steering } from './unrouted.ts';
+import type { SteeredRule, Steering } from './unrouted.ts';
 
 const keeping = (chains: readonly NftChain[], isKept: (rule: NftRule) => boolean): readonly NftChain[] =>
   chains.map((chain) => ({ ...chain, rules: chain.rules.filter(isKept) }));
@@ -14,11 +20,16 @@ const keeping = (chains: readonly NftChain[], isKept: (rule: NftRule) => boolean
 export const forKernel = (chains: readonly NftChain[], hasLabels: boolean): readonly NftChain[] =>
   hasLabels ? chains : keeping(chains, ({ expressions }) => !expressions.some(usesCtLabels));
 
-const IPV4 = factsOf(matchFamily('ipv4'));
+const OF_IPV6 = [matchFamily('ipv6'), matchL4Protocol(ICMP.ipv6.protocol)];
+const isForIpv6 = ({ expressions }: NftRule): boolean =>
+  expressions.some(
+    ({ name }, at) =>
+      name === 'meta' && OF_IPV6.some((test) => isDeepStrictEqual(expressions.slice(at, at + 2), test)),
+  );
 
 /** Without `hasIpv6`, the rules for IPv6 alone go. */
 export const forFamilies = (chains: readonly NftChain[], hasIpv6: boolean): readonly NftChain[] =>
-  hasIpv6 ? chains : keeping(chains, (rule) => outcomeOf(rule, IPV4) !== undefined);
+  hasIpv6 ? chains : keeping(chains, (rule) => !isForIpv6(rule));
 
 const PROTOCOL_KEYS: readonly unknown[] = [META_KEYS.nfproto, META_KEYS.l4proto];
 
@@ -36,11 +47,17 @@ function withoutRepeatedTests(rule: NftRule): NftRule {
     : { ...rule, expressions: rule.expressions.filter((_, at) => !repeats.includes(at)) };
 }
 
+const callOf = ({ expressions }: NftRule): { readonly code?: number; readonly chain?: string } =>
+  (expressions.at(-1)?.data?.['data'] as { readonly verdict?: object } | undefined)?.verdict ?? {};
+
+const writes = ({ name, data }: NftExpression): boolean =>
+  name === 'dynset' || (['meta', 'ct'].includes(name) && data?.['sreg'] !== undefined);
+
 function withoutIdleJumps(chains: readonly NftChain[]): readonly NftChain[] {
   const empty = new Set(chains.flatMap(({ name, rules }) => (rules.length === 0 ? name : [])));
   const isIdle = (rule: NftRule): boolean => {
-    const { code, chain = '' } = verdictOf(rule.expressions.at(-1)) ?? {};
-    return code === NFT_JUMP && empty.has(chain) && !outcomeOf(rule, [])?.hasEffect;
+    const { code, chain = '' } = callOf(rule);
+    return code === NFT_JUMP && empty.has(chain) && !rule.expressions.some(writes);
   };
   return chains.some(({ rules }) => rules.some(isIdle))
     ? withoutIdleJumps(keeping(chains, (rule) => !isIdle(rule)))
@@ -51,22 +68,30 @@ function reachable(chains: readonly NftChain[]): readonly NftChain[] {
   const byName = new Map(chains.map((chain) => [chain.name, chain]));
   const reached = new Set(chains.filter(({ base }) => base));
   for (const { rules } of reached)
-    for (const { expressions } of rules) {
-      const target = byName.get(verdictOf(expressions.at(-1))?.chain ?? '');
+    for (const rule of rules) {
+      const target = byName.get(callOf(rule).chain ?? '');
       if (target !== undefined) reached.add(target);
     }
   return chains.filter((chain) => reached.has(chain));
 }
 
+const isSteered = (rule: NftRule): rule is SteeredRule => 'rulesFor' in rule;
+
 /** A table but for the addresses of its routes. Calling it is cheap. */
 export type Template = (steering: Steering) => TableFrame;
 
 /** The table has only the chains and sets that a packet can reach. */
-export function finish(frame: TableFrame, paths: FastPaths, hasLabels: boolean): Template {
+export function finish(frame: TableFrame, hasLabels: boolean): Template {
   const tidy = frame.chains.map((chain) => ({ ...chain, rules: chain.rules.map(withoutRepeatedTests) }));
-  const chainsFor = withFastPaths(withoutIdleJumps(forKernel(tidy, hasLabels)), paths);
+  const usable = withoutIdleJumps(forKernel(tidy, hasLabels));
   return (steering) => {
-    const chains = reachable(forKernel(chainsFor(steering), hasLabels));
+    const steered = usable.map((chain) => ({
+      ...chain,
+      rules: chain.rules.flatMap((rule) =>
+        isSteered(rule) ? rule.rulesFor(steering).map(withoutRepeatedTests) : rule,
+      ),
+    }));
+    const chains = reachable(forKernel(steered, hasLabels));
     const used = new Set<unknown>();
     for (const { rules } of chains)
       for (const { expressions } of rules) for (const { data } of expressions) used.add(data?.['set']);

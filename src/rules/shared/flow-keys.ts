@@ -10,6 +10,7 @@ import {
   matchFamily,
   matchL4Protocol,
   portBytes,
+  storeMeta,
 } from '../../kernel/nft/expressions.ts';
 import { type TimedSetName, timedSet } from '../state.ts';
 import { ADDRESSES, FAMILIES, loadAddress } from './select.ts';
@@ -27,10 +28,15 @@ export const flowSet = (name: TimedSetName, family: IpFamily, dataType?: 'mark' 
     dataType,
   );
 
-/** The comparison always holds. Without it, `nft list` omits the lookup. */
+/** The register behind the longest key and value. */
+const SPARE = 15;
+
+/** Follows the load of a key. The value passes through the packet's mark, because `nft list` can print no other use of it. */
 export const inMap = (map: string, slot = 0): readonly NftExpression[] => [
+  loadMeta('mark', SPARE),
   lookupMap(map, slot),
-  compare('!=', 'ffffffff', slot),
+  storeMeta('mark', slot),
+  storeMeta('mark', SPARE),
 ];
 
 /** Loads 0. `nft list` would print a constant in a key as "invalid type". */
@@ -42,23 +48,27 @@ export const loadNoPort = (slot: number): readonly NftExpression[] => [
 /** Loads the key of this packet, or that of its answer. */
 export type Key = (of: 'packet' | 'answer') => readonly NftExpression[];
 
+export function flowKey(family: IpFamily, isUdp: boolean): Key {
+  const words = ADDRESSES[family].length / 4;
+  const port = (offset: number, slot: number) =>
+    isUdp ? [loadPayload('transport', offset, 2, slot)] : loadNoPort(slot);
+  return (of) => [
+    loadAddress(family, 'source', of),
+    loadAddress(family, 'dest', of, words),
+    loadMeta('l4proto', 2 * words),
+    ...port(of === 'packet' ? 0 : 2, 2 * words + 1),
+    ...port(of === 'packet' ? 2 : 0, 2 * words + 2),
+  ];
+}
+
 /** The keys of each family, for UDP and for the protocols without ports. */
 export const FORMS = FAMILIES.flatMap((family) =>
   [true, false].map((isUdp) => {
-    const words = ADDRESSES[family].length / 4;
-    const port = (offset: number, slot: number) =>
-      isUdp ? [loadPayload('transport', offset, 2, slot)] : loadNoPort(slot);
-    const key: Key = (of) => [
-      loadAddress(family, 'source', of),
-      loadAddress(family, 'dest', of, words),
-      loadMeta('l4proto', 2 * words),
-      ...port(of === 'packet' ? 0 : 2, 2 * words + 1),
-      ...port(of === 'packet' ? 2 : 0, 2 * words + 2),
-    ];
     const protocol = isUdp ? matchL4Protocol(17) : [loadMeta('l4proto'), compare('!=', '11')];
     return {
       family,
-      key,
+      isUdp,
+      key: flowKey(family, isUdp),
       match: [...matchFamily(family), ...protocol],
       name: `${family}${isUdp ? '_udp' : ''}`,
     };

@@ -1,7 +1,7 @@
 import type { Cidr } from '../../../events/brand.ts';
 import { groupBy } from '../../../events/group-by.ts';
 import { addressHex, familyOf, prefixLength } from '../../../events/net/cidr.ts';
-import type { NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
+import type { IpFamily, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
 import {
   interfaceNameBytes,
   loadMeta,
@@ -9,6 +9,7 @@ import {
   maskBytes,
   maskRegister,
   matchFamily,
+  notInSet,
 } from '../../kernel/nft/expressions.ts';
 import { deviceName } from './devices.ts';
 import { ADDRESSES, loadAddress } from './select.ts';
@@ -23,12 +24,11 @@ export function networkSets(
       const [{ cidr, tunnel }] = all as [(typeof all)[number]];
       const family = familyOf(cidr);
       const { length } = ADDRESSES[family];
-      const match = [
+      const key = [
         ...matchFamily(family),
         loadAddress(family, 'source'),
         maskRegister(maskBytes(prefixLength(cidr), length)),
         ...(tunnel === undefined ? [] : [loadMeta('iifname', length / 4)]),
-        lookupSet(set),
       ];
       const keyTypes: NftSet['keyTypes'] = [
         `${family}_addr`,
@@ -38,11 +38,15 @@ export function networkSets(
         key:
           addressHex(one.cidr) + (one.tunnel === undefined ? '' : interfaceNameBytes(deviceName(one.tunnel))),
       }));
-      return { set: { name: set, keyTypes, elements }, match };
+      return { set: { name: set, keyTypes, elements }, family, key, match: [...key, lookupSet(set)] };
     },
   );
   return {
     sets: groups.map(({ set }): NftSet => set),
+    /** A packet passes one of these tests if its source is in a set. */
+    matches: groups.map(({ match }) => match),
+    notSource: (of: IpFamily): readonly NftExpression[] =>
+      groups.flatMap(({ set, family, key }) => (family === of ? [...key, notInSet(set.name)] : [])),
     ifSource: (then: NftExpression): readonly NftRule[] =>
       groups.map(({ set, match }) => ({
         comment: `its source is in ${set.name}`,

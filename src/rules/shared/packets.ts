@@ -207,15 +207,18 @@ export const fromAgent: readonly NftExpression[] = [
   ...sentByThisHost,
 ];
 
-/** Loads the mark of a socket in output. Kernels before 5.18 may crash if `socket` meets a packet without one, which `skuid` rules out. */
-export const loadSocketMark: readonly NftExpression[] = [
-  loadMeta('skuid'),
-  compare('!=', 'ffffffff'),
-  loadSocket('mark'),
+/** Of a link to a peer, or of a dial. The relay's replies have a number in their mark, and so have links on a chosen uplink. */
+export const fromLinkOrDial: readonly NftExpression[] = [
+  ...matchMark(MARK.own, MARK.dialMask),
+  ...sentByThisHost,
 ];
+
+/** Precedes a load from the socket in output. Kernels before 5.18 may crash if `socket` meets a packet without one. */
+export const hasSocket: readonly NftExpression[] = [loadMeta('skuid'), compare('!=', 'ffffffff')];
 /** In output, whichever mark another program has given the packet. */
 export const fromAgentSocket: readonly NftExpression[] = [
-  ...loadSocketMark,
+  ...hasSocket,
+  loadSocket('mark'),
   maskRegister(hostWord(MARK.ownMask)),
   compare('==', hostWord(MARK.arrived)),
 ];
@@ -240,6 +243,17 @@ const IPPROTO_ICMPV6 = 58;
 const FIRST_NEIGHBOUR = '85';
 const LAST_NEIGHBOUR = '89';
 
+export const toLinkLocal: NftRule = {
+  comment: 'to a link-local address',
+  expressions: [
+    ...matchFamily('ipv6'),
+    loadPayload('network', 24, 2),
+    maskRegister('ffc0'),
+    compare('==', 'fe80'),
+    accept,
+  ],
+};
+
 /** Accepts the unicast packets that never leave their link. */
 export const onLinkOnly: readonly NftRule[] = [
   {
@@ -252,16 +266,7 @@ export const onLinkOnly: readonly NftRule[] = [
       accept,
     ],
   },
-  {
-    comment: 'to a link-local address',
-    expressions: [
-      ...matchFamily('ipv6'),
-      loadPayload('network', 24, 2),
-      maskRegister('ffc0'),
-      compare('==', 'fe80'),
-      accept,
-    ],
-  },
+  toLinkLocal,
 ];
 
 /** Like `notToSelf`, and not addressed to a group either. */

@@ -20,9 +20,9 @@ import {
   outsideOfRange,
 } from '../../kernel/nft/expressions.ts';
 import { LABEL, MARK } from '../state.ts';
-import { DEVICES } from './devices.ts';
-import { accept, isEstablished, notOurs } from './packets.ts';
+import { accept, notOurs } from './packets.ts';
 import { ADDRESSES, FAMILIES, loadAddress } from './select.ts';
+import { notOutOfTunnel, shortcut } from './shortcuts.ts';
 
 type Side = 'source' | 'dest';
 type Span = readonly [first: bigint, last: bigint];
@@ -101,7 +101,7 @@ function routedOf(classes: readonly RouteClass[], sources: readonly Cidr[]): Rou
 }
 
 /** Undefined if a route may claim every address of the family. */
-export function matchUnrouted(routed: Routed, family: IpFamily): readonly NftExpression[] | undefined {
+function matchUnrouted(routed: Routed, family: IpFamily): readonly NftExpression[] | undefined {
   const sides = (['source', 'dest'] as const).filter((side) => routed[family][side].length > 0);
   if (sides.some((side) => /^0+,f+$/.test(routed[family][side].join()))) return undefined;
   return [
@@ -118,18 +118,17 @@ const TOUCHED = [LABEL.dial, LABEL.kept, LABEL.unseenAnswer, LABEL.carried, LABE
 
 /** `labels`: those that the flow must have. */
 export const matchUntouched = (...labels: readonly number[]): readonly NftExpression[] => [
+  ...notOurs,
   ...matchCtLabels(labels, TOUCHED),
-  ...isEstablished,
   loadCt('mark'),
   maskRegister(hostWord(MARK.ours)),
   compare('!=', hostWord(MARK.service)),
-  ...notOurs,
 ];
 
 export interface Steering {
   readonly routed: Routed;
-  /** Patterns of the interfaces whose traffic is Arctic's, whatever its addresses. */
-  readonly devices: readonly string[];
+  /** A pattern of the services' interfaces, whose traffic is Arctic's whatever its addresses. */
+  readonly interfaces: string | undefined;
 }
 
 function commonPrefix([first = '', ...others]: readonly string[]): string {
@@ -141,31 +140,42 @@ export function steeringOf({ classes, services, partner_sources = [] }: DesiredF
   const interfaces = services.flatMap(({ interface_name }) => interface_name ?? []);
   return {
     routed: routedOf(classes, partner_sources),
-    devices: [DEVICES, ...(interfaces.length > 0 ? [`${commonPrefix(interfaces)}*`] : [])],
+    interfaces: interfaces.length > 0 ? `${commonPrefix(interfaces)}*` : undefined,
   };
 }
 
-/** One rule for each family, for the top of a base chain. */
-export const skipUnrouted =
-  ({
-    labels = [],
-    unless = () => [],
-  }: {
-    labels?: readonly number[];
-    unless?: (family: IpFamily) => readonly NftExpression[];
-  } = {}): ((steering: Steering) => readonly NftRule[]) =>
-  ({ routed, devices }) =>
-    FAMILIES.flatMap((family) => {
+/** Stands in a chain for rules that have the ranges of the routes. finish.ts puts those in its place. */
+export interface SteeredRule extends NftRule {
+  rulesFor(steering: Steering): readonly NftRule[];
+}
+
+/** One shortcut for each family. It takes no packet that a route or the interface of a service may claim. */
+export const ifUnrouted = (
+  families: readonly IpFamily[],
+  comment: string,
+  rest: (family: IpFamily) => readonly NftExpression[],
+): SteeredRule => ({
+  comment,
+  expressions: [],
+  rulesFor: ({ routed, interfaces }) =>
+    families.flatMap((family) => {
       const unrouted = matchUnrouted(routed, family);
-      if (unrouted === undefined || devices.includes('*')) return [];
-      return {
-        comment: `no route concerns this flow, ${family}`,
-        expressions: [
-          ...unrouted,
-          ...matchUntouched(...labels),
-          ...devices.flatMap((name) => matchInputInterface(name, '!=')),
-          ...unless(family),
-          accept,
-        ],
-      };
-    });
+      if (unrouted === undefined || interfaces === '*') return [];
+      const arrival = interfaces === undefined ? [] : matchInputInterface(interfaces, '!=');
+      return shortcut(`${comment}, ${family}`, [...unrouted, ...arrival, ...rest(family)]);
+    }),
+});
+
+/** Accepts the packets of a flow that no engine has touched, if they also pass the two tests. */
+export const skipUnrouted = (
+  when: readonly NftExpression[],
+  alsoWhen: (family: IpFamily) => readonly NftExpression[] = () => [],
+  families: readonly IpFamily[] = FAMILIES,
+): SteeredRule =>
+  ifUnrouted(families, 'no route concerns this flow', (family) => [
+    ...matchUntouched(),
+    ...when,
+    ...notOutOfTunnel,
+    ...alsoWhen(family),
+    accept,
+  ]);

@@ -7,10 +7,8 @@
 
 import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
 import {
-  bitwise,
   compare,
   goTo,
-  hostWord,
   jumpTo,
   loadCt,
   loadMeta,
@@ -32,7 +30,7 @@ import {
 import { hooked } from '../hooks.ts';
 import { DEVICES } from '../shared/devices.ts';
 import { forEachKey, loadNoPort, withoutOpener } from '../shared/flow-keys.ts';
-import { accept, devicesSet, isOriginal, isReply } from '../shared/packets.ts';
+import { accept, devicesSet, isOriginal, isReply, markSent } from '../shared/packets.ts';
 import {
   ADDRESSES,
   describeClass,
@@ -107,6 +105,14 @@ export const otherAnswers: NftRule = {
   expressions: [jumpTo('other_answers')],
 };
 
+/** As what this host sends, or the question would be answered past our rules (policy-rules.ts). */
+export const markWayBack: readonly NftExpression[] = [
+  loadMeta('iifname'),
+  lookupMap(TUNNELS),
+  storeMeta('mark'),
+  ...markSent,
+];
+
 /** Behind the rules with which other programs set marks. */
 const markForSourceChecks: readonly NftRule[] = [
   {
@@ -114,24 +120,22 @@ const markForSourceChecks: readonly NftRule[] = [
     expressions: [...matchMark(MARK.service, MARK.ours), ...setMark(0)],
   },
   {
-    // As what this host sends, or the question would be answered past our rules (policy-rules.ts).
     comment: 'firewalls that check sources find the way back',
-    expressions: [
-      ...matchMark(0),
-      loadMeta('iifname'),
-      lookupMap(TUNNELS),
-      bitwise(hostWord(~MARK.sent >>> 0), hostWord(MARK.sent)),
-      storeMeta('mark'),
-    ],
+    expressions: [...matchMark(0), ...markWayBack],
   },
 ];
 
 /** `checkSource`: the rules of kept-sources.ts. */
-export const borderChains = ({ classes }: Permits, checkSource: readonly NftRule[]): readonly NftChain[] => [
+export const borderChains = (
+  { exact, classes }: Permits,
+  checkSource: readonly NftRule[],
+  shortcuts: readonly NftRule[],
+): readonly NftChain[] => [
   {
     ...hooked('tunnel', 'border'),
     rules: [
       { comment: 'out of no tunnel', expressions: [...matchInputInterface(DEVICES, '!='), accept] },
+      ...shortcuts,
       ...markForSourceChecks,
       {
         comment: 'it answers a tunnel',
@@ -160,11 +164,11 @@ export const borderChains = ({ classes }: Permits, checkSource: readonly NftRule
     ],
   },
   { name: 'unrelated_error', rules: [...FAMILIES.flatMap(errorRules), refuse] },
+  { name: 'question', rules: [...checkSource, { comment: 'its route', expressions: [goTo('permit')] }] },
   {
-    name: 'question',
+    name: 'permit',
     rules: [
-      ...checkSource,
-      checkedByEngine,
+      ...(exact.length > 0 ? [checkedByEngine] : []),
       ...lookupsOf(classes).map((one) => ({
         comment: `a route permits it, ${one.of.device}, ${describeClass(one)}`,
         expressions: [

@@ -13,7 +13,14 @@ export interface DesiredTunnels {
 /** SHA-256 over the digests of the parts. */
 export const tunnelDigest = (parts: readonly string[]): string => hash('sha256', parts.join('\n'), 'hex');
 
-/** Whether any service may carry IPv6; one with an interface of its own carries whatever arrives there. */
+/** Whether a service that exits here may carry IPv6. One with an interface carries whatever arrives there. */
+export const exitsIpv6 = ({ exits, routes }: DesiredTproxy): boolean =>
+  exits.some(
+    ({ has_interface, peer_id }) =>
+      has_interface || routes.get(peer_id)?.some((one) => one.family === 'ipv6'),
+  );
+
+/** Whether any service may carry IPv6. */
 export const carriesIpv6 = ({ firewall, tproxy, iptun }: DesiredTunnels): boolean =>
   entersIpv6(firewall) ||
   tproxy.exits.some((exit) => exit.has_interface) ||

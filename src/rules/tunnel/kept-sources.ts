@@ -181,6 +181,8 @@ export function compileKeptSources(
       ...atExit(...exitChains(entries, granted, otherAnswers)),
       ...atEntry(...entryChains(own, [granted, shown], classes)),
     ],
+    /** A packet of a known flow that passes one of these tests needs no rule of `border`. */
+    granted: entries.length > 0 ? granted.matches : [[]],
     border: atExit<NftRule>({ comment: 'its source', expressions: [jumpTo('keeps_source')] }),
     onward: atEntry<NftRule>({
       comment: 'from one tunnel into another',

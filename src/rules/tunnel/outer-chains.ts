@@ -2,85 +2,69 @@
 
 import type { NftChain, NftRule } from '../../kernel/contract.ts';
 import {
-  compare,
-  hostWord,
-  IPPROTO_TCP,
+  goTo,
   jumpTo,
   loadMeta,
   matchCtLabel,
   matchCtState,
-  matchInputInterface,
-  matchL4Protocol,
   matchOutputInterface,
   verdict,
 } from '../../kernel/nft/expressions.ts';
 import { hooked } from '../hooks.ts';
 import { DEVICES } from '../shared/devices.ts';
-import { accept, matchAccepted, matchKind, matchSyn } from '../shared/packets.ts';
+import { accept, matchAccepted, matchKind } from '../shared/packets.ts';
+import { forwarded, otherThanTcp, segment, tcp } from '../shared/shortcuts.ts';
 import { LABEL, MARK } from '../state.ts';
-import { probe, strikeOut } from './drop-probes.ts';
-import { expectAnswer, expectAnswerFromTunnel, trackAsAsked, withholdAnswers } from './way-back.ts';
+import { probeRules, strikeOut, strikeOutBehindNat } from './drop-probes.ts';
+import { onlyForwarded } from './shortcuts.ts';
+import {
+  expectAnswer,
+  expectAnswerFromTunnel,
+  trackAnswers,
+  trackAsAsked,
+  withholdAnswers,
+} from './way-back.ts';
 
-const fromTunnel = matchInputInterface(DEVICES);
-const tcp = matchL4Protocol(IPPROTO_TCP);
-
-export const notTcp: NftRule = {
-  comment: "TCP is the TCP engine's",
-  expressions: [...matchL4Protocol(IPPROTO_TCP), accept],
-};
+export const notTcp: NftRule = { comment: "TCP is the TCP engine's", expressions: [...tcp, accept] };
 
 /** Before the chains of other programs. */
 export const earlyChains = (isExit: boolean, capturesTcp: boolean): readonly NftChain[] => [
   {
     ...hooked('tunnel', 'received'),
-    rules: [
-      notTcp,
-      { comment: 'an answer', expressions: [trackAsAsked] },
-      { comment: 'out of a tunnel', expressions: [...fromTunnel, probe] },
-    ],
+    rules: [...trackAsAsked.udp, notTcp, ...trackAsAsked.others],
   },
   {
     ...hooked('tunnel', 'sent'),
     rules: [
-      ...(capturesTcp
-        ? [
-            {
-              comment: 'replies of the TCP engine',
-              expressions: [...matchAccepted(loadMeta('mark')), ...tcp, probe],
-            },
-          ]
-        : []),
+      ...(capturesTcp ? probeRules([...matchAccepted(loadMeta('mark')), ...tcp]) : []),
       notTcp,
       { comment: 'sockets of the agent', expressions: [...matchKind(MARK.own), accept] },
-      ...(isExit ? [{ comment: 'an answer', expressions: [trackAsAsked] }] : []),
+      ...(isExit ? [...trackAsAsked.udp, ...trackAsAsked.others] : []),
     ],
   },
 ];
 
-/** Behind the filters of other programs. A host that captures no TCP probes none. */
+const noteQuestion: NftRule = {
+  ...trackAnswers,
+  expressions: [...otherThanTcp, ...trackAnswers.expressions],
+};
+
+/** Behind the filters and the NAT of other programs. A host that captures no TCP probes none. */
 export const lateChains = (
   isExit: boolean,
   capturesTcp: boolean,
   checkOnward: readonly NftRule[],
+  shortcuts: readonly NftRule[],
 ): readonly NftChain[] => [
   {
     ...hooked('tunnel', 'delivered'),
-    rules: [...(capturesTcp ? [...strikeOut, notTcp] : [notTcp, ...strikeOut]), ...expectAnswer],
+    rules: [...(capturesTcp ? [...strikeOut, notTcp] : [notTcp, ...strikeOut]), trackAnswers, expectAnswer],
   },
   {
     ...hooked('tunnel', 'leaving'),
     rules: [
-      {
-        comment: 'only forwarded',
-        expressions: [
-          loadMeta('iif'),
-          compare('!=', hostWord(0)),
-          ...matchCtLabel([LABEL.carried, LABEL.opener], false),
-          ...matchInputInterface(DEVICES, '!='),
-          ...matchOutputInterface(DEVICES, '!='),
-          accept,
-        ],
-      },
+      ...shortcuts,
+      { comment: 'only forwarded', expressions: [...onlyForwarded, goTo('only_forwarded')] },
       ...checkOnward,
       { comment: 'may be an answer', expressions: [...matchCtLabel(LABEL.opener), jumpTo('answers_only')] },
       ...(isExit
@@ -95,12 +79,17 @@ export const lateChains = (
         ? {
             // A SYN proxy of the host has answered the captured SYN, and the client goes on.
             comment: 'no sign that a captured SYN has passed',
-            expressions: [loadMeta('iif'), compare('!=', hostWord(0)), ...tcp, ...matchSyn('!='), accept],
+            expressions: [...forwarded, ...segment, accept],
           }
         : notTcp,
-      ...strikeOut,
+      ...strikeOutBehindNat,
+      ...(capturesTcp ? [notTcp] : []),
+      trackAnswers,
+      expectAnswer,
+      expectAnswerFromTunnel,
     ],
   },
+  { name: 'only_forwarded', rules: [noteQuestion] },
   {
     name: 'answers_only',
     rules: [
@@ -110,9 +99,5 @@ export const lateChains = (
       })),
       ...withholdAnswers,
     ],
-  },
-  {
-    ...hooked('tunnel', 'left'),
-    rules: [notTcp, ...expectAnswer, expectAnswerFromTunnel],
   },
 ];

@@ -10,19 +10,14 @@ import {
   loadImmediate,
   loadMeta,
   lookupMap,
-  maskRegister,
-  masquerade,
   matchCtLabel,
   matchCtState,
   matchCtStatus,
-  matchFamily,
   matchInputInterface,
   matchL4Protocol,
   matchMark,
-  matchOutputInterface,
   setCtLabel,
   setMark,
-  sourceNat,
   storeCtMark,
   storeMeta,
 } from '../../kernel/nft/expressions.ts';
@@ -57,14 +52,14 @@ import {
   classify,
   classifyChains,
   describeClass,
-  FAMILIES,
   familiesWith,
   type Lookup,
-  loadAddress,
   peekClass,
   type View,
 } from '../shared/select.ts';
+import { isUnderWay } from '../shared/shortcuts.ts';
 import type { SecondLook } from '../shared/table-frame.ts';
+import { skipUnrouted } from '../shared/unrouted.ts';
 import { LABEL, LOCAL_DELIVERY, MARK } from '../state.ts';
 import { borderChains, borderSet, otherAnswers } from './border.ts';
 import {
@@ -74,14 +69,15 @@ import {
   marksOfServices,
   restingMarks,
 } from './desired.ts';
-import { probe, probeChains, probeSets } from './drop-probes.ts';
-import { tunnelPaths } from './fast-paths.ts';
+import { probe, probeChains, probeRules, probeSets } from './drop-probes.ts';
 import { NOTHING_KEPT } from './kept-plan.ts';
 import { compileKeptSources, type KeptSources } from './kept-sources.ts';
 import { clampChains, type MssClamps } from './mss-clamps.ts';
 import { checkOpener, openerChains, openerSets } from './openers.ts';
 import { earlyChains, lateChains, notTcp } from './outer-chains.ts';
 import type { Permits } from './permits.ts';
+import { borderShortcuts, choiceShortcuts, leavingShortcuts } from './shortcuts.ts';
+import { postroutingChain } from './source-nat.ts';
 import { keptRules, TRANSIT, transitChain, transitSet } from './transit.ts';
 import { compileTwins, keepTwinsApart, PAIRS, TUNNELS } from './twins.ts';
 import { passUnseenAnswers, unseenAnswerChain } from './unseen-answers.ts';
@@ -173,15 +169,28 @@ export function tunnelTemplate(
     ...(resting.length > 0 ? [ifResting(describeClass(one), peekClass(one, view), bypass)] : []),
   ];
   const sources = compileKeptSources(kept, classes, otherAnswers);
+  const hasIpv6 = carriesIpv6(desired);
+  const arrivals = interfaces.length > 0 ? [arrival] : [];
+  const [beforeNote, behindNote] = [twins ? keepTwinsApart : [], isHub ? throughHub : []];
+  const choices = choiceShortcuts({ isEntry, isExit, arrivals, onward: [...beforeNote, ...behindNote] });
+  const leaving = leavingShortcuts({
+    families: familiesWith(hasIpv6),
+    isEntry,
+    isExit,
+    capturesTcp,
+    hasZones: ctZones,
+    transit: isHub ? sources.onward : undefined,
+  });
   const chains = [
     ...earlyChains(isExit, capturesTcp),
-    ...borderChains(permits, sources.border),
+    ...borderChains(permits, sources.border, borderShortcuts(sources.granted)),
     ...sources.chains,
-    preroutingChain(capturesTcp, isExit, isGuarded),
+    preroutingChain(capturesTcp, isExit, isGuarded, choices),
+    ...choices.chains,
     ...openerChains(classes, isExit),
     capturedChain,
-    isEntry ? chooseChain(interfaces.length > 0) : { name: 'choose', rules: [] },
-    arrivedChain(twins !== undefined, isHub),
+    isEntry ? chooseChain(arrivals) : { name: 'choose', rules: [] },
+    { name: 'arrived', rules: [...beforeNote, noteTunnel, ...behindNote] },
     { name: 'whence', rules: rememberTunnel },
     claimedChain(desired.firewall.services.every(({ on_failure }) => on_failure === 'direct')),
     unseenAnswerChain,
@@ -190,11 +199,11 @@ export function tunnelTemplate(
     outputChain(isHub, isGuarded, isEntry),
     ...wayBackChains(classes, isExit, ctZones, timeouts),
     ...probeChains,
-    ...lateChains(isExit, capturesTcp, sources.onward),
+    ...lateChains(isExit, capturesTcp, sources.onward, leaving.rules),
+    ...leaving.chains,
     postroutingChain(sources),
     ...classifyChains(classes, toAnotherHost, ahead),
   ];
-  const hasIpv6 = carriesIpv6(desired);
   const frame = {
     ...TUNNEL_TABLE,
     ...(owned ? { owned: true } : {}),
@@ -211,7 +220,7 @@ export function tunnelTemplate(
     // The agent's own links may have either family.
     chains: [...forFamilies(chains, hasIpv6), ...clampChains(clamps)],
   };
-  return finish(frame, tunnelPaths(familiesWith(hasIpv6), isExit), ctLabels);
+  return finish(frame, ctLabels);
 }
 
 /** Of a connection that came out of a tunnel. */
@@ -243,10 +252,19 @@ const answers = (sent: readonly NftExpression[] = []): readonly NftRule[] => [
   { comment: 'untracked answers to a tunnel', expressions: [...matchKind(MARK.tunnel), ...sent, probe] },
 ];
 
-const preroutingChain = (capturesTcp: boolean, isExit: boolean, isGuarded: boolean): NftChain => ({
+const preroutingChain = (
+  capturesTcp: boolean,
+  isExit: boolean,
+  isGuarded: boolean,
+  shortcuts: ReturnType<typeof choiceShortcuts>,
+): NftChain => ({
   ...hooked('tunnel', 'prerouting'),
   rules: [
+    shortcuts.decrypted,
+    // An exit must see the replies of a flow whose opener conntrack has guessed (`followReplies`).
+    skipUnrouted([...isUnderWay, ...(isExit ? matchCtLabel(LABEL.opened) : [])]),
     capturesTcp ? { comment: 'TCP', expressions: [...tcp, goTo('captured')] } : notTcp,
+    ...shortcuts.fromSite,
     { comment: 'loopback', expressions: [...matchLoopback('=='), accept] },
     ...checkOpener,
     ...(isExit ? [followReplies] : []),
@@ -273,39 +291,31 @@ const preroutingChain = (capturesTcp: boolean, isExit: boolean, isGuarded: boole
 
 const capturedChain: NftChain = {
   name: 'captured',
-  rules: [
-    {
-      // Many firewalls drop invalid packets, and no connection misses them.
-      comment: 'on its way to the TCP engine',
-      expressions: [
-        ...matchMark(LOCAL_DELIVERY.fwmark, LOCAL_DELIVERY.fwmask),
-        ...matchCtState('new', 'established', 'related', 'untracked'),
-        probe,
-      ],
-    },
+  // Many firewalls drop invalid packets, and no connection misses them.
+  rules: probeRules([
+    ...matchMark(LOCAL_DELIVERY.fwmark, LOCAL_DELIVERY.fwmask),
+    ...matchCtState('new', 'established', 'related', 'untracked'),
+  ]),
+};
+
+const arrival: NftRule = {
+  comment: 'arrival on the interface of a service',
+  expressions: [
+    loadMeta('iifname'),
+    lookupMap(INTERFACES),
+    ...toAnotherHost,
+    storeMeta('mark'),
+    goTo('claimed'),
   ],
 };
 
-const chooseChain = (hasInterfaces: boolean): NftChain => ({
+const chooseChain = (arrivals: readonly NftRule[]): NftChain => ({
   name: 'choose',
   rules: [
     { comment: 'answers go the way their connection came', expressions: [...isReply, accept] },
     redirected,
     ...onLinkOnly,
-    ...(hasInterfaces
-      ? [
-          {
-            comment: 'arrival on the interface of a service',
-            expressions: [
-              loadMeta('iifname'),
-              lookupMap(INTERFACES),
-              ...toAnotherHost,
-              storeMeta('mark'),
-              goTo('claimed'),
-            ],
-          },
-        ]
-      : []),
+    ...arrivals,
     classify,
     { comment: 'claimed by a route', expressions: [...matchKind(MARK.tunnel), goTo('claimed')] },
   ],
@@ -334,23 +344,16 @@ const claimedChain = (mayGuess: boolean): NftChain => ({
   ],
 });
 
-const arrivedChain = (hasTwins: boolean, isHub: boolean): NftChain => ({
-  name: 'arrived',
-  rules: [
-    ...(hasTwins ? keepTwinsApart : []),
-    { comment: 'a connection remembers its tunnel', expressions: [jumpTo('whence')] },
-    ...(isHub
-      ? [
-          answerUntracked,
-          {
-            comment: 'an untracked answer to another tunnel',
-            expressions: [...matchCtState('untracked'), ...matchKind(MARK.tunnel), accept],
-          },
-        ]
-      : []),
-    ...(isHub ? [{ comment: 'through this hub', expressions: [goTo(TRANSIT)] }] : []),
-  ],
-});
+const noteTunnel: NftRule = { comment: 'a connection remembers its tunnel', expressions: [jumpTo('whence')] };
+
+const throughHub: readonly NftRule[] = [
+  answerUntracked,
+  {
+    comment: 'an untracked answer to another tunnel',
+    expressions: [...matchCtState('untracked'), ...matchKind(MARK.tunnel), accept],
+  },
+  { comment: 'through this hub', expressions: [goTo(TRANSIT)] },
+];
 
 const ownQuestions = (isHub: boolean): readonly NftRule[] => [
   // An answer to what came directly cannot be told from a question then; and it is servers that are left untracked.
@@ -372,6 +375,7 @@ const outputChain = (isHub: boolean, isGuarded: boolean, isEntry: boolean): NftC
   rules: [
     notTcp,
     { comment: 'sockets of the agent', expressions: [...matchKind(MARK.own), accept] },
+    skipUnrouted(isUnderWay),
     { comment: 'sockets of the agent, with another mark', expressions: [...fromAgentSocket, accept] },
     ...checkOpener,
     dropRestoredMark,
@@ -391,53 +395,3 @@ const taken: NftRule = {
 export const SECOND_LOOK: SecondLook = {
   [TABLES.tunnel]: { prerouting: [], output: [taken], postrouting: [] },
 };
-
-/**
- * Other programs choose NAT by single bits of the mark, and a number may have any of those: podman and CNI portmap masquerade for
- * 0x2000. Routing has had its turn, and input finds the service of a connection again.
- */
-const hideNumber: NftRule = {
-  comment: 'the NAT of other programs sees no number',
-  expressions: [
-    ...matchMark(MARK.service, MARK.ours),
-    loadMeta('mark'),
-    maskRegister(hostWord(~MARK.numberMask >>> 0)),
-    storeMeta('mark'),
-  ],
-};
-
-/** The first to translate a connection is the only one. */
-const postroutingChain = ({
-  beforeNat,
-  beforeMasquerade,
-}: ReturnType<typeof compileKeptSources>): NftChain => ({
-  ...hooked('tunnel', 'postrouting'),
-  rules: [
-    ...beforeNat,
-    // The peer lets in whom the routes name, and not this host, as which others (Docker, a gateway) send what leaves.
-    ...(['ipv4', 'ipv6'] as const).map((family) => ({
-      comment: `into a tunnel as who it is, ${family}`,
-      expressions: [
-        ...matchOutputInterface(DEVICES),
-        ...matchFamily(family),
-        loadAddress(family, 'source'),
-        sourceNat(family),
-      ],
-    })),
-    ...FAMILIES.map((family) => ({
-      comment: `an answer, or a call whose next packets enter a tunnel, ${family}`,
-      expressions: [
-        ...matchCtLabel(LABEL.unseenAnswer),
-        ...matchFamily(family),
-        loadAddress(family, 'source'),
-        sourceNat(family),
-      ],
-    })),
-    hideNumber,
-    ...beforeMasquerade,
-    {
-      comment: 'out of a tunnel and on as this host',
-      expressions: [...matchInputInterface(DEVICES), masquerade()],
-    },
-  ],
-});

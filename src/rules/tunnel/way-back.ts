@@ -40,11 +40,11 @@ import {
 } from '../../kernel/nft/expressions.ts';
 import type { UdpTimeouts } from '../../kernel/nft/udp-timeouts.ts';
 import { DEVICES } from '../shared/devices.ts';
-import { FORMS, flowSet, forEachKey, inMap, type Key, withoutOpener } from '../shared/flow-keys.ts';
+import { FORMS, flowKey, flowSet, forEachKey, inMap, type Key, withoutOpener } from '../shared/flow-keys.ts';
 import { accept, cameDirectly, isOriginal, isReply, matchCtKind, notAnError } from '../shared/packets.ts';
-import { type ClassHead, FAMILIES, ifIcmpError, ifRouted } from '../shared/select.ts';
+import { type ClassHead, FAMILIES, ifIcmpError, ifRouted, peek } from '../shared/select.ts';
 import { LABEL, MARK, timedSet } from '../state.ts';
-import { probe, withhold } from './drop-probes.ts';
+import { probe, probeRules, withhold } from './drop-probes.ts';
 import { keepQuietFlow } from './quiet-flows.ts';
 import { PAIRS, TUNNELS } from './twins.ts';
 
@@ -54,6 +54,7 @@ const VALUE = 11;
 
 const untracked = matchCtState('untracked');
 const fromTunnel = matchInputInterface(DEVICES);
+const notTranslated = matchCtStatus({ snat: false, dnat: false });
 const back = verdict('return');
 
 export const wayBackSets: readonly NftSet[] = [
@@ -66,7 +67,7 @@ export const wayBackSets: readonly NftSet[] = [
 ];
 
 const forgetCopy = [loadCt('id'), loadImmediate(hostWord(0), 1), deleteFromMap(COPIES, 1)];
-const keepCopy = [loadCt('id'), loadCt('mark', 1), renewInMap(COPIES, 1)];
+export const keepCopy = [loadCt('id'), loadCt('mark', 1), renewInMap(COPIES, 1)];
 export const restoreCopy = [loadCt('id'), lookupMap(COPIES), storeCtMark()];
 
 /** Before any rule reads the connection's mark. Another program may have overwritten it, even with the mark of a packet of ours. */
@@ -160,14 +161,24 @@ export const answerUntracked: NftRule = {
   expressions: [...untracked, jumpTo('answer_untracked')],
 };
 
-/** Before conntrack, and before the rules with which other programs choose a zone or none. */
-export const trackAsAsked: NftExpression = jumpTo('track_as_asked');
+const trackingRules = (ofUdp: boolean): readonly NftRule[] =>
+  FORMS.filter(({ isUdp }) => isUdp === ofUdp).map(({ match, name }) => ({
+    comment: `it may be an answer, ${name}`,
+    expressions: [...match, goTo(`track_${name}`)],
+  }));
 
-/** For a packet that has passed this host, behind source NAT. */
-export const expectAnswer: readonly NftRule[] = [
-  { comment: 'conntrack has the question', expressions: [...matchCtState('new'), jumpTo('track_answers')] },
-  { comment: 'out of a tunnel', expressions: [...fromTunnel, goTo('expect')] },
-];
+/** Before conntrack, and before the rules with which other programs choose a zone or none. TCP must not reach `others`. */
+export const trackAsAsked = { udp: trackingRules(true), others: trackingRules(false) };
+
+/** These three are for a packet that has passed this host, behind source NAT. */
+export const trackAnswers: NftRule = {
+  comment: 'conntrack has the question',
+  expressions: [...matchCtState('new'), jumpTo('track_answers')],
+};
+export const expectAnswer: NftRule = {
+  comment: 'out of a tunnel',
+  expressions: [...fromTunnel, goTo('expect')],
+};
 export const expectAnswerFromTunnel: NftRule = {
   comment: 'into a tunnel',
   expressions: [...matchOutputInterface(DEVICES), goTo('expect')],
@@ -210,13 +221,7 @@ export const expectHere = (of: 'packet' | 'answer', when: readonly NftExpression
  */
 export const followReplies: NftRule = {
   comment: 'the way of a reply',
-  expressions: [
-    ...isReply,
-    ...notAnError,
-    ...matchCtStatus({ snat: false, dnat: false }),
-    ...withoutOpener,
-    jumpTo('replied'),
-  ],
+  expressions: [...isReply, ...notAnError, ...notTranslated, ...withoutOpener, jumpTo('replied')],
 };
 
 /** For a packet that leaves by no tunnel. A routing rule or a later mark may have misled it, or its tunnel is forgotten. */
@@ -232,9 +237,9 @@ export const withholdAnswers: readonly NftRule[] = [
   { comment: 'not tracked', expressions: [...untracked, jumpTo('withhold_untracked')] },
 ];
 
-const findTunnel = (key: Key, family: IpFamily): readonly NftExpression[] => [
-  ...key('packet'),
-  lookupMap(`untracked_${family}`),
+/** Leaves the mark of the tunnel in the first register. */
+const findTunnel = (key: readonly NftExpression[], family: IpFamily): readonly NftExpression[] => [
+  ...peek([...key, lookupMap(`untracked_${family}`)], VALUE + 1),
   compare('!=', hostWord(0)),
 ];
 
@@ -255,11 +260,43 @@ const forgetAnswer = (map: string, key: Key, family: IpFamily): readonly NftExpr
 ];
 
 const questionLeftTunnel = forEachKey('a question has left its tunnel', (key, family) => [
-  ...key('answer'),
-  lookupMap(`untracked_${family}`),
-  compare('!=', hostWord(0)),
+  ...findTunnel(key('answer'), family),
   ...forgetAnswer('untracked', key, family),
 ]);
+
+/** The work of `followReplies` on a reply of UDP from this site. */
+export const forgetQuestion: readonly NftRule[] = questionLeftTunnel
+  .filter((_, at) => FORMS[at]?.isUdp)
+  .map((rule) => ({ ...rule, expressions: [...notTranslated, ...rule.expressions] }));
+
+/** The work of `trackAnswers` on a datagram of UDP. */
+export const trackDatagram: readonly NftRule[] = FORMS.filter(({ isUdp }) => isUdp).map(
+  ({ match, key, family, name }) => ({
+    comment: `conntrack has the question, ${name}`,
+    expressions: [...matchCtState('new'), ...match, ...forgetAnswer('untracked', key, family)],
+  }),
+);
+
+const noteExpected = (key: Key, family: IpFamily, origin: 'site' | 'tunnel'): readonly NftExpression[] => [
+  ...(origin === 'site' ? [loadImmediate(hostWord(0), VALUE)] : loadTunnelOfArrival),
+  ...key('answer'),
+  renewInMap(`expected_${family}`, VALUE),
+];
+const noteZone = (key: Key, family: IpFamily): readonly NftExpression[] => [
+  ...key('answer'),
+  loadReplyZone(VALUE),
+  renewInMap(`zone_${family}`, VALUE),
+];
+
+/** The work of the chain `expect` on a tracked request of UDP, except for its first packet. */
+export const expectDatagram = (
+  family: IpFamily,
+  origin: 'site' | 'tunnel',
+  hasZones: boolean,
+): readonly NftExpression[] => {
+  const key = flowKey(family, true);
+  return [...noteExpected(key, family, origin), ...(hasZones ? noteZone(key, family) : [])];
+};
 
 const expectUntracked = (comment: string, loadTunnel: readonly NftExpression[]): readonly NftRule[] =>
   forEachKey(comment, (key, family) => [
@@ -309,7 +346,7 @@ export const wayBackChains = (
   },
   {
     name: 'track_answers',
-    rules: forEachKey('its answer', (key, family) => forgetAnswer('untracked', key, family)),
+    rules: forEachKey('its answer', (key, family) => [...forgetAnswer('untracked', key, family), back]),
   },
   {
     name: 'bypass',
@@ -336,16 +373,10 @@ export const wayBackChains = (
       { comment: 'in the copy', expressions: [...setCtLabel(LABEL.opener), ...keepCopy] },
     ],
   },
-  {
-    name: 'track_as_asked',
-    rules: FORMS.map(({ match, name }) => ({
-      comment: name,
-      expressions: [...match, goTo(`track_${name}`)],
-    })),
-  },
   ...FORMS.map(({ family, key, match, name }) => ({
     name: `track_${name}`,
     rules: [
+      ...probeRules(fromTunnel, jumpTo, [family]),
       {
         comment: 'conntrack has no entry of its question',
         expressions: [...match, ...key('packet'), ...inMap(`untracked_${family}`), notrack(), back],
@@ -371,19 +402,10 @@ export const wayBackChains = (
       ...(isExit
         ? forEachKey('asked from a tunnel', (key, family) => [
             ...fromTunnel,
-            ...loadTunnelOfArrival,
-            ...key('answer'),
-            renewInMap(`expected_${family}`, VALUE),
+            ...noteExpected(key, family, 'tunnel'),
           ])
         : []),
-      ...(hasZones
-        ? forEachKey('its zone', (key, family) => [
-            ...key('answer'),
-            loadReplyZone(VALUE),
-            renewInMap(`zone_${family}`, VALUE),
-            accept,
-          ])
-        : []),
+      ...(hasZones ? forEachKey('its zone', (key, family) => [...noteZone(key, family), accept]) : []),
     ],
   },
   {
@@ -406,7 +428,7 @@ export const wayBackChains = (
     rules: isExit
       ? [
           ...forEachKey('an answer to a tunnel', (key, family) => [
-            ...findTunnel(key, family),
+            ...findTunnel(key('packet'), family),
             storeMeta('mark'),
             ...key('packet'),
             loadMeta('mark', VALUE),
@@ -420,7 +442,7 @@ export const wayBackChains = (
   {
     name: 'withhold_untracked',
     rules: isExit
-      ? forEachKey('an answer to a tunnel', (key, family) => [...findTunnel(key, family), withhold])
+      ? forEachKey('an answer to a tunnel', (key, family) => [...findTunnel(key('packet'), family), withhold])
       : [],
   },
 ];

@@ -110,7 +110,10 @@ t.test('with the owner flag nobody else can change the table, and it goes with t
   t.strictSame(await pass(), []);
   t.strictSame(
     await pass(desiredOf([...specs, { service: 1, source: null, dest: '172.17.0.0/16' }])),
-    ['chain leaving rule "no route concerns this flow, ipv4"', 'route 2 of name-of-1: any -> 172.17.0.0/16'],
+    [
+      'chain leaving rule "shortcut: no route concerns this flow, ipv4"',
+      'route 2 of name-of-1: any -> 172.17.0.0/16',
+    ],
     'we still can',
   );
   await lab.kernel.stop();

@@ -332,7 +332,7 @@ t.test('changes are told in words and applied one element at a time', async (t) 
   const plan = await reconciler.plan(state.desired, await reconciler.observe());
   t.match(plan.tables.steps, [{ kind: 'change' }]);
   t.match(plan.differences, [
-    { item: 'chain leaving rule "no route concerns this flow, ipv4"' },
+    { item: 'chain leaving rule "shortcut: no route concerns this flow, ipv4"' },
     { item: 'route 3 of name-of-2: any -> 172.19.0.0/16', route: 3, desired: 'to name-of-2', observed: null },
   ]);
   await reconciler.apply(plan);

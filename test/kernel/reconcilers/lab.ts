@@ -199,12 +199,13 @@ export function firewallOf(
   options: Partial<FirewallOptions> = {},
   memory = new Map<string, string>(),
 ) {
-  const state = { desired: desiredOf([]) };
+  const state = { desired: desiredOf([]), exitsIpv6: true };
   const reconciler = createFirewallReconciler(
     { listenPort: () => LISTEN_PORT, ...options },
     {
       kernel: lab.kernel,
       desired: () => state.desired,
+      exitsIpv6: () => state.exitsIpv6,
       serviceName: (id) => `name-of-${Number(id.slice(4))}`,
       memory: { get: (key) => memory.get(key), set: (key, value) => void memory.set(key, value) },
     },

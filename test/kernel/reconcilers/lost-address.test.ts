@@ -74,3 +74,28 @@ for (const [ctLabels, isFlushed] of [
       }
     },
   );
+
+t.test('an exit has rules for IPv6 from its first such route until its last record ends', async (t) => {
+  const lab = await makeLab(t);
+  const { pass, state, reconciler } = firewallOf(lab);
+  const hasRules = async () =>
+    (await lab.router.exec('nft', 'list table inet arctic_guard')).includes('own_addresses_ipv6');
+  const script = `import socket; s = socket.socket(socket.AF_INET6, 2); s.setsockopt(1, 36, ${MARK.dial}); s.sendto(b'x', ('fd01::2', 9))`;
+  const dial = () => lab.router.exec('python3', '-Sc', script);
+
+  state.exitsIpv6 = false;
+  await pass({ ...desiredOf([]), guarded_exit: true });
+  t.equal(await hasRules(), false);
+  await t.rejects(dial(), /not permitted/, 'a dial that the guard could not note is dropped');
+
+  state.exitsIpv6 = true;
+  t.equal(reconciler.change(state.desired), undefined, 'the first route needs a whole pass');
+  await pass();
+  await dial();
+
+  state.exitsIpv6 = false;
+  t.strictSame(await pass(), [], 'the record keeps the rules');
+  await lab.router.exec('nft', 'flush set inet arctic_guard own_addresses_ipv6');
+  await pass();
+  t.equal(await hasRules(), false);
+});

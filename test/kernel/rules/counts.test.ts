@@ -8,21 +8,21 @@ import { GATEWAYS, makeGateway } from './gateways.ts';
 
 /** Base chains, and the rules for a request and for its reply. Lower a number when you can; a higher one costs every packet. */
 const BUDGET = {
-  'unrouted TCP': [13, 15, 15],
-  'unrouted TCP, IPv6': [13, 20, 20],
-  'TCP to the gateway': [12, 16, 28],
-  'unrouted UDP': [13, 15, 15],
-  'unrouted UDP, IPv6': [13, 20, 20],
-  'UDP to the gateway': [12, 19, 39],
-  'carried at the entry': [12, 30, 33],
-  'carried at the exit': [12, 34, 31],
-  'tunneled at the entry': [13, 51, 58],
-  'tunneled at the exit': [13, 76, 56],
-  'a stream unrouted': [13, 190],
-  'a stream at the entry': [13, 53],
-  'a stream at the exit': [13, 78],
-  "the relay's link": [12, 42, 35],
-  "the tunnel's datagrams": [12, 42, 39],
+  'unrouted TCP': [11, 14, 14],
+  'unrouted TCP, IPv6': [11, 20, 20],
+  'TCP to the gateway': [11, 16, 34],
+  'unrouted UDP': [11, 15, 15],
+  'unrouted UDP, IPv6': [11, 20, 20],
+  'UDP to the gateway': [11, 20, 35],
+  'carried at the entry': [11, 22, 32],
+  'carried at the exit': [11, 31, 23],
+  'tunneled at the entry': [11, 35, 35],
+  'tunneled at the exit': [11, 35, 35],
+  'a stream unrouted': [11, 53],
+  'a stream at the entry': [11, 35],
+  'a stream at the exit': [11, 35],
+  "the relay's link": [11, 41, 27],
+  "the tunnel's datagrams": [11, 44, 42],
 };
 
 const [lan, wan, far] = await makeSpaces(t, 'lan', 'wan', 'far');

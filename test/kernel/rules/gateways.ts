@@ -8,6 +8,7 @@ import { createIptunReconciler } from '../../../src/reconcilers/iptun.ts';
 import { compileLines } from '../../../src/rules/lines.ts';
 import { deviceName } from '../../../src/rules/shared/devices.ts';
 import { MARK } from '../../../src/rules/state.ts';
+import { exitsIpv6 } from '../../../src/rules/tunnel/desired.ts';
 import { createOffices } from '../../unit/commands/offices.ts';
 import { makeSpaces } from '../netns.ts';
 
@@ -77,7 +78,7 @@ function renumbered(parts, views) {
 }
 
 /** Writes the tables of a gateway with the LAN 10.0.0.0/24 and the uplink wan0. */
-async function writeTables(kernel, { projections, views }): Promise<void> {
+export async function writeTables(kernel, { projections, views }): Promise<void> {
   const links = await kernel.rt.links();
   const state = createDesired({
     projections,
@@ -107,7 +108,12 @@ async function writeTables(kernel, { projections, views }): Promise<void> {
   for (const reconciler of [
     createFirewallReconciler(
       { listenPort: () => 61_001 },
-      { ...deps, desired: () => desired.firewall, serviceName: nameOf },
+      {
+        ...deps,
+        desired: () => desired.firewall,
+        serviceName: nameOf,
+        exitsIpv6: () => exitsIpv6(desired.tproxy),
+      },
     ),
     createIptunReconciler({ ...deps, engine, desired: () => desired, nameOf, endpointOf: () => undefined }),
   ]) {

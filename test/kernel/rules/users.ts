@@ -10,8 +10,7 @@ const hasLabel = (hex: string, bit: number): boolean =>
 export function* usesIn(table) {
   const key = Object.keys(TABLES).find((one) => TABLES[one] === table.name);
   const timed = new Set(table.sets.flatMap(({ name, timeoutMs }) => (timeoutMs ? name : [])));
-  // A fast path only repeats the rules of other chains.
-  for (const chain of table.chains.filter(({ name }) => !name.startsWith('fast_')))
+  for (const chain of table.chains)
     for (const { expressions } of chain.rules)
       for (const [at, { name, data }] of expressions.entries()) {
         if (timed.has(data.set))

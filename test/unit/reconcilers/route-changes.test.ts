@@ -140,7 +140,7 @@ t.test('change by change gives the same tables and policies as a start', async (
 
 /** A few rules have the ranges of all routes. */
 const withoutShortcuts = (differences) =>
-  differences.filter(({ item }) => !/no route (concerns|leads on)/.test(item));
+  differences.filter(({ item }) => !/shortcut: .*no route/.test(item));
 
 t.test('one route among many costs the work of one', async (t) => {
   const { kernel, engines, follow } = await makeHost();

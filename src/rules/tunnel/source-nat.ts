@@ -1,0 +1,71 @@
+/** The source address with which a new flow leaves this host. Pure. */
+
+import type { NftChain, NftRule } from '../../kernel/contract.ts';
+import {
+  hostWord,
+  loadMeta,
+  maskRegister,
+  masquerade,
+  matchCtLabel,
+  matchFamily,
+  matchInputInterface,
+  matchMark,
+  matchOutputInterface,
+  sourceNat,
+  storeMeta,
+} from '../../kernel/nft/expressions.ts';
+import { hooked } from '../hooks.ts';
+import { DEVICES } from '../shared/devices.ts';
+import { FAMILIES, loadAddress } from '../shared/select.ts';
+import { LABEL, MARK } from '../state.ts';
+import type { compileKeptSources } from './kept-sources.ts';
+
+/**
+ * Other programs choose NAT by single bits of the mark, and a number may have any of those: podman and CNI portmap masquerade for
+ * 0x2000. Routing has had its turn, and input finds the service of a connection again.
+ */
+const hideNumber: NftRule = {
+  comment: 'the NAT of other programs sees no number',
+  expressions: [
+    ...matchMark(MARK.service, MARK.ours),
+    loadMeta('mark'),
+    maskRegister(hostWord(~MARK.numberMask >>> 0)),
+    storeMeta('mark'),
+  ],
+};
+
+/** The first to translate a connection is the only one. */
+export const postroutingChain = ({
+  beforeNat,
+  beforeMasquerade,
+}: ReturnType<typeof compileKeptSources>): NftChain => ({
+  ...hooked('tunnel', 'postrouting'),
+  rules: [
+    ...beforeNat,
+    // The peer lets in whom the routes name, and not this host, as which others (Docker, a gateway) send what leaves.
+    ...(['ipv4', 'ipv6'] as const).map((family) => ({
+      comment: `into a tunnel as who it is, ${family}`,
+      expressions: [
+        ...matchOutputInterface(DEVICES),
+        ...matchFamily(family),
+        loadAddress(family, 'source'),
+        sourceNat(family),
+      ],
+    })),
+    ...FAMILIES.map((family) => ({
+      comment: `an answer, or a call whose next packets enter a tunnel, ${family}`,
+      expressions: [
+        ...matchCtLabel(LABEL.unseenAnswer),
+        ...matchFamily(family),
+        loadAddress(family, 'source'),
+        sourceNat(family),
+      ],
+    })),
+    hideNumber,
+    ...beforeMasquerade,
+    {
+      comment: 'out of a tunnel and on as this host',
+      expressions: [...matchInputInterface(DEVICES), masquerade()],
+    },
+  ],
+});
