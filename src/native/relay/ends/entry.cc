@@ -12,7 +12,7 @@ constexpr size_t kMostHeld = 1024;
 // A dialed connection waits this long for its client: the kernel repeats a SYN-ACK after 1 s and 3 s. A later client gets a new dial.
 constexpr int64_t kHandshakeUs = 4000 * 1000;
 
-// The mark that the firewall has written into a SYN's acknowledgement number (src/reconcilers/firewall/stamp.ts), or 0.
+// The mark that the firewall has written into a SYN's acknowledgement number (src/rules/capture/stamp.ts), or 0.
 uint32_t StampOf(const uint8_t* syn, size_t length) {
   constexpr uint32_t kOwnMask = 0xffe00000, kOwn = 0x41e00000;
   if (length < 40) return 0;

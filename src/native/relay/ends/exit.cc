@@ -12,7 +12,7 @@ constexpr size_t kMostEarly = 256;
 constexpr int64_t kOpenedUs = 2000, kOpenedCrowdedUs = 10 * 1000;
 // For TypeScript to read the host's firewall.
 constexpr int64_t kOwnVerdictUs = 5000 * 1000;
-// Lets the guard tell a dial to a server from a link to a peer (`MARK.dial` of projections/desired/contract.ts).
+// Lets the guard tell a dial to a server from a link to a peer (`MARK.dial` of src/rules/state.ts).
 constexpr uint32_t kDialBit = 0x2000;
 
 // A dial that may be led back to the entry loses so much of its TTL in each round. It ends in the fourth.

@@ -1,5 +1,5 @@
 // The kernel's packet queue (NFQUEUE), in which captured SYNs wait for a verdict. The firewall's side is
-// src/reconcilers/firewall/admission.ts.
+// src/rules/capture/admission.ts.
 #pragma once
 
 #include <vector>
@@ -8,7 +8,7 @@
 
 namespace arctic::relay {
 
-// MARK.refused of projections/desired/contract.ts.
+// MARK.refused of src/rules/state.ts.
 constexpr uint32_t kRefusedMark = 0x41a00000;
 
 struct Syn {
