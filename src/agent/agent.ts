@@ -101,6 +101,7 @@ async function assemble(
     ...core,
     host: identity.peerId,
     facts: api.facts,
+    isIdle: core.activity.isIdle,
     record: enforcement.record,
     recordAtOnce: core.record,
   });

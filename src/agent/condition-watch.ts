@@ -18,6 +18,8 @@ export interface ConditionWatchDeps {
   readonly clock: Clock;
   readonly host: string;
   readonly facts: { all(): Facts; traffic(): Facts };
+  /** An idle host whose findings are steady takes the longest pause. */
+  readonly isIdle: () => boolean;
   /** Must not throw. */
   readonly record: (events: readonly AnyNewEvent[]) => void;
   /** Appends in the same tick, before the agent's stop. */
@@ -29,13 +31,14 @@ export function createConditionWatch({
   clock,
   host,
   facts,
+  isIdle,
   record,
   recordAtOnce,
   logger,
 }: ConditionWatchDeps) {
   const history = createConditionRecord(host, clock);
   let standing: readonly Finding[] = [];
-  let due = 0;
+  let [due, dueIfIdle] = [0, 0];
   let seen = { state: '', since: 0 };
 
   function attempt(work: () => void): void {
@@ -53,7 +56,9 @@ export function createConditionWatch({
     standing = all.agent?.bootstrapped ? evaluate(all).findings.filter(({ deviation }) => !deviation) : [];
     const state = [all.agent?.position, ...standing.map(({ code }) => code)].join();
     if (state !== seen.state) seen = { state, since: begun };
-    const least = begun - seen.since >= REST.afterMs ? REST.pauseMs : PAUSE.leastMs;
+    const isSteady = begun - seen.since >= REST.afterMs;
+    const least = isSteady ? REST.pauseMs : PAUSE.leastMs;
+    dueIfIdle = isSteady ? begun + PAUSE.mostMs : 0;
     const pause = (clock.monotonic() - begun) * PAUSE.factor;
     due = begun + Math.min(PAUSE.mostMs, Math.max(least, pause));
   }
@@ -67,7 +72,8 @@ export function createConditionWatch({
 
   const looks = recurring(clock, LOOK_MS, () => {
     // The last evaluation may be many seconds old, and one glimpse of a condition must not confirm itself.
-    if (clock.monotonic() >= due || history.isAboutToRecord()) attempt(evaluateAll);
+    if (clock.monotonic() >= Math.max(due, isIdle() ? dueIfIdle : 0) || history.isAboutToRecord())
+      attempt(evaluateAll);
     attempt(() => review(record));
   });
 

@@ -6,9 +6,11 @@ import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { addService, openSilent } from '../../../ops/bench/tcp-lab.ts';
+import { arcticCommand } from '../../../ops/lab/agent.ts';
 import { watchLine } from '../../../ops/lab/line-counters.ts';
 import { wakeUps } from '../../../ops/lab/process-counters.ts';
-import { callerOf, createCluster } from '../scenes/cluster.ts';
+import { releaseCommand, releasesToTest } from '../../../ops/lab/release.ts';
+import { callerOf, createCluster, type TestCluster } from '../scenes/cluster.ts';
 
 /** The last figure is the limit in MB a day. A silent connection costs the entry a PING every 5 s. */
 const SCENES = [
@@ -22,8 +24,16 @@ const SCENES = [
 const SETTLE_MS = 90_000;
 const SECONDS = 200;
 const DAYS = SECONDS / 86_400;
-t.jobs = SCENES.length + 1;
-t.setTimeout(900_000);
+t.jobs = SCENES.length + 2;
+t.setTimeout(1_800_000);
+
+async function addBothDirections(cluster: TestCluster, transport: string): Promise<void> {
+  const [client, server] = ['client', 'server'].map((name) => cluster.lab.host(name).address.ipv4);
+  await addService(cluster, transport, server);
+  const call = callerOf(cluster.member(0));
+  const [id] = /svc_\w+/.exec(await call('GET', '/v1/services')) ?? [];
+  await call('POST', `/v1/services/${id}/reverse`, { client_cidrs: [`${client}/32`] });
+}
 
 for (const [transport, connections, limit] of SCENES) {
   const name = `${transport} in each direction, with ${connections} silent connections`;
@@ -31,11 +41,7 @@ for (const [transport, connections, limit] of SCENES) {
     const cluster = await createCluster({ link: { rateMbit: 30, delayMs: 30 } });
     const { lab } = cluster;
     t.teardown(() => lab.destroy());
-    await addService(cluster, transport, lab.host('server').address.ipv4);
-    const call = callerOf(cluster.member(0));
-    const { id } = JSON.parse(await call('GET', `/v1/services/bench-${transport}`));
-    const clients = `${lab.host('client').address.ipv4}/32`;
-    await call('POST', `/v1/services/${id}/reverse`, { client_cidrs: [clients] });
+    await addBothDirections(cluster, transport);
     const speak = await openSilent(lab, connections);
     const counters = await watchLine(lab, 'entry');
     const { pid } = cluster.member(0).agent.process;
@@ -50,6 +56,28 @@ for (const [transport, connections, limit] of SCENES) {
     await t.resolves(speak(), 'the connections still work');
   });
 }
+
+for (const release of releasesToTest())
+  t.test(`${release} keeps an idle peer's links, and records nothing`, { timeout: 900_000 }, async (t) => {
+    const older = await releaseCommand(release);
+    const cluster = await createCluster({
+      programOf: async ({ name }) => (name === 'exit' ? older : arcticCommand()),
+    });
+    const { lab } = cluster;
+    t.teardown(() => lab.destroy());
+    await addBothDirections(cluster, 'auto');
+    const state = async () => ({
+      links: (await lab.exec('entry', ['ss', '-Htn', 'state', 'established', 'dport', '=', ':61000'])).stdout
+        .match(/\S+:\d+/g)
+        ?.sort(),
+      events: await Promise.all(cluster.members.map((member) => callerOf(member)('GET', '/v1/events'))),
+    });
+    await sleep(SETTLE_MS);
+    const before = await state();
+    t.equal(before.links?.length, 2 * 2, 'the entry has two links');
+    await sleep(SECONDS * 1_000);
+    t.same(await state(), before);
+  });
 
 t.test('the disk rests, and a crash is still dated to 10 s', { timeout: 500_000 }, async (t) => {
   const sh = (...words: string[]) => execFileSync(words[0], words.slice(1), { encoding: 'utf8' }).trim();

@@ -3,7 +3,7 @@ import t, { type Test } from 'tap';
 import { createConditionWatch } from '../../../src/agent/condition-watch.ts';
 import { createHarness } from '../api/harness.ts';
 
-async function watched(t: Test, costMs: number) {
+async function watched(t: Test, costMs: number, isIdle = () => false) {
   const agent = createHarness(t);
   await agent.bootstrap();
   const fault = { path: '/data/measurements.db', cause: 'failed' as const };
@@ -19,6 +19,7 @@ async function watched(t: Test, costMs: number) {
       },
     },
     host: agent.log.origin,
+    isIdle,
     facts: {
       traffic: agent.api.facts.traffic,
       all() {
@@ -62,4 +63,22 @@ t.test('a host at rest evaluates every 5 s, and still records a condition that l
   t.equal(evaluations() - before, 20);
   pass(11, true);
   t.equal(count(), 1);
+});
+
+t.test('an idle host evaluates every 15 s, and at once when it has traffic or an event', async (t) => {
+  let isIdle = true;
+  const { pass, count, evaluations } = await watched(t, 0, () => isIdle);
+  pass(100, false);
+  const before = evaluations();
+  pass(150, false);
+  t.equal(evaluations() - before, 10);
+  pass(21, true);
+  t.equal(count(), 1);
+  pass(100, false);
+  for (const last = evaluations(); evaluations() === last; ) pass(1, false);
+  pass(6, false);
+  const asleep = evaluations();
+  isIdle = false;
+  pass(1, false);
+  t.equal(evaluations(), asleep + 1);
 });

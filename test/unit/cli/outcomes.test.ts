@@ -48,6 +48,7 @@ async function createScene(t: Test) {
     clock: stepped,
     host: log.origin,
     facts: agent.api.facts,
+    isIdle: () => false,
     record,
     recordAtOnce: record,
     logger,
