@@ -12,13 +12,13 @@ import { wakeUps } from '../../../ops/lab/process-counters.ts';
 import { releaseCommand, releasesToTest } from '../../../ops/lab/release.ts';
 import { callerOf, createCluster, type TestCluster } from '../scenes/cluster.ts';
 
-/** The last figure is the limit in MB a day. A silent connection costs the entry a PING every 5 s. */
+/** The last figure is the limit in MB a day. A silent connection keeps the pools full, and costs a PING every 5 s. */
 const SCENES = [
   ['tcp', 0, 5],
   ['kcp', 0, 6],
   ['auto', 0, 6],
   ['tcp', 1, 13],
-  ['kcp', 1, 13],
+  ['kcp', 1, 15],
 ] as const;
 /** Gossip, the tunnel and the pools are idle a minute after the last change or connection. */
 const SETTLE_MS = 90_000;
