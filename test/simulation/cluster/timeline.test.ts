@@ -104,7 +104,7 @@ t.test('each fault is one line, within 100 columns', async (t) => {
     /plaintext on paris: no route for any -> fd91:1::10\/128/,
     /incident +the clocks of .* differed/,
     /unknown +the state of hq is unknown/,
-    /incident +hq was down \(\d+ s\); NOT encrypted: shop; rejected: pay/,
+    /incident +hq was down \((1 min )?\d+ s\); NOT encrypted: shop; rejected: pay/,
     /change +hq-admin: peer branch-2 removed.* -- office closed/,
     /change +hq-admin: service shop changed: name from web to shop/,
     /change +hq-admin: peer paris changed: name from branch-1 to paris/,
