@@ -55,6 +55,19 @@ t.test('a steady line gets a short queue', async (t) => {
   }
 });
 
+t.test('a slow and long line gets a short queue too', async (t) => {
+  for (const [down, rtt] of [
+    [5.496, 92.97],
+    [2.3, 199],
+    [3.7, 175],
+    [3.4, 103],
+  ] as const) {
+    const scenario = { down, rtt, queue: 200, from: 8, seconds: 16 };
+    const { use, callMedian } = run(scenario);
+    t.ok(use > 0.97 && callMedian - rtt < 8 + 60 / down, words(scenario), { use, callMedian });
+  }
+});
+
 scene('a line with jitter keeps a longer queue', { ...DSL, jitter: 8, from: 5 }, ({ use }) => ({
   'and stays full': use > 0.98,
 }));
@@ -168,27 +181,23 @@ t.test('a long line learns a detour that is shorter than its target', async (t) 
 
 t.test('an agent gets its share of a long buffer that a download has filled first', async (t) => {
   const line = { down: 4, up: 3.3, flows: 1, seconds: 35, queue: 177, cubics: 1, begin: 5, from: 10 };
-  const uses = [0, 1, 2, 3].map((at) => run({ ...line, seed: 88 + 1_000 * at, rtt: 190 + at }).use);
-  t.ok(uses.reduce((sum, one) => sum + one) / uses.length > 0.475, 'in the mean of four runs', { uses });
+  // One run varies by 0.05.
+  const uses = Array.from({ length: 12 }, (_, at) => run({ ...line, rtt: 190 + at / 4 }).use);
+  t.ok(uses.reduce((sum, one) => sum + one) / uses.length > 0.475, 'in the mean of twelve runs', { uses });
 });
 
-scene(
-  'the rate follows a mobile line',
-  {
-    down: 40,
-    up: 10,
-    rtt: 60,
-    jitter: 10,
-    loss: 0.1,
-    queue: 250,
-    steps: '2000:1,1500:.3,1500:.7,1000:.15,1500:.9',
-  },
-  ({ use, call, terminal }) => ({
-    'the line is nearly full': use > 0.88,
-    'a sudden dip delays a call little': call < 325,
-    'a terminal waits little': terminal < 110,
-  }),
-);
+t.test('the rate follows a mobile line', async (t) => {
+  const steps = '2000:1,1500:.3,1500:.7,1000:.15,1500:.9';
+  const line = { down: 40, up: 10, rtt: 60, jitter: 10, loss: 0.1, queue: 250, steps };
+  const runs = [1, 2, 3].map((seed) => run({ ...line, seed }));
+  for (const { use, terminal } of runs) {
+    t.ok(use > 0.88, 'the line is nearly full', { use });
+    t.ok(terminal < 110, 'a terminal waits little', { terminal });
+  }
+  // The 95th percentile of one run varies by a tenth.
+  const calls = runs.map(({ call }) => call).sort((one, other) => one - other);
+  t.ok(Number(calls[1]) < 325, 'a sudden dip delays a call little', { calls });
+});
 
 scene(
   'a queue that has overflowed in a pause does not stall the sender',
@@ -203,6 +212,20 @@ scene(
   },
   ({ use }) => ({ 'the line is full at once': use > 0.85 }),
 );
+
+t.test("a buffer that overflows in a pause is not the line's own loss", async (t) => {
+  for (const rtt of [40, 60, 80]) {
+    const scenario = {
+      down: 3,
+      rtt,
+      queue: 200,
+      downCapacity: '2000:3,1500:0,2000:1,600:0,1:1',
+      seconds: 20,
+    };
+    const { model } = run(scenario);
+    t.ok(model.loss < 0.05, words(scenario), model);
+  }
+});
 
 scene(
   'a buffer just under the usual queue does not overflow',

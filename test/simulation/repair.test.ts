@@ -10,6 +10,8 @@ const SEED = firstSeed(1);
 const SCENE = {
   // The line. `loss` and `reordered` are percentages, and `burst` is the mean length of a run of losses. Its router serves EF first.
   ...{ mbit: 20, rtt: 100, jitterMs: 0, loss: 0, burst: 1, queueMs: 100, bucketKb: 0, reordered: 0 },
+  // The line pauses for so long in every 5 s, and packets wait in its buffer. Every 2 s a burst takes all parity of one group.
+  ...{ pauseMs: 0, parityBursts: 0 },
   // Other users: direct cubic downloads, and a constant queue that EF skips.
   ...{ neighbours: 0, foreignMs: 0 },
   // A call, which may be marked EF; and an unmarked video, with its packets in a frame and the time between frames.
@@ -65,6 +67,25 @@ t.test('a cubic download fills a lossy line, for a quarter more bytes', async (t
 /** The mean of one figure over three seeds. */
 const mean = (figure: string, scene: Scene): number =>
   [0, 1, 2].reduce((sum, more) => sum + play({ ...scene, seed: SEED + more })[figure] / 3, 0);
+
+t.test('a burst that hits only parity does not stop the repair', async (t) => {
+  const line = { mbit: 40, rtt: 45, jitterMs: 8, loss: 0.5, burst: 3, parityBursts: 1, seed: 1 };
+  const figures = play({ ...line, download: 1, known: 1, seconds: 15 });
+  t.ok(figures.repaired > 0.8 * figures.lossBefore, 'most losses are repaired', figures);
+});
+
+t.test('a fast flow fills its groups, which need less parity', async (t) => {
+  const figures = play({ mbit: 80, loss: 2, frame: 4, frameMs: 1, seconds: 3, seed: 1 });
+  t.ok(figures.cost < 0.135 && figures.streamLoss < 0.05, '40 Mbit/s at 2 % loss', figures);
+});
+
+t.test('a buffer that overflows in a pause causes no parity', async (t) => {
+  const line = { mbit: 2, pauseMs: 300, neighbours: 1, seed: 1 };
+  for (const rtt of [58, 62, 70]) {
+    const figures = play({ ...line, rtt, call: 1, seconds: 60 });
+    t.ok(figures.cost < 0.1 && figures.lossBefore > 1, `${rtt} ms`, figures);
+  }
+});
 
 t.test('a BBR download gives little of the line to parity', async (t) => {
   const lines: [Scene, least: number][] = [

@@ -188,7 +188,10 @@ void Association::OnAck(const Ack& ack, const SegmentHeader& segment, int64_t no
       if (segment.window == kHasClock) feedback.one_way_us = segment.una - static_cast<uint32_t>(sent.at);
       NoteRoundTrip(std::max<int64_t>(now_us - sent.at - std::min<int64_t>(segment.time, kMostAckDelayUs), 50));
     }
-    share_.Report(heard_at, feedback);
+    // The time for which the peer holds an ACK varies, and the line's rate would seem to swing with it. The search keeps that
+    // time, so that it underrates the short trains that a policer's bucket passes.
+    const bool is_exact = feedback.rtt_us > 0 && allowance_.binding;
+    share_.Report(is_exact ? std::min(heard_at, sent.at + feedback.rtt_us) : heard_at, feedback);
     const int64_t gap = feedback.backlogged && allowance_.binding ? std::min(now_us - confirmed_at, kMostAckGapUs) : 0;
     ack_gap_ = std::max(gap, ack_gap_ - ack_gap_ / 16);
     backoff_ = 0;

@@ -12,6 +12,7 @@ namespace arctic::line {
 class Delay {
  public:
   void Note(int64_t now_us, const Feedback& feedback) {
+    previous_ = queue();
     const int64_t rtt = std::max(feedback.rtt_us, kLeastUs);
     NoteBase(now_us, feedback.least_rtt_us > 0 ? std::clamp(feedback.least_rtt_us, kLeastUs, rtt) : rtt);
     const int64_t both = rtt - base_;
@@ -43,6 +44,8 @@ class Delay {
   bool known() const { return base_ != kNone; }
   int64_t base() const { return base_; }
   int64_t queue() const { return std::min(least_, before_); }
+  // Lost packets lie between the last two samples. After a pause of the line, only the earlier one has met the full buffer.
+  int64_t queue_at_loss() const { return std::max(previous_, queue()); }
   int64_t back() const { return back_; }
   int64_t rtt() const { return base_ + queue() + back_; }
 
@@ -62,7 +65,7 @@ class Delay {
 
   int64_t base_ = kNone, next_base_ = kNone, base_at_ = 0;
   uint32_t one_way_base_ = 0;
-  int64_t least_ = 0, before_ = 0, span_at_ = 0, back_ = 0;
+  int64_t least_ = 0, before_ = 0, previous_ = 0, span_at_ = 0, back_ = 0;
 };
 
 }  // namespace arctic::line

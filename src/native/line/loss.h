@@ -60,14 +60,15 @@ class Loss {
     const double evidence = (seen.lost * std::log(raised / usual) - seen.packets * (raised - usual)) / burst_;
     evidence_ = load == Load::kLight ? 0 : evidence_ + std::min(evidence, 0.35 * kAlarm);
     suspect_.Add(seen);
+    if (load != Load::kHeavy) unqueued_.Add(seen);
     if (evidence_ > 0 && evidence_ < kAlarm) return false;
     const bool alarm = evidence_ > 0;
     if (alarm) alarming_ = suspect_;
     // Leaving the alarms out would keep an estimate that is too low.
-    if (learns) Learn({suspect_.packets, std::min(suspect_.lost, (alarm ? 1.3 * usual : raised) * suspect_.packets)});
+    if (learns) Learn({unqueued_.packets, std::min(unqueued_.lost, (alarm ? 1.3 * usual : raised) * unqueued_.packets)});
     // The estimate may include earlier congestion. The packets after the cut are to decide.
     if (alarm) own_.Limit(HUGE_VAL, load == Load::kFirst ? 0.1 : std::max(3 * burst_, 300 * own_.share()));
-    suspect_ = {};
+    suspect_ = unqueued_ = {};
     evidence_ = 0;
     return alarm;
   }
@@ -113,7 +114,8 @@ class Loss {
     block_ = {};
   }
 
-  Count own_, suspect_, alarming_, block_, all_;
+  // `unqueued_` is the part of `suspect_` that has met no long queue.
+  Count own_, suspect_, unqueued_, alarming_, block_, all_;
   double evidence_ = 0, burst_ = 1;
   uint64_t samples_ = 0;
 };

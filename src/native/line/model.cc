@@ -94,7 +94,9 @@ int64_t Model::OwnTarget() const {
 // The target is the queue that counts as normal. On a steady line the sender aims lower.
 int64_t Model::OwnAim() const {
   if (trims_ || searching()) return OwnTarget();
-  return std::min(OwnTarget(), reserve_.Needed(rivals_.rest(), usual_.swing() * Real(delay_.base())) + 3 * PacketTime());
+  // The base is the round trip of a short packet, so a full one seems to wait for its own time on the line.
+  const int64_t rest = std::max<int64_t>(rivals_.rest() - PacketTime(), 0);
+  return std::min(OwnTarget(), reserve_.Needed(rest, usual_.swing() * Real(delay_.base())) + 3 * PacketTime());
 }
 
 bool Model::QueueStands() const {
@@ -134,7 +136,7 @@ void Model::FollowLoss(int64_t now_us, const Feedback& feedback) {
 Loss::Load Model::LoadOf(const Feedback& feedback) const {
   const double in_round = static_cast<double>(meter_.Bytes(delay_.rtt())) + static_cast<double>(feedback.lost) * kPacket;
   if (!feedback.backlogged && in_round < kLeastWindow && feedback.packets < 8) return Loss::Load::kLight;
-  if (delay_.queue() > OwnTarget() * 3 / 2) return Loss::Load::kHeavy;
+  if (delay_.queue_at_loss() > OwnTarget() * 3 / 2) return Loss::Load::kHeavy;
   if (searching() && !loss_.settled()) return Loss::Load::kFirst;
   if (!trims_ && ceiling_.Yielded()) return Loss::Load::kYielded;
   if (!trims_ && ceiling_.measured() && ceiling_.Reduced(delay_.rtt())) return Loss::Load::kReduced;
@@ -164,7 +166,7 @@ double Model::Gain() const {
   const double gain = 1 + Real(Aim() - delay_.queue()) / Real(2 * (delay_.rtt() + lag_us_));
   // A line that has carried more than its known rate may carry much more.
   const double known = trims_ && rate_ < trim_.peak() ? trim_.peak() : full_rate_;
-  const double search = QueueStands() ? 0 : std::clamp(rate_ / known - 1.03, 0.0, 1.0);
+  const double search = QueueStands() ? 0 : std::clamp(rate_ / known - 1, 0.0, 1.0);
   // So may one whose queue is empty well under its recent rate.
   const bool recovers = rate_ < 0.8 * trim_.peak() && delay_.queue() < OwnAim() / 2;
   return std::clamp(gain + std::max(search, recovers ? 0.4 : 0), 0.5, 2.0);

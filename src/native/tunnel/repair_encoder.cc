@@ -10,8 +10,8 @@ constexpr int64_t kMaxOpenUs = 45'000;
 // A group of a transfer closes after a quarter of the round trip, because a loss stalls its flow until then.
 constexpr size_t kTransferLoads = 8;
 constexpr int64_t kMinOpenUs = 10'000;
-// Room for one more batch, and for the probes between the loads.
-constexpr size_t kFullCount = kMostData - RepairEncoder::kMaxBatch - 4;
+// A burst of losses needs as many rows in a small group as in a large one, so groups fill up. The rest is room for probes.
+constexpr size_t kFullCount = kMostData - 4;
 // With jumbo frames, this keeps a group within the decoder's budget.
 constexpr size_t kFullBytes = 128 * 1024;
 
@@ -35,6 +35,8 @@ GroupPlace RepairEncoder::Add(int64_t now, uint64_t stream, const Load& load) {
   texts_.insert(texts_.end(), load.text, load.text + load.length);
   return {GroupPlace::kLoad, static_cast<uint8_t>(index), static_cast<uint8_t>(follows)};
 }
+
+bool RepairEncoder::Fits(size_t loads) const { return count() + loads <= kFullCount; }
 
 int64_t RepairEncoder::DueAt() const {
   if (members_.empty()) return kNever;

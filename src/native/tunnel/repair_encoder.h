@@ -17,7 +17,7 @@ namespace arctic::tunnel {
 class RepairEncoder {
  public:
   static constexpr int64_t kNever = std::numeric_limits<int64_t>::max();
-  // So many loads may be added between two looks at DueAt.
+  // So many loads may be added between two looks at Fits.
   static constexpr size_t kMaxBatch = 16;
 
   struct Load {
@@ -32,6 +32,8 @@ class RepairEncoder {
   // `stream` names the sequence of the counters. A group of another stream ends without parity. The place has the kind
   // kNone if the load is in no group.
   GroupPlace Add(int64_t now, uint64_t stream, const Load& load);
+  // False if the open group has to close before so many loads are added.
+  bool Fits(size_t loads) const;
   // The time for the open group's parity.
   int64_t DueAt() const;
 

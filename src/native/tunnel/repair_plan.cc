@@ -14,6 +14,10 @@ constexpr double kRecent = 512, kMemory = 12'000, kBorrowed = 1000;
 constexpr double kMinLoss = 0.001, kGrossLoss = 0.08, kMaxRuns = 0.15;
 // The logarithm of a likelihood ratio that chance reaches in one of e^9 tries.
 constexpr double kAlarm = 9;
+// One burst of the line's own loss may hit only parity, so this many lost rows are no sign of congestion.
+constexpr double kOneBurst = 8;
+// The rows of a full group: a quarter of its loads.
+constexpr size_t kMaxRows = 15;
 // Bytes a microsecond: 400 kbit/s, as of a call with its parity. So little traffic is taken to cause no loss.
 constexpr double kLightRate = 0.05;
 // A line without loss pays under 1 % of a call's bytes for the probes.
@@ -50,7 +54,7 @@ double LossOf(const LossSample& sample) {
 size_t Protection::Rows(size_t count) const {
   // One group in 2,000 may fail. The lengths of runs vary widely, so each gets room for more than the mean.
   const auto runs_in_group = static_cast<double>(std::max<size_t>(ParityFor(count, runs, 5e-4), 1));
-  return std::min(static_cast<size_t>(std::lround(runs_in_group * (3 * run_length - 2))), 5 + count / 5);
+  return std::min({static_cast<size_t>(std::lround(runs_in_group * (3 * run_length - 2))), 5 + count / 5, kMaxRows});
 }
 
 void RepairPlan::Note(int64_t now, const line::Feedback& feedback, const line::View& line, const LossSample& seen, double rate) {
@@ -65,7 +69,8 @@ void RepairPlan::Note(int64_t now, const line::Feedback& feedback, const line::V
   const bool is_on = Protect(now, line).has_value(), is_light = rate_ < kLightRate;
   for (LossSample* sample : {&recent_, &lasting_}) sample->Add(seen);
   if (is_on) trains_.Add(seen);
-  if (delay_.queue() < kEmptyQueueUs && (is_light || !is_on)) pending_.Add(seen);
+  const bool had_room = delay_.queue() < kEmptyQueueUs && delay_.queue_at_loss() < kLongQueueUs;
+  if (had_room && (is_light || !is_on)) pending_.Add(seen);
   recent_.Shrink(kRecent);
   trains_.Shrink(4 * kRecent);
   lasting_.Shrink(kMemory);
@@ -73,7 +78,7 @@ void RepairPlan::Note(int64_t now, const line::Feedback& feedback, const line::V
   LossSample baseline = Believed(now, baseline_, line);
   // The model's figure is a rough one.
   baseline.Shrink(std::max(baseline_.datagrams, kRecent / 2));
-  const Share parity{trains_.missing - trains_.lost, trains_.datagrams - trains_.loads};
+  const Share parity{trains_.missing - trains_.lost - kOneBurst, trains_.datagrams - trains_.loads};
   const bool drops_trains = Evidence(parity, {trains_.lost, trains_.loads}) > kAlarm * (2 * RunLength(baseline) - 1);
   const double gross = kGrossLoss * trains_.datagrams;
   const bool overloads = drops_trains || (!is_light && trains_.missing > gross + 4 * std::sqrt(gross));

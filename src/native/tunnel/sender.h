@@ -66,6 +66,8 @@ class Sender {
   // The errno of the last datagram that a socket has refused.
   int error_ = 0;
   Packer packer_;
+  // Takes the place of `packer_` for parity that precedes its loads.
+  std::optional<Packer> spare_;
   // The packets in `packer_`. The threads share the totals, so each adds to them once a send.
   size_t packets_ = 0, bytes_ = 0;
 };

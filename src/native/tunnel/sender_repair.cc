@@ -19,6 +19,14 @@ void Sender::FlushProtected(const Ends& ends) {
   // The lock keeps the loads of all threads in the order of their counters.
   std::lock_guard<std::mutex> guard(path_->repair.mutex);
   const int64_t now = Microseconds(MonotonicNanoseconds());
+  if (!encoder.Fits(packer_.datagrams().size())) {
+    // The group's parity has to leave before these loads, or the receiver would stop waiting for it.
+    if (!spare_) spare_.emplace();
+    spare_->Start(entry_->most_text);
+    std::swap(packer_, *spare_);
+    SendParity(ends);
+    std::swap(packer_, *spare_);
+  }
   Transmit(ends, true, [&](size_t at, uint64_t counter, const uint8_t* text) {
     const Label& label = labels_[at];
     return encoder.Add(now, StreamOf(*entry_, *path_),

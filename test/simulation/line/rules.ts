@@ -27,6 +27,11 @@ export const RULES: Readonly<Record<string, Rule>> = {
     line: 'seed=1 down=30 rtt=30 queue=200 seconds=10',
     keeps: ['median', '<', 8],
   },
+  "a packet's own time on the line is no unrest": {
+    code: ['model.cc', 'rivals_.rest() - PacketTime()', 'rivals_.rest()'],
+    line: 'seed=1 down=3.7 rtt=175 queue=200 from=8 seconds=16',
+    keeps: ['median', '<', 21],
+  },
   'a sender that loses rate returns to the usual queue': {
     code: ['reserve.h', 'rate_ < kKept * top_', 'false'],
     line: 'seed=1 down=30 rtt=30 queue=200 agents=2 apart=4 othersJitter=8 from=15 seconds=30',
@@ -45,12 +50,12 @@ export const RULES: Readonly<Record<string, Rule>> = {
   'a longer queue corrects the buffer': {
     code: ['model.cc', 'std::max(buffer_ / fade, queue)', 'buffer_'],
     line: 'seed=139 down=14 rtt=235 queue=11 jitter=17 jitterAt=5 seconds=20 from=6',
-    keeps: ['use', '>', 0.888],
+    keeps: ['use', '>', 0.917],
   },
   'a target holds at least two packets': {
     code: ['model.cc', '2000 + 2 * PacketTime()', '0L'],
     line: 'seed=98 down=4.48 up=0.693 rtt=466 flows=8 seconds=25 queue=16.1',
-    keeps: ['use', '>', 0.81],
+    keeps: ['use', '>', 0.83],
     runs: 20,
   },
   "the peer's clock tells the two queues apart": {
@@ -67,6 +72,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
     code: ['delay.h', 'std::clamp<int64_t>(base_ / 16, 4000, 20000)', '0'],
     line: 'seed=20 down=41 rtt=51 queue=150 jitter=50 seconds=8',
     keeps: ['use', '>', 0.72],
+    runs: 40,
   },
   "an alarm adds little to the line's own loss": {
     code: ['loss.h', 'alarm ? 1.3 * usual : raised', 'raised'],
@@ -89,7 +95,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
     keeps: ['use', '>', 0.865],
   },
   'a line that has carried more is searched again': {
-    code: ['model.cc', 'std::clamp(rate_ / known - 1.03, 0.0, 1.0)', '0'],
+    code: ['model.cc', 'std::clamp(rate_ / known - 1, 0.0, 1.0)', '0'],
     line: 'seed=101 down=2.48 up=1.78 rtt=511 flows=1 seconds=40 queue=29.1 loss=0.349 burst=1 steps=499:0,448:0.35,234:0,902:0.41,1298:0.46,259:0.14 lossThen=0 cubics=0 longer=45.7 rerouteAt=2.63 calmAt=20 lossAt=20 cubicsUntil=20 from=35',
     keeps: ['use', '>', 1.004],
     runs: 100,
@@ -137,7 +143,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   'packets after a cut make up for little loss': {
     code: ['model.cc', 'ceiling_.Reduced(0)', 'false'],
     line: 'seed=23 down=2.27 up=0.5 rtt=335 flows=8 seconds=25 police=132 jitter=20',
-    keeps: ['waste', '<', 1.6],
+    keeps: ['waste', '<', 1.485],
   },
   'an outage is no congestion': {
     code: ['model.cc', 'gross && silence', 'false'],
@@ -233,7 +239,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
     keeps: ['use', '>', 0.799],
   },
   "loss in a long queue is not the line's own": {
-    code: ['model.cc', 'delay_.queue() > OwnTarget() * 3 / 2', 'false'],
+    code: ['model.cc', 'delay_.queue_at_loss() > OwnTarget() * 3 / 2', 'false'],
     line: 'seed=41 down=10.8 up=1.76 rtt=173 flows=8 seconds=25 queue=9.24 loss=1.07 burst=1 steps=1577:0.21,1338:0.71,2466:0.19,3435:0.44,939:0.77,770:0.44',
     keeps: ['callLoss', '<', 25.6],
   },
@@ -400,5 +406,6 @@ export const RULES: Readonly<Record<string, Rule>> = {
     code: ['model.cc', '!trims_ && std::exchange(cut_while_trimming_, false)', 'false'],
     line: 'seed=3 down=8.59 up=5.18 rtt=35 flows=1 seconds=13 way=tcp queue=692 loss=11.4 burst=3 kcpAt=8 from=8',
     keeps: ['use', '>', 0.905],
+    runs: 20,
   },
 };

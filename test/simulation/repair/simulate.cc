@@ -17,6 +17,7 @@ constexpr int64_t kStartUs = 1'000'000'000, kFromUs = kStartUs + 10'000'000, kSt
 // A full packet in the tunnel, and its part of the payload of a direct one.
 constexpr size_t kTunnelPacket = 1436;
 constexpr double kTunnelPayload = (kTunnelPacket - 52) / 1448.0;
+constexpr double kPauseEveryMs = 5000;
 
 using Scene = std::map<std::string, double>;
 
@@ -61,6 +62,10 @@ int main() {
   const auto neighbours = static_cast<size_t>(scene.at("neighbours"));
   WireSettings settings = LineOf(scene), unmarked = settings;
   unmarked.delay += scene.at("foreignMs") * 1000;
+  if (has("pauseMs")) {
+    for (double ms = scene.at("pauseMs"); ms < kPauseEveryMs; ms += 1.5 / settings.rate)
+      unmarked.chances.push_back(static_cast<int64_t>(ms));
+  }
   Wire there(unmarked, seed), priority(settings, seed + 2000), back(settings, seed + 1000);
   int64_t now = kStartUs;
   Tunnel tunnel(&now, &there, &priority, &back, has("repair"));
@@ -115,6 +120,7 @@ int main() {
     // Each frame leaves at once.
     const bool has_frame = now > kFromUs - 2'000'000 && now % frame_us == 0;
     for (int i = 0; has_frame && i < scene.at("frame"); ++i) send(&stream, 5006, 1228);
+    if (has("parityBursts") && now > kFromUs && now % 2'000'000 == 0) tunnel.loses_parity = true;
     tunnel.Step();
   }
 

@@ -55,6 +55,8 @@ class Tunnel {
     Deliver();
   }
 
+  // The line loses all parity of the next group.
+  bool loses_parity = false;
   // Bytes on the line in both directions, and those of the loads among them.
   uint64_t wire_bytes = 0, load_bytes = 0;
   // A marked packet that parity has restored may follow later ones, and does not count as reordered.
@@ -93,9 +95,10 @@ class Tunnel {
       uncharged_ += parity.length() + kOverhead + kHeaders;
     }
     encoder_.Close();
+    loses_parity = false;
   }
   void Transmit(GroupPlace place, const std::vector<uint8_t>& text, uint8_t dscp) {
-    Carry(text.size(), dscp, [this, place, text](uint64_t counter) {
+    Carry(text.size(), dscp, loses_parity && place.kind == GroupPlace::kParity, [this, place, text](uint64_t counter) {
       const DatagramHeader header{Aead::kAegis128L, 0, 0, counter, 0, place};
       const RepairDecoder::Arrival arrival{header, text.data(), text.size(), 0};
       if (place.kind == GroupPlace::kNone) {
@@ -109,7 +112,7 @@ class Tunnel {
     });
   }
   void Probe(uint64_t ticket) {
-    Carry(kTicketLength + (repairs_ ? kLoadsLength : 0), 0, [this, ticket](uint64_t counter) {
+    Carry(kTicketLength + (repairs_ ? kLoadsLength : 0), 0, false, [this, ticket](uint64_t counter) {
       decoder_.NoteUngrouped({{Aead::kAegis128L, kProbe, 0, counter}, nullptr, 0, 0}, window_, &ready_);
       Deliver();
       report_.CountGaps(window_, reported_, counter);
@@ -121,11 +124,12 @@ class Tunnel {
     });
   }
   template <typename Arrive>
-  void Carry(size_t text, uint8_t dscp, Arrive arrive) {
+  void Carry(size_t text, uint8_t dscp, bool is_lost, Arrive arrive) {
     sent_.bytes += text + kOverhead;
     wire_bytes += text + kOverhead + kHeaders;
     Wire& wire = dscp == kEf ? priority_ : there_;
-    wire.Send(now_, text + kOverhead + kHeaders, [this, text, arrive, counter = ++sent_.datagrams] {
+    wire.Send(now_, text + kOverhead + kHeaders, [this, text, is_lost, arrive, counter = ++sent_.datagrams] {
+      if (is_lost) return;
       window_.Accept(counter);
       received_ = {received_.datagrams + 1, received_.bytes + text + kOverhead};
       arrive(counter);
