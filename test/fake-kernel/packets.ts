@@ -189,8 +189,10 @@ export function pass(state: KernelState, packet: Packet, listenPort?: number): P
       }
       case 'lookup': {
         const key = keyIn(data.sreg, set.keyTypes);
-        // Elements that expire are those of earlier packets, or of the table's first seconds.
-        const found = set.timeoutMs ? undefined : set.elements.find((one) => one.key === key);
+        // Of the elements that expire, a first packet finds only those that count it.
+        const found = set.timeoutMs
+          ? counted.get([table.name, set.name, key].join())
+          : set.elements.find((one) => one.key === key);
         if (found && data.dreg !== undefined) store(data.dreg, Buffer.from(found.data, 'hex'));
         return (found !== undefined) === !data.flags;
       }
