@@ -141,6 +141,8 @@ const State = Type.Object({
   standbys: Type.Optional(Type.Array(StandbyResult, { maxItems: 64 })),
   /** The sender cannot dial the receiver, and asks it to hold connections. */
   hold: Type.Optional(Type.Boolean()),
+  /** It has none of those connections left. */
+  spent: Type.Optional(Type.Boolean()),
   /** Peers that the sender cannot reach, not even through a member. Even an empty list asks for `passes`. */
   misses: Type.Optional(Type.Array(PeerIdField, { maxItems: 1_000 })),
   /** For the peers that the receiver misses: whether the sender hears them. */

@@ -17,7 +17,7 @@ export interface Hearsay {
   /** Sets `through` of every link. */
   tick(): void;
   /** The fields for the next heartbeat to this peer; none in a healthy mesh. */
-  stateFor(link: Link): Pick<State, 'misses' | 'hears' | 'passes' | 'hold'>;
+  stateFor(link: Link): Pick<State, 'misses' | 'hears' | 'passes' | 'hold' | 'spent'>;
   /** A heartbeat of the peer has come. */
   told(link: Link, remote: State): void;
   /** The peer has told every member that it stops. */
@@ -139,9 +139,11 @@ export function createHearsay(
         ...(hears && { hears }),
         ...(passes && { passes }),
         ...(modern && !link.direct && { hold: true }),
+        ...(modern && !link.direct && ways.reachedBy(link) !== 'held' && { spent: true }),
       };
     },
-    told(third, { digest, passes, hold }) {
+    told(third, { digest, passes, hold, spent }) {
+      if (spent) third.spentAt = clock.monotonic();
       third.holdAskedAt = hold && ways.canHold(third) ? (third.holdAskedAt ?? clock.monotonic()) : undefined;
       if (passes?.behind === undefined || digest !== history.digest()) return;
       for (const link of closed) {

@@ -1,6 +1,6 @@
 import type { PeerId } from '../../../events/brand.ts';
 import type { SpareEnd } from '../held/contract.ts';
-import { HOLD_AFTER, HURRY_EVERY, retryUnreachable, SPARES } from '../parameters.ts';
+import { HANDSHAKE_TIMEOUT, HOLD_AFTER, HURRY_EVERY, retryUnreachable, SPARES } from '../parameters.ts';
 import type { MachineDeps } from './core.ts';
 import type { Link } from './links.ts';
 import type { Rest } from './rest.ts';
@@ -25,6 +25,8 @@ interface Hold {
   generation: string;
   /** Each closes one spare. */
   readonly spares: Set<() => void>;
+  /** When the newest spare was dialed. */
+  parkedAt: number;
   /** Monotonic time before which nothing is tried. */
   retryAt: number;
   /** Tries in a row without an answer to a dial, and spares in a row that failed although dials were answered. */
@@ -78,7 +80,10 @@ export function createHolding(deps: HoldingDeps, { heartbeat }: { readonly heart
       deps.hurry(link);
       return;
     }
+    // The spares have had the time to arrive, so they died with a line or a NAT's state. Their keep-alives would tell much later.
+    if (hold.spares.size > 0 && link.spentAt - hold.parkedAt > 2 * HANDSHAKE_TIMEOUT) renew(hold);
     while (hold.spares.size < SPARES) {
+      hold.parkedAt = now;
       const close = held.park(link.peer, link.lastEndpoint, hold.generation, (how) => {
         if (hold.spares.delete(close)) ended(link, hold, how);
       });
@@ -111,6 +116,7 @@ export function createHolding(deps: HoldingDeps, { heartbeat }: { readonly heart
           holds.set(link, {
             generation: newGeneration(),
             spares: new Set(),
+            parkedAt: 0,
             retryAt: 0,
             silences: 0,
             failures: 0,

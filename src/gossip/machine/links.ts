@@ -32,6 +32,8 @@ export interface Link {
   /** Since when the peer says that it cannot dial this host (monotonic ms), and whether this host holds connections for it. */
   holdAskedAt: number | undefined;
   holds: boolean;
+  /** When the peer last said that it has no such connection (monotonic ms). */
+  spentAt: number;
   /** Members that pass connections on to the peer while this host has no way of its own. */
   through: readonly PeerId[];
   /** Their last heartbeats still say so. */
@@ -116,6 +118,7 @@ export const createLink = (peer: PeerId): Link => ({
   dialFault: undefined,
   lastWay: undefined,
   holdAskedAt: undefined,
+  spentAt: Number.NEGATIVE_INFINITY,
   holds: false,
   through: NOBODY,
   isVouched: false,
