@@ -152,7 +152,7 @@ export function createFirewallReconciler(
       othersUnmarked: await hadUnmarkedSockets(kernel, memory),
       stampsSyns: await keepsSocketsUnmarked(kernel),
       recordsIpv6:
-        deps.desired().guarded_exit === true && (exitsIpv6() || (await hasIpv6Records(kernel.nft))),
+        exitsIpv6() || (deps.desired().guarded_exit === true && (await hasIpv6Records(kernel.nft))),
     };
     return families;
   }
