@@ -74,6 +74,7 @@ export function operatorEnvironment(host: LabHost): Record<string, string> {
     HOME: home,
     XDG_CONFIG_HOME: join(home, '.config'),
     TMPDIR: host.directory,
+    ARCTIC_RUNTIME_DIR: join(host.directory, 'run'),
     NO_COLOR: '1',
     ...(run === undefined ? {} : { ARCTIC_TEST_RUN: run }),
   };
@@ -121,7 +122,6 @@ export async function startLabAgent(
     API_PORT: String(apiPort),
     DATA_DIR: dataDir,
     CONFIG_DIR: configDir,
-    ARCTIC_RUNTIME_DIR: join(host.directory, 'run'),
     ADVERTISE_ADDRESS: address,
     PARENT_INTERFACE: host.address.name,
     RELAY_THREADS,

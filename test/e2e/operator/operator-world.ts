@@ -80,7 +80,6 @@ async function furnish(lab: Lab): Promise<World> {
     ...operatorEnvironment(lab.host(host)),
     DATA_DIR: join(lab.host(host).directory, 'data'),
     CONFIG_DIR: join(lab.host(host).directory, 'config'),
-    ARCTIC_RUNTIME_DIR: join(lab.host(host).directory, 'run'),
   });
   const resident = spawn(
     'nsenter',
