@@ -37,7 +37,7 @@ export function createHearsay(
   { clock, identity, log, views }: Pick<MachineDeps, 'clock' | 'identity' | 'log' | 'views'>,
   deps: {
     readonly links: ReadonlyMap<PeerId, Link>;
-    readonly ways: Pick<Ways, 'canHold' | 'isOpen'>;
+    readonly ways: Pick<Ways, 'canHold' | 'isOpen' | 'reachedBy'>;
     readonly isSuspect: (link: Link) => boolean;
     readonly rest: Pick<Rest, 'wakeAll'>;
     readonly history: Pick<History, 'digest' | 'tips'>;
