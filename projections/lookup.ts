@@ -8,9 +8,16 @@ import {
   takesTraffic,
 } from '../events/net/route-choice.ts';
 import { isPause, type Work } from '../events/slices.ts';
-import { coverageOf, type LocalNetwork, sparedBy } from './desired/local-networks.ts';
+import { declaredAt, termsOf } from './desired/declared-networks.ts';
+import {
+  coverageOf,
+  hostCidr,
+  type LocalNetwork,
+  type LocalPart,
+  sparedBy,
+} from './desired/local-networks.ts';
 import { compareRoutes, matchesTraffic, type Ranked, rankOf, slotOf } from './desired/precedence.ts';
-import { isCarried, namedExits, relevantServices } from './desired/relevant.ts';
+import { isCarried, relevantServices } from './desired/relevant.ts';
 import { isolationServices, OTHER_BRANCHES } from './sites/isolation.ts';
 import { matchesOf } from './sites/matches.ts';
 import type { RouteView, ServiceView, Views } from './views.ts';
@@ -31,7 +38,7 @@ export interface Lookup {
   /** The destination is in another branch, and branches reach only the hub. No route is the winner then. */
   readonly isIsolated?: true;
   /** The network of the host that a route excludes, if the destination is in one. */
-  readonly local: LocalNetwork | undefined;
+  readonly local: (LocalPart & Match) | undefined;
 }
 
 const MOST_OTHERS = 10;
@@ -72,7 +79,8 @@ export function* lookUpRoute(
   };
   const destinations = around(traffic.destination);
   const sources = around(traffic.source ?? ((family === 'ipv4' ? '0.0.0.0/0' : '::/0') as Cidr));
-  const coverage = coverageOf(networks.filter(({ cidr }) => destinations.has(cidr as Cidr)));
+  const coverage = coverageOf(networks);
+  const declared = declaredAt(views.peers.list(), host);
   const refusing = new Set(relevantServices(views, host).refusing.map(({ id }) => id));
   /** By prefixes: of plain routes with the same ones the kernel holds only the first. Narrowed routes by key. */
   const held = new Map<string, Candidate>();
@@ -118,7 +126,12 @@ export function* lookUpRoute(
       const prefixes = slotOf(route);
       if (compare(one, held.get(prefixes) ?? one) <= 0) held.set(prefixes, one);
     }
-  const localOf = ({ route, service }: Candidate) => sparedBy(route, coverage(route, namedExits(service)))[0];
+  function localOf({ route, service }: Candidate): Lookup['local'] {
+    const covered = coverage(route, termsOf(service, declared));
+    const own = covered.ownParts.filter(({ network }) => hostCidr(network.address) === traffic.source);
+    const part = [...sparedBy(route, covered), ...own].find(({ cidr }) => destinations.has(cidr as Cidr));
+    return part && { ...part, route, service };
+  }
   const ranked = [...held.values()].sort(compare);
   const taker = ranked.find((one) => localOf(one) === undefined);
   const isIsolated = taker?.route.dest_site_id === OTHER_BRANCHES;

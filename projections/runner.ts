@@ -53,6 +53,7 @@ export interface Projections {
   /** Stops following and leaves a snapshot for the next start. */
   stop(): void;
   readonly views: Views;
+  readonly localPeer: PeerId;
   readonly caughtUp: boolean;
   /** Position of the last event folded. */
   readonly position: Position;
@@ -149,6 +150,10 @@ class Runner implements Projections {
         },
       },
     };
+  }
+
+  get localPeer(): PeerId {
+    return this.#local;
   }
 
   get caughtUp(): boolean {

@@ -50,7 +50,12 @@ export async function noteLocalNetworks(
     const exits = members
       .filter(({ name }) => [service.target_peer, ...(service.fallback_peers ?? [])].includes(name))
       .map(({ id }) => id);
-    return service.routes.map((route) => ({ ...route, exits, entry: service.source_peer }));
+    return service.routes.map((route) => ({
+      ...route,
+      exits,
+      on_failure: service.on_failure,
+      entry: service.source_peer,
+    }));
   });
   const notes = members.map((entry) => {
     const own = routes.filter((route) => route.entry === entry.name);

@@ -1,6 +1,6 @@
 /** The effect of a plan on traffic. The command line works it out, so it covers peers that have yet to join, and older agents. */
 
-import type { Hlc, PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
+import type { Hlc, PeerId, RouteKey, ServiceId, SiteId } from '../../events/brand.ts';
 import { choiceOf } from '../../events/net/route-choice.ts';
 import { addedOfRoute } from '../../events/route-settings.ts';
 import { atOnce } from '../../events/slices.ts';
@@ -52,7 +52,17 @@ function routingFrom(
   members: ReadonlyMap<string, string>,
   sites: readonly SiteSpec[],
   services: readonly Service[],
+  clientNetworks: ReadonlyMap<string, readonly string[] | undefined>,
 ): Routing {
+  const peers = [...members].map(([id, name]) => {
+    const site = sites.find(({ gateways }) => gateways.includes(name));
+    return {
+      id: id as PeerId,
+      membership: 'member' as const,
+      client_networks: site?.networks ?? clientNetworks.get(id) ?? [],
+      ...(site && { site_id: site.name as SiteId }),
+    };
+  });
   const view = viewOf(sites);
   const byId = new Map(
     services.map(({ id, source_peer_id, routes }) => [
@@ -65,6 +75,7 @@ function routingFrom(
   return routingOf({
     peers: {
       get: (id) => (members.has(id) ? { name: members.get(id) ?? id, membership: 'member' } : undefined),
+      list: () => peers,
     },
     services: { list: () => services },
     routes: { ofService: (id) => byId.get(id) ?? [] },
@@ -75,8 +86,14 @@ function routingFrom(
 export function routingsOf(state: ClusterState, { changes, sites }: Plan): readonly [Routing, Routing] {
   const members = new Map(state.members.map(({ id, name }) => [id, name]));
   const later = new Map(members);
+  const networks = new Map(state.members.map(({ id, client_networks }) => [id, client_networks]));
+  const laterNetworks = new Map(networks);
   for (const change of changes) {
     if (change.kind !== 'peer') continue;
+    if (change.action === 'add') laterNetworks.set(change.name, change.peer.client_networks);
+    else
+      for (const { field, after } of change.fields)
+        if (field === 'client_networks') laterNetworks.set(change.member.id, after as readonly string[]);
     if (change.action === 'add') later.set(change.name, change.name);
     else
       later.set(
@@ -140,7 +157,10 @@ export function routingsOf(state: ClusterState, { changes, sites }: Plan): reado
     ...site,
     name: sites?.renamed.get(site.name) ?? site.name,
   }));
-  return [routingFrom(members, present, before), routingFrom(later, sites?.after ?? [], [...after.values()])];
+  return [
+    routingFrom(members, present, before, networks),
+    routingFrom(later, sites?.after ?? [], [...after.values()], laterNetworks),
+  ];
 }
 
 /** @param client undefined while there is no cluster */

@@ -1,5 +1,6 @@
 /** The networks behind an exit: those that setup offers, and those that a service leaves out. Pure. */
 import { isWithin } from '../../events/net/route-choice.ts';
+import { UNDECLARED } from '../../projections/desired/declared-networks.ts';
 import { coverageOf, type LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { type Segment, segmentsOf, siteSegments } from '../../projections/desired/site-networks.ts';
 
@@ -54,4 +55,7 @@ export function otherFamily(sites: Sites, destinations: readonly string[]): read
 
 /** A new route to a network of this host carries nothing. */
 export const ownNetwork = ({ own }: Sites, dest_cidr: string, exit: string): LocalNetwork | undefined =>
-  coverageOf(own)({ source_cidr: null, dest_cidr }, [exit]).find(({ cidr }) => cidr === dest_cidr);
+  coverageOf(own)(
+    { source_cidr: null, dest_cidr },
+    { exits: [exit], on_failure: 'direct', declared: UNDECLARED },
+  ).parts.find(({ cidr }) => cidr === dest_cidr)?.network;

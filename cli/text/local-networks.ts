@@ -1,6 +1,12 @@
 /** Notes on routes that cover a network of their entry. A note never fails a command. */
 
-import { coverageOf, type LocalNetwork, type Prefixes } from '../../projections/desired/local-networks.ts';
+import {
+  coverageOf,
+  type LocalNetwork,
+  type LocalPart,
+  type Prefixes,
+  type Terms,
+} from '../../projections/desired/local-networks.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import type { Client } from '../client/client.ts';
 import { Failure, Refusal } from '../failure.ts';
@@ -26,19 +32,24 @@ export async function askNetworks(
 export const knowsLocalNetworks = async (client: Client): Promise<boolean> =>
   (await askNetworks(client)) !== 'old';
 
-export interface NotedRoute extends Prefixes {
+export interface NotedRoute extends Prefixes, Omit<Terms, 'declared'> {
   /** Absent for a new route with the default. */
   readonly include_local?: boolean | null | undefined;
-  /** Ids of the exits of its service. */
-  readonly exits: readonly string[];
 }
 
 const MOST_NOTES = 10;
 
+const listOf = (parts: readonly LocalPart[]): string =>
+  `network${parts.length === 1 ? '' : 's'} ${parts.map(({ cidr, network }) => `${cidr} on ${network.interface}`).join(', ')}`;
+
 /** @param include how the operator says `include_local` in this command */
 export async function localNotes(
   client: Client,
-  entry: { readonly id: string; readonly name: string },
+  entry: {
+    readonly id: string;
+    readonly name: string;
+    readonly client_networks?: readonly string[] | undefined;
+  },
   routes: readonly NotedRoute[],
   include: string,
 ): Promise<readonly string[]> {
@@ -48,17 +59,24 @@ export async function localNotes(
       `Note: ${entry.name} runs v1.4, which does not exclude local networks from routes. If a route covers one of that host's own networks, the local traffic is captured too.`,
     ];
   const coverage = coverageOf(networks ?? []);
-  const notes = routes.flatMap(({ include_local = known ? false : null, exits, ...route }) => {
-    const covered = coverage(route, exits);
-    if (covered.length === 0) return [];
+  const declared = { own: entry.client_networks ?? [], others: [] };
+  const notes = routes.flatMap(({ include_local = known ? false : null, ...route }) => {
+    const { parts, guarded } = coverage({ ...route, include_local }, { ...route, declared });
     const subject = `Note: the route ${route.dest_cidr === null ? `from ${route.source_cidr}` : `to ${route.dest_cidr}`}`;
-    const list = covered.map((one) => `${one.cidr} on ${one.interface}`).join(', ');
-    const own = `${entry.name}'s own network${covered.length === 1 ? '' : 's'} ${list}`;
+    const onUplinks =
+      guarded.length === 0
+        ? []
+        : [
+            `${subject} carries ${entry.name}'s uplink ${listOf(guarded)}, because its service has reject. To keep that traffic local, exclude it from the route.`,
+          ];
+    const covered = parts.filter(({ cidr, network }) => cidr === network.cidr);
+    if (covered.length === 0) return onUplinks;
+    const own = `${entry.name}'s own ${listOf(covered)}`;
     if (include_local !== false) return [`${subject} captures ${own}.`];
     const effect = covered.some(({ cidr }) => cidr === route.dest_cidr)
       ? `carries nothing, because it excludes ${own}`
       : `excludes ${own}`;
-    return [`${subject} ${effect}. To capture that traffic, use ${include}.`];
+    return [`${subject} ${effect}. To capture that traffic, use ${include}.`, ...onUplinks];
   });
   const more = notes.length - MOST_NOTES;
   return more > 1
@@ -86,6 +104,7 @@ export async function routeNotes(
         ...withNetworks({
           ...(await client.get(`${path}/routes/${String(number)}`)),
           exits: namedExits(service),
+          on_failure: service.on_failure,
         }),
       );
     const notes = await localNotes(

@@ -108,7 +108,7 @@ export interface SortedClass<Row = TableRoute> extends StepHead {
 /** Classes in order of evaluation (route-table.ts). */
 export type RouteTable<Row = TableRoute> = readonly SortedClass<Row>[];
 
-/** The source of a route, and a local network within its destination. */
+/** The source of a route or this host's own address, and a local network within the route's destination. */
 export interface Spared extends Prefixes, Addressed {}
 
 /** The source of narrowed routes, and a part of their destination (pieces.ts). */

@@ -3,11 +3,11 @@ import type { Cidr } from '../../events/brand.ts';
 import type { AnyChoice } from '../../events/net/route-choice.ts';
 import type { Prefixes, RouteClass } from './contract.ts';
 import { classKey, classOfRoute } from './firewall.ts';
-import type { LocalNetwork } from './local-networks.ts';
+import type { LocalPart } from './local-networks.ts';
 
 interface Covering {
   readonly route: Prefixes & AnyChoice & { readonly include_local?: boolean | undefined };
-  readonly networks: readonly LocalNetwork[];
+  readonly parts: readonly LocalPart[];
 }
 
 /**
@@ -23,12 +23,13 @@ export function keptByClass<One extends Covering>(
   const kept = new Map<string, Set<Cidr | null>>();
   const home = new Map<string, Set<Cidr>>();
   for (const one of covering) {
-    const { route, networks } = one;
+    const { route, parts } = one;
+    if (parts.length === 0) continue;
     const key = classKey(classOfRoute(route));
     if (isDirect(one)) kept.set(key, (kept.get(key) ?? new Set()).add(route.dest_cidr));
     // Other routes spare those networks anyway.
     if (route.include_local !== false)
-      for (const { cidr } of networks) home.set(key, (home.get(key) ?? new Set()).add(cidr as Cidr));
+      for (const { cidr } of parts) home.set(key, (home.get(key) ?? new Set()).add(cidr as Cidr));
   }
   return new Map(
     [...kept.keys(), ...home.keys()].map((key) => {

@@ -1,7 +1,16 @@
-import { widerNetworks } from '../../events/net/cidr.ts';
-import { type AnyChoice, destinationOf, isExcepted } from '../../events/net/route-choice.ts';
+/** Decides which of the entry's own networks a route leaves alone. The kernel's rules, `which` and the previews all ask here. Pure. */
+import { prefixLength, widerNetworks } from '../../events/net/cidr.ts';
+import {
+  type AnyChoice,
+  destinationOf,
+  isExcepted,
+  isWithin,
+  overlaps,
+} from '../../events/net/route-choice.ts';
+import type { Declared } from './declared-networks.ts';
+import { isPrivate, PRIVATE } from './site-networks.ts';
 
-/** A network that a host is directly connected to. */
+/** A network that a host is directly connected to. Agents before 1.10 give none of the optional fields. */
 export interface LocalNetwork {
   readonly interface: string;
   /** The host's own address in it. */
@@ -9,6 +18,12 @@ export interface LocalNetwork {
   readonly cidr: string;
   /** The peers that the host reaches over this interface. */
   readonly leads_to: readonly string[];
+  /** The interface is a declared uplink, has a default route, or is known to lead to an exit. */
+  readonly is_uplink?: true;
+  /** The routers and exits in it that the host sends to. */
+  readonly next_hops?: readonly string[];
+  /** It counts as the site's LAN while the host has declared no network. */
+  readonly is_main?: true;
 }
 
 export interface Prefixes extends AnyChoice {
@@ -16,33 +31,106 @@ export interface Prefixes extends AnyChoice {
   readonly dest_cidr: string | null;
 }
 
-/** The local networks that a route covers. `exits`: those of its service. */
-export type Coverage = (route: Prefixes, exits: readonly string[]) => readonly LocalNetwork[];
+export interface LocalSettings {
+  readonly include_local?: boolean | null | undefined;
+  readonly dest_site_id?: string | null | undefined;
+}
+
+/** The facts of a route's service. */
+export interface Terms {
+  readonly exits: readonly string[];
+  readonly on_failure: 'direct' | 'reject';
+  readonly declared: Declared;
+}
+
+/** A part of a route's destination that lies at the entry. */
+export interface LocalPart {
+  /** The network, or one next hop in it. */
+  readonly cidr: string;
+  readonly network: LocalNetwork;
+  /** The route seems meant to carry this part, so its exclusion is a fault. */
+  readonly isConflict: boolean;
+}
+
+export interface Covered {
+  /** All local networks in the destination. The other fields follow from these alone. */
+  readonly networks: readonly LocalNetwork[];
+  /** Without `include_local`, the route leaves these to the next route. */
+  readonly parts: readonly LocalPart[];
+  /** It also leaves these, but only for traffic from the host's own address in their network. */
+  readonly ownParts: readonly LocalPart[];
+  /** The networks on an uplink that the route carries because of `reject`. */
+  readonly guarded: readonly LocalPart[];
+}
+
+export type Coverage = (route: Prefixes & LocalSettings, terms: Terms) => Covered;
+
+export const UNCOVERED: Covered = { networks: [], parts: [], ownParts: [], guarded: [] };
+
+export const hostCidr = (address: string): string => `${address}/${address.includes(':') ? 128 : 32}`;
+
+/** Too wide to mean one remote site: a whole private range, a /8, or more than the /48 of a site. */
+export const isWide = (destination: string): boolean =>
+  destination.includes(':')
+    ? prefixLength(destination) < 48
+    : prefixLength(destination) <= 8 || PRIVATE.some((range) => isWithin(range, destination));
 
 /**
  * A route covers a local network if its destination is wider, equal or absent. A narrower prefix is intended, and so is an equal
  * one on the link to the exit: neither counts. Nor does a network that the route excepts.
+ *
+ * A provider or a modem chooses the addresses of an uplink, so they take nothing from a route with `reject`, apart from the next hop.
+ * A *summary* is a route that also spans the entry's own site. Local networks are normal there.
  */
-export function coverageOf(networks: readonly LocalNetwork[]): Coverage {
+export function coverageOf(all: readonly LocalNetwork[]): Coverage {
   const byPrefix = new Map<string, LocalNetwork[]>();
-  for (const network of networks)
+  for (const network of all)
     for (const prefix of [network.cidr, ...widerNetworks(network.cidr)]) {
       const within = byPrefix.get(prefix) ?? [];
       within.push(network);
       byPrefix.set(prefix, within);
     }
-  return (route, exits) => {
-    const { dest_cidr } = route;
-    const within = byPrefix.get(destinationOf(route))?.filter(({ cidr }) => !isExcepted(route, cidr)) ?? [];
-    const isIntended = within.some(
-      ({ cidr, leads_to }) => cidr === dest_cidr && exits.some((exit) => leads_to.includes(exit)),
+  return (route, { exits, on_failure, declared }) => {
+    const destination = destinationOf(route);
+    const networks = byPrefix.get(destination)?.filter(({ cidr }) => !isExcepted(route, cidr)) ?? [];
+    if (networks.length === 0) return UNCOVERED;
+
+    const stated = declared.own.filter((cidr) => cidr.includes(':') === destination.includes(':'));
+    const home = stated.length > 0 ? stated : networks.flatMap(({ cidr, is_main }) => (is_main ? cidr : []));
+    const isSummary =
+      isWide(destination) || home.some((cidr) => cidr !== destination && isWithin(cidr, destination));
+    const isIntended = networks.some(
+      ({ cidr, leads_to }) => cidr === route.dest_cidr && exits.some((exit) => leads_to.includes(exit)),
     );
-    return isIntended ? within.filter(({ cidr }) => cidr !== dest_cidr) : within;
+    const spares = route.include_local === false;
+    const [parts, ownParts, guarded]: [LocalPart[], LocalPart[], LocalPart[]] = [[], [], []];
+    for (const network of networks) {
+      const { cidr, address, is_uplink, next_hops = [] } = network;
+      const isRemote = declared.others.some(
+        (other) => overlaps(other, cidr) && !isAround(other, cidr, stated),
+      );
+      const isHome = !isRemote && home.some((one) => isWithin(cidr, one));
+      const whole = { cidr, network, isConflict: cidr === destination || isRemote || !isSummary };
+      const hops = next_hops.map((hop) => ({ ...whole, cidr: hostCidr(hop) }));
+      const isSender = route.source_cidr === null || isWithin(hostCidr(address), route.source_cidr);
+      if (isIntended && cidr === route.dest_cidr) {
+        if (spares && isSender && route.dest_site_id != null) ownParts.push(...hops);
+      } else if (spares && is_uplink && on_failure === 'reject' && !isHome) {
+        guarded.push(whole);
+        // Clients may use the modem as their name server, and the host may have its own servers on that side.
+        if (!whole.isConflict) parts.push(...hops);
+        const isSegment = !whole.isConflict && hops.length > 0 && isPrivate(cidr);
+        if (isSender) ownParts.push(...(isSegment ? [whole] : whole.isConflict ? hops : []));
+      } else parts.push(whole);
+    }
+    return { networks, parts, ownParts, guarded };
   };
 }
 
-/** Of the networks that a route covers, those that it leaves to the next route. */
-export const sparedBy = (
-  { include_local }: { readonly include_local?: boolean | undefined },
-  covered: readonly LocalNetwork[],
-): readonly LocalNetwork[] => (include_local === false ? covered : []);
+/** Another site's summary contains the declared network of this one in which `cidr` lies. */
+const isAround = (other: string, cidr: string, own: readonly string[]): boolean =>
+  own.some((one) => isWithin(cidr, one) && isWithin(one, other));
+
+/** Of the parts that a route covers, those that it leaves to the next route for every source. */
+export const sparedBy = ({ include_local }: LocalSettings, { parts }: Covered): readonly LocalPart[] =>
+  include_local === false ? parts : [];

@@ -26,7 +26,7 @@ import { isSameRoute, isSameService, type RoutedService, type Routing } from './
 import { candidatesFor, type Rule, type Table, tableOf, takenBy, unclaimed } from './rules.ts';
 
 /** By host. Only a host knows its own networks. */
-export type Networks = ReadonlyMap<string, readonly Pick<LocalNetwork, 'cidr' | 'leads_to'>[]>;
+export type Networks = ReadonlyMap<string, readonly Omit<LocalNetwork, 'interface' | 'address'>[]>;
 
 export const LIMITS = {
   changes: 200,

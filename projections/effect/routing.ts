@@ -2,6 +2,7 @@ import type { PeerId, ServiceId } from '../../events/brand.ts';
 import type { Hop, Named } from '../../events/effect.ts';
 import { supports } from '../../events/features.ts';
 import { groupBy } from '../../events/group-by.ts';
+import { type Declared, declaredAt, UNDECLARED } from '../desired/declared-networks.ts';
 import { type Ends, exitsOf, isCarried, isHeld, type Members, namedExits } from '../desired/relevant.ts';
 import { isolationRoute, isolationServices } from '../sites/isolation.ts';
 import { matchesAmong } from '../sites/matches.ts';
@@ -15,6 +16,7 @@ export interface RoutedService extends Omit<Hop, 'route'> {
   readonly entry: Named;
   /** Also those that are no members. */
   readonly namedExits: readonly string[];
+  readonly declared: Declared;
   /** The entry also takes traffic that arrives through another service. */
   readonly isChained: boolean;
   /** The entry is an exit too, and one of its services can lead to a third peer, or is stopped and refuses. */
@@ -31,6 +33,7 @@ export interface RoutingState extends Members, Partial<Pick<Views, 'sites'>> {
     get(
       id: PeerId,
     ): (Pick<PeerView, 'name' | 'membership'> & Partial<Pick<PeerView, 'agent_version'>>) | undefined;
+    list(): Parameters<typeof declaredAt>[0];
   };
   readonly services: { list(): readonly (Ends & { readonly id: ServiceId; readonly name: string })[] };
   readonly routes: { ofService(id: ServiceId): readonly RoutedRoute[] };
@@ -54,6 +57,9 @@ export function routingOf(state: RoutingState, only?: PeerId): Routing {
         arriving.get(id)?.some(({ from }) => leaving.get(id)?.some(({ to }) => to !== from)),
     ),
   );
+  const peers = state.peers.list();
+  const entries = new Set(held.map(({ source_peer_id }) => source_peer_id));
+  const declared = new Map([...entries].map((entry) => [entry, declaredAt(peers, entry)]));
   return held.map((service) => {
     const version = state.peers.get(service.source_peer_id)?.agent_version;
     return {
@@ -61,6 +67,7 @@ export function routingOf(state: RoutingState, only?: PeerId): Routing {
       entry: named(service.source_peer_id),
       exits: exitsOf(state, service).map(named),
       namedExits: namedExits(service),
+      declared: declared.get(service.source_peer_id) ?? UNDECLARED,
       on_failure: service.on_failure,
       ...(service.use_standby === false && { use_standby: false }),
       isChained: version === undefined || supports(version, 'chains'),
@@ -82,8 +89,18 @@ export function withoutPeerNames(routing: Routing): Routing {
   return routing.map((one) => ({ ...one, entry: bare(one.entry), exits: one.exits.map(bare) }));
 }
 
-const serviceText = ({ service, entry, exits, namedExits, on_failure, use_standby }: RoutedService): string =>
-  [service.id, entry.id, exits.map(({ id }) => id), namedExits, on_failure, use_standby].join(' ');
+const serviceText = ({
+  service,
+  entry,
+  exits,
+  namedExits,
+  on_failure,
+  use_standby,
+  declared,
+}: RoutedService): string =>
+  [service.id, entry.id, exits.map(({ id }) => id), namedExits, on_failure, use_standby, declared.own].join(
+    ' ',
+  );
 
 /** Apart from their routes and names. */
 export const isSameService = (a: RoutedService, b: RoutedService): boolean =>

@@ -7,7 +7,7 @@ import { destinationOf, exceptionsOf } from '../../events/net/route-choice.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
 import { classKey, classOfRoute } from '../desired/firewall.ts';
 import { keptByClass } from '../desired/hub-networks.ts';
-import { type Coverage, type LocalNetwork, sparedBy } from '../desired/local-networks.ts';
+import { type Coverage, type LocalPart, sparedBy } from '../desired/local-networks.ts';
 import {
   compareRoutes,
   matchesTraffic,
@@ -28,7 +28,7 @@ export interface Rule extends Box {
   /** The parts of the box that the route leaves to the next one. They do not overlap. */
   readonly exceptions: readonly Box[];
   /** The host's own networks in the destination. */
-  readonly networks: readonly LocalNetwork[];
+  readonly parts: readonly LocalPart[];
   /** Of the traffic from another service: the hub carries none on, and delivers these parts itself. */
   readonly isKept: boolean;
   readonly home: readonly Box[];
@@ -52,7 +52,7 @@ function ruleOf(route: RoutedRoute, service: RoutedService, coverage: Coverage):
   const dest = bitsOf(destinationOf(route));
   const source = route.source_cidr === null ? dest.charAt(0) : bitsOf(route.source_cidr);
   const traffic = trafficOf(route, dest.startsWith('4') ? 'ipv4' : 'ipv6');
-  const covered = coverage(route, service.namedExits);
+  const covered = coverage(route, { ...service, exits: service.namedExits });
   const left = [...exceptionsOf(route), ...sparedBy(route, covered).map(({ cidr }) => cidr)];
   const exceptions = partsIn({ source, dest, traffic }, left);
   return {
@@ -63,7 +63,7 @@ function ruleOf(route: RoutedRoute, service: RoutedService, coverage: Coverage):
     service,
     rank: rankOf(route),
     exceptions,
-    networks: covered,
+    parts: covered.parts,
     isKept: false,
     home: NONE,
   };
@@ -96,7 +96,7 @@ export function* tableOf(services: readonly RoutedService[], coverage: Coverage,
 
 /** Other routes of its class decide this too, so a rule may change although its route does not. */
 function* withKept(rules: Rule[], isHub: boolean): Work<readonly Rule[]> {
-  const covering = isHub ? rules.filter(({ networks }) => networks.length > 0) : [];
+  const covering = isHub ? rules.filter(({ parts }) => parts.length > 0) : [];
   const classes = keptByClass(covering, ({ service }) => service.on_failure === 'direct');
   yield* forEachOf(rules, (rule, at) => {
     if (classes.size === 0 && !rule.isKept && rule.home.length === 0) return;

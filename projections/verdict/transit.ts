@@ -4,6 +4,7 @@ import { type Bits, bitsOf } from '../../events/net/cidr.ts';
 import { MOST_HUBS } from '../../events/net/hubs.ts';
 import { destinationOf, isExcepted, isNarrowed } from '../../events/net/route-choice.ts';
 import { calling, isPause, sorting, type Work } from '../../events/slices.ts';
+import { declaredAt, termsOf } from '../desired/declared-networks.ts';
 import { isDeliveredAtHub } from '../desired/hub-action.ts';
 import { coverageOf, type LocalNetwork } from '../desired/local-networks.ts';
 import { compareEqualPrefixes, matchesTraffic } from '../desired/precedence.ts';
@@ -132,6 +133,7 @@ export function* transitsOf(
 ): Work<readonly Transit[]> {
   const all = views.services.list();
   const coverage = coverageOf(local.networks);
+  const declared = declaredAt(views.peers.list(), local.id);
   const tables = new Map<string, Table>();
   const found: Transit[] = [];
 
@@ -148,7 +150,8 @@ export function* transitsOf(
   /** Undefined if the hub delivers all of this traffic itself. */
   function carriedOn(taken: Taken, hub: PeerId, sender: PeerId): Taken | undefined {
     const { route, service, region } = taken;
-    const home = hub === local.id ? coverage(route, namedExits(service)).map(({ cidr }) => bitsOf(cidr)) : [];
+    const parts = hub === local.id ? coverage(route, termsOf(service, declared)).parts : [];
+    const home = parts.map(({ cidr }) => bitsOf(cidr));
     const { on_failure, target_peer_id } = service;
     const isKept = home.length > 0 && on_failure === 'direct';
     if (isDeliveredAtHub({ leadsBack: target_peer_id === sender, isKept, on_failure })) return undefined;

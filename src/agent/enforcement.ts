@@ -202,6 +202,7 @@ export function wireEnforcement(
       );
       projections.bus.on('changed', (name) => {
         if (name === 'peers') for (const watch of [networkWatch, innerWatch]) watch.refresh();
+        if (name === 'services') networkWatch.refresh();
         if (name === 'interfaces') void reconcilers.applied('network').then(networkWatch.refresh);
       });
       if (!settings.observeOnly) await undo.start('guard', guard);

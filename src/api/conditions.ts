@@ -338,10 +338,10 @@ function roleFacts(views: Views): RoleFacts {
 /** The networks of this host that routes of v1.4 capture. */
 function neighboursByService({ coveringRoutes }: ApiContext) {
   const found = new Map<string, { device: string; cidr: string; route: number }[]>();
-  for (const { route, networks } of coveringRoutes()) {
+  for (const { route, parts } of coveringRoutes()) {
     if (route.include_local !== undefined) continue;
     const own = found.get(route.service_id) ?? [];
-    for (const { interface: device, cidr } of networks) own.push({ device, cidr, route: route.number });
+    for (const { network, cidr } of parts) own.push({ device: network.interface, cidr, route: route.number });
     found.set(route.service_id, own);
   }
   for (const own of found.values()) own.sort((a, b) => a.route - b.route);

@@ -2,7 +2,7 @@
 import type { PeerId, ServiceId } from '../../events/brand.ts';
 import { bitsOf, cidrOfBits, isCidr } from '../../events/net/cidr.ts';
 import { isWithin, overlaps } from '../../events/net/route-choice.ts';
-import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
+import { hostCidr, type LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { isInternalInterface } from '../../projections/desired/site-networks.ts';
 import { missingLinks } from '../../projections/sites/links.ts';
 import { overlapsAmong, ownedNetworks, ownersIn } from '../../projections/sites/ownership.ts';
@@ -25,8 +25,6 @@ interface Host {
 
 /** One summary can contain every other network. */
 const MAX_OVERLAPS = 20;
-
-const hostCidr = (address: string): string => `${address}/${address.includes(':') ? 128 : 32}`;
 
 /** Only the client's own gateway knows the prefix length. Other hosts assume the usual one of a LAN. */
 function networkAround(host: string, lans: readonly LocalNetwork[]) {

@@ -1,6 +1,6 @@
 import type { PeerId, ServiceId } from '../../events/brand.ts';
 import type { DesiredName, DesiredState, TableRoute } from '../../projections/desired/contract.ts';
-import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
+import type { Covered } from '../../projections/desired/local-networks.ts';
 import type { ProjectionName } from '../../projections/history/replay.ts';
 import type { TproxyHub } from '../engines/tproxy/contract.ts';
 
@@ -19,9 +19,8 @@ export interface Desired {
   onChanged(listener: (name: ProjectionName) => void): () => void;
 }
 
-export interface CoveringRoute {
+export interface CoveringRoute extends Covered {
   readonly route: TableRoute;
-  readonly networks: readonly LocalNetwork[];
 }
 
 /** A value that this host observes and that the replicated log does not hold. */

@@ -10,12 +10,14 @@ import type {
   DesiredTproxy,
   InnerNetwork,
 } from '../../projections/desired/contract.ts';
+import { declaredAt } from '../../projections/desired/declared-networks.ts';
 import { DESIRED_NAMES } from '../../projections/desired/derive.ts';
 import { firewallDigester, summaryOf } from '../../projections/desired/firewall-digest.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { memoLast } from '../../projections/desired/memo.ts';
 import { sha256 } from '../../projections/digest.ts';
 import type { Projections } from '../../projections/runner.ts';
+import { isolationServices } from '../../projections/sites/isolation.ts';
 import type { Views } from '../../projections/views.ts';
 import { licenseStateAt } from '../commands/license-state.ts';
 import { ADJUST, exitsOfEntry } from './adjust.ts';
@@ -26,7 +28,7 @@ import { hubOf, withKept } from './hub.ts';
 export interface DesiredDeps {
   readonly clock: Pick<Clock, 'now'>;
   readonly log: Pick<Log, 'subscribe'>;
-  readonly projections: Pick<Projections, 'desired' | 'desiredRoutes' | 'views' | 'bus'>;
+  readonly projections: Pick<Projections, 'desired' | 'desiredRoutes' | 'localPeer' | 'views' | 'bus'>;
   readonly detours: Observed<Detours>;
   readonly networks: Observed<readonly LocalNetwork[]>;
   readonly inner?: Observed<readonly InnerNetwork[]>;
@@ -47,13 +49,20 @@ const jsonDigest = (part: unknown): string => sha256(JSON.stringify(part));
 
 /** Gives the routes as of its last step. Callers that overlap advance the same work. */
 function routesWork({ projections, networks }: DesiredDeps, covering: CoveringRoutes): () => Work<Routes> {
-  // Listed again only when a service of this host changes.
-  const servicesFor = memoLast((_own: DesiredServices['firewall']) => projections.views.services.list());
+  const { localPeer } = projections;
+  // Listed again only when a service of this host or a declared network changes.
+  const configuredFor = memoLast((_own: DesiredServices['firewall']) => ({
+    services: [...projections.views.services.list(), ...isolationServices(projections.views, localPeer)],
+    declared: declaredAt(projections.views.peers.list(), localPeer),
+  }));
   function* catchUp(): Work<Routes> {
     for (;;) {
       const { captured, exits } = yield* projections.desiredRoutes();
-      const services = servicesFor(projections.desired('firewall'));
-      const inputs = { captured, networks: networks.current(), services };
+      const inputs = {
+        captured,
+        networks: networks.current(),
+        ...configuredFor(projections.desired('firewall')),
+      };
       const classes = covering.classesFor(inputs);
       if (classes !== undefined) return { classes, routes: exits };
       yield* covering.follow(inputs);

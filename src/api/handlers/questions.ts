@@ -284,7 +284,7 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
       now: routingOf(source, found, head, contested),
       service: agent && found.winner ? brief(serviceResource(agent, found.winner.service)) : null,
       local: found.local
-        ? `${found.local.cidr} on ${found.local.interface} is a network of this host`
+        ? `${found.local.cidr} on ${found.local.network.interface} is a network of this host`
         : found.isIsolated
           ? unrouted(true).text
           : null,

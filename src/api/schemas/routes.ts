@@ -101,6 +101,21 @@ const LocalNetwork = Type.Object(
     leads_to: Type.Array(PeerIdField, {
       description: 'The peers that the host reaches over this interface.',
     }),
+    is_uplink: Type.Optional(
+      Type.Literal(true, {
+        description: 'The interface is a declared uplink, has a default route, or leads to an exit.',
+      }),
+    ),
+    next_hops: Type.Optional(
+      Type.Array(Type.String(), {
+        description: 'The routers and exits in the network that the host sends to.',
+      }),
+    ),
+    is_main: Type.Optional(
+      Type.Literal(true, {
+        description: "It counts as the site's LAN while the host has no client networks.",
+      }),
+    ),
   },
   strict,
 );

@@ -51,7 +51,7 @@ export const shapeOf = (classes: readonly ClassHead[]): string =>
     .map((one) =>
       [
         mapName(one),
-        ...(one.of.spared ?? one.of.cells ?? []).map(className),
+        ...[...(one.of.spared ?? []), ...(one.of.cells ?? [])].map(className),
         JSON.stringify([one.of.kept, one.of.home]),
       ].join('+'),
     )
@@ -303,7 +303,8 @@ function addressTypes({ family, source_length, dest_length }: Head): NftSet['key
 }
 
 /** The traffic that skips a class: one set for each prefix length of the local networks, such as `m4_d8_local24`. */
-export const sparedName = (one: Head, spared: Head): string => `${className(one)}_local${spared.dest_length}`;
+export const sparedName = (one: Head, spared: Head): string =>
+  `${className(one)}_${spared.source_length === one.source_length ? 'local' : 'own'}${spared.dest_length}`;
 
 /** Two masked loads rather than one: a mask of 4 bytes has a fast path in the kernel, and 16 bytes are the most one can have. */
 function loadKey({ family, source_length, dest_length }: ClassHead, view: View): NftExpression[] {

@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { applied } from '../scenes/barrier.ts';
-import { callerOf, createCluster } from '../scenes/cluster.ts';
+import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 import { operator } from '../scenes/operator.ts';
 import { serve } from '../scenes/watched-line.ts';
 
@@ -21,7 +21,7 @@ t.test('a host keeps its own networks', { timeout: 240_000 }, async (t) => {
   const add = async (route: object): Promise<string> =>
     `${routes}/${JSON.parse(await call('POST', routes, { routes: [{ priority: 1, ...route }] })).route_ids[0]}`;
   const { ask, gives } = await serve(lab, 'client');
-  await serve(lab, 'exit');
+  for (const host of ['exit', 'server']) await serve(lab, host);
   /** Whom the server at an address sees over TCP and UDP, once every change is applied. */
   const seenAt = async (address: string): Promise<string> => {
     await applied(cluster.members);
@@ -64,6 +64,15 @@ t.test('a host keeps its own networks', { timeout: 240_000 }, async (t) => {
   await lab.exec('client', ['ip', 'address', 'add', '10.7.0.2/16', 'dev', 'eth0']);
   await lab.exec('entry', ['ip', 'address', 'add', '10.7.0.1/16', 'dev', 'lan0']);
   t.ok(await gives('10.7.0.1', 'tcp', '10.7.0.2', 'entry'), 'a network that comes later');
+
+  await lab.exec('entry', ['ip', 'address', 'add', '10.91.3.77/25', 'dev', 'wan0']);
+  await eventually('the agent sees the address', async () =>
+    (await call('GET', '/v1/networks')).includes('10.91.3.77'),
+  );
+  t.equal(await seenAt('10.91.3.2'), '10.91.3.1', 'an address on the uplink takes nothing from reject');
+  t.equal(await ask('udp', '10.91.3.2'), '10.91.3.1', 'nor for a client');
+  t.equal(await seenAt('10.91.2.2'), '10.91.2.1', 'the entry reaches its next hop');
+  await lab.exec('entry', ['ip', 'address', 'del', '10.91.3.77/25', 'dev', 'wan0']);
 
   const file = join(lab.directory, 'cluster.yaml');
   const exported = (await run('compose', 'export')).stdout;
