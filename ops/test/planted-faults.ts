@@ -251,4 +251,11 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     replacement: 'known?.sites.all.length === sites.all.length &&',
     test: 'test/simulation/cluster/sites.test.ts',
   },
+  {
+    name: 'the-capture-takes-a-returned-dial',
+    file: 'src/rules/capture/table.ts',
+    text: "dropReturned(...matchLoopback('!=')),",
+    replacement: '',
+    test: 'test/e2e/topologies/static-routes.test.ts',
+  },
 ];

@@ -34,6 +34,7 @@ class Loop final : private Thread::Handler, private Links::Handler {
 
   void OnDialed(Link* link) override;
   void OnAccepted(Link* link) override;
+  bool IsCarriedFor(int fd, const std::string& peer) override { return exit_.HasDialed(fd, peer); }
   bool OnFrame(Link* link, FrameType type, const uint8_t* payload, size_t length) override;
   void OnWritable(Flow* flow) override { flows_.Read(flow); }
   void OnClosed(Link* link, Flow* flow, const char* reason) override;

@@ -32,6 +32,7 @@ import {
   arrivals,
   carried,
   dropRestoredMark,
+  dropReturned,
   INTERFACES,
   ifResting,
   ifSigned,
@@ -333,6 +334,7 @@ const unmarkOthers: NftRule = {
 const applyChain = (listenPort: number): NftChain => ({
   name: 'apply',
   rules: [
+    dropReturned(...matchLoopback('!=')),
     dropStaleAttempt,
     dropAnsweredSyn,
     { comment: 'a repeated SYN', expressions: [...matchLoopback('!='), ...noteRepeatedSyn] },

@@ -21,6 +21,7 @@ import {
   matchFamily,
   matchL4Protocol,
   matchLocalDestination,
+  matchLocalSource,
   matchMark,
   outsideOfRange,
   storeCtMark,
@@ -156,6 +157,15 @@ export const unmark: readonly NftExpression[] = [
   maskRegister(hostWord(~(MARK.kindMask | MARK.numberMask) >>> 0)),
   storeMeta('mark'),
 ];
+
+/**
+ * For a claimed packet from the network. A router with a static route to this host returns the agent's own packets to a peer's address
+ * in the remote network, and their mark is lost on the way. An error would read as a refusal by that peer.
+ */
+export const dropReturned = (...among: readonly NftExpression[]): NftRule => ({
+  comment: 'a router has returned a packet of this host',
+  expressions: [...among, ...matchLocalSource('=='), verdict('drop')],
+});
 
 /** Before a packet is classified. */
 export const dropRestoredMark: NftRule = {

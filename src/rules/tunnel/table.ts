@@ -29,6 +29,7 @@ import { finish, forFamilies, type Template } from '../shared/finish.ts';
 import {
   accept,
   dropRestoredMark,
+  dropReturned,
   errorToAnswerer,
   fromAgentSocket,
   INTERFACES,
@@ -329,6 +330,7 @@ const noteCarried: NftRule = {
 const claimedChain = (mayGuess: boolean): NftChain => ({
   name: 'claimed',
   rules: [
+    dropReturned(...matchCtLabel(LABEL.carried, false)),
     ...(mayGuess ? [passUnseenAnswers] : []),
     noteCarried,
     {

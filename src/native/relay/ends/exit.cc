@@ -85,6 +85,20 @@ bool Exit::Allowed(const Link* link, const Open& open) const {
   return state->config->Allows(link->session->peer, open) && rules_.Allows(open);
 }
 
+bool Exit::HasDialed(int fd, const std::string& peer) const {
+  sockaddr_storage remote, local;
+  socklen_t remote_length = sizeof remote, local_length = sizeof local;
+  if (getpeername(fd, reinterpret_cast<sockaddr*>(&remote), &remote_length) < 0) return false;
+  if (getsockname(fd, reinterpret_cast<sockaddr*>(&local), &local_length) < 0) return false;
+  Address from, to;
+  uint16_t from_port = 0, to_port = 0;
+  FromSockaddr(remote, &from, &from_port);
+  FromSockaddr(local, &to, &to_port);
+  const std::optional<Dials::Client> client = dialed_.Find(from, from_port, to, to_port);
+  const std::shared_ptr<ServiceState> state = client ? directory_.Find(Side::kExit, client->service) : nullptr;
+  return state != nullptr && state->config->peer == peer;
+}
+
 void Exit::Set(const SetRules& change) {
   rules_.Set(change);
   ServeEarly();

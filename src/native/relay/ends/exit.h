@@ -37,6 +37,8 @@ class Exit : public FlowOwner {
   // Answers an OPEN or RESUME with RESET, and waits for the entry to end its direction.
   void Refuse(Link* link, int error);
   void AppendOpened(Link* link);
+  // Whether this exit has dialed an accepted connection itself, for a service of this peer.
+  bool HasDialed(int fd, const std::string& peer) const;
 
  private:
   void OnClosing(Flow* flow, int error) override;

@@ -164,6 +164,12 @@ void Links::OnSession(const SessionId& id, const std::shared_ptr<Session>& sessi
 }
 
 void Links::ContinueHello(Link* link, std::shared_ptr<Session> session) {
+  // A masquerading router has returned the peer's dial to the peer. Such a link would replace the links that it depends on. It
+  // gets no answer, because the dialer takes a close for a full peer.
+  if (handler_.IsCarriedFor(link->fd, session->peer)) {
+    link->stage = Link::Stage::kAwaitSession;
+    return;
+  }
   link->session = std::move(session);
   link->peer = directory_.PeerOf(link->session->peer);
   link->path = link->peer->PathOf(0);

@@ -18,6 +18,8 @@ class Links {
     // A link has completed its handshake, and this side is its dialer from now on.
     virtual void OnDialed(Link* link) = 0;
     virtual void OnAccepted(Link* link) = 0;
+    // Whether an accepted connection has come through a service of this peer.
+    virtual bool IsCarriedFor(int fd, const std::string& peer) = 0;
     // False if the format does not allow the frame now.
     virtual bool OnFrame(Link* link, FrameType type, const uint8_t* payload, size_t length) = 0;
     virtual void OnWritable(Flow* flow) = 0;
