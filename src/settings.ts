@@ -47,6 +47,8 @@ export interface Settings {
   readonly logFormat: 'logfmt' | 'json';
   /** Undefined: the interface of the default route. */
   readonly parentInterface: string | undefined;
+  /** The routing table in which the agent lists the remote networks; undefined: none. */
+  readonly routeTable: number | undefined;
   readonly resyncSeconds: number;
   /** An idle host reads the whole kernel less often, unless the operator has set that pace. */
   readonly resyncRests: boolean;
@@ -103,6 +105,7 @@ export const SETTING_NAMES = [
   'LOG_LEVEL',
   'LOG_FORMAT',
   'PARENT_INTERFACE',
+  'ROUTE_TABLE',
   'RESYNC_SECONDS',
   'HEARTBEAT_SECONDS',
   'FIREWALL_OWNER',
@@ -251,6 +254,8 @@ export function readSettings(env: Environment, isHere = true): Settings {
       /^[^\s/:]{1,15}$/,
       'an interface name of 1 to 15 characters',
     ),
+    // The kernel uses 253 to 255, and FRR reads no higher table.
+    routeTable: integer(env, 'ROUTE_TABLE', 0, 0, 252) || undefined,
     resyncSeconds: integer(env, 'RESYNC_SECONDS', 60, 1, 86_400),
     resyncRests: !env.RESYNC_SECONDS,
     heartbeatSeconds: integer(env, 'HEARTBEAT_SECONDS', 5, 1, 3_600),

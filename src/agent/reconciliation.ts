@@ -155,6 +155,7 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
             createIptunReconciler({
               kernel,
               engine: tunnel,
+              routeTable: settings.routeTable,
               firewallOwner: settings.firewallOwner,
               desired: () => ({
                 iptun: desired.part('iptun'),

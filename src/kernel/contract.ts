@@ -315,6 +315,8 @@ export interface MacvlanRequest {
 export interface RouteFilter {
   readonly family?: IpFamily;
   readonly table?: number;
+  /** RTPROT_*. The kernel applies it. */
+  readonly protocol?: number;
   /** Decides before a route is decoded, because a router may hold a million. */
   readonly where?: (prefixLength: number, protocol: number) => boolean;
 }

@@ -2,7 +2,7 @@ import { inSlices } from '../../events/slices.ts';
 import { memoLast } from '../../projections/desired/memo.ts';
 import type { TunnelConfig, TunnelEngine } from '../engines/iptun/contract.ts';
 import { oncePerTick } from '../engines/once-per-tick.ts';
-import type { Address, IpFamily, Kernel, KernelFeatures } from '../kernel/contract.ts';
+import type { Address, IpFamily, Kernel, KernelFeatures, Route } from '../kernel/contract.ts';
 import { hostWord } from '../kernel/nft/expressions.ts';
 import type { UdpTimeouts } from '../kernel/nft/udp-timeouts.ts';
 import { isCapturing } from '../rules/capture/table.ts';
@@ -44,6 +44,7 @@ import {
   planTunnelRouting,
 } from './iptun/policy-routing.ts';
 import { readUdpTimeouts } from './iptun/quiet-flows.ts';
+import { createVisibleRoutes } from './iptun/visible-routes.ts';
 import { isOurs } from './network/own-links.ts';
 import { elementNames } from './nftables/element-names.ts';
 import { createTables, type ObservedTables, type Ruleset, type TablesPlan } from './nftables/tables.ts';
@@ -63,12 +64,15 @@ export interface IptunDeps {
   readonly memory: SysctlMemory;
   /** Claim the owner flag for the table where the kernel has it. */
   readonly firewallOwner?: boolean;
+  /** The routing table in which a routing daemon finds the remote networks. */
+  readonly routeTable?: number | undefined;
   /** Waits that many milliseconds. */
   readonly pause: (ms: number) => Promise<void>;
 }
 
 export interface ObservedIptun extends ObservedDevices {
   readonly routing: ObservedTunnelRouting;
+  readonly visible: readonly Route[];
   readonly tables: ObservedTables;
   readonly parameters: readonly Difference[];
   /** That are switched on. */
@@ -94,6 +98,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
   const tables = createTables([TUNNEL_TABLE], SECOND_LOOK, { nft: kernel.nft, pause, initialSet: TESTING });
   const framesOf = createFrames();
   const sweeps = createSweeps();
+  const visible = createVisibleRoutes(kernel.rt, deps.routeTable);
   const configOf = createTunnelConfig(deps.endpointOf, deps.pathsOf);
   const permitsOf = createPermits();
   const keptOf = createKeptPlan();
@@ -237,8 +242,20 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
         known,
         desired.iptun.peers.map((peer) => peer.mark),
       ),
+      visible: await visible.observe(desired),
       tables: await tables.observe(scope, (await compile(desired)).maps),
     };
+  }
+
+  /** The differences of devices, kernel parameters and routing. */
+  function compareHost(desired: DesiredTunnels, observed: ObservedIptun): readonly Difference[] {
+    const { differences, usable } = compareDevices(desired.iptun.peers, observed);
+    return [
+      ...differences,
+      ...observed.parameters,
+      ...routingFor(desired, observed, usable).differences,
+      ...visible.plan(desired, observed.visible, observed.families, usable).differences,
+    ];
   }
 
   async function plan(
@@ -295,7 +312,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
     change(desired) {
       const held = tables.applied();
       const isSameHost = applied?.iptun === desired.iptun && carriesIpv6(applied) === carriesIpv6(desired);
-      return held && isSameHost ? plan(desired, held) : undefined;
+      return held && isSameHost && visible.isPlanned(desired) ? plan(desired, held) : undefined;
     },
 
     /** Device, route and rule are added before the table and removed after it, so that every mark has a route. */
@@ -312,6 +329,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
         if (desired.iptun.peers.length === 0 && !deps.hasServices?.())
           await restoreParameters(kernel, deps.memory);
         await deleteTunnelRouting(kernel, routing);
+        await visible.apply(visible.plan(desired, observed.visible, observed.families, engine.devices()));
       }
       if (meanwhile !== config) await engine.configure(config);
       applied = desired;
@@ -346,12 +364,6 @@ const routingFor = ({ iptun }: DesiredTunnels, observed: ObservedIptun, devices:
     observed.families,
     observed.routing,
   );
-
-/** The differences of devices, kernel parameters and routing. */
-function compareHost(desired: DesiredTunnels, observed: ObservedIptun): readonly Difference[] {
-  const { differences, usable } = compareDevices(desired.iptun.peers, observed);
-  return [...differences, ...observed.parameters, ...routingFor(desired, observed, usable).differences];
-}
 
 /** Takes table, policy routing and kernel parameters of the tunnels away; for a host whose agent need not run any more. */
 export async function removeTunnels(deps: {

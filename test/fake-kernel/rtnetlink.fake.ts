@@ -121,6 +121,7 @@ export function createFakeNetwork(hasIpv6Off: (device: string) => boolean = () =
           (route) =>
             (filter.family === undefined || route.family === filter.family) &&
             (filter.table === undefined || route.table === filter.table) &&
+            (filter.protocol === undefined || route.protocol === filter.protocol) &&
             filter.where?.(parseCidr(route.destination).prefixLength, route.protocol) !== false,
         );
       },

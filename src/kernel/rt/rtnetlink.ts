@@ -144,6 +144,7 @@ export function openRtnetlink(addon: NativeAddon, netnsPath: string | undefined)
     const found: Route[] = [];
     for (const family of families) {
       const header = eightBytes(familyNumber(family));
+      header.writeUInt8(filter.protocol ?? 0, 5);
       const asked = filter.table === undefined ? {} : { table: filter.table };
       const part = await emptyWhere(['ENOENT', 'EAFNOSUPPORT', 'EOPNOTSUPP'], () =>
         list(RTM.getRoute, header, 'list routes', routeSchema, asked, readRoute, isWanted),

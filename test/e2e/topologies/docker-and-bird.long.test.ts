@@ -1,0 +1,81 @@
+/** Debian's Docker and BIRD run on the gateways of two connected offices. The head office uses a network of Docker's default pool. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import t from 'tap';
+import { ROOT } from '../../../ops/lab/lab.ts';
+import { createMachine } from '../package/machine.ts';
+import { applied } from '../scenes/barrier.ts';
+import { sourceSeen } from '../scenes/source-echo.ts';
+import { createSites, within } from './site.ts';
+
+const page = (name) => readFileSync(join(ROOT, 'ops/docs', name), 'utf8');
+const FORWARD_RULES = page('firewalls.md').match(/^iptables -A FORWARD .*arctun.*/gm);
+const [BIRD] = /^protocol device.*\n.*/m.exec(page('placement.md'));
+const SERVER = '172.18.0.2';
+
+t.test('Docker and a routing daemon beside connected offices', { timeout: 1_800_000 }, async (t) => {
+  const machines = [];
+  t.teardown(() => Promise.all(machines.map((machine) => machine.powerOff())));
+  const s = await createSites(t, { hq: 'public', paris: 'public' }, { env: { ROUTE_TABLE: '100' } });
+  const { lab } = s;
+  const [hq, paris] = s.names.map(s.lanOf);
+  const sh = async (host, script) => (await lab.exec(host, ['sh', '-ec', script])).stdout;
+  await sh('hq', 'ip address add 172.18.0.1/16 dev lan0');
+  await sh(hq.host, `ip address add ${SERVER}/16 dev eth0`);
+  for (const [name, networks] of [
+    ['hq', [hq.network, '172.18.0.0/16']],
+    ['paris', [paris.network]],
+  ])
+    await s.call('hq', 'POST', '/v1/sites', { name, gateway_ids: [s.idOf(name)], networks });
+  await s.call('hq', 'POST', '/v1/sites/connect');
+  await applied(s.members);
+
+  for (const name of s.names) {
+    const packages = ['docker.io', 'docker-cli', 'busybox-static', 'bird2'];
+    const machine = await createMachine(lab, name, 13, {}, packages, { nests: true });
+    machines.push(machine);
+    await machine.boot();
+    await machine.sh(`echo '{"storage-driver": "vfs"}' >/etc/docker/daemon.json; systemctl reset-failed; systemctl restart docker
+      iptables -P FORWARD DROP; ${FORWARD_RULES.join(';')}
+      tar -C /usr -c bin/busybox | docker import - box`);
+  }
+  const [hub, branch] = machines;
+
+  const subnet = await branch.sh(
+    `docker network create app >/dev/null; docker network inspect app -f '{{(index .IPAM.Config 0).Subnet}}'`,
+  );
+  t.equal(subnet.trim(), '172.19.0.0/16', 'Docker skips the remote network');
+  t.equal(await sourceSeen(lab, paris.host, SERVER, 'tcp'), paris.address);
+  t.equal(await sourceSeen(lab, hq.host, paris.address, 'udp'), hq.address);
+
+  for (const [machine, own, far] of [
+    [branch, paris, hq],
+    [hub, hq, paris],
+  ])
+    for (const network of machine === branch ? ['bridge', 'app'] : ['bridge']) {
+      const run = (script) =>
+        machine.sh(`docker run --rm --network ${network} box /bin/busybox sh -c '${script}'`);
+      t.equal((await run(`/bin/busybox nc ${far.address} 7000 </dev/null`)).trim(), own.gateway, network);
+      t.match(await run(`/bin/busybox ping -c 1 -w 5 ${far.address}`), '1 packets received');
+    }
+
+  await hub.sh('docker run -d -p 8000:80 box /bin/busybox nc -ll -p 80 -e /bin/busybox echo published');
+  const fetch = `python3 -S -c "import socket; print(socket.create_connection(('${hq.gateway}', 8000), 5).recv(99))"`;
+  t.match(await within('a published port', () => sh(paris.host, fetch)), 'published');
+
+  await branch.sh(
+    `cat >/etc/bird/bird.conf <<'END'\nrouter id ${paris.gateway};\n${BIRD}\nEND\nsystemctl restart bird`,
+  );
+  const learns = (networks) =>
+    within(`BIRD has ${networks}`, async () => {
+      const known = (await branch.sh('birdc show route')).match(/^\S+\/\d+/gm) ?? [];
+      return `${known.sort()}` === `${networks}`;
+    });
+  await t.resolves(learns([hq.network, '172.18.0.0/16']));
+  const { id } = (await s.call('hq', 'GET', '/v1/sites')).sites.find(({ name }) => name === 'hq');
+  await s.call('hq', 'PUT', `/v1/sites/${id}`, { networks: [hq.network] });
+  await t.resolves(learns([hq.network]), 'a removed network is withdrawn');
+  t.notMatch(await sh('paris', 'ip route'), '172.18.0.0');
+  await s.memberOf('paris').agent.stop();
+  await t.resolves(learns([]), 'so are all when the agent stops');
+});
