@@ -38,7 +38,8 @@ export async function placementFacts(
       routed.push({ service, networks: await farNetworks(client, service) });
     const silent = await Promise.all(
       peers
-        .filter(({ tried }) => tried?.resolves && tried.api !== undefined)
+        // A peer behind NAT dials this host, so the router may send its private address here.
+        .filter(({ tried, isBehindNat }) => !isBehindNat && tried?.resolves && tried.api !== undefined)
         .map(async ({ name, address }) => ({ name, ...(await lookup(splitAddress(address).host)) })),
     );
     const addresses = silent.map(({ address }) => address);
@@ -60,6 +61,7 @@ export async function placementFacts(
           // An agent before 1.6 does not tell.
           const client = traffic.find((one) => one.service_id === id && one.side === 'entry')?.first_client;
           return {
+            id,
             name,
             side: fromHere ? 'entry' : 'exit',
             // An exit answers through the tunnel. It needs a route only for its check of sources, which is IPv4's.

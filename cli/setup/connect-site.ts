@@ -12,7 +12,7 @@ import { untilTrue } from './background.ts';
 import { readSites, untilApplied } from './carry-out.ts';
 import { insideFault } from './checks.ts';
 import { diagnose } from './outcome.ts';
-import { siteStep } from './placement.ts';
+import { dialedAddresses, siteStep } from './placement.ts';
 import { prove } from './prove.ts';
 import { destinationsOf, type Surroundings } from './service-interview.ts';
 import { lansOf } from './summary.ts';
@@ -129,7 +129,7 @@ export async function findSiteOutcome(
   );
   const step = await siteStep(
     own,
-    reached.flatMap(({ networks }) => networks),
+    { destinations: reached.flatMap(({ networks }) => networks), dialed: dialedAddresses(peers) },
     world.input.text('placement'),
   );
   const outcome: Outcome = {

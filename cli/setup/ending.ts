@@ -15,7 +15,14 @@ import { stepLines } from '../text/steps.ts';
 import { expiryDate, type Plan, type Work } from './answers.ts';
 import { interruptibly, withWayBack } from './ask.ts';
 import { awaitFirstClient } from './first-client.ts';
-import { clientStep, guessPlacement, PLACEMENTS, type Placement, readSite } from './placement.ts';
+import {
+  clientStep,
+  dialedAddresses,
+  guessPlacement,
+  PLACEMENTS,
+  type Placement,
+  readSite,
+} from './placement.ts';
 import { fix, type Made, type Outcome, type OwnSite, type Paragraph, verdictOf } from './verdict.ts';
 import type { World } from './world.ts';
 
@@ -130,7 +137,8 @@ async function tryOut(work: Work, world: World, client: Client, service: Made, {
   });
   const reversed = reverse ? await makeReverse(work, client, service) : undefined;
   const line = test ? await measure(work.context, client, service) : undefined;
-  return { placement, reversed, line, step: clientStep(site, placement, service) };
+  const dialed = dialedAddresses(await client.list('/v1/peers', 'peers'));
+  return { placement, reversed, line, step: clientStep(site, placement, { ...service, dialed }) };
 }
 
 /** A site needs no further answer, so the link test runs only by its flag. */

@@ -1,7 +1,9 @@
 /** Where the entry stands in its site, and the step that brings the clients' packets to it. */
 import { isIPv6 } from 'node:net';
-import { overlaps } from '../../events/net/route-choice.ts';
-import { isPrivate } from '../../projections/desired/site-networks.ts';
+import { splitAddress } from '../../events/net/address.ts';
+import { isWithin, overlaps } from '../../events/net/route-choice.ts';
+import { canonicalIp } from '../../events/net/uplinks.ts';
+import { isBehindNat, isPrivate } from '../../projections/desired/site-networks.ts';
 import type { Site } from '../../src/health/facts.ts';
 import type { Answer } from '../answers.ts';
 import { inspectSite } from '../commands/agent.ts';
@@ -58,11 +60,26 @@ function nextHops(site: Site, destinations: readonly string[]) {
   });
 }
 
+interface Remote {
+  readonly destinations: readonly string[];
+  readonly onFailure?: 'direct' | 'reject';
+  /** The addresses at which this host dials its peers. */
+  readonly dialed?: readonly string[];
+}
+
+const hostNetwork = (address: string): string => `${address}/${isIPv6(address) ? 128 : 32}`;
+
+/** A peer behind NAT dials this host, so its own address needs no route. */
+export const dialedAddresses = (peers: Answer<'GET /v1/peers'>['peers']): readonly string[] =>
+  peers
+    .filter((peer) => !peer.is_local && !isBehindNat(peer))
+    .flatMap(({ address, dialed_at }) => canonicalIp(dialed_at?.host ?? splitAddress(address).host) ?? []);
+
 /** Commands start with two spaces. Pure. */
 export function clientStep(
   site: Site,
   placement: Placement,
-  { destinations }: { readonly destinations: readonly string[] },
+  { destinations, onFailure, dialed = [] }: Remote,
 ): readonly string[] {
   if (placement === 'self')
     return sentences(`Only traffic from this host's own programs is carried. For other hosts, see ${PAGE}.`);
@@ -83,15 +100,19 @@ export function clientStep(
       ...warning,
     ];
   const more = hops.length - MOST_ROUTES;
+  const peer = dialed.find((one) => destinations.some((far) => isWithin(hostNetwork(one), far)));
+  const notes = [
+    more > 0 && `Add the other ${more} networks the same way.`,
+    peer && `The router also needs a host route to the peer ${peer} over the WAN.`,
+    onFailure === 'direct' && 'To bypass Arctic in an outage, a router needs a policy route instead.',
+    `See ${PAGE}.`,
+  ];
   return [
-    ...sentences(`Clients are not carried yet. On each client in ${cidr}, run as root:`),
+    ...sentences(`Clients are not carried yet. On the router of ${cidr}, or on each client, add:`),
     ...hops
       .slice(0, MOST_ROUTES)
-      .map(({ destination, own }) => `  ip route replace ${destination} via ${own.address}`),
-    ...sentences(
-      `${more > 0 ? `Add the other ${more} networks the same way. ` : ''}Do not add this route on the router: it would cause a loop. ` +
-        `To make the route permanent, or to use DHCP or the router instead, see ${PAGE}.`,
-    ),
+      .map(({ destination, own }) => `  ip route add ${destination} via ${own.address}`),
+    ...sentences(notes.filter(Boolean).join(' ')),
     ...warning,
   ];
 }
@@ -99,7 +120,7 @@ export function clientStep(
 /** A gateway that its whole site already routes through needs no step. */
 export async function siteStep(
   { networks, shared_address: sharedAddress }: Answer<'GET /v1/sites/:id'>,
-  destinations: readonly string[],
+  { destinations, dialed = [] }: Remote,
   given: string | undefined,
 ): Promise<readonly string[]> {
   const host = await readSite(destinations);
@@ -115,9 +136,10 @@ export async function siteStep(
   return [
     ...clientStep({ ...host, networks: lans }, 'beside', {
       destinations: lans.length > 0 ? destinations : [],
+      dialed,
     }),
     ...sentences(
-      `This host is not the router of its site, so clients need a route through it for each site that you add. See ${PAGE}.`,
+      `This host is not the router of its site. For each site that you add, the router needs a static route through this host.`,
     ),
   ];
 }

@@ -184,6 +184,7 @@ export interface Way {
   readonly gateway: string | undefined;
   /** Of the device, if it is a bridge. */
   readonly bridgePorts: readonly string[];
+  readonly isPrivate?: boolean;
   /** A probe was sent this way, and came back. */
   readonly loops: boolean;
 }
@@ -199,6 +200,7 @@ export interface Site {
 }
 
 export interface PlacedService {
+  readonly id: string;
   readonly name: string;
   readonly side: 'entry' | 'exit';
   /** To the networks at its other end. */

@@ -1,10 +1,11 @@
 /** The place of this host in its site: its networks, and its ways to far networks. For doctor and setup. */
 
-import { isInternalInterface } from '../../projections/desired/site-networks.ts';
+import { isInternalInterface, isPrivate } from '../../projections/desired/site-networks.ts';
 import type { Site, Way } from '../health/facts.ts';
 import type { Kernel, Link, Route } from '../kernel/contract.ts';
 import type { LoopProbe } from '../kernel/loop-probe.ts';
-import { networkOf, parseCidr, textOfAddress } from '../kernel/rt/cidr.ts';
+import { canonicalCidr, networkOf, parseCidr, textOfAddress } from '../kernel/rt/cidr.ts';
+import { ARCTIC_PROTOCOL } from '../kernel/rt/schema.ts';
 import { MARK } from '../rules/state.ts';
 import { hasNeighbours } from './networks.ts';
 
@@ -58,7 +59,10 @@ export async function surveySite(options: SiteOptions, { kernel, comesBack }: Si
     if (route !== undefined) return route;
     main ??= rt.routes({ table: MAIN_TABLE });
     return (await main).find(
-      (one) => one.protocol !== RTPROT_KERNEL && one.type === 'unicast' && isPartOf(network, one),
+      (one) =>
+        ![RTPROT_KERNEL, ARCTIC_PROTOCOL].includes(one.protocol) &&
+        one.type === 'unicast' &&
+        isPartOf(network, one),
     );
   }
 
@@ -74,6 +78,7 @@ export async function surveySite(options: SiteOptions, { kernel, comesBack }: Si
       device: link?.name,
       gateway: route?.gateway,
       bridgePorts: link?.kind === 'bridge' ? ports.map(({ name }) => name) : [],
+      isPrivate: isPrivate(canonicalCidr(address)),
       loops: isTried && (await comesBack({ address, linkIndex: link.index, mark: MARK.own })),
     };
   }

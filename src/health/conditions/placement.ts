@@ -1,6 +1,6 @@
-import { asRoot, on, type Step, step } from '../../../events/remedy.ts';
+import { asFullMember, asRoot, on, step } from '../../../events/remedy.ts';
 import type { Condition, Instance } from '../contract.ts';
-import type { Facts, PlacedService, Way } from '../facts.ts';
+import type { Facts, PlacedService } from '../facts.ts';
 
 const ofServices =
   (select: (service: PlacedService, facts: NonNullable<Facts['placement']>) => Instance | undefined) =>
@@ -9,13 +9,6 @@ const ofServices =
       const instance = select(service, placement);
       return instance === undefined ? [] : [{ subject: service.name, ...instance }];
     });
-
-const endLoop = ({ gateway }: Way): readonly Step[] => [
-  on(`the router ${gateway}`, step('Remove the route that points to this host.')),
-  step(
-    'Configure the route on each client instead of on the router. Or, on the router, use a policy route that excludes packets from this host. See placement.md in the manual.',
-  ),
-];
 
 /** The way of the clients' packets to this host, and onwards. Only doctor has these facts. */
 export const PLACEMENT_CONDITIONS: readonly Condition[] = [
@@ -31,7 +24,15 @@ export const PLACEMENT_CONDITIONS: readonly Condition[] = [
         .map(({ name, way }) => ({
           subject: name,
           text: `a routing loop cuts off peer ${name}: the router ${way.gateway} returns packets for ${way.address} to this host.`,
-          steps: endLoop(way),
+          steps: [
+            on(
+              `the router ${way.gateway}`,
+              step(
+                "Keep the route to this host, and add a host route that sends the peer's own address over the WAN.",
+                `ip route add ${way.address} via WAN_GATEWAY`,
+              ),
+            ),
+          ],
         })),
   },
   {
@@ -41,17 +42,27 @@ export const PLACEMENT_CONDITIONS: readonly Condition[] = [
     summary:
       "The router sends packets for a service's remote network back to this host. If the service is ever bypassed, its traffic will loop between the router and this host.",
     symptoms: ['Traffic is not being routed'],
-    detect: ofServices(({ name, ways }, { peers }) => {
+    detect: ofServices(({ id, name, side, ways }, { peers }) => {
       const way = ways.find(
         ({ loops, gateway }) =>
           loops && !peers.some((peer) => peer.way.loops && peer.way.gateway === gateway),
       );
-      return (
-        way && {
-          text: `service ${name} has a routing loop: the router ${way.gateway} returns packets for ${way.network} to this host. While the exit is down, bypassed traffic cannot reach that network.`,
-          steps: endLoop(way),
-        }
-      );
+      if (way === undefined || side === 'exit') return undefined;
+      return {
+        text: `service ${name} cannot be bypassed: the router ${way.gateway} returns packets for ${way.network} to this host. While the exit is down, that traffic loops between the two.`,
+        steps: [
+          asFullMember(
+            'If Arctic is the only path to that network, keep the route, and reject the traffic during an outage.',
+            `arctic services update ${id} --on-failure reject`,
+          ),
+          on(
+            `the router ${way.gateway}`,
+            step('To bypass Arctic over another path, use a policy route. See placement.md in the manual.'),
+          ),
+        ],
+        // A private network rarely has another path.
+        ...(way.isPrivate && { severity: 'info' }),
+      };
     }),
   },
   {

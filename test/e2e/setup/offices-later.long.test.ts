@@ -22,7 +22,7 @@ async function renumber(office: string, prefix: string): Promise<void> {
   await run(office, `ip address flush lan0 scope global; ip address add ${prefix}.1/24 dev lan0`);
   await run(
     `${office}-lan`,
-    `ip address flush eth0 scope global; ip address add ${prefix}.2/24 dev eth0; ip route replace default via ${prefix}.1`,
+    `ip address flush eth0 scope global; ip address add ${prefix}.2/24 dev eth0; ip route add default via ${prefix}.1`,
   );
 }
 /** By TCP, UDP and ping. */
@@ -118,7 +118,7 @@ t.test('a gateway next to a router is ready, and prints the routes for its clien
   await run('graz', 'ip link delete lan0');
   t.match(await script('graz', await invite()), {
     code: 0,
-    stdout: /ip route replace 10\.92\.0\.0\/24 via 10\.91\.26\.1\n.*Ready: site graz/s,
+    stdout: /ip route add 10\.92\.0\.0\/24 via 10\.91\.26\.1\n.*Ready: site graz/s,
   });
 });
 

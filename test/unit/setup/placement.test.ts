@@ -24,8 +24,8 @@ t.test('the guess follows the interfaces', async (t) => {
 t.test('the step names the address that clients reach, in the family of each network', async (t) => {
   const destinations = [FAR, 'fd02::/64'];
   t.same(commands(clientStep(site('eth0', PUBLIC, LAN, LAN6), 'beside', { destinations })), [
-    '  ip route replace 10.2.0.0/24 via 10.1.0.10',
-    '  ip route replace fd02::/64 via fd01::10',
+    '  ip route add 10.2.0.0/24 via 10.1.0.10',
+    '  ip route add fd02::/64 via fd01::10',
   ]);
   t.match(
     clientStep(site('eth1', LAN), 'beside', { destinations }).join(' '),
@@ -58,4 +58,12 @@ t.test('the step of each placement', async (t) => {
     ),
   );
   matchSnapshot(t, 'setup/client-steps', steps.join('\n'));
+});
+
+t.test("the router's route names the cases that need more", async (t) => {
+  const step = (remote) =>
+    clientStep(site('eth1', LAN), 'beside', { destinations: [FAR], ...remote }).join(' ');
+  t.notMatch(step({ onFailure: 'reject', dialed: ['198.51.100.9'] }), /host route|policy route/);
+  t.match(step({ onFailure: 'reject', dialed: ['10.2.0.10'] }), 'host route to the peer 10.2.0.10');
+  t.match(step({ onFailure: 'direct' }), 'policy route');
 });
