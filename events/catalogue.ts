@@ -87,6 +87,7 @@ import {
   RouteChoiceSet,
   RouteDeleted,
   RouteIncludeLocalSet,
+  RouteIncludeSiteSet,
   RouteNarrowAdded,
   RouteSiteAdded,
   RouteUpdated,
@@ -342,6 +343,7 @@ export const CATALOGUE = {
     RouteIncludeLocalSet,
     "Routes were set to include or exclude the entry's own networks.",
   ),
+  'route.include_site_set': row('config', 1, RouteIncludeSiteSet, "Routes were set to include or exclude the entry's client networks."),
   'route.deleted': row('config', 1, RouteDeleted, 'A route was deleted.'),
   'credential.created': row('config', 1, Credential, 'An OAuth2 client was created.', 'credential'),
   'credential.issued': row(

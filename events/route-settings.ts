@@ -58,6 +58,13 @@ const ADDED = {
     help: "Also capture traffic to the entry's directly connected networks.",
     added: { event: 'route.include_local_set', feature: 'localNetworks' },
   },
+  include_site: {
+    kind: 'boolean',
+    default: false,
+    unset: true,
+    help: "Also capture traffic to the entry's client networks behind other routers. --include-local implies it.",
+    added: { event: 'route.include_site_set', feature: 'localSites' },
+  },
 } as const satisfies Record<string, Description & Added>;
 
 type Added = Required<Pick<Description, 'added'>> & { readonly unset: unknown };

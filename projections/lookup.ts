@@ -9,13 +9,7 @@ import {
 } from '../events/net/route-choice.ts';
 import { isPause, type Work } from '../events/slices.ts';
 import { declaredAt, termsOf } from './desired/declared-networks.ts';
-import {
-  coverageOf,
-  hostCidr,
-  type LocalNetwork,
-  type LocalPart,
-  sparedBy,
-} from './desired/local-networks.ts';
+import { coverageOf, hostCidr, type LocalNetwork, type SparedPart, sparedBy } from './desired/local-networks.ts';
 import { compareRoutes, matchesTraffic, type Ranked, rankOf, slotOf } from './desired/precedence.ts';
 import { isCarried, relevantServices } from './desired/relevant.ts';
 import { isolationServices, OTHER_BRANCHES } from './sites/isolation.ts';
@@ -38,7 +32,7 @@ export interface Lookup {
   /** The destination is in another branch, and branches reach only the hub. No route is the winner then. */
   readonly isIsolated?: true;
   /** The network of the host that a route excludes, if the destination is in one. */
-  readonly local: (LocalPart & Match) | undefined;
+  readonly local: (SparedPart & Match) | undefined;
 }
 
 const MOST_OTHERS = 10;

@@ -29,6 +29,8 @@ const routeOf = (route: RouteSpec, id: number | null, key: string, age: string):
     ...(hasSite(route) && { source_site: route.source_site, dest_site: route.dest_site }),
     ...choiceOf(route),
     ...addedOfRoute(({ field }) => route[field] ?? undefined),
+    // The matches of a site are plain routes here.
+    ...(route.dest_site != null && { include_site: route.include_site ?? false }),
     created_hlc: age as Hlc,
   }) as RoutedRoute;
 

@@ -1,4 +1,5 @@
 import { EXIT } from '../../events/errors.ts';
+import { supports } from '../../events/features.ts';
 import type { LateChanges } from '../../events/text/late-text.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import { isPosition } from '../../events/time/moment.ts';
@@ -102,8 +103,10 @@ async function stateAt(
     : {};
   const past = { ...state, ...cluster, position: parts[0]?.position ?? 0 };
   if (!(await knowsLocalNetworks(client))) return past;
-  // A route of v1.4 comes back as such, not with the default of a new route.
-  return { ...past, routes: past.routes.map((route) => ({ include_local: null, ...route })) };
+  // A route of an older release comes back as such, not with the defaults of a new route.
+  const { version } = await client.get('/v1/cluster/identity');
+  const unset = { include_local: null, ...(supports(version, 'localSites') && { include_site: null }) };
+  return { ...past, routes: past.routes.map((route) => ({ ...unset, ...route })) };
 }
 
 /** Services and routes both name the creation and deletion of a service. */

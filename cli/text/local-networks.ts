@@ -1,12 +1,7 @@
 /** Notes on routes that cover a network of their entry. A note never fails a command. */
 
-import {
-  coverageOf,
-  type LocalNetwork,
-  type LocalPart,
-  type Prefixes,
-  type Terms,
-} from '../../projections/desired/local-networks.ts';
+import { coverageOf, type LocalNetwork, type LocalPart, type Prefixes } from '../../projections/desired/local-networks.ts';
+import type { Terms } from '../../projections/desired/declared-networks.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import type { Client } from '../client/client.ts';
 import { Failure, Refusal } from '../failure.ts';

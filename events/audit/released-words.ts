@@ -37,6 +37,7 @@ export const UNKNOWN_TO_1_7: ReadonlySet<string> = new Set([
   'peer.history_pinned',
   'audit.exported',
   'audit.sealed',
+  'route.include_site_set',
 ]);
 
 export function narrateAsReleased(event: AnyEvent, change: FieldChange, nameOf: NameOf): string {

@@ -84,3 +84,13 @@ export const RouteIncludeLocalSet = Type.Object(
   },
   { additionalProperties: false },
 );
+
+/** The same for the entry's client networks, which every route before 1.10 captures. */
+export const RouteIncludeSiteSet = Type.Object(
+  {
+    service_id: ServiceIdField,
+    routes: RouteIncludeLocalSet.properties.routes,
+    include_site: Type.Union([Type.Boolean(), Type.Null()]),
+  },
+  { additionalProperties: false },
+);

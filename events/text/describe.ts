@@ -55,6 +55,14 @@ export const REFUSED = 'refused: its host is a limited member';
 export const reasonSuffix = (reason: string | undefined): string =>
   reason === undefined ? '' : ` -- reason: ${reason}`;
 
+const inclusion = (
+  { routes: [first = '', ...more], service_id }: { readonly routes: readonly string[]; readonly service_id: string },
+  isIncluded: boolean | null,
+  name: (id: string) => string,
+): string =>
+  `${isIncluded === false ? 'excluded from' : 'included in'} ` +
+  `${more.length === 0 ? `route ${name(first)}` : `${more.length + 1} routes`} of ${name(service_id)}`;
+
 const time = (ms: number): string => new Date(ms).toISOString();
 const count = (n: number, what: string): string => `${n} ${what}${n === 1 ? '' : 's'}`;
 const short = (digest: string): string => digest.slice(0, 12);
@@ -214,9 +222,8 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
     `route ${name(entity)} of ${name(d.service_id)} set to ${choiceText(d)}`,
   'route.updated': (d, entity, name) =>
     `route ${name(entity)} of ${name(d.service_id)} updated: ${settings(d, name)}`,
-  'route.include_local_set': ({ routes: [first = '', ...more], service_id, include_local }, _, name) =>
-    `local networks ${include_local === false ? 'excluded from' : 'included in'} ` +
-    `${more.length === 0 ? `route ${name(first)}` : `${more.length + 1} routes`} of ${name(service_id)}`,
+  'route.include_local_set': (d, _, name) => `local networks ${inclusion(d, d.include_local, name)}`,
+  'route.include_site_set': (d, _, name) => `the entry's client networks ${inclusion(d, d.include_site, name)}`,
   'route.deleted': (d, entity, name) => `route ${name(entity)} of ${name(d.service_id)} deleted`,
   'credential.created': (d, _, name) => `credential ${name(d.client_id)} created with ${d.scopes.join(', ')}`,
   'credential.issued': (d, _, name) => `credential ${name(d.client_id)} created with ${d.scopes.join(', ')}`,

@@ -93,6 +93,7 @@ export interface TableRoute extends ClassRoute, Addressed {
   readonly priority: number;
   readonly created_hlc: string;
   readonly include_local: boolean | undefined;
+  readonly include_site?: boolean;
   /** Of a narrowed route (engine-choice.ts). */
   readonly engine_choice?: string;
 }

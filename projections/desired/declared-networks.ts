@@ -1,7 +1,9 @@
 /** The client networks of the cluster, as one entry sees them. Pure. */
 import type { PeerId } from '../../events/brand.ts';
+import { groupBy } from '../../events/group-by.ts';
+import { widerNetworks } from '../../events/net/cidr.ts';
+import { isWithin } from '../../events/net/route-choice.ts';
 import type { PeerView } from '../views.ts';
-import type { Terms } from './local-networks.ts';
 import { type Ends, namedExits } from './relevant.ts';
 
 export interface Declared {
@@ -9,6 +11,13 @@ export interface Declared {
   readonly own: readonly string[];
   /** Those of all other sites. */
   readonly others: readonly string[];
+}
+
+/** The facts of a route's service. */
+export interface Terms {
+  readonly exits: readonly string[];
+  readonly on_failure: 'direct' | 'reject';
+  readonly declared: Declared;
 }
 
 export const UNDECLARED: Declared = { own: [], others: [] };
@@ -29,6 +38,23 @@ export function declaredAt(peers: readonly Owner[], entry: PeerId): Declared {
       return others;
     },
   };
+}
+
+/** By each wider prefix. */
+const indexes = new WeakMap<Declared, ReadonlyMap<string, readonly { readonly cidr: string }[]>>();
+
+/** The entry's networks that are a smaller part of a destination. One that contains another site says nothing about its own. */
+export function declaredWithin(declared: Declared, destination: string): readonly string[] {
+  const index =
+    indexes.get(declared) ??
+    groupBy(
+      declared.own
+        .filter((cidr) => !declared.others.some((other) => isWithin(other, cidr)))
+        .flatMap((cidr) => widerNetworks(cidr).map((prefix) => ({ prefix, cidr }))),
+      ({ prefix }): string => prefix,
+    );
+  indexes.set(declared, index);
+  return index.get(destination)?.map(({ cidr }) => cidr) ?? [];
 }
 
 export const termsOf = (service: Ends, declared: Declared): Terms => ({

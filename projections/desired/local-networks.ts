@@ -7,7 +7,7 @@ import {
   isWithin,
   overlaps,
 } from '../../events/net/route-choice.ts';
-import type { Declared } from './declared-networks.ts';
+import { declaredWithin, type Terms } from './declared-networks.ts';
 import { isPrivate, PRIVATE } from './site-networks.ts';
 
 /** A network that a host is directly connected to. Agents before 1.10 give none of the optional fields. */
@@ -33,14 +33,8 @@ export interface Prefixes extends AnyChoice {
 
 export interface LocalSettings {
   readonly include_local?: boolean | null | undefined;
+  readonly include_site?: boolean | null | undefined;
   readonly dest_site_id?: string | null | undefined;
-}
-
-/** The facts of a route's service. */
-export interface Terms {
-  readonly exits: readonly string[];
-  readonly on_failure: 'direct' | 'reject';
-  readonly declared: Declared;
 }
 
 /** A part of a route's destination that lies at the entry. */
@@ -53,7 +47,7 @@ export interface LocalPart {
 }
 
 export interface Covered {
-  /** All local networks in the destination. The other fields follow from these alone. */
+  /** All local networks in the destination. No other one bears on the route. */
   readonly networks: readonly LocalNetwork[];
   /** Without `include_local`, the route leaves these to the next route. */
   readonly parts: readonly LocalPart[];
@@ -61,11 +55,13 @@ export interface Covered {
   readonly ownParts: readonly LocalPart[];
   /** The networks on an uplink that the route carries because of `reject`. */
   readonly guarded: readonly LocalPart[];
+  /** The entry's client networks in the destination that are not among the `parts`. */
+  readonly behind: readonly string[];
 }
 
 export type Coverage = (route: Prefixes & LocalSettings, terms: Terms) => Covered;
 
-export const UNCOVERED: Covered = { networks: [], parts: [], ownParts: [], guarded: [] };
+export const UNCOVERED: Covered = { networks: [], parts: [], ownParts: [], guarded: [], behind: [] };
 
 export const hostCidr = (address: string): string => `${address}/${address.includes(':') ? 128 : 32}`;
 
@@ -93,7 +89,8 @@ export function coverageOf(all: readonly LocalNetwork[]): Coverage {
   return (route, { exits, on_failure, declared }) => {
     const destination = destinationOf(route);
     const networks = byPrefix.get(destination)?.filter(({ cidr }) => !isExcepted(route, cidr)) ?? [];
-    if (networks.length === 0) return UNCOVERED;
+    const ofSite = declaredWithin(declared, destination).filter((cidr) => !isExcepted(route, cidr));
+    if (networks.length + ofSite.length === 0) return UNCOVERED;
 
     const stated = declared.own.filter((cidr) => cidr.includes(':') === destination.includes(':'));
     const home = stated.length > 0 ? stated : networks.flatMap(({ cidr, is_main }) => (is_main ? cidr : []));
@@ -123,7 +120,8 @@ export function coverageOf(all: readonly LocalNetwork[]): Coverage {
         if (isSender) ownParts.push(...(isSegment ? [whole] : whole.isConflict ? hops : []));
       } else parts.push(whole);
     }
-    return { networks, parts, ownParts, guarded };
+    const behind = ofSite.filter((cidr) => !parts.some((part) => isWithin(cidr, part.cidr)));
+    return { networks, parts, ownParts, guarded, behind };
   };
 }
 
@@ -131,6 +129,12 @@ export function coverageOf(all: readonly LocalNetwork[]): Coverage {
 const isAround = (other: string, cidr: string, own: readonly string[]): boolean =>
   own.some((one) => isWithin(cidr, one) && isWithin(one, other));
 
-/** Of the parts that a route covers, those that it leaves to the next route for every source. */
-export const sparedBy = ({ include_local }: LocalSettings, { parts }: Covered): readonly LocalPart[] =>
-  include_local === false ? parts : [];
+/** A part without a local network is a client network behind a router. */
+export type SparedPart = Pick<LocalPart, 'cidr'> & Partial<LocalPart>;
+
+/** The parts that a route leaves to the next one for every source. No release before 1.10 has routes to sites. */
+export function sparedBy(route: LocalSettings, { parts, behind }: Covered): readonly SparedPart[] {
+  if (route.include_local !== false) return [];
+  const { include_site = route.dest_site_id == null } = route;
+  return include_site === false ? [...parts, ...behind.map((cidr) => ({ cidr }))] : parts;
+}

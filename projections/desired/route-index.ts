@@ -36,6 +36,7 @@ const toTableRoute = (route: RouteView): TableRoute => ({
   priority: route.priority,
   created_hlc: route.created_hlc,
   include_local: route.include_local,
+  ...(route.include_site !== undefined && { include_site: route.include_site }),
   ...(namesSites(route) && sitesOfRoute(route)),
   ...(isNarrowed(route) && {
     ...choiceOf(route),

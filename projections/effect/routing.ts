@@ -115,6 +115,7 @@ const COMPARED = [
   'priority',
   'created_hlc',
   'include_local',
+  'include_site',
 ] as const;
 
 export const isSameRoute = (a: RoutedRoute, b: RoutedRoute | undefined): boolean =>

@@ -84,6 +84,7 @@ const ADDED_SINCE_1_9 = [
   'peer.site_set',
   'peer.gateway_activated',
   'route.site_added',
+  'route.include_site_set',
 ];
 
 function asIn14({ before, after }: Change, { type, entity }: WrittenEvent): Change {

@@ -5,6 +5,7 @@ import { groupBy } from '../../events/group-by.ts';
 import { addsRoute } from '../../events/log/outline.ts';
 import { bitsOf } from '../../events/net/cidr.ts';
 import { choiceText, destinationOf, isWithin, overlaps } from '../../events/net/route-choice.ts';
+import { ADDED_ROUTE_SETTINGS } from '../../events/route-settings.ts';
 import { matchesTraffic } from '../../projections/desired/precedence.ts';
 import { type Box, contains, trafficOf } from '../../projections/effect/box.ts';
 import { matchesOfRoute } from '../../projections/sites/matches.ts';
@@ -82,11 +83,12 @@ function repeatedIn(views: Views, service_id: ServiceId, cuts: readonly AnyEvent
     if (kept || !dropped || !first || !addsRoute(first)) return [];
     const wider = reduced.find((one) => covers(views, one, dropped));
     if (wider === undefined) return [];
-    const local = { service_id, routes: [key], include_local: false };
     return [
-      ...(wider.include_local === false
-        ? [{ type: 'route.include_local_set', entity: `routes:${service_id}`, data: local }]
-        : []),
+      ...ADDED_ROUTE_SETTINGS.filter(({ field }) => wider[field] === false).map(({ field, added }) => ({
+        type: added.event,
+        entity: `routes:${service_id}`,
+        data: { service_id, routes: [key], [field]: false },
+      })),
       { type: first.type, entity: key, data: { ...first.data, number: number++ } },
       ...more.map(({ type, entity, data }) => ({ type, entity, data })),
     ] as readonly AnyNewEvent[];

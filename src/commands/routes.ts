@@ -6,7 +6,7 @@ import { ArcticError } from '../../events/errors.ts';
 import { supports } from '../../events/features.ts';
 import { groupBy } from '../../events/group-by.ts';
 import { newRouteKey } from '../../events/ids.ts';
-import { familyOf } from '../../events/net/cidr.ts';
+import { familyOf, widerNetworks } from '../../events/net/cidr.ts';
 import {
   type AnyChoice,
   CHOICE_FIELDS,
@@ -20,6 +20,7 @@ import { ADDED_ROUTE_SETTINGS, type AddedRouteSettings, type AddedRow } from '..
 import { ALL_SITES, namesSites, type RouteSites, sitesOfRoute } from '../../events/sites.ts';
 import { mapping, type Work } from '../../events/slices.ts';
 import { utcText } from '../../events/time/moment.ts';
+import { isWide } from '../../projections/desired/local-networks.ts';
 import { matchesOfRoute } from '../../projections/sites/matches.ts';
 import type { RouteView, ServiceView, Views } from '../../projections/views.ts';
 import { networkCidr } from './cidr.ts';
@@ -69,11 +70,9 @@ export function* decideAddRoutes(
     return addition(newRouteKey(context.ids), serviceId, first + i, rule);
   });
   const settings = ADDED_ROUTE_SETTINGS.flatMap((row) => {
-    // An entry that is too old acts as if the setting were unset, and the route keeps that meaning after an upgrade.
-    const usual =
-      row.default === row.unset || outdatedEntry(views, service, row).length > 0 ? null : row.default;
+    const usual = usualSetting(views, service, row);
     const wanted = groupBy(events.keys(), (i) =>
-      routes[i]?.[row.field] === undefined ? usual : routes[i][row.field],
+      routes[i]?.[row.field] === undefined ? usual({ ...routes[i], ...(rules[i] as Rule) }) : routes[i][row.field],
     );
     return [...wanted]
       .sort(([a], [b]) => Number(a) - Number(b))
@@ -111,6 +110,22 @@ function addition(entity: RouteKey, service_id: ServiceId, number: number, rule:
 function outdatedEntry(views: Views, service: ServiceView, { added }: AddedRow) {
   const entry = views.peers.get(service.source_peer_id);
   return entry?.agent_version === undefined || supports(entry.agent_version, added.feature) ? [] : [entry];
+}
+
+/**
+ * Gives the value for a new destination whose command names none. An entry that is too old acts as if the setting were unset, and
+ * the route keeps that meaning after an upgrade. Only a summary needs `include_site`, which spares most routes a second event.
+ */
+function usualSetting(views: Views, service: ServiceView, row: AddedRow) {
+  const usual = row.default === row.unset || outdatedEntry(views, service, row).length > 0 ? null : row.default;
+  const own = views.peers.get(service.source_peer_id)?.client_networks ?? [];
+  const around = new Set<string>(own.flatMap((cidr) => widerNetworks(cidr)));
+  return (route: Rule & AddedRouteSettings) => {
+    if (row.field !== 'include_site') return usual;
+    const destination = destinationOf(route);
+    const spares = route.include_local === undefined || route.include_local === false;
+    return spares && route.dest_site_id == null && (around.has(destination) || isWide(destination)) ? usual : null;
+  };
 }
 
 function settingEvents(
@@ -187,7 +202,10 @@ export function decideUpdateRoute(
   if (choosesOther && isNarrowed(rule)) requireAtEnds(views, service, 'narrowedRoutes');
   const settingsFor = (key: RouteKey, held: AddedRouteSettings) =>
     ADDED_ROUTE_SETTINGS.flatMap((row) => {
-      const { [row.field]: value = route[row.field] ?? null } = command;
+      const isNew = row.field === 'include_site' && rule.dest_cidr !== route.dest_cidr;
+      const { include_local = route.include_local ?? null } = command;
+      const usual = isNew ? usualSetting(views, service, row)({ ...rule, include_local }) : null;
+      const { [row.field]: value = route[row.field] ?? usual } = command;
       return value === (held[row.field] ?? null) ? [] : settingEvents(views, service, row, [key], value);
     });
   if (

@@ -25,6 +25,7 @@ function widens(event: AnyNewEvent, service: ServiceView): boolean {
     case 'service.keep_source_set':
       return !event.data.keep_source;
     case 'route.include_local_set':
+    case 'route.include_site_set':
     case 'route.updated':
     case 'route.choice_set':
       return true;

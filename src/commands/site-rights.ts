@@ -214,6 +214,7 @@ export function* requiringSiteRights(
           yield* requireNamedSource(event.data.service_id, event.data.source_cidr);
         break;
       case 'route.include_local_set':
+      case 'route.include_site_set':
       case 'route.deleted':
         requireOwn(event.data.service_id);
         break;

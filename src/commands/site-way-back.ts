@@ -61,6 +61,8 @@ export function* wayBackEvents(
       }
       if (event.type === 'route.include_local_set')
         return event.data.service_id === created.entity && !event.data.include_local;
+      if (event.type === 'route.include_site_set')
+        return event.data.service_id === created.entity && !event.data.include_site;
       if (!addsRoute(event))
         return event === created || (event.entity === created.entity && mayInherit(event));
       if (event.data.service_id !== created.entity) return false;

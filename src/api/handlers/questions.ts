@@ -24,6 +24,7 @@ import type { Contested } from '../../../projections/history/remarks.ts';
 import { recentRepairs } from '../../../projections/history/repairs.ts';
 import { routingAt, routingOf } from '../../../projections/history/routing.ts';
 import type { Question } from '../../../projections/lookup.ts';
+import type { SparedPart } from '../../../projections/desired/local-networks.ts';
 import { type Lookup, lookUpRoute, serviceFor } from '../../../projections/lookup.ts';
 import { NOT_YET, UNROUTED } from '../../../projections/verdict/verdict.ts';
 import type { Views } from '../../../projections/views.ts';
@@ -284,7 +285,7 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
       now: routingOf(source, found, head, contested),
       service: agent && found.winner ? brief(serviceResource(agent, found.winner.service)) : null,
       local: found.local
-        ? `${found.local.cidr} on ${found.local.network.interface} is a network of this host`
+        ? localText(found.local)
         : found.isIsolated
           ? unrouted(true).text
           : null,
@@ -292,6 +293,11 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
     };
   });
 }
+
+const localText = ({ cidr, network }: SparedPart): string =>
+  network === undefined
+    ? `${cidr} is a client network of this host`
+    : `${cidr} on ${network.interface} is a ${cidr === network.cidr ? 'network' : 'next hop'} of this host`;
 
 const unrouted = (isIsolated = false): typeof UNROUTED =>
   isIsolated ? { ...UNROUTED, traffic: 'refused', text: `rejected: ${ISOLATION_NAME}` } : UNROUTED;

@@ -110,6 +110,24 @@ t.test("the site's own LAN stays local on an uplink", async (t) => {
   t.strictSame(declared.local(CLIENT, '10.1.7.9'), ['10.1.7.9'], 'declared');
 });
 
+for (const protocol of [null, 'udp'])
+  t.test(`a summary leaves the client networks behind a router, protocol ${protocol}`, async (t) => {
+    const ASKED = [CLIENT, '10.1.20.9', '10.1.30.9', '10.2.0.2'];
+    const declared = ['10.1.0.0/24', '10.1.20.0/24'];
+    const { local, write } = entryWith('10.0.0.0/8', [LAN, WAN], { declared, protocol });
+    const set = (field: string, value: boolean) =>
+      write(`route.${field}_set`, 'routes', { service_id: id('svc', 1), routes: [id('rte', 1)], [field]: value });
+    t.strictSame(local(CLIENT, ...ASKED), [CLIENT], 'a stored route keeps its meaning');
+    set('include_site', false);
+    t.strictSame(local(CLIENT, ...ASKED), [CLIENT, '10.1.20.9']);
+    write('peer.client_networks_set', HERE, { client_networks: ['10.1.0.0/16'] });
+    t.strictSame(local(CLIENT, ...ASKED), ASKED.slice(0, 3), 'it follows the networks');
+    write('peer.client_networks_set', THERE, { client_networks: ['10.1.30.0/24'] });
+    t.notOk(local(CLIENT, ...ASKED).includes('10.1.30.9'), 'another site within them stays carried');
+    set('include_local', true);
+    t.strictSame(local(CLIENT, ...ASKED), []);
+  });
+
 t.test('the rules follow on_failure', async (t) => {
   const { local, write } = entryWith('10.2.0.0/24', [LAN, on('wan0', '10.2.0.77/25')], {
     on_failure: 'direct',
