@@ -59,6 +59,7 @@ import {
   TunnelPassedBy,
   TunnelResumed,
 } from './catalogue/local.ts';
+import { NetworksChanged, RoutingRulesChanged } from './catalogue/networks.ts';
 import {
   PeerAddressAdopted,
   PeerAdmitted,
@@ -343,7 +344,12 @@ export const CATALOGUE = {
     RouteIncludeLocalSet,
     "Routes were set to include or exclude the entry's own networks.",
   ),
-  'route.include_site_set': row('config', 1, RouteIncludeSiteSet, "Routes were set to include or exclude the entry's client networks."),
+  'route.include_site_set': row(
+    'config',
+    1,
+    RouteIncludeSiteSet,
+    "Routes were set to include or exclude the entry's client networks.",
+  ),
   'route.deleted': row('config', 1, RouteDeleted, 'A route was deleted.'),
   'credential.created': row('config', 1, Credential, 'An OAuth2 client was created.', 'credential'),
   'credential.issued': row(
@@ -530,6 +536,18 @@ export const CATALOGUE = {
     1,
     CheckpointInconsistent,
     'A peer signed a checkpoint that contradicts events that it signed earlier.',
+  ),
+  'networks.changed': row(
+    'local',
+    1,
+    NetworksChanged,
+    "The local networks that lie in this host's routes changed.",
+  ),
+  'routing.rules_changed': row(
+    'local',
+    1,
+    RoutingRulesChanged,
+    "The routing rules of other programs that bear on Arctic's own changed.",
   ),
   'reconcile.applied': row(
     'local',

@@ -42,6 +42,7 @@ export const FEATURES = {
   standbyUse: { since: '1.9.0', title: 'services that avoid standby uplinks' },
   recordCopies: { since: '1.10.0', title: "copies of the members' records" },
   repeatedHeartbeats: { since: '1.10.0', title: 'short heartbeats at rest' },
+  networkRecords: { since: '1.10.0', title: 'the record of local networks' },
   localSites: { since: '1.10.0', title: "routes that exclude the entry's client networks" },
   sites: { since: '1.10.0', title: 'sites' },
 } as const satisfies Record<string, { readonly since: string; readonly title: string }>;

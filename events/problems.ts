@@ -139,6 +139,7 @@ const OF_PERIODS = {
   hub_silent: { follows: { outage: 'reporter' } },
   // The service carries its other routes meanwhile, so their faults have causes of their own.
   no_route: { ...halt, acts: 'at_edges' },
+  local_network: { ...halt, acts: 'at_edges' },
   host_is_clone: {},
   guard_lifted: {},
   pass_failed: {},
@@ -196,6 +197,7 @@ const OF_CONDITIONS = {
   'service-avoids-standby': { ...offStandby, repeats: ['standby_only'] },
   'service-on-fallback': { ...detour, fault: 'outage', loses: 'target', fate: 'fallback' },
   'service-standby-down': { fault: 'outage', loses: 'fallbacks' },
+  'service-network-local': { repeats: ['local_network'] },
   'service-failed': { repeats: ['pass_failed'] },
   'service-dials-fail': failedDials,
   'service-dials-time-out': failedDials,

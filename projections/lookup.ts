@@ -9,7 +9,13 @@ import {
 } from '../events/net/route-choice.ts';
 import { isPause, type Work } from '../events/slices.ts';
 import { declaredAt, termsOf } from './desired/declared-networks.ts';
-import { coverageOf, hostCidr, type LocalNetwork, type SparedPart, sparedBy } from './desired/local-networks.ts';
+import {
+  coverageOf,
+  hostCidr,
+  type LocalNetwork,
+  type SparedPart,
+  sparedBy,
+} from './desired/local-networks.ts';
 import { compareRoutes, matchesTraffic, type Ranked, rankOf, slotOf } from './desired/precedence.ts';
 import { isCarried, relevantServices } from './desired/relevant.ts';
 import { isolationServices, OTHER_BRANCHES } from './sites/isolation.ts';

@@ -56,7 +56,7 @@ export interface Report {
 const LOCAL_TYPES = [
   ...['agent.started', 'agent.stopped', 'agent.crashed', 'agent.paused', 'agent.configured', 'clock.stepped'],
   ...['guard.lifted', 'recovery.used', 'license.state_changed', 'drift.found', 'service.line_tested'],
-  ...['audit.exported', 'audit.sealed'],
+  ...['audit.exported', 'audit.sealed', 'routing.rules_changed'],
   ...[
     'log.restored',
     'log.rewound',

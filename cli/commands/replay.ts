@@ -135,6 +135,7 @@ export const replay: Run = async (context, input) => {
         () =>
           differences(result, names, context.output.style) +
           settingsText(result, context.output.style) +
+          networksText(result, context.output.style) +
           effectLines(result, context),
       );
       noteLate(context, result.late, question.effective);
@@ -220,6 +221,17 @@ function settingsText({ settings }: StateCompared, style: Style): string {
   return `\n${style.bold('settings of this host:')}\n${lines.join('\n')}\n`;
 }
 
+function networksText({ networks }: StateCompared, style: Style): string {
+  if (networks?.[0] === undefined) return '';
+  const lines = networks.map(({ kind, cidr, interface: device }) =>
+    style[kind === 'added' ? 'green' : 'red'](
+      printable(`  ${kind === 'added' ? '+' : '-'} ${cidr} on ${device}`),
+    ),
+  );
+  const by = style.dim(`      by ${markText(networks[0].event, new Map())}`);
+  return `\n${style.bold("local networks in this host's routes:")}\n${[...lines, by].join('\n')}\n`;
+}
+
 /** An older agent tells no effect. */
 const effectLines = ({ effect, changes }: StateCompared, { output, clock }: Context): string =>
   effect && (changes.length > 0 || effect.changes.length > 0)
@@ -229,7 +241,8 @@ const effectLines = ({ effect, changes }: StateCompared, { output, clock }: Cont
 function differences(result: StateCompared, names: Names, style: Style): string {
   const changes = result.changes;
   const head = style.dim(`from ${momentText(result.from)}\nto   ${momentText(result.to)}`);
-  if (changes.length === 0) return `${head}\nNo difference${result.settings ? ' in the cluster' : ''}.\n`;
+  if (changes.length === 0)
+    return `${head}\nNo difference${(result.settings ?? result.networks) ? ' in the cluster' : ''}.\n`;
   const lines = [head];
   let section = '';
   for (const change of changes) {

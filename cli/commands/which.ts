@@ -3,7 +3,7 @@ import { choiceSuffix, isExcepted } from '../../events/net/route-choice.ts';
 import { gravest, isPartial, lapseText } from '../../events/time/period.ts';
 import { throughHubs } from '../../projections/verdict/hubs.ts';
 import { verdictIn } from '../../projections/verdict/older.ts';
-import { faultOfPeriod, withFaults } from '../../projections/verdict/verdict.ts';
+import { faultOfPeriod, withFaults, withoutLocal } from '../../projections/verdict/verdict.ts';
 import type { Answer } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import type { Run } from '../command.ts';
@@ -53,7 +53,7 @@ function describe(
   const way =
     now.route === null || service === null
       ? `not through Arctic; ${stopped ?? local ?? "the host's own routing applies"}`
-      : `${condition}${verdictLine(throughHubs(verdictIn(service, true, host), service.id, hubs.now), service)} (service ${now.route.service} to ${fallback ?? now.route.target_peer})`;
+      : `${condition}${verdictLine(throughHubs(withoutLocal(verdictIn(service, true, host)), service.id, hubs.now), service)} (service ${now.route.service} to ${fallback ?? now.route.target_peer})`;
   // An agent before 1.8 sends no verdict, and one before 1.6 no `period`.
   const text = verdict?.text ?? (period ? lapseText(period) : 'carried and encrypted');
   const passed = hubs.past.transits.map(
@@ -70,7 +70,9 @@ function describe(
     ...(others.length === 0 ? [] : ['Other routes to this address:']),
     ...others.map((other) => entry(`${pathText(other)} (${reasonOf(other)})`, columns)),
     ...(other_count > others.length ? [`  ... and ${other_count - others.length} more`] : []),
-    ...((past?.route && period !== undefined) || period || (isIsolated && at !== null)
+    ...((past?.route && period !== undefined) ||
+    period ||
+    ((isIsolated || verdict?.cause === 'local_network') && at !== null)
       ? [heading(`Then: ${then}`)]
       : []),
     ...lateSection(

@@ -48,6 +48,7 @@ export const SERVICES: Group = {
               'unencrypted',
               "Some traffic leaves the host NOT encrypted, usually because of another program's firewall or routing rule.",
             ],
+            ['overlap', 'A local network of the entry takes part of a route. That traffic is NOT encrypted.'],
             ['dropped', 'A firewall on the entry or the exit drops the traffic.'],
             ['failing', 'Carried connections fail to open, or are reset.'],
             ['failed', 'The agent could not apply the configuration.'],

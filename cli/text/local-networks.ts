@@ -1,7 +1,12 @@
 /** Notes on routes that cover a network of their entry. A note never fails a command. */
 
-import { coverageOf, type LocalNetwork, type LocalPart, type Prefixes } from '../../projections/desired/local-networks.ts';
 import type { Terms } from '../../projections/desired/declared-networks.ts';
+import {
+  coverageOf,
+  type LocalNetwork,
+  type Prefixes,
+  type SparedPart,
+} from '../../projections/desired/local-networks.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import type { Client } from '../client/client.ts';
 import { Failure, Refusal } from '../failure.ts';
@@ -30,12 +35,13 @@ export const knowsLocalNetworks = async (client: Client): Promise<boolean> =>
 export interface NotedRoute extends Prefixes, Omit<Terms, 'declared'> {
   /** Absent for a new route with the default. */
   readonly include_local?: boolean | null | undefined;
+  readonly include_site?: boolean | null | undefined;
 }
 
 const MOST_NOTES = 10;
 
-const listOf = (parts: readonly LocalPart[]): string =>
-  `network${parts.length === 1 ? '' : 's'} ${parts.map(({ cidr, network }) => `${cidr} on ${network.interface}`).join(', ')}`;
+const listOf = (parts: readonly SparedPart[]): string =>
+  `network${parts.length === 1 ? '' : 's'} ${parts.map(({ cidr, network }) => (network ? `${cidr} on ${network.interface}` : cidr)).join(', ')}`;
 
 /** @param include how the operator says `include_local` in this command */
 export async function localNotes(
@@ -56,7 +62,7 @@ export async function localNotes(
   const coverage = coverageOf(networks ?? []);
   const declared = { own: entry.client_networks ?? [], others: [] };
   const notes = routes.flatMap(({ include_local = known ? false : null, ...route }) => {
-    const { parts, guarded } = coverage({ ...route, include_local }, { ...route, declared });
+    const { parts, guarded, behind } = coverage({ ...route, include_local }, { ...route, declared });
     const subject = `Note: the route ${route.dest_cidr === null ? `from ${route.source_cidr}` : `to ${route.dest_cidr}`}`;
     const onUplinks =
       guarded.length === 0
@@ -64,7 +70,10 @@ export async function localNotes(
         : [
             `${subject} carries ${entry.name}'s uplink ${listOf(guarded)}, because its service has reject. To keep that traffic local, exclude it from the route.`,
           ];
-    const covered = parts.filter(({ cidr, network }) => cidr === network.cidr);
+    const covered = [
+      ...parts.filter(({ cidr, network }) => cidr === network.cidr),
+      ...(include_local === false && route.include_site === false ? behind.map((cidr) => ({ cidr })) : []),
+    ];
     if (covered.length === 0) return onUplinks;
     const own = `${entry.name}'s own ${listOf(covered)}`;
     if (include_local !== false) return [`${subject} captures ${own}.`];

@@ -38,6 +38,8 @@ export const UNKNOWN_TO_1_7: ReadonlySet<string> = new Set([
   'audit.exported',
   'audit.sealed',
   'route.include_site_set',
+  'networks.changed',
+  'routing.rules_changed',
 ]);
 
 export function narrateAsReleased(event: AnyEvent, change: FieldChange, nameOf: NameOf): string {

@@ -7,6 +7,7 @@ import { siteText } from '../sites.ts';
 import { utcText } from '../time/moment.ts';
 import { HEADLINES, measureText } from './deviation-text.ts';
 import { FALLBACK_TEXTS } from './fallback-text.ts';
+import { networksText } from './networks-text.ts';
 import { printable } from './printable.ts';
 import { reachText } from './role-text.ts';
 import { carryingText, switchText, uplinksText } from './uplink-text.ts';
@@ -56,7 +57,10 @@ export const reasonSuffix = (reason: string | undefined): string =>
   reason === undefined ? '' : ` -- reason: ${reason}`;
 
 const inclusion = (
-  { routes: [first = '', ...more], service_id }: { readonly routes: readonly string[]; readonly service_id: string },
+  {
+    routes: [first = '', ...more],
+    service_id,
+  }: { readonly routes: readonly string[]; readonly service_id: string },
   isIncluded: boolean | null,
   name: (id: string) => string,
 ): string =>
@@ -223,7 +227,8 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'route.updated': (d, entity, name) =>
     `route ${name(entity)} of ${name(d.service_id)} updated: ${settings(d, name)}`,
   'route.include_local_set': (d, _, name) => `local networks ${inclusion(d, d.include_local, name)}`,
-  'route.include_site_set': (d, _, name) => `the entry's client networks ${inclusion(d, d.include_site, name)}`,
+  'route.include_site_set': (d, _, name) =>
+    `the entry's client networks ${inclusion(d, d.include_site, name)}`,
   'route.deleted': (d, entity, name) => `route ${name(entity)} of ${name(d.service_id)} deleted`,
   'credential.created': (d, _, name) => `credential ${name(d.client_id)} created with ${d.scopes.join(', ')}`,
   'credential.issued': (d, _, name) => `credential ${name(d.client_id)} created with ${d.scopes.join(', ')}`,
@@ -250,6 +255,9 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'agent.crashed': (d) =>
     `the previous run of the agent ended uncleanly; last known alive at ${d.last_alive_at}`,
   'guard.lifted': () => 'guard lifted: services with on_failure reject go directly until the agent starts',
+  'networks.changed': (d, _, name) => networksText(d, name),
+  'routing.rules_changed': ({ rules }) =>
+    `routing rules of other programs that bear on the agent's: ${rules.join(', ') || 'none'}`,
   'agent.paused': (d) => `the agent did not run for ${Math.round(d.pause_ms / 1_000)} s`,
   'clock.stepped': ({ step_ms }) =>
     `the clock jumped ${step_ms > 0 ? 'ahead' : 'back'} by ${Math.round(Math.abs(step_ms) / 1_000)} s`,

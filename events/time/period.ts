@@ -25,6 +25,7 @@ export const CAUSES = {
   log_ended: 'the log ends',
   hub_silent: 'the hub did not respond',
   no_route: 'no route covered the network',
+  local_network: 'a local network took part of a route',
   unencrypted: 'packets left unencrypted',
   dropped: 'the host dropped packets',
   failed: 'connections did not open, or were reset',
@@ -89,14 +90,28 @@ export const countedFault = (
   since: string,
 ) => ({ ...countedLapse({ side, outcome, count, sample, suspect }, on_failure), since });
 
+/** A local network of the entry has taken a part of a route. */
+export const localLapse = (taken: {
+  readonly cidr: string;
+  readonly interface: string;
+  readonly on_failure: Lapse['on_failure'];
+}): Lapse => ({
+  traffic: 'direct',
+  protocols: 'all',
+  cause: 'local_network',
+  detail: `${taken.cidr} on ${taken.interface}`,
+  on_failure: taken.on_failure,
+});
+
 /** Some or all new connections of the service's clients are still carried. */
-export const isPartial = ({ counted, hub }: Lapse): boolean =>
-  hub?.is_whole === false || (counted !== undefined && !isDrift(counted));
+export const isPartial = ({ counted, hub, cause }: Lapse): boolean =>
+  hub?.is_whole === false || cause === 'local_network' || (counted !== undefined && !isDrift(counted));
 
 /** A fault of the tunnel ranks behind drift. A fault at a hub ranks before `failed`, which it may cause. */
 function rank({ counted, protocols, hub, cause }: Lapse): number {
   const failed = OUTCOMES.indexOf('failed');
   if (counted) return Math.max(OUTCOMES.indexOf(counted.outcome), hub ? failed + 0.75 : 0);
+  if (cause === 'local_network') return failed + 0.25;
   if (protocols === 'non_tcp' || cause === 'hub_silent') return failed + 0.5;
   return hub ? failed - 0.5 : -1;
 }

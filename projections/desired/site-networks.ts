@@ -3,7 +3,13 @@ import { splitAddress } from '../../events/net/address.ts';
 import { checkNetwork } from '../../events/net/cidr.ts';
 import { authorityOf } from '../../events/net/endpoint.ts';
 import { isWithin } from '../../events/net/route-choice.ts';
-import type { LocalNetwork } from './local-networks.ts';
+
+/** The fields of a local network (local-networks.ts) that matter here. */
+interface Attached {
+  readonly interface: string;
+  readonly cidr: string;
+  readonly leads_to: readonly string[];
+}
 
 /** RFC 1918 and RFC 4193. */
 export const PRIVATE = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', 'fc00::/7'];
@@ -24,7 +30,7 @@ export interface Segment {
   readonly isUplink: boolean;
 }
 
-export function segmentsOf(networks: readonly LocalNetwork[], otherSite: string): readonly Segment[] {
+export function segmentsOf(networks: readonly Attached[], otherSite: string): readonly Segment[] {
   return [...new Set(networks.map((one) => one.interface))].map((name) => {
     const own = networks.filter((one) => one.interface === name);
     return {
@@ -64,7 +70,7 @@ export function isBehindNat(peer: {
 
 /** The networks of an entry's clients. A network that the exit itself is in joins the two hosts, and has none. */
 export function clientNetworks(
-  networks: readonly LocalNetwork[],
+  networks: readonly Attached[],
   exit: { readonly id: string; readonly address: string },
 ): readonly string[] {
   const host = hostNetwork(exit.address);

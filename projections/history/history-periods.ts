@@ -33,6 +33,7 @@ export function* historyPeriods(
   const { periods, period_count } = yield* periodsOf(log, {
     ...question,
     exposed: network?.cidr ?? 'all',
+    network: network?.cidr,
     counts: ledThere,
   });
   return {

@@ -9,6 +9,7 @@ import { type Transit, type TransitQuestion, transitsOf } from '../verdict/trans
 import type { ServiceView, Views } from '../views.ts';
 import { pointOf } from './episodes.ts';
 import { namedPeriod } from './history-periods.ts';
+import { networksAt } from './host-networks.ts';
 import { type EventSource, foldAt, type Past } from './past.ts';
 import { exitUses, type PeriodLog, periodsOf } from './periods.ts';
 
@@ -33,20 +34,27 @@ export async function hubPeriods({ log, history, views, nameOf }: HubSource, que
   const { since, until, wants } = question;
   const work = <T>(steps: Work<T>) => inSlices(steps, history.signal);
   const name = (id: string): string => nameOf(id) ?? id;
-  const transitsIn = (state: Views) =>
-    work(transitsOf(state, { ...question, services: state.services.list().filter(wants) }));
+  const transitsIn = (state: Views, networks = question.local.networks) =>
+    work(
+      transitsOf(state, {
+        ...question,
+        local: { ...question.local, networks },
+        services: state.services.list().filter(wants),
+      }),
+    );
 
   /** The transits at each of these positions. One fold passes them in order. */
   async function transitsAt(positions: readonly Position[]) {
     const found = new Map<Position, readonly Transit[]>();
     let past: Past | undefined;
-    let last = { events: -1, transits: [] as readonly Transit[] };
+    let last = { key: '', transits: [] as readonly Transit[] };
     for (const position of [...new Set(positions)].sort((a, b) => a - b)) {
-      if (position >= log.head) last = { events: -1, transits: await transitsIn(views) };
+      if (position >= log.head) last = { key: '', transits: await transitsIn(views, networksAt(log)) };
       else {
         past = await foldAt(history, { position }, { from: past });
-        if (past.events !== last.events)
-          last = { events: past.events, transits: await transitsIn(past.fold) };
+        const networks = networksAt(log, { position });
+        const key = JSON.stringify([past.events, networks]);
+        if (key !== last.key) last = { key, transits: await transitsIn(past.fold, networks) };
       }
       found.set(position, last.transits);
     }
@@ -68,7 +76,9 @@ export async function hubPeriods({ log, history, views, nameOf }: HubSource, que
   const services = mayBeHub
     ? undefined
     : [...new Set(transits.filter(isHere).map((one) => one.onward_service_id))];
-  const { periods } = await work(periodsOf(log, { services, since, until, limit: MAX_PERIODS }));
+  const { periods } = await work(
+    periodsOf(log, { services, since, until, network: question.traffic?.destination, limit: MAX_PERIODS }),
+  );
   const within = (time: string | null): Position =>
     time === null ? end : (Math.min(end, Math.max(start, log.positionAt(Date.parse(time) - 1))) as Position);
   const during = isRange

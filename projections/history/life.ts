@@ -129,7 +129,8 @@ export const eventAt = (log: History, position: number): StoredEvent | undefined
 /** New routes get their default in an event of its own, which nobody chose. */
 export function isDefaultOfNewRoutes(log: History, stored: StoredEvent): boolean {
   const event = setsRoutes(stored) ? log.check(stored) : undefined;
-  if (!event || !isChecked(event) || !setsRoutes(event) || !Object.values(event.data).includes(false)) return false;
+  if (!event || !isChecked(event) || !setsRoutes(event) || !Object.values(event.data).includes(false))
+    return false;
   const [added] = log.read({ entity: event.data.routes[0] ?? '', limit: 1 });
   return added?.correlation_id === event.correlation_id;
 }

@@ -33,6 +33,8 @@ import { Carriage } from './carriage.ts';
 import { PASSES } from './drift-history.ts';
 import { eachEpisode, type Point, pointOf } from './episodes.ts';
 import { exposuresOf } from './exposures.ts';
+import { localPeriods } from './host-networks.ts';
+import { createMerge } from './ordered-merge.ts';
 
 export type PeriodLog = DampedLog & RunLog & Pick<LogReader, 'claims' | 'positionAt'>;
 
@@ -47,7 +49,7 @@ export interface PeriodQuestion {
    * again was meant to lose it, so its period counts only in a range in which it begins.
    */
   readonly exposed?: 'all' | 'problems' | Cidr | undefined;
-  /** With `problems`: only the traffic to this network counts as taken out. */
+  /** Only the traffic to this network counts as taken out: by a local network, and with `problems` by a change. */
   readonly network?: Cidr | undefined;
   /** Leaves out the periods that fail this test. */
   readonly counts?: (period: Period) => boolean;
@@ -149,29 +151,6 @@ function* seeds(
   return yield* sorting(found, (a, b) => a.position - b.position);
 }
 
-/** Merges lists of steps. `add` takes another list while the merge runs. */
-function createMerge() {
-  const sources = new Set<{ readonly pages: Iterator<readonly Step[]>; page: readonly Step[]; at: number }>();
-  return {
-    add: (pages: Pages) => void sources.add({ pages: pages[Symbol.iterator](), page: [], at: 0 }),
-    *next(): Work<Step | undefined> {
-      let first: { step: Step; source: { at: number } } | undefined;
-      for (const source of sources) {
-        while (source.at === source.page.length && sources.has(source)) {
-          const { done, value } = source.pages.next();
-          if (done) sources.delete(source);
-          else Object.assign(source, { page: value, at: 0 });
-          yield;
-        }
-        const step = source.page[source.at];
-        if (step && (first === undefined || step.position < first.step.position)) first = { step, source };
-      }
-      if (first) first.source.at += 1;
-      return first?.step;
-    },
-  };
-}
-
 /** The ids of the services, and every exit that they ever named. */
 function* partiesOf(log: PeriodLog, services: readonly string[] | undefined, scope: { entity?: string }) {
   const [entering, exits] = [new Set<string>(), new Set<string>()];
@@ -218,7 +197,7 @@ function* fold(log: PeriodLog, question: PeriodQuestion, reading: Reading): Work
   const until = question.until && pointOf(log, question.until, 'last');
   const { followsToEnd, takeUse, after = since?.position ?? (0 as Position) } = reading;
 
-  const merge = createMerge();
+  const merge = createMerge<Step>();
   const faults = [...OUTAGE_EVENTS.flat(), SWITCH];
   function* damped(): Pages {
     const filter = { ...scope, types: faults, after };
@@ -377,7 +356,8 @@ function* exposedPeriods(log: PeriodLog, question: PeriodQuestion): Work<readonl
 
 export function* periodsOf(log: PeriodLog, question: PeriodQuestion): Work<Periods> {
   const [folded, counted] = [yield* foldWhole(log, question, true), yield* countedPeriods(log, question)];
-  const exposed = yield* exposedPeriods(log, question);
+  const local = (yield* localPeriods(log, question)).filter(question.counts ?? (() => true));
+  const exposed = [...(yield* exposedPeriods(log, question)), ...local];
   const all = yield* sorting([...folded.periods, ...counted.periods, ...exposed], oldestFirst);
   return {
     periods: all.slice(-(question.limit ?? all.length)),
@@ -400,7 +380,11 @@ export function* verdictsAt(
   const question = { services, ...instant(moment) };
   const { carriage, periods } = yield* foldWhole(log, question, false);
   const began = new Map(periods.flatMap((one) => (one.until === null ? [[one.service_id, one.from]] : [])));
-  const counted = groupBy((yield* countedPeriods(log, question)).periods, ({ service_id }) => service_id);
+  const partial = [
+    ...(yield* countedPeriods(log, question)).periods,
+    ...(yield* localPeriods(log, question)),
+  ];
+  const counted = groupBy(partial, ({ service_id }) => service_id);
   const verdicts = new Map<string, Verdict>();
   for (const id of services) {
     const facts = carriage?.factsOf(id);

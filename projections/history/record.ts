@@ -21,7 +21,7 @@ export interface RecordQuestion {
   readonly until: Moment;
   /** Only the traffic to this network counts as unrouted. */
   readonly network?: Cidr | undefined;
-  /** The host's own networks, if an agent knows them. */
+  /** The host's present networks, for a time in which its agent was too old to record them. */
   readonly networks?: Parameters<typeof hubPeriods>[1]['local']['networks'];
 }
 
@@ -76,10 +76,11 @@ function* driftNotes(log: PeriodLog, first: Point, last: Point): Work<readonly N
   return notes;
 }
 
-/** Upgrades, and changes of the agent's settings. */
+/** Upgrades, and changes of the agent's settings or of other programs' routing rules. */
 function* settingNotes(log: PeriodLog, first: Point, last: Point): Work<readonly Note[]> {
   function textOf(event: AnyEvent): string | undefined {
     if (event.type === 'agent.configured') return event.data.previous ? describeEvent(event) : undefined;
+    if (event.type === 'routing.rules_changed') return describeEvent(event);
     const before = lastStart(log, (event.position - 1) as Position);
     if (event.type !== 'agent.started' || before?.type !== 'agent.started') return undefined;
     const [from, to] = [before.data.version, event.data.version];
@@ -87,7 +88,10 @@ function* settingNotes(log: PeriodLog, first: Point, last: Point): Work<readonly
   }
   const notes: Note[] = [];
   const range = { after: log.positionAt(first.ms - 1), until: last.position };
-  for (const page of log.pages({ types: ['agent.started', 'agent.configured'], ...range })) {
+  for (const page of log.pages({
+    types: ['agent.started', 'agent.configured', 'routing.rules_changed'],
+    ...range,
+  })) {
     for (const event of page) {
       const [text, time] = [textOf(event), isoTime(happenedAt(log, event))];
       if (text) notes.push({ kind: 'change', time, until: time, type: event.type, text, details: [] });

@@ -1,19 +1,19 @@
 /** The answers of `replay`, for an agent and for a copied log: a state or a difference, with the late changes that bear on it. */
 
-import type { LogReader } from '../../events/log/contract.ts';
 import { inSlices } from '../../events/slices.ts';
 import type { NameOf } from '../../events/text/describe.ts';
 import type { LateChanges } from '../../events/text/late-text.ts';
 import { tellLate } from '../../events/time/late-changes.ts';
 import type { Moment } from '../../events/time/moment.ts';
 import { type Basis, endOf, lateIn, type TimedLog, upTo } from '../../events/time/two-times.ts';
-import type { Networks } from '../effect/effect.ts';
+import type { LocalNetwork } from '../desired/local-networks.ts';
 import { compareMoments } from './difference.ts';
+import { type NetworkLog, networksAt, networksBetween } from './host-networks.ts';
 import { positionOf, settingsAt, settingsBetween } from './host-settings.ts';
 import type { EventSource } from './past.ts';
 import { type ProjectionName, replay } from './replay.ts';
 
-export interface PastSource<Log = TimedLog & Pick<LogReader, 'pages'>> {
+export interface PastSource<Log = TimedLog & NetworkLog> {
   readonly log: Log;
   /** The same log, with its waypoints if it has any. */
   readonly history: EventSource;
@@ -48,29 +48,44 @@ async function lateFor(
   return late ? { late } : {};
 }
 
+/** Local networks are an input of the firewall. */
+const hasNetworks = (projection: ProjectionName | undefined): boolean =>
+  (projection ?? 'firewall') === 'firewall';
+
 export async function stateAt(source: PastSource, question: Question) {
   const { log, history } = source;
   const { until, basis, projection } = question;
   const state = await replay(history, log.origin, until && upTo(log, until, basis), projection);
   const settings = projection ? undefined : settingsAt(log, positionOf(log, until))?.data.settings;
-  return { ...state, ...(settings && { settings }), ...(await lateFor(source, undefined, question)) };
+  const networks = hasNetworks(projection) ? networksAt(log, until) : undefined;
+  return {
+    ...state,
+    ...(settings && { settings }),
+    ...(networks?.length ? { networks } : {}),
+    ...(await lateFor(source, undefined, question)),
+  };
 }
 
+/** @param present the host's networks, if an agent knows them. They stand in while it was too old to record them. */
 export async function differenceAt(
   source: PastSource,
   from: Moment | undefined,
   question: Question,
-  networks: Networks = new Map(),
+  present?: readonly LocalNetwork[],
 ) {
   const { log, history } = source;
   const { until, basis, projection } = question;
   const isRouted = projection !== 'credentials' && projection !== 'license' && projection !== 'cluster';
-  const effect = isRouted ? { networks, namesPeers: true } : undefined;
+  const recorded = [networksAt(log, until), networksAt(log, from)];
+  const own = recorded.includes(undefined) ? present : recorded.flatMap((one) => one ?? []);
+  const effect = isRouted ? { networks: new Map(own && [[log.origin, own]]), namesPeers: true } : undefined;
+  const networks = hasNetworks(projection) ? networksBetween(log, from, until) : [];
   const moments = { from: from && upTo(log, from, basis), to: until && upTo(log, until, basis), projection };
   const settings = projection ? [] : settingsBetween(log, from, until);
   return {
     ...(await compareMoments(history, log.origin, { ...moments, effect })),
     ...(settings.length > 0 && { settings }),
+    ...(networks.length > 0 && { networks }),
     ...(await lateFor(source, from, question)),
   };
 }

@@ -85,7 +85,7 @@ export async function routingAt(
         !/^peer\.(updated|moved|address_adopted|\w+_(set|announced))/.test(event.type);
   return {
     past,
-    isIsolated: found.isIsolated,
+    found,
     late: (await inSlices(tellLate(log, runs, nameOf, concerns), history.signal)) ?? null,
   };
 }

@@ -46,7 +46,12 @@ export function claimOf(peer_id: string, period: Period, end: number): Claim | u
       text: `${fateText(period)}: ${causeText(period)}`,
     },
     ...{ from: Date.parse(period.from), until: Math.min(end, period.until ? Date.parse(period.until) : end) },
-    is_partial: protocols !== 'all' || tcp_only === true || counted !== undefined || cause === 'no_route',
+    is_partial:
+      protocols !== 'all' ||
+      tcp_only === true ||
+      counted !== undefined ||
+      cause === 'no_route' ||
+      cause === 'local_network',
   };
 }
 

@@ -53,6 +53,8 @@ export interface ServiceFacts {
   readonly tunnelOutlastsTcp?: boolean | undefined;
   /** Traffic that the host counted on another way. */
   readonly counted?: readonly Fault[] | undefined;
+  /** The parts of its routes that the entry's local networks take. */
+  readonly local?: readonly Fault[] | undefined;
 }
 
 /** The facts that the members of the cluster decide. */

@@ -30,6 +30,7 @@ export function passedBack(
   hub: NonNullable<Period['hub']>,
 ): Period | undefined {
   const { counted, cause, traffic } = period;
+  if (cause === 'local_network') return { ...period, service_id, hub: { ...hub, is_whole: false } };
   // The hub counts the traffic of all clients together, and its notes concern connections that began at the hub or beyond it.
   if (counted)
     return isPartial(period) ? undefined : { ...period, service_id, hub: { ...hub, is_whole: false } };

@@ -52,6 +52,7 @@ export function mayCause(cause: Span, { acts }: Problem, effect: Span): boolean 
 
 function severityOf(lapse: Lapse): Severity {
   const { hub: _, ...own } = lapse;
+  if (lapse.cause === 'local_network') return 'warning';
   if (isPartial(own)) return 'info';
   // The operator has asked for this pause.
   if (lapse.cause === 'standby_only') return 'warning';

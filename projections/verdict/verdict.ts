@@ -1,5 +1,12 @@
 /** Decides what happens to the traffic of a service. Pure. */
-import { bySeverity, type Cause, isPartial, type Period } from '../../events/time/period.ts';
+import {
+  bySeverity,
+  type Cause,
+  causeText,
+  FATES,
+  isPartial,
+  type Period,
+} from '../../events/time/period.ts';
 import type { Exits, Fault, Verdict } from '../../events/verdict.ts';
 import type { ServiceFacts } from './facts.ts';
 import { stateOf, statusOf, verdictText } from './words.ts';
@@ -89,7 +96,7 @@ export function verdictFrom(found: Findings & Partial<Pick<Verdict, 'waits_for'>
 export function verdictOn(facts: ServiceFacts): Verdict {
   const { faults, exits } = findingsOf(facts);
   return verdictFrom({
-    faults: [...faults, ...(facts.counted ?? [])],
+    faults: [...faults, ...(facts.counted ?? []), ...(facts.local ?? [])],
     exits,
     waits_for: facts.pending ?? null,
   });
@@ -138,5 +145,17 @@ const verdictFor = (traffic: Fault['traffic'], cause: Cause): Verdict =>
 
 /** The verdict on traffic that no route takes. */
 export const UNROUTED: Verdict = verdictFor('direct', 'no_route');
+
+/** The verdict on traffic that a local network takes from its route. */
+export const takenLocally = (fault: Fault): Verdict => ({
+  ...verdictFrom({ exits: null, faults: [fault] }),
+  partial: false,
+  text: `${FATES.direct}: ${causeText(fault)}`,
+});
+
+/** The verdict of a service on traffic that its routes still take. */
+export const withoutLocal = (verdict: Verdict): Verdict =>
+  verdictFrom({ ...verdict, faults: verdict.faults.filter(({ cause }) => cause !== 'local_network') });
+
 /** The verdict on a time in the future. */
 export const NOT_YET: Verdict = verdictFor('unknown', 'log_ended');

@@ -11,12 +11,13 @@ const isTotal = (fault: Fault): boolean => fault.protocols === 'all' && !isParti
 function wordOf({ traffic, protocols, cause, counted }: Fault): string {
   if (cause === 'pass_failed') return 'failed';
   if (cause === 'agent_starting') return 'pending';
+  if (cause === 'local_network') return 'overlap';
   if (counted) return counted.outcome === 'failed' ? 'failing' : counted.outcome;
   return protocols === 'non_tcp' ? 'tcp-only' : traffic;
 }
 
 export function statusOf({ faults, exits, waits_for }: Basis): string {
-  const isNote = ({ hub: _, ...own }: Fault): boolean => isPartial(own);
+  const isNote = ({ hub: _, ...own }: Fault): boolean => own.counted !== undefined && isPartial(own);
   const fault =
     faults.find(({ cause, hub }) => cause === 'pass_failed' && !hub) ?? faults.find((one) => !isNote(one));
   if (fault) return `${fault.hub ? 'hub-' : ''}${wordOf(fault)}`;

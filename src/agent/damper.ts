@@ -53,6 +53,8 @@ const RULES: Partial<Record<EventType, Rule>> = {
   'handshake.succeeded': { topic: 'session', free: 6 },
   'handshake.failed': { topic: 'refusal', free: 6 },
   'clock.skew_detected': { topic: 'clock', free: 6 },
+  'networks.changed': { topic: 'networks', free: 12, sets: 'networks' },
+  'routing.rules_changed': { topic: 'rules', free: 12, sets: 'rules' },
   'reconcile.applied': pass('applied'),
   'reconcile.failed': pass('failed'),
   'drift.found': pass('found'),

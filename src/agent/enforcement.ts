@@ -27,8 +27,10 @@ import type { Core } from './core.ts';
 import type { Engines } from './engines.ts';
 import type { Handover } from './handover.ts';
 import { createInnerNetworkWatch } from './inner-networks.ts';
+import { createNetworkRecord } from './network-record.ts';
 import type { Peering } from './peering.ts';
 import { createReconciliation } from './reconciliation.ts';
+import { createRuleRecord } from './rule-record.ts';
 
 export type Enforcement = ReturnType<typeof wireEnforcement>;
 
@@ -94,6 +96,7 @@ export function wireEnforcement(
   });
   const inner = innerWatch.networks;
   const desired = createDesired({ networks, inner, isClone, clock, log, projections, detours });
+  const networkRecord = createNetworkRecord({ clock, log, views, desired, record, logger });
   const guard = createGuardKeeper(settings.configDir, {
     clock,
     kernel,
@@ -190,11 +193,14 @@ export function wireEnforcement(
     }),
     networks: networks.current,
     coveringRoutes: desired.coveringRoutes,
+    takenNetworks: networkRecord.taken,
     hub: desired.hub,
     classes: () => desired.catchUp().then(() => desired.part('firewall').classes),
     async start(): Promise<void> {
       await undo.start('network watch', networkWatch);
       await undo.start('inner networks', innerWatch);
+      await undo.start('network record', networkRecord);
+      await undo.start('rule record', createRuleRecord({ kernel, clock, log, record, logger }));
       addresses.onChanged(networkWatch.refresh);
       undo.add(
         'paths',

@@ -30,6 +30,7 @@ import type {
 import type { ApiContext } from './context.ts';
 import { formerMemberFacts } from './former-members.ts';
 import { keptSourceFaults } from './kept-sources.ts';
+import { localNetworkFacts } from './local-network-facts.ts';
 import { licenseResource, peerStatus } from './resources.ts';
 import { routeGapsAt } from './route-gaps.ts';
 import { siteFactsAt } from './site-facts.ts';
@@ -99,7 +100,7 @@ export function factsOf(context: ApiContext): Facts {
 
   const tunnelPortOf = (exit: PeerId) =>
     context.peerSide.observed(exit).dialed_at?.tunnel_port ?? context.tunnels.stats().port;
-  const neighbours = neighboursByService(context);
+  const localNetworksOf = localNetworkFacts(context);
   const silent = new Map(context.traffic.silentOverKcp().map(({ peerId, port }) => [peerId, port]));
   const rewrites = new Map(
     context.log
@@ -117,6 +118,7 @@ export function factsOf(context: ApiContext): Facts {
   const siteFacts = siteFactsAt(views, {
     id: identity.peerId,
     networks: context.networks(),
+    taken: context.takenNetworks?.().map(({ network }) => network.cidr) ?? [],
     senders: context.measurements.recentClients(),
     failing: [
       ...deviations.flatMap(({ service_id, outcome, sample }) =>
@@ -270,7 +272,7 @@ export function factsOf(context: ApiContext): Facts {
           : traffic.services[service.id]?.foreignSource,
         lostDials: traffic.services[service.id]?.lostDials,
         standbys: paths === undefined ? [] : standbyFacts(context, service),
-        neighbours: neighbours.get(service.id) ?? [],
+        ...localNetworksOf(service.id),
         tunnelPort: paths?.tunnel.fault ? tunnelPortOf(paths.tunnel.exit) : null,
       };
     }),
@@ -333,19 +335,6 @@ function roleFacts(views: Views): RoleFacts {
       };
     }),
   };
-}
-
-/** The networks of this host that routes of v1.4 capture. */
-function neighboursByService({ coveringRoutes }: ApiContext) {
-  const found = new Map<string, { device: string; cidr: string; route: number }[]>();
-  for (const { route, parts } of coveringRoutes()) {
-    if (route.include_local !== undefined) continue;
-    const own = found.get(route.service_id) ?? [];
-    for (const { network, cidr } of parts) own.push({ device: network.interface, cidr, route: route.number });
-    found.set(route.service_id, own);
-  }
-  for (const own of found.values()) own.sort((a, b) => a.route - b.route);
-  return found;
 }
 
 /** A downgrade leaves such an end, and so does a change that was made at an older host. Only the other ends report it. */

@@ -49,8 +49,8 @@ import { serviceEndpoints } from './handlers/services.ts';
 import { siteEndpoints } from './handlers/sites.ts';
 import { wayBackEndpoints } from './handlers/way-back.ts';
 import { answerError, errorBody } from './http/error-answers.ts';
-import { serialise } from './http/json.ts';
 import { helloOf } from './http/links.ts';
+import { serialiseFor } from './http/older-causes.ts';
 import { type SharedPort, screenPlain, sharePort } from './http/plain-http.ts';
 import { isOwnSocket } from './http/proxy.ts';
 import { represent } from './http/representation.ts';
@@ -170,7 +170,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps & { readonly listen
     }
   });
   app.addHook('preValidation', requireSignedBody);
-  app.addHook('preSerialization', serialise);
+  app.addHook('preSerialization', serialiseFor(context));
   app.addHook('onSend', noteLastSeq(context));
   app.addHook('onSend', represent);
   app.addHook('onResponse', async (request, reply) => {

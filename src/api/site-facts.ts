@@ -13,6 +13,8 @@ import type { ServiceClient } from '../measurements/contract.ts';
 interface Host {
   readonly id: PeerId;
   readonly networks: readonly LocalNetwork[];
+  /** The networks that take part of a route, and have a condition of their own. */
+  readonly taken?: readonly string[];
   /** The clients that have sent traffic lately. An exit drops a refused datagram without telling the entry. */
   readonly senders?: readonly ServiceClient[];
   /** The clients whose traffic has failed or was dropped lately. `isFailure`: the cause need not be their address. */
@@ -100,7 +102,9 @@ export function siteFactsAt(views: Views, host: Host): SiteFacts {
       .flatMap(({ name, networks }) =>
         networks.flatMap((cidr) => {
           const lan = host.networks.find((one) => isWithin(cidr, one.cidr));
-          return lan ? { site: name, cidr, device: lan.interface, local: lan.cidr } : [];
+          return lan && !host.taken?.includes(lan.cidr)
+            ? { site: name, cidr, device: lan.interface, local: lan.cidr }
+            : [];
         }),
       ),
     overlaps: overlapsAmong(owned)

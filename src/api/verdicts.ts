@@ -1,6 +1,7 @@
 /** Gathers the running agent's facts about its services, and gives the present verdict on each. */
+import { groupBy } from '../../events/group-by.ts';
 import { isoTime } from '../../events/time/hlc.ts';
-import { countedFault } from '../../events/time/period.ts';
+import { countedFault, localLapse } from '../../events/time/period.ts';
 import type { Verdict } from '../../events/verdict.ts';
 import { exitsOf } from '../../projections/desired/relevant.ts';
 import { membershipFacts, planeFacts, reconcilerFacts } from '../../projections/verdict/facts.ts';
@@ -14,7 +15,7 @@ import { deviationsByService } from './traffic/deviations.ts';
 
 export type VerdictContext = Pick<
   ApiContext,
-  'views' | 'clock' | 'detours' | 'isClone' | 'guardedAtStart' | 'outcomes'
+  'views' | 'clock' | 'detours' | 'isClone' | 'guardedAtStart' | 'outcomes' | 'takenNetworks'
 > & {
   readonly identity: Pick<ApiContext['identity'], 'peerId'>;
   readonly reconcilers: Pick<ApiContext['reconcilers'], 'status' | 'serviceStatus'>;
@@ -48,6 +49,7 @@ export function servicesNow(context: VerdictContext): (service: ServiceView) => 
   const isClone = context.isClone();
   const isBare = !hasRules(context);
   const deviations = deviationsByService(context);
+  const taken = groupBy(context.takenNetworks?.() ?? [], ({ route }) => route.service_id);
 
   return (service) => {
     const { id, on_failure, source_peer_id } = service;
@@ -80,6 +82,9 @@ export function servicesNow(context: VerdictContext): (service: ServiceView) => 
       planes: paths && { tcp: planeOf(paths.tcp), tunnel: planeOf(paths.tunnel) },
       tunnelOutlastsTcp: paths?.tunnel.outlastsTcp,
       counted: deviations.get(id)?.map((one) => countedFault(one, on_failure, isoTime(one.since))),
+      local: taken
+        .get(id)
+        ?.map(({ network }) => ({ ...localLapse({ ...network, on_failure }), since: null })),
     });
     if (stop !== undefined) {
       // A stopped service is not in the desired state, so the reconcilers would call it applied.

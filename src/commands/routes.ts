@@ -20,7 +20,7 @@ import { ADDED_ROUTE_SETTINGS, type AddedRouteSettings, type AddedRow } from '..
 import { ALL_SITES, namesSites, type RouteSites, sitesOfRoute } from '../../events/sites.ts';
 import { mapping, type Work } from '../../events/slices.ts';
 import { utcText } from '../../events/time/moment.ts';
-import { isWide } from '../../projections/desired/local-networks.ts';
+import { isWide, type Prefixes } from '../../projections/desired/local-networks.ts';
 import { matchesOfRoute } from '../../projections/sites/matches.ts';
 import type { RouteView, ServiceView, Views } from '../../projections/views.ts';
 import { networkCidr } from './cidr.ts';
@@ -72,7 +72,9 @@ export function* decideAddRoutes(
   const settings = ADDED_ROUTE_SETTINGS.flatMap((row) => {
     const usual = usualSetting(views, service, row);
     const wanted = groupBy(events.keys(), (i) =>
-      routes[i]?.[row.field] === undefined ? usual({ ...routes[i], ...(rules[i] as Rule) }) : routes[i][row.field],
+      routes[i]?.[row.field] === undefined
+        ? usual({ ...routes[i], ...(rules[i] as Rule) })
+        : routes[i][row.field],
     );
     return [...wanted]
       .sort(([a], [b]) => Number(a) - Number(b))
@@ -117,14 +119,17 @@ function outdatedEntry(views: Views, service: ServiceView, { added }: AddedRow) 
  * the route keeps that meaning after an upgrade. Only a summary needs `include_site`, which spares most routes a second event.
  */
 function usualSetting(views: Views, service: ServiceView, row: AddedRow) {
-  const usual = row.default === row.unset || outdatedEntry(views, service, row).length > 0 ? null : row.default;
+  const usual =
+    row.default === row.unset || outdatedEntry(views, service, row).length > 0 ? null : row.default;
   const own = views.peers.get(service.source_peer_id)?.client_networks ?? [];
   const around = new Set<string>(own.flatMap((cidr) => widerNetworks(cidr)));
-  return (route: Rule & AddedRouteSettings) => {
+  return (route: Prefixes & RouteSites & AddedRouteSettings) => {
     if (row.field !== 'include_site') return usual;
     const destination = destinationOf(route);
     const spares = route.include_local === undefined || route.include_local === false;
-    return spares && route.dest_site_id == null && (around.has(destination) || isWide(destination)) ? usual : null;
+    return spares && route.dest_site_id == null && (around.has(destination) || isWide(destination))
+      ? usual
+      : null;
   };
 }
 

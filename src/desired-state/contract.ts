@@ -1,6 +1,6 @@
 import type { PeerId, ServiceId } from '../../events/brand.ts';
 import type { DesiredName, DesiredState, TableRoute } from '../../projections/desired/contract.ts';
-import type { Covered } from '../../projections/desired/local-networks.ts';
+import type { Covered, LocalNetwork } from '../../projections/desired/local-networks.ts';
 import type { ProjectionName } from '../../projections/history/replay.ts';
 import type { TproxyHub } from '../engines/tproxy/contract.ts';
 
@@ -21,6 +21,13 @@ export interface Desired {
 
 export interface CoveringRoute extends Covered {
   readonly route: TableRoute;
+}
+
+/** A local network that takes a part of a route which seems meant to carry it. */
+export interface TakenNetwork {
+  readonly route: TableRoute;
+  readonly network: LocalNetwork;
+  readonly on_failure: 'direct' | 'reject';
 }
 
 /** A value that this host observes and that the replicated log does not hold. */

@@ -5,9 +5,21 @@ import type { Cidr, ServiceId } from '../../events/brand.ts';
 import { isNarrowed } from '../../events/net/route-choice.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
 import type { RouteClass, RouteTable, Spared, TableRoute } from '../../projections/desired/contract.ts';
-import { type Declared, type Terms, termsOf, UNDECLARED } from '../../projections/desired/declared-networks.ts';
+import {
+  type Declared,
+  type Terms,
+  termsOf,
+  UNDECLARED,
+} from '../../projections/desired/declared-networks.ts';
 import { classKey, classOfRoute } from '../../projections/desired/firewall.ts';
-import { type Covered, coverageOf, hostCidr, type LocalNetwork, sparedBy, UNCOVERED } from '../../projections/desired/local-networks.ts';
+import {
+  type Covered,
+  coverageOf,
+  hostCidr,
+  type LocalNetwork,
+  sparedBy,
+  UNCOVERED,
+} from '../../projections/desired/local-networks.ts';
 import { NarrowedRoutes } from '../../projections/desired/narrowed-routes.ts';
 import { addressesOf, pairChangedRoutes, RouteTableEditor } from '../../projections/desired/route-table.ts';
 import type { ServiceView } from '../../projections/views.ts';

@@ -389,6 +389,17 @@ export interface DriftFacts {
   readonly items: readonly string[];
 }
 
+export interface RoutedNetwork {
+  /** Its number. */
+  readonly route: number;
+  readonly cidr: string;
+  /** Absent for a network behind a router. */
+  readonly device?: string;
+  readonly isOfContainers?: boolean;
+  /** The route's exceptions, if this network can become one. */
+  readonly except?: readonly string[];
+}
+
 export interface ServiceFacts {
   readonly id: string;
   readonly name: string;
@@ -424,11 +435,11 @@ export interface ServiceFacts {
     readonly hasSuccessor: boolean;
   }[];
   /** Local networks that a route captures without `include_local`, with the route's number. Only the agent can tell. */
-  readonly neighbours?: readonly {
-    readonly device: string;
-    readonly cidr: string;
-    readonly route: number;
-  }[];
+  readonly neighbours?: readonly RoutedNetwork[];
+  /** Local networks that take part of a route, uplinks' networks that `reject` carries, and client networks that a route captures. Likewise. */
+  readonly taken?: readonly RoutedNetwork[];
+  readonly onUplinks?: readonly (RoutedNetwork & { readonly isConflict: boolean })[];
+  readonly ofSite?: readonly RoutedNetwork[];
   /** Packets that have left directly in the present bypass. Only the agent can tell. */
   readonly bypassed?: number | undefined;
   /**

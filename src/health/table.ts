@@ -9,6 +9,7 @@ import { GUARD_CONDITIONS } from './conditions/guard.ts';
 import { HOST_CONDITIONS } from './conditions/host.ts';
 import { KEPT_SOURCE_CONDITIONS } from './conditions/kept-sources.ts';
 import { LICENSE_CONDITIONS } from './conditions/license.ts';
+import { LOCAL_NETWORK_CONDITIONS } from './conditions/local-networks.ts';
 import { MEASUREMENT_CONDITIONS } from './conditions/measurements.ts';
 import { OLD_AGENT_CONDITIONS } from './conditions/old-agents.ts';
 import { PEER_PORT_CONDITIONS } from './conditions/peer-ports.ts';
@@ -33,6 +34,7 @@ export const CONDITIONS: readonly Condition[] = [
   ...MEASUREMENT_CONDITIONS,
   ...CLONE_CONDITIONS,
   ...PLACEMENT_CONDITIONS,
+  ...LOCAL_NETWORK_CONDITIONS,
   ...SITE_CONDITIONS,
   ...KEPT_SOURCE_CONDITIONS,
   ...ROUTE_GAP_CONDITIONS,

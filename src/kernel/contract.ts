@@ -302,6 +302,12 @@ export interface PolicyRule {
   readonly sourcePort?: number;
   /** `ip rule add not ...` */
   readonly inverted?: true;
+  /** Its other parts, as `ip rule` prints them. */
+  readonly words?: {
+    readonly selectors: readonly string[];
+    readonly action: string | undefined;
+    readonly suffix: string | undefined;
+  };
   readonly protocol: number;
 }
 

@@ -8,14 +8,16 @@ const LAST = PRIORITIES.tunnel + 1;
 /** Further down we do not go: the kernel counts down to 0 for others, and behind that their order would be turned round. */
 const LOWEST = 10;
 
+/** A rule of another program that stands before the usual place of ours. */
+export const comesEarly = (rule: PolicyRule): boolean =>
+  !isOwnRule(rule) && rule.priority > 0 && rule.priority <= LAST;
+
 /**
  * By how much our rules have to stand before their own priorities to come before everybody else's: `ip rule add` without a
  * priority, as wg-quick and many scripts have it, puts a rule before all but that for local addresses, and so before ours.
  */
 export function advanceOf(rules: readonly PolicyRule[]): number {
-  const others = rules
-    .filter((rule) => !isOwnRule(rule) && rule.priority > 0)
-    .map(({ priority }) => priority);
+  const others = rules.filter(comesEarly).map(({ priority }) => priority);
   return Math.min(Math.max(0, LAST + 1 - Math.min(...others)), PRIORITIES.delivery - 1 - LOWEST);
 }
 

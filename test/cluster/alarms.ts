@@ -156,6 +156,8 @@ function ofService(model: Model, host: Site, service: Service): Alarms {
   const standbyDown = any(...fallbacks.map((exit) => out(entry, exit, 'tcp')));
   return {
     ...atEnds,
+    [`service-network-local ${name}`]: model.withRules(entry, had(`overlapped ${name}`)),
+    [`service-takes-uplink ${name}`]: model.withRules(entry, had(`clashing ${name}`)),
     [`service-direct ${name}`]: every(stopped, not(rejects(service))),
     [`service-cut-off ${name}`]: every(stopped, rejects(service)),
     [`service-on-fallback ${name}`]: any(...fallbacks.map((exit) => uses(service, exit))),

@@ -28,6 +28,8 @@ export interface Workload {
   /** The site whose VLAN has the clients, or the server. Absent for a LAN. */
   readonly fromVlan?: Site;
   readonly toVlan?: Site;
+  /** Set if its routes name a network around the server: that network, and a free address with the prefix of its lower half. */
+  readonly block?: { readonly routes: Addresses; readonly half: Addresses };
   /** The hosts that have the server. */
   readonly servers: readonly Site[];
   /** More than one through the hub. */
@@ -96,6 +98,8 @@ export interface Acts {
   cut(lines: readonly Line[]): Promise<End>;
   closePorts(site: Site, ports: { readonly udp: boolean; readonly carrier: boolean }): Promise<End>;
   deleteRoutingRules(site: Site): Promise<void>;
+  /** The addresses get no route, so that the witnesses see the packets that Arctic leaves alone. They outlast a boot. */
+  addAddresses(site: Site, device: string, cidrs: Addresses): Promise<End>;
   copy(site: Site): Promise<Copy>;
   /** Kills the agent. The next machine has neither files nor rules. */
   destroy(site: Site): Promise<void>;

@@ -21,7 +21,9 @@ export type EffectName =
   /** Not all hosts have the last change. */
   | `changing networks of ${Site}`
   /** Of a service. `flipped`: its entry has the other `on_failure`. `changing`: not all ends have the last change. */
-  | `${'flipped' | 'no standby' | 'unrouted' | 'changing'} ${string}`;
+  | `${'flipped' | 'no standby' | 'unrouted' | 'changing'} ${string}`
+  /** Of a service. Its entry has a network within its routes: `overlapped` if that takes the traffic, `clashing` if `reject` keeps it. */
+  | `${'overlapped' | 'clashing'} ${string}`;
 
 /** The act that begins it runs from `from` to `began`, and the one that ends it from `ending` to `until`. */
 export interface Effect {

@@ -194,7 +194,7 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
 
   const fatesOfService = memo((service: Service, plane: Plane): Fates => {
     const { name, entry, exits } = service;
-    const unrouted = had(`unrouted ${name}`);
+    const unrouted = had(`unrouted ${name}`, `overlapped ${name}`);
     const lapse = any(absent(entry), noExit(service, plane));
     const overExits = (of: (exit: Site) => Spans) =>
       union(...exits.map((exit) => common(uses(service, exit).may, of(exit))));
@@ -322,6 +322,12 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
     ),
   );
 
+  /** A starting agent answers before it has read its networks. */
+  const withRules = (site: Site, { must, may }: Truth): Truth => ({
+    must: without(must, without(absent(site).may, absent(site).must)),
+    may,
+  });
+
   /** By the cause of a verdict or a period at the entry (behavior.md). */
   const causes = memo((service: Service): Readonly<Record<string, Truth>> => {
     const { name, entry, exits } = service;
@@ -349,6 +355,7 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
       exit_removed: replaced,
       entry_removed: replaced,
       no_route: maybe(had(`unrouted ${name}`, `rebuilt ${entry}`).may, sites.shrunk(service).may),
+      local_network: withRules(entry, had(`overlapped ${name}`)),
       ...Object.fromEntries(exits.slice(1).map((exit) => [`fallback ${exit}`, uses(service, exit)])),
     };
   });
@@ -357,7 +364,9 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
   const guarded = (workload: Workload): Spans =>
     without(
       common(...workload.services.map((one) => rejects(one).must)),
-      ...workload.services.map(({ name }) => had(`unrouted ${name}`, `changing ${name}`).may),
+      ...workload.services.map(
+        ({ name }) => had(`unrouted ${name}`, `overlapped ${name}`, `changing ${name}`).may,
+      ),
       sites.lacks(workload.services[0].entry, workload.toVlan).may,
       ...sitesOf(workload).map((site) => had(`rebuilt ${site}`).may),
     );
@@ -365,6 +374,6 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
   return {
     ...hosts,
     ...{ plan, sites, had, broken, out, rejects, offStandby, exitsDown, standbyOnly, noExit, uses, tampered },
-    ...{ fates, fatesOfService, waits, resets, unrecorded, crashed, causes, guarded },
+    ...{ fates, fatesOfService, waits, resets, unrecorded, crashed, causes, guarded, withRules },
   };
 }

@@ -69,7 +69,10 @@ export const WIZARD_PLAN: Plan = {
       service('stock', 'depot', 'reject', 'hq'),
       service('stock-on', 'hq', 'reject', 'shop'),
     ),
-    workload({ lan }, 13, 7006, service('mail', 'depot', 'direct', 'hq')),
+    {
+      ...workload({ lan }, 13, 7006, service('mail', 'depot', 'direct', 'hq')),
+      block: { routes: ['10.91.3.12/30', 'fd91:3::10/126'], half: ['10.91.3.12/31', 'fd91:3::12/127'] },
+    },
   ],
 };
 
@@ -108,5 +111,5 @@ export const partnersOf = (plan: Plan, site: Site): Site[] => [
     ),
   ),
 ];
-export const routesOf = ({ to: [ipv4, ipv6] }: Workload) =>
-  [`${ipv4}/32`, `${ipv6}/128`].map((dest_cidr) => ({ priority: 100, dest_cidr }));
+export const routesOf = ({ to: [ipv4, ipv6], block }: Workload) =>
+  (block?.routes ?? [`${ipv4}/32`, `${ipv6}/128`]).map((dest_cidr) => ({ priority: 100, dest_cidr }));

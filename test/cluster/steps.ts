@@ -1,13 +1,14 @@
 /** The steps that every cluster with their acts can play. Each records its effects, from which the model derives the outcome. */
 import { isDeepStrictEqual } from 'node:util';
-import type { DryRun } from '../../cli/answers.ts';
+import type { Answer, DryRun } from '../../cli/answers.ts';
 import { dryRunPath } from '../../events/dry-run.ts';
-import type { Acts, Cluster, Line, Plan, Site } from './contract.ts';
+import type { Acts, Cluster, Line, Plan, Site, Workload } from './contract.ts';
 import type { EffectName } from './effects.ts';
 import { forkHeadOffice } from './fork.ts';
-import { RECONNECT, REVIEW } from './manual.ts';
+import { RECONNECT, REPAIR, REVIEW } from './manual.ts';
 import {
   activeLinesOf,
+  deviceOf,
   endsOf,
   HUB,
   hasStandby,
@@ -24,6 +25,7 @@ import {
   call,
   inForce,
   pathOf,
+  ready,
   retried,
   run,
   type Stored,
@@ -106,6 +108,35 @@ const closing = (udp: boolean, carrier: boolean): Step => ({
       [...(udp ? [`no UDP ${site}` as const] : []), ...(carrier ? [`no carrier port ${site}` as const] : [])],
       () => world.acts.closePorts(site, { udp, carrier }),
     ),
+});
+
+const addingAddresses = (onUplink: boolean): Step => ({
+  ...onService,
+  targets: ({ workloads }) => workloads.filter(({ block }) => block).map(({ name }) => name),
+  lengths,
+  needs: ['addAddresses'],
+  run(world, name) {
+    const { entry } = serviceNamed(world.plan, name);
+    const { half } = workloadOf(world.plan, name).block as NonNullable<Workload['block']>;
+    const device = onUplink ? deviceOf(linesOf(world.plan, entry)[0] as Line) : 'lan0';
+    const noticed = async (count: number) => {
+      await retried(world, `${entry} knows its networks`, async () => {
+        const { networks } = await call<Answer<'GET /v1/networks'>>(world, entry, 'GET', '/v1/networks');
+        return networks.filter(({ cidr }) => half.includes(cidr)).length === count;
+      });
+      await world.sleep(REPAIR);
+      await ready(world, entry);
+    };
+    return whileFault(
+      world,
+      [`${onUplink && rejects(world, name) ? 'clashing' : 'overlapped'} ${name}`],
+      async () => {
+        const remove = await world.acts.addAddresses(entry, device, half);
+        await noticed(half.length);
+        return () => remove().then(() => noticed(0));
+      },
+    );
+  },
 });
 
 export const STEPS: Steps = {
@@ -274,6 +305,8 @@ export const STEPS: Steps = {
       });
     },
   },
+  'give the LAN an address within the routes': addingAddresses(false),
+  'give the uplink an address within the routes': addingAddresses(true),
   'take a backup and a snapshot': {
     ...onAgent,
     weight: 2,

@@ -17,6 +17,7 @@ const FIRST_CAUSES: Readonly<Record<string, readonly string[]>> = {
   agent_crashed: ['agent_crashed'],
   agent_paused: ['agent_paused'],
   no_route: ['no_route'],
+  local_network: ['local_network'],
 };
 
 const claimText = ({ traffic, protocols, cause }: Claim) => `${traffic} (${protocols}, ${cause})`;
@@ -32,10 +33,14 @@ function timesOf({ model }: Case, service: Service, site: Site, { traffic, proto
   if (site !== service.entry || !fitsProtocols) return [];
   const may = model.causes(service)[cause]?.may ?? [];
   if (UNKNOWN.includes(cause)) return traffic === 'unknown' ? may : [];
-  if (cause === 'no_route') return traffic === 'direct' ? may : [];
+  if (cause === 'no_route' || cause === 'local_network') return traffic === 'direct' ? may : [];
   const rejects = model.rejects(service);
   return common(may, { direct: outside(rejects.must), refused: rejects.may }[traffic] ?? []);
 }
+
+/** `which` says nothing more about an address that a local network has taken. */
+const isAboutLocal = ({ question, claims }: Said): boolean =>
+  question.includes('which') && claims.some(({ cause }) => cause === 'local_network');
 
 function againstModel(life: Case, said: Said): string[] {
   const service = serviceNamed(life.plan, said.service);
@@ -51,6 +56,8 @@ function againstModel(life: Case, said: Said): string[] {
       covers(causes[cause]?.must ?? [], said) &&
       !named.includes(cause) &&
       !named.includes('no_route') &&
+      !isAboutLocal(said) &&
+      !(cause === 'local_network' && said.isBrief && said.claims.length > 0) &&
       !(cause.startsWith('fallback') && (said.isBrief || /^(history|status)/.test(said.question))),
   );
   return [
@@ -217,7 +224,7 @@ export const VERDICT_RULES: Rules = {
         cause === 'no_route' && (isVerdict || (said.question === 'status --at' && until === FOREVER));
       const whole = listOf(then.filter((one) => !isOmitted(one)));
       const isUnrouted = isVerdict && said.claims.some(({ cause }) => cause === 'no_route');
-      const isSame = listOf(said.claims) === whole || isUnrouted;
+      const isSame = listOf(said.claims) === whole || isUnrouted || isAboutLocal(said);
       return isSame ? [] : `${saidText(life, said)}, but the whole history says ${whole || 'carried'}`;
     }),
 

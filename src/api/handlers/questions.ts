@@ -9,10 +9,12 @@ import { ISOLATION_NAME } from '../../../events/sites.ts';
 import { inSlices, type Work } from '../../../events/slices.ts';
 import { MAX_SKEW_MS } from '../../../events/time/hlc.ts';
 import { momentText } from '../../../events/time/moment.ts';
-import { countedLapse, gravest } from '../../../events/time/period.ts';
+import { countedLapse, gravest, localLapse, type Period } from '../../../events/time/period.ts';
 import { upTo } from '../../../events/time/two-times.ts';
+import type { SparedPart } from '../../../projections/desired/local-networks.ts';
 import { createRecentChanges } from '../../../projections/history/activity.ts';
 import { historyPeriods, namedPeriod } from '../../../projections/history/history-periods.ts';
+import { networksAt } from '../../../projections/history/host-networks.ts';
 import { hubPeriods } from '../../../projections/history/hub-periods.ts';
 import { lifeOf } from '../../../projections/history/life.ts';
 import { outlineOf } from '../../../projections/history/outline.ts';
@@ -24,9 +26,8 @@ import type { Contested } from '../../../projections/history/remarks.ts';
 import { recentRepairs } from '../../../projections/history/repairs.ts';
 import { routingAt, routingOf } from '../../../projections/history/routing.ts';
 import type { Question } from '../../../projections/lookup.ts';
-import type { SparedPart } from '../../../projections/desired/local-networks.ts';
 import { type Lookup, lookUpRoute, serviceFor } from '../../../projections/lookup.ts';
-import { NOT_YET, UNROUTED } from '../../../projections/verdict/verdict.ts';
+import { NOT_YET, takenLocally, UNROUTED, withoutLocal } from '../../../projections/verdict/verdict.ts';
 import type { Views } from '../../../projections/views.ts';
 import { isMember } from '../../commands/peers.ts';
 import { covers } from '../../commands/scopes.ts';
@@ -247,27 +248,33 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
     const at = moment(query.at, 'at') ?? (agent ? undefined : { position: log.head });
     const until = at && momentText(at, 'last');
     const source = { log, history: { ...projections.history, signal: clientGone(reply) }, nameOf };
-    const lookUpIn = (state: Views) =>
-      inSlices(lookUpRoute(state, log.origin, traffic, agent?.networks() ?? []), source.history.signal);
-    if (at !== undefined) await log.indexed();
-    const { isIsolated, ...then } = at
-      ? await routingAt(source, at, lookUpIn)
-      : { past: null, late: null, isIsolated: false };
     const work = <T>(steps: Work<T>) => inSlices(steps, source.history.signal);
-    const serviceIn = async (state: Views, known?: Lookup) =>
-      (await work(serviceFor(state, log.origin, traffic, agent?.networks() ?? [], known)))?.service;
+    if (at !== undefined) await log.indexed();
+    const networks = agent?.networks() ?? networksAt(log) ?? [];
+    const networksThen = (at && networksAt(log, at)) ?? networks;
+    const { found: foundThen, ...then } = at
+      ? await routingAt(source, at, (state) => work(lookUpRoute(state, log.origin, traffic, networksThen)))
+      : { past: null, late: null, found: undefined };
+    const serviceIn = async (state: Views, own: typeof networks, known?: Lookup) =>
+      (await work(serviceFor(state, log.origin, traffic, own, known)))?.service;
+    const takenThen = takenIn(foundThen);
     const idThen =
       at &&
       (then.past?.route?.service_id ??
-        (await serviceIn((await pastAt(source.history, upTo(log, at, 'effect'))).fold))?.id);
+        foundThen?.local?.service.id ??
+        (await serviceIn((await pastAt(source.history, upTo(log, at, 'effect'))).fold, networksThen))?.id);
     const services = idThen ? [idThen] : [];
-    const period = at && gravest((await work(periodsOf(log, { services, ...instant(at) }))).periods);
-    const recorded = at && (await work(verdictsAt(log, services, at))).get(idThen ?? '');
+    const concerns = ({ cause }: Period) => (cause === 'local_network') === (foundThen?.local !== undefined);
+    const asked = { services, network: traffic.destination, counts: concerns };
+    const period = at && gravest((await work(periodsOf(log, { ...asked, ...instant(at) }))).periods);
+    const ofService =
+      at && !foundThen?.local ? (await work(verdictsAt(log, services, at))).get(idThen ?? '') : undefined;
+    const recorded = takenThen ?? (ofService && withoutLocal(ofService));
     const isFuture = at !== undefined && 'first' in at && at.first > clock.now() + MAX_SKEW_MS;
-    const verdictThen = at && (recorded ? (isFuture ? NOT_YET : recorded) : unrouted(isIsolated));
+    const verdictThen = at && (recorded ? (isFuture ? NOT_YET : recorded) : unrouted(foundThen?.isIsolated));
     const { head } = log;
-    const found = await lookUpIn(views);
-    const taking = at ? undefined : await serviceIn(views, found);
+    const found = await work(lookUpRoute(views, log.origin, traffic, networks));
+    const taking = at ? undefined : await serviceIn(views, networks, found);
     const chain = agent
       ? await inSlices(chainOf(agent, traffic, found, query.via), source.history.signal)
       : { onward: null, next: null };
@@ -281,17 +288,23 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
       ...then,
       period: period ? namedPeriod(log, nameOf, period) : null,
       verdict:
-        verdictThen ?? (agent && taking ? servicesNow(agent)(taking).verdict : unrouted(found.isIsolated)),
+        verdictThen ??
+        (agent && taking
+          ? withoutLocal(servicesNow(agent)(taking).verdict)
+          : (takenIn(found) ?? unrouted(found.isIsolated))),
       now: routingOf(source, found, head, contested),
       service: agent && found.winner ? brief(serviceResource(agent, found.winner.service)) : null,
-      local: found.local
-        ? localText(found.local)
-        : found.isIsolated
-          ? unrouted(true).text
-          : null,
+      local: found.local ? localText(found.local) : found.isIsolated ? unrouted(true).text : null,
       ...chain,
     };
   });
+}
+
+function takenIn(found: Lookup | undefined) {
+  const { network, isConflict, service } = found?.local ?? {};
+  if (!isConflict || network === undefined || service === undefined || found?.local?.cidr !== network.cidr)
+    return undefined;
+  return takenLocally({ ...localLapse({ ...network, on_failure: service.on_failure }), since: null });
 }
 
 const localText = ({ cidr, network }: SparedPart): string =>

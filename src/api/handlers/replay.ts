@@ -60,7 +60,7 @@ export function replayEndpoints(
         return isAdmin || !license ? then : { ...then, state: { ...then.state, license: unsigned(license) } };
       }
       const from = momentIn(diff_with, 'diff_with', clock.now());
-      const difference = await differenceAt(source, from, question, new Map([[log.origin, networks()]]));
+      const difference = await differenceAt(source, from, question, networks());
       return isAdmin ? difference : { ...difference, changes: difference.changes.map(withoutSignature) };
     },
   );

@@ -96,9 +96,13 @@ export async function serialise(
   _request: FastifyRequest,
   reply: FastifyReply,
   answer: unknown,
+  reword = (json: string): string => json,
 ): Promise<string | LargeBody> {
+  function* pieces() {
+    for (const piece of piecesOf(answer)) yield reword(piece);
+  }
   reply.serializer((body) => body);
   return sizeOf(answer) > PIECE
-    ? inSlices(largeBody(piecesOf(answer)), clientGone(reply))
-    : JSON.stringify(answer);
+    ? inSlices(largeBody(pieces()), clientGone(reply))
+    : reword(JSON.stringify(answer));
 }

@@ -1,5 +1,6 @@
 import { Type } from 'typebox';
 import { PeerIdField } from '../../../events/catalogue/fields.ts';
+import { RecordedNetwork } from '../../../events/catalogue/networks.ts';
 import { EventEnvelope } from '../../../events/schema-check.ts';
 import { Effect } from './effect.ts';
 import { LateChanges } from './events.ts';
@@ -40,6 +41,9 @@ export const Replayed = Type.Object(
         description: "The variables that were set for this host's agent.",
       }),
     ),
+    networks: Type.Optional(
+      Type.Array(RecordedNetwork, { description: "The local networks that lay in this host's routes." }),
+    ),
     late: Type.Optional(LateChanges),
   },
   strict,
@@ -64,6 +68,20 @@ export const StateCompared = Type.Object(
           strict,
         ),
         { description: "The settings of this host's agent that differ. Null is the default." },
+      ),
+    ),
+    networks: Type.Optional(
+      Type.Array(
+        Type.Object(
+          {
+            kind: Type.Enum(['added', 'removed']),
+            cidr: Type.String(),
+            interface: Type.String(),
+            event: Mark,
+          },
+          strict,
+        ),
+        { description: "The local networks in this host's routes that differ." },
       ),
     ),
     changes: Type.Array(

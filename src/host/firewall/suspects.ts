@@ -2,6 +2,7 @@
 import type { Outcome, SampleFlow, Side, Suspect } from '../../../events/deviation.ts';
 import type { NftExpression } from '../../kernel/contract.ts';
 import { META_KEYS } from '../../kernel/nft/expressions.ts';
+import { ruleText } from '../../kernel/rt/rule-text.ts';
 import { addressBits, word } from '../../kernel/rule-walk/bits.ts';
 import type { Refusal, Walk } from '../../kernel/rule-walk/chains.ts';
 import type { Host } from '../../kernel/rule-walk/host.ts';
@@ -67,7 +68,7 @@ export function createSuspects(deps: FirewallDeps) {
     const rules = await rt.rules(source.includes(':') ? 'ipv6' : 'ipv4');
     const ours = rules.findIndex((rule) => isOwnRule(rule) && rule.table !== 0);
     const first = rules.slice(0, Math.max(0, ours)).find((rule) => !isOwnRule(rule) && rule.priority > 0);
-    return first && `the routing rule with priority ${first.priority}, which comes before the agent's`;
+    return first && `${ruleText(first)}, which comes before the agent's routing rules`;
   }
 
   async function refusal({ side, isFromClient }: Counted, sample: SampleFlow): Promise<Suspect | undefined> {

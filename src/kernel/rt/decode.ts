@@ -128,6 +128,41 @@ export function mtuOf(metrics: string): number | undefined {
 
 const FIB_RULE_INVERT = 2;
 
+/** FR_ACT_*, apart from a lookup and a `goto`. */
+const RULE_ACTIONS: Readonly<Record<number, string>> = {
+  3: 'nop',
+  6: 'blackhole',
+  7: 'unreachable',
+  8: 'prohibit',
+};
+const NOT_SUPPRESSED = 0xffff_ffff;
+
+const rangeText = (first: number, last: number): string =>
+  first === last ? `${first}` : `${Math.min(first, last)}-${Math.max(first, last)}`;
+
+/** The parts of a rule that only people read. */
+function ruleWords(
+  value: Of<typeof ruleSchema>,
+  tos: number,
+  action: number,
+): NonNullable<PolicyRule['words']> {
+  const { oif, ipProtocol, sourcePorts, destinationPorts, l3mdev, suppressedLength = NOT_SUPPRESSED } = value;
+  const users = value.users === undefined ? undefined : Buffer.from(value.users, 'hex');
+  const selectors = Object.entries({
+    tos: tos === 0 ? undefined : `0x${tos.toString(16)}`,
+    oif,
+    uidrange: users && `${readHost32(users, 0)}-${readHost32(users, 4)}`,
+    ipproto: ipProtocol,
+    sport: sourcePorts && rangeText(sourcePorts & 0xffff, sourcePorts >>> 16),
+    dport: destinationPorts && rangeText(destinationPorts & 0xffff, destinationPorts >>> 16),
+  });
+  return {
+    selectors: selectors.flatMap(([name, text]) => (text === undefined ? [] : `${name} ${text}`)),
+    action: l3mdev ? 'lookup [l3mdev-table]' : RULE_ACTIONS[action],
+    suffix: suppressedLength === NOT_SUPPRESSED ? undefined : `suppress_prefixlength ${suppressedLength}`,
+  };
+}
+
 export function readRule(
   value: Of<typeof ruleSchema>,
   { bytes, start }: ReceivedMessage,
@@ -148,6 +183,7 @@ export function readRule(
     iif: value.iif,
     ...(value.sourcePorts !== undefined && { sourcePort: value.sourcePorts & 0xffff }),
     ...((readHost32(bytes, start + 8) & FIB_RULE_INVERT) !== 0 && { inverted: true }),
+    words: ruleWords(value, bytes.readUInt8(start + 3), bytes.readUInt8(start + 7)),
     protocol: value.protocol ?? 0,
   };
 }

@@ -99,13 +99,18 @@ export const ruleSchema = {
   goto: [4, 'u32'],
   priority: [6, 'u32'],
   fwmark: [10, 'u32'],
+  suppressedLength: [14, 'u32'],
   table: [15, 'u32'],
   fwmask: [16, 'u32'],
   oif: [17, 'str'],
+  l3mdev: [19, 'u8'],
+  /** struct fib_rule_uid_range: first u32, last u32. */
+  users: [20, 'hex'],
   protocol: [21, 'u8'],
   ipProtocol: [22, 'u8'],
   /** struct fib_rule_port_range: first u16, last u16. */
   sourcePorts: [23, 'u32'],
+  destinationPorts: [24, 'u32'],
 } as const satisfies Schema;
 
 export const MACVLAN_MODE_BRIDGE = 4;

@@ -10,7 +10,7 @@ import { isOwnRule } from '../ownership.ts';
 const OUR_BITS = MARK.kindMask | MARK.numberMask;
 
 /** A rule that tests the whole first byte either names Arctic's marks on purpose, or never matches them. */
-function mayMistake(rule: PolicyRule): boolean {
+export function mayMistake(rule: PolicyRule): boolean {
   const { fwmark = 0, fwmask = 0, inverted } = rule;
   const tested = fwmask & MARK.ours;
   return (

@@ -75,6 +75,14 @@ function actsOf(hosts: WizardHosts): Partial<Acts> {
         `for f in -4 -6; do ip $f rule | grep -E '0x41|lookup 1[01][0-9]{8}' | cut -d: -f1 | xargs -rn1 ip $f rule del pref; done`,
       );
     },
+    async addAddresses(site, device, [ipv4, ipv6]) {
+      await sh(
+        hosts,
+        site,
+        `ip address add ${ipv4} dev ${device} noprefixroute; ip address add ${ipv6} dev ${device} noprefixroute nodad`,
+      );
+      return () => sh(hosts, site, `for one in ${ipv4} ${ipv6}; do ip address del $one dev ${device}; done`);
+    },
     copy: (site) => copyState(hosts, site),
     async destroy(site) {
       const { dataDir, configDir } = agentAt(site);

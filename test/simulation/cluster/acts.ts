@@ -32,6 +32,7 @@ export function actsOf(world: World, replace: Acts['replace']): Acts {
       for (const rule of kernel.state().rules.filter(({ priority }) => priority > 0 && priority < 32_766))
         await kernel.other.rt.deleteRule(rule);
     }),
+    addAddresses: on((host, device, cidrs) => host.addAddresses(device, cidrs)),
     copy: on(async (host) => {
       const copy = { ms: world.now(), directory: mkdtempSync(join(host.directory, 'copy-')) };
       cpSync(host.env['DATA_DIR'], join(copy.directory, 'data'), { recursive: true });

@@ -8,7 +8,7 @@ import { createIds } from '../../../events/ids.ts';
 import { createLicenseRoot, issueLicense } from '../../../src/identity/license.ts';
 import { formatPublicRoot } from '../../../src/identity/trust-roots.ts';
 import type { Cluster, Plan, Site } from '../../cluster/contract.ts';
-import { networksOf } from '../../cluster/plan.ts';
+import { networksOf, routesOf } from '../../cluster/plan.ts';
 import { actsOf } from './acts.ts';
 import type { Host } from './host.ts';
 import { arctic, connectOperators, send, urlOf } from './operator.ts';
@@ -110,8 +110,8 @@ async function found(world: World, plan: Plan, directory: string, role: Role): P
     const invitation = role === 'limited' ? { role, reach } : { role };
     for (const site of branches)
       await setUp(site, (await call('hq', 'POST', '/v1/invitations', invitation)).token);
-    for (const { services, to } of plan.workloads)
-      for (const { name, entry, exits, policy } of services) {
+    for (const workload of plan.workloads)
+      for (const { name, entry, exits, policy } of workload.services) {
         const [target_peer_id, ...fallback_peer_ids] = exits.map((exit) => peers[exit]);
         const ends = { source_peer_id: peers[entry], target_peer_id, fallback_peer_ids };
         ids[name] = (
@@ -122,8 +122,7 @@ async function found(world: World, plan: Plan, directory: string, role: Role): P
             transport_type: 'auto',
           })
         ).id;
-        const routes = [`${to[0]}/32`, `${to[1]}/128`].map((dest_cidr) => ({ priority: 100, dest_cidr }));
-        await call('hq', 'POST', `/v1/services/${ids[name]}/routes`, { routes });
+        await call('hq', 'POST', `/v1/services/${ids[name]}/routes`, { routes: routesOf(workload) });
       }
   }
 

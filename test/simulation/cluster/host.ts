@@ -25,6 +25,9 @@ const GATEWAY = {
   'net.ipv4.tcp_fwmark_accept': '0',
 };
 
+const indexOf = (kernel: FakeKernel, name: string): number =>
+  (kernel.state().links.find((link) => link.name === name) ?? kernel.addDevice({ name })).index;
+
 export class Host {
   readonly world: World;
   readonly site: Site;
@@ -45,6 +48,8 @@ export class Host {
   /** Both hold until the kernel changes. */
   readonly #passages = new Map<string, Passage>();
   readonly #wires = new Map<string, Wire | undefined>();
+  /** A boot adds these again. */
+  readonly #addresses = new Set<{ readonly device: string; readonly cidr: string }>();
   readonly #tallies = new Map<string, Map<string, NftTally & { at: number }>>();
 
   constructor(world: World, plan: Plan, site: Site, parent: string) {
@@ -108,11 +113,27 @@ export class Host {
       await route(`${to[0]}/24`, index, { gateway: `10.91.${lan}.2` });
       await route(`${to[1]}/64`, index, { gateway: `fd91:${lan}::2` });
     }
+    for (const { device, cidr } of this.#addresses) await rt.addAddress(indexOf(kernel, device), cidr);
     await loadSavedGuard(kernel.other.nft, this.env['CONFIG_DIR']);
     this.kernel = kernel;
     this.#passages.clear();
     this.#wires.clear();
     this.world.changed();
+  }
+
+  /** Without routes. Creates the device if it is missing. Gives the function that removes the addresses. */
+  async addAddresses(device: string, cidrs: readonly string[]): Promise<() => Promise<void>> {
+    const added = cidrs.map((cidr) => ({ device, cidr }));
+    for (const one of added) {
+      this.#addresses.add(one);
+      await this.kernel.other.rt.addAddress(indexOf(this.kernel, device), one.cidr);
+    }
+    return async () => {
+      for (const one of added) {
+        this.#addresses.delete(one);
+        await this.kernel.other.rt.deleteAddress(indexOf(this.kernel, device), one.cidr);
+      }
+    };
   }
 
   wireTo(destination: string, mark: number): Wire | undefined {

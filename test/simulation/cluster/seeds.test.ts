@@ -6,4 +6,8 @@ import { checkLife, checkSeeds } from './seeds.ts';
 
 if (!hasOtherSeeds)
   await t.test('the schedule of the real cluster', (t) => checkLife(t, WIZARD_PLAN, 1, storedSchedule('ci')));
+if (!hasOtherSeeds)
+  await t.test('local networks within the routes', (t) =>
+    checkLife(t, WIZARD_PLAN, 1, storedSchedule('every-step-5')),
+  );
 await checkSeeds(t, WIZARD_PLAN, seeds('1'));

@@ -29,7 +29,7 @@ async function serve(t: Test, answer: (reply: FastifyReply) => unknown) {
   const putInLane = createLanes({ clock, logger, acknowledgedBytes });
   const arrived: FastifyReply[] = [];
   app.addHook('onRequest', async (_request, reply) => void arrived.push(reply));
-  app.addHook('preSerialization', serialise);
+  app.addHook('preSerialization', (request, reply, answer) => serialise(request, reply, answer));
   app.addHook('onRoute', (route) =>
     putInLane(route, { id: '', summary: '', scope: 'any', answers: {}, lane: 'list' }),
   );

@@ -209,3 +209,17 @@ t.test('an event with a bad choice adds no route', async (t) => {
     history.add(peer(3), 'route.narrow_added', id('rte', n + 1), { ...data, ...bad });
   t.strictSame(routes(), []);
 });
+
+t.test("only a new summary at a current entry excludes the site's networks", async (t) => {
+  const { history, change, routes } = cluster();
+  const to = (dest_cidr: string, more = {}) => ({ priority: 1, dest_cidr, ...more });
+  history.add(peer(1), 'peer.client_networks_set', peer(1), { client_networks: ['10.1.20.0/24'] });
+  change(add(to('10.0.0.0/8')));
+  history.add(peer(1), 'peer.updated', peer(1), { version: '1.10.0' });
+  change(add(NET, to('10.1.0.0/16'), to('::/0'), to('0.0.0.0/0', { include_local: true })));
+  change(update(1, { priority: 2, include_local: false }));
+  const settings = () => routes().map(({ include_site }) => include_site);
+  t.strictSame(settings(), [undefined, undefined, false, false, undefined]);
+  change(update(2, { dest_cidr: '10.0.0.0/14' }));
+  t.equal(settings()[1], false, 'a new destination');
+});

@@ -116,7 +116,11 @@ for (const protocol of [null, 'udp'])
     const declared = ['10.1.0.0/24', '10.1.20.0/24'];
     const { local, write } = entryWith('10.0.0.0/8', [LAN, WAN], { declared, protocol });
     const set = (field: string, value: boolean) =>
-      write(`route.${field}_set`, 'routes', { service_id: id('svc', 1), routes: [id('rte', 1)], [field]: value });
+      write(`route.${field}_set`, 'routes', {
+        service_id: id('svc', 1),
+        routes: [id('rte', 1)],
+        [field]: value,
+      });
     t.strictSame(local(CLIENT, ...ASKED), [CLIENT], 'a stored route keeps its meaning');
     set('include_site', false);
     t.strictSame(local(CLIENT, ...ASKED), [CLIENT, '10.1.20.9']);
