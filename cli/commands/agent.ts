@@ -80,9 +80,10 @@ const JOBS: Readonly<Record<string, (context: Context) => Promise<readonly strin
 export const runInForeground: typeof import('../../src/agent/process.ts').runAgent = async (...given) =>
   (await import('../../src/agent/process.ts')).runAgent(...given);
 
-/** Adds the settings file to the environment, unless systemd has done so. The agent itself reports an invalid value. */
+/** Adds the settings file to the environment, unless Arctic's own unit has done so. The agent itself reports an invalid value. */
 function withSavedSettings({ env, terminal }: Context): Context['env'] {
-  if (env['NOTIFY_SOCKET']) return env;
+  // The user of that unit cannot read the file. Any other unit may lack `EnvironmentFile=`.
+  if (env['NOTIFY_SOCKET'] && env['ARCTIC_TLS_COPIES']) return env;
   const saved = readAgentSettings(env);
   for (const warning of saved.warnings) terminal.note(warning);
   if (saved.hidden) terminal.note(`Warning: ${saved.fault} The agent starts without those settings.`);

@@ -17,6 +17,9 @@ t.test('a host without systemd', { timeout: 400_000 }, async (t) => {
   await run('entry', 'arctic setup --unattended --parent-interface wan0; systemctl stop arctic');
   await (await servesHttps('entry', 'arctic agent')).stop();
 
+  // systemd sets this variable for a unit of the operator's too, which may load no file.
+  await (await servesHttps('entry', 'env NOTIFY_SOCKET=/run/nobody arctic agent')).stop();
+
   await run('entry', 'echo API_PORT=8081 >>/etc/arctic/arctic.env');
   await (await servesHttps('entry', 'env API_PORT=8082 arctic agent', 8082)).stop();
 
