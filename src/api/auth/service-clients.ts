@@ -5,6 +5,7 @@
 import type { Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { networkInterfaces } from 'node:os';
+import { TLSSocket } from 'node:tls';
 import ipaddr from 'ipaddr.js';
 import type { ServiceId } from '../../../events/brand.ts';
 import { isWithin } from '../../../events/net/route-choice.ts';
@@ -12,6 +13,7 @@ import { isLimited, limitedMembers } from '../../../projections/roles.ts';
 import { matchesOf } from '../../../projections/sites/matches.ts';
 import type { ServiceView, Views } from '../../../projections/views.ts';
 import type { ServiceClient } from '../../engines/tproxy/contract.ts';
+import { tcpSocketOf } from '../../identity/tcp-socket.ts';
 
 /** Whether a full member stands behind the client's address. A limited member can state any address. */
 function isVerified(views: Views, service: ServiceView, { address, hubs }: ServiceClient): boolean {
@@ -61,7 +63,7 @@ export function identifyServiceClients(
     setAddress(socket, addressOfClient(views, client, own.concat(socket.localAddress ?? [])));
   });
   // A TLS socket would ask the kernel again.
-  server.prependListener('secureConnection', (socket: Socket & { readonly _parent?: Socket | null }) => {
-    if (socket._parent) setAddress(socket, socket._parent.remoteAddress);
+  server.prependListener('secureConnection', (socket: Socket) => {
+    if (socket instanceof TLSSocket) setAddress(socket, tcpSocketOf(socket)?.remoteAddress);
   });
 }

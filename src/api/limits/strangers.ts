@@ -7,6 +7,7 @@ import type { Socket } from 'node:net';
 import { Server as TlsServer } from 'node:tls';
 import type { Clock } from '../../../events/clock.ts';
 import { networkOf } from '../../identity/network.ts';
+import { tcpSocketOf } from '../../identity/tcp-socket.ts';
 
 /**
  * Milliseconds of CPU, estimated from the worst cases of ops/bench/strangers.ts: a TLS handshake with P-384, and a body in chunks of
@@ -71,8 +72,8 @@ export function limitStrangers(
     (settledAt.get(network) ?? 0) > clock.monotonic() + burstSpanMs;
 
   /** Takes a TCP socket, or the TLS socket on top of one. */
-  function isStranger(socket: Socket & { readonly _parent?: Socket | null }): boolean {
-    const one = open.get(socket._parent ?? socket);
+  function isStranger(socket: Socket): boolean {
+    const one = open.get(tcpSocketOf(socket) ?? socket);
     return one !== undefined && !isVouched(one.network);
   }
 

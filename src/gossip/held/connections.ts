@@ -8,6 +8,7 @@ import type { PeerId } from '../../../events/brand.ts';
 import type { Clock } from '../../../events/clock.ts';
 import { authorityOf, schemeOf } from '../../../events/net/endpoint.ts';
 import type { Views } from '../../../projections/views.ts';
+import { tcpSocketOf } from '../../identity/tcp-socket.ts';
 import type { Delivery } from '../../kernel/contract.ts';
 import { createChannel, type Opened } from '../machine/channel.ts';
 import type { Transport } from '../machine/core.ts';
@@ -188,7 +189,10 @@ export function createHeldConnections(
     serveWith(next) {
       server = next;
     },
-    isServed: (socket) => served.has((socket as { readonly _parent?: Socket | null })._parent ?? socket),
+    isServed(socket) {
+      const under = tcpSocketOf(socket);
+      return under === undefined || served.has(under);
+    },
     park(peer, endpoint, generation, ended) {
       let spare: Socket | undefined;
       let wanted = true;
