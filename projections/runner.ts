@@ -350,7 +350,14 @@ class Runner implements Projections {
     }
     for (const id of touched.routesOf) {
       if (!this.#ours.has(id)) continue;
-      stale.add(this.views.services.get(id)?.source_peer_id === this.#local ? 'firewall' : 'tproxy');
+      const service = this.views.services.get(id);
+      const isEntry = service?.source_peer_id === this.#local;
+      stale.add(isEntry ? 'firewall' : 'tproxy');
+      // An exit's guard has the destinations of these routes.
+      if (!isEntry && service?.on_failure === 'reject' && namedExits(service).includes(this.#local)) {
+        stale.add('firewall');
+        this.#desired = undefined;
+      }
     }
     if (services) {
       this.#desired = undefined;

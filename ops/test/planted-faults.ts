@@ -168,6 +168,20 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     test: 'test/e2e/leaks/seeds.test.ts',
   },
   {
+    name: 'guard-passes-replies-to-an-unseen-client',
+    file: 'src/rules/guard/known-clients.ts',
+    text: '...declared.dropAnswers,',
+    replacement: '',
+    test: 'test/kernel/reconcilers/declared-networks.test.ts',
+  },
+  {
+    name: 'guard-ends-with-the-removal-of-the-entry',
+    file: 'projections/desired/relevant.ts',
+    text: 'rejectsAt(views, service, local)',
+    replacement: 'rejectsAt(views, service, local) && runs(service)',
+    test: 'test/unit/projections/guarded-networks.test.ts',
+  },
+  {
     name: 'guard-lets-an-expected-flow-pass',
     file: 'src/rules/guard/known-clients.ts',
     text: '...matchCtStatus({ expected: true }),',

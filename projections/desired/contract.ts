@@ -143,15 +143,29 @@ export interface HostRoutes {
   readonly exits: ReadonlyMap<ServiceId | PeerId, RouteTable>;
 }
 
-/** A private network of a host that is not on the interface of a default route. */
+/** A network that a host reaches by a route of its own, or did so. */
 export interface InnerNetwork {
   readonly cidr: Cidr;
-  /** The interfaces that lead to the internet. */
+  /** The other interfaces that lead to the internet or to a peer. */
   readonly outer: readonly string[];
   /** Its parts that a route of their own leads through those. */
   readonly routed: readonly Cidr[];
-  /** Absent if the host is directly connected to it. `router`: a static route leads there. `assumed`: no route does, but its uplink is public. */
+  /** Absent if the host is directly connected to it. `router`: a route leads there. `assumed`: no route does, but its uplink is public. */
   readonly behind?: 'router' | 'assumed';
+}
+
+/** A destination of routes, with the choice of a narrowed one. */
+export interface GuardedServers extends Partial<Choice> {
+  readonly cidr: Cidr;
+}
+
+/** The networks that the services with `reject` declare for one of their exits. */
+export interface GuardedNetworks {
+  /** The remote networks whose addresses the servers see. */
+  readonly clients: readonly Cidr[];
+  readonly servers: readonly GuardedServers[];
+  /** Another exit may decrypt the packets of those clients. */
+  readonly has_other_exits?: true;
 }
 
 export interface DesiredFirewall {
@@ -174,8 +188,10 @@ export interface DesiredFirewall {
   readonly classes: readonly RouteClass[];
   /** Whether this host serves as an exit with transparent services (it then needs the divert path for replies). */
   readonly transparent_exit: boolean;
-  /** This host is an exit of a service with `reject`, so the guard holds back the answers of its servers. */
+  /** A service with `reject` names this host as an exit, so the guard holds back the answers of its servers. */
   readonly guarded_exit?: true;
+  /** Present with `guarded_exit`. */
+  readonly guarded_networks?: GuardedNetworks;
   /** The peers at the other end of the services with `reject`. Absent if there are none. */
   readonly guarded_peers?: readonly {
     readonly peer_id: PeerId;

@@ -7,6 +7,7 @@ import type { Views } from '../views.ts';
 import type { DesiredName, DesiredServices, ListedState } from './contract.ts';
 import { firewallServices, listClasses } from './firewall.ts';
 import { addToSum, firewallDigester, routeText, type SummedClass } from './firewall-digest.ts';
+import { guardedNetworks } from './guarded-networks.ts';
 import { deriveInterfaces } from './interfaces.ts';
 import { deriveIptun } from './iptun.ts';
 import { serviceMarks } from './marks.ts';
@@ -34,7 +35,13 @@ export function deriveServices(views: Views, local: PeerId): DesiredServices {
   const tproxy = tproxyServices(views, relevant, marks, local);
   return {
     interfaces: deriveInterfaces(relevant, marks),
-    firewall: { ...firewallServices(relevant, marks, iptun), ...partnerSources(views, local, tproxy) },
+    firewall: {
+      ...firewallServices(relevant, marks, iptun),
+      ...(relevant.guarded.length > 0 && {
+        guarded_networks: guardedNetworks(views, relevant.guarded, local),
+      }),
+      ...partnerSources(views, local, tproxy),
+    },
     tproxy,
     iptun,
   };

@@ -65,7 +65,7 @@ export function firewallServices(
     transparent_exit: relevant.exits.some(
       (service) => service.fully_transparent || service.keep_source === true,
     ),
-    ...(relevant.exits.some((service) => service.on_failure === 'reject') ? { guarded_exit: true } : {}),
+    ...(relevant.guarded.length > 0 ? { guarded_exit: true } : {}),
     ...(guarded_peers.length > 0 ? { guarded_peers } : {}),
   };
 }

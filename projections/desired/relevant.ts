@@ -10,6 +10,8 @@ export interface Relevant {
   readonly exits: readonly ServiceView[];
   /** Stopped with `on_failure: reject`, and this host is the source. */
   readonly refusing: readonly ServiceView[];
+  /** With `on_failure: reject`, running or stopped, and this host is an exit. */
+  readonly guarded: readonly ServiceView[];
 }
 
 export interface Members {
@@ -47,13 +49,14 @@ export function exitsOf(views: Members, service: Ends): readonly PeerId[] {
 export const isCarried = (views: Members, service: Ends): boolean =>
   isMember(views, service.source_peer_id) && exitsOf(views, service).length > 0;
 
+/** A host that is out of the cluster refuses nothing: nobody could change or delete the service there. */
+const rejectsAt = (views: Members, service: Ends, peer: PeerId): boolean =>
+  service.on_failure === 'reject' &&
+  ['member', 'set_aside'].includes(views.peers.get(peer)?.membership ?? '');
+
 /** Whether the kernel of a service's source holds its routes: it runs, or it is stopped and refuses. */
-export function isHeld(views: Members, service: Ends): boolean {
-  // A host that is out of the cluster refuses nothing: nobody could change or delete the service there.
-  const membership = views.peers.get(service.source_peer_id)?.membership;
-  const inCluster = membership === 'member' || membership === 'set_aside';
-  return isCarried(views, service) || (inCluster && service.on_failure === 'reject');
-}
+export const isHeld = (views: Members, service: Ends): boolean =>
+  isCarried(views, service) || rejectsAt(views, service, service.source_peer_id);
 
 export function relevantServices(views: Views, local: PeerId): Relevant {
   const runs = (service: ServiceView): boolean => isCarried(views, service);
@@ -64,6 +67,12 @@ export function relevantServices(views: Views, local: PeerId): Relevant {
     exits: services.filter((service) => exitsOf(views, service).includes(local) && runs(service)),
     refusing: [...own, ...isolationServices(views, local)].filter(
       (service) => isHeld(views, service) && !runs(service),
+    ),
+    guarded: services.filter(
+      (service) =>
+        service.source_peer_id !== local &&
+        namedExits(service).includes(local) &&
+        rejectsAt(views, service, local),
     ),
   };
 }

@@ -4,7 +4,6 @@ import type { PeerId, ServiceId } from '../../events/brand.ts';
 import { supports } from '../../events/features.ts';
 import { isChecked } from '../../events/gate/gate.ts';
 import { outlineOf } from '../../events/log/outline.ts';
-import { uplinksOf } from '../../events/net/uplinks.ts';
 import { calling } from '../../events/slices.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { usesRoles } from '../../projections/roles.ts';
@@ -91,7 +90,8 @@ export function wireEnforcement(
       get: () => log.meta.get(INNER_NETWORKS),
       set: (text) => log.writes.run(calling(() => log.meta.set(INNER_NETWORKS, text))),
     },
-    uplinks: () => uplinksOf(views.peers.get(identity.peerId) ?? {}).map(({ device }) => device),
+    views,
+    localPeer: identity.peerId,
     logger,
   });
   const inner = innerWatch.networks;
@@ -187,10 +187,14 @@ export function wireEnforcement(
     failover,
     record,
     isRecorded: (): boolean => backlog.isEmpty() && core.damper.isSaved(),
-    guardFacts: (): GuardFacts => ({
-      ...guard.facts(),
-      lost: projections.desired('firewall').guarded_peers && inner.current().filter(({ isLost }) => isLost),
-    }),
+    guardFacts(): GuardFacts {
+      const { guarded_exit, guarded_peers } = projections.desired('firewall');
+      return {
+        ...guard.facts(),
+        lost: (guarded_exit ?? guarded_peers) && inner.current().filter(({ isLost }) => isLost),
+        unknown: innerWatch.unknown(),
+      };
+    },
     networks: networks.current,
     coveringRoutes: desired.coveringRoutes,
     takenNetworks: networkRecord.taken,
@@ -209,6 +213,7 @@ export function wireEnforcement(
       projections.bus.on('changed', (name) => {
         if (name === 'peers') for (const watch of [networkWatch, innerWatch]) watch.refresh();
         if (name === 'services') networkWatch.refresh();
+        if (name === 'firewall') innerWatch.refresh();
         if (name === 'interfaces') void reconcilers.applied('network').then(networkWatch.refresh);
       });
       if (!settings.observeOnly) await undo.start('guard', guard);

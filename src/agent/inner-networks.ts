@@ -1,22 +1,38 @@
 /** Follows the host's inner networks (desired-state/inner-networks.ts), and remembers them across a boot. */
-import type { Cidr } from '../../events/brand.ts';
+import { isIP } from 'node:net';
+import type { Cidr, PeerId } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
-import { type Hop, innerNetworks, type KnownNetwork } from '../desired-state/inner-networks.ts';
+import { splitAddress } from '../../events/net/address.ts';
+import { networkIndex } from '../../events/net/network-index.ts';
+import { uplinksOf } from '../../events/net/uplinks.ts';
+import { serversOf } from '../../projections/desired/guarded-networks.ts';
+import { relevantServices } from '../../projections/desired/relevant.ts';
+import type { Views } from '../../projections/views.ts';
+import {
+  type Declared,
+  type Hop,
+  innerNetworks,
+  type KnownNetwork,
+  MAX_DEFAULT_LENGTH,
+  unknownNetworks,
+} from '../desired-state/inner-networks.ts';
 import { observed } from '../desired-state/observed.ts';
 import type { Kernel } from '../kernel/contract.ts';
+import { ARCTIC_PROTOCOL } from '../kernel/rt/schema.ts';
 
 export interface InnerNetworkDeps {
   readonly kernel: Pick<Kernel, 'rt' | 'watch'>;
   readonly clock: Pick<Clock, 'after' | 'monotonic'>;
   readonly memory: { get(): string | undefined; set(text: string): Promise<unknown> };
-  /** The interfaces of the declared uplinks. */
-  readonly uplinks: () => readonly string[];
+  readonly views: Views;
+  readonly localPeer: PeerId;
   readonly logger: { warn(fields: object, text: string): void };
 }
 
 const MAIN_TABLE = 254;
 /** By RTPROT_*. */
 const KINDS: Readonly<Record<number, Hop['kind']>> = { 2: 'connected', 3: 'static', 4: 'static' };
+const MULTICAST = /^(22[4-9]\.|23\d\.|ff..:)/;
 /** Zebra, BIRD and BGP may have a million routes. */
 const OF_THE_INTERNET = [11, 12, 186];
 /** The guard already has its rules when a port fails, so nothing is urgent. */
@@ -29,32 +45,55 @@ const RETRY_MS = 10_000;
 async function readHops({ rt }: InnerNetworkDeps['kernel']): Promise<Hop[]> {
   const names = new Map((await rt.links()).map(({ index, name }) => [index, name]));
   const routes = await rt.routes({
-    table: MAIN_TABLE,
-    where: (length, protocol) => length === 0 || !OF_THE_INTERNET.includes(protocol),
+    where: (length, protocol) =>
+      protocol !== ARCTIC_PROTOCOL && (length <= MAX_DEFAULT_LENGTH || !OF_THE_INTERNET.includes(protocol)),
   });
   return routes
-    .filter(({ type }) => type === 'unicast')
-    .flatMap(({ destination, protocol, ...route }) =>
+    .filter(({ type, destination }) => type === 'unicast' && !MULTICAST.test(destination))
+    .flatMap(({ destination, protocol, table, ...route }) =>
       (route.nextHops ?? [route]).flatMap(({ oif = 0 }) => {
-        const name = names.get(oif);
-        return name ? { cidr: destination as Cidr, interface: name, kind: KINDS[protocol] ?? 'other' } : [];
+        const name = names.get(oif) ?? 'lo';
+        const kind = table === MAIN_TABLE ? (KINDS[protocol] ?? 'other') : 'policy';
+        return /^(lo$|arctun|svc_)/.test(name) ? [] : { cidr: destination as Cidr, interface: name, kind };
       }),
     );
 }
 
-export function createInnerNetworkWatch({ kernel, clock, memory, uplinks, logger }: InnerNetworkDeps) {
+/** `delivered`: the destinations of the services with `reject` that end here, unless this host carries them on as a hub. */
+function declaredFor(views: Views, local: PeerId): Declared & { readonly delivered: readonly Cidr[] } {
+  const self = views.peers.get(local);
+  const { guarded, entries, refusing } = relevantServices(views, local);
+  const onward = networkIndex(serversOf(views, [...entries, ...refusing]).map(({ cidr }) => cidr));
+  const servers = serversOf(views, guarded).map(({ cidr }) => cidr);
+  return {
+    uplinks: uplinksOf(self ?? {}).map(({ device }) => device),
+    peers: views.peers.list().flatMap(({ id, address }) => {
+      const { host } = splitAddress(address);
+      return id === local || isIP(host) === 0 ? [] : `${host.split('%')[0]}/${isIP(host) === 4 ? 32 : 128}`;
+    }),
+    networks: [...((self?.client_networks ?? []) as readonly Cidr[]), ...servers],
+    delivered: servers.filter((cidr) => !onward.covers(cidr)),
+  };
+}
+
+export function createInnerNetworkWatch(deps: InnerNetworkDeps) {
+  const { kernel, clock, memory, views, localPeer, logger } = deps;
   const networks = observed<readonly KnownNetwork[]>(JSON.parse(memory.get() ?? '[]'));
   let unwatch: (() => void) | undefined;
   let cancel: (() => void) | undefined;
   let turn = Promise.resolve();
   let restsUntil = 0;
+  let unknown: readonly Cidr[] = [];
 
   async function read(): Promise<void> {
     const begun = clock.monotonic();
     try {
       const hops = await readHops(kernel);
+      const declared = declaredFor(views, localPeer);
+      const found = innerNetworks(networks.current(), hops, declared);
+      unknown = unknownNetworks(declared.delivered, found, hops);
       restsUntil = begun + Math.min(MAX_REST_MS, REST_FACTOR * (clock.monotonic() - begun));
-      networks.set(innerNetworks(networks.current(), hops, uplinks()));
+      networks.set(found);
       const text = JSON.stringify(networks.current());
       if (text !== (memory.get() ?? '[]')) await memory.set(text);
     } catch (error) {
@@ -74,6 +113,8 @@ export function createInnerNetworkWatch({ kernel, clock, memory, uplinks, logger
 
   return {
     networks,
+    /** The destinations for which this exit has only a default route. */
+    unknown: () => unknown,
     refresh,
     start(): Promise<void> {
       // IPv4 reports no routes that go with their link or address.

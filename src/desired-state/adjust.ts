@@ -1,6 +1,7 @@
 /** Adjusts the configured state to the circumstances of this host. Pure. */
 
 import type { PeerId } from '../../events/brand.ts';
+import { networkIndex } from '../../events/net/network-index.ts';
 import type {
   DesiredName,
   DesiredServices,
@@ -39,13 +40,23 @@ function exitInUse(entry: DesiredTproxyService, plane: 'tcp' | 'tunnel', detours
   return exitsOfEntry(entry).find((exit) => exit === chosen) ?? entry.peer_id;
 }
 
+/** Also takes a client network off the declared ones if it contains a LAN of this host, whose own traffic must pass. */
 function withInner(firewall: DesiredServices['firewall'], inner: readonly InnerNetwork[]) {
+  const { guarded_exit, guarded_peers, guarded_networks: declared } = firewall;
   const inner_networks = inner
-    .filter(({ behind }) => behind !== 'assumed' || firewall.guarded_exit)
+    .filter(({ behind }) => behind !== 'assumed' || guarded_exit)
     .map(({ cidr, outer, routed, behind }) => ({ cidr, outer, routed, ...(behind && { behind }) }));
-  return firewall.guarded_peers === undefined || inner_networks.length === 0
-    ? firewall
-    : { ...firewall, inner_networks };
+  if (!(guarded_exit || guarded_peers) || inner_networks.length === 0) return firewall;
+  const networksBehind = (place: InnerNetwork['behind']) =>
+    networkIndex(inner.flatMap(({ cidr, behind }) => (behind === place ? cidr : [])));
+  const [connected, routed] = [networksBehind(undefined), networksBehind('router')];
+  const isRemote = (cidr: string) =>
+    !connected.has(cidr) && !connected.hasPartOf(cidr) && !routed.hasPartOf(cidr);
+  return {
+    ...firewall,
+    inner_networks,
+    ...(declared && { guarded_networks: { ...declared, clients: declared.clients.filter(isRemote) } }),
+  };
 }
 
 export const ADJUST: {

@@ -1,19 +1,21 @@
 /**
- * Finds the private networks that this host reaches by another interface than its default route. When such a port goes down, the kernel
- * sends their traffic towards the internet. So they are remembered, and the guard keeps decrypted packets to them off that way. Pure.
+ * Finds the networks that this host reaches by a route of their own. When such a route goes, the kernel sends their traffic towards the
+ * internet. So they are remembered, and the guard keeps decrypted packets to them off the uplinks. Pure.
  */
 import type { Cidr } from '../../events/brand.ts';
+import { groupBy } from '../../events/group-by.ts';
 import { familyOf, prefixLength } from '../../events/net/cidr.ts';
+import { networkIndex } from '../../events/net/network-index.ts';
 import { isWithin } from '../../events/net/route-choice.ts';
 import type { InnerNetwork } from '../../projections/desired/contract.ts';
 import { isInternalInterface, isPrivate, PRIVATE } from '../../projections/desired/site-networks.ts';
 
-/** One next hop of a unicast route in the main table. */
+/** One next hop of a unicast route. */
 export interface Hop {
   readonly cidr: Cidr;
   readonly interface: string;
-  /** `connected`: the kernel has made it for an address. `static`: an operator has added it. */
-  readonly kind: 'connected' | 'static' | 'other';
+  /** `connected`: the kernel has made it for an address. `static`: an operator has added it. `policy`: it is not in the main table. */
+  readonly kind: 'connected' | 'static' | 'other' | 'policy';
 }
 
 export interface KnownNetwork extends InnerNetwork {
@@ -22,57 +24,108 @@ export interface KnownNetwork extends InnerNetwork {
   readonly isLost: boolean;
 }
 
-/** Each is compared with all routes. */
-const MAX_STATIC_ROUTES = 200;
+/** The facts that the cluster's configuration has about this host. */
+export interface Declared {
+  /** Its declared uplinks, which lead outside also while they have no route. */
+  readonly uplinks: readonly string[];
+  /** The addresses of the other peers, as networks. */
+  readonly peers: readonly string[];
+  /** Its client networks, and the destinations of the services with `reject` that end here. */
+  readonly networks: readonly Cidr[];
+}
+
+/** Each is compared with all routes over the uplinks. */
+const MAX_ROUTED_NETWORKS = 200;
+/** VPN clients split the default route into halves, or into larger pieces around the private networks. */
+export const MAX_DEFAULT_LENGTH = 8;
 
 const sorted = <T extends string>(all: readonly T[]): T[] => [...new Set(all)].sort();
+const isDefault = (cidr: Cidr): boolean => prefixLength(cidr) <= MAX_DEFAULT_LENGTH && !isPrivate(cidr);
+const isSpecific = ({ cidr, kind }: Hop): boolean =>
+  kind !== 'policy' && !isDefault(cidr) && !/^fe[89ab]/.test(cidr);
 
-/** `uplinks`: the declared ones, which lead outside also while they have no route. */
 export function innerNetworks(
   before: readonly KnownNetwork[],
   hops: readonly Hop[],
-  uplinks: readonly string[],
+  declared: Declared,
 ): KnownNetwork[] {
   const known = before.filter(({ behind }) => behind !== 'assumed');
-  const connected = hops.filter(({ cidr, kind }) => kind === 'connected' && !/^fe[89ab]/.test(cidr));
-  const defaults = hops.filter(({ cidr }) => prefixLength(cidr) === 0);
+  const specific = hops.filter(isSpecific);
+  const connected = specific.filter(({ kind }) => kind === 'connected');
+  const hopsTo = groupBy(specific, ({ cidr }) => cidr);
+  const [peers, served] = [networkIndex(declared.peers), networkIndex(declared.networks)];
+  const named = networkIndex(declared.networks.filter((cidr) => !isDefault(cidr)));
+  // A private WAN may have only a summary route.
+  const outward = hops.filter(
+    ({ cidr, kind }) => isDefault(cidr) || (kind !== 'connected' && peers.hasPartOf(cidr)),
+  );
+  const isUplink = (name: string): boolean =>
+    declared.uplinks.includes(name) || outward.some((one) => one.interface === name && isDefault(one.cidr));
 
-  /** The last ones stand while there is no default route, so that a flapping line changes no rule. */
-  function outerOf(cidr: Cidr): readonly string[] {
-    const now = defaults.filter((one) => familyOf(one.cidr) === familyOf(cidr)).map((one) => one.interface);
-    const last = known.find((one) => familyOf(one.cidr) === familyOf(cidr))?.outer ?? [];
-    return sorted([...uplinks, ...(now.length > 0 ? now : last)]);
+  /** A LAN may have a default route too. The last uplinks stand while there is no other, so that a flapping line changes no rule. */
+  function outerOf(cidr: Cidr, place: string): readonly string[] {
+    const inner = [place, ...connected.flatMap((one) => (one.cidr === cidr ? one.interface : []))];
+    const isOuter = (name: string) => !inner.includes(name);
+    const now = outward
+      .filter((one) => familyOf(one.cidr) === familyOf(cidr))
+      .filter((one) => isDefault(one.cidr) || (one.cidr !== cidr && isWithin(cidr, one.cidr)))
+      .map((one) => one.interface);
+    const last =
+      known.find((one) => one.cidr === cidr) ??
+      (now.length > 0 ? undefined : known.find((one) => familyOf(one.cidr) === familyOf(cidr)));
+    return sorted([...declared.uplinks, ...(now.some(isOuter) ? now : (last?.outer ?? []))]).filter(isOuter);
   }
 
-  /** The port has been renumbered, or the network has another place. */
-  const isGivenUp = (old: KnownNetwork): boolean =>
-    connected.some((one) => one.interface === old.interface && familyOf(one.cidr) === familyOf(old.cidr)) ||
-    hops.some(({ cidr, kind }) => cidr === old.cidr && kind !== 'other');
+  /** Containers' networks and learned routes come and go, so they count only if the configuration names them. */
+  function isGuarded({ cidr, interface: name }: Pick<Hop, 'cidr' | 'interface'>): boolean {
+    if (isInternalInterface(name)) return named.overlaps(cidr);
+    if (!isPrivate(cidr)) return (isUplink(name) ? named : served).overlaps(cidr);
+    return !declared.uplinks.includes(name) || named.overlaps(cidr);
+  }
 
+  /** The network has another place, or its port has been renumbered and the configuration no longer names it. */
+  const isGivenUp = (old: KnownNetwork): boolean =>
+    (hopsTo.get(old.cidr) ?? []).some(({ kind }) => kind !== 'other') ||
+    ((isUplink(old.interface) || !named.overlaps(old.cidr)) &&
+      connected.some((one) => one.interface === old.interface && familyOf(one.cidr) === familyOf(old.cidr)));
+
+  const byInterface = groupBy(
+    hops.filter(({ cidr }) => !isDefault(cidr)),
+    (one) => one.interface,
+  );
   const routedOut = (cidr: Cidr, outer: readonly string[]) =>
     sorted(
-      hops.filter((one) => isWithin(one.cidr, cidr) && outer.includes(one.interface)).map((one) => one.cidr),
+      outer
+        .flatMap((name) => byInterface.get(name) ?? [])
+        .flatMap((one) => (isWithin(one.cidr, cidr) ? one.cidr : [])),
     );
 
-  const beyond = hops
-    .filter(({ kind }) => kind === 'static')
-    .slice(0, MAX_STATIC_ROUTES)
-    .map((one) => ({ ...one, behind: 'router' as const }));
-  const places = new Map<Cidr, Pick<KnownNetwork, 'interface' | 'behind'>>(
-    [...known.filter((old) => !isGivenUp(old)), ...beyond, ...connected].map((one) => [one.cidr, one]),
+  const learned = specific.filter(
+    (one) => one.kind === 'other' && !isUplink(one.interface) && named.overlaps(one.cidr),
   );
-  const found = sorted([...places.keys()]).flatMap((cidr): KnownNetwork[] => {
-    const [{ interface: name = '', behind } = {}, outer] = [places.get(cidr), outerOf(cidr)];
-    if (!isPrivate(cidr) || isInternalInterface(name) || outer.length === 0 || outer.includes(name))
-      return [];
-    const isLost = !hops.some((one) => one.cidr === cidr);
-    return [
-      { cidr, outer, routed: routedOut(cidr, outer), interface: name, isLost, ...(behind && { behind }) },
-    ];
+  const remembered = known.filter((old) => !isGivenUp(old));
+  const beyond = [
+    ...specific.filter(({ kind }) => kind === 'static'),
+    ...learned,
+    ...remembered.filter(({ behind }) => behind),
+  ].map((one) => ({ ...one, behind: 'router' as const }));
+  const firstOf = <One extends { readonly cidr: Cidr }>(all: readonly One[]) =>
+    [...groupBy(all, ({ cidr }) => cidr).values()].flatMap(([first]) => first ?? []);
+  const places = firstOf<Pick<KnownNetwork, 'cidr' | 'interface' | 'behind'>>([
+    ...connected.filter(isGuarded),
+    ...remembered.filter((one) => !one.behind && isGuarded(one)),
+    ...firstOf(beyond.filter(isGuarded)).slice(0, MAX_ROUTED_NETWORKS),
+  ]).sort((a, b) => (a.cidr < b.cidr ? -1 : 1));
+  const found = places.flatMap(({ cidr, interface: name, behind }): KnownNetwork[] => {
+    const [outer, isLost] = [outerOf(cidr, name), !hopsTo.has(cidr)];
+    return outer.length === 0
+      ? []
+      : [{ cidr, outer, routed: routedOut(cidr, outer), interface: name, isLost, ...(behind && { behind }) }];
   });
   // A host with one interface reaches its site's other networks by the default route.
-  const assumed = (found.length === 0 ? [] : (PRIVATE as Cidr[])).flatMap((cidr): KnownNetwork[] => {
-    const outer = outerOf(cidr).filter((name) =>
+  const hasLan = found.some((one) => isPrivate(one.cidr) && !isInternalInterface(one.interface));
+  const assumed = (hasLan ? (PRIVATE as Cidr[]) : []).flatMap((cidr): KnownNetwork[] => {
+    const outer = outerOf(cidr, '').filter((name) =>
       connected.some(
         (one) => one.interface === name && familyOf(one.cidr) === familyOf(cidr) && !isPrivate(one.cidr),
       ),
@@ -82,4 +135,20 @@ export function innerNetworks(
       : [{ cidr, outer, routed: routedOut(cidr, outer), interface: '', isLost: false, behind: 'assumed' }];
   });
   return [...found, ...assumed];
+}
+
+/** Those destinations for which this host has only a default route. The guard cannot tell whether that route leads into the site. */
+export function unknownNetworks(
+  destinations: readonly Cidr[],
+  known: readonly KnownNetwork[],
+  hops: readonly Hop[],
+): Cidr[] {
+  const placed = networkIndex(
+    [...known, ...hops.filter((one) => !isDefault(one.cidr))].map(({ cidr }) => cidr),
+  );
+  const hasDefault = (cidr: Cidr) =>
+    hops.some((one) => isDefault(one.cidr) && familyOf(one.cidr) === familyOf(cidr));
+  return sorted(destinations).filter(
+    (cidr) => hasDefault(cidr) && (isDefault(cidr) ? known.length === 0 : !placed.overlaps(cidr)),
+  );
 }

@@ -122,6 +122,9 @@ export interface KernelFacts {
   readonly ownerFlag: boolean;
   /** Without CONFIG_NF_CONNTRACK_LABELS. */
   readonly lacksLabels?: true;
+  /** Without CONFIG_NFT_SOCKET, or CONFIG_NFT_FIB_INET. */
+  readonly lacksSocket?: true;
+  readonly lacksFib?: true;
   /** Tables of the old xtables (iptables-legacy) in use: `ip mangle`. */
   readonly xtables: readonly string[];
   /** Interface that service interfaces are made on; undefined when there is none. */
@@ -573,6 +576,8 @@ export interface GuardFacts {
   readonly full: boolean;
   /** The inner networks that have no route now. */
   readonly lost?: readonly { readonly cidr: string; readonly interface: string }[] | undefined;
+  /** The destinations of services with `reject` for which this exit has only a default route. */
+  readonly unknown?: readonly string[];
 }
 
 /** The place of this host among the members. */

@@ -44,6 +44,8 @@ export const kernelFactsOf = (
   ipv6: features?.ipv6 ?? false,
   ownerFlag: features?.nftOwner ?? false,
   ...(features?.ctLabels === false && { lacksLabels: true as const }),
+  ...(features?.nftSocket === false && { lacksSocket: true as const }),
+  ...(features?.nftFib === false && { lacksFib: true as const }),
   xtables: features?.xtables ?? [],
   ...rest,
 });

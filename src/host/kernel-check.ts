@@ -9,7 +9,7 @@ import { kernelFactsOf } from './inspection.ts';
 
 /**
  * What this kernel can do and what else runs on it, each lack as a line of the log. Refuses a kernel without
- * TPROXY, and a host whose iptables-legacy rules stand where ours have to. Throws ArcticError UNAVAILABLE.
+ * TPROXY, `socket` or `fib`, and a host whose iptables-legacy rules stand where ours have to. Throws ArcticError UNAVAILABLE.
  */
 export async function judgeKernel(
   settings: Settings,
@@ -30,9 +30,10 @@ export async function judgeKernel(
     obstacles: [],
   });
   const { findings } = evaluate({ now: systemClock.now(), kernel: facts });
-  const refused = findings.find(({ code }) => code === 'host-xtables');
-  if (refused !== undefined && !settings.allowXtables)
-    throw new ArcticError('UNAVAILABLE', `${refused.text} ${refused.remedy}`);
+  const refused = findings.find(
+    ({ code }) => code === 'kernel-no-expression' || (code === 'host-xtables' && !settings.allowXtables),
+  );
+  if (refused !== undefined) throw new ArcticError('UNAVAILABLE', `${refused.text} ${refused.remedy}`);
   for (const { code, text, remedy } of findings) logger.warn({ code, remedy }, text);
   return settings.allowXtables ? { ...facts, xtables: [] } : facts;
 }

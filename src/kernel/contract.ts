@@ -423,6 +423,9 @@ export interface KernelFeatures {
   readonly nftOwner: boolean;
   readonly nftPersist: boolean;
   readonly tproxy: boolean;
+  /** The expressions `socket` (CONFIG_NFT_SOCKET) and `fib` (CONFIG_NFT_FIB_INET). */
+  readonly nftSocket: boolean;
+  readonly nftFib: boolean;
   readonly nftQueue: NftQueueKind | undefined;
   /** Tables of the family `arp` (CONFIG_NF_TABLES_ARP). */
   readonly nftArp: boolean;

@@ -193,6 +193,8 @@ export function createKernel(options: KernelOptions = {}): Kernel {
         ctZones: probed.zones,
         ctTimeouts: probed.timeouts,
         tproxy: probed.tproxy,
+        nftSocket: probed.socket,
+        nftFib: probed.fib,
         nftQueue: probed.queue,
         nftArp: probed.arp,
         macvlan: await links.probeMacvlan(),

@@ -5,7 +5,7 @@ import type { IpFamily, Kernel } from '../kernel/contract.ts';
 import { hostWord } from '../kernel/nft/expressions.ts';
 import { GAP_TABLE } from '../rules/capture/gap.ts';
 import { type RulesetOptions, rulesetTemplates, SECOND_LOOK, TABLE } from '../rules/capture/table.ts';
-import { ONLY_KNOWN_CLIENTS } from '../rules/guard/known-clients.ts';
+import { ONLY_KNOWN_CLIENTS, withAllClients } from '../rules/guard/known-clients.ts';
 import { GUARD_TABLE } from '../rules/guard/table.ts';
 import type { Template } from '../rules/shared/finish.ts';
 import { createFrames } from '../rules/shared/frames.ts';
@@ -89,6 +89,7 @@ export function createFirewallReconciler(
     nft: kernel.nft,
     pause,
     beforeSwap: ONLY_KNOWN_CLIENTS,
+    afterCopy: withAllClients,
   });
   const framesOf = createFrames();
   const sweeps = createSweeps();

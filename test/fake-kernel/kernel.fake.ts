@@ -93,6 +93,8 @@ const FEATURES: KernelFeatures = {
   ctZones: true,
   ctTimeouts: true,
   tproxy: true,
+  nftSocket: true,
+  nftFib: true,
   nftQueue: 'nftables',
   nftArp: true,
   macvlan: true,

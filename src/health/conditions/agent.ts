@@ -64,7 +64,14 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
     area: 'agent',
     summary: 'The agent is not running, or does not respond on its API port.',
     symptoms: ['Agent not responding', 'Connection refused'],
-    dependsOn: ['settings-invalid', 'port-taken', 'kernel-no-tproxy', 'database-damaged', 'peer-key-missing'],
+    dependsOn: [
+      'settings-invalid',
+      'port-taken',
+      'kernel-no-tproxy',
+      'kernel-no-expression',
+      'database-damaged',
+      'peer-key-missing',
+    ],
     detect: of(
       'agent',
       ({ url, silence }, { ports }) =>

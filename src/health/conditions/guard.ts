@@ -4,6 +4,8 @@ import type { Condition } from '../contract.ts';
 import { of } from './of-facts.ts';
 
 const GUARD = 'the guard (the firewall rules that block unencrypted traffic)';
+/** A service may have hundreds of routes. */
+const MAX_NAMED = 5;
 
 export const GUARD_CONDITIONS: readonly Condition[] = [
   {
@@ -83,6 +85,28 @@ export const GUARD_CONDITIONS: readonly Condition[] = [
             "If you moved or retired the network on purpose, add a temporary static route to it. The agent then stops dropping that network's traffic, and you can delete the route.",
             `ip route add ${cidr} via GATEWAY`,
           ),
+        ],
+      })),
+  },
+  {
+    code: 'guard-network-unknown',
+    // An exit beside its router, and one that leads to the internet, rightly use their default route.
+    severity: 'info',
+    area: 'services',
+    summary:
+      'An exit has only its default route for a destination of a service with `reject`. Decrypted traffic takes that route, and Arctic cannot tell whether it stays in the site.',
+    detect: ({ guard }) =>
+      guard &&
+      (guard.unknown ?? []).slice(0, MAX_NAMED).map((cidr) => ({
+        subject: cidr,
+        text: `this exit knows no local network for ${cidr}, a destination of a service with reject. Decrypted traffic for that network takes the default route.`,
+        steps: [
+          step('If the network is on a port of this host, bring that port up.'),
+          asRoot(
+            'If it is behind a router of this site, add a route for it.',
+            `ip route add ${cidr} via GATEWAY`,
+          ),
+          step('If the traffic is meant for the internet, no action is needed.'),
         ],
       })),
   },

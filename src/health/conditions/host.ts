@@ -158,6 +158,28 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     ),
   },
   {
+    code: 'kernel-no-expression',
+    severity: 'critical',
+    area: 'kernel',
+    summary: "The kernel lacks the nftables expression `socket` or `fib`, which the agent's rules use.",
+    symptoms: ['Traffic is not being routed', 'Firewall rules missing'],
+    dependsOn: ['kernel-no-nftables', 'host-no-privilege'],
+    detect: ({ kernel }) =>
+      kernel &&
+      (
+        [
+          [kernel.lacksSocket, 'socket', 'nft_socket'],
+          [kernel.lacksFib, 'fib', 'nft_fib_inet'],
+        ] as const
+      )
+        .filter(([isLacking]) => isLacking)
+        .map(([, subject, module]) => ({
+          subject,
+          text: `the kernel lacks the nftables expression "${subject}", so the agent cannot install its rules and does not start.`,
+          steps: [load(module, `CONFIG_${module.toUpperCase()}`)],
+        })),
+  },
+  {
     code: 'kernel-no-macvlan',
     severity: 'warning',
     area: 'kernel',

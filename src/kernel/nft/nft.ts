@@ -14,7 +14,9 @@ import { refusal } from '../netlink/error-text.ts';
 import { type NetlinkSocket, openNetlinkSocket } from '../netlink/socket.ts';
 import {
   IPPROTO_TCP,
+  loadAddressType,
   loadImmediate,
+  loadSocket,
   matchL4Protocol,
   setCtLabel,
   storeOriginalZone,
@@ -64,6 +66,8 @@ export interface NftService extends Nft {
     owner: boolean;
     persist: boolean;
     tproxy: boolean;
+    socket: boolean;
+    fib: boolean;
     queue: NftQueueKind | undefined;
     arp: boolean;
     labels: boolean;
@@ -205,6 +209,8 @@ export function openNft({ addon, netnsPath, silence }: NftOptions): NftService {
       owner: await rehearse(socket, (transaction) => transaction.addTable({ owned: true })),
       persist: await rehearse(socket, (transaction) => transaction.addTable({ owned: true, persist: true })),
       tproxy: await takesRule(socket, [...matchL4Protocol(IPPROTO_TCP), ...tproxyTo(1)]),
+      socket: await takesRule(socket, [loadSocket('transparent')]),
+      fib: await takesRule(socket, [loadAddressType('destination')]),
       queue: await probeQueue(socket),
       labels: await takesRule(socket, setCtLabel(0)),
       zones: await takesRule(socket, [loadImmediate('0000'), storeOriginalZone()]),

@@ -43,6 +43,8 @@ export interface TablesDeps {
   readonly nft: Nft;
   /** Takes the place of the chain with its name just before that chain's table is replaced. */
   readonly beforeSwap?: NftChain;
+  /** Completes the keys that a table takes over from the one that it replaces. */
+  readonly afterCopy?: (table: NftTable) => NftTable;
   /** A new table has this set's elements. They expire, so they are no part of its frame. */
   readonly initialSet?: NftSet;
   /** Waits that many milliseconds. */
@@ -70,7 +72,7 @@ export async function withTimedKeys(nft: Nft, table: NftTable, only?: readonly s
 export function createTables(
   ids: readonly TableId[],
   secondLook: SecondLook,
-  { nft, pause, beforeSwap, initialSet }: TablesDeps,
+  { nft, pause, beforeSwap, afterCopy = (table) => table, initialSet }: TablesDeps,
 ) {
   let applied: ObservedTables | undefined;
 
@@ -107,7 +109,7 @@ export function createTables(
       // The old table may lack that chain.
       await nft.changeTable(table, [change], lock).catch(() => undefined);
     }
-    return swapTable(nft, await withTimedKeys(nft, table), secondLook, pause, lock);
+    return swapTable(nft, afterCopy(await withTimedKeys(nft, table)), secondLook, pause, lock);
   }
 
   return {

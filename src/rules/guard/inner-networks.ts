@@ -1,8 +1,10 @@
 /** The guard's rules that keep a service's packets for an inner network off the default route. They stand before any port fails. Pure. */
+import { groupBy } from '../../../events/group-by.ts';
 import { addressHex, familyOf, prefixLength } from '../../../events/net/cidr.ts';
 import type { InnerNetwork } from '../../../projections/desired/contract.ts';
 import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
 import {
+  goTo,
   IPPROTO_TCP,
   jumpTo,
   lookupSet,
@@ -22,7 +24,7 @@ import {
   verdict,
 } from '../../kernel/nft/expressions.ts';
 import { DEVICES } from '../shared/devices.ts';
-import { fromAgent, sentByThisHost } from '../shared/packets.ts';
+import { sentByThisHost } from '../shared/packets.ts';
 import { ADDRESSES, loadAddress, matchDestination } from '../shared/select.ts';
 import { LABEL, MARK } from '../state.ts';
 
@@ -48,16 +50,23 @@ export const checkCaptured: NftRule = {
   expressions: [...matchMark(MARK.service, MARK.ours), jumpTo('within_inner')],
 };
 
-/** One set for each family and prefix length, because a gateway may have hundreds of VLANs. */
-const setOf = ({ cidr, behind }: InnerNetwork): string =>
-  `${behind ?? 'inner'}_${familyOf(cidr)}_${prefixLength(cidr)}`;
+type Grouped = InnerNetwork & { readonly set: string };
+
+/** One set for each family, prefix length and list of uplinks, because a gateway may have hundreds of VLANs. */
+const grouped = (networks: readonly InnerNetwork[]): readonly Grouped[] =>
+  [
+    ...groupBy(
+      networks,
+      ({ cidr, behind }) => `${behind ?? 'inner'}_${familyOf(cidr)}_${prefixLength(cidr)}`,
+    ),
+  ].flatMap(([name, all]) =>
+    [...groupBy(all, ({ outer }) => outer.join('/')).values()].flatMap((some, at) =>
+      some.map((one) => ({ ...one, set: at === 0 ? name : `${name}_${at + 1}` })),
+    ),
+  );
 
 /** A key has its network twice, so that one set also tells whether a packet stays within a network. */
-const keyOf = (
-  network: InnerNetwork,
-  first: 'source' | 'dest',
-  second: 'source' | 'dest' = 'dest',
-): readonly NftExpression[] => {
+const keyOf = (network: Grouped, first: 'source' | 'dest'): readonly NftExpression[] => {
   const { cidr } = network;
   const family = familyOf(cidr);
   const { length } = ADDRESSES[family];
@@ -65,23 +74,31 @@ const keyOf = (
     loadAddress(family, side, 'packet', slot),
     maskRegister(maskBytes(prefixLength(cidr), length), slot),
   ];
-  return [...matchFamily(family), ...load(first, 0), ...load(second, length / 4)];
+  return [...matchFamily(family), ...load(first, 0), ...load('dest', length / 4)];
 };
-const inSetOf: typeof keyOf = (network, ...sides) => [...keyOf(network, ...sides), lookupSet(setOf(network))];
+const inSetOf: typeof keyOf = (network, first) => [...keyOf(network, first), lookupSet(network.set)];
 
-export function compileInner(networks: readonly InnerNetwork[]): {
+export function compileInner(all: readonly InnerNetwork[]): {
   sets: NftSet[];
   chains: NftChain[];
   notWithin(family: IpFamily): readonly NftExpression[];
 } {
-  // All networks of a set have the same outer interfaces.
-  const samples = [...new Map(networks.map((one) => [setOf(one), one])).values()];
-  const routedOut = [...new Set(networks.flatMap((one) => one.routed))].map((cidr) => ({
-    comment: `a route leads out to ${cidr}`,
-    expressions: [...matchFamily(familyOf(cidr)), ...matchDestination(cidr, 'packet'), verdict('return')],
-  }));
+  const networks = grouped(all);
+  const samples = [...new Map(networks.map((one) => [one.set, one])).values()];
+  /** The networks of a set do not overlap, so each exception holds only for its own network. */
+  const exceptions = samples.flatMap(({ set }): NftChain[] => {
+    const rules = networks
+      .flatMap((one) => (one.set === set ? one.routed : []))
+      .map((cidr) => ({
+        comment: `a route leads out to ${cidr}`,
+        expressions: [...matchFamily(familyOf(cidr)), ...matchDestination(cidr, 'packet'), verdict('return')],
+      }));
+    const others = { comment: 'by a wider route', expressions: [goTo('misrouted')] };
+    return rules.length === 0 ? [] : [{ name: `leaves_${set}`, rules: [...rules, others] }];
+  });
+  const chainOf = ({ set }: Grouped) =>
+    exceptions.find(({ name }) => name === `leaves_${set}`)?.name ?? 'misrouted';
   const connected = samples.filter(({ behind }) => behind === undefined);
-  const ofRelay = [...fromAgent, ...matchL4Protocol(IPPROTO_TCP)];
   const decrypted = [
     { comment: 'a dial to a server', expressions: [...isDial, drop] },
     {
@@ -103,25 +120,22 @@ export function compileInner(networks: readonly InnerNetwork[]): {
     notWithin: (family) =>
       connected
         .filter(({ cidr }) => familyOf(cidr) === family)
-        .flatMap((one) => [...keyOf(one, 'source'), notInSet(setOf(one))]),
+        .flatMap((one) => [...keyOf(one, 'source'), notInSet(one.set)]),
     sets: samples.map((sample) => ({
-      name: setOf(sample),
+      name: sample.set,
       keyTypes: [`${familyOf(sample.cidr)}_addr`, `${familyOf(sample.cidr)}_addr`],
       elements: networks.flatMap((one) =>
-        setOf(one) === setOf(sample) ? { key: addressHex(one.cidr).repeat(2) } : [],
+        one.set === sample.set ? { key: addressHex(one.cidr).repeat(2) } : [],
       ),
     })),
     chains: [
+      ...exceptions,
       {
         name: 'inner',
         rules: samples.flatMap((one) =>
           one.outer.map((name) => ({
-            comment: `${setOf(one)} is not behind ${name}`,
-            expressions: [
-              ...matchOutputInterface(name),
-              ...inSetOf(one, 'dest'),
-              jumpTo(one.behind ? 'misrouted_beyond' : 'misrouted'),
-            ],
+            comment: `${one.set} is not behind ${name}`,
+            expressions: [...matchOutputInterface(name), ...inSetOf(one, 'dest'), jumpTo(chainOf(one))],
           })),
         ),
       },
@@ -129,7 +143,7 @@ export function compileInner(networks: readonly InnerNetwork[]): {
         name: 'within_inner',
         rules: connected.flatMap((one) =>
           one.outer.map((name) => ({
-            comment: `${setOf(one)} is lost, and now routed through ${name}`,
+            comment: `${one.set} is lost, and now routed through ${name}`,
             expressions: [
               ...inSetOf(one, 'source'),
               ...matchInputInterface(name, '!='),
@@ -140,26 +154,13 @@ export function compileInner(networks: readonly InnerNetwork[]): {
         ),
       },
       {
+        // A peer or an operator may be in such a network too, so the host's own connections pass.
         name: 'misrouted',
         rules: [
-          ...routedOut,
           ...decrypted,
-          { comment: 'TCP of the agent', expressions: [...ofRelay, drop] },
           ...connected.map((one) => ({
-            comment: `it may answer an address that this host has lost, ${setOf(one)}`,
+            comment: `it may answer an address that this host has lost, ${one.set}`,
             expressions: [...inSetOf(one, 'source'), drop],
-          })),
-        ],
-      },
-      {
-        // A peer or an operator may be in such a network too, so the host's own connections pass.
-        name: 'misrouted_beyond',
-        rules: [
-          ...routedOut,
-          ...decrypted,
-          ...connected.map((one) => ({
-            comment: `the relay speaks from ${setOf(one)}`,
-            expressions: [...ofRelay, ...inSetOf(one, 'source', 'source'), drop],
           })),
         ],
       },

@@ -2,11 +2,11 @@
  * The guard's record of the clients whose address a server behind this exit has seen. Pure.
  *
  * Most servers see the exit's address, so their answers end here when conntrack forgets the flow. A program on the exit and the server
- * of a transparent service answer to the client itself. The routes cannot tell those answers from the site's other traffic, because
- * most routes name no source. So the guard keeps these clients in sets of its own.
+ * of a transparent service answer to the client itself. Unless the clients' networks are declared (declared-networks.ts), the
+ * routes cannot tell those answers from the site's other traffic. So the guard keeps these clients in sets of its own.
  */
 
-import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
+import type { IpFamily, NftChain, NftExpression, NftRule, NftSet, NftTable } from '../../kernel/contract.ts';
 import {
   compare,
   goTo,
@@ -44,6 +44,7 @@ import {
 import { ADDRESSES, FAMILIES, ICMP, ifIcmpError, loadAddress } from '../shared/select.ts';
 import { intoTunnel, notOutOfTunnel, otherThanTcp, outOfTunnel } from '../shared/shortcuts.ts';
 import { LABEL, MARK, timedSet } from '../state.ts';
+import type { Declared } from './declared-networks.ts';
 
 /** By set: the key behind the client's address. The ports are those of UDP. */
 const RECORDS = {
@@ -128,6 +129,23 @@ export const ONLY_KNOWN_CLIENTS: NftChain = {
     { comment: 'the table is being replaced', expressions: [verdict('drop')] },
   ],
 };
+
+/** The size of a set. */
+const MAX_CLIENTS = 65_535;
+
+/** The shortcuts look only at `clients`. Agents up to 1.9 let a key there expire while they renewed the client's other keys. */
+export function withAllClients(table: NftTable): NftTable {
+  const sets = table.sets.map((set) => {
+    const family = FAMILIES.find((one) => set.name === setName('clients', one));
+    if (family === undefined) return set;
+    const addresses = (['protocols', 'server_ports', 'client_ports', 'clients'] as const)
+      .flatMap((record) => table.sets.find(({ name }) => name === setName(record, family))?.elements ?? [])
+      .map(({ key }) => key.slice(0, 2 * ADDRESSES[family].length));
+    return { ...set, elements: [...new Set(addresses)].slice(0, MAX_CLIENTS).map((key) => ({ key })) };
+  });
+  return { ...table, sets };
+}
+
 const note = jumpTo('note_client');
 
 /** Prerouting. Nothing masquerades such a packet. */
@@ -150,7 +168,10 @@ const noteHelped: NftRule = {
 
 /** For TCP that the agent sends from another's address. Only a dial has no service in its mark. */
 export const noteDial: readonly NftRule[] = [
-  { comment: 'a transparent dial', expressions: [...matchMark(MARK.own, MARK.dialMask), note] },
+  {
+    comment: 'a transparent dial',
+    expressions: [...matchMark(MARK.own, MARK.dialMask), jumpTo('note_undeclared')],
+  },
   {
     comment: 'dialed with the address of a client',
     expressions: [
@@ -187,9 +208,10 @@ export const passOpeners: readonly NftRule[] = [
   })),
 ];
 
-const toClient: NftChain = {
+const toClient = (declared: Declared): NftChain => ({
   name: 'to_client',
   rules: [
+    ...declared.dropToClient('a helper expects it', matchCtStatus({ expected: true })),
     ...forEachSet(['clients'], 'server', (set, key) => [
       ...matchCtStatus({ expected: true }),
       ...key,
@@ -199,6 +221,7 @@ const toClient: NftChain = {
     { comment: 'a direct connection', expressions: [...tcp, ...matchCtState('established'), back] },
     ...passOpeners,
     ...FAMILIES.flatMap((family) => ifIcmpError(family, [goTo('error_to_client')])),
+    ...declared.dropAnswers,
     ...forEachSet(['server_ports', 'client_ports', 'protocols'], 'server', (set, key) => [
       ...key,
       lookupSet(set),
@@ -207,7 +230,7 @@ const toClient: NftChain = {
       goTo('held_back'),
     ]),
   ],
-};
+});
 
 /** For input. */
 export const noteOwnClients: readonly NftRule[] = [
@@ -234,7 +257,10 @@ export const noteOwnStream: NftRule = {
 };
 
 /** `masqueraded`: the rules for a request that leaves with an address of this host. */
-export const knownClientChains = (masqueraded: readonly NftRule[]): readonly NftChain[] => [
+export const knownClientChains = (
+  masqueraded: readonly NftRule[],
+  declared: Declared,
+): readonly NftChain[] => [
   {
     ...hooked('guard', 'behind_nat'),
     rules: [
@@ -247,7 +273,7 @@ export const knownClientChains = (masqueraded: readonly NftRule[]): readonly Nft
           ...otherThanTcp,
           ...notAnError,
           ...matchLocalSource('!='),
-          goTo('note_client'),
+          goTo('note_undeclared'),
         ],
       },
       { comment: 'a reply', expressions: [...isReply, accept] },
@@ -261,7 +287,8 @@ export const knownClientChains = (masqueraded: readonly NftRule[]): readonly Nft
   },
   noteChain('note_client', 'client'),
   noteChain('note_answer', 'server'),
-  toClient,
+  toClient(declared),
+  ...declared.chains,
   {
     name: 'held_back',
     rules: [
@@ -273,6 +300,7 @@ export const knownClientChains = (masqueraded: readonly NftRule[]): readonly Nft
     name: 'error_to_client',
     rules: [
       { comment: 'about a direct flow', expressions: [...matchCtState('related'), back] },
+      ...declared.dropToClient('it may quote a declared client'),
       ...forEachSet(['clients'], 'server', (set, key) => [...key, lookupSet(set), verdict('drop')]),
     ],
   },

@@ -78,12 +78,14 @@ export interface ShortcutShape {
   readonly notWithinInner: ByFamily;
   /** Undefined unless the site has two gateways. */
   readonly notFromPartner: ByFamily | undefined;
+  /** No other exit may have decrypted the packet. */
+  readonly notFromOtherExit: ByFamily;
   /** Judges a packet that leaves by no tunnel, and that `check` accepts. */
   readonly toInner: NftExpression;
 }
 
 export function guardShortcuts(shape: ShortcutShape) {
-  const { families, calling, recorded, notWithinInner, notFromPartner, toInner } = shape;
+  const { families, calling, recorded, notWithinInner, notFromPartner, notFromOtherExit, toInner } = shape;
   const isExit = recorded.length > 0;
   const ifRecorded =
     (test: ByFamily): ByFamily =>
@@ -157,6 +159,7 @@ export function guardShortcuts(shape: ShortcutShape) {
         ...matchUntouched(),
         ...notOutOfTunnel,
         ...(notFromPartner?.(family) ?? []),
+        ...notFromOtherExit(family),
         ...ifRecorded(notToOwnAddress)(family),
         accept,
       ]),
@@ -185,7 +188,7 @@ export function guardShortcuts(shape: ShortcutShape) {
       ...isEstablished,
       loadCt('mark'),
       compare('!=', hostWord(0)),
-      goTo('note_client'),
+      goTo('note_undeclared'),
     ]),
     postrouting: [
       skipUnrouted(isEstablished, (family) => [...toStranger(family), ...notWithinInner(family)]),

@@ -12,8 +12,10 @@
  *
  * A packet that matches a route passes only with evidence that its connection is direct. Conntrack may forget a flow or guess its
  * direction, and other programs rewrite marks, so the evidence is in carried-ends.ts, direct-answers.ts and known-clients.ts.
+ * An exit knows its side of the traffic from the configuration (declared-networks.ts).
  */
 
+import { familyOf } from '../../../events/net/cidr.ts';
 import type { DesiredFirewall } from '../../../projections/desired/contract.ts';
 import type { NftChain, NftRule } from '../../kernel/contract.ts';
 import {
@@ -84,6 +86,7 @@ import {
   toLabelledEnd,
   toMarkedEnd,
 } from './carried-ends.ts';
+import { compileDeclared, type Declared } from './declared-networks.ts';
 import {
   acceptAnswers,
   directAnswerChains,
@@ -248,6 +251,7 @@ const speaksForAnother: NftRule = {
 const evidenceChains = (
   { hasLabels, isExit }: Shape,
   checkPartner: readonly NftRule[],
+  declared: Declared,
   shortcuts: GuardShortcuts,
   otherFamilies: readonly NftRule[],
 ): readonly NftChain[] => [
@@ -293,13 +297,16 @@ const evidenceChains = (
     name: 'from_outside',
     rules: [
       ...checkPartner,
+      ...declared.checkArrival,
       checkCaptured,
       ...(isExit ? [...checkLostAddress, noteRepliedAddress] : []),
       cameDirectly,
       ...(hasLabels ? [...releaseSender, noteSyn] : []),
     ],
   },
-  ...(isExit ? [...knownClientChains([...noteMasquerade, ...otherFamilies]), ...lostAddressChains] : []),
+  ...(isExit
+    ? [...knownClientChains([...noteMasquerade, ...otherFamilies], declared), ...lostAddressChains]
+    : []),
 ];
 
 const verdictChains = (shape: Shape, shortcuts: GuardShortcuts): readonly NftChain[] => [
@@ -373,7 +380,9 @@ export function guardTemplate(
   const hasIpv6 = entersIpv6(desired);
   const inner = compileInner(desired.inner_networks ?? []);
   const partner = compilePartnerCheck(desired.partner_sources ?? []);
-  const guardsIpv6 = hasIpv6 || (isExit && recordsIpv6);
+  const declared = compileDeclared(desired.guarded_networks);
+  const declaresIpv6 = desired.guarded_networks?.clients.some((cidr) => familyOf(cidr) === 'ipv6') === true;
+  const guardsIpv6 = hasIpv6 || declaresIpv6 || (isExit && recordsIpv6);
   const families = familiesWith(guardsIpv6);
   const shortcuts = guardShortcuts({
     families,
@@ -381,6 +390,7 @@ export function guardTemplate(
     recorded: isExit ? families : [],
     notWithinInner: inner.notWithin,
     notFromPartner: partner.notRemote,
+    notFromOtherExit: declared.passesArrival,
     toInner: inner.sets.length > 0 ? goTo('inner') : accept,
   });
   const frame = {
@@ -397,6 +407,7 @@ export function guardTemplate(
       ...directAnswerSets,
       ...inner.sets,
       ...partner.sets,
+      ...declared.sets,
       ...(isExit ? lostAddressSets : []),
       timedSet(UNTRACKED, undefined, ['inet_service']),
       ...(shape.hasInterfaces ? [interfacesMap(interfaces, ({ mark }) => mark)] : []),
@@ -405,7 +416,7 @@ export function guardTemplate(
     chains: [
       ...forFamilies(
         [
-          ...evidenceChains(shape, partner.rules, shortcuts, guardsIpv6 ? [] : [onlyIpv4]),
+          ...evidenceChains(shape, partner.rules, declared, shortcuts, guardsIpv6 ? [] : [onlyIpv4]),
           ...partner.chains,
           ...verdictChains(shape, shortcuts),
           ...inner.chains,

@@ -24,12 +24,13 @@ export function networkSets(
       const [{ cidr, tunnel }] = all as [(typeof all)[number]];
       const family = familyOf(cidr);
       const { length } = ADDRESSES[family];
-      const key = [
+      const keyAt = (side: 'source' | 'dest') => [
         ...matchFamily(family),
-        loadAddress(family, 'source'),
+        loadAddress(family, side),
         maskRegister(maskBytes(prefixLength(cidr), length)),
         ...(tunnel === undefined ? [] : [loadMeta('iifname', length / 4)]),
       ];
+      const key = keyAt('source');
       const keyTypes: NftSet['keyTypes'] = [
         `${family}_addr`,
         ...(tunnel === undefined ? [] : (['ifname'] as const)),
@@ -38,13 +39,20 @@ export function networkSets(
         key:
           addressHex(one.cidr) + (one.tunnel === undefined ? '' : interfaceNameBytes(deviceName(one.tunnel))),
       }));
-      return { set: { name: set, keyTypes, elements }, family, key, match: [...key, lookupSet(set)] };
+      return { set: { name: set, keyTypes, elements }, family, key, keyAt, match: [...key, lookupSet(set)] };
     },
   );
   return {
     sets: groups.map(({ set }): NftSet => set),
     /** A packet passes one of these tests if its source is in a set. */
     matches: groups.map(({ match }) => match),
+    /** The same for either address. */
+    lookups: (side: 'source' | 'dest') =>
+      groups.map(({ set: { name }, family, keyAt }) => ({
+        name,
+        family,
+        match: [...keyAt(side), lookupSet(name)],
+      })),
     notSource: (of: IpFamily): readonly NftExpression[] =>
       groups.flatMap(({ set, family, key }) => (family === of ? [...key, notInSet(set.name)] : [])),
     ifSource: (then: NftExpression): readonly NftRule[] =>

@@ -78,8 +78,8 @@ function spansOf(one: RouteClass, block: readonly TableRoute[]): readonly Span[]
   return made;
 }
 
-/** `sources`: more networks whose packets the rules must see. */
-function routedOf(classes: readonly RouteClass[], sources: readonly Cidr[]): Routed {
+/** `others`: more networks whose packets the rules must see. */
+function routedOf(classes: readonly RouteClass[], others: Readonly<Record<Side, readonly Cidr[]>>): Routed {
   const rangesOf = (family: IpFamily, side: Side) => {
     const own = classes.filter((one) => one.family === family && sideOf(one) === side);
     // A large class needs no detail within its blocks.
@@ -88,7 +88,7 @@ function routedOf(classes: readonly RouteClass[], sources: readonly Cidr[]): Rou
         cover(spansOf(one, block), one.blocks.length > MAX_RANGES ? 1 : MAX_RANGES),
       ),
     );
-    const more = (side === 'source' ? sources : []).flatMap((cidr) =>
+    const more = others[side].flatMap((cidr) =>
       familyOf(cidr) === family ? [spanOf(addressHex(cidr), prefixLength(cidr))] : [],
     );
     const digits = 2 * ADDRESSES[family].length;
@@ -136,10 +136,11 @@ function commonPrefix([first = '', ...others]: readonly string[]): string {
   return length < 0 ? first : first.slice(0, length);
 }
 
-export function steeringOf({ classes, services, partner_sources = [] }: DesiredFirewall): Steering {
+export function steeringOf(desired: DesiredFirewall): Steering {
+  const { classes, services, partner_sources = [], guarded_networks } = desired;
   const interfaces = services.flatMap(({ interface_name }) => interface_name ?? []);
   return {
-    routed: routedOf(classes, partner_sources),
+    routed: routedOf(classes, { source: partner_sources, dest: guarded_networks?.clients ?? [] }),
     interfaces: interfaces.length > 0 ? `${commonPrefix(interfaces)}*` : undefined,
   };
 }

@@ -25,7 +25,10 @@ export function kernelCompliance(t: Test, make: MakeSubject): void {
     const { kernel } = await make(t);
     const before = await kernel.nft.generation();
     const features = await kernel.features();
-    t.ok(features.tproxy && features.nftArp && features.macvlan, JSON.stringify(features));
+    t.ok(
+      features.tproxy && features.nftSocket && features.nftFib && features.nftArp && features.macvlan,
+      JSON.stringify(features),
+    );
     t.ok(features.nftDestroy || !features.nftPersist, 'DESTROY (Linux 6.3) is found where PERSIST (6.9) is');
     t.equal(await kernel.nft.generation(), before);
     t.strictSame(await kernel.nft.listTables(), []);

@@ -39,10 +39,29 @@ const offices = (own: string[], branches: Record<string, string[]>) => (t) => {
   return host;
 };
 
+/** It keeps the clients' addresses, and has a fallback exit. */
+function firstExit(t) {
+  const host = createOffices(t, false);
+  const [source_peer_id, fallback] = ['paris', 'rome'].map((name) => host.admit(name));
+  host.given({
+    type: 'peer.client_networks_set',
+    entity: source_peer_id,
+    data: { client_networks: [PARIS] },
+  });
+  const ends = { source_peer_id, target_peer_id: host.hq, fallback_peer_ids: [fallback] };
+  host.change({
+    kind: 'create_service',
+    settings: { name: 'office', on_failure: 'reject', keep_source: true, ...ends },
+    routes: [{ priority: 1, dest_cidr: HERE }],
+  });
+  return host;
+}
+
 export const GATEWAYS = {
   entry: oneWay('entry', 'direct'),
   'entry-reject': oneWay('entry', 'reject'),
   'exit-reject': oneWay('exit', 'reject'),
+  'first-exit': firstExit,
   offices: offices([HERE], { paris: [PARIS] }),
   'offices-hub': offices([HERE, 'fd00::/64'], { paris: [PARIS, 'fd00:1::/64'], rome: [ROME] }),
 };

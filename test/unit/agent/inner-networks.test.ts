@@ -1,5 +1,5 @@
 import t from 'tap';
-import { innerNetworks } from '../../../src/desired-state/inner-networks.ts';
+import { innerNetworks, unknownNetworks } from '../../../src/desired-state/inner-networks.ts';
 
 const hop = (text) => {
   const [cidr, name, kind = 'connected'] = text.split(' ');
@@ -9,8 +9,9 @@ const WAN = ['0.0.0.0/0 wan0 static', '192.168.0.0/24 wan0'];
 const LAN = '10.2.0.0/16 lan0';
 
 /** The networks after each routing table in turn. */
-function after(tables, uplinks = []) {
-  const known = tables.reduce((last, table) => innerNetworks(last, table.map(hop), uplinks), []);
+function after(tables, declared = {}) {
+  const facts = { uplinks: [], peers: [], networks: [], ...declared };
+  const known = tables.reduce((last, table) => innerNetworks(last, table.map(hop), facts), []);
   return known.map(({ cidr, outer, routed, isLost }) =>
     [
       cidr,
@@ -25,8 +26,9 @@ function after(tables, uplinks = []) {
 t.test('only a private network beside the default route is an inner one', async (t) => {
   t.same(after([[...WAN, LAN, '172.17.0.0/16 docker0', '198.51.100.0/24 dmz0']]), ['10.2.0.0/16 not wan0']);
   t.same(after([WAN]), [], 'a host with one interface');
-  t.same(after([[...WAN, LAN, '0.0.0.0/0 lan0 other']]), [], 'a second default route');
-  t.same(after([[...WAN, LAN, '10.9.0.0/24 lte0']], ['lte0']), ['10.2.0.0/16 not lte0 wan0']);
+  t.same(after([[...WAN, LAN, '10.9.0.0/24 lte0']], { uplinks: ['lte0', 'wan0'] }), [
+    '10.2.0.0/16 not lte0 wan0',
+  ]);
   t.same(after([[...WAN, 'fd02::/64 lan0', '::/0 sit0 static']]), ['fd02::/64 not sit0']);
   t.same(after([[...WAN, LAN, '10.2.5.0/24 wan0 static']]), ['10.2.0.0/16 not wan0 but 10.2.5.0/24']);
 });
@@ -62,4 +64,56 @@ t.test('a public uplink beside a LAN leads to no private network without a route
     '192.168.0.0/16 not wan0',
   ]);
   t.same(after([wan]), [], 'a host with one interface');
+});
+
+t.test('the form of the default route does not matter', async (t) => {
+  const forms = {
+    'its own table': ['0.0.0.0/0 wan0 policy'],
+    halves: ['0.0.0.0/1 wan0 static', '128.0.0.0/1 wan0 static'],
+    pieces: ['0.0.0.0/5 wan0 policy', '8.0.0.0/7 wan0 policy'],
+    'a summary that leads to the peer': ['10.0.0.0/8 wan0 other'],
+  };
+  const peers = ['10.1.0.1/32'];
+  for (const [name, routes] of Object.entries(forms))
+    t.same(after([[...routes, LAN], routes], { peers }), ['10.2.0.0/16 not wan0 lost'], name);
+  t.same(after([['10.0.0.0/8 lan1 other', LAN]]), [], 'a summary that leads into the site');
+
+  const both = [...WAN, LAN, '0.0.0.0/0 lan0 other'];
+  t.same(after([both]), ['10.2.0.0/16 not wan0', '192.168.0.0/24 not lan0'], 'a second one on the LAN');
+  t.match(after([both, [LAN, '0.0.0.0/0 lan0 other'], [], WAN]), ['10.2.0.0/16 not wan0 lost'], 'both fail');
+});
+
+t.test('a declared network counts wherever it is, and until it has another place', async (t) => {
+  for (const route of [
+    '172.18.0.0/16 br-0123456789ab',
+    '198.51.100.0/24 dmz0',
+    '10.20.0.0/16 lan0 other',
+    '10.20.0.0/16 lan0 static',
+  ]) {
+    const [cidr] = route.split(' ');
+    const tables = [
+      [...WAN, LAN, route],
+      [...WAN, LAN],
+    ];
+    const of = (lines) => lines.filter((one) => one.startsWith(cidr));
+    t.same(of(after(tables, { networks: [cidr] })), [`${cidr} not wan0 lost`], route);
+    t.same(of(after(tables)), [], 'undeclared');
+    t.same(of(after([...tables, [...WAN, `${cidr} wan0 static`], WAN], { networks: [cidr] })), [], 'moved');
+  }
+  const everything = { networks: ['0.0.0.0/0'] };
+  t.same(after([[...WAN, '198.51.100.0/24 dmz0', '172.17.0.0/16 docker0']], everything), [
+    '198.51.100.0/24 not wan0',
+  ]);
+});
+
+t.test('a destination with only a default route is unknown', async (t) => {
+  const unknown = (table, ...networks) =>
+    unknownNetworks(
+      networks,
+      innerNetworks([], table.map(hop), { uplinks: [], peers: [], networks }),
+      table.map(hop),
+    );
+  t.same(unknown([...WAN, LAN], '10.2.1.0/24', '10.3.0.0/24', '0.0.0.0/0'), ['10.3.0.0/24']);
+  t.same(unknown(WAN, '192.168.0.0/24', '0.0.0.0/0', '::/0'), ['0.0.0.0/0'], 'a host with one interface');
+  t.same(unknown([...WAN, '10.3.0.0/24 wan0 static'], '10.3.0.0/24'), [], 'the remedy');
 });

@@ -1,0 +1,16 @@
+import { bitsOf } from './cidr.ts';
+
+/** Compares one network with many, in a time that does not depend on their number. */
+export function networkIndex(networks: Iterable<string>) {
+  const widerThan = (bits: string) =>
+    Array.from({ length: bits.length - 1 }, (_, at) => bits.slice(0, at + 1));
+  const members = new Set(Array.from(networks, bitsOf));
+  const around = new Set([...members].flatMap(widerThan));
+  const has = (cidr: string): boolean => members.has(bitsOf(cidr));
+  /** A member is a smaller part of the network. */
+  const hasPartOf = (cidr: string): boolean => around.has(bitsOf(cidr));
+  /** The network is a member, or a part of one. */
+  const covers = (cidr: string): boolean =>
+    has(cidr) || widerThan(bitsOf(cidr)).some((one) => members.has(one));
+  return { has, hasPartOf, covers, overlaps: (cidr: string): boolean => hasPartOf(cidr) || covers(cidr) };
+}
