@@ -13,6 +13,8 @@ import { eventually } from '../scenes/cluster.ts';
 import type { Topology } from '../topologies/table.ts';
 import { DISTURBANCES, throughHub } from './disturbances.ts';
 import { LATE_ROUTES } from './late-routes.ts';
+import { failOver, loseContainers, removeEntry } from './losses.ts';
+import { ROUTING } from './routing.ts';
 import { createSite, type Gateway, ROUTES, type Shape } from './site.ts';
 
 const GATEWAYS = ['entry', 'exit'] as const;
@@ -43,12 +45,24 @@ function invent(seed: number) {
   // The agent ends in some way just after each of these.
   const ends = ['kill', 'stop', 'restart, clients silent', 'reboot', 'failed start'] as const;
   const late = Object.keys(LATE_ROUTES).map((name) => [name, pick(ends)] as const);
-  return { shape, rounds, late };
+  const forms = Object.keys(ROUTING) as (keyof typeof ROUTING)[];
+  return {
+    shape: { ...shape, ...(!shape.hub && { routing: pick(forms) }) },
+    rounds,
+    late,
+    removes: pick([true, true, false]),
+  };
 }
 
 /** Gives the readable packets of each round that had any. Throws if traffic does not flow again after a round. */
-export async function findLeaks(t: Test, seed: number, release?: Release, topology?: Topology) {
-  const { shape: invented, rounds, late } = invent(seed);
+export async function findLeaks(
+  t: Test,
+  seed: number,
+  release?: Release,
+  topology?: Topology,
+  isShort = false,
+) {
+  const { shape: invented, rounds, late, removes } = invent(seed);
   // Two sites behind NAT have no direct service back.
   const chained = topology?.lines['hub'] && { back: undefined, transparent: false };
   const shape = topology ? { ...invented, hub: false, ...chained } : invented;
@@ -65,14 +79,18 @@ export async function findLeaks(t: Test, seed: number, release?: Release, topolo
     if (leaks.length > 0) found[name] = leaks;
   }
   await recover('the start', []);
+  await recover("the exit's first loss of its port", [await DISTURBANCES['port down'](site, 'exit')]);
+  // A hub would deliver that network itself.
+  if (!topology?.lines['hub'])
+    await recover('containers lost', [await loseContainers(site, release !== undefined)]);
   // A release has no sites, and may save no guard.
-  for (const [name, end] of release ? [] : late) {
+  for (const [name, end] of release || isShort ? [] : late) {
     const undo = await LATE_ROUTES[name](site);
     await sleep(300);
     await recover(`${name}; ${end} on the entry`, [await DISTURBANCES[end](site, 'entry')]);
     await undo();
   }
-  for (const [at, round] of rounds.entries()) {
+  for (const [at, round] of isShort ? [] : rounds.entries()) {
     const exit = topology?.changes?.[at % topology.changes.length];
     if (exit !== undefined) await site.nat.setLines({ exit });
     else if (topology && at % 3 === 0) for (const host of GATEWAYS) await site.nat.flush(host);
@@ -85,21 +103,27 @@ export async function findLeaks(t: Test, seed: number, release?: Release, topolo
     }
     await recover(round.map((step) => step.join(' on the ')).join('; '), undos);
   }
-  if (shape.hub) await recover('through the hub', [await throughHub(site)]);
+  if (shape.hub && !isShort) await recover('through the hub', [await throughHub(site)]);
+  if (shape.hub && shape.keepsSource) await recover('a failover', [await failOver(site)]);
 
   if (topology?.uplinks) await cutLines(site.lab);
-  await site.call(0, 'DELETE', site.service);
+  if (removes) {
+    await removeEntry(site);
+    const leaks = site.leaks();
+    if (leaks.length > 0) found['the entry removed'] = leaks;
+    await site.arctic('entry', 'agent', '--lift-guard');
+  } else await site.call(0, 'DELETE', site.service);
   await eventually(
-    'the capture sees the traffic once the service is gone',
+    'the capture sees the traffic once the guard is gone',
     async () => site.leaks().length > 0,
   );
   return found;
 }
 
-export function testSeeds(t: Test, usual: string): void {
+export function testSeeds(t: Test, usual: string, { isShort = false } = {}): void {
   const { LEAK_RELEASE } = process.env;
   for (const seed of seeds(usual))
     t.test(`seed ${seed}: ${JSON.stringify(invent(seed).shape)}`, { timeout: 400_000 }, async (t) => {
-      t.strictSame(await findLeaks(t, seed, LEAK_RELEASE as Release | undefined), {});
+      t.strictSame(await findLeaks(t, seed, LEAK_RELEASE as Release | undefined, undefined, isShort), {});
     });
 }

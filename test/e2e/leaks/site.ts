@@ -7,6 +7,7 @@ import { CLIENT_NETWORK, type LabProcess, ROOT, SERVER_NETWORK } from '../../../
 import { type ClusterOptions, callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 import { createUplinkCluster, TWO_WIRES } from '../scenes/uplinks.ts';
 import { clusterOn, type Topology } from '../topologies/table.ts';
+import { ROUTING } from './routing.ts';
 
 const FAMILIES = ['ipv4', 'ipv6'] as const;
 export const ROUTES = {
@@ -35,6 +36,8 @@ export interface Shape {
   readonly transparent: boolean;
   readonly keepsSource?: boolean;
   readonly owner: boolean;
+  /** The form of the exit's default route, in a pair. */
+  readonly routing?: keyof typeof ROUTING;
   /** `on_failure` of a service in the other direction. */
   readonly back: 'direct' | 'reject' | undefined;
   /** A third agent has a `reject` service for the same routes. */
@@ -83,7 +86,8 @@ export async function createSite(t: Test, shape: Shape, release?: readonly strin
   const backupOf = (host: Gateway) => join(lab.directory, `${host}.tgz`);
   // The pair's exit has no default route, which users' gateways have.
   const isPair = members.length === 2 && topology === undefined;
-  if (isPair) await sh('exit', 'ip route add default via 10.91.2.1; ip route add default via fd91:2::1');
+  const routing = ROUTING[shape.routing ?? 'plain'](['10.91.2.1', 'fd91:2::1'], ['10.91.3.2', 'fd91:3::2']);
+  if (isPair) await sh('exit', routing.join(';'));
   for (const host of ['entry', 'exit'] as const) {
     await lab.exec(host, ['nft', GATEWAY]);
     const { code, stderr } = await arctic(host, 'backup', backupOf(host));
@@ -122,7 +126,7 @@ export async function createSite(t: Test, shape: Shape, release?: readonly strin
     }));
     await addService(1, 0, routes, { on_failure: shape.back });
   }
-  if (shape.hub) await addService(2, 1, ROUTES[shape.routes]);
+  const serviceOfHub = shape.hub ? await addService(2, 1, ROUTES[shape.routes]) : undefined;
 
   if (isPair && release === undefined)
     await eventually(
@@ -162,6 +166,7 @@ export async function createSite(t: Test, shape: Shape, release?: readonly strin
     members,
     agents,
     service,
+    serviceOfHub,
     traffic,
     shape,
     acrossTheLine: isPair ? 'exit' : 'core',

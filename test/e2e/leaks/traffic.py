@@ -3,7 +3,8 @@
 serve ADDRESS... !OTHER... streams to every client but OTHER, asked or not; SIGUSR1 ends the streams from another port
 ask SOURCE,DESTINATION...  keeps a flow of each protocol alive, and prints the flows that were answered
 late DESTINATION KIND...   keeps harmless flows of tcp or udp alive; SIGUSR1 puts the marker into them
-echo ADDRESS               answers those flows without the marker
+send SOURCE DESTINATION... sends datagrams with the marker
+echo ADDRESS               answers the flows of `late` without the marker
 capture DEVICE...          prints each packet that holds the marker
 """
 import os, signal, socket, struct, sys, time
@@ -107,6 +108,13 @@ def late(destination, *names):
         time.sleep(TICK)
 
 
+def send(source, *destinations):
+    s = make(source, socket.SOCK_DGRAM)
+    while True:
+        for one in destinations: attempt(s.sendto, MARKER, (one, STREAM))
+        time.sleep(TICK)
+
+
 def echo(address):
     listener, datagrams = (make(address, kind, port=LATE) for kind in (socket.SOCK_STREAM, socket.SOCK_DGRAM))
     listener.listen()
@@ -132,4 +140,4 @@ def capture(devices):
         print(source, '>', destination, 'protocol', packet[protocol], *ports, flush=True)
 
 
-{'serve': serve, 'ask': ask, 'late': lambda words: late(*words), 'echo': lambda words: echo(*words), 'capture': capture}[sys.argv[1]](sys.argv[2:])
+{'serve': serve, 'ask': ask, 'late': lambda words: late(*words), 'send': lambda words: send(*words), 'echo': lambda words: echo(*words), 'capture': capture}[sys.argv[1]](sys.argv[2:])
