@@ -71,7 +71,10 @@ function declaredFor(views: Views, local: PeerId): Declared & { readonly deliver
       const { host } = splitAddress(address);
       return id === local || isIP(host) === 0 ? [] : `${host.split('%')[0]}/${isIP(host) === 4 ? 32 : 128}`;
     }),
-    networks: [...((self?.client_networks ?? []) as readonly Cidr[]), ...servers],
+    networks: [
+      ...((self?.client_networks ?? []) as readonly Cidr[]),
+      ...servers.filter((cidr) => !onward.has(cidr)),
+    ],
     delivered: servers.filter((cidr) => !onward.covers(cidr)),
   };
 }

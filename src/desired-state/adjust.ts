@@ -14,7 +14,7 @@ export interface Circumstances {
   /** A suspended license stops every service and keeps its configuration. */
   readonly suspended: boolean;
   readonly detours: Detours;
-  readonly inner: readonly InnerNetwork[];
+  readonly inner: readonly (InnerNetwork & { readonly interface?: string })[];
 }
 
 type Configured = <N extends DesiredName>(name: N) => DesiredServices[N];
@@ -41,14 +41,16 @@ function exitInUse(entry: DesiredTproxyService, plane: 'tcp' | 'tunnel', detours
 }
 
 /** Also takes a client network off the declared ones if it contains a LAN of this host, whose own traffic must pass. */
-function withInner(firewall: DesiredServices['firewall'], inner: readonly InnerNetwork[]) {
+function withInner(firewall: DesiredServices['firewall'], inner: Circumstances['inner']) {
   const { guarded_exit, guarded_peers, guarded_networks: declared } = firewall;
   const inner_networks = inner
     .filter(({ behind }) => behind !== 'assumed' || guarded_exit)
     .map(({ cidr, outer, routed, behind }) => ({ cidr, outer, routed, ...(behind && { behind }) }));
   if (!(guarded_exit || guarded_peers) || inner_networks.length === 0) return firewall;
+  const uplinks = new Set(inner.flatMap(({ outer }) => outer));
+  const lans = inner.filter((one) => !uplinks.has(one.interface ?? ''));
   const networksBehind = (place: InnerNetwork['behind']) =>
-    networkIndex(inner.flatMap(({ cidr, behind }) => (behind === place ? cidr : [])));
+    networkIndex(lans.flatMap(({ cidr, behind }) => (behind === place ? cidr : [])));
   const [connected, routed] = [networksBehind(undefined), networksBehind('router')];
   const isRemote = (cidr: string) =>
     !connected.has(cidr) && !connected.hasPartOf(cidr) && !routed.hasPartOf(cidr);

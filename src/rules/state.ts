@@ -65,6 +65,8 @@ export const LOCAL_DELIVERY = { table: 4100, fwmark: MARK.service, fwmask: 0xffa
 
 /** Other programs rewrite connection marks, but no rule can clear a conntrack label. Operators number their labels from 0. */
 export const LABELS = {
+  /** A program of this host has begun it, through a tunnel. */
+  own: [119, ['guard'], ['guard']],
   /** The relay has dialed it to a server. */
   dial: [120, ['guard'], ['capture', 'guard', 'tunnel']],
   /** It came out of a tunnel, for a service with `keep_source`. */

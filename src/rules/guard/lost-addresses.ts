@@ -1,7 +1,7 @@
 /**
- * The guard's record of this exit's own addresses that servers have seen. Pure.
+ * The guard's record of this host's own addresses that servers have seen. Pure.
  *
- * When the exit loses such an address, the servers' replies keep arriving and look like traffic to forward. The default route would
+ * When the host loses such an address, the servers' replies keep arriving and look like traffic to forward. The default route would
  * take them out unencrypted. A wide route back would take them to a peer, which would do the same.
  */
 
@@ -18,10 +18,12 @@ import {
   matchLocalSource,
   notInSet,
   renewInSet,
+  setCtLabel,
   verdict,
 } from '../../kernel/nft/expressions.ts';
-import { isOriginal, isReply, matchCtKind } from '../shared/packets.ts';
+import { isOriginal, isReply, matchCtKind, notAnError, sentByThisHost } from '../shared/packets.ts';
 import { FAMILIES, loadAddress } from '../shared/select.ts';
+import { intoTunnel, outOfTunnel } from '../shared/shortcuts.ts';
 import { LABEL, MARK, timedSet } from '../state.ts';
 import { fromEntry, passOpeners } from './known-clients.ts';
 
@@ -75,6 +77,25 @@ const repliedChain: NftChain = {
       ],
     },
   ]),
+};
+
+/** For postrouting at an entry, whose programs often speak from an address that a provider has lent it. */
+export const labelOwnFlow: NftRule = {
+  comment: 'a new flow of this host',
+  expressions: [
+    ...sentByThisHost,
+    ...intoTunnel,
+    ...matchCtStatus({ confirmed: false }),
+    ...notAnError,
+    ...matchLocalSource('=='),
+    ...setCtLabel(LABEL.own),
+  ],
+};
+
+/** For a packet that leaves by no tunnel. */
+export const dropOwnReply: NftRule = {
+  comment: 'a reply for an address that this host has lost',
+  expressions: [...outOfTunnel, ...matchCtLabel(LABEL.own), verdict('drop')],
 };
 
 /** `checkLostAddress` drops no such packet. */

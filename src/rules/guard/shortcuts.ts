@@ -46,16 +46,16 @@ import { renewCall } from './direct-answers.ts';
 import { notToKnownClient } from './known-clients.ts';
 import { notToOwnAddress, renewRepliedAddress } from './lost-addresses.ts';
 
-/** No rule of carried-ends.ts forbids these. */
+/** No rule of carried-ends.ts or lost-addresses.ts forbids these. */
 const TO_DIRECT_END = Object.entries({
   'a request': [
     ...isOriginal,
-    ...matchCtLabels([], [LABEL.answerer]),
+    ...matchCtLabels([], [LABEL.answerer, LABEL.own]),
     ...ctKindIsNot(MARK.service | MARK.sent),
   ],
   'a reply': [
     ...isReply,
-    ...matchCtLabels([], [LABEL.opener]),
+    ...matchCtLabels([], [LABEL.opener, LABEL.own]),
     ...ctKindIsNot(MARK.tunnel, MARK.divert | MARK.sent, MARK.dialed),
   ],
 });
@@ -196,7 +196,7 @@ export function guardShortcuts(shape: ShortcutShape) {
         ...intoTunnel,
         ...udp,
         ...isOriginal,
-        ...notAnError,
+        ...isUnderWay,
         ...renewCall(family),
         accept,
       ]),

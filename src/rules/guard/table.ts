@@ -107,6 +107,8 @@ import {
 } from './known-clients.ts';
 import {
   checkLostAddress,
+  dropOwnReply,
+  labelOwnFlow,
   lostAddressChains,
   lostAddressSets,
   noteDialAddress,
@@ -347,7 +349,9 @@ const verdictChains = (shape: Shape, shortcuts: GuardShortcuts): readonly NftCha
         : []),
       { ...noteCarriedCall, expressions: [...matchOutputInterface(DEVICES), ...noteCarriedCall.expressions] },
       ...(shape.isExit ? [noteOwnStream] : []),
+      ...(shape.isEntry ? [labelOwnFlow] : []),
       intoTunnel,
+      ...(shape.isEntry ? [dropOwnReply] : []),
       checkInner,
       check,
       { comment: 'would leave unencrypted', expressions: [drop] },

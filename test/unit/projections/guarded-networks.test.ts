@@ -47,13 +47,17 @@ t.test('a client network counts only as far as the servers see it', async (t) =>
 
 t.test('a client network that contains a LAN of the exit is left to the list', async (t) => {
   const { projections } = exitOf(t, [PARIS], [{ dest_cidr: HERE }]);
-  const beside = (cidr: string, behind?: string) =>
+  const beside = (cidr: string, behind?: string, name = 'lan0') =>
     ADJUST.firewall((name) => projections.desired(name), {
       detours: new Map(),
-      inner: [{ cidr, behind, outer: ['wan0'], routed: [] }],
+      inner: [
+        { cidr, behind, interface: name, outer: ['wan0'], routed: [] },
+        { cidr: HERE, interface: 'lan0', outer: ['wan0', 'wan1'], routed: [] },
+      ],
     }).guarded_networks.clients;
   t.same([beside('10.1.7.0/24'), beside('10.1.7.0/24', 'router'), beside(PARIS)], [[], [], []]);
   t.same([beside(HERE), beside(PARIS, 'router')], [[PARIS], [PARIS]], 'a route over a private WAN is none');
+  t.same(beside(PARIS, undefined, 'wan1'), [PARIS], 'nor is an address on an uplink');
 });
 
 t.test("a hub has all sites' networks", async (t) => {
