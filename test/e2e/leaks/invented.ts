@@ -13,7 +13,7 @@ import { eventually } from '../scenes/cluster.ts';
 import type { Topology } from '../topologies/table.ts';
 import { DISTURBANCES, throughHub } from './disturbances.ts';
 import { LATE_ROUTES } from './late-routes.ts';
-import { failOver, loseContainers, removeEntry } from './losses.ts';
+import { claimServerNetwork, failOver, loseContainers, removeEntry } from './losses.ts';
 import { ROUTING } from './routing.ts';
 import { createSite, type Gateway, ROUTES, type Shape } from './site.ts';
 
@@ -104,6 +104,7 @@ export async function findLeaks(
     await recover(round.map((step) => step.join(' on the ')).join('; '), undos);
   }
   if (shape.hub && !isShort) await recover('through the hub', [await throughHub(site)]);
+  await recover("an address on the entry's uplink", [await claimServerNetwork(site)]);
   if (shape.hub && shape.keepsSource) await recover('a failover', [await failOver(site)]);
 
   if (topology?.uplinks) await cutLines(site.lab);

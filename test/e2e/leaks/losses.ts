@@ -1,4 +1,4 @@
-/** An exit loses something that its guard might have relied on. Each step returns the step that ends it, unless it is final. */
+/** A gateway loses something that its guard might have relied on. Each step returns the step that ends it, unless it is final. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { applied } from '../scenes/barrier.ts';
 import { eventually } from '../scenes/cluster.ts';
@@ -23,6 +23,21 @@ export async function loseContainers(site: Site, isRelease: boolean) {
   await site.sh('exit', `ip link del ${BRIDGE}`);
   await sleep(1_000);
   return () => client.stop(0);
+}
+
+/** A modem or a typo gives the entry's uplink an address in the servers' network. A neighbor there takes every packet. */
+export async function claimServerNetwork(site: Site) {
+  const script = (verb: string) =>
+    [
+      ['10.91.3.77/24', '10.91.3.2'],
+      ['fd91:3::77/64', 'fd91:3::2'],
+    ].flatMap(([own, server]) => [
+      `ip neighbour ${verb} ${server} lladdr 02:00:00:00:00:77 dev wan0`,
+      `ip address ${verb} ${own} dev wan0${own.includes(':') ? ' nodad' : ''}`,
+    ]);
+  await site.sh('entry', script('add').join(';'));
+  await sleep(1_000);
+  return () => site.sh('entry', script('del').join(';'));
 }
 
 /** The hub becomes a fallback exit with a port at the server. Both servers still answer through the first exit, also to a new client. */
