@@ -7,6 +7,7 @@ import { outlineOf } from '../events/log/outline.ts';
 import { atOnce, calling, nextSlice, type Work } from '../events/slices.ts';
 import type { DesiredName, DesiredServices, HostRoutes } from './desired/contract.ts';
 import { DESIRED_NAMES, deriveServices } from './desired/derive.ts';
+import { areOutdated } from './desired/guarded-networks.ts';
 import { namedExits } from './desired/relevant.ts';
 import { RouteIndex } from './desired/route-index.ts';
 import { Fold, type Touched, VIEW_NAMES, type ViewName } from './fold.ts';
@@ -350,14 +351,12 @@ class Runner implements Projections {
     }
     for (const id of touched.routesOf) {
       if (!this.#ours.has(id)) continue;
-      const service = this.views.services.get(id);
-      const isEntry = service?.source_peer_id === this.#local;
-      stale.add(isEntry ? 'firewall' : 'tproxy');
-      // An exit's guard has the destinations of these routes.
-      if (!isEntry && service?.on_failure === 'reject' && namedExits(service).includes(this.#local)) {
-        stale.add('firewall');
-        this.#desired = undefined;
-      }
+      stale.add(this.views.services.get(id)?.source_peer_id === this.#local ? 'firewall' : 'tproxy');
+    }
+    const guarded = !services && touched.routes.size > 0 && this.#desired?.firewall.guarded_networks;
+    if (guarded && areOutdated(guarded, this.#fold, this.#local)) {
+      stale.add('firewall');
+      this.#desired = undefined;
     }
     if (services) {
       this.#desired = undefined;

@@ -7,7 +7,7 @@ import { ALL_SITES } from '../../events/sites.ts';
 import type { RouteView, ServiceView, Views } from '../views.ts';
 import type { GuardedNetworks, GuardedServers } from './contract.ts';
 import { claimsBehind } from './kept-sources.ts';
-import { namedExits } from './relevant.ts';
+import { namedExits, relevantServices } from './relevant.ts';
 
 /** Each change of a route reads them all. A service with more counts as one with a route for every address. */
 const MAX_ROUTES = 256;
@@ -81,3 +81,8 @@ export function guardedNetworks(
     ...(keeping.some((one) => namedExits(one).length > 1) && { has_other_exits: true }),
   };
 }
+
+/** No other part of a host's services depends on routes. */
+export const areOutdated = (held: GuardedNetworks, views: Views, exit: PeerId): boolean =>
+  JSON.stringify(held) !==
+  JSON.stringify(guardedNetworks(views, relevantServices(views, exit).guarded, exit));
