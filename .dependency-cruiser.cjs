@@ -5,9 +5,7 @@
  * reports success. ops/test/checks.ts therefore compares what was cruised with what is on disk.
  */
 const NFT_BUILDERS = [
-  ...['canonical', 'expressions', 'queue', 'tcp-options', 'udp-timeouts'].map(
-    (name) => `src/kernel/nft/${name}.ts`,
-  ),
+  ...['canonical', 'expressions', 'queue', 'tcp-options'].map((name) => `src/kernel/nft/${name}.ts`),
   'src/kernel/rt/cidr.ts',
 ];
 

@@ -154,6 +154,7 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
           passable: passable(
             createIptunReconciler({
               kernel,
+              clock,
               engine: tunnel,
               routeTable: settings.routeTable,
               firewallOwner: settings.firewallOwner,

@@ -432,8 +432,6 @@ export interface KernelFeatures {
   /** CONFIG_NF_CONNTRACK_LABELS and CONFIG_NF_CONNTRACK_ZONES. */
   readonly ctLabels: boolean;
   readonly ctZones: boolean;
-  /** CONFIG_NF_CONNTRACK_TIMEOUT. */
-  readonly ctTimeouts: boolean;
   readonly macvlan: boolean;
   readonly tun: boolean;
   /** In the kernel, and not switched off on loopback (net.ipv6.conf.lo.disable_ipv6). */
@@ -459,22 +457,37 @@ export interface TrackedFlow {
   /** Source and destination of an answer: others than those above where NAT translates them. */
   readonly answeredBy: string;
   readonly answeredTo: string;
+  readonly answeredByPort?: number | undefined;
+  readonly answeredToPort?: number | undefined;
   /** Of the connection (`ct mark`). */
   readonly mark: number;
+  /** Tells it from a later flow with the same addresses and ports. */
+  readonly id: number;
+  /** Seconds until conntrack forgets it. */
+  readonly timeout: number;
+  /** The attributes that name it in a request, in hex. */
+  readonly entry: Readonly<Partial<Record<'original' | 'zone', string | undefined>>>;
 }
 
+/** Lets the kernel leave out other flows. Older kernels ignore `source-nat` and `udp`. Only the last form lists TCP. */
+export type FlowFilter =
+  | { readonly mark: number; readonly mask: number }
+  | 'source-nat'
+  | 'udp'
+  | 'unanswered-tcp-with-source-nat';
+
 export interface Flows {
+  /** None where the kernel does not show what it tracks. */
+  find(isChosen: (flow: TrackedFlow) => boolean, among?: FlowFilter): Promise<readonly TrackedFlow[]>;
+  /** Until its next packet. A flow that has ended is no error. */
+  setTimeout(flow: TrackedFlow, seconds: number): Promise<void>;
   /**
    * Has conntrack forget the flows that are chosen: the next packet of each is the first of a new one, for which NAT decides
-   * anew. Answers how many; none where the kernel does not show what it tracks. `among` lets the kernel leave out other flows;
-   * older kernels ignore `source-nat`. Only the last form lists TCP. `prepare` runs before the first flow is forgotten.
+   * anew. Answers how many. `prepare` runs before the first flow is forgotten.
    */
   forget(
     isChosen: (flow: TrackedFlow) => boolean,
-    among?:
-      | { readonly mark: number; readonly mask: number }
-      | 'source-nat'
-      | 'unanswered-tcp-with-source-nat',
+    among?: FlowFilter,
     prepare?: () => Promise<unknown>,
   ): Promise<number>;
 }

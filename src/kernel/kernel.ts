@@ -113,18 +113,21 @@ export function createKernel(options: KernelOptions = {}): Kernel {
 
   /** Kept open: closing a netfilter socket right after a transaction blocks until the kernel has freed the old elements. */
   let conntrack: Conntrack | undefined;
+  async function withConntrack<T>(work: (opened: Conntrack) => Promise<T>): Promise<T> {
+    running();
+    conntrack ??= openConntrack(addon, netnsPath);
+    try {
+      return await work(conntrack);
+    } catch (error) {
+      // An unfinished dump would block the next one.
+      await closeConntrack();
+      throw error;
+    }
+  }
   const flows: Flows = {
-    async forget(isChosen, among, prepare) {
-      running();
-      conntrack ??= openConntrack(addon, netnsPath);
-      try {
-        return await conntrack.forget(isChosen, among, prepare);
-      } catch (error) {
-        // An unfinished dump would block the next one.
-        await closeConntrack();
-        throw error;
-      }
-    },
+    find: (...choice) => withConntrack((opened) => opened.find(...choice)),
+    forget: (...choice) => withConntrack((opened) => opened.forget(...choice)),
+    setTimeout: (flow, seconds) => withConntrack((opened) => opened.setTimeout(flow, seconds)),
   };
 
   async function closeConntrack(): Promise<void> {
@@ -191,7 +194,6 @@ export function createKernel(options: KernelOptions = {}): Kernel {
         nftPersist: probed.persist,
         ctLabels: probed.labels,
         ctZones: probed.zones,
-        ctTimeouts: probed.timeouts,
         tproxy: probed.tproxy,
         nftSocket: probed.socket,
         nftFib: probed.fib,

@@ -67,6 +67,15 @@ export interface NativeAddon {
   tunnelPolicy(slot: number, id: number, policy?: Uint8Array): number;
   /** Names a peer in the atlas, before the first snapshot that has it. */
   tunnelName(slot: number, peer: number, peerId: string): number;
+  /** Names the client of a flow (native/tunnel/askers.h). `addresses` are the client's and the server's. */
+  tunnelOpener(
+    slot: number,
+    peer: number,
+    addresses: Uint8Array,
+    protocol: number,
+    from: number,
+    to: number,
+  ): number;
   /** Sends a peer a datagram without records, which it answers (native/tunnel/table.h, Signal). */
   tunnelProbe(slot: number, peer: number, path: number, size: number, ticket: number, target: number): number;
   /** Gives a path a TCP link in place of UDP. The threads own `fd` if this succeeds; -1 closes the link. */

@@ -1,10 +1,10 @@
+import type { Clock } from '../../events/clock.ts';
 import { inSlices } from '../../events/slices.ts';
 import { memoLast } from '../../projections/desired/memo.ts';
 import type { TunnelConfig, TunnelEngine } from '../engines/iptun/contract.ts';
 import { oncePerTick } from '../engines/once-per-tick.ts';
 import type { Address, IpFamily, Kernel, KernelFeatures, Route } from '../kernel/contract.ts';
 import { hostWord } from '../kernel/nft/expressions.ts';
-import type { UdpTimeouts } from '../kernel/nft/udp-timeouts.ts';
 import { isCapturing } from '../rules/capture/table.ts';
 import { deviceName } from '../rules/shared/devices.ts';
 import type { Template } from '../rules/shared/finish.ts';
@@ -26,6 +26,7 @@ import type { Difference, ObserveScope, Plan, Reconciler, SysctlMemory } from '.
 import { readIpFamilies } from './ip-families.ts';
 import { createTunnelConfig, type EndpointOf, type PathsOf } from './iptun/config.ts';
 import { compareDevices, type ObservedDevices } from './iptun/devices.ts';
+import { createFlowReview } from './iptun/flow-review.ts';
 import { type ObservedClamps, observeClamps } from './iptun/mss-clamps.ts';
 import {
   differingParameters,
@@ -43,8 +44,8 @@ import {
   observeTunnelRouting,
   planTunnelRouting,
 } from './iptun/policy-routing.ts';
-import { readUdpTimeouts } from './iptun/quiet-flows.ts';
 import { createVisibleRoutes } from './iptun/visible-routes.ts';
+import { readPace } from './iptun/quiet-flows.ts';
 import { isOurs } from './network/own-links.ts';
 import { elementNames } from './nftables/element-names.ts';
 import { createTables, type ObservedTables, type Ruleset, type TablesPlan } from './nftables/tables.ts';
@@ -52,7 +53,8 @@ import { createSweeps } from './sweeps.ts';
 
 export interface IptunDeps {
   readonly kernel: Pick<Kernel, 'nft' | 'rt' | 'sysctl' | 'features' | 'flows' | 'otherFilters'>;
-  readonly engine: Pick<TunnelEngine, 'configure' | 'configured' | 'devices' | 'stats'>;
+  readonly engine: Pick<TunnelEngine, 'configure' | 'configured' | 'devices' | 'stats' | 'noteOpener'>;
+  readonly clock: Pick<Clock, 'monotonic' | 'after'>;
   readonly desired: () => DesiredTunnels;
   /** Whether a service names this host, running or not. The traffic of a stopped one is still forwarded. Default false. */
   readonly hasServices?: () => boolean;
@@ -99,13 +101,14 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
   const framesOf = createFrames();
   const sweeps = createSweeps();
   const visible = createVisibleRoutes(kernel.rt, deps.routeTable);
+  const review = createFlowReview({ flows: kernel.flows, engine, clock: deps.clock });
   const configOf = createTunnelConfig(deps.endpointOf, deps.pathsOf);
   const permitsOf = createPermits();
   const keptOf = createKeptPlan();
   let kept = NOTHING_KEPT;
   /** As last observed. */
   let addresses: readonly Address[] = [];
-  let timeouts: UdpTimeouts | undefined;
+  let hasSwept = false;
   let owned: boolean | undefined;
   let features: KernelFeatures | undefined;
   let mss: ObservedClamps | undefined;
@@ -161,13 +164,9 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
       carriesIpv6(desired),
       kept.entries.map((one) => ({ ...one, classes: shapeOf(one.classes) })),
       kept.own,
-      timeouts,
     ]);
     if (compiled?.key !== key || compiled.values !== values) {
-      const template = tunnelTemplate(desired, owned ?? false, mss?.clamps, features, permits, {
-        kept,
-        timeouts,
-      });
+      const template = tunnelTemplate(desired, owned ?? false, mss?.clamps, features, permits, kept);
       compiled = { key, values, templates: template ? [template] : [] };
     }
     maps = new Map([
@@ -224,8 +223,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
     if (desired.iptun.peers.length === 0) mss = undefined;
     else if (scope === 'full' || mss === undefined || applied?.iptun !== desired.iptun)
       mss = await observeClamps(kernel.nft, mss);
-    if (features.ctTimeouts && desired.iptun.peers.length > 0)
-      timeouts = await readUdpTimeouts(kernel.sysctl);
+    if (desired.iptun.peers.length > 0) review.setPace(await readPace(kernel.sysctl));
     // In one tick with the request, because the engine changes an MTU at any time.
     const devices = engine.devices();
     const links = await kernel.rt.links();
@@ -280,25 +278,31 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
       checksMarks,
       [...advance],
       kept.own.addresses,
-      timeouts,
     ]);
     return { ...peers, differences, inputs, desired, tables: planned, observed };
   }
 
   async function applyTable({ desired, tables: planned }: IptunPlan): Promise<void> {
     await tables.apply(planned);
-    if (planned.steps.length === 0) return;
+    const hasTunnels = desired.iptun.peers.length > 0;
+    // A table without an owner outlives the agent, and the engine's memory does not.
+    if (planned.steps.length === 0 && (hasSwept || !hasTunnels)) return;
+    hasSwept = true;
+    if (hasTunnels) review.start();
+    else review.stop();
     const { values } = marksOf(desired.iptun, desired.firewall.services);
     const now = {
       classes: desired.firewall.classes,
       tunnels: values,
       resting: restingMarks(desired),
       isExit: desired.tproxy.exits.length > 0,
+      peers: new Map(desired.iptun.peers.map(({ mark, peer_id }) => [hostWord(mark), peer_id])),
       isKept: features?.ctLabels === false ? undefined : keptFlows(kept),
     };
     sweeps.start(async () => {
       await forgetMisled(kernel, now);
       if (features?.ctLabels !== false) await testOpeners(kernel, now);
+      if (hasTunnels) await review.afterChange(now);
     });
   }
 
@@ -348,7 +352,10 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
     async cleanup(scope) {
       tables.forget();
       applied = undefined;
+      hasSwept = false;
+      review.stop();
       await sweeps.finished();
+      await review.finished();
       if (scope === 'shutdown') return;
       const { peers } = engine.configured();
       if (peers.length > 0) await engine.configure({ peers: peers.map(closed) });

@@ -115,7 +115,7 @@ export const TIMED_SETS = {
   /** Expected answers, with the conntrack zone of their question. */
   zone: ['tunnel', QUIET_MS, 'expect leaving', 'track_ip*', MAX_FLOWS],
   /** Expected answers, with the tunnel that their question came from, or 0. */
-  expected: ['tunnel', STREAM_MS, 'bypass expect forget_expected hold_back leaving', 'first_packet lost replied_by_tunnel unseen_answer', MAX_FLOWS],
+  expected: ['tunnel', STREAM_MS, 'bypass expect forget_expected hold_back leaving postrouting', 'first_packet lost replied_by_tunnel unseen_answer', MAX_FLOWS],
   /** The same for the answers that conntrack must not see, because it has no entry of their question. */
   untracked: ['tunnel', STREAM_MS, 'answer_untracked expect_untracked first_packet lost replied replied_by_tunnel reply_to_tunnel request_left track_answers', 'answer_untracked expect_untracked other_answers replied reply_to_tunnel track_ip* unrelated_error withhold_untracked', MAX_FLOWS],
   /** This site's answers to direct flows. Conntrack's timeouts are longer, so a host can soon begin a flow with the same ports. */

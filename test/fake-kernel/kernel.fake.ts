@@ -91,7 +91,6 @@ const FEATURES: KernelFeatures = {
   nftPersist: true,
   ctLabels: true,
   ctZones: true,
-  ctTimeouts: true,
   tproxy: true,
   nftSocket: true,
   nftFib: true,
@@ -295,7 +294,7 @@ export function createFakeKernel(options: FakeKernelOptions = {}): FakeKernel {
     return { conflicts, refusals };
   };
 
-  const forget: Flows['forget'] = async () => 0;
+  const flows: Flows = { find: async () => [], forget: async () => 0, setTimeout: async () => undefined };
 
   const other = {
     ...OTHER,
@@ -328,7 +327,7 @@ export function createFakeKernel(options: FakeKernelOptions = {}): FakeKernel {
     nft: guarded('nft', nftOf('self'), enter),
     rt: guarded('rt', ownRt, enter),
     otherFilters: async () => ({ legacy: [], queues: [] }),
-    flows: guarded('flows', { forget }, enter),
+    flows: guarded('flows', flows, enter),
     claims: guarded('claims', { hold }, enter),
     state: () => ({ ...network.state, tables: [...tables.values()].map(({ table }) => table) }),
     other,

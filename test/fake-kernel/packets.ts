@@ -32,7 +32,7 @@ const RTN = { unicast: 1, local: 2 };
 const CT_STATE = { invalid: 1, new: 8 };
 const VERDICT = { drop: 0, accept: 1, continue: -1, jump: -3, goto: -4, return: -5 };
 /** They change nothing that decides the way of a first packet. */
-const NEUTRAL = ['counter', 'limit', 'masq', 'nat', 'queue', 'notrack', 'objref'];
+const NEUTRAL = ['counter', 'limit', 'masq', 'nat', 'queue', 'notrack'];
 
 const word = (value: number) => Buffer.from(Uint32Array.of(value).buffer);
 const numberOf = (bytes: Buffer) => bytes[`readUInt32${endianness()}`](0);

@@ -171,6 +171,17 @@ export interface TunnelEngine {
   stats(): TunnelStats;
   /** Sends a small datagram as a call does, which the peer counts and drops. False without a peer that repairs loss. */
   sendFiller(peerId: string): boolean;
+  /** The source has opened this flow. With services in both directions, that decides the flow's service. Addresses are in hex. */
+  noteOpener(
+    peerId: string,
+    flow: {
+      readonly protocol: number;
+      readonly source: string;
+      readonly sourcePort?: number | undefined;
+      readonly destination: string;
+      readonly port?: number | undefined;
+    },
+  ): void;
   /** The payload since the last call. After a stop it still gives the last bytes. */
   takeUsage(): readonly UsageRow[];
 }

@@ -415,6 +415,13 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
 
     takeUsage,
 
+    noteOpener(peerId, { protocol, source, sourcePort = 0, destination, port = 0 }) {
+      const state = states.get(peerId);
+      if (life !== 'running' || state === undefined) return;
+      const addresses = Buffer.from(source + destination, 'hex');
+      addon.tunnelOpener(slot, state.number, addresses, protocol, sourcePort, port);
+    },
+
     sendFiller(peerId) {
       const state = states.get(peerId);
       if (life !== 'running' || state?.totals?.repairs !== 1) return false;

@@ -1,19 +1,21 @@
-/** What conntrack keeps of connections (linux/netfilter/nfnetlink_conntrack.h): looked through, and forgotten one by one. */
+/** What conntrack keeps of connections (linux/netfilter/nfnetlink_conntrack.h): looked through, and changed one by one. */
 import type { NativeAddon } from '../../native/addon.ts';
 import { readHost32 } from '../../native/byte-order.ts';
-import { type Flows, KernelError, type TrackedFlow } from '../contract.ts';
+import { type FlowFilter, type Flows, KernelError, type TrackedFlow } from '../contract.ts';
 import { findAttribute, type Of, type Schema } from '../netlink/codec.ts';
 import { Datagram, NLM_F_ACK, NLM_F_DUMP } from '../netlink/datagram.ts';
 import { openNetlinkSocket, type ReceivedMessage } from '../netlink/socket.ts';
-import { decode, GENERIC_HEADER } from '../nft/requests.ts';
+import { GENERIC_HEADER } from '../nft/requests.ts';
 import { NETLINK_NETFILTER } from '../nft/schema.ts';
 import { nfgenmsg } from '../nft/transaction.ts';
-import { familyOf } from '../rt/cidr.ts';
+import { AF_INET, AF_INET6, familyNumber, familyOf } from '../rt/cidr.ts';
 
 const NFNL_SUBSYS_CTNETLINK = 1 << 8;
+/** IPCTNL_MSG_CT_NEW, which creates no entry without NLM_F_CREATE. */
+const UPDATE = NFNL_SUBSYS_CTNETLINK;
 const GET = NFNL_SUBSYS_CTNETLINK | 1;
 const DELETE = NFNL_SUBSYS_CTNETLINK | 2;
-const CTA = { original: 1, reply: 2, status: 3, mark: 8, labels: 22 } as const;
+const CTA = { original: 1, reply: 2, status: 3, timeout: 7, mark: 8, id: 12, zone: 18, labels: 22 } as const;
 const CTA_TUPLE = { addresses: 1, protocol: 2 } as const;
 /** Source and destination. */
 const CTA_IP = { ipv4: [1, 2], ipv6: [3, 4] } as const;
@@ -21,74 +23,94 @@ const CTA_PROTO_NUM = 1;
 const CTA_PROTO_SRC_PORT = 2;
 const CTA_PROTO_DST_PORT = 3;
 const IPPROTO_TCP = 6;
+const IPPROTO_UDP = 17;
 
 /** How a message names its entry: the tuple, and what tells it from a successor with the same. A zone of one direction is part of the tuple. */
-const entrySchema = { original: [1, 'hex'], id: [12, 'hex'], zone: [18, 'hex'] } as const satisfies Schema;
+const entrySchema = {
+  original: [1, 'hex'],
+  timeout: [7, 'be32'],
+  id: [12, 'be32'],
+  zone: [18, 'hex'],
+} as const satisfies Schema;
 
-const filterSchema = { status: [3, 'be32'], mark: [8, 'be32'], mask: [21, 'be32'] } as const satisfies Schema;
+const filterSchema = {
+  original: [1, 'nest', { transport: [2, 'nest', { protocol: [1, 'u8'] }] }],
+  status: [3, 'be32'],
+  mark: [8, 'be32'],
+  mask: [21, 'be32'],
+  fields: [25, 'nest', { original: [1, 'u32'] }],
+} as const satisfies Schema;
 const IPS_SEEN_REPLY = 2;
 const IPS_SRC_NAT = 16;
+const CTA_FILTER_F_CTA_PROTO_NUM = 1 << 3;
 
-export interface Conntrack extends Pick<Flows, 'forget'> {
+/** The dumps that list these flows, each with its family. The kernel filters by protocol only within one family. */
+function dumpsOf(among: FlowFilter | undefined): readonly (readonly [number, Of<typeof filterSchema>])[] {
+  if (among !== 'udp') return [[0, typeof among === 'string' ? { status: IPS_SRC_NAT } : (among ?? {})]];
+  const udp = {
+    original: { transport: { protocol: IPPROTO_UDP } },
+    fields: { original: CTA_FILTER_F_CTA_PROTO_NUM },
+  };
+  return [AF_INET, AF_INET6].map((family) => [family, udp]);
+}
+
+export interface Conntrack extends Flows {
   close(): Promise<void>;
 }
 
 export function openConntrack(addon: NativeAddon, netnsPath: string | undefined): Conntrack {
   const socket = openNetlinkSocket(addon, { protocol: NETLINK_NETFILTER, netnsPath });
 
-  async function choose(...[isChosen, among]: Parameters<Flows['forget']>): Promise<readonly Entry[]> {
-    const chosen: Entry[] = [];
-    const datagram = new Datagram(256);
-    const head = { type: GET, flags: NLM_F_DUMP, header: nfgenmsg(0), subject: 'list tracked connections' };
-    datagram.add(head, filterSchema, typeof among === 'string' ? { status: IPS_SRC_NAT } : (among ?? {}));
-    // The kernel walks its whole hash table, even if it is empty.
-    datagram.isSlow = true;
-    try {
-      await socket.dump(datagram, (message) => {
-        const flow = readFlow(message, among === 'unanswered-tcp-with-source-nat');
-        if (flow === undefined || !isChosen(flow)) return;
-        const family = message.bytes.readUInt8(message.start);
-        const { original, id, zone } = decode(entrySchema, message);
-        chosen.push({ family, value: { original, id, zone } });
-      });
-    } catch (error) {
-      // The module (nf_conntrack_netlink) is not there, and may not be loaded (kernel.modules_disabled).
-      if (!(error instanceof KernelError) || error.code !== 'EINVAL') throw error;
+  const find: Flows['find'] = async (isChosen, among) => {
+    const chosen: TrackedFlow[] = [];
+    for (const [family, filter] of dumpsOf(among)) {
+      const datagram = new Datagram(256);
+      const subject = 'list tracked connections';
+      datagram.add({ type: GET, flags: NLM_F_DUMP, header: nfgenmsg(family), subject }, filterSchema, filter);
+      // The kernel walks its whole hash table, even if it is empty.
+      datagram.isSlow = true;
+      try {
+        await socket.dump(datagram, (message) => {
+          const flow = readFlow(message, among === 'unanswered-tcp-with-source-nat');
+          if (flow !== undefined && isChosen(flow)) chosen.push(flow);
+        });
+      } catch (error) {
+        // The module (nf_conntrack_netlink) is not there, and may not be loaded (kernel.modules_disabled).
+        if (!(error instanceof KernelError) || error.code !== 'EINVAL') throw error;
+      }
     }
     return chosen;
+  };
+
+  /** False if the flow has ended by itself. */
+  async function change(type: number, subject: string, flow: TrackedFlow, fields: Of<typeof entrySchema>) {
+    const datagram = new Datagram(256);
+    const head = { type, flags: NLM_F_ACK, header: nfgenmsg(familyNumber(flow.family)), subject };
+    datagram.add(head, entrySchema, { ...flow.entry, ...fields });
+    try {
+      await socket.request(datagram);
+      return true;
+    } catch (error) {
+      if (!(error instanceof KernelError) || error.code !== 'ENOENT') throw error;
+      return false;
+    }
   }
 
   return {
+    find,
     async forget(isChosen, among, prepare) {
       let count = 0;
-      const chosen = await choose(isChosen, among);
+      const chosen = await find(isChosen, among);
       if (chosen.length > 0) await prepare?.();
-      for (const { family, value } of chosen) {
-        const datagram = new Datagram(256);
-        const head = {
-          type: DELETE,
-          flags: NLM_F_ACK,
-          header: nfgenmsg(family),
-          subject: 'forget a connection',
-        };
-        datagram.add(head, entrySchema, value);
-        try {
-          await socket.request(datagram);
-          count += 1;
-        } catch (error) {
-          // It ended by itself.
-          if (!(error instanceof KernelError) || error.code !== 'ENOENT') throw error;
-        }
-      }
+      for (const flow of chosen)
+        if (await change(DELETE, 'forget a connection', flow, { id: flow.id })) count += 1;
       return count;
+    },
+    async setTimeout(flow, timeout) {
+      await change(UPDATE, 'set the timeout of a connection', flow, { timeout });
     },
     close: () => socket.close(),
   };
-}
-
-interface Entry {
-  readonly family: number;
-  readonly value: Of<typeof entrySchema>;
 }
 
 /** The bits are numbered as in `matchCtLabel`. */
@@ -120,21 +142,36 @@ function readFlow({ bytes, start, end }: ReceivedMessage, wantsTcp: boolean): Tr
     }),
   );
   if (!source || !destination || !answeredBy || !answeredTo) return undefined;
-  const mark = find(message, CTA.mark);
-  const port = find(transport, CTA_PROTO_DST_PORT);
-  const sourcePort = find(transport, CTA_PROTO_SRC_PORT);
+  const replyTransport = find(find(message, CTA.reply), CTA_TUPLE.protocol);
+  const port = (outer: typeof transport, id: number) => {
+    const at = find(outer, id);
+    return at && bytes.readUInt16BE(at.start);
+  };
+  const word = (id: number): number => {
+    const at = find(message, id);
+    return at ? bytes.readUInt32BE(at.start) : 0;
+  };
+  const hex = (id: number) => {
+    const at = find(message, id);
+    return at && bytes.toString('hex', at.start, at.end);
+  };
   const labels = find(message, CTA.labels);
   return {
     family,
     source,
     destination,
     protocol: bytes.readUInt8(protocol.start),
-    port: port && bytes.readUInt16BE(port.start),
-    sourcePort: sourcePort && bytes.readUInt16BE(sourcePort.start),
+    port: port(transport, CTA_PROTO_DST_PORT),
+    sourcePort: port(transport, CTA_PROTO_SRC_PORT),
     isAnswered: (status & IPS_SEEN_REPLY) !== 0,
     labels: labels ? readLabels(bytes.subarray(labels.start, labels.end)) : [],
     answeredBy,
     answeredTo,
-    mark: mark ? bytes.readUInt32BE(mark.start) : 0,
+    answeredByPort: port(replyTransport, CTA_PROTO_SRC_PORT),
+    answeredToPort: port(replyTransport, CTA_PROTO_DST_PORT),
+    mark: word(CTA.mark),
+    id: word(CTA.id),
+    timeout: word(CTA.timeout),
+    entry: { original: hex(CTA.original), zone: hex(CTA.zone) },
   };
 }

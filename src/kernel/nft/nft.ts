@@ -36,7 +36,6 @@ import {
 import { addChanges } from './steps.ts';
 import { readTallies, readTimedKeys } from './timed-keys.ts';
 import { messageType, type TableFamily, Transaction } from './transaction.ts';
-import { setUdpTimeouts } from './udp-timeouts.ts';
 
 /** Commits without a generation of the caller's are repeated when another program was faster. */
 const ATTEMPTS = 20;
@@ -72,7 +71,6 @@ export interface NftService extends Nft {
     arp: boolean;
     labels: boolean;
     zones: boolean;
-    timeouts: boolean;
   }>;
   close(): Promise<void>;
 }
@@ -214,7 +212,6 @@ export function openNft({ addon, netnsPath, silence }: NftOptions): NftService {
       queue: await probeQueue(socket),
       labels: await takesRule(socket, setCtLabel(0)),
       zones: await takesRule(socket, [loadImmediate('0000'), storeOriginalZone()]),
-      timeouts: await takesRule(socket, [setUdpTimeouts({ unanswered: 1, stream: 1 })]),
       arp: await rehearse(
         socket,
         (transaction) => {

@@ -25,7 +25,6 @@ export const NFT_MSG = {
   deleteSetElements: 14,
   newGeneration: 15,
   getGeneration: 16,
-  newObject: 18,
   getObject: 19,
   destroyTable: 26,
 } as const;

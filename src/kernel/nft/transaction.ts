@@ -40,7 +40,6 @@ import {
   setSchema,
   tableSchema,
 } from './schema.ts';
-import { timeoutObjectSchema, timeoutObjects } from './udp-timeouts.ts';
 import { encodeByteOrder, encodeComment } from './userdata.ts';
 
 export type TableFamily = NftTable['family'];
@@ -268,14 +267,6 @@ export class Transaction {
   addContents(table: NftTable): void {
     for (const set of table.sets) this.addSet(set);
     for (const set of table.sets) this.addElements(set, set.elements);
-    for (const object of timeoutObjects(this.#table, table.chains))
-      this.#push(
-        NFT_MSG.newObject,
-        NLM_F_CREATE,
-        `add ct timeout ${object.name}`,
-        timeoutObjectSchema,
-        object,
-      );
     for (const chain of table.chains) this.addChain(chain);
     for (const chain of table.chains) this.addRules(chain.name, chain.rules);
   }

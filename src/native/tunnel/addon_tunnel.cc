@@ -51,6 +51,14 @@ int64_t Name(int slot, uint32_t peer, const std::string& name) {
   return loop ? 0 : -ENOENT;
 }
 
+// tunnelOpener(slot, peer, addresses, protocol, from, to): 0 or -errno.
+int64_t Opener(int slot, uint32_t peer, Bytes addresses, uint8_t protocol, uint16_t from, uint16_t to) {
+  if (addresses.length != 8 && addresses.length != 32) return -EINVAL;
+  const size_t width = addresses.length / 2;
+  const auto loop = Loops::Find(slot);
+  return loop && loop->NoteRequest(peer, {addresses.data, addresses.data + width, width, protocol, from, to}) ? 0 : -ENOENT;
+}
+
 // tunnelProbe(slot, peer, path, size, ticket, target): 0 or -errno.
 int64_t Probe(int slot, uint32_t peer, uint8_t path, uint16_t size, uint64_t ticket, uint8_t target) {
   if (target > static_cast<uint8_t>(tunnel::Target::kUdp)) return -EINVAL;
@@ -99,6 +107,7 @@ void RegisterTunnel(napi_env env, napi_value exports) {
   Export<Apply>(env, exports, "tunnelApply");
   Export<Policy>(env, exports, "tunnelPolicy");
   Export<Name>(env, exports, "tunnelName");
+  Export<Opener>(env, exports, "tunnelOpener");
   Export<Probe>(env, exports, "tunnelProbe");
   Export<Attach>(env, exports, "tunnelAttach");
   Export<Read>(env, exports, "tunnelRead");

@@ -132,6 +132,13 @@ int Loop::Apply(const uint8_t* bytes, size_t length) {
   return 0;
 }
 
+bool Loop::NoteRequest(uint32_t peer, const Askers::Ends& request) {
+  const auto found = builder_.known().find(peer);
+  if (found == builder_.known().end()) return false;
+  found->second.peer->askers.NoteRequest(request, static_cast<uint32_t>(time(nullptr)));
+  return true;
+}
+
 bool Loop::Probe(uint32_t peer, PathNumber path, uint16_t size, uint64_t ticket, Target target) {
   const auto found = builder_.known().find(peer);
   if (!running_ || found == builder_.known().end()) return false;

@@ -174,6 +174,8 @@ class Loop {
   bool SetPolicy(uint32_t id, const uint8_t* bytes, size_t length) { return builder_.SetPolicy(id, bytes, length); }
   void DropPolicy(uint32_t id) { builder_.DropPolicy(id); }
   void Name(uint32_t peer, std::string name) { builder_.Name(peer, std::move(name)); }
+  // False when the peer is not known.
+  bool NoteRequest(uint32_t peer, const Askers::Ends& request);
   // Sends a probe (see Signal). False when the peer or the path is not known, or no fresh port can be opened.
   bool Probe(uint32_t peer, PathNumber path, uint16_t size, uint64_t ticket, Target target);
   // Gives a path a link, of which it owns `fd`; -1 closes its link. False when the peer or the path is not known.

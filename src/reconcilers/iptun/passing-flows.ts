@@ -10,19 +10,21 @@ import { TESTING } from '../../rules/tunnel/openers.ts';
 import { TUNNEL_TABLE } from '../../rules/tunnel/table.ts';
 
 /** The routes, the tunnel of each service, and the tunnels that are bypassed. */
-interface Steering {
+export interface Steering {
   readonly classes: DesiredFirewall['classes'];
   readonly tunnels: MapValues;
   readonly resting: readonly number[];
   readonly isExit?: boolean;
+  /** The peer of each tunnel. */
+  readonly peers?: ReadonlyMap<string, string>;
   /** Of a flow out of a tunnel: its service has `keep_source`. */
   readonly isKept?: ((flow: TrackedFlow) => boolean) | undefined;
 }
 
-const cameByTunnel = ({ mark }: TrackedFlow): boolean => (mark & MARK.kindMask) >>> 0 === MARK.tunnel;
+export const cameByTunnel = ({ mark }: TrackedFlow): boolean => (mark & MARK.kindMask) >>> 0 === MARK.tunnel;
 
 /** For a flow out of a tunnel, the rules of transit.ts apply too. */
-function tunnelOf({ classes, tunnels, resting }: Steering, flow: TrackedFlow): string | undefined {
+export function tunnelOf({ classes, tunnels, resting }: Steering, flow: TrackedFlow): string | undefined {
   const route = findRoute(classes, flow.source, flow.destination, flow);
   const tunnel = route && tunnels.get(route.service_id);
   if (route === undefined || resting.some((mark) => hostWord(mark) === tunnel)) return undefined;

@@ -25,11 +25,13 @@ import {
   verdict,
 } from '../../kernel/nft/expressions.ts';
 import { DEVICES, deviceName } from '../shared/devices.ts';
+import { FORMS } from '../shared/flow-keys.ts';
 import { networkSets } from '../shared/network-sets.ts';
 import { accept, devicesSet, isOriginal, marksSet, notAnError, sentByThisHost } from '../shared/packets.ts';
 import { type ClassHead, describeClass, FAMILIES, ifRouted, lookupsOf, peekClass } from '../shared/select.ts';
 import { LABEL, MARK } from '../state.ts';
 import { refuseSource, withhold } from './drop-probes.ts';
+import { noteExpected } from './way-back.ts';
 
 /** The value of a route in the maps of `KeptEntry.classes`. */
 export const keptValue = (isKept: boolean): string => hostWord(Number(isKept));
@@ -64,6 +66,15 @@ const OWN_TUNNELS = 'keeping_exits';
 const OWN_SERVICES = 'keeping_services';
 const back = verdict('return');
 const toKeepingExit = [loadMeta('oifname'), lookupSet(OWN_TUNNELS)];
+
+/**
+ * NAT may give the flow another port, and the agent then forgets its entry (reconcilers/iptun/port-clashes.ts). With this note the
+ * server's next packet opens no entry in its place.
+ */
+const expectOwnPort: readonly NftRule[] = FORMS.filter(({ isUdp }) => isUdp).map((form) => ({
+  comment: `its answer, as if it kept its port, ${form.name}`,
+  expressions: [...form.match, ...matchCtLabel(LABEL.kept), ...noteExpected(form.key, form.family, 'tunnel')],
+}));
 
 const routeRules = ({ mark, classes }: KeptEntry): readonly NftRule[] =>
   lookupsOf(classes).flatMap((one) => {
@@ -203,7 +214,7 @@ export function compileKeptSources(
       ]),
     ),
     // The host's own rules may still translate it, as they would on a routed line.
-    beforeMasquerade: atExit<NftRule>({
+    beforeMasquerade: atExit<NftRule>(...expectOwnPort, {
       comment: 'it keeps its source',
       expressions: [...matchCtLabel(LABEL.kept), accept],
     }),

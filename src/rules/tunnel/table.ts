@@ -21,7 +21,6 @@ import {
   storeCtMark,
   storeMeta,
 } from '../../kernel/nft/expressions.ts';
-import type { UdpTimeouts } from '../../kernel/nft/udp-timeouts.ts';
 import { isCapturing } from '../capture/table.ts';
 import { hooked, TABLES } from '../hooks.ts';
 import { DEVICES, deviceName } from '../shared/devices.ts';
@@ -126,7 +125,7 @@ export function tunnelTemplate(
   clamps: MssClamps = {},
   { ctZones = true, ctLabels = true }: Partial<KernelFeatures> = {},
   permits: Permits = { exact: [], classes: [] },
-  { kept = NOTHING_KEPT, timeouts }: { kept?: KeptSources; timeouts?: UdpTimeouts | undefined } = {},
+  kept: KeptSources = NOTHING_KEPT,
 ): Template | undefined {
   if (desired.iptun.peers.length === 0) return undefined;
   const marks = marksOfServices(desired);
@@ -198,7 +197,7 @@ export function tunnelTemplate(
     ...(twins?.chains ?? []),
     ...(isHub ? [transitChain] : []),
     outputChain(isHub, isGuarded, isEntry),
-    ...wayBackChains(classes, isExit, ctZones, timeouts),
+    ...wayBackChains(classes, isExit, ctZones),
     ...probeChains,
     ...lateChains(isExit, capturesTcp, sources.onward, leaving.rules),
     ...leaving.chains,

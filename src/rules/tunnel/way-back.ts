@@ -38,14 +38,12 @@ import {
   storeZone,
   verdict,
 } from '../../kernel/nft/expressions.ts';
-import type { UdpTimeouts } from '../../kernel/nft/udp-timeouts.ts';
 import { DEVICES } from '../shared/devices.ts';
 import { FORMS, flowKey, flowSet, forEachKey, inMap, type Key, withoutOpener } from '../shared/flow-keys.ts';
 import { accept, cameDirectly, isOriginal, isReply, matchCtKind, notAnError } from '../shared/packets.ts';
 import { type ClassHead, FAMILIES, ifIcmpError, ifRouted, peek } from '../shared/select.ts';
 import { LABEL, MARK, timedSet } from '../state.ts';
 import { probe, probeRules, withhold } from './drop-probes.ts';
-import { keepQuietFlow } from './quiet-flows.ts';
 import { PAIRS, TUNNELS } from './twins.ts';
 
 const COPIES = 'tunnel_of_connection';
@@ -277,7 +275,7 @@ export const trackDatagram: readonly NftRule[] = FORMS.filter(({ isUdp }) => isU
   }),
 );
 
-const noteExpected = (key: Key, family: IpFamily, origin: 'site' | 'tunnel'): readonly NftExpression[] => [
+export const noteExpected = (key: Key, family: IpFamily, origin: 'site' | 'tunnel'): readonly NftExpression[] => [
   ...(origin === 'site' ? [loadImmediate(hostWord(0), VALUE)] : loadTunnelOfArrival),
   ...key('answer'),
   renewInMap(`expected_${family}`, VALUE),
@@ -337,7 +335,6 @@ export const wayBackChains = (
   classes: readonly ClassHead[],
   isExit: boolean,
   hasZones: boolean,
-  timeouts: UdpTimeouts | undefined,
 ): readonly NftChain[] => [
   ...(isExit ? repliedChains(classes) : []),
   {
@@ -397,7 +394,6 @@ export const wayBackChains = (
       { comment: 'answers', expressions: [...isReply, accept] },
       ...FAMILIES.flatMap((family) => ifIcmpError(family, [accept])),
       { comment: 'not tracked', expressions: [...untracked, goTo('expect_untracked')] },
-      ...(timeouts ? [keepQuietFlow(timeouts)] : []),
       ...expectHere('answer', matchInputInterface(DEVICES, '!=')),
       ...(isExit
         ? forEachKey('asked from a tunnel', (key, family) => [

@@ -39,6 +39,16 @@ while True:
     except OSError: pass
     time.sleep(0.2)`;
 
+/** One end of a trunk between two equal ports. It prints the port that it hears. */
+const TRUNK = `
+import socket, sys, time
+s = socket.socket(type=socket.SOCK_DGRAM); s.bind(('', 5070)); s.setblocking(False)
+while True:
+    s.sendto(b'x', (sys.argv[1], 5070)); time.sleep(0.1)
+    try:
+        while True: print(s.recvfrom(9)[1][1], flush=True)
+    except OSError: pass`;
+
 t.test('services that keep the addresses of their clients', { timeout: 550_000 }, async (t) => {
   const s = await createSites(t, { shop: 'public', hq: 'public', depot: 'public' });
   const { lab } = s;
@@ -111,12 +121,30 @@ t.test('services that keep the addresses of their clients', { timeout: 550_000 }
       await sees(hq.gateway, shop.host, '10.91.3.9');
       await sees(shop.address, shop.host, hq.address);
       for (const host of ['shop', 'hq']) {
-        const flows = await sh(host, 'conntrack -L -p udp -d 10.91.3.9');
-        const left = Array.from(flows.matchAll(/^udp +17 (\d+)/gm), ([, seconds]) => Number(seconds));
-        t.ok(Math.max(...left) > 200, `${host} remembers the flow for ${left} s`);
+        const isExtended = async () =>
+          /^udp +17 [3-9]\d\d /m.test(await sh(host, 'conntrack -L -p udp -d 10.91.3.9'));
+        await t.resolves(within(`${host} remembers the flow`, isExtended));
       }
     },
   );
+
+  await t.test('a flow keeps its port although its server has been sending to the uplink', async (t) => {
+    // The masqueraded entry of a server that began before the service.
+    await sh(
+      'hq',
+      `conntrack -I -p udp -s ${hq.address} -d ${shop.address} --sport 5070 --dport 5070 -t 30 --src-nat ${lab.host('hq').address.ipv4}`,
+    );
+    const ends = [
+      [hq, shop],
+      [shop, hq],
+    ].map(([near, far]) => lab.spawn(near.host, ['python3', '-Sc', TRUNK, far.address]));
+    await t.resolves(
+      within('both hear port 5070', async () =>
+        ends.every((one) => one.output().endsWith('5070\n'.repeat(5))),
+      ),
+    );
+    await Promise.all(ends.map((one) => one.stop()));
+  });
 
   await t.test('the exit drops another source, and says so', async (t) => {
     await sh(shop.host, `ip address add ${depot.address}/32 dev eth0`);
@@ -210,7 +238,7 @@ while True: s.sendto(b"?", ("${hq.address}", 9)); time.sleep(0.1)`;
   for (const site of s.names) {
     t.match(
       await sh(site, 'nft -j list ruleset >/dev/null; nft list ruleset'),
-      'ct timeout set',
+      'table inet arctic_iptun',
       `nft lists the rules of ${site}`,
     );
     t.same((await s.call(site, 'GET', '/v1/events?type=drift.found')).events, []);

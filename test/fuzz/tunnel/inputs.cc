@@ -283,8 +283,11 @@ void Arriving(const uint8_t* bytes, size_t length) {
   };
   Require(!answers(packet, 20000, 20002, 1000) && answers(back, 20002, 20000, 1020) && !answers(packet, 20000, 20002, 1040), "the first asks");
   Require(!answers(back, 20004, 20006, 1040) && answers(packet, 20006, 20004, 1040), "two hosts may be clients of each other");
-  Require(!answers(back, 20002, 20000, 1100), "after a rest either may ask");
-  Require(answers(back, 53, 40000, 1100) && !answers(packet, 40000, 53, 1100), "an answer may come first");
+  Require(answers(back, 20002, 20000, 1340), "a quiet flow keeps its client");
+  Require(!answers(back, 20002, 20000, 1700), "after a rest either may ask");
+  Require(!answers(back, 5004, 40000, 1700) && answers(packet, 40000, 5004, 1700), "ports decide nothing");
+  askers.NoteRequest({packet.source, packet.dest, packet.address_length, kUdp, 40000, 5004}, 1700);
+  Require(answers(back, 5004, 40000, 1700) && !answers(packet, 40000, 5004, 1700), "conntrack knows better");
 }
 
 // However the clients come, the accounts are exact, and no client has more than its own bytes.

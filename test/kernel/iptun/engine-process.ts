@@ -78,6 +78,7 @@ function requireReconciler(firewallOwner = false): ReturnType<typeof createIptun
   reconciler ??= createIptunReconciler({
     kernel,
     engine,
+    clock: systemClock,
     firewallOwner,
     desired: () => desired ?? raise('nothing is desired yet'),
     endpointOf: (peer) => ({

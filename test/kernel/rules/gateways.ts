@@ -13,6 +13,7 @@ import { createOffices } from '../../unit/commands/offices.ts';
 import { makeSpaces } from '../netns.ts';
 
 const [HERE, PARIS, ROME] = ['10.0.0.0/24', '10.1.0.0/24', '10.2.0.0/24'];
+const STILL = { monotonic: () => 0, after: () => () => {} };
 const PORTS = [
   { protocol: 'tcp', port: 8080 },
   { protocol: 'tcp', port: 61_000 },
@@ -112,9 +113,10 @@ export async function writeTables(kernel, { projections, views }): Promise<void>
     views,
   );
   const nameOf = (id) => (views.services.get(id) ?? views.peers.get(id)).name;
-  const deps = { kernel, memory: new Map(), pause: async () => undefined };
+  const deps = { kernel, memory: new Map(), pause: async () => undefined, clock: STILL };
   const engine = {
     configure: async () => {},
+    noteOpener: () => {},
     configured: () => ({ peers: [] }),
     devices: () =>
       new Map(

@@ -122,6 +122,7 @@ export function createTunnel(
       return usage.take();
     },
     sendFiller: () => false,
+    noteOpener: () => {},
     attachLink: notSimulated('descriptor of a link'),
   };
 

@@ -63,6 +63,7 @@ async function makeHost() {
     },
     configured: () => engines.tunnel,
     devices: () => devices,
+    noteOpener: () => {},
     stats: () => ({ port: 1, peers: [], refused: { foreign: 0, unknown: 0, forged: 0 } }),
   } satisfies Partial<TunnelEngine>;
   const relay = {
@@ -85,7 +86,10 @@ async function makeHost() {
       catchUp,
     ),
     passable(createTproxyReconciler({ ...deps, engine: relay, desired: () => part('tproxy') }), catchUp),
-    passable(createIptunReconciler({ ...deps, engine: tunnel, desired: parts }), catchUp),
+    passable(
+      createIptunReconciler({ ...deps, clock: new VirtualClock(), engine: tunnel, desired: parts }),
+      catchUp,
+    ),
   ] as const;
   const digests = () => [digest('firewall'), digest('tproxy'), digest('iptun')];
   return {
