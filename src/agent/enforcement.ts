@@ -26,6 +26,7 @@ import type { Core } from './core.ts';
 import type { Engines } from './engines.ts';
 import type { Handover } from './handover.ts';
 import { createInnerNetworkWatch } from './inner-networks.ts';
+import { createMasqueradeWatch } from './masquerades.ts';
 import { createNetworkRecord } from './network-record.ts';
 import type { Peering } from './peering.ts';
 import { createReconciliation } from './reconciliation.ts';
@@ -106,7 +107,15 @@ export function wireEnforcement(
     bootstrapped: () => views.cluster().cluster_id !== undefined,
     onReleased: (): void => void reconcilers.applied('firewall'),
   });
+  const masqueradeWatch = createMasqueradeWatch({
+    kernel,
+    clock,
+    desired: () =>
+      desired.catchUp().then(() => ({ tproxy: desired.part('tproxy'), firewall: desired.part('firewall') })),
+    logger,
+  });
   const reconcilers = createReconciliation(settings, {
+    masquerades: masqueradeWatch.masquerades,
     keepsGuard: () => guard.facts().kept,
     isIdle: core.activity.isIdle,
     clock,
@@ -196,6 +205,7 @@ export function wireEnforcement(
       };
     },
     networks: networks.current,
+    masquerades: masqueradeWatch.masquerades.current,
     coveringRoutes: desired.coveringRoutes,
     takenNetworks: networkRecord.taken,
     hub: desired.hub,
@@ -217,6 +227,8 @@ export function wireEnforcement(
         if (name === 'interfaces') void reconcilers.applied('network').then(networkWatch.refresh);
       });
       if (!settings.observeOnly) await undo.start('guard', guard);
+      await undo.start('masquerades', masqueradeWatch);
+      undo.add('masqueraded routes', desired.onChanged(masqueradeWatch.refresh));
       await reconcilers.start();
       undo.add('reconcilers', async () => {
         await reconcilers.stop();

@@ -8,9 +8,9 @@ import { namedExits } from '../../projections/desired/relevant.ts';
 import { sha256 } from '../../projections/digest.ts';
 import { nameOfService } from '../../projections/names.ts';
 import type { Projections } from '../../projections/runner.ts';
-import type { Desired } from '../desired-state/contract.ts';
+import type { Desired, Observed } from '../desired-state/contract.ts';
 import type { TunnelEngine } from '../engines/iptun/contract.ts';
-import type { TproxyEngine } from '../engines/tproxy/contract.ts';
+import type { Masquerade, TproxyEngine } from '../engines/tproxy/contract.ts';
 import type { GossipService } from '../gossip/gossip.ts';
 import type { Kernel } from '../kernel/contract.ts';
 import type { Reconcilers } from '../reconcilers/contract.ts';
@@ -40,6 +40,7 @@ export interface ReconciliationDeps {
   readonly addresses: Pick<PeerAddresses, 'of' | 'onChanged'>;
   readonly uplinks: Uplinks;
   readonly enginePaths: EnginePaths;
+  readonly masquerades: Observed<readonly Masquerade[]>;
   readonly engine: TproxyEngine;
   readonly tunnel: TunnelEngine;
   readonly record: (events: readonly AnyNewEvent[]) => void;
@@ -70,6 +71,7 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
   const pathsOf = deps.enginePaths.to;
   const tproxy = createTproxyReconciler({
     hub: desired.hub,
+    masquerades: deps.masquerades.current,
     engine,
     desired: () => desired.part('tproxy'),
     awaitFirewall: () => Promise.race([reconcilers.applied('firewall'), pause(FIREWALL_WAIT_MS)]),
@@ -96,6 +98,7 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
           desired.onChanged(listener),
           deps.gossip.onPathsChanged(() => listener('peers')),
           deps.addresses.onChanged(() => listener('peers')),
+          deps.masquerades.onChanged(() => listener('peers')),
           deps.uplinks.onChanged(() => listener('peers')),
           deps.enginePaths.onChanged(() => listener('peers')),
         ];
@@ -170,6 +173,7 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
               nameOf: (id) => views.peers.get(id as PeerId)?.name ?? nameOfService(views, id),
               endpointOf: endpointFor('tunnel_port'),
               pathsOf,
+              masquerades: deps.masquerades.current,
               memory,
               pause,
             }),

@@ -119,6 +119,7 @@ export function factsOf(context: ApiContext): Facts {
     id: identity.peerId,
     networks: context.networks(),
     taken: context.takenNetworks?.().map(({ network }) => network.cidr) ?? [],
+    masqueraded: context.masquerades?.().map(({ cidr }) => cidr),
     senders: context.measurements.recentClients(),
     failing: [
       ...deviations.flatMap(({ service_id, outcome, sample }) =>

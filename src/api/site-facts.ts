@@ -15,6 +15,8 @@ interface Host {
   readonly networks: readonly LocalNetwork[];
   /** The networks that take part of a route, and have a condition of their own. */
   readonly taken?: readonly string[];
+  /** Their clients appear as this host, so they need no declaration. */
+  readonly masqueraded?: readonly string[] | undefined;
   /** The clients that have sent traffic lately. An exit drops a refused datagram without telling the entry. */
   readonly senders?: readonly ServiceClient[];
   /** The clients whose traffic has failed or was dropped lately. `isFailure`: the cause need not be their address. */
@@ -44,7 +46,8 @@ function undeclaredNetworks(
 ): readonly UndeclaredNetwork[] {
   const siteOf = (peer: PeerId) => views.sites().get(views.peers.get(peer)?.site_id);
   const own = siteOf(host.id);
-  const isFree = (cidr: string) => isCidr(cidr) && !owned.some((one) => overlaps(one, cidr));
+  const served = [...owned, ...(host.masqueraded ?? [])];
+  const isFree = (cidr: string) => isCidr(cidr) && !served.some((one) => overlaps(one, cidr));
   // Without another peer, no interface is known to be an uplink.
   const lans = host.networks.some(({ leads_to }) => leads_to.length > 0)
     ? host.networks.filter(

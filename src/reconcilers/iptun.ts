@@ -3,6 +3,7 @@ import { inSlices } from '../../events/slices.ts';
 import { memoLast } from '../../projections/desired/memo.ts';
 import type { TunnelConfig, TunnelEngine } from '../engines/iptun/contract.ts';
 import { oncePerTick } from '../engines/once-per-tick.ts';
+import type { Masquerade } from '../engines/tproxy/contract.ts';
 import type { Address, IpFamily, Kernel, KernelFeatures, Route } from '../kernel/contract.ts';
 import { hostWord } from '../kernel/nft/expressions.ts';
 import { isCapturing } from '../rules/capture/table.ts';
@@ -44,8 +45,8 @@ import {
   observeTunnelRouting,
   planTunnelRouting,
 } from './iptun/policy-routing.ts';
-import { createVisibleRoutes } from './iptun/visible-routes.ts';
 import { readPace } from './iptun/quiet-flows.ts';
+import { createVisibleRoutes } from './iptun/visible-routes.ts';
 import { isOurs } from './network/own-links.ts';
 import { elementNames } from './nftables/element-names.ts';
 import { createTables, type ObservedTables, type Ruleset, type TablesPlan } from './nftables/tables.ts';
@@ -63,6 +64,8 @@ export interface IptunDeps {
   /** Where a peer's tunnel listens; undefined while its address is not known. */
   readonly endpointOf: EndpointOf;
   readonly pathsOf?: PathsOf;
+  /** The same array until it changes. */
+  readonly masquerades?: () => readonly Masquerade[];
   readonly memory: SysctlMemory;
   /** Claim the owner flag for the table where the kernel has it. */
   readonly firewallOwner?: boolean;
@@ -147,7 +150,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
   /** The template stays the same while only routes change within their classes. */
   async function compile(desired: DesiredTunnels): Promise<Ruleset> {
     const permits = await inSlices(permitsOf(desired));
-    kept = await inSlices(keptOf(desired, addresses));
+    kept = await inSlices(keptOf(desired, addresses, deps.masquerades?.()));
     const { services, classes } = desired.firewall;
     const { values, comments, names } = marksOf(desired.iptun, services);
     const key = JSON.stringify([
@@ -297,6 +300,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
       resting: restingMarks(desired),
       isExit: desired.tproxy.exits.length > 0,
       peers: new Map(desired.iptun.peers.map(({ mark, peer_id }) => [hostWord(mark), peer_id])),
+      own: kept.own,
       isKept: features?.ctLabels === false ? undefined : keptFlows(kept),
     };
     sweeps.start(async () => {

@@ -5,6 +5,7 @@ import { memoLast } from '../../projections/desired/memo.ts';
 import { sizeOf } from '../../projections/desired/route-table.ts';
 import type { EnginePath } from '../engines/contract.ts';
 import type {
+  Masquerade,
   TproxyConfig,
   TproxyEngine,
   TproxyExit,
@@ -21,6 +22,8 @@ export interface TproxyDeps {
   readonly engine: Pick<TproxyEngine, 'configure' | 'configured'>;
   readonly desired: () => DesiredTproxy;
   readonly hub?: () => TproxyHub | undefined;
+  /** For the services with `keep_source` that enter here. The same array until it changes. */
+  readonly masquerades?: () => readonly Masquerade[];
   /** Resolves once the firewall has applied the log, or has had its time. */
   readonly awaitFirewall?: () => Promise<void>;
   /** Where a peer's carriers listen; undefined while its address is not known. */
@@ -40,18 +43,24 @@ export function createTproxyReconciler(deps: TproxyDeps): Reconciler<
   TproxyConfig,
   TproxyPlan
 > & {
-  /** Extends the digest of the desired state by the addresses of the peers. */
+  /** Extends the digest of the desired state by the addresses of the peers, and the masqueraded networks. */
   digest(ofDesired: string): string;
 } {
-  const servicesOf = memoLast((entries: DesiredTproxy['entries'], exits: DesiredTproxy['exits']) => ({
-    entries: entries.map(toService),
-    peerIds: [
+  const peerIdsOf = memoLast((entries: DesiredTproxy['entries'], exits: DesiredTproxy['exits']) =>
+    [
       ...new Set([...entries, ...exits].flatMap((one) => [one.peer_id, ...(one.standby_peer_ids ?? [])])),
     ].sort(),
-  }));
+  );
+
+  const entriesOf = memoLast((entries: DesiredTproxy['entries'], masquerades?: readonly Masquerade[]) =>
+    entries.map((one) => ({
+      ...toService(one),
+      ...(one.kept_sources && masquerades?.length && { masquerades }),
+    })),
+  );
 
   const peersOf = ({ entries, exits }: DesiredTproxy): readonly TproxyPeer[] =>
-    servicesOf(entries, exits).peerIds.flatMap((peerId) => {
+    peerIdsOf(entries, exits).flatMap((peerId) => {
       const endpoint = deps.endpointOf(peerId);
       const paths = deps.pathsOf?.(peerId);
       const apiPort = deps.apiPortOf?.(peerId);
@@ -75,7 +84,7 @@ export function createTproxyReconciler(deps: TproxyDeps): Reconciler<
     desired: deps.desired,
     observe: async () => deps.engine.configured(),
     plan(desired, observed) {
-      const { entries } = servicesOf(desired.entries, desired.exits);
+      const entries = entriesOf(desired.entries, deps.masquerades?.());
       const hub = deps.hub?.();
       const config = { entries, exits: exitsOf(desired), peers: peersOf(desired), ...(hub && { hub }) };
       const known = new Set(config.peers.map(({ peerId }) => peerId));
@@ -111,7 +120,11 @@ export function createTproxyReconciler(deps: TproxyDeps): Reconciler<
     digest: (ofDesired) =>
       hash(
         'sha256',
-        JSON.stringify([ofDesired + (deps.hub?.()?.digest ?? ''), peersOf(deps.desired())]),
+        JSON.stringify([
+          ofDesired + (deps.hub?.()?.digest ?? ''),
+          peersOf(deps.desired()),
+          ...(deps.masquerades?.() ?? []),
+        ]),
         'hex',
       ),
     async apply({ config }) {
@@ -164,6 +177,7 @@ const describeService = (one: TproxyService): string =>
     one.standbyPeerIds ? `standby ${one.standbyPeerIds.join(' ')}` : '',
     one.fullyTransparent ? 'transparent' : '',
     one.keptSources ? `sources ${one.keptSources.join(' ') || 'none'}` : '',
+    ...(one.masquerades ?? []).map(({ cidr, address }) => `${cidr} as ${address}`),
     one.limitBitsPerSecond > 0 ? `limit ${one.limitBitsPerSecond} bit/s` : '',
     describeTreatment(one),
   ]

@@ -33,8 +33,16 @@ export interface TproxyService extends Treatment {
   readonly fullyTransparent: boolean;
   /** It does so only for clients in these networks, and refuses the others. */
   readonly keptSources?: readonly string[];
+  /** Entry only. */
+  readonly masquerades?: readonly Masquerade[];
   /** Bits a second in each direction; 0 is unlimited. */
   readonly limitBitsPerSecond: number;
+}
+
+/** The exit sees the clients in this network with another address. */
+export interface Masquerade {
+  readonly cidr: string;
+  readonly address: string;
 }
 
 export interface TproxyExit extends TproxyService {

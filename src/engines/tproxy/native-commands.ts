@@ -41,17 +41,23 @@ interface Commands {
 
 export type RelayCommand = { [Kind in keyof Commands]: { kind: Kind } & Commands[Kind] }[keyof Commands];
 
+function relayNetwork(cidr: string) {
+  const [address = '', length] = cidr.split('/');
+  return { address: addressBytes(address), length: Number(length) };
+}
+
 /** `chosen` is what `auto` means now. */
 export function relayService(service: TproxyService, chosen?: 'tcp' | 'kcp', avoidsUdp = false) {
   const { serviceId, peerId, mark, fullyTransparent, standbyPeerIds = [], transport } = service;
   const probed = transport === 'auto';
   const kcp = (probed ? chosen : transport) === 'kcp';
   const limitBitsPerSecond = Math.round(service.limitBitsPerSecond);
-  const sources = (service.keptSources ?? ['0.0.0.0/0', '::/0']).map((cidr) => {
-    const [address = '', length] = cidr.split('/');
-    return { address: addressBytes(address), length: Number(length) };
-  });
-  const ends = { serviceId, peerId, standbyPeerIds, mark, fullyTransparent, sources };
+  const sources = (service.keptSources ?? ['0.0.0.0/0', '::/0']).map(relayNetwork);
+  const masquerades = (service.masquerades ?? []).map(({ cidr, address }) => ({
+    clients: relayNetwork(cidr),
+    address: addressBytes(address),
+  }));
+  const ends = { serviceId, peerId, standbyPeerIds, mark, fullyTransparent, sources, masquerades };
   const treatment = {
     trafficClass: CLASS_NUMBER[service.trafficClass ?? 'normal'],
     avoidsStandby: service.avoidsStandby === true,

@@ -55,6 +55,11 @@ export const translate = (
   actions: ['accept'],
 });
 
+export const translateSource = (packet: Packet): Effect => ({
+  packet: { ...packet, sourceTranslated: true },
+  actions: ['accept'],
+});
+
 /** A redirect leads to the first address of the arrival interface, or of loopback. */
 export function redirect(packet: Packet, { addresses }: Host, port: Bits | undefined): Effect {
   const { arrival = { index: 1 }, destination } = packet;

@@ -30,6 +30,8 @@ export interface Packet {
   /** By destination NAT. */
   readonly translated: Truth;
   readonly translatedBy?: Place | undefined;
+  /** By source NAT. The new source is not followed. */
+  readonly sourceTranslated: Truth;
   /** Conntrack may have missed an earlier packet of its connection. */
   readonly isStray: boolean;
   /** The sets that rules may have changed for this connection, each as `TABLE SET`. */
@@ -45,6 +47,7 @@ export const newPacket = (
   connectionMark: word(0),
   tracking: 'pending',
   translated: false,
+  sourceTranslated: false,
   isStray: false,
   changedSets: [],
   ...known,
@@ -71,6 +74,7 @@ export function merged(a: Packet | undefined, b: Packet | undefined): Packet | u
     connectionMark: either(a.connectionMark, b.connectionMark),
     tracking: a.tracking === b.tracking ? a.tracking : willBeTracked ? 'template' : 'unknown',
     translated: a.translated === b.translated ? a.translated : 'unknown',
+    sourceTranslated: a.sourceTranslated === b.sourceTranslated ? a.sourceTranslated : 'unknown',
     translatedBy: a.translatedBy ?? b.translatedBy,
     changedSets: [...new Set([...a.changedSets, ...b.changedSets])],
   };

@@ -23,6 +23,7 @@ import {
   queue,
   redirect,
   translate,
+  translateSource,
   UNKNOWN_EFFECT,
 } from './effects.ts';
 import type { Host, Place } from './host.ts';
@@ -105,7 +106,7 @@ function translation({ name, data = {} }: NftExpression, { packet, host, registe
   };
   if (name === 'redir') return redirect(packet, host, range('Port', 16));
   if (data['family'] === (isIpv6(packet) ? 2 : 10)) return {};
-  if (data['type'] !== NFT_NAT_DNAT) return { actions: ['accept'] };
+  if (data['type'] !== NFT_NAT_DNAT) return translateSource(packet);
   return translate(packet, range('Address', packet.destination.address.length), range('Port', 16));
 }
 

@@ -41,14 +41,22 @@ export function inTurn(first: Packet, runs: readonly Run[]): Walk {
 /** The kernel does not tell the order of chains with one priority, so each may see the changes of all others. */
 function inAnyOrder(first: Packet, runs: readonly Run[]): Walk {
   let written: (Packet | undefined)[] = [];
+  let alone: readonly Walk[] = [];
   for (let round = 1; ; round += 1) {
     const inputs = runs.map((_, own) => written.filter((_, at) => at !== own).reduce(merged, first));
     const walks = runs.map((run, at) => run(inputs[at] ?? first));
+    if (round === 1) alone = walks;
     written = walks.map(({ packet }, at) => (packet === inputs[at] ? undefined : packet));
     if (round < runs.length && round <= written.filter(Boolean).length) continue;
     const closed = walks.filter(({ packet }) => packet === undefined);
+    const packet = closed.length > 0 ? undefined : (written.reduce(merged) ?? first);
+    // The order decides only which chain translates it.
+    const isTranslated = alone.some((one) => one.packet?.sourceTranslated === true);
     return {
-      packet: closed.length > 0 ? undefined : (written.reduce(merged) ?? first),
+      packet:
+        packet && isTranslated && packet.sourceTranslated !== true
+          ? { ...packet, sourceTranslated: true }
+          : packet,
       refusals: [...walks.filter(({ packet }) => packet), ...closed].flatMap(({ refusals }) => refusals),
     };
   }
@@ -91,10 +99,15 @@ function walkHook(host: Host, hook: Hook, first: Packet, changes: readonly Chang
   const asNat =
     (run: Run): Run =>
     (packet) => {
-      const applies = all(packet.role === 'first', isTracked(packet), !isStart || not(packet.translated));
+      const isDone = isStart ? packet.translated : packet.sourceTranslated;
+      const applies = all(packet.role === 'first', isTracked(packet), not(isDone));
       if (applies === false) return passing(packet);
       const result = run(packet);
-      return applies === true ? result : { ...result, packet: merged(result.packet, packet) };
+      // If an earlier chain may have translated the source and this one does, the source is translated.
+      const isCertain =
+        applies === true ||
+        (!isStart && isTracked(packet) === true && result.packet?.sourceTranslated === true);
+      return isCertain ? result : { ...result, packet: merged(result.packet, packet) };
     };
   const nat: Station[] = [];
   const stations: Station[] = [

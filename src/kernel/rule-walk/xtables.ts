@@ -26,6 +26,7 @@ import {
   queue,
   redirect,
   translate,
+  translateSource,
   UNKNOWN_EFFECT,
 } from './effects.ts';
 import type { Host } from './host.ts';
@@ -218,7 +219,7 @@ export function runTarget(expression: NftExpression, packet: Packet, host: Host)
       // It maps the source instead on the later hooks, and the hook is not known here.
       return { ...translate(packet, unknown(six ? 16 : 4)), ...UNKNOWN_EFFECT };
     default:
-      if (name === 'SNAT' || name === 'MASQUERADE') return { actions: ['accept'] };
+      if (name === 'SNAT' || name === 'MASQUERADE') return translateSource(packet);
       return NEUTRAL.has(name) ? {} : UNKNOWN_EFFECT;
   }
 }

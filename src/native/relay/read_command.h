@@ -96,13 +96,19 @@ inline void Read(Fields& in, Network& to) {
   to.address = address.value_or(Address{});
 }
 
+inline void Read(Fields& in, Masquerade& to) {
+  const std::optional<Address> address = ReadAddress(in("clients", to.clients));
+  in.Require("address", address && address->width == to.clients.address.width);
+  to.address = address.value_or(Address{});
+}
+
 inline void Read(Fields& in, Service& to) {
   in("serviceId", to.id)("peerId", to.peer)("standbyPeerIds", to.standby)("mark", to.mark)("fullyTransparent", to.transparent);
   in("kcp", to.kcp)("probed", to.probed)("avoidsUdp", to.avoids_udp)("limitBitsPerSecond", to.bits_per_second);
   uint8_t traffic_class = 0;
   in("avoidsStandby", to.avoids_standby)("trafficClass", traffic_class).Require("trafficClass", traffic_class < line::kClasses);
   to.traffic_class = static_cast<line::Class>(traffic_class);
-  in("sources", to.sources).Require("serviceId", IsServiceId(to.id));
+  in("sources", to.sources)("masquerades", to.masquerades).Require("serviceId", IsServiceId(to.id));
 }
 
 inline void Read(Fields& in, PathSetting& to) {

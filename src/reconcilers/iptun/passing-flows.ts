@@ -1,3 +1,4 @@
+import { addressHex, networkHex, prefixLength } from '../../../events/net/cidr.ts';
 import type { DesiredFirewall } from '../../../projections/desired/contract.ts';
 import { findRoute, whyNotOnward } from '../../../projections/desired/find-route.ts';
 import { type Kernel, KernelError, type TrackedFlow } from '../../kernel/contract.ts';
@@ -6,6 +7,7 @@ import { hexOfAddress } from '../../kernel/rt/cidr.ts';
 import { MIN_CLIENT_PORT, WITH_OPENER } from '../../rules/shared/flow-keys.ts';
 import type { MapValues } from '../../rules/shared/route-maps.ts';
 import { LABEL, MARK } from '../../rules/state.ts';
+import type { KeptSources } from '../../rules/tunnel/kept-sources.ts';
 import { TESTING } from '../../rules/tunnel/openers.ts';
 import { TUNNEL_TABLE } from '../../rules/tunnel/table.ts';
 
@@ -15,6 +17,8 @@ export interface Steering {
   readonly tunnels: MapValues;
   readonly resting: readonly number[];
   readonly isExit?: boolean;
+  /** The services with `keep_source` that enter here. */
+  readonly own?: KeptSources['own'];
   /** The peer of each tunnel. */
   readonly peers?: ReadonlyMap<string, string>;
   /** Of a flow out of a tunnel: its service has `keep_source`. */
@@ -36,7 +40,7 @@ export function tunnelOf({ classes, tunnels, resting }: Steering, flow: TrackedF
 
 /**
  * NAT is decided with the first packet of a flow, and a call or a VPN may go on for days. Where a route is changed under it, it
- * would leave a gateway with a private address, or enter a tunnel with that of the gateway, which the peer refuses. So conntrack
+ * would leave a gateway with a private address, or enter a tunnel with an address that the peer refuses. So conntrack
  * forgets such flows, and their next packet is a first one again. The others it has to keep: they would get other ports.
  */
 export async function forgetMisled(kernel: Pick<Kernel, 'flows' | 'rt'>, now: Steering): Promise<void> {
@@ -46,11 +50,43 @@ export async function forgetMisled(kernel: Pick<Kernel, 'flows' | 'rt'>, now: St
     { mark: MARK.entered, mask: MARK.kindMask },
   );
   if (now.isExit) await forgetStranded(kernel, now);
-  if (now.classes.length > 0)
-    await kernel.flows.forget(
-      (flow) => flow.answeredTo !== flow.source && flow.answeredBy === flow.destination && isTunnelled(flow),
-      'source-nat',
-    );
+  if (now.classes.length === 0) return;
+  const keeps = now.own !== undefined && now.own.tunnels.length > 0;
+  const local = keeps ? await ownAddresses(kernel) : new Set<string>();
+  await kernel.flows.forget(
+    (flow) => {
+      if (flow.answeredBy !== flow.destination) return false;
+      const tunnel = tunnelOf(now, flow);
+      return tunnel !== undefined && flow.answeredTo !== sourceInTunnel(now, tunnel, flow, local);
+    },
+    keeps ? undefined : 'source-nat',
+  );
+}
+
+const isIn = (networks: readonly string[], address: string): boolean =>
+  networks.some((cidr) => networkHex(address, prefixLength(cidr)) === addressHex(cidr));
+
+/** The source that the chain `own_source` gives a new flow (rules/tunnel/kept-sources.ts). `local`: this host's addresses. */
+function sourceInTunnel(
+  { own, classes }: Steering,
+  tunnel: string,
+  flow: TrackedFlow,
+  local: ReadonlySet<string>,
+): string {
+  const { source } = flow;
+  const address = own?.tunnels.some((mark) => hostWord(mark) === tunnel) && own.addresses[flow.family];
+  if (!own || !address || cameByTunnel(flow) || isIn(own.networks, source)) return source;
+  if (
+    findRoute(
+      classes.filter(({ source_length }) => source_length),
+      source,
+      flow.destination,
+      flow,
+    )
+  )
+    return source;
+  // As with any NAT, a running flow outlasts the rule that has masqueraded it.
+  return local.has(source) || isIn(own.masqueraded, source) || flow.answeredTo === address ? address : source;
 }
 
 /** A flow out of a tunnel keeps its client's address only with `keep_source`, if it ends on this host, or has entered another tunnel. */

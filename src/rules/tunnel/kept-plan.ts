@@ -1,13 +1,16 @@
 /** Finds the tunnels and routes of the services with `keep_source`, for the rules of kept-sources.ts. Pure. */
+import type { Cidr } from '../../../events/brand.ts';
 import { groupBy } from '../../../events/group-by.ts';
-import { addressHex, familyOf } from '../../../events/net/cidr.ts';
+import { familyOf } from '../../../events/net/cidr.ts';
 import { isWithin } from '../../../events/net/route-choice.ts';
 import type { Work } from '../../../events/slices.ts';
 import type { RouteClass } from '../../../projections/desired/contract.ts';
 import { findRoute } from '../../../projections/desired/find-route.ts';
 import { memoLast } from '../../../projections/desired/memo.ts';
 import { NarrowedRoutes } from '../../../projections/desired/narrowed-routes.ts';
-import type { Address, TrackedFlow } from '../../kernel/contract.ts';
+import type { Masquerade } from '../../engines/tproxy/contract.ts';
+import type { Address, IpFamily, TrackedFlow } from '../../kernel/contract.ts';
+import { hexOfAddress } from '../../kernel/rt/cidr.ts';
 import { deviceName } from '../shared/devices.ts';
 import { type ClassHead, className } from '../shared/select.ts';
 import type { DesiredTunnels } from './desired.ts';
@@ -17,33 +20,46 @@ export type KeptPlan = KeptSources<RouteClass & ClassHead>;
 
 export const NOTHING_KEPT: KeptPlan = {
   entries: [],
-  own: { services: [], tunnels: [], networks: [], addresses: {} },
+  own: { services: [], tunnels: [], networks: [], masqueraded: [], addresses: {} },
   values: new Map(),
 };
 
-function ownOf(
-  entries: DesiredTunnels['tproxy']['entries'],
-  { peers }: DesiredTunnels['iptun'],
+const NO_MASQUERADES: readonly Masquerade[] = [];
+
+/** For each family, this host's address in the first of these networks that has one. */
+export function ownSources(
+  networks: readonly Cidr[],
   addresses: readonly Address[],
-): KeptSources['own'] {
-  const keeping = entries.filter(({ kept_sources }) => kept_sources);
-  const ids = new Set(keeping.map(({ service_id }) => service_id));
-  // All these services have the same list, which begins with this host's own networks.
-  const networks = keeping[0]?.kept_sources ?? [];
+): Partial<Record<IpFamily, string>> {
   const hosts = addresses
     .filter(({ temporary, duplicate }) => !temporary && !duplicate)
     .map(({ cidr, family }) => cidr.replace(/\d+$/, family === 'ipv4' ? '32' : '128'));
   const found = networks.flatMap((network) => {
     const host = hosts.find((one) => isWithin(one, network));
-    return host === undefined ? [] : [[familyOf(network), addressHex(host)] as const];
+    return host === undefined ? [] : [[familyOf(network), host.slice(0, host.indexOf('/'))] as const];
   });
+  return Object.fromEntries(found.toReversed());
+}
+
+function ownOf(
+  entries: DesiredTunnels['tproxy']['entries'],
+  { peers }: DesiredTunnels['iptun'],
+  addresses: readonly Address[],
+  masquerades: readonly Masquerade[],
+): KeptSources['own'] {
+  const keeping = entries.filter(({ kept_sources }) => kept_sources);
+  const ids = new Set(keeping.map(({ service_id }) => service_id));
+  // All these services have the same list, which begins with this host's own networks.
+  const networks = keeping[0]?.kept_sources ?? [];
+  const sources = Object.entries(ownSources(networks, addresses));
   return {
     services: keeping.map(({ mark }) => mark),
     tunnels: peers.flatMap(({ mark, services }) =>
       services.some(({ service_id }) => ids.has(service_id)) ? mark : [],
     ),
     networks: [...new Set(networks)],
-    addresses: Object.fromEntries(found.toReversed()),
+    masqueraded: masquerades.map(({ cidr }) => cidr as Cidr),
+    addresses: Object.fromEntries(sources.map(([family, address]) => [family, hexOfAddress(address)])),
   };
 }
 
@@ -56,7 +72,11 @@ export function createKeptPlan() {
     values: new Map(exits.map((one) => [one.service_id, keptValue(one.kept_sources !== undefined)])),
   }));
 
-  return function* ({ iptun, tproxy }: DesiredTunnels, addresses: readonly Address[]): Work<KeptPlan> {
+  return function* (
+    { iptun, tproxy }: DesiredTunnels,
+    addresses: readonly Address[],
+    masquerades = NO_MASQUERADES,
+  ): Work<KeptPlan> {
     const { byPeer, values } = exitsOf(tproxy.exits);
     const before = cutters;
     cutters = new Map();
@@ -77,7 +97,7 @@ export function createKeptPlan() {
       const rest = services.find(({ has_interface }) => has_interface);
       entries.push({ mark, networks, classes, keepsRest: !isMixed || rest?.kept_sources !== undefined });
     }
-    return { entries, own: own(tproxy.entries, iptun, addresses), values };
+    return { entries, own: own(tproxy.entries, iptun, addresses, masquerades), values };
   };
 }
 

@@ -3,6 +3,7 @@
  *
  *   exit    drops a question whose source is not in its entry's networks. It labels the other flows, and does not masquerade them.
  *   entry   gives its own programs an address in its client networks, because routing gives them the address of the uplink.
+ *           The networks that it masquerades, such as those of containers, get the same address.
  *   hub     carries an address of those networks on only if the tunnel that it came from may show it.
  */
 import type { Cidr, ServiceId } from '../../../events/brand.ts';
@@ -54,7 +55,9 @@ export interface KeptSources<Class = ClassHead> {
     readonly services: readonly number[];
     readonly tunnels: readonly number[];
     readonly networks: readonly Cidr[];
-    /** This host's address in those, in hex. */
+    /** Other networks, whose clients appear as this host. */
+    readonly masqueraded: readonly Cidr[];
+    /** This host's address in the networks that it may show, in hex. */
     readonly addresses: Partial<Record<IpFamily, string>>;
   };
   /** `keptValue` of each service that exits here. */
@@ -175,6 +178,10 @@ export function compileKeptSources(
     'shown',
     own.networks.map((cidr) => ({ cidr })),
   );
+  const masqueraded = networkSets(
+    'masqueraded',
+    own.masqueraded.map((cidr) => ({ cidr })),
+  );
   const atExit = <T>(...all: readonly T[]) => (entries.length > 0 ? all : []);
   const atEntry = <T>(...all: readonly T[]) => (own.services.length > 0 ? all : []);
   const keeping = entries.flatMap(({ mark, keepsRest }) => (keepsRest ? mark : []));
@@ -186,7 +193,12 @@ export function compileKeptSources(
   return {
     sets: [
       ...atExit(devicesSet(KEEPING, keeping), ...granted.sets),
-      ...atEntry(devicesSet(OWN_TUNNELS, own.tunnels), marksSet(OWN_SERVICES, captured), ...shown.sets),
+      ...atEntry(
+        devicesSet(OWN_TUNNELS, own.tunnels),
+        marksSet(OWN_SERVICES, captured),
+        ...shown.sets,
+        ...masqueraded.sets,
+      ),
     ],
     chains: [
       ...atExit(...exitChains(entries, granted, otherAnswers)),
@@ -212,6 +224,10 @@ export function compileKeptSources(
         maskRegister(hostWord((MARK.kindMask | MARK.numberMask) >>> 0)),
         lookupSet(OWN_SERVICES),
       ]),
+      ...masqueraded.ifSource(jumpTo('own_source')).map(({ comment, expressions }) => ({
+        comment,
+        expressions: [...toKeepingExit, ...matchInputInterface(DEVICES, '!='), ...expressions],
+      })),
     ),
     // The host's own rules may still translate it, as they would on a routed line.
     beforeMasquerade: atExit<NftRule>(...expectOwnPort, {

@@ -234,6 +234,9 @@ t.test('a gateway names the missing network of a client that sends only datagram
   };
   t.strictSame(refused('10.1.0.7', '192.168.1.2'), [undefined]);
   t.strictSame(refused('10.1.0.7', '10.1.21.7'), ['10.1.21.7']);
+  const failing = [{ service: service('paris-hq').id, address: '10.1.21.7', isFailure: true }];
+  const host = { id, networks, senders: failing, failing, masqueraded: ['10.1.20.0/22'] };
+  t.strictSame(siteFactsAt(views, host).undeclared, [], 'a masqueraded network needs no declaration');
 });
 
 t.test('a rewind keeps the branches apart', async (t) => {

@@ -26,6 +26,12 @@ struct Network {
   }
 };
 
+// The exit sees these clients with `address`.
+struct Masquerade {
+  Network clients;
+  Address address;
+};
+
 struct Service {
   std::string id, peer;
   uint32_t mark = 0;
@@ -45,8 +51,15 @@ struct Service {
   std::vector<std::string> standby;
   // Exit only: a transparent dial takes only an address of these.
   std::vector<Network> sources;
+  // Entry only.
+  std::vector<Masquerade> masquerades;
 
   bool HasExit(const std::string& one) const { return one == peer || std::count(standby.begin(), standby.end(), one) > 0; }
+  // The client's address as the exit sees it. A client of another site keeps its own.
+  Address ShownSource(const Open& open) const {
+    const auto found = std::find_if(masquerades.begin(), masquerades.end(), [&open](const Masquerade& one) { return one.clients.Has(open.source); });
+    return found == masquerades.end() || open.way.hubs > 0 ? open.source : found->address;
+  }
   // An exit dials only if this and its RuleBook allow it. Nothing that a peer sends widens either.
   bool Allows(const std::string& from_peer, const Open& open) const {
     if (from_peer != peer || open.service != id || open.destination_port == 0) return false;

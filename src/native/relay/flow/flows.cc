@@ -83,9 +83,11 @@ void Flows::Attach(Flow* flow, Link* link) {
   if (link->session->resumes && thread_.limits().resume_timeout > 0 && !flow->open.IsLineTest()) Enlist(flow);
   uint8_t payload[kMaxOpen];
   const Way way = flow->open.way;
+  const Address source = std::exchange(flow->open.source, flow->service->config->ShownSource(flow->open));
   if (!link->session->resumes) flow->open.way = {};
   const size_t length = EncodeOpen(flow->open, payload);
   flow->open.way = way;
+  flow->open.source = source;
   links_.Append(link, FrameType::kOpen, payload, length);
   // By the end of the round the client's first data may be here.
   thread_.Queue(flow);

@@ -1,0 +1,115 @@
+/** Follows the networks that this entry masquerades. Services with `keep_source` show their clients with the entry's own address. */
+import type { Cidr } from '../../events/brand.ts';
+import type { Clock } from '../../events/clock.ts';
+import { familyOf } from '../../events/net/cidr.ts';
+import { overlaps } from '../../events/net/route-choice.ts';
+import type { DesiredFirewall, DesiredTproxy } from '../../projections/desired/contract.ts';
+import { observed } from '../desired-state/observed.ts';
+import type { Masquerade } from '../engines/tproxy/contract.ts';
+import { isMasqueraded } from '../host/firewall/masqueraded.ts';
+import { createFirewallReader } from '../host/firewall/reader.ts';
+import { hasNeighbours } from '../host/networks.ts';
+import type { Kernel } from '../kernel/contract.ts';
+import { networkOf } from '../kernel/rt/cidr.ts';
+import { ownSources } from '../rules/tunnel/kept-plan.ts';
+
+export interface MasqueradeDeps {
+  readonly kernel: Pick<Kernel, 'nft' | 'rt' | 'otherFilters' | 'watch'>;
+  readonly clock: Pick<Clock, 'after' | 'monotonic'>;
+  readonly desired: () => Promise<{ readonly tproxy: DesiredTproxy; readonly firewall: DesiredFirewall }>;
+  readonly logger: { warn(fields: object, text: string): void };
+}
+
+const MAIN_TABLE = 254;
+/** Docker adds its rules just after the bridge's address, and iptables-legacy gives no notice of its own. */
+const SETTLE_MS = 500;
+/** After a read the next one waits this many times as long, because Kubernetes changes its rules all the time. */
+const REST_FACTOR = 50;
+const MAX_REST_MS = 60_000;
+const RETRY_MS = 10_000;
+/** For each family. Every network is evaluated against each. */
+const MAX_DESTINATIONS = 8;
+
+function destinationsOf({ classes }: DesiredFirewall, services: ReadonlySet<string>): readonly string[] {
+  const found = { ipv4: new Set<string>(), ipv6: new Set<string>() };
+  for (const { family, blocks } of classes)
+    for (const block of blocks)
+      for (const { service_id, dest_cidr } of block) {
+        if (found[family].size === MAX_DESTINATIONS) break;
+        if (services.has(service_id))
+          found[family].add(dest_cidr ?? (family === 'ipv4' ? '0.0.0.0/0' : '::/0'));
+      }
+  return [...found.ipv4, ...found.ipv6];
+}
+
+async function findMasquerades({ kernel, clock, desired }: MasqueradeDeps): Promise<readonly Masquerade[]> {
+  const { tproxy, firewall } = await desired();
+  const keeping = tproxy.entries.filter(({ kept_sources }) => kept_sources);
+  const declared = keeping[0]?.kept_sources;
+  if (declared === undefined) return [];
+  const addresses = await kernel.rt.addresses();
+  const own = ownSources(declared, addresses);
+  const defaults = await kernel.rt.routes({ table: MAIN_TABLE, where: (length) => length === 0 });
+  const uplinks = new Set(defaults.flatMap((route) => (route.nextHops ?? [route]).map(({ oif }) => oif)));
+  const candidates = addresses.filter(hasNeighbours).flatMap(({ cidr: text, linkIndex }) => {
+    const cidr = networkOf(text) as Cidr;
+    const address = own[familyOf(cidr)];
+    // The neighbors on an uplink belong to no site, whatever the rules do with their packets.
+    if (address === undefined || uplinks.has(linkIndex) || declared.some((one) => overlaps(one, cidr)))
+      return [];
+    return { cidr, linkIndex, address };
+  });
+  if (candidates.length === 0) return [];
+  const destinations = destinationsOf(firewall, new Set(keeping.map(({ service_id }) => service_id)));
+  const judge = createFirewallReader({ elements: false }, { kernel, clock });
+  const found = await judge((host) => candidates.filter((one) => isMasqueraded(host, one, destinations)));
+  return [...new Map(found.map(({ cidr, address }) => [cidr, { cidr, address }])).values()];
+}
+
+export function createMasqueradeWatch(deps: MasqueradeDeps) {
+  const { kernel, clock, logger } = deps;
+  const masquerades = observed<readonly Masquerade[]>([]);
+  let unwatch: (() => void) | undefined;
+  let cancel: (() => void) | undefined;
+  let turn = Promise.resolve();
+  let restsUntil = 0;
+
+  async function read(): Promise<void> {
+    const begun = clock.monotonic();
+    try {
+      masquerades.set(await findMasquerades(deps));
+      restsUntil = begun + Math.min(MAX_REST_MS, REST_FACTOR * (clock.monotonic() - begun));
+    } catch (error) {
+      logger.warn({ err: error }, 'could not find the networks that this host masquerades');
+      readAfter(RETRY_MS);
+    }
+  }
+
+  function readAfter(ms: number): void {
+    if (unwatch === undefined) return;
+    cancel ??= clock.after(ms, () => {
+      cancel = undefined;
+      turn = turn.then(read);
+    });
+  }
+  const refresh = (): void => readAfter(Math.max(SETTLE_MS, restsUntil - clock.monotonic()));
+
+  return {
+    masquerades,
+    /** For a change of the services or routes. */
+    refresh,
+    start(): Promise<void> {
+      unwatch = kernel.watch(({ subsystem, overrun }) => {
+        if (overrun || subsystem === 'nftables' || subsystem === 'address') refresh();
+      });
+      turn = read();
+      return turn;
+    },
+    stop(): Promise<void> {
+      unwatch?.();
+      unwatch = undefined;
+      cancel?.();
+      return turn;
+    },
+  };
+}
