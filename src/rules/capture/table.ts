@@ -13,6 +13,7 @@ import {
   loadSocket,
   lookupMap,
   matchCtLabel,
+  matchCtStatus,
   matchL4Protocol,
   matchLocalDestination,
   matchMark,
@@ -38,6 +39,7 @@ import {
   ifSigned,
   interfacesMap,
   isOriginal,
+  isReply,
   matchClaimed,
   matchCtKind,
   matchKind,
@@ -220,6 +222,16 @@ export const openChains = (unowned: readonly NftRule[], listenPort?: number): re
       {
         comment: 'transparent sockets',
         expressions: [loadSocket('transparent'), compare('==', '01'), jumpTo('ours')],
+      },
+      {
+        // Input restores the address that the relay has dialed, and only that address finds the socket.
+        comment: 'replies to a transparent dial that destination NAT has redirected',
+        expressions: [
+          ...isReply,
+          ...matchCtLabel(LABEL.opener),
+          ...matchCtStatus({ dnat: true }),
+          ...divert(),
+        ],
       },
       ...cookieRules,
       ...unowned,
