@@ -30,7 +30,7 @@ import {
 import { hooked } from '../hooks.ts';
 import { DEVICES } from '../shared/devices.ts';
 import { forEachKey, loadNoPort, withoutOpener } from '../shared/flow-keys.ts';
-import { accept, devicesSet, isOriginal, isReply, markSent } from '../shared/packets.ts';
+import { accept, devicesSet, isOriginal, isReply, markSent, notAnError } from '../shared/packets.ts';
 import {
   ADDRESSES,
   describeClass,
@@ -141,6 +141,11 @@ export const borderChains = (
         comment: 'it answers a tunnel',
         expressions: [...isReply, ...matchCtLabel(LABEL.opener), goTo('relayed')],
       },
+      // Both ends of a trunk begin. If this site's end went directly, conntrack takes the far end's packets for replies.
+      ...checkSource.map(({ expressions }) => ({
+        comment: 'the source of a reply to a direct flow',
+        expressions: [...isReply, ...notAnError, ...matchCtLabel(LABEL.carried, false), ...expressions],
+      })),
       { comment: 'it answers this site', expressions: [...isReply, accept] },
       ...checkSource.map(({ expressions }) => ({
         comment: 'the source of a flow that a helper expects',

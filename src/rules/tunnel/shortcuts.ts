@@ -15,6 +15,7 @@ import {
 } from '../../kernel/nft/expressions.ts';
 import {
   accept,
+  carried,
   fromLinkOrDial,
   isEstablished,
   isOriginal,
@@ -57,7 +58,14 @@ const notExited = matchCtLabel(LABEL.opener, false);
 
 /** `granted`: the tests of which one shows that `keep_source` lets the packet pass. */
 export const borderShortcuts = (granted: readonly (readonly NftExpression[])[]): readonly NftRule[] => [
-  shortcut('a reply to this site', [...isReply, ...notExited, ...matchMark(0), ...markWayBack, accept]),
+  shortcut('a reply to this site', [
+    ...isReply,
+    ...notExited,
+    ...carried,
+    ...matchMark(0),
+    ...markWayBack,
+    accept,
+  ]),
   ...granted.map((source) =>
     shortcut('a datagram of a known flow', [
       ...udp,

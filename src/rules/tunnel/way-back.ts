@@ -275,7 +275,11 @@ export const trackDatagram: readonly NftRule[] = FORMS.filter(({ isUdp }) => isU
   }),
 );
 
-export const noteExpected = (key: Key, family: IpFamily, origin: 'site' | 'tunnel'): readonly NftExpression[] => [
+export const noteExpected = (
+  key: Key,
+  family: IpFamily,
+  origin: 'site' | 'tunnel',
+): readonly NftExpression[] => [
   ...(origin === 'site' ? [loadImmediate(hostWord(0), VALUE)] : loadTunnelOfArrival),
   ...key('answer'),
   renewInMap(`expected_${family}`, VALUE),
