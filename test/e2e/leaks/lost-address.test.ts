@@ -50,7 +50,8 @@ for (const back of ['direct', 'reject', undefined] as const)
 
       if (back) return;
       await site.sh('entry', 'ip address add 10.91.3.1/32 dev wan0');
-      await site.sh('exit', 'ip route add 10.91.3.1 dev wan0');
+      // The exit's own dials to that address would rightly obey the route.
+      await site.sh('exit', 'ss -Kt state connected dst 10.91.3.1; ip route add 10.91.3.1 dev wan0');
       await site.sh('server', 'ip route add 10.91.3.1 via 10.91.3.9');
       const dial =
         "import socket; s = socket.socket(); s.settimeout(10); print(s.connect_ex(('10.91.3.1', 9)))";
