@@ -13,7 +13,7 @@ export interface Office {
   /** A plain static route on the router leads to the gateway. */
   readonly isBesideRouter: boolean;
   readonly masqueradesUplink: boolean;
-  /** Its gateway forwards only new flows that it expects, and their replies. */
+  /** Its gateway forwards only new flows that it expects, and their replies. It checks reverse paths strictly. */
   readonly hasFirewall: boolean;
 }
 
@@ -24,7 +24,13 @@ export interface Host {
   readonly address: (family: Family) => string;
 }
 
-export const CHANGES = ['a narrower route', 'a network leaves and returns', 'a restart'] as const;
+export const CHANGES = [
+  'a narrower route',
+  'a network leaves and returns',
+  'a restart',
+  'addresses are hidden and kept again',
+  'the branches are parted and joined',
+] as const;
 
 export interface Company {
   /** The first is the hub. */

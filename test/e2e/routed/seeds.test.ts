@@ -134,22 +134,36 @@ async function compare(t: Test, company: Company): Promise<void> {
   await t.resolves(named, 'status names the undeclared network');
   await undisturbed('the network is declared', others, () => declare(late));
 
+  /** The streams run for a moment between the two steps. */
+  const andBack = (step: () => Promise<unknown>, back: () => Promise<unknown>) => async () => {
+    await step();
+    await barrier();
+    await traffic.look([]);
+    await back();
+  };
+  const all = namesOf(() => true);
   for (const [change, office] of company.changes) {
-    const what = `${change} at ${office.name}`;
-    if (change === 'a network leaves and returns')
-      await undisturbed(change, others, async () => {
-        await declare(late, 'vlan');
-        await barrier();
-        await traffic.look([]);
-        await declare(late);
-      });
-    if (change === 'a narrower route')
-      await undisturbed(
-        what,
-        namesOf(() => true),
-        async () => {
-          const exit = office === hub ? offices[1] : hub;
-          const ends = { source_peer_id: idOf(office), target_peer_id: idOf(exit) };
+    const what = `${change} (${office.name})`;
+    const exit = office === hub ? offices[1] : hub;
+    const ends = { source_peer_id: idOf(office), target_peer_id: idOf(exit) };
+    const keep = async (keep_source: boolean) => {
+      const { services } = await call('GET', '/v1/services');
+      const { id } = services.find(({ name }) => name === `${office.name}-${exit.name}`);
+      await call('PUT', `/v1/services/${id}`, { keep_source });
+    };
+    const reach = (branches_reach: string) => call('POST', '/v1/sites/connect', { branches_reach });
+    const steps: Record<typeof change, () => Promise<unknown>> = {
+      'a network leaves and returns': () =>
+        undisturbed(
+          change,
+          others,
+          andBack(
+            () => declare(late, 'vlan'),
+            () => declare(late),
+          ),
+        ),
+      'a narrower route': () =>
+        undisturbed(what, all, async () => {
           const { id } = await call('POST', '/v1/services', {
             ...ends,
             keep_source: true,
@@ -157,16 +171,31 @@ async function compare(t: Test, company: Company): Promise<void> {
           });
           const routes = [{ priority: 100, dest_cidr: networkOf(exit, 'lan', 4).replace('/24', '/28') }];
           await call('POST', `/v1/services/${id}/routes`, { routes });
-        },
-      );
-    if (change === 'a restart')
-      await undisturbed(
-        what,
-        namesOf(() => true),
-        async () => {
+        }),
+      'a restart': () =>
+        undisturbed(what, all, async () => {
           members.set(office, { ...members.get(office), agent: await lab.restartAgent(office.name) });
-        },
-      );
+        }),
+      'addresses are hidden and kept again': () =>
+        undisturbed(
+          what,
+          namesOf((hosts) => hosts.every((one) => one.office !== office)),
+          andBack(
+            () => keep(false),
+            () => keep(true),
+          ),
+        ),
+      'the branches are parted and joined': () =>
+        undisturbed(
+          change,
+          all,
+          andBack(
+            () => reach('hub'),
+            () => reach('all'),
+          ),
+        ),
+    };
+    await steps[change]();
   }
   t.same(
     (await conditions()).filter(({ text }) => /172\.17\.|fd17:/.test(text) && text.includes('--networks')),

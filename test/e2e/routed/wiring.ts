@@ -148,6 +148,7 @@ function wireOffice(lab: Lab, office: Office, company: Company, scripts: ReturnT
   if (office.hasFirewall)
     on(
       gateway,
+      'echo 1 >/proc/sys/net/ipv4/conf/all/rp_filter',
       nft('firewall', {
         'filter hook forward priority filter; policy drop': [
           'ct state established,related accept',
