@@ -26,6 +26,8 @@ const SETTLE_MS = 500;
 /** After a read the next one waits this many times as long, because Kubernetes changes its rules all the time. */
 const REST_FACTOR = 50;
 const MAX_REST_MS = 60_000;
+/** A new bridge gets its rules and its first container within this time, so no read rests meanwhile. */
+const NEW_BRIDGE_MS = 5_000;
 const RETRY_MS = 10_000;
 /** For each family. Every network is evaluated against each. */
 const MAX_DESTINATIONS = 8;
@@ -73,6 +75,7 @@ export function createMasqueradeWatch(deps: MasqueradeDeps) {
   let cancel: (() => void) | undefined;
   let turn = Promise.resolve();
   let restsUntil = 0;
+  let hurriesUntil = 0;
 
   async function read(): Promise<void> {
     const begun = clock.monotonic();
@@ -92,7 +95,20 @@ export function createMasqueradeWatch(deps: MasqueradeDeps) {
       turn = turn.then(read);
     });
   }
-  const refresh = (): void => readAfter(Math.max(SETTLE_MS, restsUntil - clock.monotonic()));
+
+  function refresh(): void {
+    const now = clock.monotonic();
+    readAfter(now < hurriesUntil ? SETTLE_MS : Math.max(SETTLE_MS, restsUntil - now));
+  }
+
+  function hurry(): void {
+    if (clock.monotonic() >= hurriesUntil) {
+      cancel?.();
+      cancel = undefined;
+    }
+    hurriesUntil = clock.monotonic() + NEW_BRIDGE_MS;
+    refresh();
+  }
 
   return {
     masquerades,
@@ -100,7 +116,8 @@ export function createMasqueradeWatch(deps: MasqueradeDeps) {
     refresh,
     start(): Promise<void> {
       unwatch = kernel.watch(({ subsystem, overrun }) => {
-        if (overrun || subsystem === 'nftables' || subsystem === 'address') refresh();
+        if (subsystem === 'bridge') hurry();
+        else if (overrun || subsystem === 'nftables' || subsystem === 'address') refresh();
       });
       turn = read();
       return turn;
