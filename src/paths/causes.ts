@@ -23,7 +23,8 @@ export function ownCauseOf(causes: Evidence['causes']): PathFaultCode | undefine
 
 export function causeOf({ causes, visit, isReached, hasStopped, isUnresolved }: Evidence): PathFaultCode {
   const seen = ownCauseOf(causes);
-  if (seen) return seen;
+  // Masquerading also refuses a datagram, if two uplinks have one address and its flow has changed between them.
+  if (seen && !(seen === 'own_filter' && visit === 'dropped_here')) return seen;
   if (visit === 'dropped_here') return 'reverse_filter';
   if (visit === 'portal') return 'portal';
   if (hasStopped) return 'agent';

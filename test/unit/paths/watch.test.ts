@@ -367,6 +367,7 @@ t.test('a dead path names the cause that was seen, and only a near cause blames 
     [{ visit: 'portal' }, 'portal', 'portal', 'down'],
     [{ visit: 'answered' }, 'filter', 'filter', 'unknown'],
     [{ visit: 'dropped_here' }, 'reverse_filter', 'reverse_filter', 'down'],
+    [{ cause: 'filtered', visit: 'dropped_here' }, 'reverse_filter', 'reverse_filter', 'down'],
     [{ isUnresolved: true }, 'silent', 'name', 'unknown'],
   ] as const)
     for (const other of ['up', 'down'] as const) {
