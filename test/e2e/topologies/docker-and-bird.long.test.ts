@@ -14,9 +14,11 @@ const [BIRD] = /^protocol device.*\n.*/m.exec(page('placement.md'));
 const SERVER = '172.18.0.2';
 
 t.test('Docker and a routing daemon beside connected offices', { timeout: 1_800_000 }, async (t) => {
-  const machines = [];
-  t.teardown(() => Promise.all(machines.map((machine) => machine.powerOff())));
-  const s = await createSites(t, { hq: 'public', paris: 'public' }, { env: { ROUTE_TABLE: '100' } });
+  const s = await createSites(
+    t,
+    { hq: 'public', paris: 'public', spare: 'public' },
+    { env: { ROUTE_TABLE: '100' } },
+  );
   const { lab } = s;
   const [hq, paris] = s.names.map(s.lanOf);
   const sh = async (host, script) => (await lab.exec(host, ['sh', '-ec', script])).stdout;
@@ -29,17 +31,40 @@ t.test('Docker and a routing daemon beside connected offices', { timeout: 1_800_
     await s.call('hq', 'POST', '/v1/sites', { name, gateway_ids: [s.idOf(name)], networks });
   await s.call('hq', 'POST', '/v1/sites/connect');
   await applied(s.members);
+  await s.memberOf('spare').agent.stop();
 
-  for (const name of s.names) {
-    const packages = ['docker.io', 'docker-cli', 'busybox-static', 'bird2'];
-    const machine = await createMachine(lab, name, 13, {}, packages, { nests: true });
-    machines.push(machine);
-    await machine.boot();
-    await machine.sh(`echo '{"storage-driver": "vfs"}' >/etc/docker/daemon.json; systemctl reset-failed; systemctl restart docker
-      iptables -P FORWARD DROP; ${FORWARD_RULES.join(';')}
-      tar -C /usr -c bin/busybox | docker import - box`);
+  // One machine has the programs. They run with its files, and in the network of a gateway.
+  const packages = ['docker.io', 'docker-cli', 'busybox-static', 'bird2'];
+  const machine = await createMachine(lab, 'spare', 13, {}, packages, { nests: true });
+  t.teardown(() => machine.powerOff());
+  await machine.boot();
+  await machine.sh('systemctl stop bird; systemctl start containerd');
+  const enter = ['nsenter', '--mount', '--pid', '--cgroup', '--uts', machine.inNetwork().at(-1)];
+  async function startDocker(name) {
+    const socket = `unix:///run/${name}.sock`;
+    const argv = (script) => [
+      ...enter,
+      'env',
+      '-i',
+      'PATH=/usr/sbin:/usr/bin',
+      `DOCKER_HOST=${socket}`,
+      'sh',
+      '-ec',
+      script,
+    ];
+    const run = async (script) => (await lab.exec(name, argv(script), { timeout: 120_000 })).stdout;
+    const daemon = lab.spawn(
+      name,
+      argv(`exec dockerd -H ${socket} --storage-driver vfs --data-root /var/lib/${name} --exec-root /run/${name} \
+        --pidfile /run/${name}.pid --containerd-namespace ${name} --containerd-plugins-namespace ${name}-plugins`),
+    );
+    // The machine's shutdown would suspend nsenter, and then wait for it.
+    t.teardown(() => run(`kill $(cat /run/${name}.pid)`).then(() => daemon.ended));
+    await within('Docker starts', () => run('tar -C /usr -c bin/busybox | docker import - box'));
+    await run(`iptables -P FORWARD DROP; ${FORWARD_RULES.join(';')}`);
+    return { sh: run };
   }
-  const [hub, branch] = machines;
+  const [hub, branch] = [await startDocker('hq'), await startDocker('paris')];
 
   const subnet = await branch.sh(
     `docker network create app >/dev/null; docker network inspect app -f '{{(index .IPAM.Config 0).Subnet}}'`,
@@ -48,23 +73,25 @@ t.test('Docker and a routing daemon beside connected offices', { timeout: 1_800_
   t.equal(await sourceSeen(lab, paris.host, SERVER, 'tcp'), paris.address);
   t.equal(await sourceSeen(lab, hq.host, paris.address, 'udp'), hq.address);
 
-  for (const [machine, own, far] of [
+  for (const [gateway, own, far] of [
     [branch, paris, hq],
     [hub, hq, paris],
   ])
-    for (const network of machine === branch ? ['bridge', 'app'] : ['bridge']) {
+    for (const network of gateway === branch ? ['bridge', 'app'] : ['bridge']) {
       const run = (script) =>
-        machine.sh(`docker run --rm --network ${network} box /bin/busybox sh -c '${script}'`);
+        gateway.sh(`docker run --rm --network ${network} box /bin/busybox sh -c '${script}'`);
       t.equal((await run(`/bin/busybox nc ${far.address} 7000 </dev/null`)).trim(), own.gateway, network);
       t.match(await run(`/bin/busybox ping -c 1 -w 5 ${far.address}`), '1 packets received');
     }
 
-  await hub.sh('docker run -d -p 8000:80 box /bin/busybox nc -ll -p 80 -e /bin/busybox echo published');
+  await hub.sh(
+    'docker run -d --stop-timeout 0 -p 8000:80 box /bin/busybox nc -ll -p 80 -e /bin/busybox echo published',
+  );
   const fetch = `python3 -S -c "import socket; print(socket.create_connection(('${hq.gateway}', 8000), 5).recv(99))"`;
   t.match(await within('a published port', () => sh(paris.host, fetch)), 'published');
 
   await branch.sh(
-    `cat >/etc/bird/bird.conf <<'END'\nrouter id ${paris.gateway};\n${BIRD}\nEND\nsystemctl restart bird`,
+    `cat >/etc/bird/bird.conf <<'END'\nrouter id ${paris.gateway};\n${BIRD}\nEND\nmkdir -p /run/bird; bird >/dev/null 2>&1`,
   );
   const learns = (networks) =>
     within(`BIRD has ${networks}`, async () => {
