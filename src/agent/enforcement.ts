@@ -110,12 +110,12 @@ export function wireEnforcement(
   const masqueradeWatch = createMasqueradeWatch({
     kernel,
     clock,
-    desired: () =>
-      desired.catchUp().then(() => ({ tproxy: desired.part('tproxy'), firewall: desired.part('firewall') })),
+    desired: () => ({ tproxy: desired.part('tproxy'), firewall: desired.part('firewall') }),
     logger,
   });
   const reconcilers = createReconciliation(settings, {
     masquerades: masqueradeWatch.masquerades,
+    findMasquerades: masqueradeWatch.catchUp,
     keepsGuard: () => guard.facts().kept,
     isIdle: core.activity.isIdle,
     clock,
@@ -228,7 +228,6 @@ export function wireEnforcement(
       });
       if (!settings.observeOnly) await undo.start('guard', guard);
       await undo.start('masquerades', masqueradeWatch);
-      undo.add('masqueraded routes', desired.onChanged(masqueradeWatch.refresh));
       await reconcilers.start();
       undo.add('reconcilers', async () => {
         await reconcilers.stop();

@@ -1,9 +1,11 @@
 /** Follows the networks that this entry masquerades. Services with `keep_source` show their clients with the entry's own address. */
+import { isDeepStrictEqual } from 'node:util';
 import type { Cidr } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
 import { familyOf } from '../../events/net/cidr.ts';
 import { overlaps } from '../../events/net/route-choice.ts';
 import type { DesiredFirewall, DesiredTproxy } from '../../projections/desired/contract.ts';
+import { memoLast } from '../../projections/desired/memo.ts';
 import { observed } from '../desired-state/observed.ts';
 import type { Masquerade } from '../engines/tproxy/contract.ts';
 import { isMasqueraded } from '../host/firewall/masqueraded.ts';
@@ -16,18 +18,18 @@ import { ownSources } from '../rules/tunnel/kept-plan.ts';
 export interface MasqueradeDeps {
   readonly kernel: Pick<Kernel, 'nft' | 'rt' | 'otherFilters' | 'watch'>;
   readonly clock: Pick<Clock, 'after' | 'monotonic'>;
-  readonly desired: () => Promise<{ readonly tproxy: DesiredTproxy; readonly firewall: DesiredFirewall }>;
+  readonly desired: () => { readonly tproxy: DesiredTproxy; readonly firewall: DesiredFirewall };
   readonly logger: { warn(fields: object, text: string): void };
 }
 
 const MAIN_TABLE = 254;
-/** Docker adds its rules just after the bridge's address, and iptables-legacy gives no notice of its own. */
-const SETTLE_MS = 500;
+const SETTLE_MS = 250;
 /** After a read the next one waits this many times as long, because Kubernetes changes its rules all the time. */
 const REST_FACTOR = 50;
 const MAX_REST_MS = 60_000;
-/** A new bridge gets its rules and its first container within this time, so no read rests meanwhile. */
-const NEW_BRIDGE_MS = 5_000;
+/** A new bridge gets its rules and its first container within this time, so the reads go on. iptables-legacy gives no notice. */
+const NEW_BRIDGE_MS = 3_000;
+const MAX_WAIT_MS = 1_000;
 const RETRY_MS = 10_000;
 /** For each family. Every network is evaluated against each. */
 const MAX_DESTINATIONS = 8;
@@ -44,11 +46,21 @@ function destinationsOf({ classes }: DesiredFirewall, services: ReadonlySet<stri
   return [...found.ipv4, ...found.ipv6];
 }
 
-async function findMasquerades({ kernel, clock, desired }: MasqueradeDeps): Promise<readonly Masquerade[]> {
-  const { tproxy, firewall } = await desired();
-  const keeping = tproxy.entries.filter(({ kept_sources }) => kept_sources);
+/** The networks that this entry may show, and the destinations of its services with `keep_source`. Undefined without such a service. */
+function scopeOf(entries: DesiredTproxy['entries'], firewall: DesiredFirewall) {
+  const keeping = entries.filter(({ kept_sources }) => kept_sources);
   const declared = keeping[0]?.kept_sources;
-  if (declared === undefined) return [];
+  const services = new Set(keeping.map(({ service_id }) => service_id));
+  return declared && { declared, destinations: destinationsOf(firewall, services) };
+}
+type Scope = ReturnType<typeof scopeOf>;
+
+async function findMasquerades(
+  { kernel, clock }: MasqueradeDeps,
+  scope: Scope,
+): Promise<readonly Masquerade[]> {
+  if (scope === undefined) return [];
+  const { declared, destinations } = scope;
   const addresses = await kernel.rt.addresses();
   const own = ownSources(declared, addresses);
   const defaults = await kernel.rt.routes({ table: MAIN_TABLE, where: (length) => length === 0 });
@@ -62,7 +74,6 @@ async function findMasquerades({ kernel, clock, desired }: MasqueradeDeps): Prom
     return { cidr, linkIndex, address };
   });
   if (candidates.length === 0) return [];
-  const destinations = destinationsOf(firewall, new Set(keeping.map(({ service_id }) => service_id)));
   const judge = createFirewallReader({ elements: false }, { kernel, clock });
   const found = await judge((host) => candidates.filter((one) => isMasqueraded(host, one, destinations)));
   return [...new Map(found.map(({ cidr, address }) => [cidr, { cidr, address }])).values()];
@@ -74,14 +85,18 @@ export function createMasqueradeWatch(deps: MasqueradeDeps) {
   let unwatch: (() => void) | undefined;
   let cancel: (() => void) | undefined;
   let turn = Promise.resolve();
+  let catchingUp: Promise<void> | undefined;
+  const scopeNow = memoLast(scopeOf);
+  let scope: Scope;
   let restsUntil = 0;
   let hurriesUntil = 0;
 
   async function read(): Promise<void> {
     const begun = clock.monotonic();
     try {
-      masquerades.set(await findMasquerades(deps));
+      masquerades.set(await findMasquerades(deps, scope));
       restsUntil = begun + Math.min(MAX_REST_MS, REST_FACTOR * (clock.monotonic() - begun));
+      if (clock.monotonic() < hurriesUntil) readAfter(SETTLE_MS);
     } catch (error) {
       logger.warn({ err: error }, 'could not find the networks that this host masquerades');
       readAfter(RETRY_MS);
@@ -89,7 +104,7 @@ export function createMasqueradeWatch(deps: MasqueradeDeps) {
   }
 
   function readAfter(ms: number): void {
-    if (unwatch === undefined) return;
+    if (unwatch === undefined || scope === undefined) return;
     cancel ??= clock.after(ms, () => {
       cancel = undefined;
       turn = turn.then(read);
@@ -112,15 +127,27 @@ export function createMasqueradeWatch(deps: MasqueradeDeps) {
 
   return {
     masquerades,
-    /** For a change of the services or routes. */
-    refresh,
-    start(): Promise<void> {
+    /** Follows the services and routes. The reconcilers wait for it, or a new service would refuse the first connections of containers. */
+    catchUp(): Promise<void> | undefined {
+      const { tproxy, firewall } = deps.desired();
+      const next = scopeNow(tproxy.entries, firewall);
+      if (isDeepStrictEqual(next, scope)) return catchingUp;
+      scope = next;
+      turn = turn.then(read);
+      // A large ruleset must not hold up the connections that a restart hands over.
+      const waited: Promise<void> = new Promise<void>((resolve) => {
+        void turn.then(clock.after(MAX_WAIT_MS, resolve)).then(resolve);
+      }).then(() => {
+        if (catchingUp === waited) catchingUp = undefined;
+      });
+      catchingUp = waited;
+      return waited;
+    },
+    async start(): Promise<void> {
       unwatch = kernel.watch(({ subsystem, overrun }) => {
         if (subsystem === 'bridge') hurry();
         else if (overrun || subsystem === 'nftables' || subsystem === 'address') refresh();
       });
-      turn = read();
-      return turn;
     },
     stop(): Promise<void> {
       unwatch?.();

@@ -41,6 +41,8 @@ export interface ReconciliationDeps {
   readonly uplinks: Uplinks;
   readonly enginePaths: EnginePaths;
   readonly masquerades: Observed<readonly Masquerade[]>;
+  /** Brings them up to the desired state. */
+  readonly findMasquerades: () => Promise<void> | undefined;
   readonly engine: TproxyEngine;
   readonly tunnel: TunnelEngine;
   readonly record: (events: readonly AnyNewEvent[]) => void;
@@ -61,6 +63,11 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
   // Without the pause, all reconcilers would plan in the turn of the append.
   const catchUp = async () => {
     await pauseIfDue();
+    await desired.catchUp();
+  };
+  const withMasquerades = async () => {
+    await catchUp();
+    await deps.findMasquerades();
     await desired.catchUp();
   };
   const dataEndpointOf = (peer: PeerId) => deps.addresses.of(peer) ?? deps.gossip.observed(peer).dialed_at;
@@ -123,7 +130,7 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
           watches: ['link', 'address', 'rule', 'route', 'nftables', 'sysctl'],
         },
         {
-          passable: passable(tproxy, catchUp),
+          passable: passable(tproxy, withMasquerades),
           digest: () => tproxy.digest(desired.digest('tproxy')),
           wakesOn: ['tproxy', 'firewall', 'peers'],
           watches: [],
@@ -177,7 +184,7 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
               memory,
               pause,
             }),
-            catchUp,
+            withMasquerades,
           ),
           // With the peers' addresses, so that a move is no drift.
           digest: () =>
