@@ -134,6 +134,8 @@ export async function equipSites(lab: Lab, way: string, link: LinkOptions): Prom
     await writeSysctls(lab.host(host).namespace, {
       'net.ipv4.tcp_no_metrics_save': '1',
       ...(way === 'bbr-tuned' ? TUNED_BUFFERS : {}),
+      // Some kernels start each namespace with MPTCP off.
+      ...(way.endsWith('mptcp') && { 'net.mptcp.enabled': '1' }),
     });
   }
 
