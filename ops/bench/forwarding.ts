@@ -15,6 +15,7 @@ import { arcticCommand } from '../lab/agent.ts';
 import { compileTool } from '../lab/build-tools.ts';
 import { CLIENT_NETWORK, createLab, type Lab, SERVER_NETWORK } from '../lab/lab.ts';
 import { LAST_RELEASE, releaseCommand } from '../lab/release.ts';
+import { record } from './figures/record.ts';
 import { describeMachine } from './machine.ts';
 import { median } from './statistics.ts';
 
@@ -124,6 +125,7 @@ async function compare(works: Works, labs: readonly Lab[], names: readonly strin
     for (let round = 0; round < Number(options.rounds); round += 1) {
       const values: number[] = [];
       for (const lab of labs) values.push(await measure(lab));
+      for (const [at, value] of values.entries()) record(name, names[at] ?? '', { value });
       rounds.push(values);
     }
     const cells = labs.map((_, at) => {

@@ -12,6 +12,7 @@ import { mkdirSync, readFileSync } from 'node:fs';
 import { loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
+import { record } from './figures/record.ts';
 import { isApplied, ROWS, type Row } from './growth/rows.ts';
 import { openSite, type Reading, type Site } from './growth/site.ts';
 import { describeMachine } from './machine.ts';
@@ -79,6 +80,7 @@ async function measure(site: Site, name: string, { prepare, run, rounds = 1 }: R
   const idleShare = Math.min(...idle.map(({ cpuMs, spanMs }) => cpuMs / spanMs));
   const cpu = readings.map(({ cpuMs, spanMs }) => Math.max(0, cpuMs - idleShare * spanMs) / rounds);
   const worst = [each('turnMs'), each('livezP99Ms'), each('peakMB')];
+  record(name, `${site.scale}`, { ms: median(times), memory: Math.max(...each('peakMB')) });
   const [cpus, turns, waits, peaks] = [cpu, ...worst].map((pair) => pair.map(show).join(' / '));
   console.error(
     `${site.scale}x ${name}: ${show(median(times))} ms; entry / exit: CPU ${cpus}, turn ${turns}, /livez ${waits}, MB ${peaks}`,

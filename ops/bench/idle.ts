@@ -10,6 +10,7 @@ import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createCluster } from '../../test/e2e/scenes/cluster.ts';
 import { watchLine } from '../lab/line-counters.ts';
+import { record } from './figures/record.ts';
 import { describeMachine } from './machine.ts';
 import { addService, openSilent } from './tcp-lab.ts';
 
@@ -50,6 +51,11 @@ try {
   );
   agents.forEach(({ process, host }, index) => {
     const used = cpuSeconds(process.pid) - (before[index] ?? 0);
+    record('idle', host.name, {
+      cpu: (100 * used) / SECONDS,
+      memory: residentMiB(process.pid),
+      traffic: (bytes * 86_400) / SECONDS / 1e6,
+    });
     console.log(
       `${host.name}: ${((100 * used) / SECONDS).toFixed(2)} % of a core at rest, ${residentMiB(process.pid).toFixed(0)} MiB resident`,
     );

@@ -9,6 +9,7 @@
 import './lab-programs.ts';
 import { loadavg } from 'node:os';
 import { parseArgs } from 'node:util';
+import { record } from './figures/record.ts';
 import { describeMachine } from './machine.ts';
 import { median } from './statistics.ts';
 import { createTcpLab, type Outcome } from './tcp-lab.ts';
@@ -93,6 +94,7 @@ async function play(loss: number): Promise<void> {
       for (const row of rows) {
         for (const contender of lab.contenders) {
           const outcome = await lab.load(contender, ...row.argv);
+          record(`${loss} ${row.argv[0]}`, contender.name, outcome);
           const of = results.get(row);
           of?.set(contender.name, [...(of.get(contender.name) ?? []), outcome]);
           process.stderr.write(`${loss} %, ${row.work}, ${contender.name}: ${JSON.stringify(outcome)}\n`);

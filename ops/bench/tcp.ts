@@ -12,6 +12,7 @@
 import './lab-programs.ts';
 import { loadavg } from 'node:os';
 import { parseArgs } from 'node:util';
+import { record } from './figures/record.ts';
 import { describeMachine } from './machine.ts';
 import { median } from './statistics.ts';
 import { createTcpLab, type Outcome } from './tcp-lab.ts';
@@ -83,6 +84,7 @@ async function play(scene: Scene): Promise<void> {
         for (const contender of lab.contenders) {
           if (work.contenders !== undefined && !work.contenders.includes(contender.name)) continue;
           const outcome = await work.run(lab, contender);
+          record(`${scene.key}/${work.key}`, contender.name, outcome);
           const of = results.get(work);
           of?.set(contender.name, [...(of.get(contender.name) ?? []), outcome]);
           process.stderr.write(

@@ -20,6 +20,7 @@ import { parseArgs } from 'node:util';
 import { INSIDE, makeLab } from '../../test/kernel/iptun/lab.ts';
 import { joinByVeth, makeNetns } from '../../test/kernel/netns.ts';
 import { compileTool } from '../lab/build-tools.ts';
+import { record } from './figures/record.ts';
 import { describeMachine } from './machine.ts';
 import { median } from './statistics.ts';
 import { awaitContender, type Contender, installPeers, PEERS } from './tunnel-peers.ts';
@@ -122,6 +123,7 @@ async function play(all: readonly Contender[], tool: string): Promise<void> {
       for (const one of [...all.slice(round % all.length), ...all.slice(0, round % all.length)]) {
         if (work.contenders !== undefined && !work.contenders.includes(one.name)) continue;
         const outcome = await work.run(one, tool, SECONDS);
+        record(work.name, one.name, outcome);
         const of = results.get(work);
         of?.set(one.name, [...(of.get(one.name) ?? []), outcome]);
         process.stderr.write(`${work.name}, ${one.name}: ${JSON.stringify(outcome)}\n`);

@@ -1,5 +1,6 @@
 /** Chooses and runs the rounds of the benchmarks on emulated lines. */
 import { cpus } from 'node:os';
+import { record } from '../figures/record.ts';
 import type { Result } from './tables.ts';
 import type { Figures } from './works.ts';
 
@@ -67,6 +68,7 @@ export async function measureRound(result: Result, run: () => Promise<Figures>):
   const after = processorTime();
   const busy = 100 * (1 - (after.idle - before.idle) / (after.all - before.all));
   result.rounds.push({ ...figures, 'machine busy, %': busy });
+  record(`${result.line} ${result.work}`, result.way, figures);
   const shown = JSON.stringify(result.rounds.at(-1), (_, value) =>
     typeof value === 'number' ? Number(value.toFixed(2)) : value,
   );

@@ -1,7 +1,7 @@
 /**
  * What kind of path leads to a peer, which decides the congestion control of the links there. Pure.
  *
- * On a short path without loss BBR's pacing costs CPU and wins nothing (ops/docs/performance.md); cubic recovers within a few
+ * On a short path without loss BBR's pacing costs CPU and wins nothing; cubic recovers within a few
  * round trips. Anywhere else BBR is what makes a link quick.
  */
 export type PathKind = 'short' | 'long';

@@ -31,7 +31,7 @@ struct SchedulingAttributes {
   uint64_t runtime, deadline, period;
 };
 
-// At 5 a sender of small packets hardly got to fill a batch, at 0 TCP inside lost a third (ops/docs/performance.md).
+// At 5 a sender of small packets hardly got to fill a batch, at 0 TCP inside lost a third.
 constexpr int kAheadOfPrograms = 2;
 constexpr uint64_t kSliceNs = 100'000;
 
