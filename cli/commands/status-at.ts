@@ -43,26 +43,32 @@ export async function statusAt(
   const hubs: HubReplies = new Map();
   const own = await problemsIn(client, client, since, at, hubs);
   /** The replies about the asked range. The builder may ask again, from the onset of an incident. */
-  let replies: readonly Reply<Problems>[] | undefined;
-  const earlierHubs: HubReplies = new Map();
+  let replies: readonly Reply<unknown>[] | undefined;
+  const problemsOf = new Map<string, Problems>();
   const source = pastSource(client, {
     scope: all ? 'all' : isPosition(at) ? 'host' : undefined,
     outline: (query) => olderOutline(client, own, query.since === since ? undefined : query.since),
-    async record(host, range, isLocal) {
-      if (replies) return problemsIn(client, host, range.since, at, earlierHubs);
-      return isLocal ? own : problemsIn(client, host, since, at, hubs);
+    // The story needs the same records as `history`, because only those join with the copy of a former member.
+    async record(host, usual, range, id) {
+      if (replies) return isPosition(at) ? problemsIn(client, host, range.since, at) : usual();
+      const [problems, record] = await Promise.all([
+        host === client ? own : problemsIn(client, host, since, at, hubs),
+        isPosition(at) ? own : usual(),
+      ]);
+      problemsOf.set(id, problems);
+      return record;
     },
     onReplies(given) {
-      replies ??= given as readonly Reply<Problems>[];
+      replies ??= given;
     },
   });
   const evidence = await collect(source, { since, until: at, limit: 0 });
   const story = storyOf(evidence);
   const { roster } = evidence;
-  const members = (replies ?? []).map((one) => ({
-    ...one,
-    answer: one.answer && withIncidents(one.peer_id, one.answer, roster),
-  }));
+  const members = (replies ?? []).map((one) => {
+    const problems = problemsOf.get(one.peer_id);
+    return { ...one, answer: problems ? withIncidents(one.peer_id, problems, roster) : null };
+  });
 
   function describe(): string {
     const { columns, style } = context.output;

@@ -42,7 +42,13 @@ export interface Asking {
   /** `host`: only the asked one. `all`: every member, also one that is known to be unreachable. */
   readonly scope?: 'host' | 'all' | undefined;
   readonly outline?: Source['outline'];
-  readonly record?: (host: Client, query: RecordQuery, isLocal: boolean) => Promise<HostRecord>;
+  /** Replaces `usual`, which reads one host's record. */
+  readonly record?: (
+    host: Client,
+    usual: () => Promise<HostRecord>,
+    query: RecordQuery,
+    id: string,
+  ) => Promise<HostRecord>;
   readonly onReplies?: (replies: readonly Reply<HostRecord>[]) => void;
 }
 
@@ -66,17 +72,20 @@ export function pastSource(client: Client, { scope, outline, record, onReplies }
         scope === 'all' ||
         (!scope && !is_limited && client.reachesMembers && client.forwardedTo === undefined);
       const asked = members.filter(({ id }) => isWhole || id === peer_id);
-      const ask = (host: Client, isLocal: boolean) =>
-        record ? record(host, query, isLocal) : (isWhole ? recordOf : recordWithHubs)(host, query);
+      function ask(host: Client, id: string): Promise<HostRecord> {
+        const usual = () => (isWhole ? recordOf : recordWithHubs)(host, query);
+        return record ? record(host, usual, query, id) : usual();
+      }
       // A failure of the asked host is one of the command.
-      const own = await ask(client, true);
+      const own = await ask(client, peer_id);
       const status = isWhole ? await orRefusal(client.get('/v1/cluster/status')) : undefined;
       const peers = status instanceof Refusal ? [] : (status?.peers ?? []);
       // A bundle has no status, and it also has the former members.
       const present = asked
         .filter(({ id, until }) => id === peer_id || until === null || peers.length === 0)
         .map(({ id, name }) => ({ peer_id: id, name, is_local: id === peer_id }));
-      const askAny = async (host: Client, member: Member) => (member.is_local ? own : ask(host, false));
+      const askAny = async (host: Client, member: Member) =>
+        member.is_local ? own : ask(host, member.peer_id);
       const replies = await (scope === 'all' || peers.length === 0
         ? askMembers(client, present, askAny)
         : askCluster(
