@@ -179,7 +179,10 @@ async function compare(t: Test, company: Company): Promise<void> {
       'addresses are hidden and kept again': () =>
         undisturbed(
           what,
-          namesOf((hosts) => hosts.every((one) => one.office !== office)),
+          // The hub's service also carries the other branches' traffic to its exit.
+          namesOf((hosts) =>
+            hosts.every((one) => one.office !== office && (office !== hub || one.office !== exit)),
+          ),
           andBack(
             () => keep(false),
             () => keep(true),
