@@ -64,6 +64,14 @@ t.test('a cubic download fills a lossy line, for a quarter more bytes', async (t
   }
 });
 
+t.test("a transfer's parity arrives while the receiver still waits for it", async (t) => {
+  // On these seeds, a group that stays open for 45 ms ends cubic's slow start, and the download gets half the rate.
+  for (const seed of [1000, 1007, 1015, 1017, 1036]) {
+    const figures = play({ download: 1, call: 1, loss: 2, rtt: 300, seconds: 20, seed });
+    t.ok(figures.mbit > 12, `seed ${seed}`, figures);
+  }
+});
+
 /** The mean of one figure over three seeds. */
 const mean = (figure: string, scene: Scene): number =>
   [0, 1, 2].reduce((sum, more) => sum + play({ ...scene, seed: SEED + more })[figure] / 3, 0);

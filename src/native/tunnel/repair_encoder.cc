@@ -10,6 +10,8 @@ constexpr int64_t kMaxOpenUs = 45'000;
 // A group of a transfer closes after a quarter of the round trip, because a loss stalls its flow until then.
 constexpr size_t kTransferLoads = 8;
 constexpr int64_t kMinOpenUs = 10'000;
+// The receiver waits 50 ms for a lost load. A transfer's parity also needs its own time on the line, behind a growing queue.
+constexpr int64_t kMaxTransferOpenUs = 30'000;
 // A burst of losses needs as many rows in a small group as in a large one, so groups fill up. The rest is room for probes.
 constexpr size_t kFullCount = kMostData - 4;
 // With jumbo frames, this keeps a group within the decoder's budget.
@@ -43,7 +45,8 @@ int64_t RepairEncoder::DueAt() const {
   if (count() >= kFullCount || texts_.size() >= kFullBytes) return opened_at_;
   // A marked call may skip the line's queue, in which the parity of a mixed group waits.
   const int64_t longest = std::max(kMaxOpenUs - (is_mixed_ ? protection_.queue_us : 0), kMinOpenUs);
-  return opened_at_ + (members_.size() < kTransferLoads ? longest : std::clamp(protection_.rtt_us / 4, kMinOpenUs, longest));
+  if (members_.size() < kTransferLoads) return opened_at_ + longest;
+  return opened_at_ + std::clamp(protection_.rtt_us / 4, kMinOpenUs, std::min(longest, kMaxTransferOpenUs));
 }
 
 ParityEncoder RepairEncoder::Parity(uint64_t stream) const {
