@@ -32,6 +32,12 @@ const COUNTS_NOTHING = 'its agent is older than 1.7 and does not count traffic';
 const newest = <T>(all: readonly T[], timeOf: (one: T) => string, limit = LIMIT): readonly T[] =>
   all.toSorted((a, b) => timeOf(a).localeCompare(timeOf(b))).slice(-limit);
 
+/** The log of a former member ends for good. Its traffic is unknown only until it left, because a successor may carry it since. */
+const whileMember = (periods: History['periods'], left: string | null): History['periods'] =>
+  periods.map((one) =>
+    one.cause === 'log_ended' && left !== null && one.from < left ? { ...one, until: left } : one,
+  );
+
 export async function withEntries(
   context: Context,
   client: Client,
@@ -99,8 +105,14 @@ export async function withEntries(
     [...new Map(hubs.unknown.map(({ entry: name, detail }) => [name, { name, error: detail }])).values()],
     'the state of the traffic at the hub',
   );
+  const hasPeriods = hubs.periods.length > 0 || sides.some((one) => one.periods?.length);
+  const roster = hasPeriods ? await rosterOver(client, query) : undefined;
+  const leftAt = (side: History) => {
+    const member = all.find(({ answer }) => answer === side);
+    return roster?.members.find(({ id }) => id === member?.peer_id)?.until ?? null;
+  };
   const periods = newest(
-    [...sides.flatMap((one) => one.periods ?? []), ...hubs.periods],
+    [...sides.flatMap((one) => whileMember(one.periods ?? [], leftAt(one))), ...hubs.periods],
     ({ from }) => from,
     query.limit,
   );
@@ -129,10 +141,7 @@ export async function withEntries(
     period_count: sides.reduce((sum, { period_count = 0 }) => sum + period_count, hubs.periods.length),
     entries,
     exits,
-    incidents:
-      periods.length === 0
-        ? []
-        : incidentsByPeriods({ roster: await rosterOver(client, query), accounts, missing: [] }),
+    incidents: roster ? incidentsByPeriods({ roster, accounts, missing: [] }) : [],
   };
 }
 

@@ -40,6 +40,8 @@ export const BUNDLE_RULES: Rules = {
           `rebuilt ${entry}`,
           ...endsOf(service).map((site) => `replaced ${site}` as const),
         ).may;
+        // A successor's agent knows nothing of the host before it.
+        const before = model.had(`lost ${entry}`).may;
         const isOwn = (one: Period) => one.site === entry && one.service === name && !one.isCounted;
         const [live, offline] = [past.periods.filter(isOwn), periods.filter(isOwn)];
         const spans = (all: readonly Period[], cause: string) =>
@@ -48,7 +50,7 @@ export const BUNDLE_RULES: Rules = {
           ...without(spans(live, cause), spans(offline, cause), unrouted).map(
             (span) => `${when(span)}: the bundle lacks ${cause} of ${name}`,
           ),
-          ...without(spans(offline, cause), spans(live, cause)).map(
+          ...without(spans(offline, cause), spans(live, cause), cause === 'log_ended' ? before : []).map(
             (span) => `${when(span)}: only the bundle has ${cause} of ${name}`,
           ),
         ]);
