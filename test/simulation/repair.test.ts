@@ -45,10 +45,18 @@ function play(scene: Scene) {
   return figures;
 }
 
+/** The mean of each figure over several seeds. */
+function mean(scene: Scene, runs: number) {
+  const all = Array.from({ length: runs }, (_, more) => play({ ...scene, seed: SEED + more }));
+  return Object.fromEntries(
+    Object.keys(all[0]).map((figure) => [figure, all.reduce((sum, one) => sum + one[figure] / runs, 0)]),
+  );
+}
+
 t.test('a call keeps a tenth of the loss, and a third of bursts', async (t) => {
   for (const loss of [0.5, 2, 5])
     for (const rtt of [30, 300]) {
-      const steady = play({ call: 1, loss, rtt, seconds: 200 });
+      const steady = mean({ call: 1, loss, rtt, seconds: 200 }, loss < 1 ? 4 : 1);
       t.ok(steady.callLoss < loss / 10 && steady.callDelayMs < 5, `${loss} %, ${rtt} ms`, steady);
       t.ok(Math.abs(steady.lossBefore / loss - 1) < 0.35, 'the counts give the loss of the line', steady);
       const bursty = play({ call: 1, loss, rtt, burst: 3, seconds: 1_500 / loss });
@@ -71,10 +79,6 @@ t.test("a transfer's parity arrives while the receiver still waits for it", asyn
     t.ok(figures.mbit > 12, `seed ${seed}`, figures);
   }
 });
-
-/** The mean of one figure over three seeds. */
-const mean = (figure: string, scene: Scene): number =>
-  [0, 1, 2].reduce((sum, more) => sum + play({ ...scene, seed: SEED + more })[figure] / 3, 0);
 
 t.test('a burst that hits only parity does not stop the repair', async (t) => {
   const line = { mbit: 40, rtt: 45, jitterMs: 8, loss: 0.5, burst: 3, parityBursts: 1, seed: 1 };
@@ -105,7 +109,8 @@ t.test('a BBR download gives little of the line to parity', async (t) => {
   // The tunnel's headers take 4.4 % of a full line, and the download's start has parity.
   for (const [line, least] of lines) {
     const scene = { megabytes: 10, ...line, download: 1, bbr: 1, known: 1 };
-    const share = mean('mbit', scene) / mean('mbit', { ...scene, direct: 1 });
+    const runs = scene.megabytes > 10 ? 3 : 12;
+    const share = mean(scene, runs).mbit / mean({ ...scene, direct: 1 }, runs).mbit;
     t.ok(share > least, `4 s or more on ${JSON.stringify(line)}`, { share });
   }
   const endless = play({ download: 1, bbr: 1, loss: 2, seconds: 20 });
@@ -154,7 +159,8 @@ t.test('a sender that reacts to loss takes no more of a congested line', async (
   ];
   for (const scene of bottlenecks.flatMap((one) => users.map((other) => ({ ...one, ...other })))) {
     const [repaired, plain] = [1, 0].map((repair) =>
-      play({ ...scene, rtt: 60, download: 1, seconds: 90, repair }),
+      // One flow's share among many varies by a sixth between runs.
+      mean({ ...scene, rtt: 60, download: 1, seconds: 90, repair }, scene.neighbours === 20 ? 8 : 1),
     );
     const taken = repaired.mbit * (1 + repaired.cost);
     t.ok(taken < 1.25 * plain.mbit && repaired.othersMbit >= 0.9 * plain.othersMbit, JSON.stringify(scene), {
