@@ -20,7 +20,7 @@ for (const release of releasesToTest(RELEASES_BEFORE_1_6))
       await eventually(`the guard is that of the ${version} agent`, async () => {
         const { stdout } = await lab.exec('entry', ['nft', 'list table inet arctic_guard']);
         const newParts = [
-          'chain received',
+          'chain from_outside',
           ...(release === '1.4.0' ? ['chain postrouting', 'set m4_d8_local24'] : []),
         ];
         return newParts.every((part) => stdout.includes(part) === (version === 'current'));
