@@ -75,7 +75,12 @@ const resolveUrl = (name) => require('node:url').pathToFileURL(require.resolve(n
   });
   // The loader needs ASCII. esbuild escapes other characters, except in comments and regular expressions.
   const escaped = (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
-  writeFileSync(outfile, readFileSync(outfile, 'utf8').replace(/[\u0080-\uffff]/g, escaped));
+  const text = readFileSync(outfile, 'utf8')
+    .replace(/[\u0080-\uffff]/g, escaped)
+    // esbuild wraps each module in an object with one key, its path. After 1,536 such keys V8 stops sharing the hidden classes of
+    // all objects that begin with one key. An object without a prototype is a dictionary, and does not count.
+    .replace(/= __(?:esm|commonJS)\(\{$/gm, '$& __proto__: null,');
+  writeFileSync(outfile, text);
   return metafile;
 }
 

@@ -52,6 +52,14 @@ t.test('the build has a cache that this Node accepts', async (t) => {
   t.ok(load(join(ROOT, 'dist/cli/program.cjs')).isCached);
 });
 
+t.test("the bundle's modules do not use up V8's hidden classes", async (t) => {
+  const script = `(await import('${LOADER}')).loadBundle(process.argv[1]);
+    const grown = () => Object.assign({ notInTheBundle: 1 }, { second: 2 });
+    console.log(%HaveSameMap(grown(), grown()))`;
+  const flags = ['--allow-natives-syntax', '--input-type=module', '--eval', script];
+  t.equal(run([process.execPath, ...flags, join(ROOT, 'dist/cli/program.cjs')]).trim(), 'true');
+});
+
 t.test('a cache runs only if it is intact, fits this Node, and nobody else can write it', async (t) => {
   const { directory, bundle, cache } = givenCache(t);
   const fromSource = { isCached: false, answer: 'Paris' };
