@@ -58,7 +58,9 @@ const NOTABLE =
 const isRoutine = ({ type, actor }: StoredEvent): boolean =>
   /^cluster\.lock_|^peer\.history_pinned$/.test(type) || (actor.kind === 'system' && !NOTABLE.test(type));
 
-const serviceOf = ({ data }: StoredEvent): unknown => Object(data).service_id;
+/** The data of an event that the gate has refused may hold anything. */
+const dataOf = (log: History, event: StoredEvent) => Object(Object(log.check(event)).data);
+const serviceOf = (log: History, event: StoredEvent): string => dataOf(log, event).service_id ?? '';
 
 type Filter = Focus & { readonly wants: (event: StoredEvent) => boolean };
 
@@ -72,7 +74,7 @@ async function filtersOf(source: OutlineSource, question: OutlineQuestion, roste
     const things = (await directory.find(service)).matches.filter(({ kind }) => kind === 'service');
     const { losses } = await inSlices(concerned(log, things), signal);
     const ids = things.map(({ id }) => id);
-    const wants = (one: StoredEvent) => ids.some((id) => id === one.entity || id === serviceOf(one));
+    const wants = (one: StoredEvent) => ids.some((id) => id === one.entity || id === serviceOf(log, one));
     add('service', ids, [], (one) => wants(one) || losses.has(one.position));
   }
   if (site !== undefined) {
@@ -90,7 +92,7 @@ async function filtersOf(source: OutlineSource, question: OutlineQuestion, roste
       )
       .map(({ id }) => id);
     const all = new Set<unknown>([...ids, ...services, ...members.flatMap(({ site_id }) => site_id ?? [])]);
-    add('site', services, ids, (one) => all.has(one.entity) || all.has(serviceOf(one)));
+    add('site', services, ids, (one) => all.has(one.entity) || all.has(serviceOf(log, one)));
   }
   if (network !== undefined) {
     const { entities, routesOf, losses } = await inSlices(concerned(log, network), signal);
@@ -159,7 +161,7 @@ function* requestsIn(
       }
       request.count += 1;
       if (request.told.push(event) > MAX_TOLD) request.told.shift();
-      for (const id of [event.entity, String(serviceOf(event))])
+      for (const id of [event.entity, serviceOf(log, event)])
         if (/^(svc|peer)_/.test(id) && request.about.size < MAX_ABOUT) request.about.add(id);
     }
     const open = latest.get(oldest.origin);
@@ -230,10 +232,10 @@ export async function outlineOf(source: OutlineSource, question: OutlineQuestion
   const filters = await filtersOf(source, question, roster);
   const joined = new Map(roster.members.map(({ id, from }) => [id, from ?? '']));
   /** A new member also admits the host that it joins, which is no news. */
-  const isCounterpart = ({ type, entity, origin, data }: StoredEvent): boolean =>
-    type === 'peer.admitted' &&
-    !Object(data).readmits?.length &&
-    (joined.get(entity) ?? '') < (joined.get(origin) ?? '');
+  const isCounterpart = (event: StoredEvent): boolean =>
+    event.type === 'peer.admitted' &&
+    !dataOf(log, event).readmits?.length &&
+    (joined.get(event.entity) ?? '') < (joined.get(event.origin) ?? '');
   const wants = (event: StoredEvent) => !isCounterpart(event) && filters.every((one) => one.wants(event));
   const requests =
     limit === 0
