@@ -71,6 +71,10 @@ export function networkHex(address: string, length: number): string {
   return (address.slice(0, digits) + last).padEnd(address.length, '0');
 }
 
+/** Whether an address in hex is in one of the networks. */
+export const isHexIn = (networks: readonly string[] | undefined, address: string): boolean =>
+  networks?.some((cidr) => networkHex(address, prefixLength(cidr)) === addressHex(cidr)) === true;
+
 /** A network in canonical form; host bits are refused with the corrected network. */
 export function checkNetwork(text: string): Checked {
   const parsed = parse(text);

@@ -1,4 +1,4 @@
-import { addressHex, networkHex, prefixLength } from '../../events/net/cidr.ts';
+import { addressHex, isHexIn, networkHex, prefixLength } from '../../events/net/cidr.ts';
 import { LINK_LOCAL, type Traffic } from '../../events/net/route-choice.ts';
 import type { ClassHead, RouteClass, TableRoute } from './contract.ts';
 import { classKey, classOfRoute } from './firewall.ts';
@@ -48,7 +48,6 @@ export function whyNotOnward(
 ): 'home' | 'kept' | undefined {
   const key = classKey(classOfRoute(route));
   const one = classes.find((each) => (each.kept ?? each.home) && classKey(each) === key);
-  if (one?.home?.some((cidr) => networkHex(destination, prefixLength(cidr)) === addressHex(cidr)))
-    return 'home';
+  if (isHexIn(one?.home, destination)) return 'home';
   return one?.kept?.includes(route.dest_cidr) ? 'kept' : undefined;
 }

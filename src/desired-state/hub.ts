@@ -3,7 +3,7 @@
  * This file decides for TCP and for `which`; src/rules/tunnel/transit.ts has the same rules for the tunnel. Pure.
  */
 import type { PeerId, ServiceId } from '../../events/brand.ts';
-import { addressHex, networkHex, prefixLength } from '../../events/net/cidr.ts';
+import { isHexIn } from '../../events/net/cidr.ts';
 import type { DesiredFirewall, DesiredTproxy, RouteClass } from '../../projections/desired/contract.ts';
 import { findRoute, whyNotOnward } from '../../projections/desired/find-route.ts';
 import { classKey } from '../../projections/desired/firewall.ts';
@@ -40,11 +40,7 @@ export function hubOf(
   );
   /** The next exit trusts this host with the client's address. */
   const mayShow = (peer: string, client: string): boolean =>
-    exits.some(
-      ({ peer_id, kept_sources = [] }) =>
-        peer_id === peer &&
-        kept_sources.some((cidr) => networkHex(client, prefixLength(cidr)) === addressHex(cidr)),
-    );
+    exits.some(({ peer_id, kept_sources }) => peer_id === peer && isHexIn(kept_sources, client));
 
   const onward: TproxyHub['onward'] = (peer, client, destination, traffic): Onward => {
     const route = findRoute(firewall.classes, client, destination, traffic);

@@ -1,7 +1,7 @@
 /** Turns the kernel's notes of unfinished packets (drop-probes.ts) into growth by service. Pure. */
 import type { ServiceId } from '../../events/brand.ts';
 import type { Side } from '../../events/deviation.ts';
-import { addressHex, networkHex, prefixLength } from '../../events/net/cidr.ts';
+import { isHexIn } from '../../events/net/cidr.ts';
 import type { RouteClass } from '../../projections/desired/contract.ts';
 import { findRoute } from '../../projections/desired/find-route.ts';
 import type { NftTally } from '../kernel/contract.ts';
@@ -40,9 +40,7 @@ function ownerOf(
   const sourcePort = key.readUInt16BE(key.length - 4);
   // All branches have routes to the same networks, so the client's address tells their services apart.
   const tablesOf = (client: string) => {
-    const own = tproxy.exits.filter(({ kept_sources }) =>
-      kept_sources?.some((cidr) => networkHex(client, prefixLength(cidr)) === addressHex(cidr)),
-    );
+    const own = tproxy.exits.filter(({ kept_sources }) => isHexIn(kept_sources, client));
     return [
       ['entry', firewall.classes] as const,
       ...[...own, ...tproxy.exits].map(
@@ -78,10 +76,16 @@ export const refuserOf: typeof ownerOf = ({ iptun, tproxy }, packet, key) => {
   return service && { service_id: service.service_id, side: 'exit', isFromClient: true };
 };
 
-/** A hub notes a packet as it leaves a tunnel. Its own guard then drops it if the next tunnel is down, as `reject` demands. */
-function isRefused(desired: DesiredTunnels, { service_id, side }: Owner, protocol: number): boolean {
-  const service = desired.firewall.services.find((one) => one.service_id === service_id);
-  if (side !== 'entry' || protocol === TCP || service?.on_failure !== 'reject') return false;
+/**
+ * A hub notes a packet as it leaves a tunnel. If the next tunnel is down, its own guard drops the packet as `reject` demands: that of
+ * the packet's service, or that of the reverse service, to whose clients the packet could be a reply.
+ */
+function isRefused(desired: DesiredTunnels, { service_id, side }: Owner, packet: Growth['packet']): boolean {
+  const { services, guarded_networks } = desired.firewall;
+  const service = services.find((one) => one.service_id === service_id);
+  if (side !== 'entry' || packet.protocol === TCP || service === undefined) return false;
+  if (service.on_failure !== 'reject' && !isHexIn(guarded_networks?.clients, packet.destination))
+    return false;
   const tunnel = marksOfServices(desired).get(service.service_id);
   return tunnel === undefined || restingMarks(desired).includes(tunnel);
 }
@@ -103,7 +107,7 @@ export function createDropReader(findOwner = ownerOf) {
       const bytes = Buffer.from(key, 'hex');
       const packet = { protocol: bytes.readUInt8(bytes.length - 8), ...readSample(data) };
       const owner = findOwner(desired, packet, bytes);
-      if (owner === undefined || isRefused(desired, owner, packet.protocol)) return [];
+      if (owner === undefined || isRefused(desired, owner, packet)) return [];
       return { ...owner, outcome: 'dropped', count: packets - reported, packet };
     });
   };

@@ -1,4 +1,4 @@
-import { addressHex, networkHex, prefixLength } from '../../../events/net/cidr.ts';
+import { isHexIn } from '../../../events/net/cidr.ts';
 import type { DesiredFirewall } from '../../../projections/desired/contract.ts';
 import { findRoute, whyNotOnward } from '../../../projections/desired/find-route.ts';
 import { type Kernel, KernelError, type TrackedFlow } from '../../kernel/contract.ts';
@@ -63,9 +63,6 @@ export async function forgetMisled(kernel: Pick<Kernel, 'flows' | 'rt'>, now: St
   );
 }
 
-const isIn = (networks: readonly string[], address: string): boolean =>
-  networks.some((cidr) => networkHex(address, prefixLength(cidr)) === addressHex(cidr));
-
 /** The source that the chain `own_source` gives a new flow (rules/tunnel/kept-sources.ts). `local`: this host's addresses. */
 function sourceInTunnel(
   { own, classes }: Steering,
@@ -75,7 +72,7 @@ function sourceInTunnel(
 ): string {
   const { source } = flow;
   const address = own?.tunnels.some((mark) => hostWord(mark) === tunnel) && own.addresses[flow.family];
-  if (!own || !address || cameByTunnel(flow) || isIn(own.networks, source)) return source;
+  if (!own || !address || cameByTunnel(flow) || isHexIn(own.networks, source)) return source;
   if (
     findRoute(
       classes.filter(({ source_length }) => source_length),
@@ -86,7 +83,9 @@ function sourceInTunnel(
   )
     return source;
   // As with any NAT, a running flow outlasts the rule that has masqueraded it.
-  return local.has(source) || isIn(own.masqueraded, source) || flow.answeredTo === address ? address : source;
+  return local.has(source) || isHexIn(own.masqueraded, source) || flow.answeredTo === address
+    ? address
+    : source;
 }
 
 /** A flow out of a tunnel keeps its client's address only with `keep_source`, if it ends on this host, or has entered another tunnel. */

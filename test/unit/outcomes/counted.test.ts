@@ -128,16 +128,21 @@ t.test('the old rules of a slow pass are no fault, but those of a stuck one are'
 
 t.test("a hub's guard refuses the packets for a dead tunnel as intended", async (t) => {
   const note = { key: '0a010002110000009c400000', data: FLOW, bytes: 0, packets: 9, idleMs: 2_000 };
-  const drops = (rests: boolean) => {
+  const drops = (rests: boolean, rejecting = [1], clients: string[] = []) => {
     const read = createDropReader();
     const desired = {
-      firewall: desiredOf([{ service: 1, source: null, dest: '172.16.0.0/16' }], {}, [1]),
+      firewall: {
+        ...desiredOf([{ service: 1, source: null, dest: '172.16.0.0/16' }], {}, rejecting),
+        guarded_networks: { clients, servers: [] },
+      },
       tproxy: { entries: [], exits: [], routes: new Map() },
       iptun: { peers: [{ peer_id: 'peer', mark: 0x41200001, services: [{ service_id: SERVICE }], rests }] },
     } as never;
     return [read([note], desired), read([note], desired)].flat().length;
   };
   t.strictSame([drops(false), drops(true)], [1, 0]);
+  t.equal(drops(true, [], ['172.17.0.0/24']), 1, 'a bypassed packet should pass');
+  t.equal(drops(true, [], ['172.16.1.0/24']), 0, 'unless the reverse service guards its destination');
 });
 
 t.test('a hub counts a drop for the branch that sent the packet', async (t) => {
