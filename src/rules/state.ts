@@ -65,6 +65,8 @@ export const LOCAL_DELIVERY = { table: 4100, fwmark: MARK.service, fwmask: 0xffa
 
 /** Other programs rewrite connection marks, but no rule can clear a conntrack label. Operators number their labels from 0. */
 export const LABELS = {
+  /** A hub has led it from one tunnel into another, and would otherwise hide its client. */
+  onward: [118, ['tunnel'], ['tunnel']],
   /** A program of this host has begun it, through a tunnel. */
   own: [119, ['guard'], ['guard']],
   /** The relay has dialed it to a server. */

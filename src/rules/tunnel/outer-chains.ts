@@ -17,6 +17,7 @@ import { forwarded, otherThanTcp, segment, tcp } from '../shared/shortcuts.ts';
 import { LABEL, MARK } from '../state.ts';
 import { probeRules, strikeOut, strikeOutBehindNat } from './drop-probes.ts';
 import { onlyForwarded } from './shortcuts.ts';
+import { dropStranded } from './transit.ts';
 import {
   expectAnswer,
   expectAnswerFromTunnel,
@@ -84,6 +85,7 @@ export const lateChains = (
         : notTcp,
       ...strikeOutBehindNat,
       ...(capturesTcp ? [notTcp] : []),
+      ...(isExit ? [dropStranded] : []),
       trackAnswers,
       expectAnswer,
       expectAnswerFromTunnel,

@@ -214,8 +214,13 @@ export function leavingShortcuts({ families, isEntry, isExit, capturesTcp, hasZo
       shortcut('only forwarded', [...isEstablished, ...onlyForwarded, accept]),
       ...(transit ?? []).map(({ comment, expressions }) => shortcut(comment, expressions)),
       ...(isExit
-        ? requests('a request out of a tunnel', 'tunnel', [...outOfTunnel, ...(transit ? [] : notIntoTunnel)])
+        ? requests('a request out of a tunnel', 'tunnel', [
+            ...outOfTunnel,
+            ...notIntoTunnel,
+            ...matchCtLabel(LABEL.onward, false),
+          ])
         : []),
+      ...(transit ? requests('a request through this hub', 'tunnel', [...outOfTunnel, ...intoTunnel]) : []),
       reply('a reply to a direct end', notExited),
       ...(isExit ? [reply('a reply into a tunnel', intoTunnel)] : []),
       ...(isEntry ? requests('a request into a tunnel', 'site', [...intoTunnel, ...notOutOfTunnel]) : []),

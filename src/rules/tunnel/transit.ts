@@ -7,13 +7,27 @@
  */
 
 import type { NftChain, NftRule, NftSet } from '../../kernel/contract.ts';
-import { hostWord, loadCt, loadMeta, lookupSet, setMark, storeMeta } from '../../kernel/nft/expressions.ts';
+import {
+  hostWord,
+  loadCt,
+  loadMeta,
+  lookupSet,
+  matchCtLabel,
+  matchCtLabels,
+  matchCtStatus,
+  setCtLabel,
+  setMark,
+  storeMeta,
+  verdict,
+} from '../../kernel/nft/expressions.ts';
 import {
   accept,
+  isOriginal,
   isReply,
   markSent,
   matchCtKind,
   matchKind,
+  notAnError,
   onLinkOnly,
   redirected,
   sentByThisHost,
@@ -26,7 +40,8 @@ import {
   peekClass,
   type View,
 } from '../shared/select.ts';
-import { MARK } from '../state.ts';
+import { notIntoTunnel, outOfTunnel } from '../shared/shortcuts.ts';
+import { LABEL, MARK } from '../state.ts';
 
 export const TRANSIT = 'transit';
 /** Each tunnel's mark twice. */
@@ -61,7 +76,32 @@ export const transitChain: NftChain = {
       comment: 'sent by this host',
       expressions: [...sentByThisHost, ...matchKind(MARK.tunnel), ...markSent],
     },
+    {
+      comment: 'into another tunnel',
+      expressions: [
+        ...matchCtLabels([], [LABEL.onward, LABEL.kept]),
+        ...matchKind(MARK.tunnel),
+        ...notAnError,
+        ...setCtLabel(LABEL.onward),
+      ],
+    },
     { comment: 'decided', expressions: [accept] },
+  ],
+};
+
+/**
+ * For postrouting at any exit, which may have been a hub. NAT is decided with the first packet of a flow. So a flow whose next tunnel
+ * is gone waits until conntrack has forgotten it (passing-flows.ts). Otherwise its server would reply directly to its client.
+ */
+export const dropStranded: NftRule = {
+  comment: 'it has lost its next tunnel, and would show its client',
+  expressions: [
+    ...matchCtLabel(LABEL.onward),
+    ...outOfTunnel,
+    ...notIntoTunnel,
+    ...isOriginal,
+    ...matchCtStatus({ snat: false }),
+    verdict('drop'),
   ],
 };
 

@@ -183,6 +183,28 @@ t.test('a stream reaches a silent client after a flush at the entry and the hub'
   t.match(await lab.look(), { arrived: { length: CALL_PACKETS / 2 }, readable: { length: 0 } });
 });
 
+t.test(
+  'a flow that has lost its next tunnel never leaves a hub with the address of its client',
+  async (t) => {
+    const lab = await makeCallsLab(t, { hub: true, twoWay: false });
+    await lab.start(...lab.gateways);
+    t.strictSame(await exchangeUntil(lab, 'call', CALL_PACKETS, 0), 'right');
+    // The moment after a change of the rules, before the agent has swept conntrack.
+    for (const family of ['-4', '-6'])
+      await lab.ip('hub', family, 'rule', 'add', 'pref', '1', 'lookup', 'main');
+    await lab.look();
+    await lab.send('client');
+    t.strictSame(await lab.look(), { arrived: [], readable: [] });
+    await lab.conntrack('hub', '-F');
+    await lab.send('client', 'call', 'udp');
+    t.match(
+      await lab.look(),
+      { arrived: ['client call udp ipv4', 'client call udp ipv6'] },
+      'then it is masqueraded',
+    );
+  },
+);
+
 t.test('a call counts for its own service when a restarted entry hears the server first', async (t) => {
   const lab = await makeCallsLab(t, { hub: false, twoWay: true });
   await lab.start(...lab.gateways);
