@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Clock } from '../../events/clock.ts';
+import { ADDED_ROUTE_SETTINGS } from '../../events/route-settings.ts';
 import { withoutAdded } from '../../events/service-settings.ts';
 import type { Answer, ItemOf, Service } from '../answers.ts';
 import type { Client } from '../client/client.ts';
@@ -71,10 +72,23 @@ export const configOf = (row: Partial<Service>): string => {
   return JSON.stringify(config);
 };
 
-/** Either answer may come from an agent of v1.4. */
-const isSameConfig = (a: Service, b: Service): boolean =>
-  [a, withoutAdded(a)].some((one) => configOf(one) === configOf(b)) ||
-  configOf(a) === configOf(withoutAdded(b));
+/** An agent shows every route setting that it knows, also one that is unset. */
+function asKnownTo({ routes: [sample] }: Service, row: Service): Service {
+  const unknown = ADDED_ROUTE_SETTINGS.filter(({ field }) => sample && !(field in sample));
+  const hidden = Object.fromEntries(unknown.map(({ field }) => [field, undefined]));
+  return unknown.length === 0
+    ? row
+    : { ...row, routes: row.routes.map((route) => ({ ...route, ...hidden })) };
+}
+
+/** Either answer may come from an older agent, back to v1.4. */
+function isSameConfig(one: Service, other: Service): boolean {
+  const [a, b] = [asKnownTo(other, one), asKnownTo(one, other)];
+  return (
+    [a, withoutAdded(a)].some((row) => configOf(row) === configOf(b)) ||
+    configOf(a) === configOf(withoutAdded(b))
+  );
+}
 
 /** Waits until every peer has received the changes and each of its reconcilers has applied them. */
 export async function awaitApplied(request: AwaitRequest, deps: AwaitDeps): Promise<readonly PeerProgress[]> {

@@ -68,11 +68,13 @@ function presenter(
       ...(locked && !(minor < 8) && { locked }),
       ...(!(minor < 9) && addedValues({ keep_source, traffic_class, use_standby })),
     };
-    if (minor !== 4) return resource;
-    // `compose apply` of v1.4 waits until all peers give the same answer, older peers included.
+    if (!(minor < 10)) return resource;
     return {
-      ...withoutAdded({ ...resource, routes: [] }),
-      routes: lazyList(routes, (route) => routeWithoutAdded(routeResource(context.views, route))),
+      ...(minor === 4 ? withoutAdded({ ...resource, routes: [] }) : resource),
+      routes: lazyList(routes, (route) => {
+        const { include_site: _, ...known } = routeResource(context.views, route);
+        return minor === 4 ? routeWithoutAdded(known) : known;
+      }),
     };
   };
 }
