@@ -66,8 +66,8 @@ class Loss {
     if (alarm) alarming_ = suspect_;
     // Leaving the alarms out would keep an estimate that is too low.
     if (learns) Learn({unqueued_.packets, std::min(unqueued_.lost, (alarm ? 1.3 * usual : raised) * unqueued_.packets)});
-    // The estimate may include earlier congestion. The packets after the cut are to decide.
-    if (alarm) own_.Limit(HUGE_VAL, load == Load::kFirst ? 0.1 : std::max(3 * burst_, 300 * own_.share()));
+    // The estimate may include earlier congestion, or have missed the line's bursts. The packets after the cut are to decide.
+    if (alarm) own_.Limit(kAfterAlarm, load == Load::kFirst ? 0.1 : std::max(3 * burst_, 300 * own_.share()));
     suspect_ = unqueued_ = {};
     evidence_ = 0;
     return alarm;
@@ -94,7 +94,7 @@ class Loss {
  private:
   // Chance gets there in one of e^10 tries.
   static constexpr double kAlarm = 10;
-  static constexpr double kMostOwn = 0.35, kRecent = 2000;
+  static constexpr double kMostOwn = 0.35, kRecent = 2000, kAfterAlarm = 600;
 
   // The share of packets that congestion must add to the line's own loss.
   static double Margin(Load load) {

@@ -91,7 +91,9 @@ class Rivals {
     // A lower rate should have shown by now.
     const bool stuck = excess && sight.sent_at > std::max(excess_since_, pause_.until) + (defended > 0 ? 0 : sight.round);
     const bool again = doubtful_ && sight.queue_stands && sight.sent_at > pause_.until + 2 * sight.round;
-    const auto drains = static_cast<double>(sight.queue + 3000 + sight.packet) / (1 - kPauseGain);
+    // The report is a round trip old, and the queue has grown towards its aim since. A short pause would leave a part of our own.
+    const int64_t queue = std::max(sight.queue, foreign_ + sight.own_aim);
+    const auto drains = static_cast<double>(queue + 3000 + sight.packet) / (1 - kPauseGain);
     const int64_t length = static_cast<int64_t>(drains) + 2 * sight.lag, every = Period(length);
     const int64_t next = now + every - ((now + wall_us_) % every + every) % every;
     const bool due = !excess && next - now < std::max<int64_t>(50'000, sight.lag);
