@@ -179,11 +179,17 @@ t.test('a long line learns a detour that is shorter than its target', async (t) 
   }
 });
 
+scene(
+  'a long line does not take the rest of its own queue for other users',
+  { seed: 419_900, down: 28.63, up: 10.53, rtt: 569.4, queue: 443.3, loss: 4.038, from: 10, seconds: 25 },
+  ({ use, call }) => ({ 'the line is full': use > 0.95, 'a call waits under 100 ms': call < 669 }),
+);
+
 t.test('an agent gets its share of a long buffer that a download has filled first', async (t) => {
   const line = { down: 4, up: 3.3, flows: 1, seconds: 35, queue: 177, cubics: 1, begin: 5, from: 10 };
-  // One run varies by 0.05.
-  const uses = Array.from({ length: 12 }, (_, at) => run({ ...line, rtt: 190 + at / 4 }).use);
-  t.ok(uses.reduce((sum, one) => sum + one) / uses.length > 0.475, 'in the mean of twelve runs', { uses });
+  // One run varies by 0.07, and runs with nearly the same round trip vary alike.
+  const uses = Array.from({ length: 40 }, (_, at) => run({ ...line, rtt: 190 + at / 2 }).use);
+  t.ok(uses.reduce((sum, one) => sum + one) / uses.length > 0.475, 'in the mean of 40 runs', { uses });
 });
 
 t.test('the rate follows a mobile line', async (t) => {

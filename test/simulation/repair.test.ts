@@ -101,7 +101,7 @@ t.test('a buffer that overflows in a pause causes no parity', async (t) => {
 
 t.test('a BBR download gives little of the line to parity', async (t) => {
   const lines: [Scene, least: number][] = [
-    // Jitter lets the backlog run empty, and parity returns for a while. With parity throughout, the share is 0.85.
+    // Jitter often drains the backlog under its target, and parity returns meanwhile. With parity throughout, the share is 0.85.
     [{ mbit: 80, rtt: 45, jitterMs: 8, loss: 0.5, burst: 3, megabytes: 40 }, 0.89],
     [{ rtt: 300, loss: 5 }, 0.91],
     [{ loss: 2 }, 0.91],
@@ -109,12 +109,17 @@ t.test('a BBR download gives little of the line to parity', async (t) => {
   // The tunnel's headers take 4.4 % of a full line, and the download's start has parity.
   for (const [line, least] of lines) {
     const scene = { megabytes: 10, ...line, download: 1, bbr: 1, known: 1 };
-    const runs = scene.megabytes > 10 ? 3 : 12;
-    const share = mean(scene, runs).mbit / mean({ ...scene, direct: 1 }, runs).mbit;
+    const share = mean(scene, 12).mbit / mean({ ...scene, direct: 1 }, 12).mbit;
     t.ok(share > least, `4 s or more on ${JSON.stringify(line)}`, { share });
   }
   const endless = play({ download: 1, bbr: 1, loss: 2, seconds: 20 });
   t.ok(endless.cost < 0.08, 'an endless one', endless);
+});
+
+t.test("the line's own bursts cause no lasting cuts, also when the first packets meet none", async (t) => {
+  const line = { mbit: 80, rtt: 45, jitterMs: 8, loss: 0.5, burst: 3, seed: 126_255 };
+  const figures = play({ ...line, download: 1, megabytes: 40, bbr: 1, known: 1 });
+  t.ok(figures.mbit > 60, 'repeated cuts leave 47 Mbit/s', figures);
 });
 
 t.test('a call and a video keep their parity beside a backlog', async (t) => {

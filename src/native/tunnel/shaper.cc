@@ -18,6 +18,8 @@ constexpr size_t kLeastQueue = 24 * 1500;
 constexpr uint64_t kTargetNs = 15'000'000, kIntervalNs = 100'000'000;
 // A flow whose backlog outlasts this many drops does not slow down for loss. The overshoot of CUBIC's slow start outlasts three.
 constexpr uint32_t kIgnoredDrops = 8;
+// Jitter or a pause of the model lets even such a backlog run empty, for less than this time.
+constexpr uint64_t kDropsHoldNs = 1'000'000'000;
 // Bulk flows keep the rest of the rate, whatever the others send.
 constexpr double kChargeableShare = 0.875;
 constexpr uint64_t kBulkHoldsNs = 500'000'000;
@@ -96,10 +98,9 @@ std::optional<Shaper::Queued> Shaper::Pop(uint64_t now_ns) {
     served_turn_ = turns_.begin()->first;
     const Waiting& first = turns_.begin()->second;
     const bool drops = MustDrop(first, now_ns);
-    Backlog& backlog = backlogs_[first.packet.label.flow];
-    if (drops) backlog.credit += first.price;
-    if (drops) backlog.all_drops += 1;
-    const bool is_backlogged = first.packet.label.bulk && backlog.all_drops >= kIgnoredDrops && IsOverTarget(first, now_ns);
+    const Label& label = first.packet.label;
+    if (drops) backlogs_[label.flow].credit += first.price;
+    const bool is_backlogged = label.bulk && IsOverTarget(first, now_ns) && IgnoresDrops(label.flow, drops, now_ns);
     Queued packet = Remove(turns_.begin());
     packet.label.is_backlogged |= is_backlogged;
     if (!drops) {
@@ -134,6 +135,19 @@ Shaper::Queued Shaper::Remove(Turns::iterator turn) {
 
 bool Shaper::IsOverTarget(const Waiting& waiting, uint64_t now_ns) const {
   return now_ns - waiting.since_ns >= std::max(kTargetNs, pace_.rtt_ns / 4);
+}
+
+bool Shaper::IgnoresDrops(uint32_t flow, bool drops, uint64_t now_ns) {
+  if (now_ns >= pruned_ns_ + kDropsHoldNs) {
+    pruned_ns_ = now_ns;
+    for (auto one = drops_.begin(); one != drops_.end();)
+      one = now_ns >= one->second.until_ns ? drops_.erase(one) : std::next(one);
+  }
+  const auto known = drops ? drops_.try_emplace(flow).first : drops_.find(flow);
+  if (known == drops_.end()) return false;
+  Drops& recent = known->second;
+  recent = {(now_ns < recent.until_ns ? recent.count : 0) + drops, now_ns + kDropsHoldNs};
+  return recent.count >= kIgnoredDrops;
 }
 
 bool Shaper::MustDrop(const Waiting& waiting, uint64_t now_ns) {

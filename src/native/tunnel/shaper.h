@@ -80,8 +80,11 @@ class Shaper {
     // CoDel's next drop, 0 while the backlog is short; and its drops since then.
     uint64_t drop_at_ns = 0;
     uint32_t drops = 0;
-    // All of CoDel's drops since the backlog was last empty.
-    uint32_t all_drops = 0;
+  };
+  // All of CoDel's drops of a flow, for as long as its backlog keeps returning over the target.
+  struct Drops {
+    uint32_t count = 0;
+    uint64_t until_ns = 0;
   };
   using Turns = std::multimap<uint64_t, Waiting>;
 
@@ -89,6 +92,8 @@ class Shaper {
   void Pass(Queued&& packet);
   Queued Remove(Turns::iterator turn);
   bool IsOverTarget(const Waiting& waiting, uint64_t now_ns) const;
+  // For a packet that has waited longer than the target.
+  bool IgnoresDrops(uint32_t flow, bool drops, uint64_t now_ns);
   bool MustDrop(const Waiting& waiting, uint64_t now_ns);
   void Refill(uint64_t now_ns);
   size_t Room() const;
@@ -102,6 +107,8 @@ class Shaper {
   Turns turns_;
   uint64_t served_turn_ = 0;
   std::unordered_map<uint32_t, Backlog> backlogs_;
+  std::unordered_map<uint32_t, Drops> drops_;
+  uint64_t pruned_ns_ = 0;
   line::Claims claims_;
   // Each class has bulk flows until then.
   std::array<uint64_t, line::kClasses> bulk_until_ns_{};
