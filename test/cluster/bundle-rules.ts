@@ -40,8 +40,10 @@ export const BUNDLE_RULES: Rules = {
           `rebuilt ${entry}`,
           ...endsOf(service).map((site) => `replaced ${site}` as const),
         ).may;
-        // A successor's agent knows nothing of the host before it.
-        const before = model.had(`lost ${entry}`).may;
+        // A successor's agent knows nothing of the host before it, so only the model can judge those periods of the bundle.
+        const lost = model.had(`lost ${entry}`).may;
+        const before = (cause: string) =>
+          cause === 'log_ended' ? lost : common(lost, model.causes(service)[cause]?.may ?? []);
         const isOwn = (one: Period) => one.site === entry && one.service === name && !one.isCounted;
         const [live, offline] = [past.periods.filter(isOwn), periods.filter(isOwn)];
         const spans = (all: readonly Period[], cause: string) =>
@@ -50,7 +52,7 @@ export const BUNDLE_RULES: Rules = {
           ...without(spans(live, cause), spans(offline, cause), unrouted).map(
             (span) => `${when(span)}: the bundle lacks ${cause} of ${name}`,
           ),
-          ...without(spans(offline, cause), spans(live, cause), cause === 'log_ended' ? before : []).map(
+          ...without(spans(offline, cause), spans(live, cause), before(cause)).map(
             (span) => `${when(span)}: only the bundle has ${cause} of ${name}`,
           ),
         ]);
