@@ -40,7 +40,7 @@ for (const release of releasesToTest(RELEASES_BEFORE_1_6))
         { code: 0 },
         words.join(' '),
       );
-    const [jsonl, csv, report] = [await exported('jsonl'), await exported('csv'), await exported('report')];
+    const [report, csv, jsonl] = [await exported('report'), await exported('csv'), await exported('jsonl')];
     for (const file of [jsonl, csv]) await verify(programs.released, file);
     await verify(programs.current, report, '--against', jsonl);
     // v1.4.0 has no reports.

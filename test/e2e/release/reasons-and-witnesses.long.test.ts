@@ -133,9 +133,10 @@ t.test('a branch and its head office, which is upgraded from 1.7.0', { timeout: 
     for (const file of [all, csv])
       t.match(await verify(program, file), verdict, `${release} verifies ${file}`);
   }
+  const newest = await exported('newest', '--format jsonl');
   for (const report of [plain, annotated])
     t.match(
-      await verify(programs.released, report, '--against', all),
+      await verify(programs.released, report, '--against', newest),
       { code: 0 },
       `1.7.0 verifies ${report}`,
     );
