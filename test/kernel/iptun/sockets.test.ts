@@ -132,7 +132,8 @@ t.test('a stale translation that still lets datagrams out is left too', async (t
   const { near, portSeen, carries } = await behindNat(t, 'a');
   await filter(near, 'input', `iifname wire0 udp dport ${PORT} drop`);
   await carries();
-  t.not(await portSeen(), PORT);
+  // The path tries its own port once more at once, and the peer follows that probe until the next packet.
+  t.ok(await eventually('the fresh port', async () => (await carries()) && (await portSeen()) !== PORT));
 });
 
 t.test('after an outage the tunnel has its own port, whether or not a fresh one passes', async (t) => {
