@@ -5,8 +5,8 @@ import { cached } from './cache.ts';
 import { ROOT } from './lab.ts';
 
 export const FIRST_RELEASE = '1.4.0';
-export const LAST_RELEASE = '1.9.0';
-export const RELEASES = [FIRST_RELEASE, '1.5.0', '1.6.0', '1.7.0', '1.8.0', LAST_RELEASE] as const;
+export const LAST_RELEASE = '1.10.0';
+export const RELEASES = [FIRST_RELEASE, '1.5.0', '1.6.0', '1.7.0', '1.8.0', '1.9.0', LAST_RELEASE] as const;
 export type Release = (typeof RELEASES)[number];
 
 /** For tests of a feature that came with 1.6. */
@@ -27,6 +27,7 @@ const COMMITS: Readonly<Record<Release, string>> = {
   '1.7.0': '0c1375fd79616ae1da8c171c9e38ff7db9e17e61',
   '1.8.0': '8ebf6941c1baf47f4e4935037e464578789dfcde',
   '1.9.0': 'ae33dac0d18b7cbc166aefa971afa015e000b566',
+  '1.10.0': '9446dc133f552e8867d080a353608ad0ccc2e353',
 };
 
 /**
