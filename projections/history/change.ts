@@ -54,38 +54,50 @@ const FIELDS_OF_1_4: Readonly<Record<string, string>> = {
 /** The fold of version 1.5.0. It has today's fields, but did not know the types that add these things. */
 const FOLD_OF_1_5 = 168_654_803;
 const ADDED_SINCE_1_5 = ['credential.issued', 'route.narrow_added'];
-/** The fold of version 1.6.0. It and the earlier ones counted these types, and did not read them. */
-const FOLD_OF_1_6 = 19_873_633;
-const ADDED_SINCE_1_6 = ['peer.uplinks_set', 'peer.uplinks_announced'];
-const FOLDS_BEFORE_1_7 = [FOLD_OF_1_4, FOLD_OF_1_5, FOLD_OF_1_6];
-/** The fold of version 1.7.0. It and the earlier ones counted these types, and did not read them. */
-const FOLD_OF_1_7 = 58_287_510;
-const ADDED_SINCE_1_7 = ['service.lock_set'];
-const FOLDS_BEFORE_1_8 = [...FOLDS_BEFORE_1_7, FOLD_OF_1_7];
-/** The fold of version 1.8.0. It and the earlier ones counted these types, and did not read them. */
-const FOLD_OF_1_8 = 113_780_440;
-const ADDED_SINCE_1_8 = [
-  'peer.history_pinned',
-  'history.rewound',
-  'history.change_dropped',
-  'service.keep_source_set',
-  'service.class_set',
-  'service.standby_use_set',
-  'peer.client_networks_set',
-  'invitation.client_networks_set',
+
+/**
+ * The folds of the releases, oldest first, each with the config types that the next version added. A release counted those types and
+ * the types of the later rows, and did not read them. Add a new type to the last row.
+ */
+const RELEASED_FOLDS: readonly (readonly [release: string, fold: number, unread: readonly string[]])[] = [
+  ['1.4.0', FOLD_OF_1_4, []],
+  ['1.5.0', FOLD_OF_1_5, []],
+  ['1.6.0', 19_873_633, ['peer.uplinks_set', 'peer.uplinks_announced']],
+  ['1.7.0', 58_287_510, ['service.lock_set']],
+  [
+    '1.8.0',
+    113_780_440,
+    [
+      'peer.history_pinned',
+      'history.rewound',
+      'history.change_dropped',
+      'service.keep_source_set',
+      'service.class_set',
+      'service.standby_use_set',
+      'peer.client_networks_set',
+      'invitation.client_networks_set',
+    ],
+  ],
+  [
+    '1.9.0',
+    48_898_129,
+    [
+      'site.created',
+      'site.updated',
+      'site.deleted',
+      'site.layout_set',
+      'peer.site_set',
+      'peer.gateway_activated',
+      'route.site_added',
+      'route.include_site_set',
+    ],
+  ],
+  ['1.10.0', 150_454_982, []],
 ];
-/** The fold of version 1.9.0. It and the earlier ones counted the events of sites, and did not read them. */
-const FOLD_OF_1_9 = 48_898_129;
-const ADDED_SINCE_1_9 = [
-  'site.created',
-  'site.updated',
-  'site.deleted',
-  'site.layout_set',
-  'peer.site_set',
-  'peer.gateway_activated',
-  'route.site_added',
-  'route.include_site_set',
-];
+
+const UNREAD_BY_FOLD: ReadonlyMap<number, ReadonlySet<string>> = new Map(
+  RELEASED_FOLDS.map(([, fold], at) => [fold, new Set(RELEASED_FOLDS.slice(at).flatMap((row) => row[2]))]),
+);
 
 function asIn14({ before, after }: Change, { type, entity }: WrittenEvent): Change {
   const kind = /^(license|cluster)\./.test(type) ? type.slice(0, 3) : entity.slice(0, entity.indexOf('_'));
@@ -127,7 +139,7 @@ export function createChanges(): Changes {
     },
     follow(version) {
       followed = version - (this.version - FOLD_VERSION);
-      return [...FOLDS_BEFORE_1_8, FOLD_OF_1_8, FOLD_OF_1_9, FOLD_VERSION].includes(followed);
+      return followed === FOLD_VERSION || UNREAD_BY_FOLD.has(followed);
     },
     nameOf: namesIn(fold),
     members: () => fold.peers.list().flatMap(({ id, membership }) => (membership === 'member' ? [id] : [])),
@@ -141,13 +153,7 @@ export function createChanges(): Changes {
         written.seq < (excluded.get(written.origin) ?? Number.POSITIVE_INFINITY);
       if (!counts) return viewOf(fold, written) === undefined ? NOTHING : { before: {}, after: {} };
       const data = upcast(written.type, written.version, written.data) ?? written.data;
-      const type =
-        (FOLDS_BEFORE_1_7.includes(followed) && ADDED_SINCE_1_6.includes(written.type)) ||
-        (FOLDS_BEFORE_1_8.includes(followed) && ADDED_SINCE_1_7.includes(written.type)) ||
-        (![FOLD_OF_1_9, FOLD_VERSION].includes(followed) && ADDED_SINCE_1_8.includes(written.type)) ||
-        (followed !== FOLD_VERSION && ADDED_SINCE_1_9.includes(written.type))
-          ? 'newer'
-          : written.type;
+      const type = UNREAD_BY_FOLD.get(followed)?.has(written.type) ? 'newer' : written.type;
       const change = applyChange(fold, { ...written, type, data } as unknown as StoredEvent);
       if (fold.roles().refuses(written)) return { before: {}, after: { refused: true } };
       return followed === FOLD_OF_1_4 ? asIn14(change, written) : change;
