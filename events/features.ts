@@ -45,6 +45,7 @@ export const FEATURES = {
   networkRecords: { since: '1.10.0', title: 'the record of local networks' },
   localSites: { since: '1.10.0', title: "routes that exclude the entry's client networks" },
   sites: { since: '1.10.0', title: 'sites' },
+  savedNumbers: { since: '1.11.0', title: "the saved numbers of the kernel's marks" },
 } as const satisfies Record<string, { readonly since: string; readonly title: string }>;
 
 export type Feature = keyof typeof FEATURES;

@@ -8,6 +8,7 @@ import { atOnce, calling, nextSlice, type Work } from '../events/slices.ts';
 import type { DesiredName, DesiredServices, HostRoutes } from './desired/contract.ts';
 import { DESIRED_NAMES, deriveServices } from './desired/derive.ts';
 import { areOutdated } from './desired/guarded-networks.ts';
+import { type KernelNumbers, NO_NUMBERS } from './desired/numbers.ts';
 import { namedExits } from './desired/relevant.ts';
 import { RouteIndex } from './desired/route-index.ts';
 import { Fold, type Touched, VIEW_NAMES, type ViewName } from './fold.ts';
@@ -27,11 +28,19 @@ export interface ProjectionsOptions {
   readonly snapshotEvery?: number;
 }
 
+export interface NumberStore {
+  load(): KernelNumbers;
+  /** Must not throw. */
+  save(numbers: KernelNumbers): void;
+}
+
 export interface ProjectionsDeps {
   readonly log: WaypointLog & Pick<Log, 'subscribe' | 'snapshots'>;
   readonly clock: Pick<Clock, 'after'>;
   /** Which licenses may be in force on this host; default: all. */
   readonly trusts?: Trusts;
+  /** Without it, the kernel's numbers are held only in memory. */
+  readonly numbers?: NumberStore;
   /** Told of a snapshot that could not be used or written; the log can always be folded instead. */
   readonly onSnapshotProblem?: (reason: string) => void;
 }
@@ -106,6 +115,7 @@ class Runner implements Projections {
   #cancelSnapshot: (() => void) | undefined;
   #storing = false;
   #desired: DesiredServices | undefined;
+  #numbers = NO_NUMBERS;
   readonly #digests = new Map<ProjectionName, string>();
   /** Services this host is an end of, as of the last event: a change of any other leaves its desired state alone. */
   #ours = new Set<ServiceId>();
@@ -168,6 +178,7 @@ class Runner implements Projections {
   start(): void {
     if (this.#unsubscribe) return;
     const { log } = this.#deps;
+    this.#numbers = this.#deps.numbers?.load() ?? this.#numbers;
     const snapshot = loadSnapshot(log.snapshots, log.head, (reason) => this.#problem(reason), this.#trusts);
     this.#fold = snapshot?.fold ?? new Fold(undefined, this.#trusts);
     this.#position = snapshot?.position ?? (0 as Position);
@@ -200,8 +211,15 @@ class Runner implements Projections {
   }
 
   desired<N extends DesiredName>(name: N): DesiredServices[N] {
-    this.#desired ??= deriveServices(this.#fold, this.#local);
+    this.#desired ??= this.#derive();
     return this.#desired[name];
+  }
+
+  #derive(): DesiredServices {
+    const { numbers, ...desired } = deriveServices(this.#fold, this.#local, this.#numbers);
+    if (numbers !== this.#numbers) this.#deps.numbers?.save(numbers);
+    this.#numbers = numbers;
+    return desired;
   }
 
   *desiredRoutes(): Work<HostRoutes> {

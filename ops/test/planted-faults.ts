@@ -63,6 +63,13 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     test: 'test/kernel/iptun/connection-tracking.test.ts',
   },
   {
+    name: 'numbers-are-not-held',
+    file: 'projections/desired/numbers.ts',
+    text: 'assignNumbers(needed, held)',
+    replacement: 'assignNumbers(needed)',
+    test: 'test/unit/projections/numbers.test.ts',
+  },
+  {
     name: 'verdict-ignores-the-fallback',
     file: 'projections/verdict/verdict.ts',
     text: 'switched?.skipped === undefined ? null',

@@ -11,6 +11,7 @@ import { guardedNetworks } from './guarded-networks.ts';
 import { deriveInterfaces } from './interfaces.ts';
 import { deriveIptun } from './iptun.ts';
 import { serviceMarks } from './marks.ts';
+import { type KernelNumbers, NO_NUMBERS, renewNumbers } from './numbers.ts';
 import { relevantServices } from './relevant.ts';
 import { listDestinations, tproxyDigest, tproxyServices } from './tproxy.ts';
 
@@ -27,11 +28,16 @@ function partnerSources(views: Views, local: PeerId, { exits }: DesiredServices[
   return { partner_sources: [...new Set(sources)] };
 }
 
-/** The desired state of a host without its routes. Pure. */
-export function deriveServices(views: Views, local: PeerId): DesiredServices {
+/** The desired state of a host without its routes, and the numbers to pass as `held` next time. Pure. */
+export function deriveServices(
+  views: Views,
+  local: PeerId,
+  held = NO_NUMBERS,
+): DesiredServices & { readonly numbers: KernelNumbers } {
   const relevant = relevantServices(views, local);
-  const marks = serviceMarks(relevant);
-  const iptun = deriveIptun(views, relevant);
+  const numbers = renewNumbers(views, relevant, held);
+  const marks = serviceMarks(numbers.services);
+  const iptun = deriveIptun(views, relevant, numbers.peers);
   const tproxy = tproxyServices(views, relevant, marks, local);
   return {
     interfaces: deriveInterfaces(relevant, marks),
@@ -44,6 +50,7 @@ export function deriveServices(views: Views, local: PeerId): DesiredServices {
     },
     tproxy,
     iptun,
+    numbers,
   };
 }
 

@@ -1,12 +1,16 @@
 import type { PeerId } from '../../events/brand.ts';
 import type { ServiceView, Views } from '../views.ts';
 import type { DesiredIptun } from './contract.ts';
-import { assignNumbers, markOf, NUMBERED } from './marks.ts';
+import { markOf, NUMBERED } from './marks.ts';
 import { exitsOf, type Relevant } from './relevant.ts';
 import { treatmentOf } from './treatment.ts';
 
 /** One tunnel for each peer at the other end of a service, whichever end is this host. */
-export function deriveIptun(views: Views, { entries, exits }: Relevant): DesiredIptun {
+export function deriveIptun(
+  views: Views,
+  { entries, exits }: Relevant,
+  numbers: ReadonlyMap<PeerId, number>,
+): DesiredIptun {
   const byPeer = new Map<PeerId, DesiredIptun['peers'][number]['services'][number][]>();
   const add = (peer: PeerId, service: ServiceView, standby = false): void => {
     const { id, bandwidth_limit_mbps } = service;
@@ -22,11 +26,10 @@ export function deriveIptun(views: Views, { entries, exits }: Relevant): Desired
   for (const service of entries)
     for (const [rank, exit] of exitsOf(views, service).entries()) add(exit, service, rank > 0);
   for (const service of exits) add(service.source_peer_id, service);
-  const numbers = assignNumbers(byPeer.keys());
   return {
-    peers: [...numbers].map(([peer_id, number]) => ({
+    peers: [...byPeer.keys()].sort().map((peer_id) => ({
       peer_id,
-      mark: markOf(NUMBERED.tunnel, number),
+      mark: markOf(NUMBERED.tunnel, numbers.get(peer_id) ?? 0),
       services: byPeer.get(peer_id) ?? [],
     })),
   };

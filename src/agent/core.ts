@@ -19,6 +19,7 @@ import { createActivity } from './activity.ts';
 import { createDamper } from './damper.ts';
 import { loadIdentity } from './identity.ts';
 import type { Platform } from './platform.ts';
+import { createNumberStore } from './saved-numbers.ts';
 import type { Unwinding } from './unwinding.ts';
 
 const SYSTEM: Actor = { kind: 'system', id: null, address: null };
@@ -63,6 +64,7 @@ export async function openCore(
       log,
       clock,
       trusts: licenseTrust.trusts,
+      numbers: createNumberStore(log, (err) => logger.warn({ err }, "could not save the kernel's numbers")),
       onSnapshotProblem: (reason) => logger.warn({ reason }, 'snapshot of the projections'),
     },
   );

@@ -1,6 +1,6 @@
 /** Hosts on which others route, mark and filter too: what they have set up, before the agent or after it, keeps working with it. */
 import t from 'tap';
-import { assignNumbers } from '../../../projections/desired/marks.ts';
+import { assignNumbers } from '../../../projections/desired/numbers.ts';
 import { releaseRouting } from '../../../src/reconcilers/release-routing.ts';
 import { exactly } from '../../patterns.ts';
 import { commandOf, obstaclesOf } from '../firewalls/survey.ts';
