@@ -18,6 +18,11 @@ export interface Difference {
   readonly count?: number;
 }
 
+export interface Problem {
+  readonly service_id: ServiceId;
+  readonly reason: string;
+}
+
 export interface Plan {
   /** Empty when nothing has to be done. */
   readonly differences: readonly Difference[];
@@ -44,7 +49,8 @@ export interface Reconciler<Desired, Observed, P extends Plan> {
    * not known (any more), or does not suffice.
    */
   change?(desired: Desired): Promise<P> | undefined;
-  apply(plan: P): Promise<void>;
+  /** May return the services that it had to leave out. The differences of those services remain. */
+  apply(plan: P): Promise<void> | Promise<readonly Problem[]>;
   /** Status a service has with this reconciler after a pass that applied, from what was observed; default `applied`. */
   serviceStatus?(service: ServiceId): ServiceReconcileStatus | undefined;
   /** Removes what must not outlive the agent (TProxy rules) or everything (`all`). */

@@ -1,7 +1,7 @@
 import type { Clock } from '../../events/clock.ts';
 import { inSlices } from '../../events/slices.ts';
 import { memoLast } from '../../projections/desired/memo.ts';
-import type { TunnelConfig, TunnelEngine } from '../engines/iptun/contract.ts';
+import type { DeviceFaults, TunnelConfig, TunnelEngine } from '../engines/iptun/contract.ts';
 import { oncePerTick } from '../engines/once-per-tick.ts';
 import type { Masquerade } from '../engines/tproxy/contract.ts';
 import type { Address, IpFamily, Kernel, KernelFeatures, Route } from '../kernel/contract.ts';
@@ -26,7 +26,7 @@ import { SECOND_LOOK, TUNNEL_TABLE, tunnelTemplate } from '../rules/tunnel/table
 import type { Difference, ObserveScope, Plan, Reconciler, SysctlMemory } from './contract.ts';
 import { readIpFamilies } from './ip-families.ts';
 import { createTunnelConfig, type EndpointOf, type PathsOf } from './iptun/config.ts';
-import { compareDevices, type ObservedDevices } from './iptun/devices.ts';
+import { compareDevices, deviceProblems, type ObservedDevices, stillMissing } from './iptun/devices.ts';
 import { createFlowReview } from './iptun/flow-review.ts';
 import { type ObservedClamps, observeClamps } from './iptun/mss-clamps.ts';
 import {
@@ -99,7 +99,7 @@ export interface IptunPlan extends Plan {
  * A packet's mark, the number of the table it is looked up in and the name of the device are one and the same number.
  */
 export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnels, ObservedIptun, IptunPlan> {
-  const { kernel, engine, pause } = deps;
+  const { kernel, engine, pause, nameOf = (id) => id } = deps;
   const tables = createTables([TUNNEL_TABLE], SECOND_LOOK, { nft: kernel.nft, pause, initialSet: TESTING });
   const framesOf = createFrames();
   const sweeps = createSweeps();
@@ -121,6 +121,8 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
     | undefined;
   /** Undefined unless the last pass left everything in place. */
   let applied: DesiredTunnels | undefined;
+  /** Of the last pass. These peers keep their marks and rules, and their packets are routed as if no agent ran. */
+  let faults: DeviceFaults = new Map();
   /** By index, the interfaces of the last observation, and whether each had an IPv4 address. */
   let knownLinks = new Map<number, boolean>();
 
@@ -132,7 +134,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
       comments: commentsOf(services),
       names: elementNames(
         iptun.peers.map(({ peer_id, mark }) => ({ service_id: peer_id, mark })),
-        deps.nameOf ?? ((id) => id),
+        nameOf,
       ),
     }),
   );
@@ -197,7 +199,9 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
         .filter(({ family }) => family === 'ipv4')
         .map(({ linkIndex }) => linkIndex),
     );
-    const devices = desired.iptun.peers.map((peer) => deviceName(peer.mark));
+    const devices = desired.iptun.peers.flatMap(({ peer_id, mark }) =>
+      faults.has(peer_id) ? [] : deviceName(mark),
+    );
     const arrivals = links.filter(
       ({ index, name }) => name !== 'lo' && addressed.has(index) && !devices.includes(name),
     );
@@ -250,11 +254,16 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
 
   /** The differences of devices, kernel parameters and routing. */
   function compareHost(desired: DesiredTunnels, observed: ObservedIptun): readonly Difference[] {
-    const { differences, usable } = compareDevices(desired.iptun.peers, observed);
+    const { peers } = desired.iptun;
+    const { differences, usable } = compareDevices(
+      peers.filter(({ peer_id }) => !faults.has(peer_id)),
+      observed,
+    );
     return [
+      ...peers.filter(({ peer_id }) => faults.has(peer_id)).map(stillMissing),
       ...differences,
       ...observed.parameters,
-      ...routingFor(desired, observed, usable).differences,
+      ...routingFor(desired, observed, usable, faults).differences,
       ...visible.plan(desired, observed.visible, observed.families, usable).differences,
     ];
   }
@@ -320,17 +329,19 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
     change(desired) {
       const held = tables.applied();
       const isSameHost = applied?.iptun === desired.iptun && carriesIpv6(applied) === carriesIpv6(desired);
-      return held && isSameHost && visible.isPlanned(desired) ? plan(desired, held) : undefined;
+      return held && isSameHost && faults.size === 0 && visible.isPlanned(desired)
+        ? plan(desired, held)
+        : undefined;
     },
 
     /** Device, route and rule are added before the table and removed after it, so that every mark has a route. */
     async apply(planned) {
       const { desired, observed, config, meanwhile } = planned;
-      await engine.configure(meanwhile, { keepsDevices: observed === undefined });
+      faults = await engine.configure(meanwhile, { keepsDevices: observed === undefined });
       if (observed === undefined) await applyTable(planned);
       else {
         await setParameters(kernel, (await parametersFor(desired, observed.families)).wanted, deps.memory);
-        const routing = routingFor(desired, observed, engine.devices());
+        const routing = routingFor(desired, observed, engine.devices(), faults);
         await addTunnelRouting(kernel, routing);
         await applyTable(planned);
         // Before the routing goes: after a crash, its remains make the next pass come here again.
@@ -339,13 +350,14 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
         await deleteTunnelRouting(kernel, routing);
         await visible.apply(visible.plan(desired, observed.visible, observed.families, engine.devices()));
       }
-      if (meanwhile !== config) await engine.configure(config);
+      if (meanwhile !== config) await engine.configure(config, { keepsDevices: true });
       applied = desired;
+      return deviceProblems(desired.iptun.peers, faults, nameOf);
     },
 
     serviceStatus(service) {
       const peer = applied && peersByService(applied.iptun).get(service);
-      const stats = peer && statsByPeer().get(peer);
+      const stats = peer && !faults.has(peer) ? statsByPeer().get(peer) : undefined;
       return stats && appliedStatus(stats);
     },
 
@@ -356,6 +368,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
     async cleanup(scope) {
       tables.forget();
       applied = undefined;
+      faults = new Map();
       hasSwept = false;
       review.stop();
       await sweeps.finished();
@@ -369,9 +382,18 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
   };
 }
 
-const routingFor = ({ iptun }: DesiredTunnels, observed: ObservedIptun, devices: ObservedIptun['devices']) =>
+const routingFor = (
+  { iptun }: DesiredTunnels,
+  observed: ObservedIptun,
+  devices: ObservedIptun['devices'],
+  faults: DeviceFaults,
+) =>
   planTunnelRouting(
-    iptun.peers.map(({ mark, peer_id }) => ({ mark, index: devices.get(peer_id)?.index })),
+    iptun.peers.map(({ mark, peer_id }) => ({
+      mark,
+      index: devices.get(peer_id)?.index,
+      hasFailed: faults.has(peer_id),
+    })),
     observed.families,
     observed.routing,
   );

@@ -6,6 +6,7 @@ import type { KernelNotice } from '../kernel/contract.ts';
 import type {
   Difference,
   DriftReport,
+  Problem,
   ReconcilerName,
   ReconcilerStatus,
   ServiceReconcileStatus,
@@ -13,7 +14,7 @@ import type {
 import { Culprits } from './culprits.ts';
 import { Fights } from './fights.ts';
 import { countOf, Journal, MOST_DIFFERENCES } from './journal.ts';
-import type { Passable, Problem } from './pass.ts';
+import type { Passable } from './pass.ts';
 
 export interface LoopOptions {
   /** Milliseconds between passes that observe everything, when nothing else asks for one. */
@@ -288,9 +289,10 @@ export class ReconcileLoop {
       const drifted = inputs === this.#inputs && this.#isDrift(digest, differences, problems);
       if (drifted && attempt === 1)
         this.#journal.driftFound(differences, await this.#culprits.of(differences));
+      let unmet: readonly Problem[] = [];
       if (differences.length > 0) {
         try {
-          await prepared.apply();
+          unmet = await prepared.apply();
         } catch (error) {
           scope = 'full';
           if (isStale(error) && attempt < STALE_ATTEMPTS && !this.#stopped) continue;
@@ -298,7 +300,11 @@ export class ReconcileLoop {
         }
       }
       this.#inputs = inputs;
-      this.#succeed({ digest, position, differences, problems, drifted });
+      // A retry that fails again has changed nothing, and is not recorded.
+      const made = differences.filter(
+        (one) => !unmet.some(({ service_id }) => service_id === one.service_id),
+      );
+      this.#succeed({ digest, position, differences: made, problems: [...problems, ...unmet], drifted });
       return differences.length;
     }
   }

@@ -3,7 +3,7 @@ import { inSlices, isPause, mapping, type Work } from '../../events/slices.ts';
 import type { DesiredInterface } from '../../projections/desired/contract.ts';
 import type { Address, ClaimsState, Kernel, Link, NftTable, Route } from '../kernel/contract.ts';
 import { ARCTIC_PROTOCOL } from '../kernel/rt/schema.ts';
-import type { Difference, Reconciler } from './contract.ts';
+import type { Difference, Problem, Reconciler } from './contract.ts';
 import {
   type AddressStep,
   addressOf,
@@ -33,7 +33,7 @@ import {
   type SourcePlan,
   sourceRouting,
 } from './network/source-routing.ts';
-import type { PlanWithProblems, Problem } from './pass.ts';
+import type { PlanWithProblems } from './pass.ts';
 
 export interface NetworkOptions {
   /** PARENT_INTERFACE; undefined: the interface of the default route. */

@@ -1,5 +1,12 @@
 import type { ServiceId } from '../../events/brand.ts';
-import type { Difference, ObserveScope, Plan, Reconciler, ServiceReconcileStatus } from './contract.ts';
+import type {
+  Difference,
+  ObserveScope,
+  Plan,
+  Problem,
+  Reconciler,
+  ServiceReconcileStatus,
+} from './contract.ts';
 
 /** A reconciler without its types, so that one runner can hold several. */
 export interface Passable {
@@ -17,15 +24,11 @@ export interface Passable {
     readonly inputs: string | undefined;
     /** Services that cannot have what is desired, whatever is applied. */
     readonly problems: readonly Problem[];
-    apply(): Promise<void>;
+    /** Returns the problems that only the attempt could show. */
+    apply(): Promise<readonly Problem[]>;
   }>;
   serviceStatus(service: ServiceId): ServiceReconcileStatus | undefined;
   cleanup(scope: 'shutdown' | 'all'): Promise<void>;
-}
-
-export interface Problem {
-  readonly service_id: ServiceId;
-  readonly reason: string;
 }
 
 /** A plan that has to leave services out says so here; what it can do for the others it still does. */
@@ -57,7 +60,7 @@ export const passable = <D, O, P extends Plan>(
       differences: plan.differences,
       inputs: plan.inputs,
       problems: problemsOf(plan),
-      apply: () => reconciler.apply(plan),
+      apply: async () => (await reconciler.apply(plan)) ?? [],
     };
   },
   serviceStatus: (service) => reconciler.serviceStatus?.(service),
@@ -70,12 +73,17 @@ export const together = (first: Passable, second: Passable): Passable => ({
   async prepare(atDesired, scope) {
     const before = await first.prepare(() => undefined, scope);
     const after = await second.prepare(atDesired, scope);
-    const applyOf = (part: typeof before) => async () => part.differences.length > 0 && part.apply();
+    const unmet: Problem[] = [];
+    const applyOf = (part: typeof before) => async () =>
+      part.differences.length > 0 && unmet.push(...(await part.apply()));
     return {
       differences: [...before.differences, ...after.differences],
       inputs: after.inputs ?? before.inputs,
       problems: [...before.problems, ...after.problems],
-      apply: async () => void (await applyOf(before)().finally(applyOf(after))),
+      apply: () =>
+        applyOf(before)()
+          .finally(applyOf(after))
+          .then(() => unmet),
     };
   },
   cleanup: (scope) => second.cleanup(scope).finally(() => first.cleanup(scope)),

@@ -147,13 +147,16 @@ export interface TunnelDevice {
   readonly mtu: number;
 }
 
+/** By peer: why its device could not be made. Such a peer carries no packets, and the others are not affected. */
+export type DeviceFaults = ReadonlyMap<string, string>;
+
 export interface TunnelEngine {
   /** Once for each engine. The UDP port is opened, and the threads start, with the first peer. */
   start(): Promise<void>;
   /** Ends the threads, wipes the keys and lets the devices go. */
   stop(): Promise<void>;
   /** Devices come and go; peers that remain keep their keys and counters. `keepsDevices`: all devices are known to be in place. */
-  configure(config: TunnelConfig, options?: { readonly keepsDevices: boolean }): Promise<void>;
+  configure(config: TunnelConfig, options?: { readonly keepsDevices: boolean }): Promise<DeviceFaults>;
   /** After a failed `configure`, this includes the part that took effect. */
   configured(): TunnelConfig;
   /** Devices the engine holds, by peer. */

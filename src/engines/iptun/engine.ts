@@ -3,6 +3,7 @@ import type { Link, Rtnetlink } from '../../kernel/contract.ts';
 import { type LineAtlas, type NativeAddon, READABLE, systemCall } from '../../native/addon.ts';
 import type { UsageRow } from '../contract.ts';
 import type {
+  DeviceFaults,
   TunnelConfig,
   TunnelDevice,
   TunnelEngine,
@@ -267,10 +268,12 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     present: ReadonlyMap<number, Link>,
   ): Promise<void> {
     const { device } = state;
-    if (device !== undefined && isIntact(present.get(device.index), wanted.device)) {
-      await setUpDevice(rt, device.index, { peerId: wanted.peerId, mtu: state.fit.mtu });
-      return;
-    }
+    if (device !== undefined && isIntact(present.get(device.index), wanted.device))
+      try {
+        return await setUpDevice(rt, device.index, { peerId: wanted.peerId, mtu: state.fit.mtu });
+      } catch (error) {
+        logger.warn({ err: error, device: device.name }, 'cannot repair the device, so it is made again');
+      }
     if (device !== undefined) {
       state.device = undefined;
       closeDevice(addon, device);
@@ -303,10 +306,11 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     systemCall('pollStart', bell);
   }
 
-  async function reconfigure(next: TunnelConfig, keepsDevices: boolean): Promise<void> {
+  async function reconfigure(next: TunnelConfig, keepsDevices: boolean): Promise<DeviceFaults> {
     if (life !== 'running') throw new Error('the tunnel engine is not running');
+    const faults = new Map<string, string>();
     if (slot < 0) {
-      if (next.peers.length === 0) return;
+      if (next.peers.length === 0) return faults;
       open();
     }
     wantedPeers = new Set(next.peers.map((peer) => peer.peerId));
@@ -333,13 +337,15 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     const now = clock.monotonic();
     for (const peer of next.peers) {
       const state = stateOf(peer.peerId);
-      if (present !== undefined) await hold(state, peer, present);
+      if (present !== undefined)
+        await hold(state, peer, present).catch((error: Error) => faults.set(peer.peerId, error.message));
       state.config = peer;
       behind = true;
       state.paths.configure(peer);
       look(state, counted.get(state.number), now, false);
     }
     publish();
+    return faults;
   }
 
   const inTurn = <T>(work: () => Promise<T>): Promise<T> => {

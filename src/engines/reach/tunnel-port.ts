@@ -70,13 +70,13 @@ export function createTunnelPort(
     },
     engine: {
       ...engine,
-      async configure(config) {
+      configure(config, how) {
         // The port is the engine's from its first peer on.
         if (config.peers.length > 0) {
           taken = true;
           close();
         }
-        await engine.configure(config);
+        return engine.configure(config, how);
       },
     },
   };

@@ -1,9 +1,10 @@
 /** Compares the tunnels' devices in the kernel with those that the engine has made. Pure. */
-import type { TunnelDevice } from '../../engines/iptun/contract.ts';
+import type { DesiredIptun } from '../../../projections/desired/contract.ts';
+import type { DeviceFaults, TunnelDevice } from '../../engines/iptun/contract.ts';
 import { aliasOf, DUMMY_ADDRESS, isIntact } from '../../engines/iptun/device.ts';
 import type { Address, Link } from '../../kernel/contract.ts';
 import { deviceName } from '../../rules/shared/devices.ts';
-import type { Difference } from '../contract.ts';
+import type { Difference, Problem } from '../contract.ts';
 
 export interface ObservedDevices {
   /** Those that the engine holds, by peer. */
@@ -12,11 +13,33 @@ export interface ObservedDevices {
   readonly addresses: readonly Address[];
 }
 
+type Peer = DesiredIptun['peers'][number];
+
+/** The services of the peers whose device could not be made. */
+export const deviceProblems = (
+  peers: readonly Peer[],
+  faults: DeviceFaults,
+  nameOf: (id: string) => string,
+): readonly Problem[] =>
+  peers.flatMap(({ peer_id, mark, services }) => {
+    const fault = faults.get(peer_id);
+    if (fault === undefined) return [];
+    const reason =
+      `cannot make the device of the tunnel to ${nameOf(peer_id)} (${fault}). ` +
+      `If another program has an interface named ${deviceName(mark)}, delete or rename it`;
+    return services.map(({ service_id }) => ({ service_id, reason }));
+  });
+
+/** A device that could not be made is still missing. The difference names a service with that problem, so that it is no drift. */
+export const stillMissing = ({ mark, services: [first] }: Peer): Difference => ({
+  item: `device ${deviceName(mark)}`,
+  desired: 'up',
+  observed: null,
+  ...(first && { service_id: first.service_id }),
+});
+
 /** `usable`: by peer, the devices that a route can lead to. */
-export function compareDevices(
-  peers: readonly { readonly peer_id: string; readonly mark: number }[],
-  { devices, links, addresses }: ObservedDevices,
-) {
+export function compareDevices(peers: readonly Peer[], { devices, links, addresses }: ObservedDevices) {
   const differences: Difference[] = [];
   const usable = new Map<string, TunnelDevice>();
   const byIndex = new Map(links.map((link) => [link.index, link]));

@@ -81,9 +81,13 @@ export async function observeTunnelRouting(
   return { checksMarks, rules, advance, routes };
 }
 
-/** Pure. `tunnels` are the marks with the index of their device; undefined while the device is not there. */
+/** Pure. `tunnels` are the marks with the index of their device; undefined while the device is not there. One that has failed gets no route. */
 export function planTunnelRouting(
-  tunnels: readonly { readonly mark: number; readonly index: number | undefined }[],
+  tunnels: readonly {
+    readonly mark: number;
+    readonly index: number | undefined;
+    readonly hasFailed?: boolean;
+  }[],
   families: readonly IpFamily[],
   observed: ObservedTunnelRouting,
 ): TunnelRoutingPlan {
@@ -91,7 +95,7 @@ export function planTunnelRouting(
   const addRoutes: RouteRequest[] = [];
   const routes = new Set(observed.routes);
   for (const family of families)
-    for (const { mark, index } of tunnels) {
+    for (const { mark, index } of tunnels.filter(({ hasFailed }) => !hasFailed)) {
       const table = mark;
       const route = [...routes].find(
         (one) =>

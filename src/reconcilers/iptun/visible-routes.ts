@@ -18,8 +18,8 @@ const METRIC = 4_100;
 interface Wanted {
   readonly table: number;
   readonly destination: string;
-  /** The peer whose tunnel it leads to. */
-  readonly peer: string;
+  /** The peer whose tunnel it leads to. Absent if any tunnel will do. */
+  readonly peer?: string;
 }
 
 export interface VisiblePlan {
@@ -38,7 +38,6 @@ function wantedRoutes(
   const reserved = reservedAddresses(firewall).map((destination) => ({
     table: MAIN_TABLE,
     destination,
-    peer: first,
   }));
   if (table === undefined) return reserved;
   const exits = new Map(
@@ -92,7 +91,8 @@ export function createVisibleRoutes(rt: Rtnetlink, table: number | undefined) {
       const left = new Map(observed.map((route) => [describe(route), route]));
       const differences: Difference[] = [];
       const add: RouteRequest[] = [];
-      for (const { peer, ...route } of planned) {
+      const first = desired.iptun.peers.find(({ peer_id }) => devices.has(peer_id))?.peer_id ?? '';
+      for (const { peer = first, ...route } of planned) {
         const family = route.destination.includes(':') ? 'ipv6' : 'ipv4';
         const oif = devices.get(peer)?.index;
         if (oif === undefined || !families.includes(family)) continue;

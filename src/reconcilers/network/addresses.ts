@@ -2,8 +2,7 @@ import type { DesiredInterface } from '../../../projections/desired/contract.ts'
 import type { Address, Link, Route, RouteRequest } from '../../kernel/contract.ts';
 import { canonicalCidr, networkOf } from '../../kernel/rt/cidr.ts';
 import { ARCTIC_PROTOCOL } from '../../kernel/rt/schema.ts';
-import type { Difference } from '../contract.ts';
-import type { Problem } from '../pass.ts';
+import type { Difference, Problem } from '../contract.ts';
 
 /**
  * Metric of the route that the kernel makes to the network of an interface's address. The host mostly has an address there itself,

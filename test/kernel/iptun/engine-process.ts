@@ -48,6 +48,8 @@ export type HostCall =
       /** Of the first pass. */
       readonly firewallOwner?: boolean;
     }
+  /** Of the last pass. */
+  | { readonly verb: 'problems' }
   | { readonly verb: 'serviceStatus'; readonly service: string }
   | { readonly verb: 'cleanup'; readonly scope: 'shutdown' | 'all' }
   | { readonly verb: 'stop' };
@@ -65,6 +67,7 @@ const sessions = new Map<
   { readonly peerId: string; readonly side: Direction; readonly keys: PairKeys }
 >();
 const newest = new Map<string, string>();
+let problems: unknown;
 let onCurrent = () => {};
 const listeners = new Set<(sessionId: string) => void>();
 let engine: TunnelEngine | undefined;
@@ -188,9 +191,11 @@ async function answer(call: HostCall): Promise<unknown> {
       endpoint = call.endpoint;
       const observed = await one.observe();
       const plan = await one.plan(one.desired(), observed);
-      if (plan.differences.length > 0) await one.apply(plan);
+      problems = plan.differences.length > 0 ? await one.apply(plan) : [];
       return plan.differences.map((difference) => difference.item);
     }
+    case 'problems':
+      return problems;
     case 'serviceStatus':
       return requireReconciler().serviceStatus?.(call.service as ServiceId);
     case 'cleanup':

@@ -110,6 +110,39 @@ t.test('what others change is put back, and what is no longer wanted goes', asyn
   t.equal(await forwarding(), '1', 'but for containers that came meanwhile');
 });
 
+t.test('a device that cannot be made stops only its own peer', async (t) => {
+  const lab = await makeReconcilerLab(t);
+  const { client, entry, server } = lab.spaces;
+  const problems = () => lab.hosts.entry.call({ verb: 'problems' });
+  const filter = () => entry.exec('cat', '/proc/sys/net/ipv4/conf/arctun0001/rp_filter');
+  const withBroken = (routes?: string[]) => {
+    const desired = desiredOf('entry', 0, routes);
+    const services = [{ service_id: 'svc_broken', bandwidth_limit_mbps: 0 }];
+    const peers = [{ peer_id: 'peer_broken', mark: 0x4120_0001, services }, ...desired.iptun.peers];
+    return { ...desired, iptun: { peers } } as typeof desired;
+  };
+  await serve(t, server);
+  await entry.exec('ip', 'link', 'add', 'arctun0001', 'type', 'veth', 'peer', 'name', 'foreign');
+  await entry.exec('sh', '-c', 'echo 1 > /proc/sys/net/ipv4/conf/arctun0001/rp_filter');
+  await lab.reconcile('entry', withBroken(['10.71.9.0/24']));
+  await lab.reconcile('exit');
+  await lab.agree();
+  await lab.reconcile('entry', withBroken());
+  t.ok(await comesThrough(client, SERVER.v4), 'a later route of the other peer works');
+  t.match(await problems(), {
+    length: 1,
+    0: { service_id: 'svc_broken', reason: /tunnel to peer_broken \(TUNSETIFF arctun0001: EINVAL\)/ },
+  });
+  t.strictSame(await lab.reconcile('entry', withBroken()), ['device arctun0001'], 'each pass tries again');
+  t.equal(Number(await filter()), 1, "the other program's interface is untouched");
+
+  await entry.exec('ip', 'link', 'del', 'arctun0001');
+  await lab.reconcile('entry', withBroken());
+  t.strictSame(await problems(), []);
+  t.strictSame(await lab.reconcile('entry', withBroken()), []);
+  t.match(await entry.exec('ip', 'route', 'show', 'table', String(0x4120_0001)), /default dev arctun0001/);
+});
+
 t.test('a dead agent leaves a table that leads nowhere, and a new one takes it over', async (t) => {
   const lab = await makeReconcilerLab(t);
   const { client, entry } = lab.spaces;

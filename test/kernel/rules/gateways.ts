@@ -115,7 +115,7 @@ export async function writeTables(kernel, { projections, views }): Promise<void>
   const nameOf = (id) => (views.services.get(id) ?? views.peers.get(id)).name;
   const deps = { kernel, memory: new Map(), pause: async () => undefined, clock: STILL };
   const engine = {
-    configure: async () => {},
+    configure: async () => new Map(),
     noteOpener: () => {},
     configured: () => ({ peers: [] }),
     devices: () =>

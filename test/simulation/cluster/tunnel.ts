@@ -98,6 +98,7 @@ export function createTunnel(
         await setUpDevice(rt, index, { peerId, mtu: MTU });
       }
       world.changed();
+      return new Map();
     },
     configured: () => config,
     devices: () => new Map(devices),

@@ -2,8 +2,8 @@ import type { Position, ServiceId } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import type { ProjectionName } from '../../../projections/history/replay.ts';
 import type { KernelNotice } from '../../../src/kernel/contract.ts';
-import type { Reconciler, Reconcilers } from '../../../src/reconcilers/contract.ts';
-import { type PlanWithProblems, type Problem, passable } from '../../../src/reconcilers/pass.ts';
+import type { Problem, Reconciler, Reconcilers } from '../../../src/reconcilers/contract.ts';
+import { type PlanWithProblems, passable } from '../../../src/reconcilers/pass.ts';
 import { createReconcilers, type ReconcilerEntry } from '../../../src/reconcilers/runner.ts';
 import { settle, VirtualClock } from './virtual-clock.ts';
 
@@ -84,6 +84,8 @@ export function makeShelf() {
     desired: 'a',
     there: '',
     problems: [] as Problem[],
+    /** The problems that only an attempt shows. */
+    unmet: [] as Problem[],
     /** Whose the string is. */
     service: undefined as ServiceId | undefined,
     failWith: undefined as Error | undefined,
@@ -127,7 +129,8 @@ export function makeShelf() {
       }
       if (shelf.failWith) throw shelf.failWith;
       shelf.applied += 1;
-      shelf.there = plan.to;
+      if (shelf.unmet.length === 0) shelf.there = plan.to;
+      return shelf.unmet;
     },
     cleanup: async (scope) => void shelf.cleaned.push(scope),
   };

@@ -60,6 +60,7 @@ async function makeHost() {
         devices.set(peerId, link);
         await setUpDevice(kernel.rt, link.index, { peerId, mtu: link.mtu });
       }
+      return new Map();
     },
     configured: () => engines.tunnel,
     devices: () => devices,

@@ -211,6 +211,23 @@ t.test('a problem of one service fails that service alone', async (t) => {
   t.match(run.reconcilers.serviceStatus(serviceId(1)).firewall, { state: 'applied' });
 });
 
+t.test('a service that fails in every attempt is tried again, and is recorded once', async (t) => {
+  const { shelf, entry } = makeShelf();
+  shelf.service = serviceId(1);
+  shelf.unmet = [{ service_id: serviceId(1), reason: 'device busy' }];
+  const run = makeRunner([entry]);
+  await run.reconcilers.start();
+  await run.clock.advance(600_000);
+  t.ok(shelf.applied > 10);
+  t.strictSame(run.types(), ['reconcile.applied', 'reconcile.failed']);
+  t.match(run.reconcilers.serviceStatus(serviceId(1)).firewall, { state: 'failed', reason: 'device busy' });
+  t.match(run.reconcilers.serviceStatus(serviceId(2)).firewall, { state: 'applied' });
+  shelf.unmet = [];
+  await run.clock.advance(60_000);
+  t.strictSame(run.types(), ['reconcile.applied']);
+  t.match(run.reconcilers.serviceStatus(serviceId(1)).firewall, { state: 'applied' });
+});
+
 t.test('what a problem kept from being done is no drift when it is done', async (t) => {
   const { shelf, entry } = makeShelf();
   shelf.there = 'a';

@@ -64,7 +64,9 @@ async function startWith(t: Test, first: TunnelPeer) {
 
 t.test("a policy narrows although another peer's device cannot be made", async (t) => {
   const { engine, threads, clock } = await startWith(t, OPEN);
-  await t.rejects(engine.configure({ peers: [BROKEN, CLOSED] }), { code: 'EBUSY' });
+  const faults = await engine.configure({ peers: [BROKEN, CLOSED] });
+  t.strictSame([...faults], [['busy', 'TUNSETIFF busy: EBUSY']]);
+  t.strictSame([...engine.devices().keys()], ['a']);
   await clock.advance(1_000);
   t.equal(threads.admits, false);
 });
@@ -79,8 +81,9 @@ t.test('a policy that the threads refused is given to them again', async (t) => 
 });
 
 t.test('undoing a failed change is a difference', async (t) => {
-  const { engine } = await startWith(t, CLOSED);
-  await t.rejects(engine.configure({ peers: [OPEN, BROKEN] }), { code: 'EBUSY' });
+  const { engine, threads } = await startWith(t, CLOSED);
+  threads.error = EMFILE;
+  await t.rejects(engine.configure({ peers: [OPEN] }), { code: 'EMFILE' });
   const { differences } = planPeers({ peers: [CLOSED] }, engine.configured());
   t.strictSame(
     differences.map(({ item }) => item),
