@@ -14,6 +14,7 @@ import { mayChange } from '../effect/preview.ts';
 import { usageFailure } from '../failure.ts';
 import { show, showTime, textOf, yesNo } from '../fields.ts';
 import { takesTerms } from '../members/admission.ts';
+import { untilJoined } from '../members/joining.ts';
 import { servicesOf } from '../members/predecessors.ts';
 import { idColumn } from '../output/id-column.ts';
 import type { Column } from '../output/output.ts';
@@ -163,6 +164,7 @@ export const add: Run = async (context, input) => {
   // A script approves nothing, and may add several hosts at once.
   const approved = (asks && preview.digest) || undefined;
   let row = await client.post('/v1/peers', { body: { ...body, approved } });
+  if (isNewHere) await untilJoined(context, client);
   if (replacesAtOnce)
     context.terminal.note(replacedText(context, { deleted: old.id, successor: row, services }));
   if (replacesAtOnce) noteUplinks(context, old, row);

@@ -13,6 +13,7 @@ import { rememberPeers } from '../config/known-peers.ts';
 import type { Context } from '../context.ts';
 import { Failure, Refusal, toFailure, usageFailure } from '../failure.ts';
 import { readTokenFile } from '../files/token-file.ts';
+import { untilJoined } from '../members/joining.ts';
 import { fold } from '../output/output.ts';
 import { printable } from '../output/terminal.ts';
 import type { Input } from '../parse/input.ts';
@@ -149,6 +150,7 @@ async function setUpHost(work: Work, plan: Plan): Promise<{ client: Client; memb
   // An agent of a cluster takes no change before it has compared its log with the others'.
   const client = await patiently(clock, () => makeMember(work, plan));
   const member = plan.joining ? await joinCluster(work, client, plan.joining) : undefined;
+  if (member === undefined) await untilJoined(work.context, client);
   if (plan.closed) await patiently(clock, () => closeCluster(work, client));
   const { address, uplinks } = plan;
   if (address) await patiently(clock, () => announceAddress(work, client, address));

@@ -10,6 +10,7 @@ import { proveWritable } from '../config/config-file.ts';
 import { saveOrPrint } from '../config/new-secret.ts';
 import { Failure, Refusal, toFailure } from '../failure.ts';
 import { show } from '../fields.ts';
+import { untilJoined } from '../members/joining.ts';
 import { parseMember } from '../parse/address.ts';
 import { routeNotes } from '../text/local-networks.ts';
 import { overallStatus, readStatus } from '../text/service-status.ts';
@@ -162,6 +163,7 @@ export async function joinCluster(work: Work, client: Client, { address, secret 
   // A silent peer at that address may be the member's predecessor.
   const known = (await peersOf(client)).filter((row) => row.address === address);
   let member = known.find(({ state }) => state === 'active') ?? known.at(-1);
+  const isNew = member === undefined;
   if (member === undefined) {
     member = await client
       .post('/v1/peers', { body: { address, invitation_secret: secret } })
@@ -171,8 +173,9 @@ export async function joinCluster(work: Work, client: Client, { address, secret 
         const again = "run 'arctic setup' to try again, or add --join with another address or an invitation";
         throw new Failure(exit, `${message}; ${again}.`, details);
       });
-    did(`joined the cluster of ${member.name} (${address})`);
   }
+  await untilJoined(context, client);
+  if (isNew) did(`joined the cluster of ${member.name} (${address})`);
   const { id } = member;
   context.terminal.status('waiting for the cluster ...');
   await untilTrue('the joined peer did not become active', JOIN_LIMIT_MS, async () =>

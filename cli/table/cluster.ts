@@ -77,7 +77,8 @@ export const CLUSTER: Group = {
         'reconnected. This command ends the wait, so that the host accepts changes again. Use it only if ' +
         "the missing members are permanently gone ('arctic status' lists them). If a missing member " +
         'returns later with changes that are newer than the backup, the host ends up with two ' +
-        'conflicting histories, called a fork.',
+        'conflicting histories, called a fork. The command also gives up an unfinished join, if the ' +
+        'inviting host is unreachable.',
       examples: [{ line: 'arctic cluster resume', says: 'after a branch is permanently lost' }],
       json: { api: 'Resumed' },
       load: async () => (await import('../commands/cluster.ts')).resume,

@@ -31,8 +31,10 @@ export interface Gossip {
   ): Promise<PeerId>;
   /** The same handshake and the same failures, but neither side admits the other. */
   previewPeer(address: string, context: Author, invitation?: string): Promise<MergePreview>;
+  /** The member whose log this host waits for, while it is joining. */
+  joiningThrough(): PeerId | undefined;
   /**
-   * Lets a restored host accept changes without hearing from a member. False: it was not waiting.
+   * Lets a restored or joining host accept changes without hearing from a member. False: it was not waiting.
    * @throws ArcticError while a member holds newer events of this host, or has not been tried yet
    */
   resume(context: Author): boolean;

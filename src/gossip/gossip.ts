@@ -289,6 +289,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
     },
     clones: machine.clones.report,
     reconnect: () => transport.reconnect(),
+    joiningThrough: machine.joiningThrough,
     resume: machine.resume,
     rewind: machine.rewind,
     planRewind: machine.planRewind,

@@ -163,7 +163,13 @@ export function createMemoryLog(
       while (end < list.length && list[end - 1]?.signature === null) end += 1;
       return list.slice(fromSeq - 1, end);
     },
-    read: (filter) => events.filter((event) => filter.types?.includes(event.type) ?? true),
+    read: ({ types, entity, origin }) =>
+      events.filter(
+        (event) =>
+          (types?.includes(event.type) ?? true) &&
+          event.entity === (entity ?? event.entity) &&
+          event.origin === (origin ?? event.origin),
+      ),
     recordedAt: (position) => storedAt.get(events[position - 1] as AnyEvent),
     subscribe(listener) {
       listeners.add(listener);

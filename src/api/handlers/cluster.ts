@@ -58,6 +58,7 @@ export function clusterEndpoints(app: App, context: ApiContext): void {
       log_head: log.head,
       projection_digest: projections.digest(),
       lock: lockResource(liveLock(views, clock.now())),
+      joining_through: context.peerSide.joiningThrough(),
       conditions: evaluate(factsOf(context)).findings.map(conditionResource),
       peers: views.peers
         .list()

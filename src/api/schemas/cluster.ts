@@ -118,6 +118,12 @@ export const ClusterStatus = Type.Object(
     log_head: Type.Integer({ minimum: 0 }),
     projection_digest: Type.String(),
     lock: Nullable(Lock),
+    joining_through: Type.Optional(
+      Type.String({
+        description:
+          'Present while this host is joining: the id of the member whose log it waits for. Since 1.11.',
+      }),
+    ),
     conditions: Type.Array(HealthCondition, { description: 'Active health conditions, most severe first.' }),
     peers: Type.Array(PeerStatus),
     resumption: Type.Optional(Resumption),

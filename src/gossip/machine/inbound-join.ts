@@ -77,7 +77,6 @@ export function createInboundJoin(
   const refuseForNow = ({ party }: PendingHandshake): HandshakeFailure | undefined => {
     if (deps.holdReason() !== undefined) return FAILURES.catchingUp;
     if (deps.clockReason() !== undefined) return FAILURES.clockAhead;
-    joinHold.review();
     return (joinHold.through() ?? party.peer_id) === party.peer_id ? undefined : FAILURES.joinUnfinished;
   };
 
@@ -134,8 +133,9 @@ export function createInboundJoin(
       });
       return { kind: 'probation' };
     }
-    const failure =
-      (credentials.closed ? joinHold.set(party.peer_id) : undefined) ?? admit(machine, candidate, context);
+    // A closed cluster is the inviting side. Its guest must not be able to make it wait.
+    const isGuest = credentials.closed === true && !isClosed(views);
+    const failure = (isGuest ? joinHold.set(party.peer_id) : undefined) ?? admit(machine, candidate, context);
     return failure === undefined ? { kind: consents ? 'host' : 'member' } : refuse(failure);
   };
 }

@@ -2,48 +2,84 @@ import type { PeerId } from '../../../events/brand.ts';
 import { ArcticError } from '../../../events/errors.ts';
 import { isClosed } from '../../commands/invitations.ts';
 import { admissionFailure, type HandshakeFailure } from '../failures.ts';
-import type { MachineDeps } from './core.ts';
+import { cannotChange, type MachineDeps } from './core.ts';
 import type { Link } from './links.ts';
 
 const KEY = 'joining_through';
 
 /**
- * A new host is a member before it has received the event that closed its cluster. Until then it would admit any host with the
- * license, so it admits nobody. The hold is stored, because a restart or an outage can fall into that time.
+ * A new host is a member before it has received the cluster's log. Until its own admission arrives, it looks like a full member to
+ * itself, and the others would refuse its changes. Until the closure arrives, it would admit any host with the license. So it decides
+ * nothing in that time. The hold is stored, because a restart or an outage can fall into it.
  */
 export interface JoinHold {
-  /** The member through which this host is joining. */
+  /** The member through which this host is joining, until the host knows its role and whether the cluster is closed. */
   through(): PeerId | undefined;
+  /** Why this host may change nothing. Undefined once it has its own admission. */
+  reason(): string | undefined;
   /** Undefined ends the hold. Fails when the log cannot be written. */
   set(peer: PeerId | undefined): HandshakeFailure | undefined;
-  /** Ends the hold once this host knows whether the cluster is closed. */
+  /** Forgets a hold that is over. */
   review(): void;
+  /** Ends the hold on an operator's word. False if there is none. */
+  abandon(): boolean;
 }
 
 export function createJoinHold(
-  { log, views }: Pick<MachineDeps, 'log' | 'views'>,
+  { identity, log, views }: Pick<MachineDeps, 'identity' | 'log' | 'views'>,
   links: ReadonlyMap<PeerId, Link>,
 ): JoinHold {
-  let through = (log.meta.get(KEY) || undefined) as PeerId | undefined;
+  let stored = (log.meta.get(KEY) || undefined) as PeerId | undefined;
   const set: JoinHold['set'] = (peer) => {
     try {
-      if (peer !== through) log.meta.set(KEY, peer ?? '');
-      through = peer;
+      if (peer !== stored) log.meta.set(KEY, peer ?? '');
+      stored = peer;
       return undefined;
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
       return admissionFailure(new ArcticError('UNAVAILABLE', reason));
     }
   };
+
+  /** The role and the networks of a host are in the same transaction as its admission. */
+  const isAdmittedBy = (origin: PeerId): boolean =>
+    log.read({ entity: identity.peerId, origin, types: ['peer.admitted'] }).length > 0;
+
+  function isOver(peer: PeerId): boolean {
+    const link = links.get(peer);
+    const agrees = link?.remote !== undefined && link.differsSince === undefined;
+    const hasDeparted = (views.peers.get(peer)?.departures.length ?? 0) > 0;
+    return agrees || hasDeparted || (isClosed(views) && isAdmittedBy(peer));
+  }
+  const through = (): PeerId | undefined => (stored === undefined || isOver(stored) ? undefined : stored);
+
+  function reason(): string | undefined {
+    const peer = through();
+    if (peer === undefined || isAdmittedBy(peer)) return undefined;
+    const name = views.peers.get(peer)?.name;
+    const next = name
+      ? `it is still fetching the log from ${name}. The join finishes by itself once ${name} is reachable`
+      : 'the inviting host has not answered. Run the same command again';
+    return `it is joining a cluster, and ${next}. To give up the join, run 'arctic cluster resume'`;
+  }
+
   return {
-    through: () => through,
+    through,
+    reason,
     set,
     review() {
-      if (through === undefined) return;
-      const agrees = ({ remote, differsSince }: Link) => remote !== undefined && differsSince === undefined;
-      const link = links.get(through);
-      const hasDeparted = (views.peers.get(through)?.departures.length ?? 0) > 0;
-      if (isClosed(views) || hasDeparted || (link !== undefined && agrees(link))) set(undefined);
+      if (through() === undefined) set(undefined);
+    },
+    abandon() {
+      const [peer, why] = [through(), reason()];
+      if (peer === undefined || why === undefined) return false;
+      if (links.get(peer)?.state === 'active')
+        throw cannotChange(
+          'it is joining a cluster, and its log is still arriving. Wait for the join to finish',
+        );
+      const failure = set(undefined);
+      if (failure !== undefined) throw cannotChange(failure.text);
+      return true;
     },
   };
 }

@@ -9,6 +9,7 @@ import { admissionFailure, FAILURES, type HandshakeFailure, toError } from '../f
 import { HANDSHAKE_PAUSES, HANDSHAKE_TRIES, LAST_TRY, LAST_WAIT } from '../parameters.ts';
 import {
   type AdmissionCandidate,
+  cannotChange,
   type JoinCommand,
   type JoinContext,
   type MachineDeps,
@@ -136,6 +137,8 @@ export function join(
   const { address, context, invitation, preview, approved, terms } = command;
   const heldBefore = deps.joinHold.through();
   let admitted: PeerId | undefined;
+  /** The last try that has presented the invitation. */
+  let asked: { readonly peer: PeerId; readonly number: number } | undefined;
   const done = once((result: PeerId | ArcticError) => {
     unfollow();
     finished(result);
@@ -181,6 +184,16 @@ export function join(
     done(toError(FAILURES.alreadyMember, [{ pointer: '/address', message }]));
   };
 
+  /** The peer may admit this host from here on. A host that another member has admitted must not admit the peer on its own word. */
+  const beforeConfirm = (peer: PeerId, number: number): HandshakeFailure | undefined => {
+    const reason = deps.joinHold.reason();
+    if (reason !== undefined && heldBefore !== undefined && deps.machine.views.peers.get(heldBefore))
+      return admissionFailure(cannotChange(reason));
+    if (invitation === undefined) return undefined;
+    asked = { peer, number };
+    return deps.joinHold.set(peer);
+  };
+
   const attempt = (number: number): void =>
     initiate(
       {
@@ -191,7 +204,7 @@ export function join(
         approved,
         limits: terms?.reach !== undefined,
         preview: preview !== undefined,
-        ...(invitation !== undefined && preview === undefined && { beforeConfirm: deps.joinHold.set }),
+        ...(preview === undefined && { beforeConfirm: (peer) => beforeConfirm(peer, number) }),
         timeoutMs: deps.handshakeTimeout,
       },
       deps.machine,
@@ -212,9 +225,9 @@ export function join(
           report('info', result.failure.text, { address, try: number });
           clock.after(HANDSHAKE_PAUSES[number - 1] ?? 0, () => attempt(number + 1));
         } else {
-          // After a lost answer the other side may have admitted this host, so only a plain refusal ends the hold.
-          if (invitation !== undefined && !preview && number === 1 && !result.failure.retry)
-            deps.joinHold.set(heldBefore);
+          // After a lost answer the other side may have admitted this host. It would not refuse a member, so a refusal ends the hold.
+          if (asked?.number === number && !result.failure.retry)
+            deps.joinHold.set(heldBefore === asked.peer ? undefined : heldBefore);
           refuse(result.failure, result.peer);
         }
       },
@@ -222,10 +235,13 @@ export function join(
 
   const complete = (agreement: Agreement): void => {
     const peer = agreement.party.peer_id;
+    const { holds, members } = agreement.credentials;
+    // Without an invitation, either side may be the new one. A single host that adds a whole cluster is.
+    const isNewcomer = deps.machine.views.peers.size === 1 && holds === 0 && members.length > 1;
     deps.joining.add(peer);
     deps.membership.establish(agreement);
     const link = deps.membership.linkOf(peer);
-    deps.exchange.remembers(link, agreement.credentials.holds);
+    deps.exchange.remembers(link, holds);
     catchUp(link, (hold) => {
       const candidate = candidateOf(agreement, address, command.name ?? agreement.party.name, true);
       const failure =
@@ -234,7 +250,7 @@ export function join(
           : admissionFailure(new ArcticError('UNAVAILABLE', hold));
       if (failure === undefined) {
         admitted = peer;
-        if (heldBefore !== undefined) deps.joinHold.set(peer);
+        if (heldBefore !== undefined || isNewcomer) deps.joinHold.set(peer);
         return settle(link);
       }
       deps.joining.delete(peer);
@@ -260,6 +276,11 @@ export function join(
       if (outcome !== 'same' && clock.monotonic() < lastWait && deps.running()) {
         clock.after(SETTLE_PAUSE, () => settle(link));
         return;
+      }
+      // The log is late, so the line is paused or full, and a test of its ports would fail too.
+      if (deps.joinHold.through() === link.peer) {
+        deps.joining.delete(link.peer);
+        return done(link.peer);
       }
       // Whatever turns out to be closed, the peer is a member: it is said, and nothing is taken back.
       let left = 2;

@@ -15,6 +15,7 @@ import {
   forkReport,
   forkSearch,
   HANDSHAKE_TIMEOUT,
+  JOIN_PULL_TIMEOUT,
   PUSH_ALL_LIMIT,
   requestTimeout,
   SKEW_LIMIT,
@@ -36,7 +37,7 @@ import { createHistory, lagOf } from './history.ts';
 import { createHolding } from './holding.ts';
 import { createIntake } from './intake.ts';
 import { join } from './join.ts';
-import { createJoinHold } from './join-hold.ts';
+import { createJoinHold, type JoinHold } from './join-hold.ts';
 import type { Link } from './links.ts';
 import { createLocalWitnessing } from './local-witness.ts';
 import { createMembership } from './membership.ts';
@@ -97,8 +98,9 @@ export interface Machine {
   sourceOf(peer: PeerId): string | undefined;
   /** Tells every peer that we go. */
   farewell(done: () => void): void;
-  /** Why this host must not append `config` events now; undefined when it may: by the own-history rule and by its clock. */
+  /** Why this host must not append `config` events now; undefined when it may: by the own-history rule, its join and its clock. */
   holdReason(): string | undefined;
+  joiningThrough: JoinHold['through'];
   resume: OwnHistory['resume'];
   rewind: Rewinds['rewind'];
   planRewind: Rewinds['plan'];
@@ -176,6 +178,7 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
     }
   };
 
+  const joinHold = createJoinHold(deps, links);
   const abandoned = createAbandoned(deps, open);
   const others = createOtherHistories(deps);
   const forks = createForks({
@@ -222,7 +225,9 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
         link.peer,
         endpoints,
         request,
-        requestTimeout(heartbeat) * membership.patience(link),
+        request.kind === 'pull' && joinHold.through() === link.peer
+          ? JOIN_PULL_TIMEOUT
+          : requestTimeout(heartbeat) * membership.patience(link),
         (result) => {
           if (!settle(faultOf(result)) || !running) return;
           membership.observe(link, result);
@@ -281,7 +286,7 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
   });
   const { holdReason } = ownHistory;
   const clockReason = (): string | undefined => clockHoldReason(links.values(), views);
-  const appendReason = (): string | undefined => holdReason() ?? clockReason();
+  const appendReason = (): string | undefined => holdReason() ?? joinHold.reason() ?? clockReason();
 
   const formers = createFormerMembers({
     machine: deps,
@@ -341,7 +346,6 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
   const reach = createReach({ machine: deps, links, call }, { heartbeat });
   const sightings = createSightings({ machine: deps, sessions, channel, links, call }, { heartbeat });
   const delivery = createDelivery();
-  const joinHold = createJoinHold(deps, links);
   const reception = createReception({
     joinHold,
     probation: createProbation(deps, sessions),
@@ -605,7 +609,8 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
       forEach(present, (link, ended) => call(link, { kind: 'bye' }, ended), done);
     },
     holdReason: appendReason,
-    resume: ownHistory.resume,
+    joiningThrough: joinHold.through,
+    resume: (context) => ownHistory.resume(context) || joinHold.abandon(),
     rewind: rewinds.rewind,
     planRewind: rewinds.plan,
     ownFork: rewinds.ownFork,

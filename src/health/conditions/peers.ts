@@ -130,7 +130,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     severity: 'warning',
     area: 'peers',
     summary:
-      'This host is temporarily read-only, because it is missing some of its own events or its clock is wrong.',
+      'This host is temporarily read-only, because it is still joining, it is missing some of its own events, or its clock is wrong.',
     symptoms: ['Nothing can be changed on this host'],
     dependsOn: ['left-cluster', 'own-history-forked', 'host-is-clone'],
     detect: ({ membership }) =>

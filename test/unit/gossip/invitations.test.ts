@@ -12,7 +12,7 @@ import {
 import { decideLeave, decideRemovePeer } from '../../../src/commands/peers.ts';
 import { inventoryDigest } from '../../../src/gossip/inventory.ts';
 import { GOSSIP_PATH } from '../../../src/gossip/messages.ts';
-import { REFUSALS_A_MINUTE } from '../../../src/gossip/parameters.ts';
+import { PULL_EVENTS, REFUSALS_A_MINUTE } from '../../../src/gossip/parameters.ts';
 import { createInvitationSecret } from '../../../src/identity/invitation.ts';
 import { hashSecret } from '../../../src/identity/secrets.ts';
 import { type Node, SYSTEM_CONTEXT, World } from '../../simulation/world.ts';
@@ -165,12 +165,50 @@ for (const way of ['a token', 'a token whose answer is lost', 'an operator'] as 
     invited.start();
     world.time.advance(30_000);
     t.match(world.tryJoin(stranger, invited.address), { message: /is joining another cluster/ });
+    t.match(invited.running.holdReason(), /is joining a cluster/, 'and changes nothing');
+    if (way !== 'a token whose answer is lost')
+      t.match(world.tryJoin(invited, stranger.address), { message: /is joining a cluster/ });
     world.groups = undefined;
     t.ok(
       world.until(() => isClosed(invited.views), 120_000),
       'the join completes by itself',
     );
+    t.ok(world.until(() => invited.running.holdReason() === undefined, 10_000));
     t.equal(a.views.peers.get(stranger.peerId), undefined);
+  });
+
+t.test('a host waits for its own admission, which follows the closure in a long log', async (t) => {
+  const { world, a, host, invite } = closedCluster();
+  for (let n = 0; n < 2 * PULL_EVENTS; n += 1) a.write(`change ${n}`);
+  const invited = host();
+  world.tap = ({ body }, from, to) =>
+    [from, to].includes(invited) && isClosed(invited.views) ? new Uint8Array() : body;
+  world.tryJoin(invited, a.address, invite().secret);
+  t.ok(isClosed(invited.views));
+  t.match(invited.running.holdReason(), /still fetching the log from host-0/);
+  t.equal(invited.running.joiningThrough(), a.peerId);
+  world.tap = undefined;
+  t.ok(world.until(() => invited.running.joiningThrough() === undefined, 120_000));
+  t.equal(invited.log.read({ entity: invited.peerId, types: ['peer.admitted'] }).length, 1);
+});
+
+for (const end of ['a refusal', 'an operator'] as const)
+  t.test(`${end} ends a join that the member has never seen`, async (t) => {
+    const { world, a, host, invite } = closedCluster();
+    const [invited, { secret }] = [host(), invite()];
+    world.tap = ({ body }) => {
+      if (!Buffer.from(body).includes('"confirm"')) return body;
+      a.kill();
+      return body;
+    };
+    world.tryJoin(invited, a.address, secret);
+    t.match(invited.running.holdReason(), /has not answered/);
+    world.tap = undefined;
+    a.start();
+    world.time.advance(120_000);
+    if (end === 'an operator') t.ok(invited.running.resume(SYSTEM_CONTEXT));
+    else t.match(world.tryJoin(invited, a.address, secret), { message: /has expired/ });
+    t.equal(invited.running.holdReason(), undefined);
   });
 
 t.test('neither a refused token nor one of an open cluster keeps a host from admitting', async (t) => {
