@@ -43,3 +43,14 @@ export const SITE_TYPES = [
   'peer.site_set',
   'peer.client_networks_set',
 ];
+
+/** A network that the cluster or its hub already uses. */
+export interface UsedNetwork {
+  readonly cidr: string;
+  readonly owner: string;
+  /**
+   * Set if a full member can give a branch addresses in it. `route`: the hub only routes it. `summary`: the hub has declared it, and is
+   * not on it. A member before v1.11 does not say.
+   */
+  readonly kind?: 'route' | 'summary' | undefined;
+}

@@ -208,7 +208,7 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
       return {
         site: {
           ...site,
-          networks: await askSiteNetworks(asker, termsOf(world, plan.joining), site.networks),
+          networks: await askSiteNetworks(world, asker, termsOf(world, plan.joining), site.networks),
         },
       };
     case 'branchesReach':

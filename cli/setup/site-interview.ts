@@ -11,7 +11,16 @@ import type { Answers, Plan, SitePlan, Terms } from './answers.ts';
 import type { Asker } from './ask.ts';
 import { cidrFault, type Fault, networksIn } from './checks.ts';
 import { networksOn } from './lans.ts';
-import { canonical, networkFault, networksFault, reachedOneWay, rivalOf, termsOf } from './site-rules.ts';
+import {
+  canonical,
+  grantCommand,
+  networkFault,
+  networksFault,
+  reachedOneWay,
+  rivalOf,
+  sizeFault,
+  termsOf,
+} from './site-rules.ts';
 import { BRANCH_REACH, briefly, lansOf } from './summary.ts';
 import { checkedFlag, missing, refuseFlag, type World } from './world.ts';
 
@@ -37,7 +46,23 @@ export const serviceFlag = ({ input }: World): string | undefined =>
 const sharedAddressFault = (text: string): Fault =>
   canonicalIp(text) ? undefined : 'Enter an IP address without a prefix length, such as 10.1.0.1.';
 
+const unchangedText = ({ standing }: World): string =>
+  standing?.others
+    ? 'The site was not created.'
+    : 'This host has not joined, and the invitation is still valid.';
+
+/** Undefined if no full member can allow the networks. */
+function grantText({ standing }: World, terms: Terms, networks: readonly string[]): string | undefined {
+  const command = grantCommand(terms, networks, standing?.others ? standing.name : undefined);
+  const next = standing?.others ? 'run setup again' : 'join with the new invitation';
+  return command && `If the networks are right, run '${command}' at the head office, and ${next}.`;
+}
+
+const sentences = (...all: readonly (string | false | undefined)[]): string =>
+  printable(all.filter(Boolean).join(' '));
+
 export async function askSiteNetworks(
+  world: World,
   asker: Asker,
   terms: Terms,
   proposed: readonly string[],
@@ -49,7 +74,7 @@ export async function askSiteNetworks(
     fallback: proposed.join(',') || undefined,
     check: (text) => {
       const fault = networksFault(terms, networksIn(text));
-      return fault && printable(fault);
+      return fault && sentences(fault, grantText(world, terms, networksIn(text)));
     },
   });
   return canonical(networksIn(answer));
@@ -73,10 +98,14 @@ export const askSharedAddress = (asker: Asker, fallback?: string): Promise<strin
     check: sharedAddressFault,
   });
 
-function flaggedNetworks({ input }: World, terms: Terms): readonly string[] | undefined {
-  const given = input.list('networks');
+function flaggedNetworks(world: World, terms: Terms): readonly string[] | undefined {
+  const given = world.input.list('networks');
   const fault = given && networksFault(terms, given);
-  return fault === undefined ? given && canonical(given) : refuseFlag('networks', fault);
+  if (given === undefined || fault === undefined) return given && canonical(given);
+  return refuseFlag(
+    'networks',
+    sentences(fault, terms.sites && unchangedText(world), grantText(world, terms, given)),
+  );
 }
 
 /** A command that names the present networks can be repeated. */
@@ -96,7 +125,9 @@ async function planHub(world: World, plan: Plan, saved: SitePlan | undefined): P
   const { asker, input, standing } = world;
   const found =
     standing?.site?.networks ?? flaggedNetworks(world, {}) ?? saved?.networks ?? lansOf(world, plan);
-  const networks = networksFault({}, found) ? await (asker && askSiteNetworks(asker, {}, found)) : found;
+  const networks = networksFault({}, found)
+    ? await (asker && askSiteNetworks(world, asker, {}, found))
+    : found;
   return {
     kind: 'hub',
     networks: networks ?? missing('the networks of this site', '--networks CIDR,...'),
@@ -145,20 +176,19 @@ async function resolveConflict(
   terms: Terms,
   lans: readonly string[],
 ): Promise<SitePlan> {
-  const { asker, standing } = world;
-  const free = lans.filter((cidr) => !networkFault(terms, cidr));
+  const { asker } = world;
+  const allowed = lans.filter((cidr) => !networkFault(terms, cidr));
+  const fitting = allowed.filter((cidr) => !sizeFault(terms, [cidr]));
+  const free = sizeFault(terms, fitting) ? [] : fitting;
   const oneWay = planOneWay(world, plan, terms);
-  const cause =
-    lans.flatMap((cidr) => networkFault(terms, cidr) ?? []).join(' ') || 'Setup found no LAN on this host.';
-  const remedy = lans.some((cidr) => rivalOf(terms, cidr))
-    ? "To connect that LAN in both directions, renumber it. If this host belongs to an existing site, invite it with 'arctic peers invite --replace PEER' or '--site SITE'."
-    : lans.length > 0 &&
-      `At the head office, 'arctic peers invite --client-networks ${lans.join()}' creates an invitation that allows it.`;
-  const unchanged = standing?.others
-    ? 'The site was not created.'
-    : 'This host has not joined, and the invitation is still valid.';
-  const sentences = (...all: readonly (string | false | undefined)[]) =>
-    printable(all.filter(Boolean).join(' '));
+  const faults = [...lans.map((cidr) => networkFault(terms, cidr)), sizeFault(terms, allowed)];
+  const cause = faults.filter(Boolean).join(' ') || 'Setup found no LAN on this host.';
+  const grant = grantText(world, terms, lans);
+  const remedy =
+    grant ??
+    (lans.some((cidr) => rivalOf(terms, cidr)) &&
+      "To connect that LAN in both directions, renumber it. If this host belongs to an existing site, invite it with 'arctic peers invite --replace PEER' or '--site SITE'.");
+  const unchanged = unchangedText(world);
   if (asker === undefined)
     throw usageFailure(
       sentences(
@@ -195,9 +225,12 @@ async function resolveConflict(
     // Few offices can work with IPv6 alone, so Enter never chooses that.
     fallback: choices.find(({ networks }) => networks.some((cidr) => !cidr.includes(':')))?.value ?? 'stop',
   });
-  if (choice === 'stop') throw new Failure(EXIT.general, `setup stopped. ${unchanged}`);
+  if (choice === 'stop') throw new Failure(EXIT.general, sentences('setup stopped.', unchanged, grant));
   if (choice === 'one-way' && oneWay) return oneWay;
-  return { kind: 'branch', networks: choice === 'free' ? free : await askSiteNetworks(asker, terms, free) };
+  return {
+    kind: 'branch',
+    networks: choice === 'free' ? free : await askSiteNetworks(world, asker, terms, free),
+  };
 }
 
 async function planBranch(
@@ -266,6 +299,10 @@ async function planJoining(
     return planGateway(world, terms.sites.site, input.text('shared-address') ?? saved?.sharedAddress);
   // Before the join, the invitation may be another one than last time.
   if (!welcome && (saved?.kind === 'gateway' || (saved?.kind === 'one-way' && !flag))) return saved;
+  // An interrupted join has only a part of the log, so the member judges the networks that the welcome has allowed.
+  const given = input.list('networks');
+  if (!welcome && saved?.kind === 'branch' && (!given || canonical(given).join() === saved.networks.join()))
+    return saved;
   return planBranch(world, plan, terms, saved?.kind === 'branch' ? saved : undefined);
 }
 

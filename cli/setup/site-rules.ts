@@ -1,10 +1,12 @@
 /** The networks that a host may name for its site, as far as setup knows before it joins. A full member checks them again. Pure. */
 import { MOST_IN_REACH } from '../../events/catalogue/role.ts';
 import { checkNetwork } from '../../events/net/cidr.ts';
-import { isWithin, overlaps } from '../../events/net/route-choice.ts';
+import { isWithin } from '../../events/net/route-choice.ts';
 import { isPrivate } from '../../projections/desired/site-networks.ts';
+import { grantWords, oversize, rivalAmong, rivalText } from '../../projections/sites/claim.ts';
 import { isReserved } from '../../projections/sites/ownership.ts';
 import type { SiteOffer } from '../../src/identity/welcome.ts';
+import { shellWord } from '../output/shell-word.ts';
 import type { Joining, Terms } from './answers.ts';
 import { cidrFault, type Fault } from './checks.ts';
 import type { World } from './world.ts';
@@ -18,7 +20,7 @@ export const mayKeepSource = ({ reach, client_networks }: Terms): boolean =>
   !reach || client_networks?.length !== 0;
 
 export const rivalOf = ({ sites, client_networks }: Terms, cidr: string) =>
-  client_networks?.includes(cidr) ? undefined : sites?.taken.find((one) => overlaps(one.cidr, cidr));
+  client_networks?.includes(cidr) ? undefined : rivalAmong(sites?.taken ?? [], cidr);
 
 /** Text that is no network stays as it is. */
 export const canonical = (networks: readonly string[]): readonly string[] => [
@@ -35,10 +37,7 @@ export function networkFault(terms: Terms, cidr: string): Fault {
   if (isReserved(cidr)) return `${cidr} has loopback, link-local, multicast or reserved addresses.`;
   if (granted.includes(cidr)) return undefined;
   const rival = rivalOf(terms, cidr);
-  if (rival !== undefined)
-    return rival.cidr === cidr
-      ? `${cidr} is already used by ${rival.owner}.`
-      : `${cidr} overlaps ${rival.cidr} of ${rival.owner}.`;
+  if (rival !== undefined) return rivalText(rival, cidr);
   if (reach && granted.length > 0)
     return `${cidr} is not in the invitation, which grants ${granted.join(', ')}.`;
   return reach && !isPrivate(cidr)
@@ -49,9 +48,32 @@ export function networkFault(terms: Terms, cidr: string): Fault {
 export function networksFault(terms: Terms, networks: readonly string[]): Fault {
   if (networks.length === 0 || networks.length > MOST_IN_REACH)
     return `A site needs 1 to ${MOST_IN_REACH} networks, such as 10.1.0.0/24.`;
-  return canonical(networks)
-    .map((cidr) => cidrFault(cidr) ?? networkFault(terms, cidr))
-    .find(Boolean);
+  const all = canonical(networks);
+  return (
+    all.map((cidr) => cidrFault(cidr) ?? networkFault(terms, cidr)).find(Boolean) ?? sizeFault(terms, all)
+  );
+}
+
+/** The head office itself has no limit. */
+export const sizeFault = ({ sites, client_networks = [] }: Terms, networks: readonly string[]): Fault =>
+  sites && oversize(networks.filter((cidr) => !client_networks.includes(cidr)));
+
+/**
+ * The command by which a full member allows these networks. Undefined if no command can.
+ * @param member the name of this host, if it has joined already
+ */
+export function grantCommand(
+  { sites, reach }: Terms,
+  networks: readonly string[],
+  member: string | undefined,
+): string | undefined {
+  const all = canonical(networks);
+  if (sites === undefined || networksFault({}, all)) return undefined;
+  const words = grantWords(sites.taken, all);
+  if (words === undefined) return undefined;
+  return member === undefined
+    ? `arctic peers invite${reach === null ? ' --role full' : ''} --client-networks ${words}`
+    : `arctic sites create ${shellWord(member)} --gateways ${shellWord(member)} --networks ${words}`;
 }
 
 /** The networks of the hub that a one-way service can carry. `own`: all networks of this host, which include its `lans`. */

@@ -1,4 +1,5 @@
 /** Wires gossip, and the tunnel with it: gossip probes the tunnel's port, and the tunnel takes its keys from gossip. */
+
 import { X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
 import { createCopies } from '../../events/audit/copies.ts';
@@ -11,6 +12,7 @@ import { createGossip, type GossipDeps, type GossipService } from '../gossip/gos
 import { createHistoryMark } from '../gossip/history-mark.ts';
 import type { Report } from '../gossip/machine/core.ts';
 import { createMembershipWatch } from '../gossip/membership-watch.ts';
+import { readRoutedNetworks } from '../host/routed-networks.ts';
 import {
   createMarkedConnector,
   dialMarked,
@@ -143,6 +145,7 @@ export async function wirePeering(
       damp: core.damper.damp,
       witness: createWitness({ log, signer: identity, clock }),
       copies,
+      routedNetworks: () => readRoutedNetworks(kernel.rt),
       mark: createHistoryMark(join(settings.dataDir, 'history.mark'), {
         peerId: identity.peerId,
         report,

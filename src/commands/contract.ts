@@ -17,3 +17,9 @@ export interface AdmissionTerms {
   /** The peer whose place the new member takes. */
   readonly replaces?: PeerId | undefined;
 }
+
+/** A private network in a host's routing tables. */
+export interface RoutedNetwork {
+  readonly cidr: string;
+  readonly gateway: string | null;
+}

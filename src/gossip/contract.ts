@@ -4,7 +4,7 @@ import type { Actor } from '../../events/envelope.ts';
 import type { InventoryItem } from '../../events/inventory.ts';
 import type { DataEndpoint, DataPort } from '../../events/net/data-ports.ts';
 import type { PeerReason, PeerReasonCode } from '../../events/reasons/peer.ts';
-import type { AdmissionTerms } from '../commands/contract.ts';
+import type { AdmissionTerms, RoutedNetwork } from '../commands/contract.ts';
 
 /** The author of an operator's request, and the reason that it gives. */
 interface Author {
@@ -31,6 +31,8 @@ export interface Gossip {
   ): Promise<PeerId>;
   /** The same handshake and the same failures, but neither side admits the other. */
   previewPeer(address: string, context: Author, invitation?: string): Promise<MergePreview>;
+  /** The private routes of this host or of a member. Undefined if the member does not answer. */
+  routedNetworksOf(peer: PeerId): Promise<readonly RoutedNetwork[] | undefined>;
   /** The member whose log this host waits for, while it is joining. */
   joiningThrough(): PeerId | undefined;
   /**

@@ -10,7 +10,7 @@ import { clockBetweenWrites } from '../../events/log/write-queue.ts';
 import type { DataPort } from '../../events/net/data-ports.ts';
 import type { Witness } from '../../events/proof/witness.ts';
 import type { LicenseDocumentView, Views } from '../../projections/views.ts';
-import type { Sighting } from '../commands/contract.ts';
+import type { RoutedNetwork, Sighting } from '../commands/contract.ts';
 import type { TunnelKeys } from '../engines/iptun/contract.ts';
 import type { DataPlane } from '../engines/reach/contract.ts';
 import type { Identity } from '../identity/contract.ts';
@@ -24,6 +24,7 @@ import { inventoryDigest, newItems } from './inventory.ts';
 import type { GossipLog, HistoryMark, JoinCommand, MachineDeps, Profile, Report } from './machine/core.ts';
 import { cannotChange, once } from './machine/core.ts';
 import { createMachine, type Machine } from './machine/machine.ts';
+import { ROUTES_LIMIT } from './parameters.ts';
 import type { Sessions } from './sessions.ts';
 import { createHttpTransport, type HttpTransport } from './transport.ts';
 
@@ -72,6 +73,7 @@ export interface GossipDeps {
   };
   readonly uplinkHosts?: MachineDeps['uplinkHosts'];
   readonly standbys?: MachineDeps['standbys'];
+  readonly routedNetworks?: MachineDeps['routedNetworks'];
   readonly rewind?: MachineDeps['rewind'];
   /** Another way to the peers than HTTP, in tests. */
   readonly transport?: HttpTransport;
@@ -193,6 +195,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
       ...(deps.dataPlane === undefined ? {} : { dataPlane: deps.dataPlane }),
       ...(deps.uplinkHosts && { uplinkHosts: deps.uplinkHosts }),
       ...(deps.standbys && { standbys: deps.standbys }),
+      ...(deps.routedNetworks && { routedNetworks: deps.routedNetworks }),
       ...(deps.copies && { copies: deps.copies }),
       ...(deps.rewind && { rewind: deps.rewind }),
       ...(deps.witness === undefined ? {} : { witness: deps.witness }),
@@ -264,6 +267,17 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
     sync: (timeoutMs = SYNC_LIMIT) => within(timeoutMs, (done) => machine.round(done)),
     witness: (timeoutMs) => within(timeoutMs, machine.witness),
     copy: (peer, timeoutMs) => within(timeoutMs, (done) => machine.copy(peer, done)),
+    async routedNetworksOf(peer) {
+      if (peer === identity.peerId) return deps.routedNetworks?.();
+      let networks: readonly RoutedNetwork[] | undefined;
+      await within(ROUTES_LIMIT, (done) =>
+        machine.askRoutes(peer, (answer) => {
+          networks = answer;
+          done();
+        }),
+      );
+      return networks;
+    },
     renewSessions: machine.renewSessions,
     sightings: machine.sightings,
     forgetSightings: machine.forgetSightings,

@@ -188,6 +188,12 @@ const DataPortMessage = Type.Object({
 export type DataPortMessage = Static<typeof DataPortMessage>;
 const DataPorts = Type.Array(DataPortMessage, { maxItems: 8 });
 
+export const MAX_ROUTED = 100_000;
+const Routed = Type.Object({
+  cidr: Type.String({ maxLength: 49 }),
+  gateway: Type.Union([Type.String({ maxLength: 45 }), Type.Null()]),
+});
+
 export const Request = Type.Union([
   /** `recent`: digests the sender had a moment ago, so that a receiver who is only that far behind need not list what it holds. */
   Type.Object({
@@ -228,6 +234,8 @@ export const Request = Type.Union([
     host: Type.Union([Type.String({ maxLength: 45 }), Type.Null()]),
   }),
   Type.Object({ kind: Type.Literal('bye') }),
+  /** Asks the hub for its private routes (machine/routed-networks.ts). */
+  Type.Object({ kind: Type.Literal('routes') }),
   /** These two travel in a CONNECT request (held/connections.ts). */
   Type.Object({ kind: Type.Literal('park'), generation: Type.String({ pattern: '^[0-9a-f]{16}$' }) }),
   Type.Object({ kind: Type.Literal('splice'), target: PeerIdField }),
@@ -250,6 +258,7 @@ export const Reply = Type.Union([
   /** What the receiver holds now of the origins that were pushed. */
   Type.Object({ kind: Type.Literal('ack'), have: Type.Array(Type.Tuple([PeerIdField, Seq])) }),
   Type.Object({ kind: Type.Literal('events'), ...Parcel.properties }),
+  Type.Object({ kind: Type.Literal('routed'), networks: Type.Array(Routed, { maxItems: MAX_ROUTED }) }),
   /** The checkpoint with the receiver's cosignature; null when it gives none (yet). Of local events: the last that it has cosigned. */
   Type.Object({ kind: Type.Literal('witnessed'), note: Type.Union([Note, Type.Null()]) }),
   /** `PageAnswer` of events/audit/copies.ts. */

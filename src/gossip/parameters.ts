@@ -239,6 +239,8 @@ export const REACH_ANSWERING = 2 * REACH_LIMIT;
  * (LAST_TRY). Clocks that differ keep two logs apart for longer than anybody waits.
  */
 export const LAST_WAIT = 18_000;
+/** How long a member waits for the routes of the hub, ms: setup waits 10 s for its welcome. */
+export const ROUTES_LIMIT = 6_000;
 /** Limit of one pull of a joining host, ms: PULL_EVENTS deflate to about 100 kB, which take 25 s at 32 kbit/s. */
 export const JOIN_PULL_TIMEOUT = 45_000;
 /** How long the side that was asked to join holds on to the other one until the log says that it is a member, ms. */

@@ -5,7 +5,7 @@
 import { createCipheriv, createDecipheriv, hkdfSync } from 'node:crypto';
 import type { Random } from '../../events/clock.ts';
 import { verifyPortable } from '../../events/proof/ed25519.ts';
-import type { BranchReach } from '../../events/sites.ts';
+import type { BranchReach, UsedNetwork } from '../../events/sites.ts';
 import type { Identity } from './contract.ts';
 import { isIssuedBy } from './invitation.ts';
 import { createEphemeral, type Ephemeral } from './key-schedule.ts';
@@ -28,7 +28,7 @@ export interface SiteOffer {
   readonly hub_networks: readonly string[];
   readonly branches_reach: BranchReach;
   /** A new site may overlap none of these. */
-  readonly taken: readonly { readonly cidr: string; readonly owner: string }[];
+  readonly taken: readonly UsedNetwork[];
   /** The existing site that the host joins, with the number of its gateways so far. */
   readonly site?:
     | {

@@ -323,8 +323,8 @@ export interface RouteFilter {
   readonly table?: number;
   /** RTPROT_*. The kernel applies it. */
   readonly protocol?: number;
-  /** Decides before a route is decoded, because a router may hold a million. */
-  readonly where?: (prefixLength: number, protocol: number) => boolean;
+  /** Decides before a route is decoded, because a router may hold a million. `firstByte` is that of the destination. */
+  readonly where?: (prefixLength: number, protocol: number, firstByte: number) => boolean;
 }
 
 export interface Rtnetlink {

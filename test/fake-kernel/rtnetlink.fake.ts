@@ -122,7 +122,11 @@ export function createFakeNetwork(hasIpv6Off: (device: string) => boolean = () =
             (filter.family === undefined || route.family === filter.family) &&
             (filter.table === undefined || route.table === filter.table) &&
             (filter.protocol === undefined || route.protocol === filter.protocol) &&
-            filter.where?.(parseCidr(route.destination).prefixLength, route.protocol) !== false,
+            filter.where?.(
+              parseCidr(route.destination).prefixLength,
+              route.protocol,
+              parseCidr(route.destination).bytes.readUInt8(0),
+            ) !== false,
         );
       },
       routeTo: async (address) => {

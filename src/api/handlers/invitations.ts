@@ -20,6 +20,7 @@ import { hashSecret } from '../../identity/secrets.ts';
 import { createWelcomeDesk, type SiteOffer } from '../../identity/welcome.ts';
 import { type ApiContext, type App, commandOf, emptyBody } from '../context.ts';
 import { PagingQuery, pageOf } from '../http/paging.ts';
+import { hubRoutesFor } from '../hub-routes.ts';
 import { Admission, CreateInvitationBody, InvitationParams, WelcomeBody } from '../schemas/invitations.ts';
 import { requireReplaceScope } from './peers.ts';
 
@@ -30,10 +31,8 @@ const WELCOME_BODY_BYTES = 1_024;
 const MAX_TAKEN = 5_000;
 const ListQuery = Type.Object({ ...PagingQuery }, { additionalProperties: false });
 
-export function invitationEndpoints(
-  app: App,
-  { views, executor, identity, random, clock, logger, trustRoots, networks }: ApiContext,
-): void {
+export function invitationEndpoints(app: App, context: ApiContext): void {
+  const { views, executor, identity, random, clock, logger, trustRoots, networks } = context;
   const resource = (invitation: InvitationView) => ({
     id: invitation.id,
     state: invitationState(views, invitation, clock.now()),
@@ -93,7 +92,7 @@ export function invitationEndpoints(
     return resource(requireInvitation(views, id));
   });
 
-  function siteOffer({ site_id }: InvitationView): SiteOffer | undefined {
+  function siteOffer({ site_id }: InvitationView, routes: readonly string[]): SiteOffer | undefined {
     const { layout, get } = views.sites();
     const [hub, site] = [get(layout?.hub_id), get(site_id ?? undefined)];
     if (site_id === undefined || layout === undefined || hub === undefined || (site_id && !site))
@@ -102,7 +101,10 @@ export function invitationEndpoints(
       hub: hub.name,
       hub_networks: hub.networks,
       branches_reach: layout.branches_reach,
-      taken: takenNetworks(views, { localPeer: identity.peerId, networks: networks() }).slice(0, MAX_TAKEN),
+      taken: takenNetworks(views, { localPeer: identity.peerId, networks: networks() }, routes).slice(
+        0,
+        MAX_TAKEN,
+      ),
       site: site && {
         name: site.name,
         networks: site.networks,
@@ -116,31 +118,35 @@ export function invitationEndpoints(
 
   app.get('/v1/welcome', () => desk.key);
 
-  app.post('/v1/welcome', { bodyLimit: WELCOME_BODY_BYTES, schema: { body: WelcomeBody } }, (request) => {
-    const guest = desk.open(request.body);
-    if (guest === undefined)
-      throw new ArcticError(
-        'INVALID_REQUEST',
-        'this agent cannot decrypt the request, probably because the agent has restarted and has a new key. Try again.',
-      );
-    const localPeer = identity.peerId;
-    const invitation = requireValidInvitation(views, hashSecret(guest.secret), {
-      localPeer,
-      now: clock.now(),
-    });
-    const { id, reach = null, replaces, client_networks = [] } = invitation;
-    const { address } = request.caller;
-    const sealed = guest.seal({
-      license: requireLicense(views),
-      roots: trustRoots().map(({ publicKey }) => Buffer.from(publicKey).toString('base64')),
-      name: requirePeer(views, localPeer).name,
-      seen: address,
-      reach,
-      client_networks,
-      sites: siteOffer(invitation),
-      ...(replaces && { replaces: requirePeer(views, replaces).name }),
-    });
-    logger.info({ invitation: id, address }, 'gave the license to an invited host');
-    return { sealed };
-  });
+  app.post(
+    '/v1/welcome',
+    { bodyLimit: WELCOME_BODY_BYTES, schema: { body: WelcomeBody } },
+    async (request) => {
+      const guest = desk.open(request.body);
+      if (guest === undefined)
+        throw new ArcticError(
+          'INVALID_REQUEST',
+          'this agent cannot decrypt the request, probably because the agent has restarted and has a new key. Try again.',
+        );
+      const localPeer = identity.peerId;
+      const invitation = requireValidInvitation(views, hashSecret(guest.secret), {
+        localPeer,
+        now: clock.now(),
+      });
+      const { id, reach = null, replaces, client_networks = [] } = invitation;
+      const { address } = request.caller;
+      const sealed = guest.seal({
+        license: requireLicense(views),
+        roots: trustRoots().map(({ publicKey }) => Buffer.from(publicKey).toString('base64')),
+        name: requirePeer(views, localPeer).name,
+        seen: address,
+        reach,
+        client_networks,
+        sites: siteOffer(invitation, await hubRoutesFor(context, invitation, address)),
+        ...(replaces && { replaces: requirePeer(views, replaces).name }),
+      });
+      logger.info({ invitation: id, address }, 'gave the license to an invited host');
+      return { sealed };
+    },
+  );
 }

@@ -7,6 +7,7 @@ import type { SiteView, Views } from '../../../projections/views.ts';
 import type { DecisionContext } from '../../commands/decision.ts';
 import { requireFull } from '../../commands/gate.ts';
 import { requirePeer } from '../../commands/peers.ts';
+import { unusedGrant } from '../../commands/sites/grant.ts';
 import { joinSite } from '../../commands/sites/join.ts';
 import { namedLayoutEvents, setLayout } from '../../commands/sites/layout.ts';
 import { relink } from '../../commands/sites/links.ts';
@@ -15,6 +16,7 @@ import { decideSharedAddress } from '../../commands/sites/shared-address.ts';
 import { createSite, deleteSite, namedSiteEvents, updateSite } from '../../commands/sites/sites.ts';
 import { type Transaction, transactionOn } from '../../commands/staged-views.ts';
 import { type ApiContext, type App, commandOf, emptyBody } from '../context.ts';
+import { hubRoutesFor } from '../hub-routes.ts';
 import { peerResource } from '../resources.ts';
 import {
   ConnectSitesBody,
@@ -122,7 +124,9 @@ export function siteEndpoints(app: App, context: ApiContext): void {
     { schema: { body: JoinSiteBody }, preValidation: emptyBody },
     async (request) => {
       const peer = request.caller.site?.id ?? identity.peerId;
-      await change(request, (transaction, at) => joinSite(transaction, peer, request.body, at));
+      const invitation = request.caller.site && unusedGrant(views, peer, context.clock.now());
+      const routes = invitation ? await hubRoutesFor(context, invitation, request.caller.address) : [];
+      await change(request, (transaction, at) => joinSite(transaction, peer, request.body, at, routes));
       return shown(views.peers.get(peer)?.site_id ?? '');
     },
   );

@@ -1,7 +1,7 @@
 /** An invitation lets its host name the networks of its site, once. */
 import type { PeerId, SiteId } from '../../../events/brand.ts';
 import { prefixLength } from '../../../events/net/cidr.ts';
-import { MAX_GATEWAYS } from '../../../events/sites.ts';
+import { MAX_GATEWAYS, type UsedNetwork } from '../../../events/sites.ts';
 import { namedExits } from '../../../projections/desired/relevant.ts';
 import { ownedNetworks, ownersIn } from '../../../projections/sites/ownership.ts';
 import type { InvitationView, Views } from '../../../projections/views.ts';
@@ -63,12 +63,16 @@ export function unusedGrant(views: Views, peer: PeerId, now: number): Invitation
   return isOpen && !views.sites().hasHad(peer) ? invitation : undefined;
 }
 
-/** The networks that a joining host may not take: those of other sites, those on the hub's interfaces, and those that the hub routes elsewhere. */
+/**
+ * The networks that a joining host may not take: those of other sites, those on the hub's interfaces, and those that the hub routes
+ * elsewhere, by a service or by one of its own `routes`.
+ */
 export function takenNetworks(
   views: Views,
   { localPeer, networks = [] }: Pick<DecisionContext, 'localPeer' | 'networks'>,
+  routes: readonly string[],
   peer?: PeerId,
-): readonly { readonly cidr: string; readonly owner: string }[] {
+): readonly UsedNetwork[] {
   const hub = views.sites().get(views.sites().layout?.hub_id);
   const owned = ownedNetworks(ownersIn(views).filter(({ id }) => id !== peer));
   const routed = views.services
@@ -80,12 +84,17 @@ export function takenNetworks(
       views.routes
         .ofService(id)
         .flatMap(({ dest_cidr: cidr }) =>
-          cidr && prefixLength(cidr) > 0 ? { cidr, owner: `service ${name}` } : [],
+          cidr && prefixLength(cidr) > 0 ? { cidr, owner: `service ${name}`, kind: 'route' as const } : [],
         ),
     );
   return [
-    ...owned.map(({ cidr, owner }) => ({ cidr, owner: owner.name })),
+    ...owned.map(({ cidr, owner }) => ({
+      cidr,
+      owner: owner.name,
+      kind: owner.id === hub?.id ? ('summary' as const) : undefined,
+    })),
     ...(hub?.gateways.includes(localPeer) ? networks.map(({ cidr }) => ({ cidr, owner: hub.name })) : []),
     ...routed,
+    ...routes.map((cidr) => ({ cidr, owner: `a route at ${hub?.name}`, kind: 'route' as const })),
   ];
 }

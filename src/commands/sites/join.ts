@@ -1,12 +1,12 @@
 /** A host that has just joined the cluster becomes a gateway. A full member decides this for a limited one. */
 import type { PeerId, SiteId } from '../../../events/brand.ts';
-import { overlaps } from '../../../events/net/route-choice.ts';
 import { ALL_SITES } from '../../../events/sites.ts';
 import type { Work } from '../../../events/slices.ts';
 import { isId } from '../../../events/text/describe.ts';
 import { freeName, shapeOf } from '../../../events/text/free-name.ts';
 import { shellWord } from '../../../events/text/shell-word.ts';
 import { isPrivate } from '../../../projections/desired/site-networks.ts';
+import { grantWords, oversize, rivalAmong, rivalText } from '../../../projections/sites/claim.ts';
 import { requireSiteNetworks } from '../client-networks.ts';
 import type { DecisionContext } from '../decision.ts';
 import { limitedRefusal } from '../gate.ts';
@@ -16,12 +16,16 @@ import { takenNetworks, unusedGrant } from './grant.ts';
 import { invalid, requireSite } from './lookup.ts';
 import { createSite, type SiteSettings, updateSite } from './sites.ts';
 
-/** Changes nothing for a gateway, so that setup can be repeated. The caller ends the transaction with `relink`. */
+/**
+ * Changes nothing for a gateway, so that setup can be repeated. The caller ends the transaction with `relink`.
+ * @param hubRoutes the private networks in the hub's routing tables
+ */
 export function* joinSite(
   transaction: Transaction,
   id: PeerId,
   settings: Pick<SiteSettings, 'networks' | 'shared_address'>,
   context: DecisionContext,
+  hubRoutes: readonly string[],
 ): Work<SiteId> {
   const { views } = transaction;
   const peer = requirePeer(views, id);
@@ -42,28 +46,31 @@ export function* joinSite(
   const networks = requireSiteNetworks(settings.networks ?? granted, '/networks');
   const names = new Set([ALL_SITES, ...views.sites().all.map(({ name }) => shapeOf(name))]);
   const name = freeName(peer.name, (one) => isId(one) || names.has(shapeOf(one)));
-  const refuse = (why: string) =>
-    limitedRefusal(
-      views,
-      id,
-      why,
-      `arctic sites create ${shellWord(name)} --gateways ${shellWord(peer.name)} --networks ${networks.join(',')}`,
+  const taken = takenNetworks(views, context, hubRoutes, id);
+  const words = grantWords(taken, networks);
+  const command = `arctic sites create ${shellWord(name)} --gateways ${shellWord(peer.name)} --networks ${words ?? networks.join()}`;
+  const refuse = (why: string) => limitedRefusal(views, id, why, command);
+  const refuseClaim = (fault: string) =>
+    invalid(
+      '/networks',
+      `cannot create site ${name}: ${fault} Nothing was changed. ` +
+        (words === undefined
+          ? 'Leave that network out, or renumber it.'
+          : `If the networks are right, run '${command}' on a full member.`),
     );
   if (peer.role === 'limited' && grant === undefined)
     throw refuse('has no invitation that still lets it create a site');
-  const taken = takenNetworks(views, context, id);
-  for (const cidr of networks.filter((one) => !granted.includes(one))) {
+  const claimed = networks.filter((one) => !granted.includes(one));
+  for (const cidr of claimed) {
     if (peer.role === 'limited' && grant?.client_networks)
       throw refuse(`may name only the networks of its invitation, which excludes ${cidr}`);
     if (peer.role === 'limited' && !isPrivate(cidr))
       throw refuse(`may name only private networks, which excludes ${cidr}`);
-    const rival = taken.find((one) => overlaps(one.cidr, cidr));
-    if (rival !== undefined)
-      throw invalid(
-        '/networks',
-        `cannot give ${cidr} to ${name}: it overlaps ${rival.cidr} of ${rival.owner}. Nothing was changed. Leave that network out, or renumber it.`,
-      );
+    const rival = rivalAmong(taken, cidr);
+    if (rival !== undefined) throw refuseClaim(rivalText(rival, cidr));
   }
+  const excess = oversize(claimed);
+  if (excess !== undefined) throw refuseClaim(excess);
   return yield* createSite(
     transaction,
     { name, gateway_ids: [id], networks, shared_address: settings.shared_address },

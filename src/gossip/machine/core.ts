@@ -8,7 +8,7 @@ import type { Cut, Log } from '../../../events/log/contract.ts';
 import type { Witness } from '../../../events/proof/witness.ts';
 import type { Work } from '../../../events/slices.ts';
 import type { LicenseDocumentView, Views } from '../../../projections/views.ts';
-import type { AdmissionTerms } from '../../commands/contract.ts';
+import type { AdmissionTerms, RoutedNetwork } from '../../commands/contract.ts';
 import type { StandbyResult } from '../../engines/contract.ts';
 import type { DataPlane } from '../../engines/reach/contract.ts';
 import type { Identity, Verify } from '../../identity/contract.ts';
@@ -54,6 +54,8 @@ export interface MachineDeps {
   readonly dataPlane?: DataPlane;
   /** The IP address of each uplink of a peer that this host may dial. */
   readonly uplinkHosts?: (peer: PeerId) => readonly { readonly ip: string; readonly standby: boolean }[];
+  /** Reads this host's routing tables. */
+  readonly routedNetworks?: () => Promise<readonly RoutedNetwork[]>;
   /** Heartbeats carry the results of standby probes in both directions. */
   readonly standbys?: {
     resultsFor(peer: PeerId): readonly StandbyResult[];

@@ -7,7 +7,7 @@ import { outlineOf } from '../../../events/log/outline.ts';
 import type { DataPort } from '../../../events/net/data-ports.ts';
 import { atOnce, type Work } from '../../../events/slices.ts';
 import { isLimited } from '../../../projections/roles.ts';
-import type { Sighting } from '../../commands/contract.ts';
+import type { RoutedNetwork, Sighting } from '../../commands/contract.ts';
 import type { PeerObservation, PeerRequest, PeerResponse, Way } from '../contract.ts';
 import type { Request } from '../messages.ts';
 import {
@@ -52,6 +52,7 @@ import { createRecall } from './recall.ts';
 import { createReception } from './reception.ts';
 import { createRest } from './rest.ts';
 import { createRewinds, type Rewinds } from './rewind.ts';
+import { createRoutedNetworks } from './routed-networks.ts';
 import { createSightings } from './sightings.ts';
 import { createWays, faultOf, type Ways } from './ways.ts';
 import { createWitnessing } from './witness.ts';
@@ -87,6 +88,8 @@ export interface Machine {
   witness(done: () => void): void;
   /** Brings the copy of a member's record up to date; `done` when it is, or cannot be. */
   copy(peer: PeerId, done: () => void): void;
+  /** Asks a peer for its private routes. `done` gets nothing if it does not answer. */
+  askRoutes(peer: PeerId, done: (networks?: readonly RoutedNetwork[]) => void): void;
   /** A job like those of `MachineDeps.write`. */
   handling(request: PeerRequest): Work<PeerResponse>;
   observed(peer: PeerId): PeerObservation;
@@ -346,7 +349,9 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
   const reach = createReach({ machine: deps, links, call }, { heartbeat });
   const sightings = createSightings({ machine: deps, sessions, channel, links, call }, { heartbeat });
   const delivery = createDelivery();
+  const routed = createRoutedNetworks(deps, call);
   const reception = createReception({
+    routed,
     joinHold,
     probation: createProbation(deps, sessions),
     recall: createRecall(
@@ -555,6 +560,11 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
     copy(peer, done) {
       if (running && !leaving) copying.refresh(peer, done);
       else done();
+    },
+    askRoutes(peer, done) {
+      const link = running ? links.get(peer) : undefined;
+      if (link === undefined) done();
+      else routed.ask(link, done);
     },
     *handling(request) {
       if (running && !leaving) return yield* reception.handling(request);

@@ -35,6 +35,7 @@ import type { Membership } from './membership.ts';
 import { createPendingHandshakes } from './pending.ts';
 import type { Reach } from './reach.ts';
 import type { Recall } from './recall.ts';
+import type { RoutedNetworks } from './routed-networks.ts';
 import type { Sightings } from './sightings.ts';
 import type { Witnessing } from './witness.ts';
 
@@ -48,6 +49,7 @@ export interface ReceptionDeps extends InboundJoinDeps {
   readonly copying: Copying;
   readonly reach: Reach;
   readonly recall: Recall;
+  readonly routed: RoutedNetworks;
   readonly sightings: Sightings;
   readonly links: ReadonlyMap<PeerId, Link>;
   readonly joining: Set<PeerId>;
@@ -184,6 +186,8 @@ export function createReception(deps: ReceptionDeps): Reception {
         return deps.copying.answer(link, request.marks);
       case 'reach':
         return deps.reach.answer(link, request);
+      case 'routes':
+        return deps.routed.answer(link);
       case 'sighted':
         deps.sightings.receive(link, request.host);
         return { kind: 'ok' };

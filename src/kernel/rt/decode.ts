@@ -21,6 +21,15 @@ const IFA_F_DADFAILED = 0x08;
 const IFA_F_DEPRECATED = 0x20;
 const IFA_F_PERMANENT = 0x80;
 const RTM_F_CLONED = 0x200;
+const RTMSG_BYTES = 12;
+const RTA_DST = 1;
+
+/** The first byte of a route's destination, without decoding the route. A default route has no destination. */
+export function firstByteOf({ bytes, start, end }: ReceivedMessage): number {
+  for (let at = start + RTMSG_BYTES; at + 4 < end; at += Math.max(4, (readHost16(bytes, at) + 3) & ~3))
+    if (readHost16(bytes, at + 2) === RTA_DST) return bytes.readUInt8(at + 4);
+  return 0;
+}
 
 export function readLink(value: Of<typeof linkSchema>, { bytes, start }: ReceivedMessage): Link {
   const index = readHost32(bytes, start + 4);

@@ -25,7 +25,7 @@ import {
 } from '../netlink/datagram.ts';
 import { openNetlinkSocket, type ReceivedMessage } from '../netlink/socket.ts';
 import { familyNumber, hexOfAddress, parseCidr } from './cidr.ts';
-import { readAddress, readAnyRoute, readLink, readRoute, readRule } from './decode.ts';
+import { firstByteOf, readAddress, readAnyRoute, readLink, readRoute, readRule } from './decode.ts';
 import {
   addressHeader,
   eightBytes,
@@ -139,8 +139,12 @@ export function openRtnetlink(addon: NativeAddon, netnsPath: string | undefined)
 
   async function routes(filter: RouteFilter = {}): Promise<Route[]> {
     const families: readonly IpFamily[] = filter.family === undefined ? ['ipv4', 'ipv6'] : [filter.family];
-    const isWanted = ({ bytes, start }: ReceivedMessage): boolean =>
-      filter.where?.(bytes.readUInt8(start + 1), bytes.readUInt8(start + 5)) ?? true;
+    const isWanted = (message: ReceivedMessage): boolean => {
+      const { bytes, start } = message;
+      return (
+        filter.where?.(bytes.readUInt8(start + 1), bytes.readUInt8(start + 5), firstByteOf(message)) ?? true
+      );
+    };
     const found: Route[] = [];
     for (const family of families) {
       const header = eightBytes(familyNumber(family));

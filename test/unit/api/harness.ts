@@ -178,6 +178,7 @@ export function createHarness(
     },
     sync: async () => void messages.push('gossip'),
     holdReason: () => undefined,
+    routedNetworksOf: async () => [],
     joiningThrough: () => undefined,
     ownFork: () => undefined,
     witness: async () => {},

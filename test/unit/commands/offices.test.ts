@@ -49,13 +49,40 @@ t.test('the hundredth site writes as many events as the first', async (t) => {
   t.equal(views.routes.size, 200);
 });
 
+t.test("a wide network, or one that the hub routes, needs a full member's word", async (t) => {
+  const { admit, invite, join, hubRoutes, views } = createOffices(t);
+  hubRoutes.push('172.20.5.0/24', '10.64.0.0/10');
+  const rome = admit('rome');
+  for (const [networks, why] of [
+    [['172.20.0.0/20'], 'overlaps 172.20.5.0/24 of a route at hq'],
+    [['10.70.1.0/24'], 'overlaps 10.64.0.0/10 of a route at hq'],
+    [['10.8.0.0/15'], 'is too large: .* a /16'],
+    [['192.168.0.0/16'], 'is too large: .* a /19'],
+    [['fd00::/47'], 'is too large: .* a /48'],
+    [['10.8.0.0/17', '10.9.0.0/17', '10.9.128.0/24'], 'together are too large: .* a /16'],
+    [['fd01::/48', 'fd02::/64'], 'together are too large: .* a /48'],
+  ] as const)
+    t.throws(
+      () => join(rome, ...networks),
+      new RegExp(`${why}.*'arctic sites create rome --gateways rome --networks ${networks.join()}'`),
+    );
+  const office = ['10.8.0.0/16', '10.8.1.0/24', '192.168.32.0/19', 'fd01::/48'];
+  join(rome, ...office);
+  const granted = ['10.70.1.0/24', '172.16.0.0/12'];
+  join(admit('lyon', invite({ client_networks: granted })), ...granted);
+  t.strictSame(
+    views.sites().all.map(({ networks }) => networks),
+    [[HQ], office, granted],
+  );
+});
+
 t.test('an invitation lets a branch name free private networks, once', async (t) => {
   const { hq, branch, admit, invite, join, change, clock } = createOffices(t);
   const paris = branch('paris', PARIS);
   change(create('cloud', hq, paris, [{ dest_cidr: '172.20.0.0/16' }]));
   const rome = admit('rome');
   for (const cidr of [PARIS, '10.1.0.128/25', '10.0.0.0/8', HQ, '172.20.1.0/24'])
-    t.throws(() => join(rome, cidr), /overlaps/, cidr);
+    t.throws(() => join(rome, cidr), /overlaps|already used/, cidr);
   for (const cidr of ['203.0.113.0/24', '2001:db8::/64'])
     t.throws(() => join(rome, cidr), /only private/, cidr);
   for (const cidr of ['0.0.0.0/0', '169.254.0.0/16'])

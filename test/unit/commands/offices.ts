@@ -65,11 +65,12 @@ export function createOffices(t, isConnected = true) {
     return peer_id;
   }
 
+  const hubRoutes: string[] = [];
   const join = (peer, ...networks) =>
     execute(
       (now, at) => {
         const transaction = transactionOn(now);
-        atOnce(joinSite(transaction, peer, { networks }, at));
+        atOnce(joinSite(transaction, peer, { networks }, at, hubRoutes));
         atOnce(relink(transaction, at));
         return { events: transaction.events, result: null, isAuthorized: true };
       },
@@ -89,6 +90,7 @@ export function createOffices(t, isConnected = true) {
   return {
     ...host,
     hq,
+    hubRoutes,
     execute,
     change,
     invite,

@@ -34,6 +34,16 @@ const OFFER = {
     { cidr: PARIS, owner: 'paris' },
   ],
 } as const;
+const ROUTED = {
+  sites: {
+    ...OFFER,
+    taken: [
+      { cidr: '10.0.0.0/13', owner: 'hq', kind: 'summary' },
+      { cidr: HQ, owner: 'hq' },
+      { cidr: '172.20.5.0/24', owner: 'a route at hq', kind: 'route' },
+    ],
+  },
+};
 const SECOND = {
   sites: { ...OFFER, site: { name: 'paris', networks: [PARIS], shared_address: null, gateways: 1 } },
 };
@@ -123,6 +133,12 @@ t.test('each answer has flags that give the same plan', async (t) => {
     [invited(['10.3.0.0/24'], { client_networks: [OWN] }), [], {}, branch],
     [invited([PARIS, OWN]), [], { networks: OWN }, branch],
     [
+      invited([OWN], { ...ROUTED, client_networks: ['172.16.0.0/12'] }),
+      [],
+      { networks: '172.16.0.0/12' },
+      { ...branch, networks: ['172.16.0.0/12'] },
+    ],
+    [
       invited([PARIS, 'fd02::/64']),
       [],
       { 'connect-sites': false },
@@ -170,6 +186,12 @@ t.test('the next run has the choices of one that failed', async (t) => {
   t.strictSame((await unattended(host(), {}, flagged)).site?.networks, [HQ], 'also those of flags');
   const { saved } = await attended(invited(), ['networks', '10.7.0.0/16']);
   t.strictSame((await unattended(member(), {}, saved)).site?.networks, ['10.7.0.0/16']);
+  const granted = { site: { kind: 'branch', networks: ['172.16.0.0/12'] } } as const;
+  t.strictSame(
+    (await unattended(member(), { networks: '172.16.0.0/12' }, granted)).site,
+    granted.site,
+    'also if the grant of its invitation has not arrived yet',
+  );
 });
 
 t.test('the screens of the interview', async (t) => {
@@ -206,6 +228,13 @@ t.test('a script is refused before it joins', async (t) => {
     [invited([OWN], { sites: undefined }), { 'keep-source': true }],
     [invited([PARIS], SECOND), {}],
     [GATEWAY, { networks: '10.3.0.0/24' }],
+    [invited([OWN, '192.168.0.0/16']), {}],
+    [invited(['10.8.0.0/16', '10.9.0.0/24']), {}],
+    [invited([OWN], { reach: null }), { networks: 'fd00::/8' }],
+    [invited([OWN], ROUTED), { networks: '10.8.0.0/24,172.16.0.0/12' }],
+    [invited([OWN], ROUTED), {}],
+    [invited([OWN], ROUTED), { networks: '10.0.0.128/25' }],
+    [member(), { networks: '172.16.0.0/12' }],
   ]) {
     const refusal = await unattended(world, flags).catch((error) => error);
     t.equal(refusal.exit, EXIT.usage, JSON.stringify(flags));

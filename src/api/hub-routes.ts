@@ -1,0 +1,30 @@
+/** The routes of the hub, against which the networks of a new branch are checked. */
+import { ArcticError } from '../../events/errors.ts';
+import { supports } from '../../events/features.ts';
+import type { InvitationView } from '../../projections/views.ts';
+import type { ApiContext } from './context.ts';
+
+/**
+ * Empty if the invitation leaves its host no choice of networks, or the hub is too old to say.
+ * @param branch the IP address of the new gateway. A route through it already leads to the branch.
+ */
+export async function hubRoutesFor(
+  { views, identity, peerSide }: ApiContext,
+  { site_id, client_networks }: InvitationView,
+  branch: string,
+): Promise<readonly string[]> {
+  if (site_id !== null || client_networks !== undefined) return [];
+  const hub = views.sites().get(views.sites().layout?.hub_id);
+  const gateways = hub?.gateways ?? [];
+  const asked = gateways.includes(identity.peerId)
+    ? [identity.peerId]
+    : gateways.filter((id) => supports(views.peers.get(id)?.agent_version, 'hubRoutes'));
+  const answers = await Promise.all(asked.map((id) => peerSide.routedNetworksOf(id)));
+  if (answers.length > 0 && answers.every((one) => one === undefined))
+    throw new ArcticError(
+      'UNAVAILABLE',
+      `cannot check the networks of a new site, because the hub ${hub?.name} does not respond. Nothing was changed. Try again when it is reachable.`,
+    );
+  const elsewhere = answers.flatMap((one) => one ?? []).filter(({ gateway }) => gateway !== branch);
+  return [...new Set(elsewhere.map(({ cidr }) => cidr))];
+}
