@@ -57,6 +57,7 @@ const SLOW = [
   'simulation/clients',
   'simulation/clocks',
   'simulation/cluster/bundle',
+  'simulation/cluster/interrupted-join',
   'simulation/cluster/local-networks',
   'simulation/cluster/returned-exit',
   'simulation/cluster/seeds',

@@ -109,6 +109,10 @@ export interface Acts {
   revert(site: Site, copy: Copy): Promise<void>;
   /** On a destroyed host: joins with the invitation, and starts the agent. */
   replace(site: Site, token: string): Promise<void>;
+  /** The first half of `replace`: starts an agent that is alone. */
+  bootstrap(site: Site): Promise<void>;
+  /** The second half. It may fail or be `ended`, and can then be repeated. */
+  join(site: Site, token: string, ended?: AbortSignal): Promise<void>;
   /** The agent's process gets no CPU. Its rules and sockets stay. */
   freeze(site: Site): Promise<End>;
   /** Kills the agent, and empties the kernel. Resolves when the boot has loaded the saved guard. The agent is not started. */

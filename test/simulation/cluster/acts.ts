@@ -12,7 +12,7 @@ async function run(host: Host, ...argv: string[]): Promise<void> {
   if (code !== 0) throw new Error(`arctic ${argv.join(' ')} on ${host.site}: ${stderr}`);
 }
 
-export function actsOf(world: World, replace: Acts['replace']): Acts {
+export function actsOf(world: World, replace: Acts['replace']): Omit<Acts, 'bootstrap' | 'join'> {
   /** An act on the host of a site. */
   const on =
     <Given extends unknown[], Result>(act: (host: Host, ...given: Given) => Result) =>

@@ -9,6 +9,7 @@ import { createLicenseRoot, issueLicense } from '../../../src/identity/license.t
 import { formatPublicRoot } from '../../../src/identity/trust-roots.ts';
 import type { Cluster, Plan, Site } from '../../cluster/contract.ts';
 import { networksOf, routesOf } from '../../cluster/plan.ts';
+import { call as callOnce } from '../../cluster/world.ts';
 import { actsOf } from './acts.ts';
 import type { Host } from './host.ts';
 import { arctic, connectOperators, send, urlOf } from './operator.ts';
@@ -18,6 +19,11 @@ import { World } from './world.ts';
 const PATIENCE_MS = 240_000;
 
 type Role = 'limited' | 'full';
+
+function joinBody(invitation: string) {
+  const [invitation_secret, address] = invitation.split('@');
+  return { address, invitation_secret };
+}
 
 async function found(world: World, plan: Plan, directory: string, role: Role): Promise<Cluster> {
   const { random, time } = world;
@@ -65,7 +71,7 @@ async function found(world: World, plan: Plan, directory: string, role: Role): P
     }
   }
 
-  async function setUp(site: Site, invitation?: string): Promise<void> {
+  async function bootstrap(site: Site): Promise<void> {
     const host = world.host(site);
     const roots = join(host.env['CONFIG_DIR'], 'trust-roots');
     rmSync(join(host.directory, 'arctic'), { recursive: true, force: true });
@@ -78,12 +84,29 @@ async function found(world: World, plan: Plan, directory: string, role: Role): P
     host.peerId = peers[site] = JSON.parse(stdout).peer_id;
     siteOfPeer.set(host.peerId, site);
     await signIn(host);
+  }
+
+  async function setUp(site: Site, invitation?: string): Promise<void> {
+    await bootstrap(site);
     if (invitation === undefined)
       await call(site, 'PUT', '/v1/cluster/admission', { invitation_required: true });
-    else {
-      const [invitation_secret, address] = invitation.split('@');
-      await call(site, 'POST', '/v1/peers', { address, invitation_secret });
-    }
+    else await call(site, 'POST', '/v1/peers', joinBody(invitation));
+    await declareUplinks(site);
+  }
+
+  /** Like setup, it skips a handshake that has succeeded before, and waits for the log. Any failed request ends it. */
+  async function joinOnce(site: Site, invitation: string, ended?: AbortSignal): Promise<void> {
+    const status = () => callOnce({ request }, site, 'GET', '/v1/cluster/status');
+    if ((await status()).peers.length === 1)
+      await callOnce({ request }, site, 'POST', '/v1/peers', joinBody(invitation));
+    const deadline = time.now + PATIENCE_MS;
+    for (ended?.throwIfAborted(); (await status()).joining_through; await world.sleep(500))
+      if (time.now > deadline) throw new Error(`the log does not arrive at ${site}`);
+    await declareUplinks(site);
+  }
+
+  async function declareUplinks(site: Site): Promise<void> {
+    const host = world.host(site);
     if (host.wires.length === 1) return;
     const devices = (isStandby: boolean) =>
       host.wires.filter(({ line }) => plan.standby.includes(line) === isStandby).map(({ device }) => device);
@@ -137,7 +160,7 @@ async function found(world: World, plan: Plan, directory: string, role: Role): P
     peers,
     siteOfPeer,
     laptop: await call('hq', 'POST', '/v1/credentials', { name: 'laptop' }),
-    acts: actsOf(world, setUp),
+    acts: { ...actsOf(world, setUp), bootstrap, join: joinOnce },
     now: world.now,
     sleep: world.sleep,
     request,
