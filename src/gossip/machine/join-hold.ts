@@ -58,9 +58,9 @@ export function createJoinHold(
     if (peer === undefined || isAdmittedBy(peer)) return undefined;
     const name = views.peers.get(peer)?.name;
     const next = name
-      ? `it is still fetching the log from ${name}. The join finishes by itself once ${name} is reachable`
-      : 'the inviting host has not answered. Run the same command again';
-    return `it is joining a cluster, and ${next}. To give up the join, run 'arctic cluster resume'`;
+      ? `is still fetching the log from ${name}. The join finishes by itself while ${name} is reachable`
+      : 'the inviting host has not responded. To finish the join, repeat its command';
+    return `it is joining a cluster, and ${next}. If that host is permanently gone, run 'arctic cluster resume'`;
   }
 
   return {

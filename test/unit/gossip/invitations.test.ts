@@ -202,7 +202,7 @@ for (const end of ['a refusal', 'an operator'] as const)
       return body;
     };
     world.tryJoin(invited, a.address, secret);
-    t.match(invited.running.holdReason(), /has not answered/);
+    t.match(invited.running.holdReason(), /has not responded/);
     world.tap = undefined;
     a.start();
     world.time.advance(120_000);
