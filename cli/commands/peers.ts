@@ -7,17 +7,20 @@ import { uplinksText } from '../../events/text/uplink-text.ts';
 import { portsReason } from '../../src/health/closed-ports.ts';
 import type { Peer } from '../answers.ts';
 import { briefServices } from '../client/brief-services.ts';
+import type { Client } from '../client/client.ts';
 import { peerId } from '../client/resolve.ts';
 import type { Run } from '../command.ts';
 import { rememberPeers } from '../config/known-peers.ts';
+import type { Context } from '../context.ts';
 import { mayChange } from '../effect/preview.ts';
 import { usageFailure } from '../failure.ts';
 import { show, showTime, textOf, yesNo } from '../fields.ts';
 import { takesTerms } from '../members/admission.ts';
+import { giveHint, issuerOf } from '../members/hint.ts';
 import { untilJoined } from '../members/joining.ts';
 import { servicesOf } from '../members/predecessors.ts';
 import { idColumn } from '../output/id-column.ts';
-import type { Column } from '../output/output.ts';
+import { type Column, fold } from '../output/output.ts';
 import type { Style } from '../output/style.ts';
 import { printable } from '../output/terminal.ts';
 import { INCOMPLETE_INVITATION, looksLikeInvitation, parseJoin, parseMember } from '../parse/address.ts';
@@ -61,6 +64,7 @@ function fieldsOf(row: Peer, thirds: readonly Peer[] = []): readonly (readonly [
     ['Name', show(row, 'name')],
     ['Address', show(row, 'address')],
     ...(row.inside_address ? [['Behind NAT', row.inside_address] as const] : []),
+    ...(row.address_hints ? [['Hints', show(row, 'address_hints')] as const] : []),
     ['Endpoints', show(row, 'endpoints')],
     ...(row.uplinks?.length ? [['Uplinks', uplinksText(row)] as const] : []),
     ...(at
@@ -128,12 +132,33 @@ function readAddress(text: string): string {
   return formatAddress(address);
 }
 
+/** A credential may change peers without the right to list them. */
+const visiblePeers = (client: Client) => client.list('/v1/peers', 'peers').catch(() => []);
+
+/** A limited member may not change another peer, so it keeps the address as a hint. False: the asked host is no such member. */
+async function keptAsHint(context: Context, client: Client, id: string, address: string): Promise<boolean> {
+  const own = (await visiblePeers(client)).find(({ is_local }) => is_local);
+  const answer = own?.role === 'limited' && own.id !== id && (await giveHint(client, id, address));
+  if (!answer) return false;
+  const { peer, fault } = answer;
+  await context.output.fields(peer, fieldsOf(peer));
+  const text =
+    fault === null
+      ? `Note: ${peer.name} has proved its key at ${address}, and ${own.name} uses that address now. ${own.name} is a limited member, so other hosts do not learn the address from it.`
+      : `Warning: ${peer.name} has not proved its key at ${address}: ${fault}. ${own.name} keeps trying that address beside the others. If it is wrong, run the command again with the right one.`;
+  context.terminal.note(fold(printable(text), context.output.width));
+  return true;
+}
+
 export const add: Run = async (context, input) => {
   const join = parseJoin(input.arg(0));
   if (join === undefined && looksLikeInvitation(input.arg(0))) throw usageFailure(INCOMPLETE_INVITATION);
   const address = join?.address ?? readAddress(input.arg(0));
   const name = input.text('name');
   const client = await context.client();
+  const issuer = join?.secret && issuerOf(join.secret, await visiblePeers(client));
+  const mayBeHint = issuer && issuer.address !== address && !input.flag('dry-run');
+  if (mayBeHint && (await keptAsHint(context, client, issuer.id, address))) return EXIT.success;
   const given = input.text('replace');
   const findOld = async () => (given === undefined ? undefined : oldPeer(client, given));
   // With an invitation the asked host is the new one, and learns of the old peer by joining.
@@ -192,6 +217,8 @@ export const update: Run = async (context, input) => {
     ...(address !== undefined && { address: readAddress(address) }),
     covers: input.list('covers'),
   };
+  const mayBeHint = Object.keys(given).length === 1 && !input.flag('dry-run');
+  if (body.address && mayBeHint && (await keptAsHint(context, client, id, body.address))) return EXIT.success;
   const change = { method: 'PUT', path: `/v1/peers/${encodeURIComponent(id)}`, body } as const;
   // Of the settings of a peer, only the networks of its site change routes.
   if ((input.flag('dry-run') || given.client_networks) && !(await mayChange(context, input, client, change)))

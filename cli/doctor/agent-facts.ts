@@ -89,8 +89,9 @@ export async function askAgent(
     context,
     dialed.map((row) => {
       // Traffic goes to the address; the endpoints may be older.
-      const { dialed_at: at, inside_address: inside } = row;
-      const address = inside && splitAddress(inside).host === at?.host ? inside : show(row, 'address');
+      const { dialed_at: at, inside_address: inside, address_hints: hints = [] } = row;
+      const address =
+        [...hints, inside].find((one) => one && splitAddress(one).host === at?.host) ?? show(row, 'address');
       const base = `${schemeOf(row.endpoints)}://${address}`;
       return { address, base, ...(at && { ports: { carrier: at.tproxy_port, tunnel: at.tunnel_port } }) };
     }),

@@ -152,11 +152,18 @@ export const PEERS: Group = {
       name: 'peers update',
       changes: true,
       summary: 'Change the settings of a peer, such as its address, uplinks, client networks or role.',
+      description:
+        'Changes the settings of a peer for the whole cluster. A limited member may not change other peers. ' +
+        'There, --address without other flags gives only this host a hint: it uses the address once the peer has proved its key there.',
       args: [PEER],
       flags: [...PEER_SETTINGS.map(flagOf), COVERS, DRY_RUN],
       examples: [
         { line: 'arctic peers update paris --name paris-1', says: 'rename' },
         { line: 'arctic peers update paris --address 203.0.113.9:8080', says: 'the peer has a new address' },
+        {
+          line: 'arctic peers update hq --address hq.example.com:8080',
+          says: 'on a branch: find a head office that has moved',
+        },
         {
           line: 'arctic peers update paris --tproxy-port 62000',
           says: "the peer's router forwards port 62000",

@@ -30,7 +30,7 @@ const HELD_IDLE_MS = 2_000;
 
 export function wireApi(
   core: Core,
-  { gossip, copies, advertise, announceCertificate, sockets, uplinks }: Peering,
+  { gossip, copies, advertise, location, announceCertificate, sockets, uplinks }: Peering,
   { engine, tunnel }: Engines,
   {
     reconcilers,
@@ -122,6 +122,8 @@ export function wireApi(
       recovery,
       trustRoots,
       advertise,
+      replacement: location.replacement,
+      isAdvertised: settings.advertiseAddress !== undefined,
       peerSide: gossip,
       copies,
       isHeld: (socket) => held?.isServed(socket) === true,

@@ -2,9 +2,11 @@
 import { ArcticError } from '../../events/errors.ts';
 import { formatAddress, splitAddress } from '../../events/net/address.ts';
 import { calling } from '../../events/slices.ts';
+import { isPrivateAddress } from '../../projections/desired/public-address.ts';
 import type { PeerView } from '../../projections/views.ts';
-import { decideAdoption, isChosenByOperator } from '../commands/adoption.ts';
+import { decideAdoption } from '../commands/adoption.ts';
 import { decideMove } from '../commands/move.ts';
+import { declaredIn } from '../commands/own-address.ts';
 import { isMember } from '../commands/peers.ts';
 import type { Observed } from '../desired-state/contract.ts';
 import type { GossipService } from '../gossip/gossip.ts';
@@ -38,6 +40,10 @@ const MEMORY_KEY = 'own_address';
 export interface Location {
   /** `host:port` for bootstrap and for new peers; the host's name while it has no address. */
   address(): string;
+  /** The address that replaces the recorded one, if this host has lost that. See `chooseAddress` for a substitute. */
+  replacement(): { readonly address: string; readonly isSubstitute: boolean } | undefined;
+  /** A newcomer may replace only a private address that the agent has found by itself. */
+  keepsAddress(): boolean;
   /** Once true it stays true until a restart, so a reboot of the original does not hand its identity over. */
   readonly isClone: Observed<boolean>;
   /** False while this host may still turn out to be a clone. */
@@ -97,6 +103,25 @@ export async function createLocation(core: Core, gossip: GossipService): Promise
       .read({ entity: id, types: ['peer.admitted'] })
       .some(({ type, data }) => type === 'peer.admitted' && data.address === address);
 
+  const declared = () =>
+    declaredIn(log.read({ entity: identity.peerId, types: ['peer.updated', 'peer.admitted'] }));
+
+  const replacement: Location['replacement'] = () => {
+    const [peer, { home }] = [self(), memory];
+    if (peer === undefined || home === undefined || recordedHere() !== undefined) return undefined;
+    if (peer.inside_address !== undefined || !wasOwn(peer)) return undefined;
+    const { host, port } = splitAddress(peer.address);
+    const next = chooseAddress(addresses, host, home);
+    if (next === undefined) return undefined;
+    const address = formatAddress({ host: next.address.host, port });
+    // A router may have taken the advertised address over, and forward it.
+    const isForwarded =
+      settings.advertiseAddress === peer.address &&
+      !isPrivateAddress(peer.address) &&
+      isPrivateAddress(address);
+    return isForwarded ? undefined : { address, isSubstitute: next.isSubstitute };
+  };
+
   async function findOriginal(): Promise<void> {
     if (!(await gossip.findOriginal(ANSWER_MS)) || stopped || isClone.current()) return;
     logger.error(
@@ -146,17 +171,17 @@ export async function createLocation(core: Core, gossip: GossipService): Promise
   function followNat(): boolean {
     const peer = self();
     if (stopped || peer === undefined) return true;
+    const written = declared();
+    const advertised = settings.advertiseAddress ?? written;
     const events = decideAdoption(peer, {
       peers: views.peers.list(),
       sightings: gossip.sightings(),
       isOwn: (host) => findAddress(addresses, host) !== undefined,
       uplink: addresses.uplink[0]?.host,
-      advertised: settings.advertiseAddress,
+      advertised,
     });
-    if (
-      events.length === 0 ||
-      isChosenByOperator(peer, log.read({ entity: peer.id, types: ['peer.updated'] }))
-    ) {
+    // An operator's later word outranks ADVERTISE_ADDRESS.
+    if (events.length === 0 || (written ?? advertised) !== advertised) {
       disputedSince = undefined;
       return true;
     }
@@ -248,6 +273,9 @@ export async function createLocation(core: Core, gossip: GossipService): Promise
         host: (usableHere() ?? addresses.uplink[0])?.host ?? core.platform.hostname(),
         port: settings.apiPort,
       }),
+    replacement,
+    keepsAddress: () =>
+      !isPrivateAddress(recorded()) || (settings.advertiseAddress ?? declared()) !== undefined,
     isConfirmed: () => recordedHere() !== undefined || confirmed === situation(),
     async checkAtStart() {
       if (isMember(self()) && recordedHere() === undefined && memory.checked !== situation())

@@ -139,6 +139,7 @@ export async function wirePeering(
         const name = views.peers.get(identity.peerId)?.name ?? platform.hostname();
         return { name, address, endpoints, version, certificate };
       },
+      keepsAddress: () => location.keepsAddress(),
       verifyLicense: licenseTrust.trusts,
       projectionDigest: () => (projections.caughtUp ? projections.digest() : null),
       report,

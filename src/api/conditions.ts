@@ -31,6 +31,7 @@ import type { ApiContext } from './context.ts';
 import { formerMemberFacts } from './former-members.ts';
 import { keptSourceFaults } from './kept-sources.ts';
 import { localNetworkFacts } from './local-network-facts.ts';
+import { ownAddressFacts } from './own-address.ts';
 import { licenseResource, peerStatus } from './resources.ts';
 import { routeGapsAt } from './route-gaps.ts';
 import { siteFactsAt } from './site-facts.ts';
@@ -153,6 +154,7 @@ export function factsOf(context: ApiContext): Facts {
     uplinks: uplinkFacts(context),
     retained: traffic.retained,
     clones: context.peerSide.clones(),
+    ownAddress: ownAddressFacts(context),
     admission: {
       closed: isClosed(views),
       tooOld: views.peers

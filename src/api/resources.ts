@@ -45,6 +45,7 @@ const shownOf = (observed: PeerObservation): PeerObservation =>
 export function peerResource(context: ApiContext, peer: PeerView) {
   const isLocal = peer.id === context.identity.peerId;
   const observed = shownOf(context.peerSide.observed(peer.id));
+  const hints = observed.hints?.filter((one) => one !== peer.address);
   return {
     id: peer.id,
     name: peer.name,
@@ -53,6 +54,7 @@ export function peerResource(context: ApiContext, peer: PeerView) {
     address: peer.address,
     endpoints: peer.endpoints,
     inside_address: peer.inside_address ?? null,
+    ...(hints?.length && { address_hints: hints }),
     tproxy_port: peer.tproxy_port ?? null,
     tunnel_port: peer.tunnel_port ?? null,
     uplinks: peer.uplinks ?? [],

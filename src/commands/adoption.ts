@@ -1,10 +1,9 @@
 /** Decides whether a host behind NAT goes by the address at which members have reached it. */
 import { isIP } from 'node:net';
-import type { AnyEvent, AnyNewEvent } from '../../events/envelope.ts';
+import type { AnyNewEvent } from '../../events/envelope.ts';
 import { supports } from '../../events/features.ts';
 import { formatAddress, splitAddress } from '../../events/net/address.ts';
 import { schemeOf } from '../../events/net/endpoint.ts';
-import { compareStamps } from '../../projections/folds/stamp.ts';
 import type { PeerView } from '../../projections/views.ts';
 import type { Sighting } from './contract.ts';
 import { decideMove } from './move.ts';
@@ -17,17 +16,8 @@ export interface Surroundings {
   readonly isOwn: (host: string) => boolean;
   /** Replaces a private address that the host has lost. */
   readonly uplink: string | undefined;
-  /** ADVERTISE_ADDRESS. */
+  /** ADVERTISE_ADDRESS, or the address that an operator has written. */
   readonly advertised?: string | undefined;
-}
-
-/** Whether an operator has written the address in force. `updates` are the peer's `peer.updated` events. */
-export function isChosenByOperator(peer: PeerView, updates: readonly AnyEvent[]): boolean {
-  const last = updates
-    .flatMap((event) => (event.type === 'peer.updated' && event.data.address !== undefined ? [event] : []))
-    .sort(compareStamps)
-    .at(-1);
-  return last?.data.address === peer.address && last.actor.kind !== 'system';
 }
 
 /** No events while the recorded address stays. */
@@ -42,7 +32,7 @@ export function decideAdoption(self: PeerView, around: Surroundings): readonly A
   if (advertised !== undefined) {
     const { host } = splitAddress(advertised);
     if (wasAdopted || hasOlder || isIP(host) === 0 || isOwn(host)) return [];
-    // A host that joins through the private address records it for all members, and those outside would lose this host.
+    // A host that joins through the private address may record it for all members, and those outside would lose this host.
     if (isOwn(recorded)) return adoption(self, self.address, advertised);
     // A member behind the same router reaches only the private address.
     return own && self.address === advertised

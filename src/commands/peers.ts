@@ -205,6 +205,17 @@ export function decideUpdatePeer(
   };
 }
 
+/** A hint changes no view, so any member may take one for another member. */
+export function requireHint(views: Views, id: PeerId, address: string, localPeer: PeerId): void {
+  const peer = requirePeer(views, id);
+  requireAddress(address);
+  if (id === localPeer || !isMember(peer))
+    throw new ArcticError(
+      'INVALID_REQUEST',
+      `${peer.name} ${id === localPeer ? 'is this host' : absenceOf(views, peer)}, so this agent takes no hint for its address. Name another member.`,
+    );
+}
+
 /** The named settings with their present values. The events of a real change overwrite them. */
 function namedPeerEvents(peer: PeerView, command: UpdatePeerCommand): readonly AnyNewEvent[] {
   const released = (['name', 'address', 'endpoints', 'api_access'] as const).map((field) => ({

@@ -5,7 +5,7 @@
  * only if it hesitates. Another address wins a round if it answers over more transports, those of the address in use included.
  * One round decides nothing, because an outage of all addresses may have ended between two probes.
  *
- * Only addresses from the log are probed, and only the holder of the session key can attract traffic. No probe is sent at rest.
+ * Only addresses from the log or from a handshake are probed, and only the holder of the session key can attract traffic. No probe is sent at rest.
  */
 import { BlockList, isIPv6 } from 'node:net';
 import { isDeepStrictEqual } from 'node:util';

@@ -4,8 +4,8 @@ import type { PeerId } from '../../events/brand.ts';
 import { isWithin } from '../../events/net/route-choice.ts';
 import { pathNumber, uplinksOf } from '../../events/net/uplinks.ts';
 import { uplinkMark } from '../../projections/desired/marks.ts';
+import { cidrOf, isPublic } from '../../projections/desired/public-address.ts';
 import { exitsOf } from '../../projections/desired/relevant.ts';
-import { isPrivate } from '../../projections/desired/site-networks.ts';
 import type { Views } from '../../projections/views.ts';
 import type { EnginePath } from '../engines/contract.ts';
 import type { OwnUplinks, UplinkState } from '../reconcilers/uplinks/contract.ts';
@@ -15,13 +15,6 @@ import { leadsToPeers } from './choose-address.ts';
 export type End = Pick<UplinkState, 'number' | 'standby' | 'addresses'>;
 
 const UNDECLARED: End = { number: 0, standby: false, addresses: [] };
-
-/** RFC 6598 and RFC 7335: behind the NAT of a carrier. */
-const CARRIERS = ['100.64.0.0/10', '192.0.0.0/29'];
-
-const cidrOf = (ip: string): string => `${ip}/${isIPv6(ip) ? 128 : 32}`;
-const isPublic = (ip: string): boolean =>
-  !isPrivate(cidrOf(ip)) && !CARRIERS.some((network) => isWithin(cidrOf(ip), network));
 
 const hasFamilyOf = ({ addresses }: End, ip: string): boolean =>
   addresses.some((source) => isIPv6(source) === isIPv6(ip));

@@ -35,6 +35,8 @@ export interface Gossip {
   routedNetworksOf(peer: PeerId): Promise<readonly RoutedNetwork[] | undefined>;
   /** The member whose log this host waits for, while it is joining. */
   joiningThrough(): PeerId | undefined;
+  /** Keeps an address of a member for this host alone, and tries it. Gives the reason if the member has not proved its key there. */
+  hint(peer: PeerId, address: string): Promise<string | undefined>;
   /**
    * Lets a restored or joining host accept changes without hearing from a member. False: it was not waiting.
    * @throws ArcticError while a member holds newer events of this host, or has not been tried yet
@@ -162,6 +164,10 @@ export interface PeerObservation {
   readonly unrelated?: boolean;
   /** The URL at which the peer last answered a dial. */
   readonly proved_at?: string | undefined;
+  /** Addresses of the peer that only this host knows. */
+  readonly hints?: readonly string[];
+  /** The hint at which a limited peer says that it dials this host. */
+  readonly dials_at?: string | undefined;
   /** Where this host's carriers and tunnel dial the peer. */
   readonly dialed_at?: DataEndpoint | undefined;
 }

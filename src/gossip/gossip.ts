@@ -49,6 +49,7 @@ export interface GossipDeps {
   readonly views: Views;
   /** How other peers see and reach this host. */
   readonly profile: () => Profile;
+  readonly keepsAddress?: MachineDeps['keepsAddress'];
   /** True when a trust root signed the license. */
   readonly verifyLicense: (license: LicenseDocumentView) => boolean;
   /** Digest of the projections, for `cluster status`. */
@@ -178,6 +179,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
       }),
       write: (job) => void writes.run(job),
       profile: deps.profile,
+      ...(deps.keepsAddress && { keepsAddress: deps.keepsAddress }),
       verifyLicense: deps.verifyLicense,
       admit: createAdmission({
         views,
@@ -227,14 +229,16 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
   /** The API listens before gossip starts, and a machine that does not run drops every answer. Undefined once started. */
   let atStart: (() => void)[] | undefined = [];
 
-  const join = (command: JoinCommand): Promise<PeerId> =>
+  const onceStarted = <T>(flow: (done: (result: T | ArcticError) => void) => void): Promise<T> =>
     new Promise((resolve, reject) => {
       refuseFor(cloneReason());
       const begin = () =>
-        machine.join(command, (result) => (result instanceof ArcticError ? reject(result) : resolve(result)));
+        flow((result) => (result instanceof ArcticError ? reject(result) : resolve(result)));
       if (atStart === undefined) begin();
       else atStart.push(begin);
     });
+
+  const join = (command: JoinCommand) => onceStarted<PeerId>((done) => machine.join(command, done));
 
   return {
     async start() {
@@ -264,6 +268,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
         ? { brings: newItems(views, items), digest: inventoryDigest(items) }
         : { brings: null, digest: null };
     },
+    hint: (peer, address) => onceStarted<string | undefined>((done) => machine.hint(peer, address, done)),
     sync: (timeoutMs = SYNC_LIMIT) => within(timeoutMs, (done) => machine.round(done)),
     witness: (timeoutMs) => within(timeoutMs, machine.witness),
     copy: (peer, timeoutMs) => within(timeoutMs, (done) => machine.copy(peer, done)),

@@ -97,6 +97,8 @@ export const Credentials = Type.Object({
   consent: Type.Optional(Signature),
   /** With an invitation: every peer in the initiator's history, departed ones included. */
   known_peers: Type.Optional(Type.Array(PeerIdField, { maxItems: 100_000 })),
+  /** In answer to a join: a newcomer records the responder's own address, and not the one that it has dialed. */
+  keeps_address: Type.Optional(Type.Boolean()),
   /** In a join: the initiator admits the responder as a limited member. */
   limits: Type.Optional(Type.Boolean()),
   /** In a join: the initiator's cluster requires invitations. */
@@ -232,6 +234,8 @@ export const Request = Type.Union([
   Type.Object({
     kind: Type.Literal('sighted'),
     host: Type.Union([Type.String({ maxLength: 45 }), Type.Null()]),
+    /** From a limited member: the hint at which it dials the receiver. */
+    hint: Type.Optional(AddressField),
   }),
   Type.Object({ kind: Type.Literal('bye') }),
   /** Asks the hub for its private routes (machine/routed-networks.ts). */

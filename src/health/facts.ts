@@ -60,6 +60,7 @@ export interface Facts {
   readonly ignoredRoutes?: readonly { readonly peer: string; readonly routes: string }[];
   readonly guard?: GuardFacts;
   readonly clones?: CloneReport;
+  readonly ownAddress?: OwnAddressFacts;
   readonly peers?: readonly PeerFacts[];
   readonly reconcilers?: readonly ReconcilerFacts[];
   readonly drift?: readonly DriftFacts[];
@@ -310,6 +311,17 @@ export interface MembershipFacts {
   readonly hold?: string;
   /** Peers that the node cap sets aside, by name. */
   readonly setAside: readonly { readonly name: string; readonly local: boolean; readonly reason: string }[];
+}
+
+export interface OwnAddressFacts {
+  readonly name: string;
+  readonly recorded: string;
+  /** ADVERTISE_ADDRESS is set. */
+  readonly isAdvertised: boolean;
+  /** The host has lost the recorded address, and has this one in its place. */
+  readonly movedTo?: string | undefined;
+  /** One of the limited members, if none of them uses the recorded address. */
+  readonly reached?: { readonly by: string; readonly at: string } | undefined;
 }
 
 export interface PeerFacts {

@@ -1,5 +1,6 @@
 /** Steps that several conditions share. */
 import { asFullMember, asOperator, asRoot, on, type Step } from '../../events/remedy.ts';
+import { shellWord } from '../../events/text/shell-word.ts';
 import type { Advice } from './contract.ts';
 import type { ServiceFacts } from './facts.ts';
 
@@ -25,6 +26,10 @@ export const doctorOn = (host: string): Step => on(host, asRoot('Check for probl
 
 export const upgradeOn = (host: string): Step =>
   on(host, asRoot('Upgrade the agent.', 'arctic agent upgrade'));
+
+/** A limited member keeps the address for itself, so every member may run this. */
+export const setAddress = (peer: string, address?: string): string =>
+  `arctic peers update ${shellWord(peer)} --address ${address === undefined ? 'HOST:PORT' : shellWord(address)}`;
 
 export const lastResort = (one: Step): Advice => ({ ...one, isLastResort: true });
 

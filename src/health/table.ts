@@ -12,6 +12,7 @@ import { LICENSE_CONDITIONS } from './conditions/license.ts';
 import { LOCAL_NETWORK_CONDITIONS } from './conditions/local-networks.ts';
 import { MEASUREMENT_CONDITIONS } from './conditions/measurements.ts';
 import { OLD_AGENT_CONDITIONS } from './conditions/old-agents.ts';
+import { OWN_ADDRESS_CONDITIONS } from './conditions/own-address.ts';
 import { PEER_PORT_CONDITIONS } from './conditions/peer-ports.ts';
 import { PEER_CONDITIONS } from './conditions/peers.ts';
 import { PLACEMENT_CONDITIONS } from './conditions/placement.ts';
@@ -38,6 +39,7 @@ export const CONDITIONS: readonly Condition[] = [
   ...SITE_CONDITIONS,
   ...KEPT_SOURCE_CONDITIONS,
   ...ROUTE_GAP_CONDITIONS,
+  ...OWN_ADDRESS_CONDITIONS,
   ...PEER_CONDITIONS,
   ...PEER_PORT_CONDITIONS,
   ...UPLINK_CONDITIONS,

@@ -32,7 +32,7 @@ const MAX_TAKEN = 5_000;
 const ListQuery = Type.Object({ ...PagingQuery }, { additionalProperties: false });
 
 export function invitationEndpoints(app: App, context: ApiContext): void {
-  const { views, executor, identity, random, clock, logger, trustRoots, networks } = context;
+  const { views, executor, identity, random, clock, logger, trustRoots, networks, replacement } = context;
   const resource = (invitation: InvitationView) => ({
     id: invitation.id,
     state: invitationState(views, invitation, clock.now()),
@@ -81,7 +81,7 @@ export function invitationEndpoints(app: App, context: ApiContext): void {
           'ALREADY_EXISTS',
           'the token is shown only once, and was already returned to an earlier request with this Idempotency-Key. To get a new token, send a new Idempotency-Key.',
         );
-      const token = `${secret}@${requirePeer(views, identity.peerId).address}`;
+      const token = `${secret}@${replacement?.()?.address ?? requirePeer(views, identity.peerId).address}`;
       return reply.code(201).send({ ...resource(requireInvitation(views, result)), token });
     },
   );

@@ -11,6 +11,7 @@ import { requireTerms, vacated } from '../../commands/admission-terms.ts';
 import type { AdmissionTerms } from '../../commands/contract.ts';
 import type { Withdrawal } from '../../commands/credentials.ts';
 import type { CommandRequest } from '../../commands/execute.ts';
+import { endpointsAfterMove } from '../../commands/move.ts';
 import {
   addressTaken,
   decideInvitePeer,
@@ -18,6 +19,7 @@ import {
   decideRemovePeer,
   decideUpdatePeer,
   memberAt,
+  requireHint,
   requirePeer,
 } from '../../commands/peers.ts';
 import { decideRepeats, restrictionsIn } from '../../commands/repeats.ts';
@@ -31,6 +33,7 @@ import { PagingQuery, pageOf } from '../http/paging.ts';
 import { peerResource } from '../resources.ts';
 import {
   AddPeerBody,
+  HintBody,
   PeerParams,
   PreviewPeerBody,
   ReplacePeerBody,
@@ -174,9 +177,21 @@ export function peerEndpoints(app: App, context: ApiContext): void {
 
   app.put('/v1/peers/:id', { schema: { params: PeerParams, body: UpdatePeerBody } }, (request, reply) => {
     const id = request.params.id as PeerId;
-    executor.execute(commandOf(request, id), (now, at) => decideUpdatePeer(now, id, request.body, at));
+    const { address } = request.body;
+    const isMove = address && id === context.identity.peerId && context.replacement?.() !== undefined;
+    const command = isMove
+      ? { endpoints: endpointsAfterMove(requirePeer(views, id), address), ...request.body }
+      : request.body;
+    executor.execute(commandOf(request, id), (now, at) => decideUpdatePeer(now, id, command, at));
     const peer = requirePeer(views, id);
     return reply.header('etag', etag(peer.version)).send(withLine(peer));
+  });
+
+  app.post('/v1/peers/:id/hint', { schema: { params: PeerParams, body: HintBody } }, async (request) => {
+    const [id, { address }] = [request.params.id as PeerId, request.body];
+    requireHint(views, id, address, context.identity.peerId);
+    const fault = await peerSide.hint(id, address);
+    return { peer: withLine(requirePeer(views, id)), fault: fault ?? null };
   });
 
   app.delete('/v1/peers/:id', { schema: { params: PeerParams }, preHandler: copyFirst }, (request) => {

@@ -27,7 +27,7 @@ import { ClientsNow, Measurement, Usage } from './measurements.ts';
 import { ConsoleLink, KeySet, ServerMetadata, TokenAnswer } from './oauth.ts';
 import type { Operation } from './operation.ts';
 import { HostRecord, Outline } from './past.ts';
-import { MergePreview, Peer, PeerWithLine, RemovedPeer, ReplacedPeer } from './peers.ts';
+import { MergePreview, Peer, PeerWithLine, RemovedPeer, ReplacedPeer, TriedHint } from './peers.ts';
 import { Activity, Found, History, Problems, Which } from './questions.ts';
 import { Reconcilers } from './reconcilers.ts';
 import { Replayed, ReplayVerified, StateCompared } from './replay.ts';
@@ -197,6 +197,14 @@ export const OPERATIONS = {
     summary: 'Change a peer',
     scope: 'peers.write',
     answers: { 200: PeerWithLine },
+  },
+  'POST /v1/peers/:id/hint': {
+    id: 'hintPeerAddress',
+    summary: 'Give this agent alone another address of a peer',
+    scope: 'peers.write',
+    transient: true,
+    suspended: true,
+    answers: { 200: TriedHint },
   },
   'DELETE /v1/peers/:id': {
     id: 'removePeer',

@@ -47,6 +47,11 @@ const Described = Type.Object(
       description:
         "The agent's local address, if `address` is a public address that the agent discovered behind NAT.",
     }),
+    address_hints: Type.Optional(
+      Type.Array(AddressField, {
+        description: 'Other addresses of the peer that only the queried agent knows. Absent if it has none.',
+      }),
+    ),
     tproxy_port: Nullable(PortField, {
       description: 'The port for carrier connections, if announced or set.',
     }),
@@ -158,6 +163,17 @@ export const OverUplinks = {
 /** The answer about one peer. `line` is absent until something was measured. */
 export const PeerWithLine = Type.Object(
   { ...Peer.properties, ...OverUplinks, line: Type.Optional(LineNow) },
+  strict,
+);
+export const HintBody = Type.Object({ address: AddressField }, strict);
+export const TriedHint = Type.Object(
+  {
+    peer: PeerWithLine,
+    fault: Nullable(Type.String(), {
+      description:
+        'Why the peer has not proved its key at the address. The agent keeps the hint, and tries it again.',
+    }),
+  },
   strict,
 );
 export const PeerParams = Type.Object({ id: PeerIdField }, strict);

@@ -73,6 +73,8 @@ export interface MachineDeps {
   };
   /** How this host presents itself; `address` and `endpoints` are those other peers can reach. */
   readonly profile: () => Profile;
+  /** Whether the profile's address outranks the one at which a newcomer reaches this host. */
+  readonly keepsAddress?: () => boolean;
   /** True when a trust root signed the document. Expiry is not its affair. */
   readonly verifyLicense: (license: LicenseDocumentView) => boolean;
   /** The pure decision: `peer.admitted` for the candidate, or the refusal (node cap over the union, another customer). */

@@ -172,12 +172,7 @@ export function join(
     const link = deps.membership.linkOf(peer);
     const { name = peer, address: recorded } = deps.machine.views.peers.get(peer) ?? {};
     // The log of this host may be too old to know that the member has moved.
-    if (link.state !== 'active') {
-      link.foundAt = address;
-      link.lastEndpoint = undefined;
-    }
-    deps.membership.revive(link);
-    deps.membership.contact(link, () => {});
+    if (link.state !== 'active') deps.membership.tryHint(link, address, () => {});
     const message =
       `${address} is the member ${name}, recorded at ${recorded}; if it has moved, run: ` +
       `arctic peers update ${peer} --address ${address}`;
@@ -242,8 +237,12 @@ export function join(
     deps.membership.establish(agreement);
     const link = deps.membership.linkOf(peer);
     deps.exchange.remembers(link, holds);
+    // A newcomer may reach the member where no other host can, as over their LAN.
+    const isKept = agreement.credentials.keeps_address && (invitation !== undefined || isNewcomer);
+    const recorded = isKept ? agreement.party.address : address;
+    if (recorded !== address) deps.membership.addHint(link, address);
     catchUp(link, (hold) => {
-      const candidate = candidateOf(agreement, address, command.name ?? agreement.party.name, true);
+      const candidate = candidateOf(agreement, recorded, command.name ?? agreement.party.name, true);
       const failure =
         hold === undefined
           ? admit(deps.machine, { ...candidate, terms }, context, command.invitation !== undefined)

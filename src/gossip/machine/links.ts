@@ -1,6 +1,5 @@
 import type { PeerId } from '../../../events/brand.ts';
 import type { PeerReason } from '../../../events/reasons/peer.ts';
-import { isLimited } from '../../../projections/roles.ts';
 import type { PeerView } from '../../../projections/views.ts';
 import type { State } from '../messages.ts';
 import type { MachineDeps } from './core.ts';
@@ -8,6 +7,14 @@ import type { Gap } from './gap.ts';
 import { Known } from './known.ts';
 import type { Skew } from './skew.ts';
 import type { Tip } from './tips.ts';
+
+/** See hints.ts. */
+export interface Hints {
+  /** `host:port`, the newest first. */
+  readonly addresses: readonly string[];
+  /** The one at which the peer answered the last dial. */
+  readonly proved?: string | undefined;
+}
 
 /** What this host knows of its relation with one peer. It has the facts that several parts share; each part keeps its own state itself. */
 export interface Link {
@@ -86,8 +93,7 @@ export interface Link {
   lastEndpoint: string | undefined;
   /** See former-endpoints.ts. */
   formerEndpoint: string | undefined;
-  /** An address that the log does not list, at which `peers add` found the peer. */
-  foundAt: string | undefined;
+  hints: Hints;
   /** Address and endpoints at the last look, to notice an update. */
   endpointsKey: string;
   /** What the peer held by its last word. */
@@ -104,6 +110,8 @@ export interface Link {
 const NONE: ReadonlyMap<PeerId, number> = new Map();
 
 export const NOBODY: readonly PeerId[] = [];
+
+export const NO_HINTS: Hints = { addresses: [] };
 
 export const createLink = (peer: PeerId): Link => ({
   peer,
@@ -149,7 +157,7 @@ export const createLink = (peer: PeerId): Link => ({
   refused: false,
   lastEndpoint: undefined,
   formerEndpoint: undefined,
-  foundAt: undefined,
+  hints: NO_HINTS,
   endpointsKey: '',
   known: new Known(),
   remote: undefined,
@@ -158,22 +166,12 @@ export const createLink = (peer: PeerId): Link => ({
   disputes: NONE,
 });
 
-/** URLs of a peer in the order to try: the last good one, its configured ones, then its address. */
-export function endpointsOf(view: PeerView | undefined, { lastEndpoint: lastGood, foundAt }: Link): string[] {
+/** URLs of a peer in the order to try: the last good one, a proved hint, its configured ones, its address, then the other hints. */
+export function endpointsOf(view: PeerView | undefined, { lastEndpoint: lastGood, hints }: Link): string[] {
   const listed = view === undefined ? [] : [...view.endpoints, ...addressEndpoints(view.address)];
-  if (foundAt !== undefined) listed.unshift(...addressEndpoints(foundAt));
+  if (hints.proved !== undefined) listed.unshift(...addressEndpoints(hints.proved));
+  listed.push(...hints.addresses.flatMap(addressEndpoints));
   return [...new Set(lastGood !== undefined && listed.includes(lastGood) ? [lastGood, ...listed] : listed)];
-}
-
-/** The address at which a limited host reached the member that it joined through, if the log lists it nowhere: its word on it does not count. */
-export function joinedAt({ identity, log, views }: MachineDeps, view: PeerView): string | undefined {
-  if (!isLimited(views, identity.peerId)) return undefined;
-  const own = log
-    .read({ entity: view.id, types: ['peer.admitted'] })
-    .findLast(({ entity, origin }) => entity === view.id && origin === identity.peerId);
-  const address =
-    own?.type === 'peer.admitted' && views.roles().ignores(own) ? own.data.address : view.address;
-  return address === view.address ? undefined : address;
 }
 
 /** A bare `host:port` says nothing about TLS; plain HTTP is the default, and the handshake protects either. */

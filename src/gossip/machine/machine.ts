@@ -1,6 +1,6 @@
 import type { PeerId } from '../../../events/brand.ts';
 import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
-import type { ArcticError } from '../../../events/errors.ts';
+import { ArcticError } from '../../../events/errors.ts';
 import { type Feature, supports } from '../../../events/features.ts';
 import { createIds, newCorrelationId } from '../../../events/ids.ts';
 import { outlineOf } from '../../../events/log/outline.ts';
@@ -82,6 +82,8 @@ export interface Machine {
   /** Ends the sessions, and with them all links of the engines, unless `keepsSessions`. */
   stop(options?: { readonly keepsSessions: boolean }): void;
   join(command: JoinCommand, done: (result: PeerId | ArcticError) => void): void;
+  /** See `Membership.tryHint`. */
+  hint(peer: PeerId, address: string, done: (fault: string | ArcticError | undefined) => void): void;
   /** One round with everybody now; `done` when each peer has answered or failed. */
   round(done: () => void): void;
   /** Has the witnesses cosign this host's history now; `done` when each has answered or failed. */
@@ -544,6 +546,22 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
         done,
       );
     },
+    hint(peer, address, done) {
+      const link = running && !leaving ? links.get(peer) : undefined;
+      if (link === undefined)
+        return done(
+          new ArcticError(
+            'UNAVAILABLE',
+            "the hint was not stored, because this agent has no contact with its cluster now; see 'arctic doctor'.",
+          ),
+        );
+      const ended = once((result: string | ArcticError | undefined) => {
+        unfollow();
+        done(result);
+      });
+      const unfollow = onStop(() => ended('the agent is stopping'));
+      membership.tryHint(link, address, ended);
+    },
     round(done) {
       for (const link of links.values()) if (link.state === 'unreachable') membership.revive(link);
       const ended = once(() => {
@@ -589,6 +607,8 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
         through: link.through,
         unrelated: hearsay.isUnrelated(link),
         proved_at: link.lastEndpoint,
+        hints: link.hints.addresses,
+        dials_at: sightings.hintOf(link),
         last_seen_at: link.lastSeenAt === undefined ? null : new Date(link.lastSeenAt).toISOString(),
         closed_ports: reach.closedOf(link),
         dialed_at: reach.endpointOf(peer),

@@ -33,8 +33,9 @@ import type { Exchange } from './exchange.ts';
 import { createFormerEndpoints } from './former-endpoints.ts';
 import { type Agreement, initiate } from './handshake.ts';
 import type { Hearsay } from './hearsay.ts';
+import { createHints } from './hints.ts';
 import type { History } from './history.ts';
-import { createLink, endpointsOf, isPartner, joinedAt, type Link, partners } from './links.ts';
+import { addressEndpoints, createLink, endpointsOf, isPartner, type Link, partners } from './links.ts';
 import { createPeerStates, type PeerStates } from './peer-states.ts';
 import type { Rest } from './rest.ts';
 import { createSilence, type Silence } from './silence.ts';
@@ -79,6 +80,10 @@ export interface Membership
   contact(link: Link, done: () => void): void;
   /** Sessions stand and both logs are known to agree: the next probe comes some time within a round. */
   resume(link: Link): void;
+  /** Keeps an address of the peer for this host alone. */
+  addHint(link: Link, address: string): void;
+  /** The same, with a handshake at that address now. `done` gets the reason of its failure. */
+  tryHint(link: Link, address: string, done: (fault: string | undefined) => void): void;
   /** Lets an unreachable peer be tried again now. */
   revive(link: Link): void;
   /** Tries a silent peer once a second, in spite of every pause and of pings that hang. True while the peer answers. */
@@ -106,6 +111,7 @@ export function createMembership(
   let joiningThen = 0;
 
   const former = createFormerEndpoints(machine);
+  const hints = createHints(machine);
   const jitter = (ms: number): number => ms * (0.9 + 0.2 * random.fraction());
   const viewOf = (link: Link) => views.peers.get(link.peer);
   const live = (link: Link): Session | undefined => {
@@ -158,6 +164,7 @@ export function createMembership(
     if (endpoint === undefined || isHeldEndpoint(endpoint)) return;
     link.lastEndpoint = endpoint;
     former.answered(link, endpoint);
+    hints.answered(link);
   };
 
   const observe: Membership['observe'] = (link, result) => {
@@ -319,6 +326,7 @@ export function createMembership(
     if (link === undefined) {
       link = createLink(peer);
       former.load(link);
+      hints.load(link);
       links.set(peer, link);
     }
     return link;
@@ -339,6 +347,29 @@ export function createMembership(
       ping(link, (call) =>
         call.ok || call.fault !== 'no_session' || isRepeated ? done() : contact(link, done, true),
       );
+  };
+
+  const tryHint: Membership['tryHint'] = (link, address, done) => {
+    hints.add(link, address);
+    const endpoints = addressEndpoints(address);
+    initiate(
+      { endpoints, intent: 'member', expected: link.peer, timeoutMs: options.handshakeTimeout },
+      machine,
+      (result) => {
+        const fault = result.ok ? undefined : result.failure.reason.text;
+        report('info', "tried a hint for the peer's address", {
+          peer: link.peer,
+          address,
+          result: fault ?? 'proved',
+        });
+        if (result.ok && links.get(link.peer) === link) {
+          establish(result.agreement);
+          link.refused = false;
+          contact(link, () => {});
+        } else if (link.state !== 'active') revive(link);
+        done(fault);
+      },
+    );
   };
 
   /** The monotonic time of the last try for the sake of waiting connections, and the number of such pings under way. */
@@ -379,6 +410,8 @@ export function createMembership(
     heard,
     observe,
     establish,
+    addHint: hints.add,
+    tryHint,
     revive,
     hurry,
     reportSkew,
@@ -429,7 +462,7 @@ export function createMembership(
         const key = [view.address, ...view.endpoints].join(' ');
         if (link.endpointsKey !== '' && link.endpointsKey !== key && link.state === 'unreachable')
           revive(link);
-        if (link.endpointsKey !== key) link.foundAt = joinedAt(machine, view);
+        if (link.endpointsKey !== key) hints.follow(link, view, link.endpointsKey.split(' ')[0]);
         if (link.endpointsKey !== '' && link.endpointsKey !== key) {
           link.direct = false;
           former.changed(link, endpointsOf(view, link));

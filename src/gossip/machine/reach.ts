@@ -3,14 +3,13 @@ import type { PeerId } from '../../../events/brand.ts';
 import { supports } from '../../../events/features.ts';
 import type { DataEndpoint, DataPort } from '../../../events/net/data-ports.ts';
 import { apiPortOf, dataEndpointsOf } from '../../../projections/data-endpoint.ts';
-import { isLimited } from '../../../projections/roles.ts';
 import type { DataPlaneTry } from '../../engines/reach/contract.ts';
 import type { ClosedPort } from '../contract.ts';
 import type { DataPortMessage, Reply, Request } from '../messages.ts';
 import { REACH_ANSWERING, REACH_LIMIT, REACH_POLL, retryUnreachable } from '../parameters.ts';
 import type { CallResult } from './channel.ts';
 import type { MachineDeps } from './core.ts';
-import type { Link } from './links.ts';
+import { addressEndpoints, type Link } from './links.ts';
 
 /** Whether both ways are open for the traffic itself, which the ways between the APIs do not tell. */
 export interface Reach {
@@ -86,12 +85,13 @@ export function createReach(deps: ReachDeps, options: { readonly heartbeat: numb
   /** Older peers that were tested for the sake of this host's announced ports. */
   const checked = new WeakSet<Link>();
 
+  /** Traffic follows gossip to a hint. If that address is silent, it may find the recorded one, or the one before a wrong change. */
   const viewOf = (peer: PeerId) => {
     const view = views.peers.get(peer);
-    const { lastEndpoint, foundAt } = links.get(peer) ?? {};
-    const isJoinedThere =
-      isLimited(views, identity.peerId) && foundAt !== undefined && lastEndpoint?.endsWith(`//${foundAt}`);
-    return view && isJoinedThere ? { ...view, address: foundAt } : view;
+    const { hints, formerEndpoint: former } = links.get(peer) ?? {};
+    if (view === undefined || (hints?.proved ?? former) === undefined) return view;
+    const endpoints = [view.endpoints, addressEndpoints(view.address), former ?? []].flat();
+    return { ...view, address: hints?.proved ?? view.address, endpoints };
   };
   const listed: Reach['listed'] = (peer) => {
     const view = viewOf(peer);

@@ -1,5 +1,6 @@
 import type { PeerId } from '../../../events/brand.ts';
 import type { Work } from '../../../events/slices.ts';
+import { isLimited } from '../../../projections/roles.ts';
 import type { PeerRequest, PeerResponse } from '../contract.ts';
 import { FAILURES, type HandshakeFailure, statusOf } from '../failures.ts';
 import {
@@ -123,6 +124,9 @@ export function createReception(deps: ReceptionDeps): Reception {
     if ('failure' in outcome) return refuse(outcome.failure);
     if (outcome.kind === 'preview') own.inventory = outcome.inventory;
     if (outcome.kind === 'host') own.consent = consentTo(machine.identity, party.peer_id);
+    // The record that a limited newcomer writes does not count.
+    if (waiting.intent === 'join' && !isLimited(machine.views, party.peer_id) && machine.keepsAddress?.())
+      own.keeps_address = true;
     const accepted = accept(own);
     if (outcome.kind === 'preview') agreement.keys.erase();
     if (outcome.kind === 'preview' || outcome.kind === 'probation') return respond(200, accepted);
@@ -189,7 +193,7 @@ export function createReception(deps: ReceptionDeps): Reception {
       case 'routes':
         return deps.routed.answer(link);
       case 'sighted':
-        deps.sightings.receive(link, request.host);
+        deps.sightings.receive(link, request);
         return { kind: 'ok' };
       case 'bye':
         membership.stopped(link);

@@ -6,7 +6,7 @@
 import { isIP } from 'node:net';
 import type { PeerId } from '../../../events/brand.ts';
 import { supports } from '../../../events/features.ts';
-import { formatAddress, splitAddress } from '../../../events/net/address.ts';
+import { formatAddress, parseAddress, splitAddress } from '../../../events/net/address.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import type { Sighting } from '../../commands/contract.ts';
 import type { Request } from '../messages.ts';
@@ -21,7 +21,9 @@ export interface Sightings {
   noteSource(link: Link, remoteAddress: string): void;
   sourceOf(peer: PeerId): string | undefined;
   /** The peer reaches this host at `host`; null: nowhere any more. */
-  receive(link: Link, host: string | null): void;
+  receive(link: Link, request: Extract<Request, { kind: 'sighted' }>): void;
+  /** The hint at which a limited peer says that it dials this host. Only an operator acts on it. */
+  hintOf(link: Link): string | undefined;
   all(): readonly Sighting[];
   /** Drops the sightings so far at such addresses. */
   forget(isLost: (host: string) => boolean): void;
@@ -55,6 +57,34 @@ export function createSightings(deps: SightingsDeps, options: { readonly heartbe
   const watches = new WeakMap<Link, Watch>();
   const received = new WeakMap<Link, string>();
   const dialed = new WeakMap<Link, string | undefined>();
+  const theirHints = new WeakMap<Link, string | undefined>();
+  /** The hint that the peer was last told, and the session of that time. */
+  const told = new WeakMap<Link, { readonly hint: string | undefined; readonly session: string }>();
+
+  function ownHint({ peer, hints: { proved } }: Link): string | undefined {
+    if (proved === undefined || proved === views.peers.get(peer)?.address) return undefined;
+    return isLimited(views, machine.identity.peerId) ? proved : undefined;
+  }
+
+  function sighted(link: Link, host: string | null): Request {
+    const hint = ownHint(link);
+    return { kind: 'sighted', host, ...(hint && { hint }) };
+  }
+
+  /** A limited host cannot correct the peer's record, so it tells the peer. */
+  function tellHint(link: Link): void {
+    const [hint, last] = [ownHint(link), told.get(link)];
+    if (hint === undefined && last?.hint === undefined) return;
+    const session = deps.sessions.forSending(link.peer)?.id;
+    if (session === undefined || (hint === last?.hint && session === last?.session)) return;
+    told.set(link, { hint, session });
+    deps.call(link, sighted(link, null), ({ ok }) => {
+      if (!ok)
+        clock.after(retryUnreachable(options.heartbeat), () =>
+          told.set(link, { hint: hint ?? last?.hint, session: '' }),
+        );
+    });
+  }
 
   function tryInTurn(link: Link, addresses: readonly string[], done: (isReached: boolean) => void): void {
     const [address, ...others] = addresses;
@@ -62,7 +92,7 @@ export function createSightings(deps: SightingsDeps, options: { readonly heartbe
       done(false);
       return;
     }
-    const request: Request = { kind: 'sighted', host: splitAddress(address).host };
+    const request = sighted(link, splitAddress(address).host);
     deps.channel.call(link.peer, addressEndpoints(address), request, HANDSHAKE_TIMEOUT, ({ ok }) =>
       ok ? done(true) : tryInTurn(link, others, done),
     );
@@ -81,7 +111,7 @@ export function createSightings(deps: SightingsDeps, options: { readonly heartbe
     watch.tried = situation;
     watch.isTrying = true;
     tryInTurn(link, [...new Set([peer.address, source])], (isReached) => {
-      if (watch.isReached && !isReached) deps.call(link, { kind: 'sighted', host: null }, () => {});
+      if (watch.isReached && !isReached) deps.call(link, sighted(link, null), () => {});
       const pause = Math.min(LONGEST_PAUSE, retryUnreachable(options.heartbeat) * 2 ** watch.failures);
       watch.retryAt = isReached ? Number.POSITIVE_INFINITY : clock.monotonic() + pause;
       watch.failures += 1;
@@ -102,7 +132,9 @@ export function createSightings(deps: SightingsDeps, options: { readonly heartbe
       const link = links.get(peer);
       return link && watches.get(link)?.source;
     },
-    receive(link, host) {
+    hintOf: (link) => theirHints.get(link),
+    receive(link, { host, hint }) {
+      theirHints.set(link, hint && parseAddress(hint) ? hint : undefined);
       if (host === null || isIP(host) === 0 || host.includes('%')) received.delete(link);
       else received.set(link, host);
       machine.pathsChanged?.();
@@ -125,10 +157,11 @@ export function createSightings(deps: SightingsDeps, options: { readonly heartbe
       for (const link of links.values()) {
         const watch = watches.get(link);
         if (watch !== undefined && !watch.isTrying && link.state === 'active') review(link, watch);
+        if (link.state === 'active') tellHint(link);
         // The traffic to such a peer follows gossip (dataEndpointsOf).
         const hasTwo = views.peers.get(link.peer)?.inside_address !== undefined;
-        // So do a limited host (`joinedAt`) and the interface that leads to a limited peer.
-        const follows = hasTwo || isLimited(views, link.peer) || isLimited(views, machine.identity.peerId);
+        // So does the interface that leads to a limited peer.
+        const follows = hasTwo || isLimited(views, link.peer);
         if (!follows || dialed.get(link) === link.lastEndpoint) continue;
         dialed.set(link, link.lastEndpoint);
         machine.pathsChanged?.();

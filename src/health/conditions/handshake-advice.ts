@@ -4,7 +4,7 @@ import { asFullMember, asOperator, asRoot, on, step } from '../../../events/reme
 import { shellWord } from '../../../events/text/shell-word.ts';
 import type { Advice } from '../contract.ts';
 import type { Facts, PeerFacts } from '../facts.ts';
-import { doctorOn, FREE_A_NODE, lastResort, START } from '../steps.ts';
+import { doctorOn, FREE_A_NODE, lastResort, START, setAddress } from '../steps.ts';
 
 /** The member that answers at the address of a peer in its stead: its host was bootstrapped again, and added. */
 export function successorOf({ id, address }: PeerFacts, { agent, peers }: Facts): string | undefined {
@@ -23,7 +23,7 @@ export function mayBeAlive({ id, heardBy }: PeerFacts, { peers = [] }: Facts): r
     names === undefined
       ? on('the other members', asOperator('Check whether the peer is still reachable.', 'arctic peers list'))
       : step(`Do not remove the peer, because it was recently in contact with ${names.join(', ')}.`),
-    asFullMember(
+    asOperator(
       "When this host connects to the peer's address, a different agent responds. If this host must reach the peer directly, give the peer a different address.",
       `arctic peers update ${id} --address HOST:PORT`,
     ),
@@ -34,6 +34,19 @@ export function mayBeAlive({ id, heardBy }: PeerFacts, { peers = [] }: Facts): r
 export const tryPeer = (text: string, { scheme, address }: PeerFacts): Advice =>
   step(text, `curl ${scheme === 'https' ? '-k ' : ''}${shellWord(`${scheme}://${address}/livez`)}`);
 
+/** A host that has moved cannot tell a member behind NAT. The full members are those that the limited ones depend on. */
+function ifMoved({ name, isBehindNat, isUnrelated }: PeerFacts, { ownRole }: Facts): readonly Advice[] {
+  const isBranch = ownRole?.otherLimited.includes(name) || (isBehindNat && !ownRole?.isLimited);
+  if (!isBranch) return [asOperator(`If ${name} has a new address, give it to this host.`, setAddress(name))];
+  if (ownRole?.name === undefined || ownRole.isLimited || isUnrelated) return [];
+  return [
+    on(
+      name,
+      asOperator(`If this host has a new public address, give it to ${name}.`, setAddress(ownRole.name)),
+    ),
+  ];
+}
+
 export function handshakeSteps(
   code: PeerReasonCode | null | undefined,
   peer: PeerFacts,
@@ -42,6 +55,7 @@ export function handshakeSteps(
   const { id, name, address, scheme } = peer;
   const invite = (text: string) => asFullMember(text, `arctic peers invite --replace ${id}`);
   const alive = (code === 'invalid_signature' || code === 'not_bootstrapped') && mayBeAlive(peer, facts);
+  const moved = ifMoved(peer, facts);
   if (alive) return alive;
   switch (code) {
     case 'other_history':
@@ -88,6 +102,7 @@ export function handshakeSteps(
         step(
           "The agent at the peer's address has a different key than expected. Find out whether the peer was reinstalled.",
         ),
+        ...moved,
         lastResort(
           asFullMember(
             'If the host was reinstalled, add it as a replacement for the old peer.',
@@ -120,18 +135,25 @@ export function handshakeSteps(
       step(
         `Check the power and the uplink of ${name}. That peer is behind NAT, so this host must wait for the peer to connect.`,
       ),
+      ...moved,
       doctorOn(name),
       lastResort(invite('If the peer is permanently gone, invite a replacement.')),
     ];
   if (code === 'refused' || code === 'stopped')
-    return [on(name, START), tryPeer("Check that the peer's API port is open.", peer)];
+    return [
+      on(name, START),
+      tryPeer("Check that the peer's API port is open.", peer),
+      ...(code === 'refused' ? moved : []),
+    ];
   if (code === 'timeout')
     return [
       step(`Check that ${name} is up.`),
       tryPeer('Look for a firewall or NAT that blocks the API port between the two hosts.', peer),
+      ...moved,
     ];
   return [
     tryPeer('Check the network path in both directions.', peer),
+    ...moved,
     asOperator('Then retry.', 'arctic cluster sync'),
   ];
 }

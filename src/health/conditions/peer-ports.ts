@@ -31,10 +31,16 @@ const portsAdvice = ({ name, version }: PeerFacts): Step =>
         'arctic peers update PEER --tproxy-port PORT --tunnel-port PORT',
       );
 
-const ofFallback = (fallback: Fallback, textOf: (name: string) => string, advice: string) =>
-  ofPeers(({ name, fallbacks }) =>
-    fallbacks?.includes(fallback) ? { text: textOf(name), steps: [step(advice)] } : undefined,
-  );
+/** `command` sets the public number of the closed port. */
+const ofFallback = (fallback: Fallback, command: string, textOf: (name: string) => string, advice: string) =>
+  ofPeers(({ name, fallbacks }) => {
+    if (!fallbacks?.includes(fallback)) return undefined;
+    const forwarded = asFullMember(
+      'If a NAT router forwards the port under another number, give that number for the peer behind the router.',
+      command,
+    );
+    return { text: textOf(name), steps: [step(advice), forwarded] };
+  });
 
 export const PEER_PORT_CONDITIONS: readonly Condition[] = [
   {
@@ -44,6 +50,7 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
     summary: "A peer's TPROXY_PORT is unreachable, so carried TCP uses the API port instead.",
     detect: ofFallback(
       'api_port',
+      'arctic peers update PEER --tproxy-port PORT',
       (name) =>
         `TCP traffic to and from peer ${name} uses the API's port, because TPROXY_PORT is unreachable.`,
       'No action is needed, but the KCP transport is unavailable. To use KCP, open TPROXY_PORT for TCP and UDP. Traffic then moves to that port automatically.',
@@ -56,6 +63,7 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
     summary: 'UDP to a peer is blocked, so the tunnel uses TCP instead.',
     detect: ofFallback(
       'tunnel_link',
+      'arctic peers update PEER --tunnel-port PORT',
       (name) => `the tunnel to peer ${name} uses TCP, because UDP is blocked.`,
       'No action is needed. For better VoIP on a link with packet loss, open TUNNEL_PORT (UDP). The tunnel then switches back to UDP automatically.',
     ),

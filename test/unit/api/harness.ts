@@ -171,6 +171,7 @@ export function createHarness(
   const peerSide: PeerSide = {
     resume: () => false,
     clones: () => ({ original: undefined, clone: undefined }),
+    hint: async () => undefined,
     previewPeer: async () => ({ brings: null, digest: null }),
     addPeer: async (address, name) => {
       if (handshakeFailure !== undefined) throw handshakeFailure;

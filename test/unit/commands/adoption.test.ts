@@ -2,7 +2,8 @@ import t from 'tap';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { dataEndpointsOf } from '../../../projections/data-endpoint.ts';
 import type { PeerView } from '../../../projections/views.ts';
-import { decideAdoption, isChosenByOperator, type Surroundings } from '../../../src/commands/adoption.ts';
+import { decideAdoption, type Surroundings } from '../../../src/commands/adoption.ts';
+import { contradicts, declaredIn } from '../../../src/commands/own-address.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
 
 const [OWN, NAT, OTHER] = ['10.0.0.2', '203.0.113.2', '203.0.113.9'];
@@ -78,12 +79,29 @@ t.test('members that disagree cause one change at most', async (t) => {
   }
 });
 
-t.test("the last writer tells an operator's address", async (t) => {
-  const update = (hlc: string, kind: string) =>
-    ({ type: 'peer.updated', hlc, actor: { kind }, data: { address: `${OWN}:8080` } }) as AnyEvent;
-  t.ok(isChosenByOperator(peer(), [update('2', 'client'), update('1', 'system')]));
-  t.notOk(isChosenByOperator(peer(), [update('2', 'system'), update('1', 'client')]));
-  t.notOk(isChosenByOperator(ADOPTED, [update('1', 'client')]));
+t.test(
+  "an operator's address stands until the agent announces another, or the peer is added anew",
+  async (t) => {
+    const event = (type: string, kind: string, data: object) => (hlc: number) =>
+      ({ type, hlc: String(hlc), actor: { kind }, data }) as AnyEvent;
+    const update = (kind: string, address?: string) => event('peer.updated', kind, { address });
+    const written = update('client', NAT);
+    for (const [why, declared, ...history] of [
+      ['the last writer', NAT, update('system', OWN), written],
+      ['a move', undefined, written, update('system', OWN)],
+      ['the agent repeats it', NAT, written, update('system', NAT)],
+      ['an upgrade', NAT, written, update('system')],
+      ["a newcomer's observation", NAT, written, event('peer.admitted', 'client', { address: OWN })],
+      ['added anew', undefined, written, event('peer.admitted', 'client', { address: OWN, readmits: ['e'] })],
+    ] as const)
+      t.equal(declaredIn(history.map((make, at) => make(at)).reverse()), declared, why);
+  },
+);
+
+t.test('only a hint that cannot be the recorded address contradicts it', async (t) => {
+  const hosts = [OWN, NAT, OTHER, 'hq.example'];
+  const against = (recorded: string) => hosts.filter((hint) => contradicts(`${hint}:1`, `${recorded}:1`));
+  t.same([OWN, NAT, 'hq.example'].map(against), [[NAT, OTHER, 'hq.example'], [OTHER], []]);
 });
 
 t.test('traffic goes to the announced ports, and follows gossip to the private address', async (t) => {

@@ -140,7 +140,8 @@ t.test('only a full member is told to replace a peer that is merely unreachable'
     [null, null],
     ['arctic doctor', PEER.name],
   ];
-  t.same(commandsOf({ ...silent, ...ON_A_BRANCH }), checks);
+  const hint = [`arctic peers update ${PEER.name} --address HOST:PORT`, null];
+  t.same(commandsOf({ ...silent, ...ON_A_BRANCH }), checks.toSpliced(1, 0, hint));
   t.same(commandsOf(silent), [...checks, [`arctic peers invite --replace ${PEER.id}`, null]]);
 });
 
