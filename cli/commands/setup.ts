@@ -152,8 +152,8 @@ async function setUpHost(work: Work, plan: Plan): Promise<{ client: Client; memb
   const member = plan.joining ? await joinCluster(work, client, plan.joining) : undefined;
   if (member === undefined) await untilJoined(work.context, client);
   if (plan.closed) await patiently(clock, () => closeCluster(work, client));
-  const { address, uplinks } = plan;
-  if (address) await patiently(clock, () => announceAddress(work, client, address));
+  const { uplinks } = plan;
+  await patiently(clock, () => announceAddress(work, client, plan));
   if (uplinks) await patiently(clock, () => declareUplinks(work, client, uplinks));
   return { client, member };
 }

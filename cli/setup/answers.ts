@@ -38,6 +38,9 @@ export interface Answers {
   readonly parent?: string;
   /** HOST:PORT for other peers; null: the one that the agent finds. */
   readonly address?: string | null | undefined;
+  /** The public numbers of TPROXY_PORT and TUNNEL_PORT. */
+  readonly tproxyPort?: number | undefined;
+  readonly tunnelPort?: number | undefined;
   /** Undefined: they stay as they are. */
   readonly uplinks?: Declared | undefined;
   /** Null: plain HTTP, or TLS as it is configured already. */
@@ -61,15 +64,19 @@ export interface Joining {
   readonly welcome?: Welcome | undefined;
 }
 
+type WithoutDefault =
+  | 'site'
+  | 'reach'
+  | 'nextClients'
+  | 'keepSource'
+  | 'uplinks'
+  | 'tproxyPort'
+  | 'tunnelPort';
+
 /** The answers, with a default for each one that is missing. */
 export interface Plan
-  extends Required<
-      Omit<
-        Answers,
-        'join' | 'invited' | 'isHub' | 'site' | 'reach' | 'nextClients' | 'keepSource' | 'uplinks'
-      >
-    >,
-    Pick<Answers, 'site' | 'reach' | 'nextClients' | 'keepSource' | 'uplinks'> {
+  extends Required<Omit<Answers, 'join' | 'invited' | 'isHub' | WithoutDefault>>,
+    Pick<Answers, WithoutDefault> {
   readonly joining: Joining | null;
 }
 
@@ -119,13 +126,15 @@ export interface ServiceAnswer {
 
 /** The settings of the agent that follow from the plan. */
 export function settingsOf(
-  { parent, tls, address }: Plan,
+  { parent, tls, address, tproxyPort, tunnelPort }: Plan,
   configDir: string,
 ): Readonly<Record<string, string>> {
   const files = tls && tlsFiles(tls, configDir);
   return {
     PARENT_INTERFACE: parent,
     ...(address && { ADVERTISE_ADDRESS: address }),
+    ...(tproxyPort && { ADVERTISE_TPROXY_PORT: String(tproxyPort) }),
+    ...(tunnelPort && { ADVERTISE_TUNNEL_PORT: String(tunnelPort) }),
     ...(files && { API_TLS_CERT: files.cert, API_TLS_KEY: files.key }),
   };
 }

@@ -1,6 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { EXIT } from '../../events/errors.ts';
+import { type DataPorts, DEFAULT_PORTS } from '../../events/net/data-ports.ts';
 import { schemeOf } from '../../events/net/endpoint.ts';
 import { freeName } from '../../events/text/free-name.ts';
 import type { Answer, Peer, Service } from '../answers.ts';
@@ -10,6 +11,7 @@ import { proveWritable } from '../config/config-file.ts';
 import { saveOrPrint } from '../config/new-secret.ts';
 import { Failure, Refusal, toFailure } from '../failure.ts';
 import { show } from '../fields.ts';
+import { findIssuer } from '../members/hint.ts';
 import { untilJoined } from '../members/joining.ts';
 import { parseMember } from '../parse/address.ts';
 import { routeNotes } from '../text/local-networks.ts';
@@ -162,7 +164,8 @@ export async function joinCluster(work: Work, client: Client, { address, secret 
   const { context, did } = work;
   // A silent peer at that address may be the member's predecessor.
   const known = (await peersOf(client)).filter((row) => row.address === address);
-  let member = known.find(({ state }) => state === 'active') ?? known.at(-1);
+  let member = await findIssuer(client, await peersOf(client), { address, secret }, did);
+  member ??= known.find(({ state }) => state === 'active') ?? known.at(-1);
   const isNew = member === undefined;
   if (member === undefined) {
     member = await client
@@ -185,16 +188,24 @@ export async function joinCluster(work: Work, client: Client, { address, secret 
   return id;
 }
 
-/** An agent that was running or bootstrapped before has recorded another address. */
-export async function announceAddress({ did }: Work, client: Client, address: string): Promise<void> {
+/** An agent that was running or bootstrapped before has recorded another address, or other ports. */
+export async function announceAddress({ did }: Work, client: Client, plan: Plan): Promise<void> {
+  const { address, tproxyPort, tunnelPort } = plan;
+  if (!(address ?? tproxyPort ?? tunnelPort)) return;
   const self = (await peersOf(client)).find(({ is_local }) => is_local);
-  if (self === undefined || self.address === address) return;
-  const endpoints = [...new Set([`${schemeOf(self.endpoints)}://${address}`, ...self.endpoints])].slice(
-    0,
-    16,
-  );
-  await client.put(`/v1/peers/${self.id}`, { body: { address, endpoints } });
-  did(`changed the address of this peer to ${address}`);
+  if (self === undefined) return;
+  const path = `/v1/peers/${self.id}` as const;
+  if (address && self.address !== address) {
+    const endpoints = [...new Set([`${schemeOf(self.endpoints)}://${address}`, ...self.endpoints])];
+    await client.put(path, { body: { address, endpoints: endpoints.slice(0, 16) } });
+    did(`changed the address of this peer to ${address}`);
+  }
+  const isNew = (port: number | undefined, field: keyof DataPorts) =>
+    port !== undefined && port !== (self[field] ?? DEFAULT_PORTS[field]);
+  if (isNew(tproxyPort, 'tproxy_port') || isNew(tunnelPort, 'tunnel_port')) {
+    await client.put(path, { body: { tproxy_port: tproxyPort, tunnel_port: tunnelPort } });
+    did('changed the public ports of this peer');
+  }
 }
 
 export async function closeCluster({ did }: Work, client: Client): Promise<void> {

@@ -1,14 +1,13 @@
 /** The questions about this host. Flags, saved answers and defaults make a plan, and its summary lets a person change each line. */
-import { formatAddress, splitAddress } from '../../events/net/address.ts';
 import { usageFailure } from '../failure.ts';
 import { shellWord } from '../output/shell-word.ts';
-import { parseMember } from '../parse/address.ts';
 import type { Answers, Issued, Joining, Plan, SitePlan } from './answers.ts';
 import { type Asker, withWayBack } from './ask.ts';
 import { certificateFault, type TlsAnswer } from './certificate.ts';
-import { cidrFault, type Fault, nameFault, networksIn } from './checks.ts';
+import { cidrFault, nameFault, networksIn } from './checks.ts';
 import { askCluster, findCluster, type Start } from './join-interview.ts';
 import { askLicense, expiryFault, findLicense } from './license-interview.ts';
+import { changeAddress, changePorts, findPublicAddress, flaggedAddress } from './own-address.ts';
 import {
   askBranchReach,
   askSharedAddress,
@@ -19,9 +18,7 @@ import {
 } from './site-interview.ts';
 import { mayKeepSource, termsOf } from './site-rules.ts';
 import {
-  addressOf,
   fixedFacts,
-  isBehindNat,
   type Line,
   lansOf,
   offersService,
@@ -33,16 +30,6 @@ import {
 } from './summary.ts';
 import { askUplinks, flaggedUplinks } from './uplinks.ts';
 import { checkedFlag, pathOf, refuseFlag, type World } from './world.ts';
-
-const addressFault = (text: string): Fault =>
-  parseMember(text)
-    ? undefined
-    : 'Enter an IP address or a host name, with or without a port, such as 203.0.113.5:8080.';
-
-function withPort({ settings }: World, text: string): string {
-  const address = parseMember(text, settings.apiPort);
-  return address ? formatAddress(address) : text;
-}
 
 function flaggedTls({ input, running, settings, canSelfSign }: World): TlsAnswer | null | undefined {
   const [cert, key] = [pathOf(input.text('tls-cert')), pathOf(input.text('tls-key'))];
@@ -103,11 +90,10 @@ function flagged(world: World, saved: Answers): Answers {
     );
   if (names.length === 0)
     throw usageFailure('this host has no interface that is up besides loopback; bring one up first.');
-  const address = checkedFlag(world, 'advertise-address', addressFault);
   const all = {
     name: checkedFlag(world, 'name', nameFault),
     parent,
-    address: address && withPort(world, address),
+    ...flaggedAddress(world),
     uplinks: flaggedUplinks(world),
     tls: flaggedTls(world),
     closed: input.toggle('closed'),
@@ -140,35 +126,6 @@ async function askTls({ canSelfSign }: World, asker: Asker): Promise<TlsAnswer |
     check: (text) => certificateFault(cert, pathOf(text)),
   });
   return { cert, key: pathOf(key) };
-}
-
-async function askAddress(world: World, asker: Asker, fallback: string): Promise<string> {
-  const answer = await asker.text({
-    flag: 'advertise-address',
-    message: 'Address of this host',
-    help: 'Other peers connect to this address, and invitations include it. Behind NAT, give the public address that is forwarded to this host.',
-    fallback,
-    check: addressFault,
-  });
-  return withPort(world, answer);
-}
-
-/** Null: the host's own address. */
-async function askPublicAddress(world: World, asker: Asker, plan: Plan): Promise<string | null> {
-  const { name, seen = '' } = plan.joining?.welcome ?? {};
-  const [outside, own] = [withPort(world, seen), addressOf(world, plan)];
-  const choice = await asker.choose({
-    flag: 'advertise-address',
-    message: 'Address of this host',
-    help: `This host is behind NAT: ${name} sees it as ${seen}. If unsure, choose the first option. The agent detects port forwarding automatically.`,
-    choices: [
-      { name: `${own}  no forwarded ports: outbound connections only`, value: 'own' },
-      { name: `${outside}  the ports are forwarded, as in a cloud`, value: outside },
-      { name: 'another address', value: 'other' },
-    ],
-  });
-  if (choice === 'other') return askAddress(world, asker, outside);
-  return choice === 'own' ? null : choice;
 }
 
 /** Null: a full member. */
@@ -243,11 +200,10 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
           fallback: plan.parent,
         }),
       };
-    case 'address': {
-      const address = await askAddress(world, asker, addressOf(world, plan));
-      // An address that is not set follows the host's own.
-      return { address: address === addressOf(world, { ...plan, address: null }) ? null : address };
-    }
+    case 'address':
+      return changeAddress(world, asker, plan);
+    case 'ports':
+      return changePorts(world, asker, plan);
     case 'uplinks':
       return { uplinks: await askUplinks(world, asker) };
     case 'tls':
@@ -379,16 +335,7 @@ export function agreeOnHost(
       const plan = keep({ site, isHub: site?.kind === 'hub' });
       refuseUngranted(world, plan);
       for (const text of siteNotes(world, plan)) note(text);
-      // A branch needs no open port, and the agent detects forwarded ones.
-      if (plan.site || !isBehindNat(world, plan)) return plan;
-      if (asker !== undefined) return keep({ address: await askPublicAddress(world, asker, plan) });
-      const { name, seen } = joining?.welcome ?? {};
-      note(
-        `Note: ${name} sees this host as ${seen}, not as ${splitAddress(addressOf(world, plan)).host}. ` +
-          'If a member can connect to this host at that public address, the agent switches to it ' +
-          'automatically. To set a fixed address instead, use --advertise-address.',
-      );
-      return plan;
+      return keep(await findPublicAddress(world, plan, note));
     };
 
     let plan = await enter(await findCluster(world, answers));

@@ -1,11 +1,14 @@
 /** The defaults of `arctic setup`, and the summary that shows them. Pure. */
 
+import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { MOST_IN_REACH } from '../../events/catalogue/role.ts';
 import { formatAddress, splitAddress } from '../../events/net/address.ts';
+import type { DataPorts } from '../../events/net/data-ports.ts';
 import type { BranchReach } from '../../events/sites.ts';
 import { reachText } from '../../events/text/role-text.ts';
 import { uplinksText } from '../../events/text/uplink-text.ts';
+import { isPrivateAddress } from '../../projections/desired/public-address.ts';
 import { isInternalInterface, isPrivate, siteSegments } from '../../projections/desired/site-networks.ts';
 import { printable } from '../output/terminal.ts';
 import { type Answers, expiryDate, type Joining, type Plan, type Transport } from './answers.ts';
@@ -59,6 +62,8 @@ export function planOf(world: World, answers: Answers, joining: Joining | null):
     name: standing?.name ?? answers.name ?? joining?.welcome?.replaces ?? hostName,
     parent,
     address: answers.address,
+    ...(answers.tproxyPort && { tproxyPort: answers.tproxyPort }),
+    ...(answers.tunnelPort && { tunnelPort: answers.tunnelPort }),
     uplinks: answers.uplinks,
     tls: answers.tls !== undefined ? answers.tls : selfSigned ? 'self-signed' : null,
     closed,
@@ -82,6 +87,12 @@ export function addressOf({ settings, interfaces, standing }: World, plan: Plan)
   return plan.address ?? standing?.address ?? settings.advertiseAddress ?? own;
 }
 
+/** The data ports that other peers will be given. */
+export const portsOf = ({ settings }: World, plan: Plan): DataPorts => ({
+  tproxy_port: plan.tproxyPort ?? settings.advertisePorts.tproxy_port,
+  tunnel_port: plan.tunnelPort ?? settings.advertisePorts.tunnel_port,
+});
+
 /** The member saw an address that this host does not have, and nobody has said which one to use. */
 export function isBehindNat(world: World, { joining, address }: Plan): boolean {
   const seen = joining?.welcome?.seen;
@@ -100,6 +111,7 @@ export interface Line {
     | 'name'
     | 'parent'
     | 'address'
+    | 'ports'
     | 'uplinks'
     | 'tls'
     | 'closed'
@@ -214,6 +226,21 @@ function termsLines({ secret, welcome }: Joining): readonly Line[] {
   ];
 }
 
+/** The ports have a line if a router may change their numbers. */
+function addressLines(world: World, plan: Plan, isFirst: boolean): readonly (Line | false)[] {
+  const address = addressOf(world, plan);
+  const { host } = splitAddress(address);
+  const isPublicHub = plan.site?.kind === 'hub' && !isPrivateAddress(address);
+  const advice = isPublicHub ? 'if it may change, give a DNS name' : 'behind NAT, give the public one';
+  const { tproxy_port, tunnel_port } = portsOf(world, plan);
+  const isForwarded = Boolean(world.asker && plan.address) && interfaceWith(world, host) === undefined;
+  return [
+    line('address', 'Address', isFirst && isIP(host) !== 0 ? `${address}  (${advice})` : address),
+    (isForwarded || (plan.tproxyPort ?? plan.tunnelPort) !== undefined) &&
+      line('ports', 'Ports', `public TCP and UDP ${tproxy_port}, and UDP ${tunnel_port}`),
+  ];
+}
+
 /** The rule of `proposeReject`, which needs the networks of the service. */
 const PROPOSED_ON_FAILURE = 'reject if there is no direct route; else bypass, NOT encrypted';
 
@@ -225,7 +252,6 @@ export function summaryOf(world: World, plan: Plan): readonly Line[] {
   const member = joining?.welcome ? `${joining.welcome.name} at ${joining.address}` : joining?.address;
   const api =
     tls === 'self-signed' ? 'HTTPS, with a self-signed certificate' : tls && `HTTPS, with ${tls.cert}`;
-  const address = addressOf(world, plan);
   const exitDown = plan.onFailure === 'reject' ? 'traffic is rejected' : 'traffic is bypassed, NOT encrypted';
   const isFirst = alone && joining === null;
   const hasService = offersService(world, plan);
@@ -244,7 +270,7 @@ export function summaryOf(world: World, plan: Plan): readonly Line[] {
     standing === undefined && line('name', 'Name', plan.name),
     ...siteLines(world, plan),
     line('parent', 'Interface', plan.parent),
-    line('address', 'Address', isFirst ? `${address}  (behind NAT, give the public one)` : address),
+    ...addressLines(world, plan, isFirst),
     (world.asker ? world.lines.length > 1 : plan.uplinks) &&
       line('uplinks', 'Uplinks', plan.uplinks ? uplinksText(plan.uplinks) : 'unchanged'),
     mayChooseTls(world) && line('tls', 'API', api ?? 'plain HTTP'),

@@ -89,7 +89,20 @@ export const SETUP_FLAGS = [
     type: 'text',
     value: 'HOST[:PORT]',
     summary:
-      'Address at which other peers reach this host. If this host is behind NAT, give its public address.',
+      'Address at which other peers reach this host. If this host is behind NAT, give its public address. With a DNS name, peers follow a change of the address.',
+  },
+  {
+    name: 'advertise-tproxy-port',
+    type: 'integer',
+    value: 'PORT',
+    summary:
+      "Public port (TCP and UDP) that a router forwards to this host's TPROXY_PORT, if the numbers differ.",
+  },
+  {
+    name: 'advertise-tunnel-port',
+    type: 'integer',
+    value: 'PORT',
+    summary: "Public UDP port that a router forwards to this host's TUNNEL_PORT, if the numbers differ.",
   },
   { name: 'name', type: 'text', value: 'NAME', summary: 'Name of this peer (default: its host name).' },
   {

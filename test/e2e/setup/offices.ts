@@ -80,6 +80,8 @@ export async function connectOffices(t: Test, lab: Lab, gateways: Gateways): Pro
     const isShown = office === 'hq' || office === 'paris';
     const asked = office === 'hq' ? await person.sees(/arrow keys/, 90_000) : '';
     if (asked) await person.accept(FIRST_QUESTION, /^Connect offices/);
+    // The lab's provider routes private addresses.
+    if (asked) await person.answer(/\? DNS name or public address/);
     const summary = await person.sees(SUMMARY, 90_000);
     if (isShown) showsBlock(t, asked + summary, page.take(`${office}# arctic setup`));
     await person.accept(SUMMARY, /^Go ahead/);

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
 import { fold } from '../../../cli/output/output.ts';
-import type { Answers } from '../../../cli/setup/answers.ts';
+import { type Answers, settingsOf } from '../../../cli/setup/answers.ts';
 import { type Asker, DEFAULT_ANSWERS } from '../../../cli/setup/ask.ts';
 import { agreeOnHost } from '../../../cli/setup/interview.ts';
 import { verdictOf } from '../../../cli/setup/verdict.ts';
@@ -261,4 +261,41 @@ t.test('the last screen has the command for a LAN that the site lacks', async (t
       .map((one) => `${typeof one === 'string' ? one : remedyText(one.steps)}\n`)
       .join(''),
   );
+});
+
+t.test('a head office with a private address is asked for its public one', async (t) => {
+  const behindRouter = {
+    lines: ['wan0'],
+    interfaces: [{ name: 'wan0', addresses: ['192.168.178.2/24'] }, host().interfaces[1]],
+  };
+  const { plan, screen } = await attended(behindRouter, [
+    'hub',
+    'hq.example:18080',
+    'ports',
+    '62000',
+    '52840',
+  ]);
+  const settings = {
+    ADVERTISE_ADDRESS: 'hq.example:18080',
+    ADVERTISE_TPROXY_PORT: '62000',
+    ADVERTISE_TUNNEL_PORT: '52840',
+  };
+  t.has(settingsOf(plan, directory), settings);
+  const flags = {
+    'connect-sites': true,
+    'advertise-address': 'hq.example:18080',
+    'advertise-tproxy-port': '62000',
+    'advertise-tunnel-port': '52840',
+  };
+  t.has(settingsOf(await unattended(behindRouter, flags), directory), settings, 'flags give the same');
+  await t.rejects(unattended(behindRouter, { 'advertise-tunnel-port': '65536' }), /--advertise-tunnel-port/);
+  t.equal((await attended(behindRouter, ['hub'])).plan.address, null, 'Enter keeps the private one');
+
+  const notes: string[] = [];
+  const script = {
+    ...worldIn(directory)({ 'connect-sites': true }, undefined, DEFAULT_ANSWERS),
+    ...behindRouter,
+  };
+  t.notOk((await agreeOnHost(script, {}, ignore, (note) => notes.push(note))).address);
+  matchSnapshot(t, 'setup/public-address', `${screen}\n\n${fold(notes[0], 80)}\n`);
 });
