@@ -59,6 +59,7 @@ const SLOW = [
   'simulation/cluster/bundle',
   'simulation/cluster/interrupted-join',
   'simulation/cluster/local-networks',
+  'simulation/cluster/moved-hub',
   'simulation/cluster/returned-exit',
   'simulation/cluster/seeds',
   'simulation/cluster/sites',

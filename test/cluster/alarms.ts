@@ -334,6 +334,7 @@ function ofHost(model: Model, host: Site): Alarms {
     'drift.found': maybe(model.tampered(host)),
     drift: maybe(model.tampered(host)),
     'changes-refused': maybe(rebuilt, forked, full, skewed, asking, aheadOfHub),
+    'own-address-lost': noticed(had(`moved ${host}`), manual.REPAIR, 0),
     'guard-kept': maybe(rebuilt),
     'own-history-forked': maybe(forked),
     'origin.quarantined': maybe(forked),

@@ -100,6 +100,8 @@ export interface Acts {
   deleteRoutingRules(site: Site): Promise<void>;
   /** The addresses get no route, so that the witnesses see the packets that Arctic leaves alone. They outlast a boot. */
   addAddresses(site: Site, device: string, cidrs: Addresses): Promise<End>;
+  /** Each uplink gets another public address, and the old ones lead nowhere. Gives the new `HOST:PORT` of the API. */
+  renumber(site: Site): Promise<string>;
   copy(site: Site): Promise<Copy>;
   /** Kills the agent. The next machine has neither files nor rules. */
   destroy(site: Site): Promise<void>;

@@ -12,6 +12,8 @@ export type EffectName =
   /** `tampered`: another program deleted a kernel object of the agent. `forgotten`: a NAT or conntrack lost its entries. */
   | `${'tampered' | 'forgotten' | 'filtered' | 'intruded' | 'misled' | 'redeclared'} ${Site}`
   | `${'no UDP' | 'no carrier port' | 'disk full' | 'clock off' | 'clock far off'} ${Site}`
+  /** Beside the `cut` of its lines: the host has new addresses, and the cluster records the old one. */
+  | `moved ${Site}`
   /** Beside `clock far off`, if the step went back. */
   | `clock far behind ${Site}`
   /** A `lossy` line flaps or loses most packets, and a `worn` one few or only long ones. A `partial` one passes only TCP. */

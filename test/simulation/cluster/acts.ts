@@ -33,6 +33,7 @@ export function actsOf(world: World, replace: Acts['replace']): Omit<Acts, 'boot
         await kernel.other.rt.deleteRule(rule);
     }),
     addAddresses: on((host, device, cidrs) => host.addAddresses(device, cidrs)),
+    renumber: on((host) => host.renumber()),
     copy: on(async (host) => {
       const copy = { ms: world.now(), directory: mkdtempSync(join(host.directory, 'copy-')) };
       cpSync(host.env['DATA_DIR'], join(copy.directory, 'data'), { recursive: true });

@@ -31,7 +31,6 @@ const indexOf = (kernel: FakeKernel, name: string): number =>
 export class Host {
   readonly world: World;
   readonly site: Site;
-  readonly wires: readonly Wire[];
   readonly directory: string;
   readonly env: Record<string, string>;
   readonly descriptors = createDescriptors();
@@ -54,7 +53,6 @@ export class Host {
 
   constructor(world: World, plan: Plan, site: Site, parent: string) {
     [this.world, this.#plan, this.site] = [world, plan, site];
-    this.wires = world.network.wires.filter((wire) => wire.site === site);
     this.directory = join(parent, site);
     this.random = seededRandom(world.random.fraction() * 2 ** 32);
     const [{ address, seen }] = this.wires;
@@ -70,6 +68,10 @@ export class Host {
       ...(address === seen && { ADVERTISE_ADDRESS: `${address}:8080` }),
     };
     mkdirSync(this.directory);
+  }
+
+  get wires(): readonly Wire[] {
+    return this.world.network.wires.filter(({ site }) => site === this.site);
   }
 
   get isFrozen(): boolean {
@@ -134,6 +136,20 @@ export class Host {
         await this.kernel.other.rt.deleteAddress(indexOf(this.kernel, device), one.cidr);
       }
     };
+  }
+
+  /** The operator also corrects ADVERTISE_ADDRESS, for the next start. */
+  async renumber(): Promise<string> {
+    const { rt } = this.kernel.other;
+    const before = this.wires;
+    this.world.network.renumber(this.site);
+    for (const [at, { device, address }] of this.wires.entries()) {
+      await rt.addAddress(indexOf(this.kernel, device), `${address}/24`);
+      await rt.deleteAddress(indexOf(this.kernel, device), `${before[at].address}/24`);
+    }
+    const api = `${this.wires[0].address}:8080`;
+    this.env['ADVERTISE_ADDRESS'] &&= api;
+    return api;
   }
 
   wireTo(destination: string, mark: number): Wire | undefined {

@@ -17,7 +17,7 @@ export type Port = 'udp' | 'carrier';
 export const ONE_WAY_MS = 10;
 
 export class Network {
-  readonly wires: readonly Wire[];
+  wires: readonly Wire[];
   readonly #time: VirtualTime;
   readonly #changed: () => void;
   /** Lines, and `PORT SITE`, once for each fault that lasts. */
@@ -40,10 +40,19 @@ export class Network {
 
   passes(a: Wire | undefined, b: Wire | undefined): boolean {
     return (
-      a !== undefined &&
-      b !== undefined &&
+      this.wires.includes(a) &&
+      this.wires.includes(b) &&
       !this.#faults.some(({ what }) => what === a.line || what === b.line)
     );
+  }
+
+  /** Gives each line of a site without NAT the next address of its network. Nothing passes over the old wires. */
+  renumber(site: Site): void {
+    this.wires = this.wires.map((wire) => {
+      const address = wire.address.replace(/\d+$/, (last) => String(Number(last) + 1));
+      return wire.site === site ? { ...wire, address, seen: address } : wire;
+    });
+    this.#changed();
   }
 
   /** For how long the port has been closed at one of the sites; undefined while it is open. */

@@ -6,6 +6,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Test } from 'tap';
+import { ADDRESS_STEPS } from '../../cluster/address-steps.ts';
 import type { Plan } from '../../cluster/contract.ts';
 import { JOIN_STEPS } from '../../cluster/join-steps.ts';
 import { live } from '../../cluster/live.ts';
@@ -16,7 +17,7 @@ import { withSimulatedCluster } from './cluster.ts';
 
 const SHOWN = 5;
 const DRAWN_STEPS = 6;
-const steps = { ...STEPS, ...JOIN_STEPS, ...SITE_STEPS };
+const steps = { ...STEPS, ...JOIN_STEPS, ...SITE_STEPS, ...ADDRESS_STEPS };
 
 /** A quiet day costs as much as a hundred other seeds. */
 export const { 'leave the cluster alone': _, ...SHORT_STEPS } = steps;
