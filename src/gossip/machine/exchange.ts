@@ -204,6 +204,7 @@ export function createExchange(deps: ExchangeDeps): Exchange {
       ? []
       : deps.intake.wants(link, history.wants(link.peer, link.known, claimed())).slice(0, PULL_ORIGINS);
     if (pulling.has(link)) pullsAgain.add(link);
+    else link.isFetching = wants.length > 0;
     if (wants.length === 0) {
       done();
       return;
@@ -217,6 +218,7 @@ export function createExchange(deps: ExchangeDeps): Exchange {
     function* storing(batches: readonly Batch[] | undefined): Work {
       pulling.delete(link);
       for (const [origin] of wants) if (claims.get(origin) === claimedAt) claims.delete(origin);
+      link.isFetching = batches !== undefined;
       if (batches === undefined) return done();
       let progress = false;
       const stuck = new Set(wants.map(([origin]) => origin));
@@ -233,6 +235,7 @@ export function createExchange(deps: ExchangeDeps): Exchange {
       // A claim to hold more of our own history that is not made good must not keep this host from writing.
       if (stuck.has(identity.peerId)) link.known.forget(identity.peerId);
       const again = pullsAgain.delete(link) || progress;
+      link.isFetching = again;
       if (!again) return done();
       // Let other work in between two ranges.
       deps.machine.clock.after(0, () => pull(link, done));

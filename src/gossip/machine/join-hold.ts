@@ -13,7 +13,7 @@ const KEY = 'joining_through';
  * nothing in that time. The hold is stored, because a restart or an outage can fall into it.
  */
 export interface JoinHold {
-  /** The member through which this host is joining, until the host knows its role and whether the cluster is closed. */
+  /** The member through which this host is joining, until the host knows its role and the closure, and no more events are arriving. */
   through(): PeerId | undefined;
   /** Why this host may change nothing. Undefined once it has its own admission. */
   reason(): string | undefined;
@@ -49,7 +49,7 @@ export function createJoinHold(
     const link = links.get(peer);
     const agrees = link?.remote !== undefined && link.differsSince === undefined;
     const hasDeparted = (views.peers.get(peer)?.departures.length ?? 0) > 0;
-    return agrees || hasDeparted || (isClosed(views) && isAdmittedBy(peer));
+    return agrees || hasDeparted || (isClosed(views) && isAdmittedBy(peer) && !link?.isFetching);
   }
   const through = (): PeerId | undefined => (stored === undefined || isOver(stored) ? undefined : stored);
 

@@ -31,6 +31,8 @@ export interface Link {
   inboundAt: number | undefined;
   /** Monotonic time of the first offer that the peer has taken since then. */
   offeredAt: number | undefined;
+  /** This host is pulling one range after another from the peer. */
+  isFetching?: boolean;
   /** The peer itself answered this host's last dial; else `dialFault` says why not. */
   direct: boolean;
   dialFault: PeerReason | undefined;

@@ -192,6 +192,24 @@ t.test('a host waits for its own admission, which follows the closure in a long 
   t.equal(invited.log.read({ entity: invited.peerId, types: ['peer.admitted'] }).length, 1);
 });
 
+t.test("a join lasts while the other members' events are arriving", async (t) => {
+  const { world, a, b, host, invite } = closedCluster();
+  const events = 3 * PULL_EVENTS;
+  for (let n = 0; n < events; n += 1) b.write(`change ${n}`);
+  t.ok(world.until(() => world.converged(), 60_000));
+  const invited = host();
+  world.blocked.add(`${b.index}>${invited.index}`);
+  const { secret } = invite();
+  // Longer than an ordinary request may take.
+  world.tap = ({ body }) => {
+    if (invited.views.peers.get(b.peerId)) invited.slowness = 7_000;
+    return body;
+  };
+  world.tryJoin(invited, a.address, secret);
+  t.ok(world.until(() => invited.running.joiningThrough() === undefined, 120_000));
+  t.ok((invited.log.versionVector()[b.peerId] ?? 0) > events);
+});
+
 for (const end of ['a refusal', 'an operator'] as const)
   t.test(`${end} ends a join that the member has never seen`, async (t) => {
     const { world, a, host, invite } = closedCluster();
