@@ -1,6 +1,9 @@
 /** What every Kernel must do with links, addresses, routes and policy rules. */
+
 import type { Test } from 'tap';
+import { readRoutedNetworks } from '../../../src/host/routed-networks.ts';
 import type { RouteRequest, RuleRequest } from '../../../src/kernel/contract.ts';
+import { ARCTIC_PROTOCOL } from '../../../src/kernel/rt/schema.ts';
 import { type MakeSubject, nextNotice, refused } from './subject.ts';
 
 const isAdded = ({ protocol, priority }: { protocol: number; priority: number }): boolean =>
@@ -180,6 +183,30 @@ export function routingCompliance(t: Test, make: MakeSubject): void {
       (await kernel.rt.rules('ipv4')).some((rule) => rule.priority === 32766),
       'the rules of the host are left',
     );
+  });
+
+  t.test('routing: the private networks that other programs route, in any table', async (t) => {
+    const { kernel } = await make(t);
+    const oif = (await kernel.rt.links()).find((link) => link.name === 'lo')?.index ?? 0;
+    const [STATIC, BGP] = [4, 186];
+    for (const [destination, table, protocol, type = 'unicast'] of [
+      ['172.20.5.0/24', 254, STATIC],
+      ['172.20.5.0/24', 52, STATIC],
+      ['10.0.0.0/8', 1000, BGP],
+      ['fd05::/48', 220, STATIC],
+      ['172.64.0.0/16', 254, BGP],
+      ['0.0.0.0/1', 254, STATIC],
+      ['10.1.0.0/24', 254, ARCTIC_PROTOCOL],
+      ['192.168.0.0/16', 100, STATIC, 'local'],
+    ] as const) {
+      const family = destination.includes(':') ? 'ipv6' : 'ipv4';
+      await kernel.rt.addRoute({ family, destination, table, protocol, type, oif });
+    }
+    t.strictSame((await readRoutedNetworks(kernel.rt)).map(({ cidr }) => cidr).sort(), [
+      '10.0.0.0/8',
+      '172.20.5.0/24',
+      'fd05::/48',
+    ]);
   });
 
   t.test("routing: a route of another maker's is left, unless it is named", async (t) => {
