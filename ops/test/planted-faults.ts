@@ -232,10 +232,17 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
   },
   {
     name: 'a-standby-gateway-answers-in-plaintext',
-    file: 'src/rules/guard/table.ts',
-    text: 'desired.partner_sources ?? []',
-    replacement: '[]',
-    test: 'test/e2e/topologies/gateway-pair.test.ts',
+    file: 'src/rules/guard/arrivals.ts',
+    text: 'partner_sources.length > 0',
+    replacement: 'false',
+    test: 'test/kernel/rules/arrivals.test.ts',
+  },
+  {
+    name: 'a-forged-datagram-releases-a-flow',
+    file: 'src/rules/guard/arrivals.ts',
+    text: "rule('only this exit delivers it', spoofed)",
+    replacement: "rule('only this exit delivers it', pass)",
+    test: 'test/kernel/rules/arrivals.test.ts',
   },
   {
     name: 'a-bundle-with-lost-events-verifies',

@@ -150,13 +150,21 @@ export interface InnerNetwork {
   readonly outer: readonly string[];
   /** Its parts that a route of their own leads through those. */
   readonly routed: readonly Cidr[];
-  /** Absent if the host is directly connected to it. `router`: a route leads there. `assumed`: no route does, but its uplink is public. */
+  /** Absent if the host is directly connected to it. `router`: a route leads there. `assumed`: no route does, but it is the site's, or its uplink is public. */
   readonly behind?: 'router' | 'assumed';
 }
 
 /** A destination of routes, with the choice of a narrowed one. */
 export interface GuardedServers extends Partial<Choice> {
   readonly cidr: Cidr;
+}
+
+/** Traffic that may reach an exit of services with `reject` unencrypted, because a service with `direct` takes it. */
+export interface Bypass extends GuardedServers {
+  /** This host is the entry, and the packets come from the servers. */
+  readonly is_reply?: true;
+  /** A declared network of the entry. Without it, a request passes only if its source is in no such network. */
+  readonly client?: Cidr;
 }
 
 /** The networks that the services with `reject` declare for one of their exits. */
@@ -166,6 +174,11 @@ export interface GuardedNetworks {
   readonly servers: readonly GuardedServers[];
   /** Another exit may decrypt the packets of those clients. */
   readonly has_other_exits?: true;
+  /** The other sites' networks that have `reject` in both directions. Their packets must come through Arctic. */
+  readonly remote?: readonly Cidr[];
+  /** On a gateway: the networks of its site. */
+  readonly site?: readonly Cidr[];
+  readonly bypasses?: readonly Bypass[];
 }
 
 export interface DesiredFirewall {
@@ -206,6 +219,8 @@ export interface DesiredFirewall {
   readonly partner_sources?: readonly Cidr[];
   /** Only beside a guard, and absent if there are none. Set by src/desired-state. */
   readonly inner_networks?: readonly InnerNetwork[];
+  /** The interfaces that lead outside, and to no network of this site. Set likewise. */
+  readonly uplinks?: readonly string[];
   /** Nothing is captured; only the guard stands. Set by src/desired-state while the license is suspended. */
   readonly guard_only?: true;
 }

@@ -44,7 +44,7 @@ export function deriveServices(
     firewall: {
       ...firewallServices(relevant, marks, iptun),
       ...(relevant.guarded.length > 0 && {
-        guarded_networks: guardedNetworks(views, relevant.guarded, local),
+        guarded_networks: guardedNetworks(views, relevant, local),
       }),
       ...partnerSources(views, local, tproxy),
     },

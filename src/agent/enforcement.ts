@@ -202,6 +202,7 @@ export function wireEnforcement(
         ...guard.facts(),
         lost: (guarded_exit ?? guarded_peers) && inner.current().filter(({ isLost }) => isLost),
         unknown: innerWatch.unknown(),
+        unrouted: guarded_exit ? innerWatch.unrouted() : [],
       };
     },
     networks: networks.current,

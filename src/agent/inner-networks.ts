@@ -5,7 +5,7 @@ import type { Clock } from '../../events/clock.ts';
 import { splitAddress } from '../../events/net/address.ts';
 import { networkIndex } from '../../events/net/network-index.ts';
 import { uplinksOf } from '../../events/net/uplinks.ts';
-import { serversOf } from '../../projections/desired/guarded-networks.ts';
+import { serversOf } from '../../projections/desired/guarded-routes.ts';
 import { relevantServices } from '../../projections/desired/relevant.ts';
 import type { Views } from '../../projections/views.ts';
 import {
@@ -15,6 +15,7 @@ import {
   type KnownNetwork,
   MAX_DEFAULT_LENGTH,
   unknownNetworks,
+  unroutedNetworks,
 } from '../desired-state/inner-networks.ts';
 import { observed } from '../desired-state/observed.ts';
 import type { Kernel } from '../kernel/contract.ts';
@@ -32,6 +33,8 @@ export interface InnerNetworkDeps {
 const MAIN_TABLE = 254;
 /** By RTPROT_*. */
 const KINDS: Readonly<Record<number, Hop['kind']>> = { 2: 'connected', 3: 'static', 4: 'static' };
+/** Router advertisements and DHCP. dhcpcd replaces the kernel's route to each connected network with one of these. */
+const OF_LEASES = [9, 16];
 const MULTICAST = /^(22[4-9]\.|23\d\.|ff..:)/;
 /** Zebra, BIRD and BGP may have a million routes. */
 const OF_THE_INTERNET = [11, 12, 186];
@@ -51,16 +54,20 @@ async function readHops({ rt }: InnerNetworkDeps['kernel']): Promise<Hop[]> {
   return routes
     .filter(({ type, destination }) => type === 'unicast' && !MULTICAST.test(destination))
     .flatMap(({ destination, protocol, table, ...route }) =>
-      (route.nextHops ?? [route]).flatMap(({ oif = 0 }) => {
+      (route.nextHops ?? [route]).flatMap(({ oif = 0, gateway }) => {
         const name = names.get(oif) ?? 'lo';
-        const kind = table === MAIN_TABLE ? (KINDS[protocol] ?? 'other') : 'policy';
+        const isPrefix =
+          OF_LEASES.includes(protocol) &&
+          gateway === undefined &&
+          !/^[\d.]+\/32$|\/(0|128)$/.test(destination);
+        const kind = table !== MAIN_TABLE ? 'policy' : isPrefix ? 'connected' : (KINDS[protocol] ?? 'other');
         return /^(lo$|arctun|svc_)/.test(name) ? [] : { cidr: destination as Cidr, interface: name, kind };
       }),
     );
 }
 
 /** `delivered`: the destinations of the services with `reject` that end here, unless this host carries them on as a hub. */
-function declaredFor(views: Views, local: PeerId): Declared & { readonly delivered: readonly Cidr[] } {
+function declaredFor(views: Views, local: PeerId): Declared & Record<'site' | 'delivered', readonly Cidr[]> {
   const self = views.peers.get(local);
   const { guarded, entries, refusing } = relevantServices(views, local);
   const onward = networkIndex(serversOf(views, [...entries, ...refusing]).map(({ cidr }) => cidr));
@@ -75,6 +82,7 @@ function declaredFor(views: Views, local: PeerId): Declared & { readonly deliver
       ...((self?.client_networks ?? []) as readonly Cidr[]),
       ...servers.filter((cidr) => !onward.has(cidr)),
     ],
+    site: (self?.site_id === undefined ? [] : (self.client_networks ?? [])) as readonly Cidr[],
     delivered: servers.filter((cidr) => !onward.covers(cidr)),
   };
 }
@@ -87,6 +95,7 @@ export function createInnerNetworkWatch(deps: InnerNetworkDeps) {
   let turn = Promise.resolve();
   let restsUntil = 0;
   let unknown: readonly Cidr[] = [];
+  let unrouted: readonly Cidr[] = [];
 
   async function read(): Promise<void> {
     const begun = clock.monotonic();
@@ -94,7 +103,8 @@ export function createInnerNetworkWatch(deps: InnerNetworkDeps) {
       const hops = await readHops(kernel);
       const declared = declaredFor(views, localPeer);
       const found = innerNetworks(networks.current(), hops, declared);
-      unknown = unknownNetworks(declared.delivered, found, hops);
+      unrouted = unroutedNetworks(declared.site, found, hops);
+      unknown = unknownNetworks(declared.delivered, found, hops).filter((cidr) => !unrouted.includes(cidr));
       restsUntil = begun + Math.min(MAX_REST_MS, REST_FACTOR * (clock.monotonic() - begun));
       networks.set(found);
       const text = JSON.stringify(networks.current());
@@ -118,6 +128,8 @@ export function createInnerNetworkWatch(deps: InnerNetworkDeps) {
     networks,
     /** The destinations for which this exit has only a default route. */
     unknown: () => unknown,
+    /** The networks of this site that the guard blocks, because they have no route. */
+    unrouted: () => unrouted,
     refresh,
     start(): Promise<void> {
       // IPv4 reports no routes that go with their link or address.

@@ -1,7 +1,8 @@
 /** Adjusts the configured state to the circumstances of this host. Pure. */
 
-import type { PeerId } from '../../events/brand.ts';
+import type { Cidr, PeerId } from '../../events/brand.ts';
 import { networkIndex } from '../../events/net/network-index.ts';
+import { isWithin } from '../../events/net/route-choice.ts';
 import type {
   DesiredName,
   DesiredServices,
@@ -14,7 +15,7 @@ export interface Circumstances {
   /** A suspended license stops every service and keeps its configuration. */
   readonly suspended: boolean;
   readonly detours: Detours;
-  readonly inner: readonly (InnerNetwork & { readonly interface?: string })[];
+  readonly inner: readonly (InnerNetwork & { readonly interface?: string; readonly isOutside?: true })[];
 }
 
 type Configured = <N extends DesiredName>(name: N) => DesiredServices[N];
@@ -40,10 +41,24 @@ function exitInUse(entry: DesiredTproxyService, plane: 'tcp' | 'tunnel', detours
   return exitsOfEntry(entry).find((exit) => exit === chosen) ?? entry.peer_id;
 }
 
+/** The site's networks come from the configuration, so a new one is guarded before its first packet is decrypted. */
+function siteNetworks(site: readonly Cidr[], all: Circumstances['inner']): readonly InnerNetwork[] {
+  const known = new Set(all.flatMap(({ cidr, behind }) => (behind === 'assumed' ? [] : cidr)));
+  return site.flatMap((cidr) => {
+    const outside = all.find((one) => one.isOutside && isWithin(cidr, one.cidr));
+    if (outside === undefined || known.has(cidr)) return [];
+    const routed = outside.routed.filter((one) => isWithin(one, cidr));
+    return { cidr, outer: outside.outer, routed, behind: 'assumed' } as const;
+  });
+}
+
 /** Also takes a client network off the declared ones if it contains a LAN of this host, whose own traffic must pass. */
-function withInner(firewall: DesiredServices['firewall'], inner: Circumstances['inner']) {
+function withInner(firewall: DesiredServices['firewall'], all: Circumstances['inner']) {
   const { guarded_exit, guarded_peers, guarded_networks: declared } = firewall;
-  const inner_networks = inner
+  const ofSite = siteNetworks(declared?.site ?? [], all);
+  const inner = all.filter(({ cidr, isOutside }) => !isOutside && !ofSite.some((one) => one.cidr === cidr));
+  const outside = all.find(({ isOutside }) => isOutside);
+  const inner_networks = [...inner, ...ofSite]
     .filter(({ behind }) => behind !== 'assumed' || guarded_exit)
     .map(({ cidr, outer, routed, behind }) => ({ cidr, outer, routed, ...(behind && { behind }) }));
   if (!(guarded_exit || guarded_peers) || inner_networks.length === 0) return firewall;
@@ -57,6 +72,7 @@ function withInner(firewall: DesiredServices['firewall'], inner: Circumstances['
   return {
     ...firewall,
     inner_networks,
+    ...(declared && outside && { uplinks: outside.outer }),
     ...(declared && { guarded_networks: { ...declared, clients: declared.clients.filter(isRemote) } }),
   };
 }

@@ -8,6 +8,7 @@ import { familyOf, prefixLength } from '../../events/net/cidr.ts';
 import { networkIndex } from '../../events/net/network-index.ts';
 import { isWithin } from '../../events/net/route-choice.ts';
 import type { InnerNetwork } from '../../projections/desired/contract.ts';
+import { EVERYWHERE } from '../../projections/desired/guarded-routes.ts';
 import { isInternalInterface, isPrivate, PRIVATE } from '../../projections/desired/site-networks.ts';
 
 /** One next hop of a unicast route. */
@@ -22,6 +23,8 @@ export interface KnownNetwork extends InnerNetwork {
   readonly interface: string;
   /** No route names it now. */
   readonly isLost: boolean;
+  /** It stands for the default route of its family. `outer` has the uplinks that lead to no network of the site. */
+  readonly isOutside?: true;
 }
 
 /** The facts that the cluster's configuration has about this host. */
@@ -134,7 +137,46 @@ export function innerNetworks(
       ? []
       : [{ cidr, outer, routed: routedOut(cidr, outer), interface: '', isLost: false, behind: 'assumed' }];
   });
-  return [...found, ...assumed];
+  // A gateway beside its router has one interface for the site and for the outside.
+  const shared = specific
+    .filter(({ cidr, kind }) =>
+      kind === 'connected' ? named.overlaps(cidr) : named.covers(cidr) && !peers.hasPartOf(cidr),
+    )
+    .flatMap((one) => (declared.uplinks.includes(one.interface) ? [] : one.interface));
+  const lans = found.filter((one) => named.overlaps(one.cidr) && !isInternalInterface(one.interface));
+  const uplinks = sorted([
+    ...lans.flatMap(({ outer }) => outer),
+    ...outward.map((one) => one.interface),
+  ]).filter((name) => !shared.includes(name));
+  const hasOwnLan = lans.some((one) => !uplinks.includes(one.interface));
+  const outside = (hasOwnLan && uplinks.length > 0 ? EVERYWHERE : []).map(
+    (cidr): KnownNetwork => ({
+      cidr,
+      outer: uplinks,
+      routed: routedOut(cidr, uplinks).filter(named.overlaps),
+      interface: '',
+      isLost: false,
+      behind: 'assumed',
+      isOutside: true,
+    }),
+  );
+  return [...found, ...assumed, ...outside];
+}
+
+/** The networks of a site for which its gateway has no route. The guard keeps their decrypted traffic off the uplinks. */
+export function unroutedNetworks(
+  site: readonly Cidr[],
+  known: readonly KnownNetwork[],
+  hops: readonly Hop[],
+) {
+  const uplinks = known.find(({ isOutside }) => isOutside)?.outer;
+  if (uplinks === undefined) return [];
+  const routes = [
+    ...known.filter(({ behind }) => behind !== 'assumed'),
+    ...hops.filter((one) => !isDefault(one.cidr)),
+  ];
+  const inward = networkIndex(routes.flatMap((one) => (uplinks.includes(one.interface) ? [] : one.cidr)));
+  return site.filter((cidr) => !inward.covers(cidr) && !routes.some((one) => isWithin(one.cidr, cidr)));
 }
 
 /** Those destinations for which this host has only a default route. The guard cannot tell whether that route leads into the site. */
@@ -143,9 +185,7 @@ export function unknownNetworks(
   known: readonly KnownNetwork[],
   hops: readonly Hop[],
 ): Cidr[] {
-  const placed = networkIndex(
-    [...known, ...hops.filter((one) => !isDefault(one.cidr))].map(({ cidr }) => cidr),
-  );
+  const placed = networkIndex([...known, ...hops].flatMap(({ cidr }) => (isDefault(cidr) ? [] : cidr)));
   const hasDefault = (cidr: Cidr) =>
     hops.some((one) => isDefault(one.cidr) && familyOf(one.cidr) === familyOf(cidr));
   return sorted(destinations).filter(

@@ -590,6 +590,18 @@ export interface GuardFacts {
   readonly lost?: readonly { readonly cidr: string; readonly interface: string }[] | undefined;
   /** The destinations of services with `reject` for which this exit has only a default route. */
   readonly unknown?: readonly string[];
+  /** The networks of this site for which its gateway has no route. */
+  readonly unrouted?: readonly string[];
+  readonly spoofed?: readonly SpoofedPackets[];
+}
+
+/** Packets that arrived unencrypted, although their senders must speak through Arctic. */
+export interface SpoofedPackets {
+  readonly interface: string;
+  /** Since the agent started. */
+  readonly packets: number;
+  /** Undefined if the last ten minutes had no such packet. */
+  readonly sample: { readonly source: string; readonly destination: string } | undefined;
 }
 
 /** The place of this host among the members. */

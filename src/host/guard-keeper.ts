@@ -24,6 +24,7 @@ import { commentsOf, routeMaps } from '../rules/shared/route-maps.ts';
 import { steeringOf } from '../rules/shared/unrouted.ts';
 import { exitsIpv6 } from '../rules/tunnel/desired.ts';
 import { hasGuard, loadSavedGuard, readSavedGuard, saveGuard } from './saved-guard.ts';
+import { createSpoofedPackets } from './spoofed-packets.ts';
 
 export interface GuardKeeperDeps {
   readonly clock: Clock;
@@ -48,6 +49,7 @@ const NEARLY_FULL = 60_000;
 export function createGuardKeeper(configDir: string, deps: GuardKeeperDeps) {
   const { clock, kernel, log, desired, logger } = deps;
   const startedAt = clock.now();
+  const readSpoofed = createSpoofedPackets(kernel.nft);
   /** Undefined unless the guard is kept. */
   let awaited: VersionVector | undefined;
   let isRestoring = false;
@@ -122,6 +124,9 @@ export function createGuardKeeper(configDir: string, deps: GuardKeeperDeps) {
         logger.warn({ reason: unsaved }, 'the guard for the next boot is out of date');
       facts = { ...facts, unsaved };
     }
+    if (desired.part('firewall').guarded_exit)
+      facts = { ...facts, spoofed: await readSpoofed().catch(() => facts.spoofed ?? []) };
+    else facts = { ...facts, spoofed: [] };
     restUntil = begun + Math.min(REVIEW_MS, REST_FACTOR * (clock.monotonic() - begun));
     if (awaited !== undefined || facts.unsaved !== undefined) reviewAfter(REVIEW_MS);
   }

@@ -7,6 +7,8 @@ import type { NftBaseChain, NftChain } from '../kernel/contract.ts';
 
 /** NF_IP_PRI_FIRST, that of the kernel's own hook in bridges. Of two hooks with one priority, the younger is first. */
 const FIRST = -(2 ** 31);
+/** Before every other rule of Arctic that remembers a packet. */
+const BEFORE_STATE = -402;
 /** Before NF_IP_PRI_CONNTRACK_DEFRAG, which would join the fragments of twins. */
 const BEFORE_REASSEMBLY = -401;
 /** Before the rules with which other programs choose a conntrack zone or none. */
@@ -50,9 +52,11 @@ type Row = readonly [
 const HOOKS = {
   prerouting: [
     ['capture', 'out_of_bridge', FIRST, 'gives a captured packet to the relay again when it leaves a bridge'],
+    ['guard', 'arriving', BEFORE_STATE, "drops a packet with another site's source that came out of no tunnel"],
     ['tunnel', 'before_conntrack', BEFORE_REASSEMBLY, 'gives twins their conntrack zones'],
     ['capture', 'answers', BEFORE_RAW, "drops a server's late answer to a captured SYN"],
     ['tunnel', 'received', BEFORE_RAW, 'tracks an answer as its question was tracked'],
+    ['guard', 'tracked', BEHIND_CONNTRACK, 'drops a direct packet of a flow that must stay encrypted'],
     ['tunnel', 'border', PRIORITY, 'admits the packets of peers, before destination NAT'],
     ['capture', 'prerouting', BEHIND_FILTERS, 'captures TCP'],
     ['tunnel', 'prerouting', BEHIND_FILTERS + 2, 'chooses the tunnel'],

@@ -150,6 +150,8 @@ export const TIMED_SETS = {
   client_ports: ['guard', 30 * SECOND, 'note_answer note_client to_client', 'to_client'],
   /** This exit's addresses that servers have seen. Servers give up sooner, and the address may get a new owner. */
   own_addresses: ['guard', HOUR, 'behind_nat dial prerouting replied', 'from_outside prerouting replied'],
+  /** Counts of the packets that came unencrypted in place of carried ones. `doctor` names an interface for this long. */
+  spoofed: ['guard', 10 * MINUTE, 'spoofed', 'agent', 256],
 
   /** Counts of the packets between agents. Unknown addresses have a small set of their own, which a scan may fill. */
   peers: ['lines', MINUTE, 'count_*', 'agent'],

@@ -195,6 +195,17 @@ export function metricEndpoints(app: App, context: ApiContext): void {
           this.inc({ service, name: nameOfService(views, service), side, outcome }, count);
     },
   });
+  new Counter({
+    name: 'arctic_guard_spoofed_packets_total',
+    help: 'Unencrypted packets that the guard dropped on arrival, because their source address must come through Arctic.',
+    labelNames: ['interface'],
+    registers,
+    collect() {
+      this.reset();
+      for (const one of context.guardFacts().spoofed ?? [])
+        this.inc({ interface: one.interface }, one.packets);
+    },
+  });
   registerSilentSiteMetrics(context);
   const answers = new Counter({
     name: 'arctic_http_requests_total',

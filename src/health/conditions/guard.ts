@@ -89,6 +89,53 @@ export const GUARD_CONDITIONS: readonly Condition[] = [
       })),
   },
   {
+    code: 'guard-network-unrouted',
+    // A network is often added to a site before it is built.
+    severity: 'info',
+    area: 'services',
+    summary:
+      "A gateway has no route to one of its site's networks. Arctic drops decrypted traffic for that network, so that the traffic cannot leak out over the default route.",
+    symptoms: ['Traffic is not being routed'],
+    detect: ({ guard }) =>
+      guard &&
+      (guard.unrouted ?? []).slice(0, MAX_NAMED).map((cidr) => ({
+        subject: cidr,
+        text: `this gateway has no route to ${cidr}, a network of its site. Arctic drops traffic from other sites to that network, because the default route would send it out unencrypted.`,
+        steps: [
+          step('If the network is on a port of this host, bring that port up.'),
+          asRoot(
+            'If it is behind a router of this site, add a route for it.',
+            `ip route add ${cidr} via GATEWAY`,
+          ),
+        ],
+      })),
+  },
+  {
+    code: 'guard-spoofed-packets',
+    // Anybody on the uplink can send such a packet.
+    severity: 'info',
+    area: 'services',
+    summary:
+      'Unencrypted packets have arrived from an address whose traffic must come through Arctic, and the guard has dropped them.',
+    symptoms: ['Traffic is not being routed'],
+    detect: ({ guard }) =>
+      guard &&
+      (guard.spoofed ?? []).flatMap(({ interface: name, packets, sample }) =>
+        sample === undefined
+          ? []
+          : {
+              subject: name,
+              text: `Arctic has dropped ${packets} unencrypted packet${packets === 1 ? '' : 's'} on ${name}, such as one from ${sample.source} to ${sample.destination}. That traffic must arrive through Arctic, because its service has reject.`,
+              steps: [
+                step(
+                  "If the sender is at another site, make sure that its traffic passes that site's gateway.",
+                ),
+                step('If the address is forged, no action is needed.'),
+              ],
+            },
+      ),
+  },
+  {
     code: 'guard-network-unknown',
     // An exit beside its router, and one that leads to the internet, rightly use their default route.
     severity: 'info',

@@ -98,6 +98,7 @@ export const META_KEYS = {
   skuid: 10,
   nfproto: 15,
   l4proto: 16,
+  iifkind: 26,
 } as const;
 
 export type MetaKey = keyof typeof META_KEYS;

@@ -137,7 +137,7 @@ export interface RulesetOptions {
 
 /** The tables of a desired state; none when this host has nothing to classify. */
 export function rulesetTemplates(desired: DesiredFirewall, options: RulesetOptions): readonly Template[] {
-  const guard = guardTemplate(desired, options.labels ?? true, options.recordsIpv6);
+  const guard = guardTemplate(desired, options.labels ?? true, options.recordsIpv6, options.bridged);
   const ownership = options.owned && options.persists === true ? { owned: true, persist: true } : {};
   return [
     ...(isCapturing(desired) ? [captureTemplate(desired, options)] : []),

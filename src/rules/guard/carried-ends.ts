@@ -45,7 +45,7 @@ export const labelSender: readonly NftRule[] = [
   { comment: 'the answerer is carried', expressions: [...isReply, ...notAnError, ...setCtLabel(ANSWERER)] },
 ];
 
-/** For a packet that came directly. Its service is bypassed or has lost the route. Losing this mark blocks the flow. */
+/** For a direct packet that arrivals.ts has let pass. Its service is bypassed or has lost the route. Losing this mark blocks the flow. */
 export const releaseSender: readonly NftRule[] = [
   {
     comment: 'the opener has left Arctic',

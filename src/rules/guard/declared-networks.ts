@@ -53,7 +53,7 @@ function matchPorts(ports: string | null | undefined, view: View): Match {
 }
 
 /** One match for each protocol of a narrowed route. */
-function matchNarrowed(servers: GuardedServers, view: View): readonly Match[] {
+export function matchNarrowed(servers: GuardedServers, view: View): readonly Match[] {
   const { cidr, except_cidrs = [], ports } = servers;
   const addresses = [
     ...matchFamily(familyOf(cidr)),
@@ -127,6 +127,8 @@ export function compileDeclared({
   return {
     sets: [...clientSets.sets, ...serverSets.sets],
     chains,
+    ifToServer: (then: NftExpression) => ifServer('packet', [then]),
+    ifFromClient: clientSets.ifSource,
     /** Drops a packet for any declared client. */
     dropToClient: (comment: string, when: Match = []) => ifToClient(comment, when, drop),
     /** Drops a packet that a declared server has sent to a declared client. */

@@ -76,8 +76,8 @@ export interface ShortcutShape {
   readonly recorded: readonly IpFamily[];
   /** The packet is not one within an inner network. */
   readonly notWithinInner: ByFamily;
-  /** Undefined unless the site has two gateways. */
-  readonly notFromPartner: ByFamily | undefined;
+  /** The packet's source needs no second check behind destination NAT. */
+  readonly notForwardedPort: readonly NftExpression[];
   /** No other exit may have decrypted the packet. */
   readonly notFromOtherExit: ByFamily;
   /** Judges a packet that leaves by no tunnel, and that `check` accepts. */
@@ -85,7 +85,7 @@ export interface ShortcutShape {
 }
 
 export function guardShortcuts(shape: ShortcutShape) {
-  const { families, calling, recorded, notWithinInner, notFromPartner, notFromOtherExit, toInner } = shape;
+  const { families, calling, recorded, notWithinInner, notForwardedPort, notFromOtherExit, toInner } = shape;
   const isExit = recorded.length > 0;
   const ifRecorded =
     (test: ByFamily): ByFamily =>
@@ -95,7 +95,6 @@ export function guardShortcuts(shape: ShortcutShape) {
   const claimedAtSite: ByFamily = (family) => [
     ...isOurs,
     ...fromSite,
-    ...(notFromPartner?.(family) ?? []),
     ...notWithinInner(family),
     ...ifRecorded(notToOwnAddress)(family),
   ];
@@ -121,7 +120,6 @@ export function guardShortcuts(shape: ShortcutShape) {
         ...notOurs,
         ...ctKindIsNot(MARK.tunnel),
         ...fromSite,
-        ...(notFromPartner?.(family) ?? []),
         ...matchLocalDestination(),
       ],
     }).flatMap(([comment, rest]) =>
@@ -131,14 +129,12 @@ export function guardShortcuts(shape: ShortcutShape) {
 
   return {
     prerouting: [
-      notFromPartner
-        ? skipUnrouted(isEstablished)
-        : shortcut('no engine has touched this flow', [
-            ...matchUntouched(),
-            ...isEstablished,
-            ...notOutOfTunnel,
-            accept,
-          ]),
+      shortcut('no engine has touched this flow', [
+        ...matchUntouched(),
+        ...isEstablished,
+        ...notOutOfTunnel,
+        accept,
+      ]),
       shortcut('a request out of a tunnel', [
         ...outOfTunnel,
         ...isOriginal,
@@ -158,7 +154,7 @@ export function guardShortcuts(shape: ShortcutShape) {
         ...otherThanTcp,
         ...matchUntouched(),
         ...notOutOfTunnel,
-        ...(notFromPartner?.(family) ?? []),
+        ...notForwardedPort,
         ...notFromOtherExit(family),
         ...ifRecorded(notToOwnAddress)(family),
         accept,

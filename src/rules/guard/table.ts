@@ -12,7 +12,7 @@
  *
  * A packet that matches a route passes only with evidence that its connection is direct. Conntrack may forget a flow or guess its
  * direction, and other programs rewrite marks, so the evidence is in carried-ends.ts, direct-answers.ts and known-clients.ts.
- * An exit knows its side of the traffic from the configuration (declared-networks.ts).
+ * An exit knows its side of the traffic from the configuration (declared-networks.ts), and drops it if it arrives unencrypted (arrivals.ts).
  */
 
 import { familyOf } from '../../../events/net/cidr.ts';
@@ -78,6 +78,7 @@ import {
   type View,
 } from '../shared/select.ts';
 import { MARK, timedSet } from '../state.ts';
+import { type Arrivals, compileArrivals } from './arrivals.ts';
 import {
   errorToCarriedAnswerer,
   errorToDirectAnswerer,
@@ -115,7 +116,6 @@ import {
   noteMasquerade,
   noteRepliedAddress,
 } from './lost-addresses.ts';
-import { compilePartnerCheck } from './partner-gateway.ts';
 import { type GuardShortcuts, guardShortcuts } from './shortcuts.ts';
 
 export const GUARD_TABLE = { family: 'inet', name: TABLES.guard } as const;
@@ -252,7 +252,7 @@ const speaksForAnother: NftRule = {
 /** These chains note how each end of a connection speaks. */
 const evidenceChains = (
   { hasLabels, isExit }: Shape,
-  checkPartner: readonly NftRule[],
+  { checkLate }: Arrivals,
   declared: Declared,
   shortcuts: GuardShortcuts,
   otherFamilies: readonly NftRule[],
@@ -298,7 +298,7 @@ const evidenceChains = (
   {
     name: 'from_outside',
     rules: [
-      ...checkPartner,
+      ...checkLate,
       ...declared.checkArrival,
       checkCaptured,
       ...(isExit ? [...checkLostAddress, noteRepliedAddress] : []),
@@ -374,6 +374,7 @@ export function guardTemplate(
   desired: DesiredFirewall,
   hasLabels: boolean,
   recordsIpv6 = true,
+  isBridged = false,
 ): Template | undefined {
   const { services, classes, guarded_peers: peers = [] } = desired;
   const refused = services.filter((service) => service.on_failure === 'reject');
@@ -383,8 +384,8 @@ export function guardTemplate(
   const shape = { hasInterfaces: interfaces.length > 0, hasLabels, isEntry: services.length > 0, isExit };
   const hasIpv6 = entersIpv6(desired);
   const inner = compileInner(desired.inner_networks ?? []);
-  const partner = compilePartnerCheck(desired.partner_sources ?? []);
   const declared = compileDeclared(desired.guarded_networks);
+  const arriving = compileArrivals(desired, declared, isBridged);
   const declaresIpv6 = desired.guarded_networks?.clients.some((cidr) => familyOf(cidr) === 'ipv6') === true;
   const guardsIpv6 = hasIpv6 || declaresIpv6 || (isExit && recordsIpv6);
   const families = familiesWith(guardsIpv6);
@@ -393,7 +394,7 @@ export function guardTemplate(
     calling: shape.isEntry ? familiesWith(hasIpv6) : [],
     recorded: isExit ? families : [],
     notWithinInner: inner.notWithin,
-    notFromPartner: partner.notRemote,
+    notForwardedPort: arriving.notForwardedPort,
     notFromOtherExit: declared.passesArrival,
     toInner: inner.sets.length > 0 ? goTo('inner') : accept,
   });
@@ -410,7 +411,7 @@ export function guardTemplate(
       ),
       ...directAnswerSets,
       ...inner.sets,
-      ...partner.sets,
+      ...arriving.sets,
       ...declared.sets,
       ...(isExit ? lostAddressSets : []),
       timedSet(UNTRACKED, undefined, ['inet_service']),
@@ -420,8 +421,8 @@ export function guardTemplate(
     chains: [
       ...forFamilies(
         [
-          ...evidenceChains(shape, partner.rules, declared, shortcuts, guardsIpv6 ? [] : [onlyIpv4]),
-          ...partner.chains,
+          ...evidenceChains(shape, arriving, declared, shortcuts, guardsIpv6 ? [] : [onlyIpv4]),
+          ...arriving.chains,
           ...verdictChains(shape, shortcuts),
           ...inner.chains,
         ],

@@ -285,17 +285,15 @@ export const toAnotherHost: readonly NftExpression[] = [
   outsideOfRange(hostWord(RTN.local), hostWord(RTN.multicast), AFTER_MARK),
 ];
 
+export const toThisHostOrGroup: readonly NftExpression[] = [
+  loadAddressType('destination'),
+  compare('>=', hostWord(RTN.local)),
+  compare('<=', hostWord(RTN.multicast)),
+];
+
 /** Accepts packets that stay on this host or its links. */
 export const staysOnLink: readonly NftRule[] = [
-  {
-    comment: 'to this host or a group',
-    expressions: [
-      loadAddressType('destination'),
-      compare('>=', hostWord(RTN.local)),
-      compare('<=', hostWord(RTN.multicast)),
-      accept,
-    ],
-  },
+  { comment: 'to this host or a group', expressions: [...toThisHostOrGroup, accept] },
   ...onLinkOnly,
 ];
 

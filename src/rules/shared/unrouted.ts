@@ -78,8 +78,45 @@ function spansOf(one: RouteClass, block: readonly TableRoute[]): readonly Span[]
   return made;
 }
 
-/** `others`: more networks whose packets the rules must see. */
-function routedOf(classes: readonly RouteClass[], others: Readonly<Record<Side, readonly Cidr[]>>): Routed {
+const spansIn = (family: IpFamily, networks: readonly Cidr[]): readonly Span[] =>
+  networks.flatMap((cidr) =>
+    familyOf(cidr) === family ? [spanOf(addressHex(cidr), prefixLength(cidr))] : [],
+  );
+
+const hexOf = (family: IpFamily, address: bigint): string =>
+  address.toString(16).padStart(2 * ADDRESSES[family].length, '0');
+
+/**
+ * One test that every source in the networks passes, and few others do. It leaves out the `frequent` networks if it can.
+ * The list is empty if no network has the family.
+ */
+export function maySourceBeIn(
+  family: IpFamily,
+  networks: readonly Cidr[],
+  frequent: readonly Cidr[],
+): readonly (readonly NftExpression[])[] {
+  const spans = spansIn(family, networks);
+  const ranges = cover(spans, MAX_RANGES);
+  const [first, last] = [ranges[0]?.[0], ranges.at(-1)?.[1]];
+  if (first === undefined || last === undefined) return [];
+  const meets = (all: readonly Span[], [from, to]: Span) => all.some(([a, b]) => a <= to && from <= b);
+  const gaps = [
+    ...ranges.slice(1).map(([next], at): Span => [(ranges[at]?.[1] ?? 0n) + 1n, next - 1n]),
+    ...spansIn(family, frequent).filter((one) => meets(ranges, one) && !meets(spans, one)),
+  ].slice(0, 3 * MAX_RANGES);
+  return [
+    [
+      ...matchFamily(family),
+      loadAddress(family, 'source'),
+      compare('>=', hexOf(family, first)),
+      compare('<=', hexOf(family, last)),
+      ...gaps.map(([from, to]) => outsideOfRange(hexOf(family, from), hexOf(family, to))),
+    ],
+  ];
+}
+
+/** `others`: more destinations whose packets the rules must see. */
+function routedOf(classes: readonly RouteClass[], others: readonly Cidr[]): Routed {
   const rangesOf = (family: IpFamily, side: Side) => {
     const own = classes.filter((one) => one.family === family && sideOf(one) === side);
     // A large class needs no detail within its blocks.
@@ -88,13 +125,8 @@ function routedOf(classes: readonly RouteClass[], others: Readonly<Record<Side, 
         cover(spansOf(one, block), one.blocks.length > MAX_RANGES ? 1 : MAX_RANGES),
       ),
     );
-    const more = others[side].flatMap((cidr) =>
-      familyOf(cidr) === family ? [spanOf(addressHex(cidr), prefixLength(cidr))] : [],
-    );
-    const digits = 2 * ADDRESSES[family].length;
-    return cover([...spans, ...more], MAX_RANGES).map((span) =>
-      span.map((end) => end.toString(16).padStart(digits, '0')),
-    );
+    const more = side === 'dest' ? spansIn(family, others) : [];
+    return cover([...spans, ...more], MAX_RANGES).map((span) => span.map((end) => hexOf(family, end)));
   };
   const of = (family: IpFamily) => ({ source: rangesOf(family, 'source'), dest: rangesOf(family, 'dest') });
   return { ipv4: of('ipv4'), ipv6: of('ipv6') };
@@ -137,10 +169,10 @@ function commonPrefix([first = '', ...others]: readonly string[]): string {
 }
 
 export function steeringOf(desired: DesiredFirewall): Steering {
-  const { classes, services, partner_sources = [], guarded_networks } = desired;
+  const { classes, services, guarded_networks } = desired;
   const interfaces = services.flatMap(({ interface_name }) => interface_name ?? []);
   return {
-    routed: routedOf(classes, { source: partner_sources, dest: guarded_networks?.clients ?? [] }),
+    routed: routedOf(classes, guarded_networks?.clients ?? []),
     interfaces: interfaces.length > 0 ? `${commonPrefix(interfaces)}*` : undefined,
   };
 }

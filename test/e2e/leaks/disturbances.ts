@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { eventually } from '../scenes/cluster.ts';
-import { type Gateway, type Host, ROUTES, SENDERS, SERVERS, type Site } from './site.ts';
+import { type Gateway, type Host, ROUTES, SENDERS, SERVERS, type Site, TRAFFIC } from './site.ts';
 
 type Undo = () => unknown;
 type Disturbance = (site: Site, host: Gateway) => Promise<Undo | undefined>;
@@ -126,7 +126,26 @@ const onNewFlows =
     return () => site.sh(host, `nft delete ${table}; conntrack -D --dst-nat || true`);
   };
 
+/** Unencrypted packets with the addresses and ports of the running flows arrive on the uplink. A client's next packet would hide their effect. */
+async function forge(site: Site, host: Gateway): Promise<undefined> {
+  const { lab, sh, acrossTheLine } = site;
+  const sender = acrossTheLine === 'core' ? 'core' : host === 'exit' ? 'entry' : 'exit';
+  const devices = lab.host(sender).interfaces.map(({ name }) => name);
+  const [mac] = /(?<=link\/ether )\S+/.exec((await sh(host, 'ip link show wan0')).stdout) ?? [];
+  const flows = join(lab.directory, 'flows');
+  const resume = pause(site, SENDERS);
+  await sh(host, `conntrack -L >${flows}`);
+  await sh(
+    sender,
+    `python3 -S ${TRAFFIC} forge ${mac} ${devices.filter((name) => name !== 'lan0').join(' ')} <${flows}`,
+  );
+  await sleep(400);
+  resume();
+  return undefined;
+}
+
 export const DISTURBANCES = {
+  'forged packets': forge,
   flush,
   'flush, servers first': flushWithout(SENDERS),
   'flush, clients first': flushWithout(SERVERS),

@@ -80,6 +80,7 @@ export async function findLeaks(
   }
   await recover('the start', []);
   await recover("the exit's first loss of its port", [await DISTURBANCES['port down'](site, 'exit')]);
+  await recover('forged packets on the exit', [await DISTURBANCES['forged packets'](site, 'exit')]);
   // A hub would deliver that network itself.
   if (!topology?.lines['hub'])
     await recover('containers lost', [await loseContainers(site, release !== undefined)]);

@@ -9,6 +9,7 @@ import { createUplinkCluster, TWO_WIRES } from '../scenes/uplinks.ts';
 import { clusterOn, type Topology } from '../topologies/table.ts';
 import { ROUTING } from './routing.ts';
 
+export const TRAFFIC = join(ROOT, 'test/e2e/leaks/traffic.py');
 const FAMILIES = ['ipv4', 'ipv6'] as const;
 export const ROUTES = {
   destination: FAMILIES.map((family) => ({ dest_cidr: SERVER_NETWORK[family] })),
@@ -135,8 +136,7 @@ export async function createSite(t: Test, shape: Shape, release?: readonly strin
       60_000,
     );
 
-  const spawn = (host: string, ...argv: string[]) =>
-    lab.spawn(host, ['python3', '-S', join(ROOT, 'test/e2e/leaks/traffic.py'), ...argv]);
+  const spawn = (host: string, ...argv: string[]) => lab.spawn(host, ['python3', '-S', TRAFFIC, ...argv]);
   const capture =
     members.length > 2 || topology
       ? spawn('core', 'capture', ...lab.host('core').interfaces.map(({ name }) => name))

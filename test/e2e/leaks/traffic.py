@@ -5,9 +5,10 @@ ask SOURCE,DESTINATION...  keeps a flow of each protocol alive, and prints the f
 late DESTINATION KIND...   keeps harmless flows of tcp or udp alive; SIGUSR1 puts the marker into them
 send SOURCE DESTINATION... sends datagrams with the marker
 echo ADDRESS               answers the flows of `late` without the marker
+forge MAC DEVICE...        reads conntrack's list, and sends a packet of each flow in both directions to that MAC address
 capture DEVICE...          prints each packet that holds the marker
 """
-import os, signal, socket, struct, sys, time
+import os, re, signal, socket, struct, sys, time
 
 MARKER = b'<plaintext>'
 TICK = 0.05
@@ -126,6 +127,33 @@ def echo(address):
         time.sleep(TICK)
 
 
+def checksum(data): return struct.pack('!H', -int.from_bytes(data + bytes(len(data) % 2), 'big') % 0xffff or 0xffff)
+
+
+def forged(protocol, source, destination, ports, flags):
+    six = ':' in source
+    addresses = b''.join(socket.inet_pton(socket.AF_INET6 if six else socket.AF_INET, one) for one in (source, destination))
+    body, at = b'forged', None
+    if protocol == 17: body, at = struct.pack('!HHHH', *ports, 14, 0) + body, 6
+    if protocol == 6: body, at = struct.pack('!HHIIBBHI', *ports, 1, 0, 0x50, flags, 9999, 0), 16
+    if at: body = body[:at] + checksum(addresses + struct.pack('!HH', protocol, len(body)) + body) + body[at + 2:]
+    if six: return 0x86dd, struct.pack('!IHBB', 6 << 28, len(body), protocol, 64) + addresses + body
+    head = struct.pack('!HHIBB', 0x4500, 20 + len(body), 0, 64, protocol)
+    return 0x800, head + checksum(head + addresses) + addresses + body
+
+
+def forge(mac, *devices):
+    s, packets = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM), []
+    for line in sys.stdin:
+        protocol = int(line.split()[1])
+        for source, destination, *ports in re.findall(r'src=(\S+) dst=(\S+)(?: sport=(\d+) dport=(\d+))?', line):
+            if protocol != EXPERIMENT and not {STREAM, ANY_ADDRESS, OTHER_PORT} & {int(one or 0) for one in ports}: continue
+            packets += [forged(protocol, source, destination, [int(one or 0) for one in ports], flags) for flags in (0x10, 0x02)]
+    for device in devices:
+        for kind, packet in packets: attempt(s.sendto, packet, (device, kind, 0, 0, bytes.fromhex(mac.replace(':', ''))))
+    print(len(packets))
+
+
 def capture(devices):
     s = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(3))
     s.setsockopt(socket.SOL_SOCKET, 33, 1 << 26)  # SO_RCVBUFFORCE
@@ -140,4 +168,4 @@ def capture(devices):
         print(source, '>', destination, 'protocol', packet[protocol], *ports, flush=True)
 
 
-{'serve': serve, 'ask': ask, 'late': lambda words: late(*words), 'send': lambda words: send(*words), 'echo': lambda words: echo(*words), 'capture': capture}[sys.argv[1]](sys.argv[2:])
+{'serve': serve, 'ask': ask, 'late': lambda words: late(*words), 'send': lambda words: send(*words), 'echo': lambda words: echo(*words), 'forge': lambda words: forge(*words), 'capture': capture}[sys.argv[1]](sys.argv[2:])

@@ -1,28 +1,26 @@
 /** Counts the chains and rules that one packet meets on a gateway of connected offices, by the kernel's own trace. */
 import { join } from 'node:path';
 import t from 'tap';
-import { TESTING } from '../../../src/rules/tunnel/openers.ts';
-import { TUNNEL_TABLE } from '../../../src/rules/tunnel/table.ts';
 import { joinByVeth, makeSpaces } from '../netns.ts';
-import { GATEWAYS, makeGateway } from './gateways.ts';
+import { endOpenerTest, GATEWAYS, makeGateway } from './gateways.ts';
 
 /** Base chains, and the rules for a request and for its reply. Lower a number when you can; a higher one costs every packet. */
 const BUDGET = {
-  'unrouted TCP': [11, 14, 14],
-  'unrouted TCP, IPv6': [11, 20, 20],
-  'TCP to the gateway': [11, 16, 34],
-  'unrouted UDP': [11, 15, 15],
-  'unrouted UDP, IPv6': [11, 20, 20],
-  'UDP to the gateway': [11, 20, 35],
-  'carried at the entry': [11, 22, 32],
-  'carried at the exit': [11, 31, 23],
-  'tunneled at the entry': [11, 35, 35],
-  'tunneled at the exit': [11, 35, 35],
-  'a stream unrouted': [11, 53],
-  'a stream at the entry': [11, 35],
-  'a stream at the exit': [11, 35],
-  "the relay's link": [11, 41, 27],
-  "the tunnel's datagrams": [11, 44, 42],
+  'unrouted TCP': [13, 16, 16],
+  'unrouted TCP, IPv6': [13, 22, 22],
+  'TCP to the gateway': [13, 18, 34],
+  'unrouted UDP': [13, 17, 17],
+  'unrouted UDP, IPv6': [13, 22, 22],
+  'UDP to the gateway': [13, 22, 35],
+  'carried at the entry': [13, 24, 32],
+  'carried at the exit': [13, 30, 25],
+  'tunneled at the entry': [13, 37, 37],
+  'tunneled at the exit': [13, 37, 37],
+  'a stream unrouted': [13, 55],
+  'a stream at the entry': [13, 37],
+  'a stream at the exit': [13, 37],
+  "the relay's link": [13, 41, 29],
+  "the tunnel's datagrams": [13, 44, 44],
 };
 
 const [lan, wan, far] = await makeSpaces(t, 'lan', 'wan', 'far');
@@ -42,12 +40,7 @@ const { gateway, kernel } = await makeGateway(t, GATEWAYS.offices, async (gatewa
     gateway.exec('sh', '-ec', `${via('203.0.113.9')}; sysctl -qw net.ipv6.conf.all.forwarding=1`),
   ]);
 });
-// A new table tests the openers of flows for its first seconds.
-await kernel.nft
-  .changeTable({ ...TUNNEL_TABLE, sets: [TESTING] }, [
-    { kind: 'delete-elements', set: TESTING.name, elements: TESTING.elements },
-  ])
-  .catch(() => undefined);
+await endOpenerTest(kernel);
 
 const paths = [gateway, lan, wan, far].map(({ path }) => path);
 const counts = JSON.parse(

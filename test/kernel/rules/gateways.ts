@@ -1,6 +1,7 @@
 /** Gateways in their usual configurations, made by the product's own decisions, and the tables that their reconcilers write. */
 
 import { createDesired } from '../../../src/desired-state/desired.ts';
+import { innerNetworks } from '../../../src/desired-state/inner-networks.ts';
 import { observed } from '../../../src/desired-state/observed.ts';
 import { createKernel } from '../../../src/kernel/kernel.ts';
 import { createFirewallReconciler } from '../../../src/reconcilers/firewall.ts';
@@ -9,6 +10,8 @@ import { compileLines } from '../../../src/rules/lines.ts';
 import { deviceName } from '../../../src/rules/shared/devices.ts';
 import { MARK } from '../../../src/rules/state.ts';
 import { exitsIpv6 } from '../../../src/rules/tunnel/desired.ts';
+import { TESTING } from '../../../src/rules/tunnel/openers.ts';
+import { TUNNEL_TABLE } from '../../../src/rules/tunnel/table.ts';
 import { createOffices } from '../../unit/commands/offices.ts';
 import { makeSpaces } from '../netns.ts';
 
@@ -97,8 +100,13 @@ function renumbered(parts, views) {
   };
 }
 
-/** Writes the tables of a gateway with the LAN 10.0.0.0/24 and the uplink wan0. */
-export async function writeTables(kernel, { projections, views }): Promise<void> {
+const ROUTES = [
+  { cidr: HERE, interface: 'lan0', kind: 'connected' },
+  { cidr: '0.0.0.0/0', interface: 'wan0', kind: 'static' },
+];
+
+/** Writes the tables of a gateway with the LAN 10.0.0.0/24. Its uplink is wan0, unless it has other `routes`. */
+export async function writeTables(kernel, { projections, views, routes = ROUTES }): Promise<void> {
   const links = await kernel.rt.links();
   const state = createDesired({
     projections,
@@ -106,7 +114,7 @@ export async function writeTables(kernel, { projections, views }): Promise<void>
     log: { subscribe: () => () => undefined },
     detours: observed(new Map()),
     networks: observed([{ interface: 'lan0', address: '10.0.0.1', cidr: HERE, leads_to: [] }]),
-    inner: observed([{ cidr: HERE, outer: ['wan0'], routed: [] }]),
+    inner: observed(innerNetworks([], routes, { uplinks: [], peers: [], networks: [HERE] })),
   });
   const desired = renumbered(
     { firewall: state.part('firewall'), tproxy: state.part('tproxy'), iptun: state.part('iptun') },
@@ -143,6 +151,14 @@ export async function writeTables(kernel, { projections, views }): Promise<void>
   const peers = [{ address: 'cb007109', ports: PORTS }];
   await kernel.nft.replaceTable(compileLines({ ownPorts: PORTS, peers, devices: [] }));
 }
+
+/** A new table tests the openers of flows for its first seconds. */
+export const endOpenerTest = (kernel) =>
+  kernel.nft
+    .changeTable({ ...TUNNEL_TABLE, sets: [TESTING] }, [
+      { kind: 'delete-elements', set: TESTING.name, elements: TESTING.elements },
+    ])
+    .catch(() => undefined);
 
 const alone = (gateway): Promise<unknown> =>
   gateway.exec('sh', '-ec', 'ip link add lan0 up type veth; ip address add 10.0.0.1/24 dev lan0');

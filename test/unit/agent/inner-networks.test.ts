@@ -1,5 +1,10 @@
 import t from 'tap';
-import { innerNetworks, unknownNetworks } from '../../../src/desired-state/inner-networks.ts';
+import { ADJUST } from '../../../src/desired-state/adjust.ts';
+import {
+  innerNetworks,
+  unknownNetworks,
+  unroutedNetworks,
+} from '../../../src/desired-state/inner-networks.ts';
 
 const hop = (text) => {
   const [cidr, name, kind = 'connected'] = text.split(' ');
@@ -116,4 +121,44 @@ t.test('a destination with only a default route is unknown', async (t) => {
   t.same(unknown([...WAN, LAN], '10.2.1.0/24', '10.3.0.0/24', '0.0.0.0/0'), ['10.3.0.0/24']);
   t.same(unknown(WAN, '192.168.0.0/24', '0.0.0.0/0', '::/0'), ['0.0.0.0/0'], 'a host with one interface');
   t.same(unknown([...WAN, '10.3.0.0/24 wan0 static'], '10.3.0.0/24'), [], 'the remedy');
+});
+
+t.test("a site's network without a route stays off the uplinks, unless the site shares one", async (t) => {
+  const [NEW, site] = ['10.3.0.0/24', ['10.2.0.0/16', '10.3.0.0/24', '10.4.0.0/24']];
+  function gateway(table, facts = {}) {
+    const hops = table.map(hop);
+    const inner = innerNetworks([], hops, { uplinks: [], peers: [], networks: site, ...facts });
+    const firewall = {
+      services: [],
+      guarded_exit: true,
+      guarded_networks: { clients: [], servers: [], site },
+    };
+    const { uplinks, inner_networks = [] } = ADJUST.firewall(() => firewall, { detours: new Map(), inner });
+    const blocked = inner_networks.some(({ cidr, routed }) => cidr === NEW && routed.length === 0);
+    return [uplinks?.join(), blocked, unroutedNetworks([NEW], inner, hops).length > 0];
+  }
+  const [BLOCKED, CANNOT_TELL] = [
+    ['wan0', true, true],
+    [undefined, false, false],
+  ];
+  t.same(gateway([...WAN, LAN]), BLOCKED, 'behind a modem');
+  t.same(gateway([WAN[0], '203.0.113.0/24 wan0', LAN]), BLOCKED, 'with a public address');
+  t.same(
+    gateway([...WAN, LAN], { networks: site.slice(0, 1) }).slice(0, 2),
+    ['wan0', true],
+    'before the next look',
+  );
+  t.same(gateway([...WAN, LAN, '10.0.0.0/8 mpls0 static'], { peers: ['10.9.0.1/32'] }), [
+    'mpls0,wan0',
+    true,
+    true,
+  ]);
+  t.same(gateway([WAN[0], '10.2.0.0/16 wan0']), CANNOT_TELL, 'beside the router');
+  t.same(
+    gateway([WAN[0], '10.2.0.0/16 wan0', '10.4.0.0/24 voice0']),
+    CANNOT_TELL,
+    'the same, with a second port',
+  );
+  t.same(gateway([...WAN, '172.16.0.0/24 admin0']), CANNOT_TELL, 'in a subnet of its own');
+  t.same(gateway([...WAN, LAN, `${NEW} wan0 static`]), CANNOT_TELL, 'the operator routes it there');
 });

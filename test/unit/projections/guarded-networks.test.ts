@@ -1,5 +1,8 @@
 /** The networks that an exit's guard takes from the configuration. */
 import t from 'tap';
+import { deriveServices } from '../../../projections/desired/derive.ts';
+import { serversOf } from '../../../projections/desired/guarded-routes.ts';
+import { relevantServices } from '../../../projections/desired/relevant.ts';
 import { ADJUST } from '../../../src/desired-state/adjust.ts';
 import { createOffices } from '../commands/offices.ts';
 
@@ -65,4 +68,58 @@ t.test("a hub has all sites' networks", async (t) => {
   host.branch('paris', PARIS);
   host.branch('rome', '10.2.0.0/24');
   t.same(host.projections.desired('firewall').guarded_networks.clients, [PARIS, '10.2.0.0/24']);
+});
+
+t.test('a route to all sites has the destinations that its entry sends to', async (t) => {
+  const host = createOffices(t);
+  const [ROME, OSLO] = ['10.2.0.0/24', '10.3.0.0/24'];
+  const at = (peer) => deriveServices(host.views, peer).firewall.guarded_networks;
+  const onward = (peer) =>
+    serversOf(host.views, relevantServices(host.views, peer).entries).map(({ cidr }) => cidr);
+  const paris = host.branch('paris', PARIS);
+  t.same(at(host.hq).servers, [{ cidr: HERE }]);
+  host.branch('rome', ROME);
+  host.branch('oslo', OSLO);
+  t.same(onward(paris), [HERE, ROME, OSLO]);
+  t.same(
+    at(host.hq).servers,
+    [HERE, PARIS, ROME, OSLO].map((cidr) => ({ cidr })),
+  );
+  t.same(
+    [at(host.hq).remote, at(paris).remote],
+    [
+      [PARIS, ROME, OSLO],
+      [HERE, ROME, OSLO],
+    ],
+  );
+
+  host.change({ kind: 'connect_sites', settings: { branches_reach: 'hub' } });
+  t.same(
+    [at(host.hq).servers, at(paris).remote],
+    [[{ cidr: HERE }], [HERE, ROME, OSLO]],
+    'branches kept apart',
+  );
+});
+
+t.test("a hub's summary is remote, apart from the branch's own networks", async (t) => {
+  const host = createOffices(t);
+  const paris = host.branch('paris', PARIS);
+  host.update('hq', { networks: ['10.0.0.0/14'] }, { covers: ['paris'] });
+  const at = (peer) => deriveServices(host.views, peer).firewall.guarded_networks.remote;
+  t.same([at(paris), at(host.hq)], [['10.0.0.0/16', '10.2.0.0/15'], [PARIS]]);
+});
+
+t.test('the clients of a one-way service may reply to direct connections', async (t) => {
+  const { guarded, change, hq, paris } = exitOf(t, [PARIS], [{ dest_cidr: HERE }]);
+  const back = (name, on_failure, route) =>
+    change({
+      kind: 'create_service',
+      settings: { name, on_failure, source_peer_id: hq, target_peer_id: paris },
+      routes: [{ priority: 1, ...route }],
+    });
+  back('wide', 'direct', { dest_cidr: '10.0.0.0/8' });
+  back('voice', 'reject', { dest_cidr: PARIS, protocol: 'udp' });
+  t.equal(guarded().remote, undefined);
+  back('part', 'reject', { dest_cidr: '10.1.5.0/24' });
+  t.same([guarded().remote, guarded().bypasses], [['10.1.5.0/24'], undefined], 'a longer prefix wins');
 });

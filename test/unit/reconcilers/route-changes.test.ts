@@ -174,7 +174,7 @@ t.test('one route among many costs the work of one', async (t) => {
       const elements = event.type === 'route.updated' ? 2 : 1;
       t.strictSame(
         (await follow([event])).map(withoutShortcuts).map(countOf),
-        side === 'entry' ? [2 * elements, 0, 1 + elements] : [0, 1, 1 + elements],
+        side === 'entry' ? [2 * elements, 0, 1 + elements] : [elements, 1, 1 + elements],
         `${event.type} at the ${side}`,
       );
       t.ok(policiesOf(engines.tunnel, tunnel).length < 2_500, 'the tunnel gets one block');
