@@ -88,7 +88,7 @@ export function programMounts(options: UnitOptions): readonly string[] {
 }
 
 /** The lines that only a unit with a user has. */
-const USER_LINES = /^(User=|Environment=ARCTIC_TLS_COPIES=|Exec\w+=-?\+\/bin\/sh ).*\n/gm;
+const USER_LINES = /^(User=|Environment=ARCTIC_TLS_COPIES=|ExecStart\w+=-?\+\/bin\/sh ).*\n/gm;
 
 /** The unit of this host: the packaged one with its program, its settings and the paths it may write. */
 export function renderUnit(options: UnitOptions, template: string = unitTemplate(UNIT_NAME)): string {

@@ -9,6 +9,7 @@ export const GATE_LIST: readonly string[] = [
   ...files(
     'e2e/package',
     'first-week.long',
+    'reboot.long',
     'rolling-upgrade.long',
     'tarball.long',
     'image.long',

@@ -42,7 +42,7 @@ const BOOT = `
   (
     echo 0 >"$group/cgroup.procs"
     exec "$lib/ld-linux-x86-64.so.2" --library-path "$lib:$lib/systemd" "$tools/usr/bin/systemd-nspawn" \\
-      --boot --private-network --register=no --keep-unit --link-journal=no --console=read-only \\
+      --boot --register=no --keep-unit --link-journal=no --console=read-only \\
       --machine="$name" --directory="$state/root" "$@"
   )`;
 
@@ -80,14 +80,17 @@ export interface Machine {
 const childOf = (pid: number): number =>
   Number.parseInt(readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8'), 10);
 
-/** `mounts` maps paths in the machine to those of this host; /mnt is writable. A machine that `nests` can run containers. */
+/**
+ * `mounts` maps paths in the machine to those of this host; /mnt is writable. A machine that `nests` can run containers.
+ * One that `managesNetwork` has the host's own interfaces from its first moment to its last, and must configure them itself.
+ */
 export async function createMachine(
   lab: Lab,
   name: string,
   release: DebianRelease,
   mounts: Readonly<Record<string, string>>,
   packages: readonly string[] = [],
-  { nests = false } = {},
+  { nests = false, managesNetwork = false } = {},
 ): Promise<Machine> {
   // Making a root blocks for minutes. The await lets all machines do so before any command with a time limit begins.
   const roots = await Promise.resolve([
@@ -98,10 +101,22 @@ export async function createMachine(
   for (const part of ['upper', 'work', 'root']) mkdirSync(join(host.directory, part), { recursive: true });
   installBaseline(join(host.directory, 'upper'));
   const routes = (await lab.exec(name, ['ip', 'route', 'show', 'scope', 'global'])).stdout.trim().split('\n');
-  for (const device of host.interfaces) await lab.exec(name, ['ip', 'address', 'flush', device.name]);
+  /** The kernel of a real machine forgets all this with the power. */
+  const cutPower = () =>
+    lab.exec(name, [
+      'sh',
+      '-ec',
+      `for device in ${host.interfaces.map((one) => one.name).join(' ')}; do ip link set $device down; ip address flush $device; done
+       ss -Kta >/dev/null; nft flush ruleset; conntrack -F; sysctl -qw net.ipv4.ip_forward=0`,
+    ]);
+  if (managesNetwork) await cutPower();
+  else for (const device of host.interfaces) await lab.exec(name, ['ip', 'address', 'flush', device.name]);
   const argv = [
     ...[host.namespace, ...roots, host.directory],
     ...Object.entries(mounts).map(([to, from]) => `--bind${to === '/mnt' ? '' : '-ro'}=${from}:${to}`),
+    ...(managesNetwork
+      ? ['--network-namespace-path=/proc/self/ns/net', '--capability=CAP_NET_ADMIN']
+      : ['--private-network']),
     ...(nests ? ['--capability=all', '--system-call-filter=@keyring bpf'] : []),
     // The machine outlives a test that is stopped. By this variable the runner finds its init, and ends it.
     `--setenv=${RUN_VARIABLE}=${process.env[RUN_VARIABLE] ?? ''}`,
@@ -163,7 +178,7 @@ export async function createMachine(
       };
       init = await eventually(`${name} boots`, findInit, LIMIT_MS);
       if (init === 0) throw new Error(`${name} did not boot: ${started.output()}`);
-      await connect();
+      if (!managesNetwork) await connect();
       await sh('until systemctl is-active --quiet multi-user.target; do sleep 0.5; done');
     },
     async powerOff() {
@@ -171,6 +186,7 @@ export async function createMachine(
       // systemd-nspawn turns SIGTERM into an orderly shutdown.
       process.kill(childOf(supervisor.pid), 'SIGTERM');
       await supervisor.ended;
+      if (managesNetwork) await cutPower();
     },
   };
 }
