@@ -3,6 +3,7 @@ import type { Socket } from 'node:net';
 import { Agent, type buildConnector, type DiagnosticsChannel, errors, request } from 'undici';
 import { authorityOf } from '../../events/net/endpoint.ts';
 import type { Delivery } from '../kernel/contract.ts';
+import { createDeadAddresses } from './dead-addresses.ts';
 import type { TransportFault } from './failures.ts';
 import type { PostOptions, PostOutcome, Transport } from './machine/core.ts';
 import { MAX_BODY } from './parameters.ts';
@@ -85,6 +86,7 @@ export function createHttpTransport(
       connect: options.connect ?? { rejectUnauthorized: false, timeout: 5_000 },
     });
   let agent = createAgent();
+  const dead = createDeadAddresses();
 
   const postOnce = async (
     endpoint: string,
@@ -96,6 +98,7 @@ export function createHttpTransport(
     let socket: Socket | undefined;
     listeners.set(sent, (taken) => {
       socket = taken;
+      dead.noteRequest(endpoint, taken);
       attempt.onSent();
     });
     const tell = (delivery: Delivery): boolean =>
@@ -114,9 +117,11 @@ export function createHttpTransport(
       });
       const body = new Uint8Array(await response.body.arrayBuffer());
       const { statusCode: status } = response;
+      dead.noteAnswer(endpoint, socket);
       return { kind: 'answer', status, body, endpoint, judge: (isPeer) => tell(isPeer ? 'peer' : 'foreign') };
     } catch (error) {
       const fault = faultOf(error);
+      if (fault === 'timeout') dead.noteSilence(endpoint);
       if (!tell(fault === 'not_arctic' ? 'foreign' : 'none')) return { kind: 'fault', fault };
       return postOnce(endpoint, { ...options, body: options.renew?.() ?? options.body }, attempt);
     } finally {
@@ -151,15 +156,19 @@ export function createHttpTransport(
     function startNext(): void {
       clearTimeout(stagger);
       const dialed = [...running.values()].map(authorityOf);
-      const endpoint = waiting.find((one) => !dialed.includes(authorityOf(one)));
+      const endpoint = dead.best(waiting.filter((one) => !dialed.includes(authorityOf(one))));
       waiting = waiting.filter((one) => one !== endpoint);
       if (endpoint === undefined) {
         if (running.size === 0) done(first ?? { kind: 'fault', fault: 'no_route' });
         return;
       }
       if (isLate && running.size === 0) body = options.renew?.() ?? body;
-      if (waiting.length > 0) stagger = setTimeout(startNext, STAGGER_MS);
+      if (waiting.length > 0) stagger = setTimeout(overtake, STAGGER_MS, endpoint);
       start(endpoint);
+    }
+    function overtake(slow: string): void {
+      dead.noteSilence(slow);
+      startNext();
     }
     function start(endpoint: string): void {
       const attempt = new AbortController();

@@ -103,3 +103,52 @@ t.test(
     t.equal(requests, 2);
   },
 );
+
+t.test('the next request waits neither for a dead uplink nor for its pooled connections', async (t) => {
+  let isCut = false;
+  const requests: string[] = [];
+  const server = createServer((request, answer) => {
+    requests.push(request.headers.host ?? '');
+    if (!isCut || request.headers.host === 'wan0.test') answer.end();
+  }).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  const dialed: string[] = [];
+  const transport = createHttpTransport({
+    connect({ hostname }, callback) {
+      dialed.push(hostname);
+      if (isCut && hostname !== 'wan0.test') return;
+      const socket = connect(port, '127.0.0.1', () => callback(null, socket));
+    },
+  });
+  t.teardown(() => transport.close().then(() => server.close()));
+  const post = (...hosts: string[]) =>
+    new Promise<PostOutcome>((resolve) => {
+      const endpoints = hosts.map((host) => `http://${host}.test`);
+      transport.post(
+        { endpoints, path: '/', contentType: 'text/plain', body: Buffer.of(1), timeoutMs: 2_000 },
+        resolve,
+      );
+    });
+  await Promise.all([post('wan1'), post('wan1'), post('wan1')]);
+  t.equal(dialed.length, 3, 'the pool has three connections');
+
+  isCut = true;
+  t.match(await post('wan1', 'wan1-ipv6', 'wan0'), { endpoint: 'http://wan0.test' }, 'a heartbeat');
+  [requests.length, dialed.length] = [0, 0];
+  t.match(
+    await post('wan1', 'wan1-ipv6', 'wan0'),
+    { endpoint: 'http://wan0.test' },
+    'the handshake after it',
+  );
+  t.same(requests, ['wan0.test']);
+  t.same(
+    dialed.filter((host) => host !== 'wan0.test'),
+    [],
+  );
+
+  isCut = false;
+  t.match(await post('wan1'), { kind: 'answer' });
+  t.equal(dialed.at(-1), 'wan1.test', 'the old connections are closed');
+  t.match(await post('wan1', 'wan0'), { endpoint: 'http://wan1.test' }, 'an answer restores the order');
+});
