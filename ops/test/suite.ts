@@ -20,7 +20,7 @@ export const RUNNER_SETTINGS: NodeJS.ProcessEnv = { ARCTIC_LAB_RUNTIME: 'dist' }
 export const BUILDS = {
   quick: undefined,
   slow: [LAST_RELEASE],
-  gate: [FIRST_RELEASE, LAST_RELEASE, 'x64', 'arm64'],
+  gate: [FIRST_RELEASE, '1.9.0', LAST_RELEASE, 'x64', 'arm64'],
   long: [...RELEASES, 'x64', 'arm64'],
 } as const;
 
