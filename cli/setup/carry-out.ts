@@ -239,6 +239,8 @@ export async function standingOf(client: Client): Promise<Standing | undefined> 
   const self = peers?.find((row) => row['is_local'] === true);
   const standing = { name: self?.name, address: self?.address, others: peers && peers.length - 1 };
   if (self === undefined) return standing;
+  // A part of the log may have the other sites, but not yet the networks that this host was granted.
+  if ((await client.get('/v1/cluster/status')).joining_through) return standing;
   const { own, hub, layout, sites: all } = await readSites(client);
   const taken = all.flatMap(({ name, networks }) => networks.map((cidr) => ({ cidr, owner: name })));
   const sites =

@@ -299,10 +299,6 @@ async function planJoining(
     return planGateway(world, terms.sites.site, input.text('shared-address') ?? saved?.sharedAddress);
   // Before the join, the invitation may be another one than last time.
   if (!welcome && (saved?.kind === 'gateway' || (saved?.kind === 'one-way' && !flag))) return saved;
-  // An interrupted join has only a part of the log, so the member judges the networks that the welcome has allowed.
-  const given = input.list('networks');
-  if (!welcome && saved?.kind === 'branch' && (!given || canonical(given).join() === saved.networks.join()))
-    return saved;
   return planBranch(world, plan, terms, saved?.kind === 'branch' ? saved : undefined);
 }
 

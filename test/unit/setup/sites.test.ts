@@ -188,7 +188,7 @@ t.test('the next run has the choices of one that failed', async (t) => {
   t.strictSame((await unattended(member(), {}, saved)).site?.networks, ['10.7.0.0/16']);
   const granted = { site: { kind: 'branch', networks: ['172.16.0.0/12'] } } as const;
   t.strictSame(
-    (await unattended(member(), { networks: '172.16.0.0/12' }, granted)).site,
+    (await unattended(member({ terms: undefined }), { networks: '172.16.0.0/12' }, granted)).site,
     granted.site,
     'also if the grant of its invitation has not arrived yet',
   );
