@@ -2,6 +2,7 @@
 import type { PeerId, ServiceId } from '../../../events/brand.ts';
 import { groupBy } from '../../../events/group-by.ts';
 import { addedValues } from '../../../events/service-settings.ts';
+import { ALL_SITES } from '../../../events/sites.ts';
 import type { Work } from '../../../events/slices.ts';
 import { freeName } from '../../../events/text/free-name.ts';
 import { namedExits } from '../../../projections/desired/relevant.ts';
@@ -44,11 +45,21 @@ export function* addLinkRoute(
   yield* add((yield* decideAddRoutes(views, service, [route], context)).events);
 }
 
-/** A second or new gateway gets the settings that the operator chose for the site's service. */
+/** A second or new gateway, or a new hub, gets the settings that the operator chose for the site's service. */
 function inherited(service: ServiceView | undefined): ServiceChange {
   if (service === undefined) return SITE_SERVICE_SETTINGS;
   const { transport_type, on_failure, bandwidth_limit_mbps } = service;
   return { transport_type, on_failure, bandwidth_limit_mbps, ...addedValues(service) };
+}
+
+/** The link between the same two sites, or else the one that served the same branch and direction before the hub moved. */
+function predecessorOf(link: SiteLink, known: readonly LinkService[]): LinkService | undefined {
+  const isToHub = ({ dest_site_id }: SiteLink): boolean => dest_site_id === ALL_SITES;
+  const end = isToHub(link) ? 'from' : 'to';
+  return (
+    known.find(({ from, to }) => from === link.from && to === link.to) ??
+    known.find((one) => isToHub(one) === isToHub(link) && one[end] === link[end])
+  );
 }
 
 /** Exits that stay keep their order, and so do fallbacks that never belonged to the site. */
@@ -110,7 +121,7 @@ export function* relink(transaction: Transaction, context: DecisionContext, repa
       linkName(entry?.name, views.sites().nameOf(link.to)),
       views.services.list().map((one) => one.name),
     );
-    const settings = inherited(known.find(({ from, to }) => from === link.from && to === link.to)?.service);
+    const settings = inherited(predecessorOf(link, known)?.service);
     // Interfaces are named by the time in a service's id, so each service gets a millisecond of its own.
     const at = { ...context, now: context.now + events.length };
     const created = decideCreateService(
