@@ -112,9 +112,16 @@ export const create: Run = async (context, input) => {
 
 export const update: Run = async (context, input) => {
   const client = await context.client();
-  const settings = { name: input.text('name'), ...(await settingsOf(client, input)) };
+  const settings = {
+    name: input.text('name'),
+    add_networks: input.list('add-networks'),
+    remove_networks: input.list('remove-networks'),
+    ...(await settingsOf(client, input)),
+  };
   if (Object.values(settings).every((value) => value === undefined))
-    throw usageFailure('nothing to change; give --networks, --gateways, --shared-address or --name.');
+    throw usageFailure(
+      'nothing to change; give --add-networks, --remove-networks, --networks, --gateways, --shared-address or --name.',
+    );
   const { id } = await findSite(client, input.arg(0));
   const change = {
     method: 'PUT',

@@ -83,10 +83,25 @@ export const SITES: Group = {
       changes: true,
       summary: "Change a site's networks, gateways or name. All routes follow.",
       args: [SITE],
-      flags: [{ name: 'name', type: 'text', value: 'NAME', summary: 'New name of the site.' }, ...SETTINGS],
+      flags: [
+        { name: 'name', type: 'text', value: 'NAME', summary: 'New name of the site.' },
+        {
+          name: 'add-networks',
+          type: 'networks',
+          value: 'CIDR,...',
+          summary: 'Add these networks, and keep the others.',
+        },
+        {
+          name: 'remove-networks',
+          type: 'networks',
+          value: 'CIDR,...',
+          summary: 'Remove these networks, and keep the others.',
+        },
+        ...SETTINGS,
+      ],
       examples: [
         {
-          line: 'arctic sites update paris --networks 10.1.0.0/24,10.1.20.0/24',
+          line: 'arctic sites update paris --add-networks 10.1.20.0/24',
           says: 'paris has a new VLAN',
         },
         {

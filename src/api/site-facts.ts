@@ -1,5 +1,7 @@
 /** Compares the sites with their services, this host's LANs, and the clients that an exit has refused. Pure. */
+
 import type { PeerId, ServiceId } from '../../events/brand.ts';
+import { supports } from '../../events/features.ts';
 import { bitsOf, cidrOfBits, isCidr } from '../../events/net/cidr.ts';
 import { isWithin, overlaps } from '../../events/net/route-choice.ts';
 import { hostCidr, type LocalNetwork } from '../../projections/desired/local-networks.ts';
@@ -7,6 +9,7 @@ import { isInternalInterface } from '../../projections/desired/site-networks.ts'
 import { missingLinks } from '../../projections/sites/links.ts';
 import { overlapsAmong, ownedNetworks, ownersIn } from '../../projections/sites/ownership.ts';
 import type { Views } from '../../projections/views.ts';
+import { isMember } from '../commands/peers.ts';
 import type { SiteFacts, UndeclaredNetwork } from '../health/facts.ts';
 import type { ServiceClient } from '../measurements/contract.ts';
 
@@ -69,7 +72,11 @@ function undeclaredNetworks(
     return { site, ...network, refused: { service: service.name, client } };
   });
   const idle = own ? lans.map(({ cidr }) => ({ site: own, cidr, isAssumed: false })) : [];
-  return [...new Map([...idle, ...used].map((one) => [`${one.site.id} ${one.cidr}`, one])).values()];
+  const needsWholeList = views.peers
+    .list()
+    .some((one) => isMember(one) && one.role === undefined && !supports(one.agent_version, 'addedNetworks'));
+  const all = [...idle, ...used].map((one) => ({ ...one, needsWholeList }));
+  return [...new Map(all.map((one) => [`${one.site.id} ${one.cidr}`, one])).values()];
 }
 
 /** A branch reports only the problems of its own site. */

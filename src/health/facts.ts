@@ -639,6 +639,8 @@ export interface RoleFacts {
 export interface UndeclaredNetwork {
   readonly site: { readonly name: string; readonly networks: readonly string[] };
   readonly cidr: string;
+  /** A full member is too old for `--add-networks`. */
+  readonly needsWholeList?: boolean;
   /** The prefix length is a guess. */
   readonly isAssumed: boolean;
   /** Present if a client there has tried to reach another site. */

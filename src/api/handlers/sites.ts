@@ -25,6 +25,7 @@ import {
   type Site,
   SiteBody,
   SiteParams,
+  UpdateSiteBody,
 } from '../schemas/sites.ts';
 import { servicesNow } from '../verdicts.ts';
 
@@ -139,7 +140,7 @@ export function siteEndpoints(app: App, context: ApiContext): void {
 
   app.get('/v1/sites/:id', { schema: { params: SiteParams } }, (request) => shown(request.params.id));
 
-  app.put('/v1/sites/:id', { schema: { params: SiteParams, body: SiteBody } }, async (request) => {
+  app.put('/v1/sites/:id', { schema: { params: SiteParams, body: UpdateSiteBody } }, async (request) => {
     await change(request, (transaction, at) => updateSite(transaction, request.params.id, request.body, at), {
       namedIn: (after, id) => namedSiteEvents(after, id, request.body),
     });

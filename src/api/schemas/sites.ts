@@ -81,6 +81,18 @@ export const SiteBody = Type.Object(
   { ...SiteSettings, covers: Type.Optional(CoversField) },
   { ...strict, minProperties: 1 },
 );
+export const UpdateSiteBody = Type.Object(
+  {
+    ...SiteBody.properties,
+    add_networks: Type.Optional(
+      Type.With(Networks, { description: 'Networks to add to the present ones. Since 1.11.' }),
+    ),
+    remove_networks: Type.Optional(
+      Type.With(Networks, { description: 'Present networks to remove. Since 1.11.' }),
+    ),
+  },
+  { ...strict, minProperties: 1 },
+);
 export const ConnectSitesBody = Type.Object(
   {
     hub: Type.Optional(

@@ -8,7 +8,7 @@ import { ALL_SITES, namesSites } from '../../../events/sites.ts';
 import type { Work } from '../../../events/slices.ts';
 import { isId } from '../../../events/text/describe.ts';
 import type { SiteView, Views } from '../../../projections/views.ts';
-import { requireSiteNetworks } from '../client-networks.ts';
+import { requireClientNetworks, requireSiteNetworks } from '../client-networks.ts';
 import type { DecisionContext } from '../decision.ts';
 import { requireChangeable } from '../gate.ts';
 import { requirePeer } from '../peers.ts';
@@ -24,6 +24,36 @@ export interface SiteSettings {
   readonly gateway_ids?: readonly string[] | undefined;
   readonly networks?: readonly string[] | undefined;
   readonly shared_address?: string | null | undefined;
+}
+
+/** The two lists apply to the present networks, so one such change never undoes another. */
+export interface SiteChange extends SiteSettings {
+  readonly add_networks?: readonly string[] | undefined;
+  readonly remove_networks?: readonly string[] | undefined;
+}
+
+function networksAfter(site: SiteView, { networks, add_networks, remove_networks }: SiteChange) {
+  if (!add_networks && !remove_networks)
+    return networks ? requireSiteNetworks(networks, '/networks') : site.networks;
+  if (networks)
+    throw invalid(
+      '/networks',
+      'a whole list of networks cannot be combined with networks to add or remove. Give one or the other.',
+    );
+  const added = requireClientNetworks(add_networks ?? [], '/add_networks');
+  const removed = requireClientNetworks(remove_networks ?? [], '/remove_networks');
+  const present: readonly string[] = site.networks;
+  // The operator would believe that a mistyped network is disconnected.
+  const unknown = removed.find((cidr) => !present.includes(cidr) || added.includes(cidr));
+  if (unknown !== undefined)
+    throw invalid(
+      '/remove_networks',
+      added.includes(unknown)
+        ? `${unknown} cannot be both added and removed. Name it once.`
+        : `cannot remove ${unknown} from site ${site.name}, which has ${present.join(', ')}. Name one of those networks.`,
+    );
+  const kept = present.filter((cidr) => !removed.includes(cidr));
+  return requireSiteNetworks([...added, ...kept], add_networks ? '/add_networks' : '/remove_networks');
 }
 
 function requireFreeName(views: Views, name: string): string {
@@ -70,7 +100,7 @@ export function* createSite(
 export function* updateSite(
   { views, add }: Transaction,
   named: string,
-  settings: SiteSettings,
+  settings: SiteChange,
   context: DecisionContext,
 ): Work<SiteId> {
   requireChangeable(views, context);
@@ -83,7 +113,7 @@ export function* updateSite(
   if (address !== undefined && address !== site.shared_address) data.shared_address = address;
   if (Object.keys(data).length > 0) yield* add([{ type: 'site.updated', entity: site.id, data }]);
 
-  const networks = settings.networks ? requireSiteNetworks(settings.networks, '/networks') : site.networks;
+  const networks = networksAfter(site, settings);
   const gateways = [...new Set(settings.gateway_ids ?? site.gateways)] as PeerId[];
   const holder = gateways[0] ?? views.peers.list().find(({ site_id }) => site_id === site.id)?.id;
   if (holder === undefined || !sameValue(gateways.toSorted(), site.gateways.toSorted()))
@@ -93,7 +123,7 @@ export function* updateSite(
 }
 
 /** The settings that a command has named, with the values that the site has after it. */
-export function namedSiteEvents(views: Views, id: SiteId, settings: SiteSettings): readonly AnyNewEvent[] {
+export function namedSiteEvents(views: Views, id: SiteId, settings: SiteChange): readonly AnyNewEvent[] {
   const site = requireSite(views, id);
   const [gateway] = site.gateways;
   return [
@@ -103,7 +133,9 @@ export function namedSiteEvents(views: Views, id: SiteId, settings: SiteSettings
     ...(settings.gateway_ids ? site.gateways : []).map(
       (entity): AnyNewEvent => ({ type: 'peer.site_set', entity, data: { site_id: id } }),
     ),
-    ...(settings.networks && gateway ? [networksEvent(gateway, site.networks)] : []),
+    ...((settings.networks ?? settings.add_networks) && gateway
+      ? [networksEvent(gateway, site.networks)]
+      : []),
   ];
 }
 

@@ -3,8 +3,9 @@ import { shellWord } from '../../../events/text/shell-word.ts';
 import type { Condition, Instance } from '../contract.ts';
 import type { SiteFacts, UndeclaredNetwork } from '../facts.ts';
 
-function undeclared({ site, cidr, isAssumed, refused }: UndeclaredNetwork): Instance {
-  const command = `arctic sites update ${shellWord(site.name)} --networks ${[...site.networks, cidr].join(',')}`;
+function undeclared({ site, cidr, isAssumed, refused, needsWholeList }: UndeclaredNetwork): Instance {
+  const flag = needsWholeList ? `--networks ${[...site.networks, cidr].join(',')}` : `--add-networks ${cidr}`;
+  const command = `arctic sites update ${shellWord(site.name)} ${flag}`;
   const steps = [
     asFullMember(
       `Add the network to the site.${isAssumed ? ' Check its prefix length first.' : ''}`,

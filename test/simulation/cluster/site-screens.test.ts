@@ -8,7 +8,7 @@ const COMMANDS = [
   [2, 'sites create rome --networks 10.91.0.0/16'],
   [0, 'sites create rome --networks 10.91.3.0/24'],
   [0, 'sites update rome --networks 10.91.30.0/24 --dry-run'],
-  [0, 'sites update rome --networks 10.91.3.0/24,10.91.30.0/24'],
+  [0, 'sites update rome --add-networks 10.91.30.0/24'],
   [0, 'sites list'],
   [0, 'which 10.91.30.7 --peer london'],
   [0, 'sites connect --branches-reach hub'],

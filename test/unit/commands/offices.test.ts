@@ -207,6 +207,48 @@ t.test('a site outlives its gateways', async (t) => {
   t.equal(service('third-hq').bandwidth_limit_mbps, 20);
 });
 
+t.test("a branch's services keep their settings when the hub moves", async (t) => {
+  const { views, branch, admit, invite, update, change, service } = createOffices(t);
+  const rome = branch('rome', ROME);
+  const gateway_ids = [admit('paris', invite({ role: 'full' }))];
+  change({ kind: 'create_site', settings: { gateway_ids, networks: [PARIS] } });
+  const chosen = {
+    'rome-hq': { bandwidth_limit_mbps: 5, locked: true },
+    'first-rome': { bandwidth_limit_mbps: 6, traffic_class: 'low' },
+    'paris-hq': { bandwidth_limit_mbps: 7 },
+    'first-paris': { bandwidth_limit_mbps: 8 },
+  };
+  for (const [name, settings] of Object.entries(chosen))
+    change({ kind: 'update_service', id: service(name).id, settings });
+  change({ kind: 'connect_sites', settings: { hub: 'paris' } });
+  t.equal(views.services.list().length, 4);
+  t.match(['rome-paris', 'paris-rome', 'paris-hq', 'first-paris'].map(service), Object.values(chosen));
+
+  const limited = admit('second');
+  t.throws(() => update('paris', { gateway_ids: [...gateway_ids, limited] }), /second is a limited member/);
+  t.throws(() => change({ kind: 'connect_sites', settings: { hub: rome } }), /rome is a limited member/);
+});
+
+t.test('networks are added and removed one by one', async (t) => {
+  const { views, branch, update } = createOffices(t);
+  branch('paris', PARIS);
+  branch('rome', ROME);
+  const networks = () => views.sites().all[1].networks;
+  for (const cidr of [VOICE, '10.1.30.0/24', VOICE]) update('paris', { add_networks: [cidr] });
+  t.same(networks(), [PARIS, VOICE, '10.1.30.0/24']);
+  update('paris', { add_networks: ['fd01::/64'], remove_networks: [PARIS, VOICE] });
+  for (const [settings, refusal] of [
+    [{ remove_networks: [VOICE] }, /which has 10.1.30.0\/24, fd01::\/64/],
+    [{ remove_networks: ['10.1.30.0/24', 'FD01::/64'] }, /at least one network/],
+    [{ add_networks: [VOICE], remove_networks: [VOICE] }, /both added and removed/],
+    [{ add_networks: [VOICE], networks: [PARIS] }, /cannot be combined/],
+    [{ add_networks: [ROME] }, /belongs to rome/],
+    [{ add_networks: ['127.0.0.0/8'] }, /loopback/],
+  ])
+    t.throws(() => update('paris', settings), refusal);
+  t.same(networks(), ['10.1.30.0/24', 'fd01::/64']);
+});
+
 t.test('the exit is the gateway that holds the shared address', async (t) => {
   const { views, branch, admit, update, execute, service } = createOffices(t);
   const [a, b] = [branch('paris', PARIS), admit('b')];
