@@ -48,6 +48,7 @@ export const FEATURES = {
   savedNumbers: { since: '1.11.0', title: "the saved numbers of the kernel's marks" },
   addedNetworks: { since: '1.11.0', title: 'changes to single networks of a site' },
   hubRoutes: { since: '1.11.0', title: "the check of a new branch against the hub's routes" },
+  addressHints: { since: '1.11.0', title: "hints for a peer's address" },
 } as const satisfies Record<string, { readonly since: string; readonly title: string }>;
 
 export type Feature = keyof typeof FEATURES;

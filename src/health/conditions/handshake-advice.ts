@@ -1,4 +1,5 @@
 /** The remedies for a failed handshake with a peer. */
+import { supports } from '../../../events/features.ts';
 import type { PeerReasonCode } from '../../../events/reasons/peer.ts';
 import { asFullMember, asOperator, asRoot, on, step } from '../../../events/remedy.ts';
 import { shellWord } from '../../../events/text/shell-word.ts';
@@ -35,14 +36,21 @@ export const tryPeer = (text: string, { scheme, address }: PeerFacts): Advice =>
   step(text, `curl ${scheme === 'https' ? '-k ' : ''}${shellWord(`${scheme}://${address}/livez`)}`);
 
 /** A host that has moved cannot tell a member behind NAT. The full members are those that the limited ones depend on. */
-function ifMoved({ name, isBehindNat, isUnrelated }: PeerFacts, { ownRole }: Facts): readonly Advice[] {
+function ifMoved(
+  { name, isBehindNat, isUnrelated, version }: PeerFacts,
+  { ownRole }: Facts,
+): readonly Advice[] {
   const isBranch = ownRole?.otherLimited.includes(name) || (isBehindNat && !ownRole?.isLimited);
   if (!isBranch) return [asOperator(`If ${name} has a new address, give it to this host.`, setAddress(name))];
   if (ownRole?.name === undefined || ownRole.isLimited || isUnrelated) return [];
+  const isOld = ownRole.otherLimited.includes(name) && version != null && !supports(version, 'addressHints');
   return [
     on(
       name,
-      asOperator(`If this host has a new public address, give it to ${name}.`, setAddress(ownRole.name)),
+      asOperator(
+        `If this host has a new public address, ${isOld ? `upgrade ${name} to 1.11 or later, and give it that address` : `give it to ${name}`}.`,
+        setAddress(ownRole.name),
+      ),
     ),
   ];
 }

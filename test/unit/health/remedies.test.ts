@@ -179,3 +179,13 @@ t.test('the page of conditions has an anchor for each code', async (t) => {
   const headings = [...page.matchAll(/^### (.+)$/gm)].map(([, code]) => code);
   t.same(headings.sort(), CONDITIONS.map(({ code }) => code).sort());
 });
+
+t.test('a branch that takes no hint is upgraded first', async (t) => {
+  const ownRole = { ...WELL.ownRole, name: 'hq', otherLimited: [PEER.name] };
+  const stepFor = (version: string) =>
+    evaluate({ ...WELL, ownRole, ...peer({ state: 'unreachable', version }) }).findings[0]?.steps.find(
+      ({ command }) => command === 'arctic peers update hq --address HOST:PORT',
+    );
+  t.match(stepFor('v1.10.0'), { host: PEER.name, text: /upgrade/ });
+  t.match(stepFor('v1.11.0'), { host: PEER.name, text: /address, give it to/ });
+});
