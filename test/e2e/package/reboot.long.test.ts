@@ -118,7 +118,7 @@ t.test('nothing is readable during a reboot', { timeout: 1_800_000 }, async (t) 
     await choose(unit);
     await reboot();
     await carries();
-    t.strictSame(leaks(), [], `a boot with ${unit}`);
+    t.strictSame(leaks(), [], `a reboot into ${unit}`);
     t.equal(await branch.sh('journalctl -b | grep -i "ordering cycle" || true'), '');
     await branch.powerOff();
     t.strictSame(leaks(), [], `a shutdown with ${unit}`);

@@ -13,16 +13,17 @@ const SERVICES = [
 ];
 const GATEWAYS = ['entry', 'exit'];
 
-t.test('an upgrade from 1.9.0 and the way back', { timeout: 900_000 }, async (t) => {
-  const programs = { released: await releaseCommand('1.9.0'), current: arcticCommand() };
+t.test('an upgrade from 1.10.0 and the way back', { timeout: 900_000 }, async (t) => {
+  const programs = { released: await releaseCommand('1.10.0'), current: arcticCommand() };
   // So the test can delete the guard, as a boot does.
   const env = { FIREWALL_OWNER: '0' };
   const site = await createSite(t, SERVICES, { env, programOf: async () => programs.released });
   const { lab } = site;
   const guardOf = async (host: string) =>
     (await lab.exec(host, ['nft', 'list table inet arctic_guard'])).stdout;
-  const isOf = (version: string, guard: string) =>
-    guard.includes('no route concerns') === (version === 'current');
+  // Only an exit has rules that differ.
+  const isOf = (host: string, version: string, guard: string) =>
+    guard.includes('the opener was carried') === (version === 'current' && host === 'exit');
 
   for (const [version, other] of [
     ['current', 'released'],
@@ -34,7 +35,10 @@ t.test('an upgrade from 1.9.0 and the way back', { timeout: 900_000 }, async (t)
       await lab.exec(host, [...programs[version], 'agent', '--load-guard'], {
         env: { ...operatorEnvironment(lab.host(host)), DATA_DIR: dataDir, CONFIG_DIR: configDir },
       });
-      t.ok(isOf(other, await guardOf(host)), `the ${version} agent loads the ${other} guard of the ${host}`);
+      t.ok(
+        isOf(host, other, await guardOf(host)),
+        `the ${version} agent loads the ${other} guard of the ${host}`,
+      );
       return lab.startAgent(host, { env, program: programs[version], descriptorStore: true });
     });
     for (const host of GATEWAYS)
@@ -42,7 +46,7 @@ t.test('an upgrade from 1.9.0 and the way back', { timeout: 900_000 }, async (t)
         `the guard of the ${host} is that of the ${version} agent`,
         async () => {
           const saved = readFileSync(join(site.agentOf(host).configDir, 'guard.json'), 'utf8');
-          return isOf(version, saved) && isOf(version, await guardOf(host));
+          return isOf(host, version, saved) && isOf(host, version, await guardOf(host));
         },
         60_000,
       );
