@@ -155,6 +155,11 @@ const refuseRules: readonly NftRule[] = [
   // Their sockets ignore a reset without a signature.
   ...ifSigned(rejectAsProhibited()),
   { comment: 'refuse TCP', expressions: [...tcp, rejectWithReset()] },
+  // The error would quote the packet, and follow the default route to that address.
+  {
+    comment: 'from an address that this host has lost',
+    expressions: [...sentByThisHost, ...matchLocalSource('!='), drop],
+  },
   { comment: 'refuse other protocols', expressions: [rejectAsProhibited()] },
 ];
 

@@ -129,3 +129,18 @@ await t.test('a route out of one inner network opens no other', async (t) => {
   t.equal(await arrives(exit, '10.2.0.1', '172.20.0.9', { mark: MARK.dial }), false);
   t.equal(await arrives(exit, '10.2.0.1', '172.20.0.9', { mark: MARK.own }), true, "the agent's own link");
 });
+
+await t.test('the refusal of a datagram from a lost address does not leave with its payload', async (t) => {
+  const routes = ['172.20.0.0/16', 'fd77::/32'].map((dest) => ({ service: 1, source: null, dest }));
+  await pass(desiredOf(routes, {}, [1]));
+  await outside.exec(
+    'nft',
+    'table inet errors { chain c { type filter hook prerouting priority -500; icmp type destination-unreachable counter; icmpv6 type destination-unreachable counter; }; }',
+  );
+  t.equal(await arrives(exit, '198.51.100.7', '172.20.0.9'), false);
+  t.equal(await arrives(exit, '2001:db8::7', 'fd77::9'), false);
+  t.same((await outside.exec('nft', 'list table inet errors')).match(/packets \d+/g), [
+    'packets 0',
+    'packets 0',
+  ]);
+});
