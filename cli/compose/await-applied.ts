@@ -1,12 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Clock } from '../../events/clock.ts';
-import { ADDED_ROUTE_SETTINGS } from '../../events/route-settings.ts';
-import { withoutAdded } from '../../events/service-settings.ts';
+import { EXIT } from '../../events/errors.ts';
 import type { Answer, ItemOf, Service } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { Failure } from '../failure.ts';
 import { show, textOf } from '../fields.ts';
-import { hasSite } from '../text/route-sides.ts';
 import { type ReconcilerStatus, readStatus } from '../text/service-status.ts';
 import type { MemberState } from './cluster-state.ts';
 import { patiently } from './patience.ts';
@@ -25,8 +23,9 @@ export interface PeerProgress {
 }
 
 export interface AwaitRequest {
+  readonly runId: string;
   readonly peers: readonly MemberState[];
-  /** Ids of services that were made, changed or deleted. */
+  /** Ids of the services that were made or changed. */
   readonly touched: readonly string[];
 }
 
@@ -50,52 +49,30 @@ const SILENCE_MS = 20_000;
 const POLL_MS = 150;
 const LONGEST_POLL_MS = 1_000;
 
-/** The part of a service that every peer has alike, as one text. */
-export const configOf = (row: Partial<Service>): string => {
-  const {
-    status: _status,
-    carried_by: _carriedBy,
-    tunnel: _tunnel,
-    unreachable: _unreachable,
-    deviations: _deviations,
-    verdict: _verdict,
-    interface_ipv4_cidr: _v4,
-    interface_ipv6_cidr: _v6,
-    // A limited member of v1.7 carries a locked service, and does not know the lock.
-    locked: _locked,
-    // A member before v1.9 may be in the cluster, though at neither end.
-    keep_source: _keepSource,
-    traffic_class: _class,
-    use_standby: _useStandby,
-    ...config
-  } = row;
-  return JSON.stringify(config);
-};
-
-/** An agent shows every route setting that it knows, also one that is unset. */
-function asKnownTo({ routes: [sample] }: Service, row: Service): Service {
-  const unknown = ADDED_ROUTE_SETTINGS.filter(({ field }) => sample && !(field in sample));
-  const hidden = Object.fromEntries(unknown.map(({ field }) => [field, undefined]));
-  return unknown.length === 0
-    ? row
-    : { ...row, routes: row.routes.map((route) => ({ ...route, ...hidden })) };
-}
-
-/** Either answer may come from an older agent, back to v1.4. */
-function isSameConfig(one: Service, other: Service): boolean {
-  const [a, b] = [asKnownTo(other, one), asKnownTo(one, other)];
-  return (
-    [a, withoutAdded(a)].some((row) => configOf(row) === configOf(b)) ||
-    configOf(a) === configOf(withoutAdded(b))
+/**
+ * The id of the run's newest event. A member stores the events of an origin in order and folds them at once, so a member with this
+ * event has the whole run. Answers about services cannot show that, because their fields differ between releases.
+ */
+async function lastEventOf(client: Client, runId: string): Promise<string> {
+  let cursor: string | undefined;
+  do {
+    const page = await client.get('/v1/events', { query: { order: 'desc', limit: 50, cursor } });
+    const last = page.events.find((event) => event.stream === 'config' && event.correlation_id === runId);
+    if (last !== undefined) return last.id;
+    cursor = textOf(page, 'next_cursor');
+  } while (cursor !== undefined);
+  throw new Failure(
+    EXIT.general,
+    `cannot wait for the peers: the agent's log has no event of run ${runId}. It may have been restored from a backup. Run the command again.`,
   );
 }
 
 /** Waits until every peer has received the changes and each of its reconcilers has applied them. */
 export async function awaitApplied(request: AwaitRequest, deps: AwaitDeps): Promise<readonly PeerProgress[]> {
   const { client, clock, progress } = deps;
-  const wanted = await patiently(clock, () => services(client, undefined, request.touched));
+  const event = await patiently(clock, () => lastEventOf(client, request.runId));
   const began = clock.monotonic();
-  const watchers = request.peers.map((member) => createWatcher(member, wanted, request.touched, deps));
+  const watchers = request.peers.map((member) => createWatcher(member, event, request.touched, deps));
   let shown = '';
   for (;;) {
     const asked = clock.monotonic();
@@ -119,13 +96,9 @@ export async function awaitApplied(request: AwaitRequest, deps: AwaitDeps): Prom
 /** Above this a list of all is less to ask for than one by one. */
 const ONE_BY_ONE = 5;
 
-/** The services as a member has them (undefined: the agent that is asked), by id. */
-async function services(
-  client: Client,
-  member: MemberState | undefined,
-  ids: readonly string[],
-): Promise<ReadonlyMap<string, Service | undefined>> {
-  const headers = member === undefined ? {} : { 'x-arctic-peer': member.id };
+/** Those of the services that a member has. */
+async function services(client: Client, member: MemberState, ids: readonly string[]): Promise<Service[]> {
+  const headers = { 'x-arctic-peer': member.id };
   if (ids.length > ONE_BY_ONE) {
     const all = new Map<string, Service>();
     let cursor: string | undefined;
@@ -135,20 +108,20 @@ async function services(
       for (const row of rows) all.set(show(row, 'id'), row);
       cursor = textOf(page, 'next_cursor');
     } while (cursor !== undefined);
-    return new Map(ids.map((id) => [id, all.get(id)]));
+    return ids.flatMap((id) => all.get(id) ?? []);
   }
   const rows = await Promise.all(
     ids.map(async (id) => {
       const { status, body } = await client.call('GET', `/v1/services/${id}`, { headers, accept: [404] });
-      return [id, status === 404 ? undefined : body] as const;
+      return status === 404 ? [] : [body];
     }),
   );
-  return new Map(rows);
+  return rows.flat();
 }
 
 function createWatcher(
   member: MemberState,
-  wanted: ReadonlyMap<string, Service | undefined>,
+  event: string,
   ids: readonly string[],
   deps: AwaitDeps,
 ): () => Promise<PeerProgress> {
@@ -189,15 +162,10 @@ function createWatcher(
 
   const look = async (): Promise<PeerProgress> => {
     if (member.api_access === 'internal') return fromOutside();
-    const own = await services(client, member, ids);
-    const received = [...wanted].every(([id, row]) => {
-      const here = own.get(id);
-      // Such a member is at neither end of the service, and sees only a part of it.
-      if (member.lacksSites && row?.routes.some(hasSite)) return here !== undefined;
-      return row === undefined ? here === undefined : here !== undefined && isSameConfig(here, row);
-    });
-    if (!received) return { ...base, note: 'waiting for gossip' };
-    const live = [...own.values()].filter((row) => row !== undefined);
+    const { status } = await client.call('GET', `/v1/events/${event}`, { headers, accept: [404] });
+    // A changed service may come from a third host, whose events travel separately.
+    const live = status === 404 ? undefined : await services(client, member, ids);
+    if (live?.length !== ids.length) return { ...base, note: 'waiting for gossip' };
     // Where no service is left to ask about, a full pass says the same.
     if (live.length === 0 && !synced) {
       await client.post('/v1/cluster/sync', { headers, body: {} });
@@ -217,7 +185,7 @@ function createWatcher(
     const done = failed.length === 0 && waiting.length === 0;
     return {
       peer: member.name,
-      received,
+      received: true,
       reconcilers,
       settled: done || failing || stuck,
       failed: failing,

@@ -205,7 +205,7 @@ export async function carryOut(request: RunRequest, deps: RunDeps): Promise<RunO
     const asked = touchedPeers.filter(({ id, unreachable }) => !unreachable || !absent.has(id));
     if (asked.length === 0) return [];
     return awaitApplied(
-      { peers: asked, touched: touchedServices },
+      { runId: request.runId, peers: asked, touched: touchedServices },
       { client, clock, progress: deps.progress, keepLease: () => patiently(clock, () => lease.headers()) },
     );
   }
@@ -237,7 +237,6 @@ function touchedBy(plans: readonly Plan[], before: ClusterState, now: ClusterSta
       continue;
     }
     if (change.action === 'remove') {
-      services.add(change.service.id);
       endsOf(change.service);
       continue;
     }
@@ -251,6 +250,6 @@ function touchedBy(plans: readonly Plan[], before: ClusterState, now: ClusterSta
   for (const member of [...before.members, ...now.members]) known.set(member.id, member);
   return {
     touchedPeers: [...known.values()].filter(({ name }) => peers.has(name)),
-    touchedServices: [...services],
+    touchedServices: now.services.map(({ id }) => id).filter((id) => services.has(id)),
   };
 }

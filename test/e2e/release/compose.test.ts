@@ -1,4 +1,4 @@
-/** `compose apply` compares the answers of the members, so a new field in them must not look like a change that has not arrived. */
+/** `compose apply` waits for members of any release. The fields of their answers differ, which must not look like a missing change. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';

@@ -1,26 +1,34 @@
 import t from 'tap';
-import { configOf } from '../../../cli/compose/await-applied.ts';
-import { createHarness } from '../api/harness.ts';
-import { peer } from '../projections/history.ts';
+import { awaitApplied } from '../../../cli/compose/await-applied.ts';
+import { systemClock } from '../../../events/clock.ts';
 
-t.test('a service is the same on a host that carries it and on one that cannot', async (t) => {
-  const since = '2026-03-01T12:00:00Z';
-  const path = {
-    exit: peer(2),
-    skipped: [],
-    fault: { since, reason: 'TCP port 61000 of 192.0.2.2 cannot be reached' },
-  };
-  const here = createHarness(t, {
-    paths: { tcp: path, tunnel: path },
-    traffic: { carriage: () => ({ transport: 'tcp', reason: 'asked for', roundTripMs: 1, loss: 0 }) },
+const event = (id: string, stream: string, correlation_id: string) => ({ id, stream, correlation_id });
+const PAGES = [
+  { events: [event('evt_4', 'config', 'other'), event('evt_3', 'local', 'run')], next_cursor: '1' },
+  { events: [event('evt_2', 'config', 'run'), event('evt_1', 'config', 'run')], next_cursor: null },
+];
+const [SERVICE, LAST_EVENT] = ['/v1/services/svc_1', '/v1/events/evt_2'];
+
+for (const arrivals of [
+  [SERVICE, LAST_EVENT],
+  [LAST_EVENT, SERVICE],
+])
+  t.test(`a member has a run only after ${arrivals.join(' and ')} have arrived`, async (t) => {
+    const missing = [...arrivals];
+    const client = {
+      get: async (path, { query }) =>
+        path === '/v1/events'
+          ? PAGES[query.cursor ?? 0]
+          : { reconcilers: [{ name: 'firewall', state: 'applied' }] },
+      call: async (_method, path) => ({
+        status: missing.includes(path) ? 404 : 200,
+        body: { id: 'svc_1', status: {} },
+      }),
+    };
+    const [peer] = await awaitApplied(
+      { runId: 'run', peers: [{ id: 'peer_1', name: 'exit', api_access: 'open' }], touched: ['svc_1'] },
+      { client, clock: systemClock, progress: () => undefined, keepLease: async () => missing.shift() },
+    );
+    t.strictSame(missing, []);
+    t.has(peer, { received: true, settled: true, failed: false });
   });
-  const token = await here.admin();
-  const made = await here.send('POST', '/v1/services', {
-    token,
-    body: { target_peer_id: here.admit('exit') },
-  });
-  t.ok(made.body.unreachable && made.body.carried_by);
-  const there = { ...made.body, unreachable: null, carried_by: null, status: {} };
-  t.equal(configOf(made.body), configOf(there));
-  t.not(configOf(made.body), configOf({ ...there, name: 'other' }));
-});
