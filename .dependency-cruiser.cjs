@@ -46,6 +46,7 @@ const ROOMS = {
   cli: [
     'events',
     'projections',
+    'src/commands',
     'src/identity',
     'src/health',
     'src/settings.ts',

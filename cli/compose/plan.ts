@@ -163,7 +163,7 @@ export function planChanges(request: PlanRequest): Plan {
         request,
         current,
         sites,
-        new Set(state.members.map(({ name }) => nameOf(name))),
+        state.members.map(({ name }) => nameOf(name)),
       );
   const matched = matchServices(services, current, removable);
   const kept = new Set([...matched.values()].map(({ id }) => id));

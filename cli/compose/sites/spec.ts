@@ -83,7 +83,7 @@ export function linksOf(sites: readonly SiteSpec[]): readonly Link[] {
   return wantedLinks(view).map((link) => ({ ...link, exits: view.get(link.to)?.gateways ?? [] }));
 }
 
-export const linkRoute = ({ dest_site_id }: SiteLink): RouteSpec => ({
+export const linkRoute = ({ dest_site_id = '' }: { readonly dest_site_id?: string }): RouteSpec => ({
   priority: SITE_ROUTE_PRIORITY,
   source_cidr: null,
   dest_cidr: null,

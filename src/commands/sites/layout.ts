@@ -44,7 +44,7 @@ function* adoptPeers(transaction: Transaction, context: DecisionContext): Work {
 }
 
 /** The oldest ordinary service between two sites that keeps addresses gets the route to the site, in place of its copies. */
-function* adoptServices(transaction: Transaction, context: DecisionContext): Work {
+export function* adoptServices(transaction: Transaction, context: DecisionContext): Work {
   const { views, add } = transaction;
   for (const link of missingLinks(views)) {
     const service = views.services

@@ -238,6 +238,44 @@ t.test('a site that has lost its gateway passes its settings to the next one', a
   t.match((await exported()).services, [{ name: 'twin-hq', transport_type: 'kcp' }]);
 });
 
+t.test('an unchanged file keeps the exits of a link, and deletes the link of a lost gateway', async (t) => {
+  const { apply, good, write, names } = await cluster(t);
+  const pair = (...gateways: string[]) => ({ sites: [HQ, { ...PARIS, gateways }] });
+  await apply(pair('twin', 'paris'));
+  t.match(await good('services get hq-paris'), /target.*twin/i, 'the first gateway is the exit');
+  await good('services update hq-paris --fallback-peers= --yes');
+  t.match(await apply(pair('twin', 'paris')), 'No changes');
+  await good('peers delete paris --yes');
+  const file = write({});
+  writeFileSync(file, await good('compose export'));
+  await good(`compose apply ${file} --yes`);
+  t.strictSame(names(), ['hq-paris', 'twin-hq']);
+});
+
+t.test('a link follows a new gateway of the hub, and no other service is adopted for it', async (t) => {
+  const { apply, exported, names } = await cluster(t);
+  const own = { name: 'own', keep_source: true, routes: [{ dest_cidr: '172.20.0.0/16' }] };
+  await apply({ sites: [HQ, PARIS], services: [between('paris', 'twin', own)] });
+  await apply({ sites: [{ ...HQ, gateways: ['twin'] }, PARIS] }, '');
+  t.strictSame(names(), ['own', 'paris-hq', 'twin-paris']);
+  t.match((await exported()).services, [{ name: 'own', routes: { length: 1 } }]);
+});
+
+t.test('a link keeps its settings when the hub moves to a peer that has yet to join', async (t) => {
+  const { apply, run, write } = await cluster(t);
+  await apply({ sites: [HQ, PARIS], services: [between('paris', 'hq', { transport_type: 'kcp' })] });
+  const file = write({
+    peers: { twin: { name: 'oslo', address: '127.0.0.1:9' } },
+    sites: [{ ...HQ, hub: false }, PARIS, { name: 'oslo', hub: true, networks: ['10.3.0.0/24'] }],
+  });
+  const { stdout } = await run(`compose diff ${file}`);
+  matchSnapshot(
+    t,
+    'compose/new-hub',
+    stdout.slice(0, stdout.indexOf('Effect')).replaceAll(/^ +! undoes.*\n/gm, ''),
+  );
+});
+
 t.test('--ignore-unreachable skips a new site, and keeps the hub until the new one answers', async (t) => {
   const { apply, names } = await cluster(t);
   const peers = { twin: { name: 'oslo', address: '127.0.0.1:9' } };
