@@ -231,6 +231,20 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     test: 'test/unit/commands/offices-drawn.test.ts',
   },
   {
+    name: 'a-limited-member-becomes-a-gateway-of-the-hub',
+    file: 'src/commands/sites/gateways.ts',
+    text: 'views.sites().layout?.hub_id === site.id',
+    replacement: 'false',
+    test: 'test/unit/commands/offices.test.ts',
+  },
+  {
+    name: 'isolation-outranks-an-exception',
+    file: 'projections/sites/isolation.ts',
+    text: 'priority: 0',
+    replacement: 'priority: 1000',
+    test: 'test/unit/commands/offices.test.ts',
+  },
+  {
     name: 'a-standby-gateway-answers-in-plaintext',
     file: 'src/rules/guard/arrivals.ts',
     text: 'partner_sources.length > 0',

@@ -1,5 +1,6 @@
 import t from 'tap';
 import { atOnce } from '../../../events/slices.ts';
+import { deriving } from '../../../projections/desired/derive.ts';
 import { exitsOf } from '../../../projections/desired/relevant.ts';
 import { siteFactsAt } from '../../../src/api/site-facts.ts';
 import { decideRemovePeer } from '../../../src/commands/peers.ts';
@@ -227,6 +228,26 @@ t.test("a branch's services keep their settings when the hub moves", async (t) =
   const limited = admit('second');
   t.throws(() => update('paris', { gateway_ids: [...gateway_ids, limited] }), /second is a limited member/);
   t.throws(() => change({ kind: 'connect_sites', settings: { hub: rome } }), /rome is a limited member/);
+});
+
+t.test("an operator's route is an exception for branches that are kept apart", async (t) => {
+  const { views, branch, change, service } = createOffices(t);
+  const paris = branch('paris', PARIS);
+  branch('rome', ROME);
+  change({ kind: 'connect_sites', settings: { branches_reach: 'hub' } });
+  /** The kind of each route to rome that the gateway's kernel would hold. */
+  const toRome = () =>
+    atOnce(deriving('firewall', views, paris))
+      .classes.flatMap(({ routes }) => routes)
+      .filter(({ dest_cidr }) => dest_cidr === ROME)
+      .map(
+        ({ service_id, ports = 'all' }) => `${ports} ${views.services.get(service_id)?.name ?? 'blocked'}`,
+      );
+  t.strictSame(toRome(), ['all blocked']);
+  change(route(service('paris-hq'), { dest_site: 'rome', ports: '5060' }));
+  t.strictSame(toRome(), ['5060 paris-hq', 'all blocked']);
+  change(route(service('paris-hq'), { dest_site: 'rome', priority: 0 }));
+  t.strictSame(toRome(), ['5060 paris-hq', 'all paris-hq'], 'even with the lowest priority');
 });
 
 t.test('networks are added and removed one by one', async (t) => {
