@@ -42,8 +42,9 @@ export function keptSourceFaults({
     const isExit = exits.some(({ id }) => id === local);
     if (!isExit && entry.id !== local) return null;
     if (!entry.client_networks?.length) return { kind: 'no_networks', peer: entry.name };
+    // A host that is still joining has not told its version.
     const old = exits.find(
-      ({ id, agent_version }) => id !== local && !supports(agent_version, 'keptSources'),
+      ({ id, agent_version }) => id !== local && agent_version && !supports(agent_version, 'keptSources'),
     );
     if (old !== undefined) return { kind: 'old_exit', peer: old.name };
     if (!isExit) return null;
