@@ -10,12 +10,13 @@ import type {
   InnerNetwork,
 } from '../../projections/desired/contract.ts';
 import type { Detours } from './contract.ts';
+import type { KnownNetwork } from './inner-networks.ts';
 
 export interface Circumstances {
   /** A suspended license stops every service and keeps its configuration. */
   readonly suspended: boolean;
   readonly detours: Detours;
-  readonly inner: readonly (InnerNetwork & { readonly interface?: string; readonly isOutside?: true })[];
+  readonly inner: readonly (InnerNetwork & Partial<Pick<KnownNetwork, 'interface' | 'outside'>>)[];
 }
 
 type Configured = <N extends DesiredName>(name: N) => DesiredServices[N];
@@ -45,7 +46,7 @@ function exitInUse(entry: DesiredTproxyService, plane: 'tcp' | 'tunnel', detours
 function siteNetworks(site: readonly Cidr[], all: Circumstances['inner']): readonly InnerNetwork[] {
   const known = new Set(all.flatMap(({ cidr, behind }) => (behind === 'assumed' ? [] : cidr)));
   return site.flatMap((cidr) => {
-    const outside = all.find((one) => one.isOutside && isWithin(cidr, one.cidr));
+    const outside = all.find((one) => one.outside === 'beside a LAN' && isWithin(cidr, one.cidr));
     if (outside === undefined || known.has(cidr)) return [];
     const routed = outside.routed.filter((one) => isWithin(one, cidr));
     return { cidr, outer: outside.outer, routed, behind: 'assumed' } as const;
@@ -56,12 +57,13 @@ function siteNetworks(site: readonly Cidr[], all: Circumstances['inner']): reado
 function withInner(firewall: DesiredServices['firewall'], all: Circumstances['inner']) {
   const { guarded_exit, guarded_peers, guarded_networks: declared } = firewall;
   const ofSite = siteNetworks(declared?.site ?? [], all);
-  const inner = all.filter(({ cidr, isOutside }) => !isOutside && !ofSite.some((one) => one.cidr === cidr));
-  const outside = all.find(({ isOutside }) => isOutside);
+  const inner = all.filter(({ cidr, outside }) => !outside && !ofSite.some((one) => one.cidr === cidr));
+  const outside = declared && all.find((one) => one.outside);
+  const withUplinks = outside ? { ...firewall, uplinks: outside.outer } : firewall;
   const inner_networks = [...inner, ...ofSite]
     .filter(({ behind }) => behind !== 'assumed' || guarded_exit)
     .map(({ cidr, outer, routed, behind }) => ({ cidr, outer, routed, ...(behind && { behind }) }));
-  if (!(guarded_exit || guarded_peers) || inner_networks.length === 0) return firewall;
+  if (!(guarded_exit || guarded_peers) || inner_networks.length === 0) return withUplinks;
   const uplinks = new Set(inner.flatMap(({ outer }) => outer));
   const lans = inner.filter((one) => !uplinks.has(one.interface ?? ''));
   const networksBehind = (place: InnerNetwork['behind']) =>
@@ -70,9 +72,8 @@ function withInner(firewall: DesiredServices['firewall'], all: Circumstances['in
   const isRemote = (cidr: string) =>
     !connected.has(cidr) && !connected.hasPartOf(cidr) && !routed.hasPartOf(cidr);
   return {
-    ...firewall,
+    ...withUplinks,
     inner_networks,
-    ...(declared && outside && { uplinks: outside.outer }),
     ...(declared && { guarded_networks: { ...declared, clients: declared.clients.filter(isRemote) } }),
   };
 }

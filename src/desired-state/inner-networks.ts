@@ -23,8 +23,11 @@ export interface KnownNetwork extends InnerNetwork {
   readonly interface: string;
   /** No route names it now. */
   readonly isLost: boolean;
-  /** It stands for the default route of its family. `outer` has the uplinks that lead to no network of the site. */
-  readonly isOutside?: true;
+  /**
+   * Set if it stands for the default route of its family. `outer` then has the uplinks that are on no network of the site.
+   * `alone`: the host has no LAN, so its site may lie behind that route.
+   */
+  readonly outside?: 'beside a LAN' | 'alone';
 }
 
 /** The facts that the cluster's configuration has about this host. */
@@ -144,12 +147,11 @@ export function innerNetworks(
     )
     .flatMap((one) => (declared.uplinks.includes(one.interface) ? [] : one.interface));
   const lans = found.filter((one) => named.overlaps(one.cidr) && !isInternalInterface(one.interface));
-  const uplinks = sorted([
-    ...lans.flatMap(({ outer }) => outer),
-    ...outward.map((one) => one.interface),
-  ]).filter((name) => !shared.includes(name));
-  const hasOwnLan = lans.some((one) => !uplinks.includes(one.interface));
-  const outside = (hasOwnLan && uplinks.length > 0 ? EVERYWHERE : []).map(
+  const leading = [...lans.flatMap(({ outer }) => outer), ...outward.map((one) => one.interface)];
+  const last = before.find(({ outside }) => outside)?.outer ?? [];
+  const uplinks = sorted(leading.length > 0 ? leading : last).filter((name) => !shared.includes(name));
+  const outside = lans.some((one) => !uplinks.includes(one.interface)) ? 'beside a LAN' : 'alone';
+  const defaults = (uplinks.length > 0 && declared.networks.length > 0 ? EVERYWHERE : []).map(
     (cidr): KnownNetwork => ({
       cidr,
       outer: uplinks,
@@ -157,10 +159,10 @@ export function innerNetworks(
       interface: '',
       isLost: false,
       behind: 'assumed',
-      isOutside: true,
+      outside,
     }),
   );
-  return [...found, ...assumed, ...outside];
+  return [...found, ...assumed, ...defaults];
 }
 
 /** The networks of a site for which its gateway has no route. The guard keeps their decrypted traffic off the uplinks. */
@@ -169,7 +171,7 @@ export function unroutedNetworks(
   known: readonly KnownNetwork[],
   hops: readonly Hop[],
 ) {
-  const uplinks = known.find(({ isOutside }) => isOutside)?.outer;
+  const uplinks = known.find(({ outside }) => outside === 'beside a LAN')?.outer;
   if (uplinks === undefined) return [];
   const routes = [
     ...known.filter(({ behind }) => behind !== 'assumed'),
@@ -189,6 +191,7 @@ export function unknownNetworks(
   const hasDefault = (cidr: Cidr) =>
     hops.some((one) => isDefault(one.cidr) && familyOf(one.cidr) === familyOf(cidr));
   return sorted(destinations).filter(
-    (cidr) => hasDefault(cidr) && (isDefault(cidr) ? known.length === 0 : !placed.overlaps(cidr)),
+    (cidr) =>
+      hasDefault(cidr) && (isDefault(cidr) ? known.every(({ outside }) => outside) : !placed.overlaps(cidr)),
   );
 }

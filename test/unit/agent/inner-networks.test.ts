@@ -17,15 +17,17 @@ const LAN = '10.2.0.0/16 lan0';
 function after(tables, declared = {}) {
   const facts = { uplinks: [], peers: [], networks: [], ...declared };
   const known = tables.reduce((last, table) => innerNetworks(last, table.map(hop), facts), []);
-  return known.map(({ cidr, outer, routed, isLost }) =>
-    [
-      cidr,
-      'not',
-      ...outer,
-      ...(routed.length > 0 ? ['but', ...routed] : []),
-      ...(isLost ? ['lost'] : []),
-    ].join(' '),
-  );
+  return known
+    .filter(({ outside }) => !outside)
+    .map(({ cidr, outer, routed, isLost }) =>
+      [
+        cidr,
+        'not',
+        ...outer,
+        ...(routed.length > 0 ? ['but', ...routed] : []),
+        ...(isLost ? ['lost'] : []),
+      ].join(' '),
+    );
 }
 
 t.test('only a private network beside the default route is an inner one', async (t) => {
@@ -159,6 +161,10 @@ t.test("a site's network without a route stays off the uplinks, unless the site 
     CANNOT_TELL,
     'the same, with a second port',
   );
-  t.same(gateway([...WAN, '172.16.0.0/24 admin0']), CANNOT_TELL, 'in a subnet of its own');
+  t.same(
+    gateway([...WAN, '172.16.0.0/24 admin0']),
+    ['wan0', false, false],
+    'in a subnet of its own, or a hub without a LAN',
+  );
   t.same(gateway([...WAN, LAN, `${NEW} wan0 static`]), CANNOT_TELL, 'the operator routes it there');
 });
