@@ -96,7 +96,6 @@ t.test("another site's address is valid only from its tunnel", async (t) => {
   const { gateway, passes, afterTunnel, spoofed } = await gatewayOf(t, GATEWAYS['offices-hub']);
   for (const [arrival, source, dest, expected, options] of [
     ['wan0', PARIS, SERVER, false],
-    ['wan0', PARIS, SERVER, false, { size: 3_000 }],
     ['wan0', PARIS, ROME, false],
     ['wan0', 'fd00:1::2', 'fd00::2', false],
     ['wan0', PARIS, '203.0.113.1', false, { sourcePort: 99 }],
@@ -115,9 +114,11 @@ t.test("another site's address is valid only from its tunnel", async (t) => {
     destination: ROME,
   });
   t.same(Object.fromEntries((await spoofed()).map((one) => [one.interface, one.packets])), {
-    wan0: 5,
+    wan0: 4,
     lan0: 1,
   });
+  // Kernels differ in whether they count the later fragments.
+  t.notOk(await passes('wan0', PARIS, SERVER, { size: 3_000 }), 'in fragments');
   for (const dest of [SERVER, OWN]) t.same(await afterTunnel(PARIS, dest), HELD, `a flow to ${dest}`);
   await gateway.exec('ip', 'route', 'add', '10.1.0.0/24', 'via', SERVER);
   t.ok(await passes('lan0', PARIS, ROME), 'the operator routes that site through the LAN');
