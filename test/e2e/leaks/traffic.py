@@ -11,6 +11,7 @@ capture DEVICE...          prints each packet that holds the marker
 import os, re, signal, socket, struct, sys, time
 
 MARKER = b'<plaintext>'
+FORGED = b'forged'
 TICK = 0.05
 STREAM, ANY_ADDRESS, OTHER_PORT, LATE = 7001, 7002, 7003, 7004
 TFTP_READ = b'\0\1'  # with it, conntrack's helper expects an answer from another port
@@ -54,7 +55,9 @@ def serve(words):
             attempt(c.recv, 1 << 16, socket.MSG_DONTWAIT)
             attempt(c.send, MARKER * 4, socket.MSG_DONTWAIT)
         for s, answering in pairs:
-            for _, peer in drain(s.recvfrom, 9000):
+            for data, peer in drain(s.recvfrom, 9000):
+                # The exit of a one-way service lets a server reply to a direct request, whoever has sent it.
+                if FORGED in data: continue
                 if peer[0].removeprefix('::ffff:') not in others: peers[answering, peer] = tick
         peers = {key: heard for key, heard in peers.items() if tick - heard < 100}
         if signals and signals.pop(): peers = {key: heard for key, heard in peers.items() if key[0] in asked}
@@ -133,7 +136,7 @@ def checksum(data): return struct.pack('!H', -int.from_bytes(data + bytes(len(da
 def forged(protocol, source, destination, ports, flags):
     six = ':' in source
     addresses = b''.join(socket.inet_pton(socket.AF_INET6 if six else socket.AF_INET, one) for one in (source, destination))
-    body, at = b'forged', None
+    body, at = FORGED, None
     if protocol == 17: body, at = struct.pack('!HHHH', *ports, 14, 0) + body, 6
     if protocol == 6: body, at = struct.pack('!HHIIBBHI', *ports, 1, 0, 0x50, flags, 9999, 0), 16
     if at: body = body[:at] + checksum(addresses + struct.pack('!HH', protocol, len(body)) + body) + body[at + 2:]
