@@ -101,13 +101,13 @@ export async function createMachine(
   for (const part of ['upper', 'work', 'root']) mkdirSync(join(host.directory, part), { recursive: true });
   installBaseline(join(host.directory, 'upper'));
   const routes = (await lab.exec(name, ['ip', 'route', 'show', 'scope', 'global'])).stdout.trim().split('\n');
-  /** The kernel of a real machine forgets all this with the power. */
+  /** The kernel of a real machine forgets all this with the power. A router forwards from its first moment on. */
   const cutPower = () =>
     lab.exec(name, [
       'sh',
       '-ec',
       `for device in ${host.interfaces.map((one) => one.name).join(' ')}; do ip link set $device down; ip address flush $device; done
-       ss -Kta >/dev/null; nft flush ruleset; conntrack -F; sysctl -qw net.ipv4.ip_forward=0`,
+       ss -Kta >/dev/null; nft flush ruleset; conntrack -F; sysctl -qw net.ipv4.ip_forward=1`,
     ]);
   if (managesNetwork) await cutPower();
   else for (const device of host.interfaces) await lab.exec(name, ['ip', 'address', 'flush', device.name]);

@@ -53,7 +53,6 @@ ExecStart=sh -c 'while :; do echo "<plaintext>" | socat -u - UDP:${SERVER}:514 2
 END
   mkdir /etc/systemd/system/arctic-guard.service.d
   printf '[Service]\\nExecStartPre=sleep 3\\n' >/etc/systemd/system/arctic-guard.service.d/slow.conf
-  echo net.ipv4.ip_forward=1 >/etc/sysctl.d/router.conf
   systemctl add-wants sysinit.target sender; systemctl enable --now nftables netfilter-persistent`;
 
 t.setTimeout(1_800_000);
