@@ -1,3 +1,4 @@
+import type { AccessTerms } from '../events/access.ts';
 import type {
   Cidr,
   ClientId,
@@ -121,6 +122,11 @@ export interface SitesView {
   hasHad(peer: PeerId): boolean;
 }
 
+export interface AccessRuleView extends AccessTerms {
+  /** Never changes and never collides. */
+  readonly key: string;
+}
+
 export interface CredentialView {
   readonly client_id: ClientId;
   /** The name it was given. `namesIn` also knows the default name of a bootstrap credential. */
@@ -229,6 +235,8 @@ export interface Views {
   readonly admission: () => AdmissionView;
   readonly roles: () => RolesView;
   readonly sites: () => SitesView;
+  /** Oldest first. The same array until a rule changes. */
+  readonly accessRules?: () => readonly AccessRuleView[];
   /** The license in force: the latest issued (ties: larger id) of those installed that this host trusts. */
   readonly license: () => LicenseDocumentView | undefined;
   /** The latest issued of all, when it is not that one. */

@@ -1,0 +1,23 @@
+/** The words that events, the API and the command line share about access rules. */
+import type { Cidr, SiteId } from './brand.ts';
+import type { Choice } from './net/route-choice.ts';
+
+export const ACCESS_ACTIONS = ['allow', 'deny'] as const;
+export type AccessAction = (typeof ACCESS_ACTIONS)[number];
+
+/** `all`: every address. `branches`: every site except the hub. `internet`: the public addresses that no site has. */
+export const ACCESS_GROUPS = ['all', 'branches', 'internet'] as const;
+export type AccessGroup = (typeof ACCESS_GROUPS)[number];
+
+/** One item of a rule's `from` or `to`. A single address is a network with the full prefix length. */
+export type AccessEnd = AccessGroup | SiteId | Cidr;
+
+/** The new connections that a rule matches, and its action. */
+export interface AccessTerms extends Pick<Choice, 'protocol' | 'ports'> {
+  readonly action: AccessAction;
+  readonly from: readonly AccessEnd[];
+  readonly to: readonly AccessEnd[];
+}
+
+/** The key of the rule that `branches_reach: hub` stands for. A route that is an exception to it has the route's key. */
+export const BRANCHES_APART = 'branches-apart';

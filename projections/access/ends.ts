@@ -1,0 +1,63 @@
+/** Resolves the sites and groups of an access rule to networks. Pure. */
+import type { AccessEnd } from '../../events/access.ts';
+import type { Cidr, SiteId } from '../../events/brand.ts';
+import { withoutNetworks } from '../../events/net/cidr.ts';
+import { networkIndex } from '../../events/net/network-index.ts';
+import { isWithin } from '../../events/net/route-choice.ts';
+import type { SitesView, SiteView } from '../views.ts';
+
+const EVERYWHERE = ['0.0.0.0/0', '::/0'] as Cidr[];
+const UNICAST = ['0.0.0.0/0', '2000::/3'];
+const NOT_PUBLIC = [
+  ...['0.0.0.0/8', '10.0.0.0/8', '100.64.0.0/10', '127.0.0.0/8', '169.254.0.0/16'],
+  ...['172.16.0.0/12', '192.168.0.0/16', '224.0.0.0/3'],
+];
+
+const without = (network: string, others: readonly string[]) =>
+  withoutNetworks(
+    network,
+    others.filter((other) => other !== network && isWithin(other, network)),
+  ) as readonly Cidr[];
+
+function resolver(sites: SitesView) {
+  const owned = sites.all.flatMap(({ networks }) => networks);
+  const index = networkIndex(owned);
+  /** A hub's summary may contain branches, which are no part of the hub. */
+  const ownNetworks = (site: SiteView): readonly Cidr[] =>
+    site.networks.flatMap((cidr) => {
+      if (!index.hasPartOf(cidr)) return cidr;
+      return without(
+        cidr,
+        owned.filter((other) => !site.networks.includes(other)),
+      );
+    });
+  const sitesOf = (end: AccessEnd): readonly SiteView[] =>
+    end === 'branches'
+      ? sites.all.filter(({ id }) => id !== sites.layout?.hub_id)
+      : [sites.get(end) ?? []].flat();
+
+  function resolve(end: AccessEnd): readonly Cidr[] {
+    if (end === 'all') return EVERYWHERE;
+    if (end === 'internet') return UNICAST.flatMap((range) => without(range, [...NOT_PUBLIC, ...owned]));
+    return end.includes('/') ? [end as Cidr] : sitesOf(end).flatMap(ownNetworks);
+  }
+
+  const known = new Map<string, readonly Cidr[]>();
+  return {
+    /** Equal lists give the same array. A deleted site has no networks. */
+    networksOf(ends: readonly AccessEnd[]): readonly Cidr[] {
+      const networks = known.get(ends.join()) ?? [...new Set(ends.flatMap(resolve))];
+      known.set(ends.join(), networks);
+      return networks;
+    },
+    sitesOf: (ends: readonly AccessEnd[]): readonly SiteId[] => ends.flatMap(sitesOf).map(({ id }) => id),
+  };
+}
+
+const resolvers = new WeakMap<SitesView, ReturnType<typeof resolver>>();
+
+export function endsIn(sites: SitesView): ReturnType<typeof resolver> {
+  const known = resolvers.get(sites) ?? resolver(sites);
+  resolvers.set(sites, known);
+  return known;
+}

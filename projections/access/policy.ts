@@ -1,0 +1,134 @@
+/**
+ * The access policy: a new connection passes unless a `deny` matches it and no `allow` does. It concerns the traffic that a route or
+ * the interface of a service takes, whether the service then carries it or not. Pure.
+ */
+import { type AccessTerms, BRANCHES_APART } from '../../events/access.ts';
+import type { Cidr, SiteId } from '../../events/brand.ts';
+import { isHexIn, withoutNetworks } from '../../events/net/cidr.ts';
+import { networkIndex } from '../../events/net/network-index.ts';
+import { type Traffic, takesTraffic } from '../../events/net/route-choice.ts';
+import { ALL_SITES } from '../../events/sites.ts';
+import { commonParts } from '../desired/guarded-routes.ts';
+import { matchesAmong } from '../sites/matches.ts';
+import type { RouteView, ServiceView, SitesView, Views } from '../views.ts';
+import { endsIn } from './ends.ts';
+
+export interface PolicyRule extends Pick<AccessTerms, 'action' | 'protocol' | 'ports'> {
+  /** That of the stored rule, `BRANCHES_APART`, or that of a route which is an exception to it. */
+  readonly key: string;
+  readonly sources: readonly Cidr[];
+  /** The rule also matches a source that is in no site's networks, if its entry is a gateway of one of these sites. */
+  readonly origins: readonly SiteId[];
+  readonly destinations: readonly Cidr[];
+}
+
+export interface AccessPolicy {
+  /** The first rule that matches decides: the operators' `allow`, their `deny`, and then the derived rules. */
+  readonly rules: readonly PolicyRule[];
+  /** The networks of all sites. */
+  readonly listed: readonly Cidr[];
+}
+
+/** A part of the views, so that compose can stage it. */
+export interface PolicyInput {
+  readonly rules: readonly (AccessTerms & { readonly key: string })[];
+  readonly sites: SitesView;
+  /** Each entry's routes. They are read only while branches reach only the hub. */
+  readonly routes: () => Iterable<
+    readonly [entry: ServiceView['source_peer_id'], routes: readonly RouteView[]]
+  >;
+}
+
+/** An operator's route from a branch to a network of another branch, or to a part of one. A wider route is no exception. */
+function* exceptions({ sites, routes }: PolicyInput): Iterable<PolicyRule> {
+  const { networksOf } = endsIn(sites);
+  const apart = networkIndex(networksOf(['branches']));
+  const branches = sites.all.filter(({ id }) => id !== sites.layout?.hub_id);
+  const siteOf = new Map(branches.flatMap(({ id, gateways }) => gateways.map((peer) => [peer, id])));
+  for (const [entry, all] of routes()) {
+    const site = siteOf.get(entry);
+    if (site === undefined) continue;
+    const own = all.filter(({ dest_site_id }) => dest_site_id !== ALL_SITES);
+    for (const route of matchesAmong(own, { sites: () => sites }, entry)) {
+      const { key, source_cidr, dest_cidr, protocol = null, ports = null, except_cidrs = [] } = route;
+      if (dest_cidr === null || !apart.covers(dest_cidr)) continue;
+      const clients = networksOf([site]);
+      yield {
+        key,
+        action: 'allow',
+        protocol,
+        ports,
+        sources: source_cidr === null ? clients : commonParts(clients, [source_cidr]),
+        origins: source_cidr === null ? [site] : [],
+        destinations: withoutNetworks(dest_cidr, except_cidrs) as readonly Cidr[],
+      };
+    }
+  }
+}
+
+export function policyOf(input: PolicyInput): AccessPolicy {
+  const { networksOf, sitesOf } = endsIn(input.sites);
+  const resolve = ({ key, action, protocol, ports, from, to }: PolicyInput['rules'][number]): PolicyRule => ({
+    key,
+    action,
+    protocol,
+    ports,
+    sources: networksOf(from),
+    origins: sitesOf(from),
+    destinations: networksOf(to),
+  });
+  const stored = input.rules.map(resolve);
+  const derived =
+    input.sites.layout?.branches_reach === 'hub' ? [...exceptions(input), resolve(KEEP_BRANCHES_APART)] : [];
+  return {
+    rules: [
+      ...stored.filter(({ action }) => action === 'allow'),
+      ...stored.filter(({ action }) => action === 'deny'),
+      ...derived,
+    ],
+    listed: input.sites.all.flatMap(({ networks }) => networks),
+  };
+}
+
+/** The rule that `branches_reach: hub` stands for. */
+export const KEEP_BRANCHES_APART = {
+  key: BRANCHES_APART,
+  action: 'deny',
+  from: ['branches'],
+  to: ['branches'],
+  protocol: null,
+  ports: null,
+} as const satisfies PolicyInput['rules'][number];
+
+export const accessPolicy = (views: Views): AccessPolicy =>
+  policyOf({
+    rules: views.accessRules?.() ?? [],
+    sites: views.sites(),
+    routes: () =>
+      views.services.list().map(({ id, source_peer_id }) => [source_peer_id, views.routes.ofService(id)]),
+  });
+
+/** The first packet of a connection. The addresses are in hex. */
+export interface Opening {
+  readonly source: string;
+  readonly destination: string;
+  readonly traffic: Traffic;
+  /** The site of its entry. */
+  readonly origin?: SiteId | undefined;
+  /** A limited member has shown an address of another site, so no `allow` matches it. */
+  readonly isForged?: boolean;
+}
+
+/** The connection passes unless the result is a `deny`. */
+export function decidingRule({ rules, listed }: AccessPolicy, opening: Opening): PolicyRule | undefined {
+  const { source, destination, traffic, isForged = false } = opening;
+  const origin = isForged || !isHexIn(listed, source) ? opening.origin : undefined;
+  const family = source.length === 8 ? 'ipv4' : 'ipv6';
+  return rules.find(
+    (rule) =>
+      !(isForged && rule.action === 'allow') &&
+      takesTraffic(rule, family, traffic) &&
+      isHexIn(rule.destinations, destination) &&
+      (isHexIn(rule.sources, source) || (origin !== undefined && rule.origins.includes(origin))),
+  );
+}
