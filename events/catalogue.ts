@@ -113,6 +113,7 @@ import {
   InvitationSiteAllowed,
   PeerGatewayActivated,
   PeerSiteSet,
+  ServiceSiteLinkSet,
   SiteCreated,
   SiteDeleted,
   SiteLayoutSet,
@@ -292,6 +293,12 @@ export const CATALOGUE = {
   'service.updated': row('config', 1, ServiceUpdated, 'Settings of a service changed.'),
   'service.fallbacks_set': row('config', 1, ServiceFallbacksSet, 'The fallback exits of a service were set.'),
   'service.lock_set': row('config', 1, ServiceLockSet, 'A full member locked or unlocked a service.'),
+  'service.site_link_set': row(
+    'config',
+    1,
+    ServiceSiteLinkSet,
+    'A service was marked as the one that connects a branch and the hub, or lost that mark.',
+  ),
   'service.keep_source_set': row(
     'config',
     1,

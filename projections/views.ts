@@ -66,6 +66,8 @@ export interface PeerView extends PeerSettings {
 
 export interface ServiceView extends ServiceSettings {
   readonly id: ServiceId;
+  /** Marks a site's own service with its far side. Read it with sites/links.ts. Not part of the digest. */
+  readonly site_link?: string | null;
   readonly created_at: string;
   readonly updated_at: string;
   readonly created_hlc: Hlc;

@@ -5,7 +5,7 @@ import { mapPeers, type SettingField } from '../../events/service-settings.ts';
 import { changedIn } from '../../events/setting.ts';
 import type { Answer, Peer, Route, Service } from '../answers.ts';
 import { show, textOf } from '../fields.ts';
-import { placeIn } from './sites/spec.ts';
+import { farSideOf, placeIn, withNarrowing } from './sites/spec.ts';
 import type { PeerSpec, RouteSpec, ServiceSettings, SiteSpec } from './spec.ts';
 import { routeSpecOf, settingsFrom } from './spec.ts';
 
@@ -67,6 +67,7 @@ export interface ServiceState extends ServiceSettings {
   readonly target_peer: string;
   readonly source_peer_id: string;
   readonly target_peer_id: string;
+  readonly narrowed?: true;
   readonly routes: readonly RouteState[];
 }
 
@@ -137,12 +138,16 @@ export function readState(
   return {
     members,
     ...(sites?.length && { sites }),
-    services: services.map((row) => readService(row, names)),
+    services: services
+      .map((row) => readService(row, names))
+      .map((one) => withNarrowing(one, farSideOf(one, sites ?? []))),
   };
 }
 
 /** A service as both the API and a replayed projection have it. */
 export type ServiceRow = Pick<Service, 'id' | SettingField> & {
+  /** Only in a projection. */
+  readonly site_link?: string;
   readonly routes: readonly (Pick<Route, Exclude<keyof RouteState, 'created_at'>> &
     Pick<RouteState, 'created_at'>)[];
 };

@@ -46,6 +46,7 @@ export type ParsedService = { readonly [Field in keyof ServiceSettings]: Placed<
   readonly at: Range;
   /** False after a fault in its shape: a value that seems to be absent may only be unreadable. */
   readonly complete: boolean;
+  readonly narrowed: boolean;
   readonly routes: readonly ParsedRoute[];
 };
 
@@ -57,7 +58,11 @@ export interface ParsedRoute
 
 const TOP_KEYS = ['version', 'license', 'peers', 'sites', 'branches_reach', 'services'] as const;
 const PEER_KEYS = [...PEER_SETTINGS.map(({ field }) => field), 'shared_address'];
-const SERVICE_KEYS = [...new Set(SERVICE_FIELDS.map(({ section, key }) => section ?? key)), 'routes'];
+const SERVICE_KEYS = [
+  ...new Set(SERVICE_FIELDS.map(({ section, key }) => section ?? key)),
+  'narrowed',
+  'routes',
+];
 const ROUTE_KEYS = ROUTE_SETTINGS.map(({ field }) => field);
 
 /** The bound that the API has (src/api/schemas/); a file beyond it is refused before anything is asked. */
@@ -212,6 +217,7 @@ function readService(reader: Reader, node: YamlNode, at: Range, what: string): P
   return {
     ...(Object.fromEntries(settings) as Pick<ParsedService, keyof ServiceSettings>),
     at: mapping.at,
+    narrowed: reader.boolean(mapping, 'narrowed', what)?.value ?? false,
     complete: reader.faults.length === faults,
     routes,
   };

@@ -194,6 +194,7 @@ const serviceData = (service: ServiceSpec, link?: Link) => ({
       field === 'name' ? literal(service.name) : mapPeers(setting, service[field], literal),
     (section) => section,
   ),
+  ...(service.narrowed && { narrowed: true }),
   ...(service.routes.length > 0 ? { routes: service.routes.map(routeData) } : {}),
 });
 

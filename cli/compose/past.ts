@@ -14,7 +14,7 @@ import { isRow, show } from '../fields.ts';
 import { type ClusterState, type MemberState, readService, type ServiceRow } from './cluster-state.ts';
 import type { PlanRequest, WantedPeer, WantedService } from './plan.ts';
 import { type PastSites, wantedSites } from './sites/past.ts';
-import { sitesNamedBy, withSitesRenamed } from './sites/spec.ts';
+import { sitesNamedBy, withNarrowing, withSitesRenamed } from './sites/spec.ts';
 import { SERVICE_FIELDS, withPeersRenamed } from './spec.ts';
 
 /** Events that a rollback undoes and that every agent knows. */
@@ -205,7 +205,7 @@ export function wantedPast(
             `service '${service.name}' cannot be restored: its peer ${id} is no longer a member. ` +
               'Nothing was changed.',
           );
-      return service;
+      return withNarrowing(service, row.site_link && (siteNames.get(row.site_link) ?? row.site_link));
     });
   const present = state.services
     .filter(({ id }) => !isTouched(id))

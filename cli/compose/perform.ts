@@ -162,6 +162,7 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
         return {
           kind: 'create_service',
           ...serviceBody(step.service, true),
+          ...(step.service.narrowed && { connects_sites: true }),
           ...(step.routes.length === 0 ? {} : { routes: step.routes.map(routeSpecOf) }),
         };
       case 'add routes': {

@@ -183,6 +183,7 @@ function checkSettings(service: ParsedService, refuse: Refuse): ServiceSpec {
     ...settings,
     on_failure: failureActionOf(settings),
     ...(!service.locked.value && service.locked.at !== service.at && { unlocks: true }),
+    ...(service.narrowed && { narrowed: true }),
     interface_ipv4: ipv4,
     interface_ipv6: ipv6,
     routes: checkRoutes(service.routes, refuse),

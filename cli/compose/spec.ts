@@ -74,6 +74,8 @@ export interface ServiceSpec extends ServiceSettings {
   readonly routes: readonly RouteSpec[];
   /** The file says `locked: false`. Without the key a lock stays. */
   readonly unlocks?: true;
+  /** It connects a branch and the hub, without a route to the whole far side. */
+  readonly narrowed?: true;
 }
 
 /** Only a narrowed route has a choice. An added setting is absent if the file or the agent does not say. */

@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import { ALL_SITES } from '../sites.ts';
 import { NameField, SiteIdField } from './fields.ts';
 
 const strict = { additionalProperties: false } as const;
@@ -28,6 +29,12 @@ export const PeerSiteSet = Type.Object({ site_id: OptionalSite }, strict);
 
 /** The entity is the peer. The latest of these events among the gateways of a site counts. */
 export const PeerGatewayActivated = Type.Object({ site_id: SiteIdField }, strict);
+
+/** The entity is the service. The value is the far side: the ID of a branch, or `all` for a service to the hub. Null removes the mark. */
+export const ServiceSiteLinkSet = Type.Object(
+  { site_link: Type.Union([SiteIdField, Type.Literal(ALL_SITES), Type.Null()]) },
+  strict,
+);
 
 /** Written beside `invitation.created`. Null: the host may create a site of its own. */
 export const InvitationSiteAllowed = Type.Object({ site_id: OptionalSite }, strict);

@@ -205,6 +205,8 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'service.updated': (d, entity, name) => `service ${name(entity)} updated: ${settings(d, name)}`,
   'service.fallbacks_set': (d, entity, name) =>
     `fallback exits of service ${name(entity)} set to ${d.fallback_peer_ids.map((id) => name(id)).join(', ') || 'none'}`,
+  'service.site_link_set': (d, entity, name) =>
+    `service ${name(entity)} ${d.site_link === null ? 'no longer connects' : 'connects'} two sites`,
   'service.lock_set': (d, entity, name) => `service ${name(entity)} ${d.locked ? 'locked' : 'unlocked'}`,
   'service.keep_source_set': (d, entity, name) =>
     `service ${name(entity)} shows ${d.keep_source ? "the clients' own addresses" : "the exit's address"}`,

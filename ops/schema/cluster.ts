@@ -82,6 +82,12 @@ const Service = Type.Object(
       ({ setting, required }) => (required ? valueSchema(setting) : Type.Optional(valueSchema(setting))),
       (section) => Type.Optional(Type.Object(section, strict)),
     ),
+    narrowed: Type.Optional(
+      orVariable(
+        Type.Boolean(),
+        'It connects a branch and the hub with the listed routes only, and gets no route to the whole far side. Default false.',
+      ),
+    ),
     routes: Type.Optional(Type.Array(Route)),
   },
   {

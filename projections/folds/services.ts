@@ -20,7 +20,8 @@ import { OldestFirst } from './oldest-first.ts';
 import { emptyRegisters, type Registers, write } from './registers.ts';
 import { earlier, later, type Stamp, timeOf } from './stamp.ts';
 
-type Fields = ServiceSettings;
+type Fields = ServiceSettings & Pick<ServiceView, 'site_link'>;
+const FIELDS = [...SERVICE_FIELDS, 'site_link'] as const;
 
 interface Entry {
   readonly id: ServiceId;
@@ -70,8 +71,8 @@ export class Services implements Collection<ServiceId, ServiceView> {
     entry.row = undefined;
     entry.digest = undefined;
     if (event.type === 'service.created') entry.created = earlier(entry.created, stamp);
-    if (entry.deleted === undefined)
-      write(entry.registers, fieldsWrittenBy(event.type), event.data as Partial<Fields>, stamp);
+    const fields = event.type === 'service.site_link_set' ? FIELDS : fieldsWrittenBy(event.type);
+    if (entry.deleted === undefined) write(entry.registers, fields, event.data as Partial<Fields>, stamp);
     if (event.type === 'service.deleted') {
       if (wasLive) this.#live.remove(entry);
       entry.deleted = earlier(entry.deleted, stamp);
@@ -111,7 +112,7 @@ export class Services implements Collection<ServiceId, ServiceView> {
         stamps.index(entry.latest),
         stamps.index(entry.deleted),
       );
-      dumpRegisters(entry.registers, SERVICE_FIELDS, stamps, out);
+      dumpRegisters(entry.registers, FIELDS, stamps, out);
     }
     return out;
   }
@@ -123,7 +124,7 @@ export class Services implements Collection<ServiceId, ServiceView> {
       entry.created = stamps.at(from[at++] as number);
       entry.latest = stamps.at(from[at++] as number);
       entry.deleted = stamps.at(from[at++] as number);
-      at = loadRegisters(entry.registers, SERVICE_FIELDS, stamps, from, at);
+      at = loadRegisters(entry.registers, FIELDS, stamps, from, at);
       if (isLive(entry)) this.#live.add(entry);
     }
   }
@@ -166,6 +167,7 @@ function row(entry: Entry): ServiceView {
     bandwidth_limit_mbps: values.bandwidth_limit_mbps,
     on_failure: failureActionOf(values),
     ...addedValues(values),
+    ...(values.site_link != null && { site_link: values.site_link }),
     created_at: timeOf(created.hlc),
     updated_at: timeOf((entry.latest ?? created).hlc),
     created_hlc: created.hlc,

@@ -92,7 +92,7 @@ const RELEASED_FOLDS: readonly (readonly [release: string, fold: number, unread:
       'route.include_site_set',
     ],
   ],
-  ['1.10.0', 150_454_982, []],
+  ['1.10.0', 150_454_982, ['service.site_link_set']],
 ];
 
 const UNREAD_BY_FOLD: ReadonlyMap<number, ReadonlySet<string>> = new Map(

@@ -37,7 +37,10 @@ export function routingOf(
     return [
       ...log.read({ ...filter, limit: 1 }),
       ...last.slice(0, 1),
-      ...last.toSorted(compareStamps).slice(-1),
+      ...last
+        .filter(({ type }) => type !== 'service.site_link_set')
+        .toSorted(compareStamps)
+        .slice(-1),
       ...winners,
     ];
   };

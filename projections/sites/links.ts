@@ -1,6 +1,6 @@
 /**
  * The services that connect the sites: one from each gateway of a branch to the hub, and one from each gateway of the hub to each
- * branch. They are ordinary services. Their route to the whole far side identifies them. Pure.
+ * branch. They are ordinary services with a stored mark, so an operator may narrow their routes. Pure.
  */
 import type { PeerId, SiteId } from '../../events/brand.ts';
 import { type AnyChoice, isNarrowed, isWithin } from '../../events/net/route-choice.ts';
@@ -25,7 +25,8 @@ export interface SiteLink {
 
 export interface LinkService extends SiteLink {
   readonly service: ServiceView;
-  readonly route: RouteView;
+  /** Its route to the whole far side, or else the narrower ones that name that side. */
+  readonly routes: readonly RouteView[];
 }
 
 export const linkKey = ({ entry, to, dest_site_id }: SiteLink): string => `${entry} ${to} ${dest_site_id}`;
@@ -59,26 +60,39 @@ export function wantedLinks(sites: SitesView): readonly SiteLink[] {
     ]);
 }
 
-/** Includes the services of gateways that are no members any more. */
-export function linkServices(views: Views): readonly LinkService[] {
+/** The link that a service could be, by its two ends. */
+export function linkBetween(views: Views, service: ServiceView): SiteLink | undefined {
   const hub = views.sites().layout?.hub_id;
-  if (hub === undefined) return [];
-  return views.services.list().flatMap((service) => {
-    const entry = service.source_peer_id;
-    const [from, to] = [entry, service.target_peer_id].map((peer) => views.peers.get(peer)?.site_id);
-    if (from === undefined || to === undefined || (from === hub) === (to === hub)) return [];
-    const dest_site_id = to === hub ? ALL_SITES : to;
-    const route = views.routes
-      .withPrefixes(service.id, null, null)
-      .find(
-        (one) => one.dest_site_id === dest_site_id && one.source_site_id === undefined && !isNarrowed(one),
-      );
-    return route ? { entry, from, to, dest_site_id, service, route } : [];
-  });
+  const entry = service.source_peer_id;
+  const [from, to] = [entry, service.target_peer_id].map((peer) => views.peers.get(peer)?.site_id);
+  if (from === undefined || to === undefined || (from === hub) === (to === hub)) return undefined;
+  return { entry, from, to, dest_site_id: to === hub ? ALL_SITES : to };
 }
 
-/** An operator can delete such a service, and changes on both sides of a partition can leave one out. */
+/** Version 1.10 writes no mark, so a route to the whole far side counts as one. */
+export function linkOf(views: Views, service: ServiceView): LinkService | undefined {
+  const link = linkBetween(views, service);
+  if (link === undefined) return undefined;
+  const leadsThere = ({ dest_site_id }: RouteView): boolean => dest_site_id === link.dest_site_id;
+  const whole = views.routes
+    .withPrefixes(service.id, null, null)
+    .find((one) => leadsThere(one) && one.source_site_id === undefined && !isNarrowed(one));
+  if (whole !== undefined) return { ...link, service, routes: [whole] };
+  if (service.site_link !== link.dest_site_id) return undefined;
+  return { ...link, service, routes: views.routes.ofService(service.id).filter(leadsThere) };
+}
+
+/** Whether a service is one of the two that connect a branch and the hub. */
+export const isSiteService = (views: Views, service: ServiceView): boolean =>
+  linkOf(views, service) !== undefined;
+
+/** Includes the services of gateways that are no members any more. */
+export const linkServices = (views: Views): readonly LinkService[] =>
+  views.sites().layout ? views.services.list().flatMap((service) => linkOf(views, service) ?? []) : [];
+
+/** An operator can delete such a service or its last route, and changes on both sides of a partition can leave one out. */
 export function missingLinks(views: Views): readonly SiteLink[] {
-  const present = new Set(linkServices(views).map(linkKey));
+  const routed = linkServices(views).filter(({ service }) => views.routes.countOf(service.id) > 0);
+  const present = new Set(routed.map(linkKey));
   return wantedLinks(views.sites()).filter((link) => !present.has(linkKey(link)));
 }

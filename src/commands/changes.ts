@@ -2,6 +2,7 @@ import type { PeerId, ServiceId } from '../../events/brand.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
 import type { Work } from '../../events/slices.ts';
+import { linkBetween } from '../../projections/sites/links.ts';
 import type { Views } from '../../projections/views.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { decideUpdatePeer, type UpdatePeerCommand } from './peers.ts';
@@ -19,7 +20,7 @@ import {
   type ServiceChange,
 } from './services.ts';
 import { type LayoutSettings, setLayout } from './sites/layout.ts';
-import { relink } from './sites/links.ts';
+import { markEvent, relink } from './sites/links.ts';
 import { createSite, deleteSite, type SiteSettings, updateSite } from './sites/sites.ts';
 import { type Transaction, transactionOn } from './staged-views.ts';
 
@@ -34,6 +35,7 @@ export type Change =
       readonly kind: 'create_service';
       readonly settings: ServiceChange & { readonly target_peer_id: string };
       readonly routes: readonly RouteSettings[];
+      readonly connects_sites?: boolean;
     }
   | { readonly kind: 'update_service'; readonly id: ServiceId; readonly settings: ServiceChange }
   | { readonly kind: 'delete_service'; readonly id: ServiceId }
@@ -105,6 +107,9 @@ function* decideOne(
       const { events, result } = decideCreateService(views, change.settings, context);
       if (change.routes.length === 0) return events;
       yield* add(events);
+      const service = change.connects_sites ? views.services.get(result) : undefined;
+      const link = service && linkBetween(views, service);
+      if (link) yield* add([markEvent(result, link.dest_site_id)]);
       return (yield* decideAddRoutes(views, result, change.routes, context)).events;
     }
     case 'update_service':

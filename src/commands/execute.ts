@@ -16,6 +16,7 @@ import { mayGrant, requiringOneOwner } from './network-owner.ts';
 import { explained } from './reason.ts';
 import { restating } from './restate.ts';
 import { requireOwnFacts, requiringSiteRights } from './site-rights.ts';
+import { siteRecords } from './sites/records.ts';
 
 /** Who asks, and under which conditions. */
 export interface CommandRequest {
@@ -117,11 +118,12 @@ export function createExecutor(deps: {
       const written =
         request.isWriteBack || expected ? events : yield* restating(views, localPeer, decision, checkRights);
       if (written.length === 0 && !request.dryRun) return { events: [], result };
-      const transaction = explained(views, localPeer, written, request.reason);
+      const records = yield* siteRecords(views, localPeer, events);
+      const transaction = explained(views, localPeer, written.concat(records), request.reason);
       yield* checkRights(events);
       if (events.some(mayGrant))
         yield* requiringOneOwner(views, events, site ? null : (request.covers ?? []), context);
-      if (request.dryRun) throw yield* dryRunOf(views, events);
+      if (request.dryRun) throw yield* dryRunOf(views, events.concat(records));
       site?.spend(transaction.length);
       const appended = yield* log.appending(transaction, {
         actor,

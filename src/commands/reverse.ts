@@ -12,7 +12,7 @@ import { isPause, type Work } from '../../events/slices.ts';
 import { shellWord } from '../../events/text/shell-word.ts';
 import { matchesTraffic } from '../../projections/desired/precedence.ts';
 import { clientNetworks } from '../../projections/desired/site-networks.ts';
-import { linkServices } from '../../projections/sites/links.ts';
+import { isSiteService } from '../../projections/sites/links.ts';
 import { matchesOf } from '../../projections/sites/matches.ts';
 import { ownedNetworks, ownersIn } from '../../projections/sites/ownership.ts';
 import type { RouteView, ServiceView, Views } from '../../projections/views.ts';
@@ -45,7 +45,7 @@ export function* decideReverseService(
 ): Work<Decision<ServiceId>> {
   requireChangeable(views, context);
   const service = requireService(views, id);
-  if (linkServices(views).some((link) => link.service.id === id))
+  if (isSiteService(views, service))
     throw new ArcticError(
       'INVALID_REQUEST',
       `service ${service.name} needs no reverse: it connects sites, which have both directions. If one is missing, run 'arctic sites connect'.`,

@@ -140,7 +140,7 @@ export function stageViews(base: Views, peer?: PeerView): StagedViews {
     if (event.type === 'service.created') {
       const { on_failure = 'direct', ...settings } = event.data as EventData['service.created'];
       services.put(id, { ...settings, id, on_failure, updated_at: '', ...UNWRITTEN } as ServiceView);
-    } else if (fieldsWrittenBy(event.type).length > 0) {
+    } else if (fieldsWrittenBy(event.type).length > 0 || event.type === 'service.site_link_set') {
       const row = services.get(id);
       if (row !== undefined) services.put(id, { ...row, ...(event.data as Partial<ServiceView>) });
     } else if (event.type === 'service.deleted') services.delete(id);

@@ -1,15 +1,16 @@
 /** Completes the services of a file with those that the agent's decisions derive from its sites. Pure. */
 import type { ServiceId } from '../../../events/brand.ts';
+import { choiceOf } from '../../../events/net/route-choice.ts';
 import { ALL_SITES } from '../../../events/sites.ts';
 import { atOnce } from '../../../events/slices.ts';
 import { linkKey, linkServices } from '../../../projections/sites/links.ts';
-import type { Views } from '../../../projections/views.ts';
+import type { RouteView, Views } from '../../../projections/views.ts';
 import { adoptServices } from '../../../src/commands/sites/layout.ts';
 import { relink } from '../../../src/commands/sites/links.ts';
 import { deleteSite } from '../../../src/commands/sites/sites.ts';
 import { type Transaction, transactionOn } from '../../../src/commands/staged-views.ts';
 import type { ServiceState } from '../cluster-state.ts';
-import { type ServiceSpec, settingsFrom } from '../spec.ts';
+import { type RouteSpec, type ServiceSpec, settingsFrom } from '../spec.ts';
 import { isSameValue, type SitePlan } from './plan.ts';
 import { isLinkRoute, linkRoute, linkService, linksOf, servesLink } from './spec.ts';
 import { planContext, serviceEvents, viewsOf, withSites } from './staged.ts';
@@ -29,12 +30,20 @@ export function keepLinks(file: Services, current: readonly ServiceState[], { be
     const { name = '', gateways = [] } = branchOf(link.id) ?? {};
     const routeTo = (site: string) => link.routes.find((one) => isLinkRoute(one, site));
     const route = (gateways.includes(link.source_peer) ? undefined : routeTo(name)) ?? routeTo(ALL_SITES);
-    const isListed = !route || service.routes.some((one) => isLinkRoute(one, route.dest_site ?? ''));
+    const isListed =
+      !route || service.narrowed || service.routes.some((one) => isLinkRoute(one, route.dest_site ?? ''));
     return isListed ? service : { ...service, routes: [...service.routes, route] };
   });
   const unlisted = links.filter(({ name }) => !file.services.some((one) => one.name === name));
   return { ...file, services: [...listed, ...unlisted] };
 }
+
+const specOf = (route: RouteView): RouteSpec => ({
+  ...linkRoute(route),
+  ...choiceOf(route),
+  source_cidr: route.source_cidr ?? null,
+  ...(route.source_site_id && { source_site: route.source_site_id }),
+});
 
 const linkKeys = (views: Views) =>
   new Map<string, string>(linkServices(views).map((one) => [one.service.id, linkKey(one)]));
@@ -119,10 +128,12 @@ export function deriveLinks(
   const byId = new Map(current.map((service) => [service.id, service]));
   const derived = views.services.list().flatMap((row) => {
     const old = byId.get(row.id);
-    const routes = views.routes.ofService(row.id).map((route) => old?.routes[route.id] ?? linkRoute(route));
+    const routes = views.routes.ofService(row.id).map((route) => old?.routes[route.id] ?? specOf(route));
     const isOutside = old && !links.has(old.id) && (removable(old) || routes.length === old.routes.length);
     if (isOutside || taken.has(row.id)) return [];
-    return { ...settingsFrom(({ setting }) => row[setting.field]), routes, ...(old && { id: old.id }) };
+    const narrowed = links.has(row.id) && !routes.some((one) => isLinkRoute(one, row.site_link ?? ''));
+    const settings = settingsFrom(({ setting }) => row[setting.field]);
+    return { ...settings, routes, ...(narrowed && { narrowed }), ...(old && { id: old.id }) };
   });
   return { services: [...listed, ...derived], removable };
 }

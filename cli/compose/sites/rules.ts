@@ -160,7 +160,8 @@ function checkReferences({ sites = [], peers, services }: ParsedFile, refuse: Re
     }
 }
 
-const hasLinkRoute = ({ routes }: ParsedService, link: Link): boolean =>
+const hasLinkRoute = ({ routes, narrowed }: ParsedService, link: Link): boolean =>
+  narrowed ||
   routes.some(
     (route) =>
       route.dest_site?.value === link.dest_site_id &&

@@ -98,8 +98,31 @@ type Ends = Pick<ServiceSpec, 'source_peer' | 'target_peer'>;
 export const hasEndsOf = (link: Link, service: Ends): boolean =>
   service.source_peer === link.entry && link.exits.includes(service.target_peer);
 
-export const servesLink = (link: Link, service: Ends & Pick<ServiceSpec, 'routes'>): boolean =>
-  hasEndsOf(link, service) && service.routes.some((route) => isLinkRoute(route, link.dest_site_id));
+export const servesLink = (link: Link, service: Ends & Pick<ServiceSpec, 'routes' | 'narrowed'>): boolean =>
+  hasEndsOf(link, service) &&
+  (service.narrowed ?? service.routes.some((route) => isLinkRoute(route, link.dest_site_id)));
+
+/** The far side of a service that the agent lists for a branch. */
+export function farSideOf(
+  { id, source_peer, routes }: ServiceSpec & { readonly id: string },
+  sites: readonly (SiteSpec & { readonly services: readonly string[] })[],
+): string | undefined {
+  const branch = sites.find(({ services }) => services.includes(id));
+  if (branch === undefined) return undefined;
+  // A former gateway is in no list.
+  const isFromHub =
+    sites.some(({ hub, gateways }) => hub && gateways.includes(source_peer)) ||
+    (!branch.gateways.includes(source_peer) && routes.some(({ dest_site }) => dest_site === branch.name));
+  return isFromHub ? branch.name : ALL_SITES;
+}
+
+export function withNarrowing<Service extends ServiceSpec>(
+  service: Service,
+  far: string | undefined,
+): Service {
+  const isWhole = far === undefined || service.routes.some((route) => isLinkRoute(route, far));
+  return isWhole || service.routes.length === 0 ? service : { ...service, narrowed: true };
+}
 
 /** The settings of a link where the file gives none. */
 export const linkDefaults = ({ exits }: Link, target_peer = exits[0] ?? '') => ({

@@ -1,5 +1,6 @@
 /** Presents the state of a plan to the agent's decisions. Names stand for the ids of sites and peers, which may not exist yet. Pure. */
 import type { AnyNewEvent } from '../../../events/envelope.ts';
+import { ALL_SITES } from '../../../events/sites.ts';
 import { atOnce } from '../../../events/slices.ts';
 import { Fold } from '../../../projections/fold.ts';
 import type { PeerView, Views } from '../../../projections/views.ts';
@@ -7,7 +8,7 @@ import type { DecisionContext } from '../../../src/commands/decision.ts';
 import { stageViews } from '../../../src/commands/staged-views.ts';
 import type { ServiceState, SiteState } from '../cluster-state.ts';
 import { SERVICE_FIELDS, type ServiceSpec, type SiteSpec } from '../spec.ts';
-import { viewOf } from './spec.ts';
+import { farSideOf, viewOf } from './spec.ts';
 
 // The agent checks the license, the lock and the peers' versions when it applies the plan. Here they allow everything.
 const UNLIMITED = { cluster: () => ({ cluster_id: '' }), license: () => ({ max_services: Infinity }) };
@@ -20,14 +21,17 @@ export function planContext() {
 }
 
 /** A route's number is its index in the service. */
-export function serviceEvents(id: string, service: ServiceSpec) {
+export function serviceEvents(id: string, service: ServiceSpec, site_link?: string) {
   const data = Object.fromEntries(SERVICE_FIELDS.map((one) => [one.setting.field, service[one.field]]));
   const routes = service.routes.map(({ source_site, dest_site, ...route }, number) => ({
     type: 'route.site_added',
     entity: `${id}/${number}`,
     data: { ...route, service_id: id, number, source_site_id: source_site, dest_site_id: dest_site },
   }));
-  return [{ type: 'service.created', entity: id, data }, ...routes] as readonly AnyNewEvent[];
+  return [
+    { type: 'service.created', entity: id, data: { ...data, site_link } },
+    ...routes,
+  ] as readonly AnyNewEvent[];
 }
 
 /** The views before the sites are placed. A former gateway is known only as an end of its site's services. */
@@ -37,14 +41,14 @@ export function viewsOf(
   services: readonly ServiceState[],
 ) {
   const hub = sites.find((site) => site.hub)?.name;
-  const former = services.flatMap(({ id, source_peer, target_peer, routes }) => {
-    const branch = sites.find((site) => site.services.includes(id))?.name;
-    const ends = routes.some(({ dest_site }) => dest_site === branch) ? [hub, branch] : [branch, hub];
+  const former = services.flatMap((service) => {
+    const branch = sites.find((site) => site.services.includes(service.id))?.name;
+    const ends = farSideOf(service, sites) === ALL_SITES ? [branch, hub] : [hub, branch];
     const formerAt = (peer: string, at: number) => peerOf(peer, { membership: 'removed', site_id: ends[at] });
-    return branch ? [source_peer, target_peer].map(formerAt) : [];
+    return branch ? [service.source_peer, service.target_peer].map(formerAt) : [];
   });
   const { views, staging } = stageViews(new Fold());
-  atOnce(staging(services.flatMap((service) => serviceEvents(service.id, service))));
+  atOnce(staging(services.flatMap((one) => serviceEvents(one.id, one, farSideOf(one, sites)))));
   const peers = [...former, ...members.map((name) => peerOf(name))];
   return { views: { ...views, ...UNLIMITED } as Views, peers };
 }

@@ -66,8 +66,8 @@ function changeOf(body: Static<typeof ChangeSchema>): Change {
       return { kind, id: id as PeerId, settings };
     }
     case 'create_service': {
-      const { kind, routes = [], ...settings } = body;
-      return { kind, settings, routes };
+      const { kind, routes = [], connects_sites = false, ...settings } = body;
+      return { kind, settings, routes, connects_sites };
     }
     case 'update_service': {
       const { kind, id, ...settings } = body;

@@ -14,6 +14,12 @@ export const Change = Type.Union([
   changeOf('create_service', {
     ...CreateServiceBody.properties,
     routes: Type.Optional(NewRoutes),
+    connects_sites: Type.Optional(
+      Type.Boolean({
+        description:
+          'Marks it as the service between a branch and the hub, although its routes are narrower. Since 1.11.',
+      }),
+    ),
   }),
   changeOf('update_service', { id: ServiceIdField, ...UpdateServiceBody.properties }),
   changeOf('delete_service', { id: ServiceIdField }),

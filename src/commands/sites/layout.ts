@@ -11,7 +11,7 @@ import { isMember, requirePeer } from '../peers.ts';
 import { decideUpdateService } from '../services.ts';
 import type { Transaction } from '../staged-views.ts';
 import { requireHubGateway } from './gateways.ts';
-import { addLinkRoute, dropRoute } from './links.ts';
+import { dropRoute, makeLink } from './links.ts';
 import { findSite, invalid, requireSite } from './lookup.ts';
 import { createSite } from './sites.ts';
 
@@ -59,7 +59,7 @@ export function* adoptServices(transaction: Transaction, context: DecisionContex
     const networks = networksReached(views.sites(), link.dest_site_id, link.entry);
     const isCopy = (route: RouteView): boolean => !namesSites(route) && isCopyOf(networks, route);
     yield* add(decideUpdateService(views, service.id, { on_failure: 'reject' }, context).events);
-    yield* addLinkRoute(transaction, service.id, link, context);
+    yield* makeLink(transaction, service.id, link, context);
     for (const route of views.routes.ofService(service.id).filter(isCopy))
       yield* dropRoute(transaction, route);
   }

@@ -1,6 +1,8 @@
 /** Brings the services between the sites in line with the gateways and the layout. */
 import type { PeerId, ServiceId } from '../../../events/brand.ts';
+import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { groupBy } from '../../../events/group-by.ts';
+import { choiceOf, isNarrowed } from '../../../events/net/route-choice.ts';
 import { addedValues } from '../../../events/service-settings.ts';
 import { ALL_SITES } from '../../../events/sites.ts';
 import type { Work } from '../../../events/slices.ts';
@@ -35,14 +37,45 @@ export function* dropRoute({ views, add }: Transaction, { key, service_id }: Rou
   ]);
 }
 
-export function* addLinkRoute(
+export const markEvent = (entity: ServiceId, site_link: string | null): AnyNewEvent => ({
+  type: 'service.site_link_set',
+  entity,
+  data: { site_link },
+});
+
+/** Marks the service, and gives it its route. A new service carries no more than the one that it follows. */
+export function* makeLink(
   { views, add }: Transaction,
   service: ServiceId,
-  link: SiteLink,
+  { dest_site_id: dest_site }: SiteLink,
   context: DecisionContext,
+  predecessor?: LinkService,
 ): Work {
-  const route = { priority: SITE_ROUTE_PRIORITY, dest_site: link.dest_site_id };
-  yield* add((yield* decideAddRoutes(views, service, [route], context)).events);
+  const narrowed = (predecessor?.routes ?? []).flatMap(({ source_cidr, source_site_id, ...route }) =>
+    source_site_id === undefined || views.sites().get(source_site_id)
+      ? { ...choiceOf(route), source_cidr, source_site: source_site_id ?? null }
+      : [],
+  );
+  const routes = (narrowed.length > 0 ? narrowed : [{}]).map((route) => ({
+    ...route,
+    priority: SITE_ROUTE_PRIORITY,
+    dest_site,
+  }));
+  yield* add((yield* decideAddRoutes(views, service, routes, context)).events);
+  if (views.services.get(service)?.site_link !== dest_site) yield* add([markEvent(service, dest_site)]);
+}
+
+/** Setup's one-way service would outrank the link, and go on hiding the clients' addresses. */
+function* dropOneWayRoutes(transaction: Transaction, { entry, to, dest_site_id }: SiteLink): Work {
+  const { base, views } = transaction;
+  if (dest_site_id !== ALL_SITES || base.peers.get(entry)?.site_id !== undefined) return;
+  for (const { id, source_peer_id, target_peer_id, keep_source, locked } of views.services.list()) {
+    if (source_peer_id !== entry || keep_source || locked || views.peers.get(target_peer_id)?.site_id !== to)
+      continue;
+    for (const route of views.routes.withPrefixes(id, null, null))
+      if (route.dest_site_id === to && route.source_site_id === undefined && !isNarrowed(route))
+        yield* dropRoute(transaction, route);
+  }
 }
 
 /** A second or new gateway, or a new hub, gets the settings that the operator chose for the site's service. */
@@ -94,7 +127,9 @@ export function* relink(transaction: Transaction, context: DecisionContext, repa
   // A service whose exit has just left the site is known only from the state before.
   const known = [
     ...new Map(
-      [...linkServices(base), ...linkServices(views)].filter(isDue).map((one) => [one.route.key, one]),
+      [...linkServices(base), ...linkServices(views)]
+        .filter(isDue)
+        .map((one) => [`${one.service.id} ${one.dest_site_id}`, one]),
     ).values(),
   ];
   // The service of a site without a gateway keeps its settings for the next one.
@@ -102,10 +137,11 @@ export function* relink(transaction: Transaction, context: DecisionContext, repa
     !wanted.has(linkKey(one)) &&
     (views.sites().get(one.from)?.gateways.length !== 0 ||
       base.sites().layout?.hub_id !== views.sites().layout?.hub_id);
-  for (const { route } of known.filter(isStale)) yield* dropRoute(transaction, route);
+  for (const { routes } of known.filter(isStale))
+    for (const route of routes) yield* dropRoute(transaction, route);
 
   const present = groupBy(
-    known.filter(({ route }) => views.routes.get(route.key)),
+    known.filter(({ service }) => views.services.get(service.id)),
     linkKey,
   );
   for (const [key, link] of wanted) {
@@ -114,22 +150,25 @@ export function* relink(transaction: Transaction, context: DecisionContext, repa
     for (const { service } of present.get(key) ?? []) {
       const exits = exitsFor(transaction, link, service);
       if (exits) yield* add(decideUpdateService(views, service.id, exits, context).events);
+      if (repairs && views.routes.countOf(service.id) === 0)
+        yield* makeLink(transaction, service.id, link, context);
     }
     const exits = exitsFor(transaction, link, undefined);
     if (present.has(key) || exits === undefined || !isMember(entry)) continue;
+    yield* dropOneWayRoutes(transaction, link);
     const name = freeName(
       linkName(entry?.name, views.sites().nameOf(link.to)),
       views.services.list().map((one) => one.name),
     );
-    const settings = inherited(predecessorOf(link, known)?.service);
+    const predecessor = predecessorOf(link, known);
     // Interfaces are named by the time in a service's id, so each service gets a millisecond of its own.
     const at = { ...context, now: context.now + events.length };
     const created = decideCreateService(
       views,
-      { ...settings, ...exits, name, source_peer_id: link.entry },
+      { ...inherited(predecessor?.service), ...exits, name, source_peer_id: link.entry },
       at,
     );
     yield* add(created.events);
-    yield* addLinkRoute(transaction, created.result, link, context);
+    yield* makeLink(transaction, created.result, link, context, predecessor);
   }
 }

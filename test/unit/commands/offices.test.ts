@@ -2,6 +2,7 @@ import t from 'tap';
 import { atOnce } from '../../../events/slices.ts';
 import { deriving } from '../../../projections/desired/derive.ts';
 import { exitsOf } from '../../../projections/desired/relevant.ts';
+import { missingLinks } from '../../../projections/sites/links.ts';
 import { siteFactsAt } from '../../../src/api/site-facts.ts';
 import { decideRemovePeer } from '../../../src/commands/peers.ts';
 import { decideRepeats, restrictionsIn } from '../../../src/commands/repeats.ts';
@@ -350,4 +351,42 @@ t.test("a gateway names another site that uses its modem's network", async (t) =
     siteFactsAt(views, { id, networks, failing: [] }).clashes.map(({ site, device }) => [site, device]),
     [['rome', 'wan0']],
   );
+});
+
+t.test("a site's service stays its own when its route is narrowed", async (t) => {
+  const { hq, views, branch, admit, invite, change, given, service } = createOffices(t);
+  branch('paris', PARIS);
+  const narrow = (name) =>
+    change({ kind: 'update_route', service: service(name).id, number: 1, settings: { ports: '443' } });
+  const ports = () =>
+    views.services
+      .list()
+      .map(({ id, name }) => `${name} ${views.routes.ofService(id).map((one) => one.ports)}`);
+  // As in a log of 1.10.
+  given({ type: 'service.site_link_set', entity: service('first-paris').id, data: { site_link: null } });
+  narrow('paris-hq');
+  narrow('first-paris');
+  t.strictSame(missingLinks(views), []);
+  t.strictSame(change({ kind: 'connect_sites', settings: {} }), [], 'there is nothing to repair');
+
+  const gateway_ids = [admit('rome', invite({ role: 'full' }))];
+  change({ kind: 'create_site', settings: { gateway_ids, networks: [ROME] } });
+  change(route(service('paris-hq'), { dest_cidr: '172.20.0.0/16' }));
+  change({ kind: 'connect_sites', settings: { hub: 'rome' } });
+  t.strictSame(ports(), ['paris-hq ', 'first-rome ', 'rome-hq ', 'paris-rome 443', 'rome-paris 443']);
+  t.notOk(service('paris-hq').site_link, 'a service that stays for another route loses its mark');
+
+  change({ kind: 'delete_route', service: service('paris-rome').id, number: 1 });
+  t.match(siteFactsAt(views, { id: hq, networks: [], failing: [] }).sites[1], { lacksService: true });
+  change({ kind: 'connect_sites', settings: {} });
+  t.equal(ports()[3], 'paris-rome ', 'a service without a route gets one again');
+});
+
+t.test('a one-way branch that becomes a site loses the service that hid its clients', async (t) => {
+  const { hq, admit, change, destinations } = createOffices(t);
+  const twin = admit('twin');
+  change(create('twin-hq', twin, hq, [{ dest_site: 'hq', priority: 100 }]), { as: twin });
+  change(create('web', twin, hq, [{ dest_site: 'hq', ports: '443' }]));
+  change({ kind: 'create_site', settings: { gateway_ids: [twin], networks: [PARIS] } });
+  t.strictSame(destinations(), { web: HQ, 'twin-hq': HQ, 'first-twin': PARIS });
 });

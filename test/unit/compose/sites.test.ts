@@ -177,6 +177,23 @@ t.test('an export rebuilds changed links, routes with sites, and intended overla
   t.strictSame(await old.exported(), file);
 });
 
+t.test('a narrowed link stays narrow in an export, a rollback and under a new hub', async (t) => {
+  const [old, fresh] = [await cluster(t), await cluster(t)];
+  await old.apply({ sites: SITES });
+  await old.good('routes update 1 --service paris-hq --ports 443 --yes');
+  t.match(await old.apply({ sites: SITES }), 'No changes');
+  const file = await old.exported();
+  t.match(file.services, [{ name: 'paris-hq', narrowed: true, routes: { length: 1 } }]);
+  await fresh.apply(file);
+  t.strictSame(await fresh.exported(), file);
+  await old.apply({ sites: [{ ...HQ, hub: false }, PARIS, { ...ROME, hub: true }] });
+  t.match((await old.exported()).services, [
+    { name: 'paris-rome', narrowed: true, routes: [{ ports: [443] }] },
+  ]);
+  await old.good('compose rollback --yes');
+  t.strictSame(await old.exported(), file);
+});
+
 t.test('an old file adopts sites, and changes none when it is applied again', async (t) => {
   const { agent, apply, exported, good, run, write } = await cluster(t);
   const to = (...networks: string[]) => ({

@@ -1,0 +1,44 @@
+/**
+ * The facts about sites that follow from a change, whichever command has made it. The executor appends them, so that `compose`, a
+ * change of a route and the removal of a peer need no rule of their own.
+ */
+import type { PeerId } from '../../../events/brand.ts';
+import type { AnyNewEvent } from '../../../events/envelope.ts';
+import { SITE_TYPES } from '../../../events/sites.ts';
+import { forEachOf, type Work } from '../../../events/slices.ts';
+import { linkBetween, linkOf } from '../../../projections/sites/links.ts';
+import type { Views } from '../../../projections/views.ts';
+import { transactionOn } from '../staged-views.ts';
+import { markEvent } from './links.ts';
+
+/** Marks the changed services that only their route identifies, and takes the mark from those whose ends no longer fit. */
+function marks(before: Views, after: Views, changed: ReadonlySet<unknown>): readonly AnyNewEvent[] {
+  return after.services.list().flatMap((service) => {
+    const { id, site_link = null } = service;
+    const old = before.services.get(id);
+    const found = changed.has(id) ? (linkOf(after, service) ?? (old && linkOf(before, old))) : undefined;
+    const far = found?.dest_site_id ?? site_link;
+    const mark = far === linkBetween(after, service)?.dest_site_id ? far : null;
+    return mark === site_link ? [] : markEvent(id, mark);
+  });
+}
+
+export function* siteRecords(
+  before: Views,
+  local: PeerId,
+  events: readonly AnyNewEvent[],
+): Work<readonly AnyNewEvent[]> {
+  if (before.peers.get(local)?.role !== undefined) return [];
+  const changed = new Set<unknown>();
+  let changesSites = false;
+  yield* forEachOf(events, ({ type, data }) => {
+    changesSites ||= SITE_TYPES.includes(type);
+    // A bulk of address routes must not be staged a second time.
+    if (/^route\.(site_added|updated|choice_set|deleted)$/.test(type) && 'service_id' in data)
+      changed.add(data.service_id);
+  });
+  if (!changesSites && (changed.size === 0 || before.sites().layout === undefined)) return [];
+  const { views: after, add } = transactionOn(before);
+  yield* add(events);
+  return marks(before, after, changed);
+}
