@@ -30,17 +30,16 @@ export function routingOf(
   /** The creation and the last change. The change that arrived last may be an older one, and may have lost. */
   const firstAndLast = (entity: string): readonly StoredEvent[] => {
     const filter = { entity, stream: 'config', until } as const;
-    const [last = []] = log.pages({ ...filter, limit: LOOK_BACK }, { reverse: true });
+    const [page = []] = log.pages({ ...filter, limit: LOOK_BACK }, { reverse: true });
+    // The mark of a site's service changes no traffic.
+    const last = page.filter(({ type }) => type !== 'service.site_link_set');
     const winners = last
       .slice(0, 1)
       .flatMap((event) => contested(event).flatMap((one) => log.get(one.winner) ?? []));
     return [
       ...log.read({ ...filter, limit: 1 }),
       ...last.slice(0, 1),
-      ...last
-        .filter(({ type }) => type !== 'service.site_link_set')
-        .toSorted(compareStamps)
-        .slice(-1),
+      ...last.toSorted(compareStamps).slice(-1),
       ...winners,
     ];
   };
