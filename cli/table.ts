@@ -1,4 +1,5 @@
 import type { Command, Flag, Group } from './command.ts';
+import { ACCESS } from './table/access.ts';
 import { AGENT, BOOTSTRAP } from './table/agent.ts';
 import { CLUSTER } from './table/cluster.ts';
 import { COMPOSE } from './table/compose.ts';
@@ -38,6 +39,7 @@ export const GROUPS: readonly Group[] = [
   USAGE,
   CONSOLE,
   SITES,
+  ACCESS,
   PEERS,
   SERVICES,
   ROUTES,

@@ -21,3 +21,19 @@ export interface AccessTerms extends Pick<Choice, 'protocol' | 'ports'> {
 
 /** The key of the rule that `branches_reach: hub` stands for. A route that is an exception to it has the route's key. */
 export const BRANCHES_APART = 'branches-apart';
+
+/** Of `from`, and of `to`. */
+export const MAX_ACCESS_ENDS = 64;
+export const MAX_ACCESS_RULES = 2_000;
+
+export const isAccessGroup = (text: string): text is AccessGroup => ACCESS_GROUPS.some((one) => one === text);
+
+const keys = new WeakMap<AccessTerms, string>();
+
+/** Equal for two rules that differ only in the order of their lists. */
+export function termsKey(terms: AccessTerms): string {
+  const { action, from, to, protocol, ports } = terms;
+  const key = keys.get(terms) ?? [action, from.toSorted(), to.toSorted(), protocol, ports].join(' ');
+  keys.set(terms, key);
+  return key;
+}

@@ -1,4 +1,5 @@
 import type { Static } from 'typebox';
+import { AccessRuleAdded, AccessRuleDeleted } from './catalogue/access.ts';
 import { ChangeExplained } from './catalogue/change.ts';
 import {
   ClusterCreated,
@@ -289,6 +290,8 @@ export const CATALOGUE = {
     SiteLayoutSet,
     'The hub of the sites was set, and whether branches reach each other.',
   ),
+  'access.rule_added': row('config', 1, AccessRuleAdded, 'An access rule was added. Older agents ignore it.'),
+  'access.rule_deleted': row('config', 1, AccessRuleDeleted, 'An access rule was deleted.'),
   'service.created': row('config', 1, ServiceCreated, 'A service was created.'),
   'service.updated': row('config', 1, ServiceUpdated, 'Settings of a service changed.'),
   'service.fallbacks_set': row('config', 1, ServiceFallbacksSet, 'The fallback exits of a service were set.'),

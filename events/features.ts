@@ -45,6 +45,7 @@ export const FEATURES = {
   networkRecords: { since: '1.10.0', title: 'the record of local networks' },
   localSites: { since: '1.10.0', title: "routes that exclude the entry's client networks" },
   sites: { since: '1.10.0', title: 'sites' },
+  accessRules: { since: '1.11.0', title: 'access rules' },
   savedNumbers: { since: '1.11.0', title: "the saved numbers of the kernel's marks" },
   addedNetworks: { since: '1.11.0', title: 'changes to single networks of a site' },
   hubRoutes: { since: '1.11.0', title: "the check of a new branch against the hub's routes" },

@@ -10,6 +10,7 @@ import { setsRoutes } from '../events/route-settings.ts';
 import { atOnce, type Work } from '../events/slices.ts';
 import { memoLast } from './desired/memo.ts';
 import { sha256 } from './digest.ts';
+import { AccessRules } from './folds/access-rules.ts';
 import { Admission } from './folds/admission.ts';
 import { Cluster } from './folds/cluster.ts';
 import { Credentials } from './folds/credentials.ts';
@@ -64,6 +65,7 @@ interface Dump {
   readonly credentials: readonly unknown[];
   readonly sites: readonly unknown[];
   readonly siteRecords: unknown;
+  readonly access: unknown;
   readonly license: unknown;
   readonly cluster: unknown;
   readonly admission: unknown;
@@ -84,6 +86,7 @@ export class Fold implements Views {
   readonly peers: Peers;
   readonly services: Services;
   readonly siteRecords = new Sites();
+  readonly access = new AccessRules();
   readonly #routes: Routes;
   #frozen: FrozenRoutes | undefined;
   readonly credentials: Views['credentials'];
@@ -141,6 +144,8 @@ export class Fold implements Views {
     }),
   );
   sites = (): SitesView => this.#sitesOf(this.peers.list());
+  accessRules = (): ReturnType<Views['accessRules']> => this.access.list();
+  accessNumbers = (): ReturnType<Views['accessNumbers']> => this.access;
   credentialsAt = (local: PeerId): Views['credentials'] => this.#sites.at(local);
   license = (): ReturnType<Views['license']> => this.#licenses.inForce();
   untrustedLicense = (): ReturnType<Views['untrustedLicense']> => this.#licenses.untrusted();
@@ -283,6 +288,9 @@ export class Fold implements Views {
     } else if (entity.startsWith('peer_')) {
       this.peers.apply(event, stamp);
       touched?.views.add('peers');
+    } else if (entity.startsWith('rule_')) {
+      this.access.apply(event, stamp);
+      touched?.views.add('peers');
     } else if (entity.startsWith('cli_')) {
       this.#credentials.apply(event, stamp);
       touched?.views.add('credentials');
@@ -377,6 +385,7 @@ export class Fold implements Views {
       credentials: this.#credentials.dump(stamps),
       sites: this.#sites.dump(stamps),
       siteRecords: this.siteRecords.dump(),
+      access: this.access.dump(),
       license: this.#licenses.dump(),
       cluster: this.#cluster.dump(stamps),
       admission: this.#admission.dump(),
@@ -406,6 +415,7 @@ export class Fold implements Views {
     fold.#credentials.load(dump.credentials, stamps);
     fold.#sites.load(dump.sites, stamps);
     fold.siteRecords.load(dump.siteRecords);
+    fold.access.load(dump.access);
     fold.#licenses.load(dump.license);
     fold.#admission.load(dump.admission);
     fold.#cluster.load(dump.cluster, stamps);

@@ -3,11 +3,12 @@ import { bootstrapName, type NameOf, printable } from '../events/text/describe.t
 import { siteName } from '../events/text/free-name.ts';
 import type { CredentialView, Views } from './views.ts';
 
-/** The current names of services, peers and credentials, and the numbers of routes. */
+/** The current names of services, peers and credentials, and the numbers of routes and access rules. */
 export const namesIn =
-  (views: Pick<Views, 'services' | 'peers' | 'routes' | 'credentials' | 'sites'>): NameOf =>
+  (views: Pick<Views, 'services' | 'peers' | 'routes' | 'credentials' | 'sites' | 'accessNumbers'>): NameOf =>
   (id) => {
     if (id.startsWith('rte_')) return views.routes.numberOf(id as RouteKey)?.toString();
+    if (id.startsWith('rule_')) return views.accessNumbers().numberOf(id)?.toString();
     if (id.startsWith('svc_')) return views.services.get(id as ServiceId)?.name;
     if (id.startsWith('site_')) return views.sites().nameOf(id);
     if (id.startsWith('peer_')) return views.peers.get(id as PeerId)?.name;

@@ -141,6 +141,8 @@ class Runner implements Projections {
       admission: () => fold().admission(),
       roles: () => fold().roles(),
       sites: () => fold().sites(),
+      accessRules: () => fold().accessRules(),
+      accessNumbers: () => fold().accessNumbers(),
       license: () => fold().license(),
       untrustedLicense: () => fold().untrustedLicense(),
       peers: collection(() => fold().peers),
@@ -413,7 +415,8 @@ class Runner implements Projections {
         one.site_id,
         one.is_active_gateway,
       ]);
-    return JSON.stringify([peers, this.#fold.sites().layout]);
+    const rules = this.#fold.accessRules().map(({ key }) => key);
+    return JSON.stringify([peers, this.#fold.sites().layout, rules]);
   }
 
   #memoised(name: ProjectionName, make: () => string): string {

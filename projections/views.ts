@@ -127,6 +127,19 @@ export interface SitesView {
 export interface AccessRuleView extends AccessTerms {
   /** Never changes and never collides. */
   readonly key: string;
+  /** The number that people see. A number that two hosts proposed stays with the earlier rule. */
+  readonly id: number;
+  readonly reason: string | null;
+  readonly created_at: string;
+}
+
+export interface AccessNumbers {
+  /** The number that the next rule should propose. */
+  readonly next: number;
+  /** Also of a deleted rule. */
+  numberOf(key: string): number | undefined;
+  /** The keys of all rules that some host may have shown under this number, deleted ones too. */
+  meaningsOf(number: number): readonly string[];
 }
 
 export interface CredentialView {
@@ -238,7 +251,8 @@ export interface Views {
   readonly roles: () => RolesView;
   readonly sites: () => SitesView;
   /** Oldest first. The same array until a rule changes. */
-  readonly accessRules?: () => readonly AccessRuleView[];
+  readonly accessRules: () => readonly AccessRuleView[];
+  readonly accessNumbers: () => AccessNumbers;
   /** The license in force: the latest issued (ties: larger id) of those installed that this host trusts. */
   readonly license: () => LicenseDocumentView | undefined;
   /** The latest issued of all, when it is not that one. */

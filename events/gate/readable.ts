@@ -36,6 +36,11 @@ function hasRealAddresses({ type, data }: AnyEvent): boolean {
         (data.dest_site_id === null || data.except_cidrs.length === 0) &&
         (!isNarrowed(data) || isChoice(data))
       );
+    case 'access.rule_added':
+      return (
+        [...data.from, ...data.to].every((end) => !end.includes('/') || isCidr(end)) &&
+        (data.ports === null || isChoice({ ...data, except_cidrs: [] }))
+      );
     case 'site.updated':
       return data.shared_address == null || canonicalIp(data.shared_address) === data.shared_address;
     case 'route.choice_set':

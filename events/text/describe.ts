@@ -5,6 +5,7 @@ import { figuresText } from '../line-test.ts';
 import { choiceSuffix, choiceText } from '../net/route-choice.ts';
 import { siteText } from '../sites.ts';
 import { utcText } from '../time/moment.ts';
+import { ruleText } from './access-text.ts';
 import { HEADLINES, measureText } from './deviation-text.ts';
 import { FALLBACK_TEXTS } from './fallback-text.ts';
 import { networksText } from './networks-text.ts';
@@ -200,6 +201,9 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
     d.hub_id === null
       ? 'sites disconnected'
       : `sites connected through ${name(d.hub_id)}; branches reach ${d.branches_reach === 'all' ? 'each other' : 'only that site'}`,
+  'access.rule_added': (d, entity, name) =>
+    `access rule ${name(entity) === entity ? d.number : name(entity)} added: ${ruleText(d, name)}`,
+  'access.rule_deleted': (_, entity, name) => `access rule ${name(entity)} deleted`,
   'service.created': (d, _, name) =>
     `service ${d.name} created: ${name(d.source_peer_id)} -> ${name(d.target_peer_id)} over ${d.transport_type}`,
   'service.updated': (d, entity, name) => `service ${name(entity)} updated: ${settings(d, name)}`,

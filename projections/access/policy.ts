@@ -102,7 +102,7 @@ export const KEEP_BRANCHES_APART = {
 
 export const accessPolicy = (views: Views): AccessPolicy =>
   policyOf({
-    rules: views.accessRules?.() ?? [],
+    rules: views.accessRules(),
     sites: views.sites(),
     routes: () =>
       views.services.list().map(({ id, source_peer_id }) => [source_peer_id, views.routes.ofService(id)]),

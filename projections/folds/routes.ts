@@ -34,7 +34,7 @@ import { compareStamps, earlier, type Stamp, timeOf } from './stamp.ts';
 export { ROUTE_FIELDS };
 
 /** Numbers proposed more than once are told apart by their rank, in steps of this. */
-const RANK_STEP = 2 ** 32;
+export const RANK_STEP = 2 ** 32;
 
 /** Entries dumped before the event loop gets its turn, about a millisecond. */
 const ENTRIES_A_TURN = 500;

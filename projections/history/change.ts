@@ -92,7 +92,7 @@ const RELEASED_FOLDS: readonly (readonly [release: string, fold: number, unread:
       'route.include_site_set',
     ],
   ],
-  ['1.10.0', 150_454_982, ['service.site_link_set']],
+  ['1.10.0', 150_454_982, ['service.site_link_set', 'access.rule_added', 'access.rule_deleted']],
 ];
 
 const UNREAD_BY_FOLD: ReadonlyMap<number, ReadonlySet<string>> = new Map(
@@ -167,6 +167,7 @@ function viewOf(fold: Fold, { type, entity }: Pick<WrittenEvent, 'type' | 'entit
   else if (type.startsWith('cluster.')) row = fold.cluster();
   else if (type === 'site.layout_set') row = fold.sites().layout;
   else if (entity.startsWith('site_')) row = fold.sites().get(entity);
+  else if (entity.startsWith('rule_')) row = fold.access.get(entity);
   else if (entity.startsWith('rte_')) row = fold.routes.get(entity as RouteKey);
   else if (entity.startsWith('svc_')) row = fold.services.get(entity as ServiceId);
   else if (entity.startsWith('peer_')) row = fold.peers.get(entity as PeerId);

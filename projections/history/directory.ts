@@ -190,7 +190,7 @@ export function createDirectory(log: Pick<LogReader, 'pages'>, views: Views): Di
 /** The peers and credentials of a log without an agent: enough to name every actor. */
 export function directoryOf(log: Pick<LogReader, 'pages' | 'claims'>): Directory {
   const fold = new Fold(log.claims());
-  const types = Object.keys(CATALOGUE).filter((type) => /^(peer|site|credential)\./.test(type));
+  const types = Object.keys(CATALOGUE).filter((type) => /^(peer|site|access|credential)\./.test(type));
   for (const page of log.pages({ types, stream: 'config' })) for (const event of page) fold.apply(event);
   const directory = createDirectory(log, fold);
   /** A route's number depends on the other routes that were added to its service. */

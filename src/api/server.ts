@@ -24,6 +24,7 @@ import { identifyServiceClients } from './auth/service-clients.ts';
 import { noteBody, noteLastSeq, requireSignedBody } from './auth/site-requests.ts';
 import { factsOf } from './conditions.ts';
 import type { ApiContext, App } from './context.ts';
+import { accessEndpoints } from './handlers/access.ts';
 import { auditEndpoints } from './handlers/audit.ts';
 import { bootstrapEndpoints } from './handlers/bootstrap.ts';
 import { changeEndpoints } from './handlers/changes.ts';
@@ -211,6 +212,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps & { readonly listen
     wayBackEndpoints(routes, context);
     routeEndpoints(routes, context);
     siteEndpoints(routes, context);
+    accessEndpoints(routes, context);
     changeEndpoints(routes, context);
     credentialEndpoints(routes, context);
     clusterEndpoints(routes, context);

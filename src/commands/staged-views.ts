@@ -10,6 +10,7 @@ import { type RouteSites, sitesOfRoute } from '../../events/sites.ts';
 import { isPause, type Work } from '../../events/slices.ts';
 import { sitesView } from '../../projections/sites/view.ts';
 import type {
+  AccessRuleView,
   Collection,
   PeerView,
   RouteView,
@@ -52,7 +53,7 @@ export const withPeer = (base: Views, peer: PeerView): Views => stageViews(base,
 /** Whether an event has a staged form. Other events change no route, role or network. */
 export const isStaged = ({ type }: AnyNewEvent): boolean =>
   SETS_PEER.includes(type) ||
-  /^(service\.|route\.|site\.|peer\.(site_set|limited|raised|removed|left)$)/.test(type);
+  /^(service\.|route\.|site\.|access\.|peer\.(site_set|limited|raised|removed|left)$)/.test(type);
 
 const prefixKey = (service: ServiceId, source: string | null, dest: string | null): string =>
   `${service} ${source} ${dest}`;
@@ -78,6 +79,8 @@ export function stageViews(base: Views, peer?: PeerView): StagedViews {
       peers.list(),
       base.sites(),
     ));
+  let accessRules: readonly AccessRuleView[] | undefined;
+  let nextRule: number | undefined;
   /** Routes that change, by service and number; undefined: deleted. */
   const routes = new Map<ServiceId, Map<number, RouteView | undefined>>();
   const next = new Map<ServiceId, number>();
@@ -183,6 +186,15 @@ export function stageViews(base: Views, peer?: PeerView): StagedViews {
     else if (type === 'site.layout_set') layout = data.hub_id === null ? null : (data as SiteLayout);
   }
 
+  function stageRule(event: AnyNewEvent): void {
+    const others = (accessRules ?? base.accessRules()).filter(({ key }) => key !== event.entity);
+    accessRules = others;
+    if (event.type !== 'access.rule_added') return;
+    const { number, ...rule } = event.data;
+    accessRules = [...others, { key: event.entity, id: number, ...rule, created_at: '' } as AccessRuleView];
+    nextRule = number + 1;
+  }
+
   function* stageSetting(data: AddedRouteSettings & { readonly routes: readonly string[] }): Work {
     for (const [index, key] of data.routes.entries()) {
       if (isPause(index)) yield;
@@ -200,6 +212,12 @@ export function stageViews(base: Views, peer?: PeerView): StagedViews {
       admission: base.admission,
       roles: base.roles,
       sites,
+      accessRules: () => accessRules ?? base.accessRules(),
+      accessNumbers: () => ({
+        next: nextRule ?? base.accessNumbers().next,
+        numberOf: (key) => base.accessNumbers().numberOf(key),
+        meaningsOf: (number) => base.accessNumbers().meaningsOf(number),
+      }),
       untrustedLicense: base.untrustedLicense,
       credentials: base.credentials,
       peers,
@@ -229,6 +247,7 @@ export function stageViews(base: Views, peer?: PeerView): StagedViews {
         else if (setsRoutes(event)) yield* stageSetting(event.data);
         else if (type.startsWith('route.')) stageRoute(entity as RouteKey, event);
         else if (type.startsWith('site.')) stageSite(event);
+        else if (type.startsWith('access.')) stageRule(event);
         else if (event.type === 'peer.site_set') {
           const {
             site_id: _site,

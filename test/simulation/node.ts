@@ -73,6 +73,8 @@ const following = (fold: () => Fold): Views => ({
   cluster: () => fold().cluster(),
   admission: () => fold().admission(),
   roles: () => fold().roles(),
+  accessRules: () => fold().accessRules(),
+  accessNumbers: () => fold().accessNumbers(),
   license: () => fold().license(),
   untrustedLicense: () => fold().untrustedLicense(),
   get peers() {

@@ -11,6 +11,7 @@ import { strict } from './strict.ts';
 /** What commands say of what is gone or changed when the API itself has nothing to say. */
 export const DELETED_PEER = Type.Object({ deleted: PeerIdField }, strict);
 export const LEFT = Type.Object({ left: PeerIdField }, strict);
+export const DELETED_ACCESS_RULE = Type.Object({ deleted: Type.String() }, strict);
 export const DELETED_SITE = Type.Object({ deleted: SiteIdField }, strict);
 export const DELETED_SERVICE = Type.Object({ deleted: ServiceIdField }, strict);
 export const DELETED_ROUTE = Type.Object(

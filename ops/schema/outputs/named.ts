@@ -3,6 +3,7 @@ export { EXPORTED, FORMATTED, PLAN, RUN, VALIDATED, WRITTEN } from './compose.ts
 export { SIGN_IN_LINK } from './console.ts';
 export {
   CURRENT,
+  DELETED_ACCESS_RULE,
   DELETED_PEER,
   DELETED_ROUTE,
   DELETED_SERVICE,

@@ -1,6 +1,7 @@
 import { Type } from 'typebox';
 import { BundleSeal } from '../../../events/audit/bundle.ts';
 import { dryRunPath } from '../../../events/dry-run.ts';
+import { AccessRule, AccessRules } from './access.ts';
 import { ChangesAnswer } from './changes.ts';
 import {
   ClusterIdentity,
@@ -336,6 +337,27 @@ export const OPERATIONS = {
     summary: 'Delete a site and its routes',
     dryRun: true,
     lane: 'change',
+    scope: 'peers.write',
+    answers: { 204: Type.Null() },
+  },
+  'GET /v1/access-rules': {
+    id: 'listAccessRules',
+    summary: 'List the access rules',
+    lane: 'list',
+    scope: 'peers.read',
+    answers: { 200: AccessRules },
+  },
+  'POST /v1/access-rules': {
+    id: 'addAccessRule',
+    summary: 'Add an access rule',
+    dryRun: true,
+    scope: 'peers.write',
+    answers: { 201: AccessRule },
+  },
+  'DELETE /v1/access-rules/:id': {
+    id: 'deleteAccessRule',
+    summary: 'Delete an access rule',
+    dryRun: true,
     scope: 'peers.write',
     answers: { 204: Type.Null() },
   },

@@ -1,0 +1,78 @@
+import type { AccessAction } from '../../events/access.ts';
+import { EXIT } from '../../events/errors.ts';
+import { choiceText } from '../../events/net/route-choice.ts';
+import { endText, namedRuleText } from '../../events/text/access-text.ts';
+import { type AccessRule, requireAccessRules } from '../client/access-support.ts';
+import type { Client } from '../client/client.ts';
+import { readReason } from '../client/reason.ts';
+import type { Run } from '../command.ts';
+import { mayChange } from '../effect/preview.ts';
+import { usageFailure } from '../failure.ts';
+import type { Column } from '../output/output.ts';
+import { printable } from '../output/terminal.ts';
+
+async function readRules(client: Client): Promise<readonly AccessRule[]> {
+  await requireAccessRules(client);
+  return (await client.get('/v1/access-rules')).rules;
+}
+
+const COLUMNS: readonly Column<AccessRule>[] = [
+  { title: 'ID', value: ({ id }) => String(id ?? '-') },
+  {
+    title: 'ACTION',
+    value: ({ action }) => action,
+    paint: (action, style) => (action === 'allow' ? style.green(action) : style.red(action)),
+  },
+  { title: 'FROM', value: ({ from_names }) => from_names.map(endText).join(','), shrinkTo: 18 },
+  { title: 'TO', value: ({ to_names }) => to_names.map(endText).join(','), shrinkTo: 18 },
+  { title: 'TRAFFIC', value: (rule) => choiceText(rule) || 'all', shrinkTo: 12 },
+  { title: 'REASON', value: ({ reason }) => reason ?? '-', shrinkTo: 10 },
+];
+
+export const list: Run = async (context) => {
+  const rules = await readRules(await context.client());
+  await context.output.table(rules, COLUMNS, 'No access rules. All traffic that has a route may pass.');
+  return EXIT.success;
+};
+
+const adding =
+  (action: AccessAction): Run =>
+  async (context, input) => {
+    const body = {
+      action,
+      from: input.list('from'),
+      to: input.list('to'),
+      protocol: input.text('protocol'),
+      ports: input.list('ports')?.join(),
+      reason: readReason(input, context.env),
+    };
+    const client = await context.client();
+    await requireAccessRules(client);
+    const change = { method: 'POST', path: '/v1/access-rules', body } as const;
+    if (!(await mayChange(context, input, client, change))) return EXIT.success;
+    const rule = await client.post(change.path, change);
+    await context.output.either(
+      rule,
+      () => `Access rule ${rule.id} added: ${printable(namedRuleText(rule))}\n`,
+    );
+    return EXIT.success;
+  };
+
+export const allow = adding('allow');
+export const deny = adding('deny');
+
+export const remove: Run = async (context, input) => {
+  const name = input.arg(0);
+  if (!/^([1-9]\d{0,14}|rule_\w{26})$/.test(name))
+    throw usageFailure(`'${name}' is not the number of an access rule; see: arctic access list`);
+  const client = await context.client();
+  const rule = (await readRules(client)).find(({ id, key }) => [String(id), key].includes(name));
+  const change = { method: 'DELETE', path: `/v1/access-rules/${name}` } as const;
+  if (!(await mayChange(context, input, client, change))) return EXIT.success;
+  await client.delete(change.path);
+  await context.output.either(
+    { deleted: rule?.key ?? name },
+    () => `Access rule ${rule?.id ?? name} deleted${rule ? `: ${printable(namedRuleText(rule))}` : '.'}\n`,
+  );
+  return EXIT.success;
+};

@@ -1,0 +1,87 @@
+/** Adds and deletes access rules. */
+import { type AccessTerms, MAX_ACCESS_RULES, termsKey } from '../../../events/access.ts';
+import type { AnyNewEvent } from '../../../events/envelope.ts';
+import { ArcticError } from '../../../events/errors.ts';
+import { checkReason } from '../../../events/explanation.ts';
+import { ruleText } from '../../../events/text/access-text.ts';
+import { outdatedEnforcers } from '../../../projections/access/enforcers.ts';
+import type { AccessRuleView, Views } from '../../../projections/views.ts';
+import type { Decision, DecisionContext } from '../decision.ts';
+import { requireFeature } from '../features.ts';
+import { requireChangeable, requireFull } from '../gate.ts';
+import { invalid } from '../sites/lookup.ts';
+import { type RuleSettings, requireTerms } from './terms.ts';
+
+function requireAuthor(views: Views, context: DecisionContext): void {
+  requireChangeable(views, context);
+  requireFull(views, context, 'may not change access rules');
+}
+
+export const ruleAdded = (
+  entity: string,
+  number: number,
+  { action, from, to, protocol, ports, reason }: AccessTerms & Pick<AccessRuleView, 'reason'>,
+): AnyNewEvent => ({
+  type: 'access.rule_added',
+  entity,
+  data: { number, action, from: [...from], to: [...to], protocol, ports, reason },
+});
+
+export const ruleDeleted = ({ key }: Pick<AccessRuleView, 'key'>): AnyNewEvent => ({
+  type: 'access.rule_deleted',
+  entity: key,
+  data: {},
+});
+
+export const newRuleKey = ({ ids }: Pick<DecisionContext, 'ids'>): string => `rule_${ids.ulid()}`;
+
+/** The rules with these terms. Members that are out of contact can each add one. */
+export const rulesLike = (views: Views, terms: AccessTerms): readonly AccessRuleView[] =>
+  views.accessRules().filter((rule) => termsKey(rule) === termsKey(terms));
+
+export function decideAddRule(
+  views: Views,
+  settings: RuleSettings,
+  context: DecisionContext,
+): Decision<null> {
+  requireAuthor(views, context);
+  const terms = requireTerms(views, settings);
+  const checked = checkReason(settings.reason ?? '');
+  if ('fault' in checked) throw invalid('/reason', `the reason ${checked.fault}.`);
+  const [same] = rulesLike(views, terms);
+  if (same !== undefined)
+    throw new ArcticError(
+      'ALREADY_EXISTS',
+      `access rule ${same.id} already says '${ruleText(same, views.sites().nameOf)}'. Nothing was changed.`,
+    );
+  if (views.accessRules().length >= MAX_ACCESS_RULES)
+    throw new ArcticError(
+      'INVALID_REQUEST',
+      `the cluster already has the maximum of ${MAX_ACCESS_RULES} access rules. Combine some of them: a rule takes lists of sites, networks and ports.`,
+    );
+  requireFeature(outdatedEnforcers(views), 'accessRules');
+  const rule = { ...terms, reason: checked.reason ?? null };
+  return { events: [ruleAdded(newRuleKey(context), views.accessNumbers().next, rule)], result: null };
+}
+
+/** By number or key. Members that are out of contact can give one number to different rules, and each author remembers it for their own. */
+export function requireRule(views: Views, name: string): AccessRuleView {
+  const keys = /^\d+$/.test(name) ? views.accessNumbers().meaningsOf(Number(name)) : [name];
+  const rules = views.accessRules().filter(({ key }) => keys.includes(key));
+  const [rule] = rules;
+  if (rule === undefined)
+    throw new ArcticError('NOT_FOUND', `there is no access rule ${name}; see: arctic access list`);
+  if (keys.length === 1) return rule;
+  const choices = rules.map((one) => `${one.key} (${ruleText(one, views.sites().nameOf)})`);
+  throw new ArcticError(
+    'AMBIGUOUS',
+    `access rule ${name} is ambiguous: different hosts gave this number to ${keys.length} rules while they were out of sync. ` +
+      `Nothing was changed. Give the ID instead of the number: ${choices.join(' or ')}.`,
+  );
+}
+
+/** Equal rules are deleted with it, because they would keep it in force. */
+export function decideDeleteRule(views: Views, name: string, context: DecisionContext): Decision<null> {
+  requireAuthor(views, context);
+  return { events: rulesLike(views, requireRule(views, name)).map(ruleDeleted), result: null };
+}

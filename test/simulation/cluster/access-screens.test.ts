@@ -1,0 +1,27 @@
+import t from 'tap';
+import { atDesk } from './desk.ts';
+
+const COMMANDS = [
+  [0, 'sites create hq --networks 10.91.1.0/24'],
+  [0, 'sites create london --networks 10.91.2.0/24'],
+  [0, 'sites create rome --networks 10.91.3.0/24'],
+  [0, 'sites connect'],
+  [0, 'access deny --from 10.91.2.128/25 --to all --reason tills'],
+  [0, 'access allow --from 10.91.2.128/25 --to 10.91.1.9 --protocol tcp --ports 443'],
+  [1, 'access deny --from londn --to hq'],
+  [0, 'access deny --from rome --to hq,internet --ports 25'],
+  [0, 'sites connect --branches-reach hub'],
+  [0, 'access list'],
+  [0, 'access delete 3'],
+];
+
+t.test('the life of access rules', (t) =>
+  atDesk(t, 'limited', async ({ show, settle, snapshot }) => {
+    for (const [code, line] of COMMANDS) {
+      t.equal((await show('hq', line)).code, code, line);
+      await settle();
+    }
+    t.match((await show('london', 'access delete 1')).stderr, /limited member/);
+    snapshot('traffic/access');
+  }),
+);
