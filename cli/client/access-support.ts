@@ -17,3 +17,7 @@ export async function requireAccessRules(client: Client): Promise<void> {
     `the agent at ${client.endpoint().base} does not support access rules. Nothing was changed. Upgrade it to v${FEATURES.accessRules.since} or later, or use --url to ask another member.`,
   );
 }
+
+/** An older agent has none. */
+export const accessRulesOf = async (client: Client): Promise<readonly AccessRule[]> =>
+  (await knowsAccessRules(client)) ? (await client.get('/v1/access-rules')).rules : [];

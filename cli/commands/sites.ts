@@ -1,5 +1,6 @@
 import { EXIT } from '../../events/errors.ts';
 import type { Answer } from '../answers.ts';
+import { accessRulesOf } from '../client/access-support.ts';
 import type { Client } from '../client/client.ts';
 import { peerId, pick } from '../client/resolve.ts';
 import { requireSites } from '../client/site-support.ts';
@@ -11,6 +12,7 @@ import { usageFailure } from '../failure.ts';
 import { shellWord } from '../output/shell-word.ts';
 import { printable } from '../output/terminal.ts';
 import type { Input } from '../parse/input.ts';
+import { siteDeletionNotes } from '../text/access-changes.ts';
 
 type Sites = Answer<'GET /v1/sites'>;
 type Site = Sites['sites'][number];
@@ -135,15 +137,19 @@ export const update: Run = async (context, input) => {
 
 export const remove: Run = async (context, input) => {
   const client = await context.client();
-  const { id, name, gateways } = await findSite(client, input.arg(0));
+  const site = await findSite(client, input.arg(0));
+  const { id, name, gateways } = site;
   const change = {
     method: 'DELETE',
     path: `/v1/sites/${id}`,
     question: printable(`Delete site ${name} and its routes?`),
   } as const;
   if (!(await mayChange(context, input, client, change))) return EXIT.success;
+  const rules = await accessRulesOf(client);
   await client.delete(change.path);
   await context.output.either({ deleted: id }, () => `Site ${printable(name)} deleted.\n`);
+  for (const note of siteDeletionNotes(site, rules, await accessRulesOf(client)))
+    context.terminal.note(printable(note));
   for (const peer of gateways)
     context.terminal.note(
       printable(

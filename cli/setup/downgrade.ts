@@ -1,9 +1,11 @@
-/** Refuses a version that would ignore locks, roles, or routes of this host: their traffic would go unencrypted, or be refused. */
+/** Refuses a version that would ignore access rules, locks, roles, or routes of this host: their traffic would go unencrypted, or be refused. */
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { FEATURES, supports } from '../../events/features.ts';
 import type { LogReader } from '../../events/log/contract.ts';
+import { ruleNumbersText } from '../../events/text/access-text.ts';
+import { rulesOfHost } from '../../projections/access/enforcers.ts';
 import { hostEnforcesLocks } from '../../projections/locks.ts';
 import { narrowedRoutesOfHost } from '../../projections/narrowed-routes.ts';
 import { logUsesRoles } from '../../projections/roles.ts';
@@ -40,7 +42,14 @@ export async function requireFitVersion(
   env: Readonly<Record<string, string | undefined>>,
   dataDir?: string,
 ): Promise<void> {
-  if (supports(version, 'sites') || env[OVERRIDE] === '1') return;
+  if (supports(version, 'accessRules') || env[OVERRIDE] === '1') return;
+  const rules = await askLog(rulesOfHost, dataDir);
+  if (rules?.length)
+    throw configurationFailure(
+      `cannot downgrade to ${version}: it ignores access rules, and this host enforces ${ruleNumbersText(rules)}. Denied traffic ` +
+        `could pass. Nothing was changed. First delete the rules with 'arctic access delete'. To downgrade anyway, set ${OVERRIDE}=1.`,
+    );
+  if (supports(version, 'sites')) return;
   const toSites = await askLog((log) => narrowedRoutesOfHost(log, 'sites'), dataDir);
   if (toSites !== undefined)
     throw configurationFailure(

@@ -19,18 +19,17 @@ export const AccessEndsField = Type.Array(
   },
 );
 
+const terms = { action: AccessActionField, from: AccessEndsField, to: AccessEndsField, protocol, ports };
+
 /** The entity is the rule's key. A rule never changes, so concurrent changes never add up to a rule that nobody wrote. */
 export const AccessRuleAdded = Type.Object(
   {
     number: Type.Integer({ minimum: 1 }),
-    action: AccessActionField,
-    from: AccessEndsField,
-    to: AccessEndsField,
-    protocol,
-    ports,
+    ...terms,
     reason: Type.Union([Type.String({ minLength: 1, maxLength: MAX_REASON }), Type.Null()]),
   },
   strict,
 );
 
-export const AccessRuleDeleted = Type.Object({}, strict);
+/** It repeats the terms, so that it says by itself whether it gives access or takes it away. */
+export const AccessRuleDeleted = Type.Object(terms, strict);

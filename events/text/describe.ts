@@ -203,7 +203,7 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
       : `sites connected through ${name(d.hub_id)}; branches reach ${d.branches_reach === 'all' ? 'each other' : 'only that site'}`,
   'access.rule_added': (d, entity, name) =>
     `access rule ${name(entity) === entity ? d.number : name(entity)} added: ${ruleText(d, name)}`,
-  'access.rule_deleted': (_, entity, name) => `access rule ${name(entity)} deleted`,
+  'access.rule_deleted': (d, entity, name) => `access rule ${name(entity)} deleted: ${ruleText(d, name)}`,
   'service.created': (d, _, name) =>
     `service ${d.name} created: ${name(d.source_peer_id)} -> ${name(d.target_peer_id)} over ${d.transport_type}`,
   'service.updated': (d, entity, name) => `service ${name(entity)} updated: ${settings(d, name)}`,

@@ -61,3 +61,7 @@ export function endsIn(sites: SitesView): ReturnType<typeof resolver> {
   resolvers.set(sites, known);
   return known;
 }
+
+/** Without the deleted sites. */
+export const livingEnds = (sites: SitesView, ends: readonly AccessEnd[]): readonly AccessEnd[] =>
+  ends.filter((end) => !end.startsWith('site_') || sites.get(end) !== undefined);

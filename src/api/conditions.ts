@@ -27,6 +27,7 @@ import type {
   UntrustedLicenseFacts,
   UplinkFacts,
 } from '../health/facts.ts';
+import { accessFacts } from './access-facts.ts';
 import type { ApiContext } from './context.ts';
 import { formerMemberFacts } from './former-members.ts';
 import { keptSourceFaults } from './kept-sources.ts';
@@ -148,6 +149,7 @@ export function factsOf(context: ApiContext): Facts {
         : { holder: lock.holder, purpose: lock.purpose, expiresAt: isoTime(lock.expires_at_ms) },
     guard: context.guardFacts(),
     ignoredRoutes: ignoredRoutes(views),
+    access: accessFacts(views),
     deviations,
     routeGaps: routeGapsAt(views, { id: identity.peerId, networks: context.networks(), deviations }),
     siteFacts,

@@ -1,6 +1,8 @@
 /** The role of a new member and the peer that it replaces, for an invitation and for `peers add` alike. */
+
 import type { Hlc, PeerId } from '../../events/brand.ts';
 import { ArcticError } from '../../events/errors.ts';
+import { supports } from '../../events/features.ts';
 import { HandshakeError, otherReason } from '../../events/reasons/peer.ts';
 import type { Consent } from '../../events/roles/consent.ts';
 import { atOnce } from '../../events/slices.ts';
@@ -10,6 +12,7 @@ import { hasLocks } from '../../projections/locks.ts';
 import { isLimited } from '../../projections/roles.ts';
 import { ownedNetworks, ownersIn } from '../../projections/sites/ownership.ts';
 import type { PeerView, Views } from '../../projections/views.ts';
+import { requireEnforcing } from './access/old-agents.ts';
 import { clientNetworkEvents, requireClientNetworks } from './client-networks.ts';
 import type { AdmissionTerms } from './contract.ts';
 import type { Decision, DecisionContext } from './decision.ts';
@@ -132,6 +135,9 @@ export function decideAdmitOnTerms(
     throw new HandshakeError('HANDSHAKE_FAILED', otherReason('the new host cannot replace itself'));
   if (terms.reach === undefined && !isLimited(views, id) && hasLocks(views))
     requireFeature([rowOf(candidate)], 'serviceLocks');
+  // Its setup would join the cluster, and then fail to make it a gateway.
+  if (terms.site_id !== undefined && supports(candidate.version, 'sites'))
+    requireEnforcing(views, [rowOf(candidate)]);
   const room = vacated(views, terms);
   const named = terms.reach ? { ...candidate, name: nameApart(room, candidate) } : candidate;
   const events = [...decideAdmitPeer(room, named, context).events];

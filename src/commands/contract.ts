@@ -16,6 +16,8 @@ export interface AdmissionTerms {
   readonly covers?: readonly string[] | undefined;
   /** The peer whose place the new member takes. */
   readonly replaces?: PeerId | undefined;
+  /** Present if the new member may become a gateway. */
+  readonly site_id?: string | null;
 }
 
 /** A private network in a host's routing tables. */

@@ -1,4 +1,5 @@
 /** Makes the changes of a dropped history again that took a right away, so that dropping it gives no right back. */
+
 import type { ClientId, PeerId, ServiceId } from '../../events/brand.ts';
 import { MOST_IN_REACH } from '../../events/catalogue/role.ts';
 import type { AnyEvent, AnyNewEvent } from '../../events/envelope.ts';
@@ -6,6 +7,7 @@ import { groupBy } from '../../events/group-by.ts';
 import { newEventId } from '../../events/ids.ts';
 import { bitsOf, isCidr } from '../../events/net/cidr.ts';
 import type { Views } from '../../projections/views.ts';
+import { repeatedRules } from './access/repeats.ts';
 import { decideWithdrawSecrets } from './credentials.ts';
 import type { DecisionContext } from './decision.ts';
 import { repeatedRoutes } from './repeated-routes.ts';
@@ -28,6 +30,10 @@ function rightOf(event: AnyEvent): { readonly right: string; readonly isTaken: b
       return event.data.on_failure && { right: 'bypass', isTaken: event.data.on_failure === 'reject' };
     case 'site.layout_set':
       return { right: 'branches', isTaken: event.data.branches_reach === 'hub' };
+    case 'access.rule_added':
+      return { right: 'access', isTaken: event.data.action === 'deny' };
+    case 'access.rule_deleted':
+      return { right: 'access', isTaken: event.data.action === 'allow' };
     case 'peer.updated':
       return event.data.api_access && { right: 'api', isTaken: event.data.api_access === 'internal' };
     case 'peer.client_networks_set':
@@ -159,7 +165,9 @@ export function decideRepeats(
   const signed = { origin: context.localPeer, seq: roles.lastSeqOf(context.localPeer) + 1 };
   // A removal revokes credentials too. A limited host repeats only what it may change.
   const distinct = new Map(events.map((event) => [`${event.type} ${event.entity}`, event]));
-  return [...distinct.values(), ...repeatedRoutes(views, restrictions)].filter(
-    (event) => !roles.ignores({ ...event, ...signed }),
-  );
+  return [
+    ...distinct.values(),
+    ...repeatedRoutes(views, restrictions),
+    ...repeatedRules(views, restrictions),
+  ].filter((event) => !roles.ignores({ ...event, ...signed }));
 }

@@ -15,6 +15,7 @@ import {
 import { isDefault } from '../../events/setting.ts';
 import { fullMembers } from '../../projections/roles.ts';
 import type { ServiceView, Views } from '../../projections/views.ts';
+import { requireEnforcingEnds } from './access/old-agents.ts';
 import { interfaceCidr } from './cidr.ts';
 import { withKeptSource } from './client-networks.ts';
 import type { Decision, DecisionContext } from './decision.ts';
@@ -58,6 +59,7 @@ export function decideCreateService(
   } as Settings;
   checkRules(views, id, settings, new Set(Object.keys(settings)));
   if (settings.locked) requireLocksPossible(views, context);
+  requireEnforcingEnds(views, settings);
   // Agents from before on_failure can read the event as long as its default is left out.
   const fields = RELEASED_FIELDS.filter((field) => field !== 'on_failure' || settings[field] !== 'direct');
   const added = Object.keys(addedValues(settings));
@@ -90,6 +92,7 @@ export function decideUpdateService(
   if (changed.size > 0) checkRules(views, id, settings, changed);
   if (settings.locked && changed.has('locked')) requireLocksPossible(views, context);
   requireNarrowingAtNewEnds(views, service, settings);
+  requireEnforcingEnds(views, settings);
   const events = [...eventsOf('service.updated', id, settings, changed), ...flowEvents(id, effect)];
   const showsOthers = SETTINGS.some(
     ({ field, kind }) => changed.has(field) && (field === 'keep_source' || kind.startsWith('peer')),

@@ -58,6 +58,7 @@ export interface Facts {
   readonly hubFaults?: readonly { readonly id: string; readonly name: string; readonly fault: Fault }[];
   /** Members that are too old for the narrowed routes of their services, with the names of these routes. */
   readonly ignoredRoutes?: readonly { readonly peer: string; readonly routes: string }[];
+  readonly access?: AccessFacts;
   readonly guard?: GuardFacts;
   readonly clones?: CloneReport;
   readonly ownAddress?: OwnAddressFacts;
@@ -661,4 +662,15 @@ export interface SiteFacts {
     'outer' | 'inner',
     { readonly cidr: string; readonly owner: { readonly name: string; readonly isSite: boolean } }
   >[];
+}
+
+export interface AccessFacts {
+  /** The names of the entries and exits whose agents ignore the rules. */
+  readonly tooOld: readonly string[];
+  /** Each `deny` that denies nothing, with the numbers of the `allow` rules that cancel it. */
+  readonly cancelled: readonly {
+    readonly id: number;
+    readonly text: string;
+    readonly by: readonly number[];
+  }[];
 }

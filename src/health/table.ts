@@ -1,3 +1,4 @@
+import { ACCESS_CONDITIONS } from './conditions/access.ts';
 import { ADMISSION_CONDITIONS } from './conditions/admission.ts';
 import { AGENT_CONDITIONS } from './conditions/agent.ts';
 import { CLONE_CONDITIONS } from './conditions/clones.ts';
@@ -37,6 +38,7 @@ export const CONDITIONS: readonly Condition[] = [
   ...PLACEMENT_CONDITIONS,
   ...LOCAL_NETWORK_CONDITIONS,
   ...SITE_CONDITIONS,
+  ...ACCESS_CONDITIONS,
   ...KEPT_SOURCE_CONDITIONS,
   ...ROUTE_GAP_CONDITIONS,
   ...OWN_ADDRESS_CONDITIONS,

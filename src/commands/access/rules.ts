@@ -17,20 +17,28 @@ function requireAuthor(views: Views, context: DecisionContext): void {
   requireFull(views, context, 'may not change access rules');
 }
 
+const termsData = ({ action, from, to, protocol, ports }: AccessTerms) => ({
+  action,
+  from: [...from],
+  to: [...to],
+  protocol,
+  ports,
+});
+
 export const ruleAdded = (
   entity: string,
   number: number,
-  { action, from, to, protocol, ports, reason }: AccessTerms & Pick<AccessRuleView, 'reason'>,
+  rule: AccessTerms & Pick<AccessRuleView, 'reason'>,
 ): AnyNewEvent => ({
   type: 'access.rule_added',
   entity,
-  data: { number, action, from: [...from], to: [...to], protocol, ports, reason },
+  data: { number, ...termsData(rule), reason: rule.reason },
 });
 
-export const ruleDeleted = ({ key }: Pick<AccessRuleView, 'key'>): AnyNewEvent => ({
+export const ruleDeleted = (rule: AccessRuleView): AnyNewEvent => ({
   type: 'access.rule_deleted',
-  entity: key,
-  data: {},
+  entity: rule.key,
+  data: termsData(rule),
 });
 
 export const newRuleKey = ({ ids }: Pick<DecisionContext, 'ids'>): string => `rule_${ids.ulid()}`;

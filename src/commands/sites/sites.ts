@@ -1,4 +1,5 @@
 /** Creates, changes and deletes sites. The caller ends the transaction with `relink`. */
+
 import type { PeerId, SiteId } from '../../../events/brand.ts';
 import type { EventData } from '../../../events/catalogue.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
@@ -8,6 +9,7 @@ import { ALL_SITES, namesSites } from '../../../events/sites.ts';
 import type { Work } from '../../../events/slices.ts';
 import { isId } from '../../../events/text/describe.ts';
 import type { SiteView, Views } from '../../../projections/views.ts';
+import { rulesWithoutSite } from '../access/site-deletion.ts';
 import { requireClientNetworks, requireSiteNetworks } from '../client-networks.ts';
 import type { DecisionContext } from '../decision.ts';
 import { requireChangeable } from '../gate.ts';
@@ -171,6 +173,7 @@ export function* deleteSite(
     .list()
     .find((one) => one.keep_source && site.gateways.includes(one.source_peer_id));
   yield* add([
+    ...rulesWithoutSite(views, site.id, context),
     ...gateways.flatMap((id) => leavingEvents(id, id === heir?.source_peer_id ? site.networks : [])),
     { type: 'site.deleted', entity: site.id, data: {} },
   ]);

@@ -33,7 +33,9 @@ const MAX_RECORDED = { full: 5_000, limited: 500 };
 const isIntroduction = (event: AnyEvent): boolean =>
   event.type === 'peer.admitted'
     ? event.data.readmits === undefined
-    : /\.(created|issued)$/.test(event.type) || addsRoute(event);
+    : /\.(created|issued)$/.test(event.type) ||
+      addsRoute(event) ||
+      (event.type === 'access.rule_added' && event.data.action === 'allow');
 
 export interface Rewinds {
   /** See `Gossip.planRewind` and `Gossip.rewind`. */

@@ -42,6 +42,12 @@ export const OLD_AGENT_CONDITIONS: readonly Condition[] = [
     ...tooOld(({ roles }) => roles?.tooOld, 'enforce roles, so it treats limited members as full members'),
   },
   {
+    code: 'peer-ignores-access-rules',
+    severity: 'critical',
+    summary: "A service's entry or exit runs a version that is too old to enforce the access rules.",
+    ...tooOld(({ access }) => access?.tooOld, 'enforce the access rules, so denied traffic can pass it'),
+  },
+  {
     code: 'peer-ignores-routes',
     severity: 'critical',
     area: 'services',

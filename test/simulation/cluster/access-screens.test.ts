@@ -12,7 +12,9 @@ const COMMANDS = [
   [0, 'access deny --from rome --to hq,internet --ports 25'],
   [0, 'sites connect --branches-reach hub'],
   [0, 'access list'],
-  [0, 'access delete 3'],
+  [0, 'access deny --from branches --to hq --ports 23'],
+  [0, 'sites delete rome --yes'],
+  [0, 'access delete 5'],
 ];
 
 t.test('the life of access rules', (t) =>

@@ -1,6 +1,8 @@
 import t from 'tap';
 import { MAX_ACCESS_RULES } from '../../../events/access.ts';
+import { ruleText } from '../../../events/text/access-text.ts';
 import { Fold } from '../../../projections/fold.ts';
+import { accessFacts } from '../../../src/api/access-facts.ts';
 import {
   decideAddRule,
   decideDeleteRule,
@@ -8,6 +10,7 @@ import {
   ruleAdded,
   ruleDeleted,
 } from '../../../src/commands/access/rules.ts';
+import { decideRepeats, restrictionsIn } from '../../../src/commands/repeats.ts';
 import { createOffices } from './offices.ts';
 
 const [PARIS, ROME] = ['10.1.0.0/24', '10.2.0.0/24'];
@@ -32,7 +35,9 @@ function createCluster(t) {
       options,
     );
   const remove = (name) => execute((now, at) => decideDeleteRule(now, String(name), at));
-  return { ...offices, paris, rome, runs, add, remove };
+  const texts = (views = offices.views) =>
+    views.accessRules().map((rule) => `${rule.id} ${ruleText(rule, views.sites().nameOf)}`);
+  return { ...offices, paris, rome, runs, add, remove, texts };
 }
 
 t.test('a rule is stored in canonical form, and its number is never used again', async (t) => {
@@ -88,7 +93,7 @@ t.test('rules of a partition merge in any order, and a shared number is ambiguou
   const { given, remove, views, log } = createCluster(t);
   const other = { ...GUESTS, action: 'allow' };
   given(ruleAdded('rule_A', 1, GUESTS), ruleAdded('rule_B', 1, other), ruleAdded('rule_C', 2, GUESTS));
-  given(ruleAdded('rule_D', 3, other), ruleDeleted({ key: 'rule_D' }));
+  given(ruleAdded('rule_D', 3, other), ruleDeleted({ ...other, key: 'rule_D' }));
   given(ruleAdded('rule_E', 4, { ...other, from: ['10.1.0.0/33'] }));
   t.strictSame(
     views.accessRules().map(({ id }) => id),
@@ -103,4 +108,71 @@ t.test('rules of a partition merge in any order, and a shared number is ambiguou
   t.equal(requireRule(views, String(2 ** 32 + 1)).key, 'rule_B');
   t.equal(remove(2).length, 2, 'an equal rule would keep it in force');
   t.throws(() => remove(1), { code: 'AMBIGUOUS' });
+});
+
+t.test('an old agent becomes no entry or exit while there are rules', async (t) => {
+  const { add, admit, invite, change, runs, service, views, hq, paris } = createCluster(t);
+  const old = admit('old', invite({ site: false }));
+  add('deny', 'paris', 'rome');
+  const refusal = /enforces access rule 1\): peer (old|oslo) runs 1.10.0/;
+  const { id } = service('paris-hq');
+  t.throws(() => change({ kind: 'create_service', settings: { target_peer_id: old }, routes: [] }), refusal);
+  t.throws(() => change({ kind: 'update_service', id, settings: { fallback_peer_ids: [old] } }), refusal);
+  t.throws(() => admit('oslo'), refusal);
+  t.throws(() => admit('oslo', invite({ replaces: paris })), refusal);
+  t.strictSame(accessFacts(views).tooOld, []);
+  runs(paris, '1.10.0');
+  t.strictSame(accessFacts(views).tooOld, ['paris']);
+  t.doesNotThrow(() => change({ kind: 'update_service', id, settings: { target_peer_id: hq, name: 'up' } }));
+});
+
+t.test('a deleted site stays denied', async (t) => {
+  const { add, change, update, texts, views } = createCluster(t);
+  add('deny', 'paris rome', 'hq', { ports: '22', reason: 'SSH' });
+  add('allow', 'paris', 'hq');
+  add('allow', 'paris rome', '10.0.0.9');
+  change({ kind: 'delete_site', id: 'paris' });
+  t.strictSame(texts(), ['3 allow paris, rome -> 10.0.0.9', `4 deny ${PARIS}, rome -> hq (TCP and UDP 22)`]);
+  update('rome', { networks: Array.from({ length: 64 }, (_, n) => `10.2.${2 * n}.0/24`) });
+  change({ kind: 'delete_site', id: 'rome' });
+  t.strictSame(
+    views.accessRules().map(({ from, reason }) => [from.length, reason]),
+    [
+      [64, 'SSH'],
+      [1, 'SSH'],
+    ],
+  );
+});
+
+t.test('a rewind repeats a deny and the deletion of an allow, and nothing else', async (t) => {
+  const { add, remove, run, log, texts } = createCluster(t);
+  add('deny', 'paris', 'hq');
+  add('allow', 'paris', '10.0.0.9');
+  const { head } = log;
+  add('allow', 'rome', 'hq');
+  add('deny', 'rome', 'all');
+  add('deny', 'rome', 'paris');
+  for (const number of [1, 2, 5]) remove(number);
+  const events = [...log.pages({ stream: 'config' })].flat();
+  const kept = new Fold();
+  for (const event of events.filter(({ position }) => position <= head)) kept.apply(event);
+  const dropped = restrictionsIn(events.filter(({ position }) => position > head));
+  const repeats = () =>
+    run((_, at) => ({ events: [], result: decideRepeats(kept, [...dropped, ...dropped], at) })).result;
+  for (const [at, event] of repeats().entries()) kept.apply({ ...events.at(-1), ...event, seq: 1_000 + at });
+  t.strictSame(texts(kept), ['1 deny paris -> hq', '4 deny rome -> all']);
+  t.strictSame(repeats(), []);
+});
+
+t.test('a deny is cancelled once allow rules match all its traffic', async (t) => {
+  const { add, update, views } = createCluster(t);
+  const cancelled = () => accessFacts(views).cancelled.map(({ id, by }) => [id, by]);
+  add('deny', 'paris', 'hq', { ports: '20-22' });
+  add('allow', 'all', '10.0.0.0/25');
+  add('allow', PARIS, 'hq', { protocol: 'tcp' });
+  t.strictSame(cancelled(), []);
+  add('allow', 'branches', '10.0.0.128/25', { protocol: 'udp', ports: '1-1000' });
+  t.strictSame(cancelled(), [[1, [2, 3, 4]]]);
+  update('hq', { add_networks: ['10.0.1.0/24'] });
+  t.strictSame(cancelled(), []);
 });

@@ -33,4 +33,10 @@ for (const end of ['source_peer_id', 'target_peer_id'])
     await t.resolves(check('1.9.0', { ARCTIC_FORCE_DOWNGRADE: '1' }));
     append({ ...route, type: 'route.deleted', data: { service_id: service.entity } });
     await t.resolves(check('1.9.0'), 'nor is a deleted route');
+
+    append(samples.find(({ type }) => type === 'access.rule_added'));
+    await t.rejects(check('1.10.0'), /this host enforces access rule 1\./);
+    await t.resolves(check('1.11.0'));
+    append({ ...service, type: 'service.deleted', data: {} });
+    await t.resolves(check('1.10.0'), 'a host without a service enforces no rule');
   });

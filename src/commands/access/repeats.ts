@@ -1,0 +1,22 @@
+/** After a rewind, adds the `deny` rules of the dropped history again, and deletes the `allow` rules that it deleted. Pure. */
+import type { AccessTerms } from '../../../events/access.ts';
+import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
+import type { Views } from '../../../projections/views.ts';
+import { ruleAdded, ruleDeleted, rulesLike } from './rules.ts';
+
+/** `restrictions` may have the same history several times, from several members. */
+export function repeatedRules(views: Views, restrictions: readonly AnyEvent[]): readonly AnyNewEvent[] {
+  const events = new Map<string, AnyNewEvent>();
+  let next = views.accessNumbers().next;
+  for (const { type, entity, data } of restrictions) {
+    if (type === 'access.rule_deleted')
+      for (const rule of rulesLike(views, data as AccessTerms)) events.set(rule.key, ruleDeleted(rule));
+    if (type !== 'access.rule_added' || events.has(entity)) continue;
+    const rule = { ...(data as AccessTerms), reason: data.reason };
+    if (views.accessNumbers().numberOf(entity) !== undefined || rulesLike(views, rule).length > 0) continue;
+    const number = Math.max(next, data.number);
+    next = number + 1;
+    events.set(entity, ruleAdded(entity, number, rule));
+  }
+  return [...events.values()];
+}
