@@ -31,6 +31,8 @@ export interface Hop {
 export interface Fate {
   readonly outcome: 'direct' | 'carried' | 'refused';
   readonly hops: readonly Hop[];
+  /** The access rule that refuses the traffic at its entry. A planned or derived rule has no number. */
+  readonly denied_by?: { readonly id: number | null; readonly key: string };
 }
 
 export interface Flows {

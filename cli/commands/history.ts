@@ -18,6 +18,7 @@ import { speedThen } from '../members/entry-speed.ts';
 import { emptyHint, type Range, rangeText, readRange, unknownName } from '../parse/filters.ts';
 import type { Input } from '../parse/input.ts';
 import { parseMoment } from '../parse/moment.ts';
+import { ruleLines } from '../text/access-lines.ts';
 import { noteUndated } from '../text/late-note.ts';
 import { speedLines } from '../text/speed.ts';
 import { authorText, entry, exitsText, lateSection, lifeLine } from '../text/story.ts';
@@ -55,15 +56,29 @@ function lateLines(
   return [...lateSection(named, title, columns), ...(joined ? [entry(joined, columns, '')] : [])];
 }
 
+const isByRule = ({ type }: ItemOf<History['events']>): boolean => type.startsWith('access.');
+
+const moreDenies = ({ denied_by = [], denied_by_count = 0 }: ItemOf<History['access']>): readonly string[] =>
+  denied_by_count > denied_by.length ? [`    ... and ${denied_by_count - denied_by.length} more rules`] : [];
+
 function accessLines({ access }: JoinedHistory, columns: number | undefined): readonly string[] {
-  if (access.length === 0) return ['  Nobody: no route gave access to this network.'];
+  if (access.length === 0)
+    return ['  Nobody: no route gave access to this network, or the access rules denied it.'];
   return access.flatMap((one) => [
     entry(
       `${one.source_cidr ?? 'Any client'} at ${one.source_peer} could reach ${one.dest_cidr ?? 'any address'}${choiceSuffix(one)} through ${exitsText(one)} (route ${one.route_id} of ${one.service})`,
       columns,
     ),
-    entry(`allowed ${endText(one.opened)}`, columns, '    '),
-    entry(one.closed ? `ended ${endText(one.closed)}` : 'still allowed', columns, '    '),
+    ...(one.allowed_by ? ruleLines('by', one.allowed_by, columns, '    ') : []),
+    ...(one.denied_by ?? []).flatMap((rule) => ruleLines('except for', rule, columns, '    ')),
+    ...moreDenies(one),
+    // A rule that denies other traffic also begins and ends a period, so its author has allowed nothing.
+    entry(`${isByRule(one.opened) ? 'since' : 'allowed'} ${endText(one.opened)}`, columns, '    '),
+    entry(
+      one.closed ? `${isByRule(one.closed) ? 'until' : 'ended'} ${endText(one.closed)}` : 'still allowed',
+      columns,
+      '    ',
+    ),
   ]);
 }
 

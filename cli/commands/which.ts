@@ -1,5 +1,6 @@
 import { EXIT } from '../../events/errors.ts';
 import { choiceSuffix, isExcepted } from '../../events/net/route-choice.ts';
+import { denialText } from '../../events/text/access-text.ts';
 import { gravest, isPartial, lapseText } from '../../events/time/period.ts';
 import { throughHubs } from '../../projections/verdict/hubs.ts';
 import { verdictIn } from '../../projections/verdict/older.ts';
@@ -14,6 +15,7 @@ import { followChain, type Hop } from '../members/which-chain.ts';
 import { shellWord } from '../output/shell-word.ts';
 import { printable } from '../output/terminal.ts';
 import { momentLabel, readWholeMoment } from '../parse/moment.ts';
+import { decisionLines } from '../text/access-lines.ts';
 import { noteUndated } from '../text/late-note.ts';
 import { verdictLine } from '../text/service-status.ts';
 import { entry, lateSection, lifeLine, pathText, periodSpan } from '../text/story.ts';
@@ -37,7 +39,7 @@ function describe(
   chain: readonly Hop[],
   hubs: { readonly past: AtHubs; readonly now: AtHubs },
 ): string {
-  const { route, others, other_count } = past ?? now;
+  const { route, others, other_count, access } = past ?? now;
   const reasonOf = ({ reason, dest_cidr }: (typeof others)[number]) =>
     reason === 'excepted' && isExcepted({ dest_cidr }, `${address}/${address.includes(':') ? 128 : 32}`)
       ? 'too wide for a link-local address'
@@ -50,6 +52,7 @@ function describe(
     now.route?.fallback_peers?.[service?.fallback_peer_ids?.indexOf(service.carried_by?.peer_id ?? '') ?? -1];
   const stopped = at === null && verdict?.cause !== 'no_route' ? verdict?.text : undefined;
   const isIsolated = verdict?.cause === 'no_route' && verdict.traffic === 'refused';
+  const denial = now.access?.denied && now.access.rule && `rejected: ${denialText(now.access.rule)}`;
   const way =
     now.route === null || service === null
       ? `not through Arctic; ${stopped ?? local ?? "the host's own routing applies"}`
@@ -70,6 +73,7 @@ function describe(
     ...(others.length === 0 ? [] : ['Other routes to this address:']),
     ...others.map((other) => entry(`${pathText(other)} (${reasonOf(other)})`, columns)),
     ...(other_count > others.length ? [`  ... and ${other_count - others.length} more`] : []),
+    ...decisionLines(access, columns),
     ...((past?.route && period !== undefined) ||
     period ||
     ((isIsolated || verdict?.cause === 'local_network') && at !== null)
@@ -80,7 +84,7 @@ function describe(
       `This is the state of ${host} at that time. If changes are dated by when they were made, the result differs in:`,
       columns,
     ),
-    ...(isLive ? [heading(`Now: ${way}`)] : []),
+    ...(isLive ? [heading(`Now: ${denial || way}`)] : []),
     ...chain.map(({ hub, way, text }) => {
       // A limited member may ask a hub only about the traffic of its own services.
       const onward = way === 'unknown' && hubs.now.transits.find((one) => one.hub === hub);
@@ -133,7 +137,7 @@ export const which: Run = async (context, input) => {
     own.at !== null && own.verdict?.exits
       ? hubsIn({ since: own.at, until: own.at }, own.past?.route?.service_id)
       : NO_HUBS,
-    own.service?.verdict?.exits ? hubsIn(NOW, own.service.id) : NO_HUBS,
+    own.service?.verdict?.exits && !own.now.access?.denied ? hubsIn(NOW, own.service.id) : NO_HUBS,
   ]);
   const counted = far?.periods ?? [];
   const period =

@@ -1,6 +1,8 @@
 /** Access rules in words. */
-import type { AccessAction } from '../access.ts';
+
+import { type AccessAction, BRANCHES_APART } from '../access.ts';
 import { type AnyChoice, choiceSuffix } from '../net/route-choice.ts';
+import { ISOLATION_NAME } from '../sites.ts';
 
 export interface WordedRule extends Pick<AnyChoice, 'protocol' | 'ports'> {
   readonly action: AccessAction;
@@ -30,4 +32,10 @@ export const namedRuleText = (
 export function ruleNumbersText(numbers: readonly number[]): string {
   const more = numbers.length > 10 ? ` and ${numbers.length - 10} more` : '';
   return `access rule${numbers.length === 1 ? '' : 's'} ${numbers.slice(0, 10).join(', ')}${more}`;
+}
+
+/** Why traffic is rejected. */
+export function denialText({ id, key }: { readonly id: number | null; readonly key: string }): string {
+  if (key === BRANCHES_APART) return ISOLATION_NAME;
+  return id === null ? 'denied by a new access rule' : `denied by access rule ${id}`;
 }

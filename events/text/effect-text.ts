@@ -1,6 +1,8 @@
 /** The words for an effect on traffic, in the command line and the console. */
+
 import type { Effect, EffectKind, Fate, FateChange, Flows, Hop } from '../effect.ts';
 import { ISOLATION_NAME } from '../sites.ts';
+import { denialText } from './access-text.ts';
 
 export const EFFECT_WORDS: Readonly<Record<EffectKind, string>> = {
   unencrypted: 'unencrypted',
@@ -58,7 +60,8 @@ function hopText({ service, exits: [exit, ...fallbacks], on_failure, use_standby
 }
 
 /** `to hub (east-hub), then to west (hub-west, reject)`. */
-export function fateText({ outcome, hops }: Fate): string {
+export function fateText({ outcome, hops, denied_by }: Fate): string {
+  if (denied_by !== undefined) return `rejected (${denialText(denied_by)})`;
   if (outcome === 'direct') return 'bypassed';
   const last = hops.at(-1);
   if (outcome === 'carried' || last === undefined) return hops.map(hopText).join(', then ');

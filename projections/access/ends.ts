@@ -6,7 +6,7 @@ import { networkIndex } from '../../events/net/network-index.ts';
 import { isWithin } from '../../events/net/route-choice.ts';
 import type { SitesView, SiteView } from '../views.ts';
 
-const EVERYWHERE = ['0.0.0.0/0', '::/0'] as Cidr[];
+export const EVERYWHERE = ['0.0.0.0/0', '::/0'] as Cidr[];
 const UNICAST = ['0.0.0.0/0', '2000::/3'];
 const NOT_PUBLIC = [
   ...['0.0.0.0/8', '10.0.0.0/8', '100.64.0.0/10', '127.0.0.0/8', '169.254.0.0/16'],

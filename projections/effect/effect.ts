@@ -4,7 +4,10 @@
  * A flow can only change its fate if a changed rule takes it in one of the two states. So the search starts from the flows of each
  * changed rule, and follows them from every entry through the hubs, first in one state and then in the other. A flow that meets
  * several changed rules is reported by the first one only.
+ *
+ * The access rules apply on top of that fate. The flows of changed access rules are followed too, unless their routes changed.
  */
+
 import {
   EFFECT_KINDS,
   type Effect,
@@ -16,8 +19,11 @@ import {
 import { groupBy } from '../../events/group-by.ts';
 import { MOST_HUBS } from '../../events/net/hubs.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
+import type { RuleBox } from '../access/boxes.ts';
+import { shares } from '../access/entry.ts';
 import { isDeliveredAtHub } from '../desired/hub-action.ts';
 import { coverageOf, type LocalNetwork } from '../desired/local-networks.ts';
+import { changedBoxes, underRules } from './access.ts';
 import { type Box, contains, flowsOf, intersection } from './box.ts';
 import { kindOf } from './fate.ts';
 import { focused } from './focus.ts';
@@ -124,7 +130,8 @@ class Search {
     this.#observe = observe;
   }
 
-  *run(): Work {
+  /** @param ruled by entry, the flows of the changed access rules */
+  *run(ruled: ReadonlyMap<string, readonly RuleBox[]>): Work {
     const touched: (readonly [string, Host])[] = [];
     for (const id of this.entries.keys()) {
       if (!isSame(this.#servicesAt(id, 0), this.#servicesAt(id, 1)))
@@ -141,6 +148,8 @@ class Search {
             for (const entry of entries) yield* this.#compare(entry, start, region);
         }
       }
+    for (const [entry, boxes] of ruled)
+      for (const { region } of yield* shares(boxes)) yield* this.#compare(entry, undefined, region);
   }
 
   #servicesAt = (id: string, side: Side): readonly RoutedService[] => this.#services[side].get(id) ?? [];
@@ -168,18 +177,26 @@ class Search {
     return found;
   }
 
-  *#compare(entry: string, start: Rule, region: Region): Work {
-    for (const was of yield* this.#follow(0, entry, start, { region, rules: [], hasMet: false }))
-      for (const is of yield* this.#follow(1, entry, start, { ...was, rules: [] }))
-        if (is.hasMet) this.#note(entry, is.region, was.rules, is.rules);
+  /** @param start undefined for the flows of a changed access rule */
+  *#compare(entry: string, start: Rule | undefined, region: Region): Work {
+    const accessOf = (side: Side) => this.#servicesAt(entry, side)[0]?.access;
+    for (const was of yield* this.#follow(0, entry, start, { region, rules: [], hasMet: !start }))
+      for (const is of yield* this.#follow(1, entry, start, { ...was, rules: [] })) {
+        const routed = [fateOf(was.rules), fateOf(is.rules)] as const;
+        if (!is.hasMet || (kindOf(...routed) === undefined) !== (start === undefined)) continue;
+        for (const [part, before] of yield* underRules(accessOf(0), is.region, routed[0]))
+          for (const [piece, after] of yield* underRules(accessOf(1), part, routed[1]))
+            this.#note(entry, piece, was.rules, [before, after]);
+      }
   }
 
   /** Divides the flows of a trace by their way from this host on. All of them are flows that `start` takes. */
-  *#follow(side: Side, id: string, start: Rule, trace: Trace): Work<readonly Trace[]> {
+  *#follow(side: Side, id: string, start: Rule | undefined, trace: Trace): Work<readonly Trace[]> {
     if (!this.#services[side].has(id)) return [trace];
     yield;
     const { tables, changed } = yield* this.#host(id);
-    if (changed[side].has(start)) return yield* this.#take(side, start, start, { ...trace, hasMet: true });
+    if (start && changed[side].has(start))
+      return yield* this.#take(side, start, start, { ...trace, hasMet: true });
     const traces = (yield* unclaimed(tables[side], trace.region)).map((region) => ({ ...trace, region }));
     for (const rule of yield* candidatesFor(tables[side], trace.region)) {
       yield;
@@ -190,7 +207,7 @@ class Search {
     return traces;
   }
 
-  *#take(side: Side, rule: Rule, start: Rule, trace: Trace): Work<readonly Trace[]> {
+  *#take(side: Side, rule: Rule, start: Rule | undefined, trace: Trace): Work<readonly Trace[]> {
     const sender = trace.rules.at(-1)?.service.entry.id;
     const kept = sender === undefined ? [] : keptAtHub(rule, sender);
     const delivered: Trace[] = [];
@@ -205,8 +222,7 @@ class Search {
     return delivered.concat(exit === undefined ? onward : yield* this.#follow(side, exit, start, onward));
   }
 
-  #note(entry: string, region: Region, rules: readonly Rule[], rulesAfter: readonly Rule[]): void {
-    const [before, after] = [fateOf(rules), fateOf(rulesAfter)];
+  #note(entry: string, region: Region, rules: readonly Rule[], [before, after]: Pair<Fate>): void {
     const kind = kindOf(before, after);
     if (kind === undefined) return;
     this.#observe?.({ kind, region, rules });
@@ -236,8 +252,15 @@ export function* effectOf(
   limits = LIMITS,
   observe?: Observer,
 ): Work<Effect> {
-  const search = new Search(...(yield* focused(before, after)), networks, limits, observe);
-  const work = search.run();
+  const [was, is] = [before, after].map((state) => groupBy(state, ({ entry }) => entry.id));
+  const ruled = new Map<string, readonly RuleBox[]>();
+  for (const [entry, [service]] of is ?? []) {
+    ruled.set(entry, changedBoxes(was?.get(entry)?.[0]?.access, service?.access));
+    yield;
+  }
+  const destinations = new Set([...ruled.values()].flatMap((boxes) => boxes.map(({ dest }) => dest)));
+  const search = new Search(...(yield* focused(before, after, [...destinations])), networks, limits, observe);
+  const work = search.run(ruled);
   let steps = 0;
   for (; steps < limits.steps && !work.next().done; steps += 1) yield;
   return {

@@ -1,5 +1,5 @@
 /** Makes a small change cheap in a large cluster: routes to other destinations cannot take the traffic of a changed one. Pure. */
-import { bitsOf } from '../../events/net/cidr.ts';
+import { type Bits, bitsOf } from '../../events/net/cidr.ts';
 import { destinationOf } from '../../events/net/route-choice.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
 import { nests } from './box.ts';
@@ -22,8 +22,12 @@ function* differing(
   return before === after ? [] : gone.concat(after.slice(next));
 }
 
-/** Both states with only the routes whose destination overlaps that of a changed route. */
-export function* focused(before: Routing, after: Routing): Work<readonly [Routing, Routing]> {
+/** Both states with only the routes whose destination overlaps that of a changed route, or one of `also`. */
+export function* focused(
+  before: Routing,
+  after: Routing,
+  also: readonly Bits[],
+): Work<readonly [Routing, Routing]> {
   const unpaired = new Map(after.map((one) => [one.service.id, one]));
   const changed: (readonly RoutedRoute[])[] = [];
   for (const was of before) {
@@ -33,8 +37,8 @@ export function* focused(before: Routing, after: Routing): Work<readonly [Routin
     changed.push(isTwin ? yield* differing(was.routes, is.routes) : was.routes);
   }
   for (const { routes } of unpaired.values()) changed.push(routes);
-  if (changed.reduce((sum, { length }) => sum + length, 0) > MAX_FOCUS) return [before, after];
-  const focus = changed.flat().map((route) => bitsOf(destinationOf(route)));
+  if (changed.reduce((sum, { length }) => sum + length, also.length) > MAX_FOCUS) return [before, after];
+  const focus = [...changed.flat().map((route) => bitsOf(destinationOf(route))), ...also];
   if (focus.length === 0) return [[], []];
 
   const filtered = new Map<readonly RoutedRoute[], RoutedRoute[]>();

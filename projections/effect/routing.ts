@@ -7,6 +7,7 @@ import { type Ends, exitsOf, isCarried, isHeld, type Members, namedExits } from 
 import { isolationRoute, isolationServices } from '../sites/isolation.ts';
 import { matchesAmong } from '../sites/matches.ts';
 import type { PeerView, RouteView, Views } from '../views.ts';
+import { accessAt, type EntryAccess, type NumberedRule } from './access.ts';
 
 export type RoutedRoute = Omit<RouteView, 'id' | 'service_id' | 'created_at' | 'version'> & {
   readonly id: number | null;
@@ -17,6 +18,8 @@ export interface RoutedService extends Omit<Hop, 'route'> {
   /** Also those that are no members. */
   readonly namedExits: readonly string[];
   readonly declared: Declared;
+  /** Of its entry. Undefined without access rules. */
+  readonly access?: EntryAccess | undefined;
   /** The entry also takes traffic that arrives through another service. */
   readonly isChained: boolean;
   /** The entry is an exit too, and one of its services can lead to a third peer, or is stopped and refuses. */
@@ -37,6 +40,8 @@ export interface RoutingState extends Members, Partial<Pick<Views, 'sites'>> {
   };
   readonly services: { list(): readonly (Ends & { readonly id: ServiceId; readonly name: string })[] };
   readonly routes: { ofService(id: ServiceId): readonly RoutedRoute[] };
+  /** Absent: the routes alone decide. */
+  readonly accessRules?: () => readonly NumberedRule[];
 }
 
 /** `only`: the one entry whose services the state lists. */
@@ -60,6 +65,13 @@ export function routingOf(state: RoutingState, only?: PeerId): Routing {
   const peers = state.peers.list();
   const entries = new Set(held.map(({ source_peer_id }) => source_peer_id));
   const declared = new Map([...entries].map((entry) => [entry, declaredAt(peers, entry)]));
+  const [sites, rules] = [state.sites?.(), state.accessRules?.()];
+  const routes = () =>
+    state.services
+      .list()
+      .map(({ id, source_peer_id }) => [source_peer_id, state.routes.ofService(id) as RouteView[]] as const);
+  const accessOf = sites && rules && accessAt({ rules, sites, routes });
+  const access = new Map([...entries].map((entry) => [entry, accessOf?.(entry)]));
   return held.map((service) => {
     const version = state.peers.get(service.source_peer_id)?.agent_version;
     return {
@@ -68,6 +80,7 @@ export function routingOf(state: RoutingState, only?: PeerId): Routing {
       exits: exitsOf(state, service).map(named),
       namedExits: namedExits(service),
       declared: declared.get(service.source_peer_id) ?? UNDECLARED,
+      access: access.get(service.source_peer_id),
       on_failure: service.on_failure,
       ...(service.use_standby === false && { use_standby: false }),
       isChained: version === undefined || supports(version, 'chains'),

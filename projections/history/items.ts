@@ -1,4 +1,5 @@
 import { choiceSuffix } from '../../events/net/route-choice.ts';
+import { ruleText } from '../../events/text/access-text.ts';
 import type { DesiredIptun, ListedState } from '../desired/contract.ts';
 import { matchKey } from '../desired/precedence.ts';
 import type { ProjectionName, ReplayedState } from './replay.ts';
@@ -49,12 +50,15 @@ export function* itemsOf(state: ReplayedState, nameOf: Names): Items {
   if (state.license)
     yield item('license', state.license.license_id, 'license', state.license, ['any license']);
   if (state.cluster) {
-    const { sites = [], site_layout, ...cluster } = state.cluster;
+    const { sites = [], site_layout, access_rules = [], ...cluster } = state.cluster;
     yield item('cluster', 'cluster', 'cluster', cluster, ['any cluster']);
     // The changes of networks and gateways are listed with the peers.
     for (const { id, name, shared_address } of sites)
       yield item('cluster', id, `site ${name}`, { id, name, shared_address }, [id]);
     if (site_layout) yield item('cluster', 'sites', 'layout of the sites', site_layout, ['sites']);
+    const siteName = (site: string) => sites.find(({ id }) => id === site)?.name;
+    for (const { key, id, created_at: _, ...row } of access_rules)
+      yield item('cluster', key, `access rule ${id}: ${ruleText(row, siteName)}`, row, [key]);
   }
 
   const ofService = (id: string): readonly string[] => [id, `routes of ${id}`, ...MEMBERSHIP];

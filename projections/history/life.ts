@@ -30,11 +30,14 @@ import {
   startOf,
   timesOf,
 } from '../../events/time/two-times.ts';
+import { listedRules, type ShownRule } from '../access/listing.ts';
+import { accessPolicy } from '../access/policy.ts';
 import { matchesTraffic } from '../desired/precedence.ts';
 import { isCarried, namedExits } from '../desired/relevant.ts';
 import { Fold } from '../fold.ts';
 import { matchesOfRoute } from '../sites/matches.ts';
 import type { RouteView, ServiceView, Views } from '../views.ts';
+import { type Ruled, rulesAbout, underPolicy } from './access-paths.ts';
 import { applyChange } from './change.ts';
 import type { Thing } from './directory.ts';
 import type { EventSummary } from './drift-history.ts';
@@ -62,8 +65,18 @@ export interface RoutePath extends Partial<Choice<string>> {
   readonly fallback_peers?: readonly string[];
 }
 
-/** A period in which a route led to a network. */
+/** An access rule, with the event that added it. A derived rule has none. */
+export interface AuthoredRule extends ShownRule {
+  readonly added: LifeEvent | null;
+}
+
+/** A period in which a route led to a network, and the access rules let the traffic pass. */
 export interface Access extends RoutePath {
+  /** The first of the `deny` rules that took parts of it away. */
+  readonly denied_by?: readonly AuthoredRule[];
+  readonly denied_by_count?: number;
+  /** The `allow` rule that opened it. */
+  readonly allowed_by?: AuthoredRule;
   readonly opened: LifeEvent;
   readonly closed: LifeEvent | null;
 }
@@ -86,6 +99,7 @@ export interface Life {
   readonly late: LateChanges | null;
 }
 
+const MAX_DENIES = 10;
 /** Routine that would bury the changes. */
 const ROUTINE = new Set(['credential.used', 'handshake.succeeded']);
 /** These decide whether the ends of a service are members. */
@@ -125,6 +139,12 @@ export function lifeEvent(
 
 export const eventAt = (log: History, position: number): StoredEvent | undefined =>
   log.stored({ after: (position - 1) as Position, limit: 1 }).next().value?.[0];
+
+export function withAuthor(log: History, nameOf: NameOf, rule: ShownRule): AuthoredRule {
+  const [event] =
+    rule.id === null ? [] : log.read({ entity: rule.key, types: ['access.rule_added'], limit: 1 });
+  return { ...rule, added: event ? lifeEvent(log, event, nameOf) : null };
+}
 
 /** New routes get their default in an event of its own, which nobody chose. */
 export function isDefaultOfNewRoutes(log: History, stored: StoredEvent): boolean {
@@ -169,11 +189,14 @@ interface Entry {
 
 /** A period of access. Its ends are dated by when they took effect. */
 interface Period {
-  readonly path: RoutePath;
+  readonly path: RoutePath & Ruled;
+  /** The rules that the path names, as they were then. */
+  readonly rules: readonly ShownRule[];
   readonly opened: Entry;
   closed?: Entry;
 }
 
+const isRule = ({ entity }: StoredEvent): boolean => entity.startsWith('rule_');
 const inOrder = (a: Entry, b: Entry): number => a.ms - b.ms || a.event.position - b.event.position;
 
 /** Folds only the events that concern the question: those of a thing as they were made, those of a network as they took effect. */
@@ -208,39 +231,53 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
     if (newest.push(entry) >= 2 * limit) newest = newest.sort(inOrder).slice(-limit);
   };
 
-  const review = (key: RouteKey, network: Cidr, cause: Entry): void => {
-    const before = open.get(key);
-    const now = new Map<string, Period>();
-    for (const path of pathsOf(fold, key, nameOf).filter((one) => leadsTo(one, network))) {
-      const text = JSON.stringify(path);
-      const period = before?.get(text) ?? { path, opened: cause };
-      if (!before?.has(text)) periods.push(period);
-      now.set(text, period);
+  function* review(keys: readonly Iterable<RouteKey>[], network: Cidr, cause: Entry): Work {
+    const policy = accessPolicy(fold);
+    const shown = new Map(listedRules(fold).map((rule) => [rule.key, rule]));
+    for (const key of keys.flatMap((some) => [...some])) {
+      const before = open.get(key);
+      const now = new Map<string, Period>();
+      for (const routed of pathsOf(fold, key, nameOf).filter((one) => leadsTo(one, network)))
+        for (const path of policy.rules.length === 0
+          ? [routed]
+          : yield* underPolicy(fold, policy, routed, network)) {
+          const text = JSON.stringify(path);
+          const named: RoutePath & Ruled = path;
+          const rules = (named.deniedBy?.slice(0, MAX_DENIES) ?? [named.allowedBy ?? '']).flatMap(
+            (one) => shown.get(one) ?? [],
+          );
+          const period = before?.get(text) ?? now.get(text) ?? { path, rules, opened: cause };
+          if (!before?.has(text) && !now.has(text)) periods.push(period);
+          now.set(text, period);
+        }
+      for (const [text, period] of before ?? []) if (!now.has(text)) period.closed = cause;
+      open.set(key, now);
+      yield;
     }
-    for (const [text, period] of before ?? []) if (!now.has(text)) period.closed = cause;
-    open.set(key, now);
-  };
+  }
 
   const rankOf = (event: StoredEvent): number => {
     const made = happenedAt(log, event);
     return typeof of === 'string' && made >= joined ? AFTER_ANY_TIME + event.position : made;
   };
-  for (const position of yield* ranked(log, filters, matters, rankOf)) {
+  const positions = yield* ranked(log, filters, matters, rankOf);
+  for (const [at, position] of positions.entries()) {
     const event = eventAt(log, position);
     if (event === undefined) continue;
     const entry = { event, ms: happenedAt(log, event), change: applyChange(fold, event) };
     if (isTold(event)) keep(entry);
     yield;
     if (typeof of !== 'string' || setsRoutes(event) || !isChecked(log.check(event))) continue;
-    const affected = entities.has(event.entity)
+    // The rules of one request take effect together.
+    const next = isRule(event) ? eventAt(log, positions[at + 1] ?? log.head + 1) : undefined;
+    if (next && isRule(next) && next.correlation_id === event.correlation_id) continue;
+    // A route can be the exception that opens the other routes of its entry.
+    const isAlone =
+      entities.has(event.entity) && !isRule(event) && fold.sites().layout?.branches_reach !== 'hub';
+    const affected = isAlone
       ? [routesOf.get(event.entity) ?? [event.entity as RouteKey]]
-      : routesOf.values();
-    const cause = { ...entry, ms: inForceFrom(timesOf(log, event), joined) };
-    for (const keys of affected)
-      for (const key of keys) {
-        review(key, of, cause);
-        yield;
-      }
+      : [...routesOf.values()];
+    yield* review(affected, of, { ...entry, ms: inForceFrom(timesOf(log, event), joined) });
   }
   // The outages of a service belong to its own life, not to that of its routes and networks.
   for (const { id: entity } of typeof of === 'string' ? [] : of)
@@ -261,6 +298,7 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
     ...lifeEvent(log, event, nameOf, change),
     ...inStory(event, contestedFields(fold, event)),
   });
+  const authored = (rule: ShownRule) => withAuthor(log, nameOf, rule);
   const isAsked = ({ opened, closed }: Period): boolean =>
     !isAfter(opened, until) && !(closed && hasEnded(closed, since));
   const asked: Period[] = [];
@@ -277,11 +315,16 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
     leading: [...new Set(periods.map(({ path }) => path.service_id))],
     events: yield* mapping(newest.sort(inOrder).slice(-limit), tell),
     event_count: count,
-    access: yield* mapping(asked.slice(-limit), ({ path, opened, closed }) => ({
-      ...path,
-      opened: tell(opened),
-      closed: closed ? tell(closed) : null,
-    })),
+    access: yield* mapping(
+      asked.slice(-limit),
+      ({ path: { deniedBy, allowedBy, ...path }, rules, opened, closed }) => ({
+        ...path,
+        ...(deniedBy && { denied_by: rules.map(authored), denied_by_count: deniedBy.length }),
+        ...(allowedBy !== undefined && rules[0] && { allowed_by: authored(rules[0]) }),
+        opened: tell(opened),
+        closed: closed ? tell(closed) : null,
+      }),
+    ),
     access_count: asked.length,
     late: (yield* tellLate(log, late, nameOf, concerns)) ?? null,
   };
@@ -301,7 +344,7 @@ const isAfter = (entry: Entry, until: Moment | undefined): boolean =>
 const hasEnded = (entry: Entry, since: Moment | undefined): boolean =>
   since !== undefined && ('position' in since ? placeOf(entry) <= since.position : entry.ms <= since.first);
 
-/** A service comes with its routes and the loss of its peers, and a route with its service. A network comes with every route that ever touched it. */
+/** A service comes with its routes and the loss of its peers, and a route with its service. A network comes with every route and access rule that ever touched it. */
 export function* concerned(log: History, of: LifeQuestion['of']) {
   const entities = new Set(typeof of === 'string' ? [] : of.map(({ id }) => id));
   const routesOf = new Map<string, Set<RouteKey>>();
@@ -310,7 +353,7 @@ export function* concerned(log: History, of: LifeQuestion['of']) {
     log,
     typeof of === 'string' ? (cidr) => overlaps(cidr, of) : entities,
   );
-  if (typeof of !== 'string') for (const site of sites) entities.add(site);
+  for (const id of typeof of === 'string' ? yield* rulesAbout(log, of, sites) : sites) entities.add(id);
   const isNamed = (site: string | null) => (site === ALL_SITES ? sites.size > 0 : sites.has(site ?? ''));
   const filters: readonly ReadFilter[] =
     typeof of === 'string'

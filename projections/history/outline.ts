@@ -16,6 +16,7 @@ import type { Change, Focus, Outline } from '../verdict/collect.ts';
 import type { Roster } from '../verdict/roster.ts';
 import { compareTexts } from '../verdict/spans.ts';
 import type { Views } from '../views.ts';
+import { rulesAbout } from './access-paths.ts';
 import { isOfJoining, tellChange } from './activity.ts';
 import type { Directory } from './directory.ts';
 import { pointOf } from './episodes.ts';
@@ -53,7 +54,7 @@ const PAGE = 32;
 
 /** The agents make these changes by themselves, and an operator wants to see them all the same. */
 const NOTABLE =
-  /^(peer\.(admitted|left|removed|forked|moved|gateway_activated)|(service|route|site|history)\.)/;
+  /^(peer\.(admitted|left|removed|forked|moved|gateway_activated)|(service|route|site|access|history)\.)/;
 
 const isRoutine = ({ type, actor }: StoredEvent): boolean =>
   /^cluster\.lock_|^peer\.history_pinned$/.test(type) || (actor.kind === 'system' && !NOTABLE.test(type));
@@ -92,6 +93,9 @@ async function filtersOf(source: OutlineSource, question: OutlineQuestion, roste
       )
       .map(({ id }) => id);
     const all = new Set<unknown>([...ids, ...services, ...members.flatMap(({ site_id }) => site_id ?? [])]);
+    const own = [...new Set(members.flatMap(({ site_id }) => site_id ?? []))];
+    for (const network of own.flatMap((id) => views.sites().get(id)?.networks ?? []))
+      for (const key of await inSlices(rulesAbout(log, network, new Set(own)), signal)) all.add(key);
     add('site', services, ids, (one) => all.has(one.entity) || all.has(serviceOf(log, one)));
   }
   if (network !== undefined) {

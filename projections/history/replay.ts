@@ -7,6 +7,7 @@ import { Fold } from '../fold.ts';
 import type { Trusts } from '../folds/license.ts';
 import { PROJECTION_NAMES, type ProjectionName } from '../projection-names.ts';
 import type {
+  AccessRuleView,
   ClusterView,
   CredentialView,
   LicenseDocumentView,
@@ -31,6 +32,7 @@ export type ReplayedState = Partial<
     readonly cluster: ClusterView & {
       readonly sites?: readonly SiteView[];
       readonly site_layout?: SiteLayout;
+      readonly access_rules?: readonly AccessRuleView[];
     };
   }
 >;
@@ -87,6 +89,7 @@ function* partOf(fold: Fold, local: PeerId, name: ProjectionName): Work<unknown>
         ...fold.cluster(),
         ...(all.length > 0 && { sites: all }),
         ...(layout && { site_layout: layout }),
+        ...(fold.accessRules().length > 0 && { access_rules: fold.accessRules() }),
       };
     }
     default:

@@ -7,12 +7,13 @@ import { inSlices } from '../../events/slices.ts';
 import { tellLate } from '../../events/time/late-changes.ts';
 import type { Moment } from '../../events/time/moment.ts';
 import { endOf, joinedAt, lateIn, sinceJoining, upTo } from '../../events/time/two-times.ts';
+import type { AccessLookup } from '../access/lookup.ts';
 import { compareStamps } from '../folds/stamp.ts';
 import type { Lookup } from '../lookup.ts';
 import type { Views } from '../views.ts';
 import { tellChange } from './activity.ts';
 import { contestedFields } from './explain.ts';
-import { endsOf, type History, pathThrough } from './life.ts';
+import { endsOf, type History, pathThrough, withAuthor } from './life.ts';
 import { pastAt } from './past.ts';
 import { type Contested, createRemarks } from './remarks.ts';
 import type { PastSource } from './replay-question.ts';
@@ -25,6 +26,7 @@ export function routingOf(
   { winner, others, otherCount }: Lookup,
   until: Position,
   contested: Contested,
+  access: AccessLookup | undefined,
 ) {
   const { inStory } = createRemarks(log, nameOf);
   /** The creation and the last change. The change that arrived last may be an older one, and may have lost. */
@@ -53,6 +55,7 @@ export function routingOf(
       : null,
     others: others.map(({ route, service, reason }) => ({ ...pathThrough(route, service, nameOf), reason })),
     other_count: otherCount,
+    ...(access && { access: { ...access, rule: access.rule && withAuthor(log, nameOf, access.rule) } }),
   };
 }
 
@@ -69,11 +72,18 @@ export async function routingAt(
   source: PastSource<History>,
   at: Moment,
   lookUpIn: (state: Views) => Promise<Lookup>,
+  accessIn: (state: Views, found: Lookup) => AccessLookup | undefined,
 ) {
   const { log, history, nameOf } = source;
   const { fold, position } = await pastAt(history, upTo(log, at, 'effect'));
   const found = await lookUpIn(fold);
-  const past = routingOf(source, found, position, (event) => contestedFields(fold, event));
+  const past = routingOf(
+    source,
+    found,
+    position,
+    (event) => contestedFields(fold, event),
+    accessIn(fold, found),
+  );
   const runs = lateIn(log, undefined, endOf(at));
   const differs = runs.length > 0 && sinceJoining(log, runs, joinedAt(log)).length > 0;
   const byMaking = differs
@@ -83,7 +93,7 @@ export async function routingAt(
   const concerns = (event: AnyEvent): boolean =>
     setsRoutes(event)
       ? event.data.routes.some((key) => things.has(key))
-      : things.has(event.entity) &&
+      : (things.has(event.entity) || event.entity.startsWith('rule_')) &&
         !/^peer\.(updated|moved|address_adopted|\w+_(set|announced))/.test(event.type);
   return {
     past,

@@ -7,10 +7,12 @@ import { ArcticError } from '../../../events/errors.ts';
 import { checkNetwork, familyOf } from '../../../events/net/cidr.ts';
 import { ISOLATION_NAME } from '../../../events/sites.ts';
 import { inSlices, type Work } from '../../../events/slices.ts';
+import { denialText } from '../../../events/text/access-text.ts';
 import { MAX_SKEW_MS } from '../../../events/time/hlc.ts';
 import { momentText } from '../../../events/time/moment.ts';
 import { countedLapse, gravest, localLapse, type Period } from '../../../events/time/period.ts';
 import { upTo } from '../../../events/time/two-times.ts';
+import { type AccessLookup, lookUpAccess } from '../../../projections/access/lookup.ts';
 import type { SparedPart } from '../../../projections/desired/local-networks.ts';
 import { createRecentChanges } from '../../../projections/history/activity.ts';
 import { historyPeriods, namedPeriod } from '../../../projections/history/history-periods.ts';
@@ -252,8 +254,15 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
     if (at !== undefined) await log.indexed();
     const networks = agent?.networks() ?? networksAt(log) ?? [];
     const networksThen = (at && networksAt(log, at)) ?? networks;
+    const accessIn = (state: Views, { winner }: Lookup) =>
+      winner && lookUpAccess(state, (query.via ?? log.origin) as PeerId, traffic);
     const { found: foundThen, ...then } = at
-      ? await routingAt(source, at, (state) => work(lookUpRoute(state, log.origin, traffic, networksThen)))
+      ? await routingAt(
+          source,
+          at,
+          (state) => work(lookUpRoute(state, log.origin, traffic, networksThen)),
+          accessIn,
+        )
       : { past: null, late: null, found: undefined };
     const serviceIn = async (state: Views, own: typeof networks, known?: Lookup) =>
       (await work(serviceFor(state, log.origin, traffic, own, known)))?.service;
@@ -275,9 +284,11 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
     const { head } = log;
     const found = await work(lookUpRoute(views, log.origin, traffic, networks));
     const taking = at ? undefined : await serviceIn(views, networks, found);
-    const chain = agent
-      ? await inSlices(chainOf(agent, traffic, found, query.via), source.history.signal)
-      : { onward: null, next: null };
+    const now = routingOf(source, found, head, contested, accessIn(views, found));
+    const chain =
+      agent && !now.access?.denied
+        ? await inSlices(chainOf(agent, traffic, found, query.via), source.history.signal)
+        : { onward: null, next: null };
     const brief = ({ routes: _routes, ...rest }: ReturnType<typeof serviceResource>) => rest;
     return {
       host: host(),
@@ -286,13 +297,14 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
       ...chosen,
       at: until ?? null,
       ...then,
-      period: period ? namedPeriod(log, nameOf, period) : null,
+      period: period && !then.past?.access?.denied ? namedPeriod(log, nameOf, period) : null,
       verdict:
+        (isFuture ? undefined : denial((then.past ?? now).access)) ??
         verdictThen ??
         (agent && taking
           ? withoutLocal(servicesNow(agent)(taking).verdict)
           : (takenIn(found) ?? unrouted(found.isIsolated))),
-      now: routingOf(source, found, head, contested),
+      now,
       service: agent && found.winner ? brief(serviceResource(agent, found.winner.service)) : null,
       local: found.local ? localText(found.local) : found.isIsolated ? unrouted(true).text : null,
       ...chain,
@@ -314,6 +326,12 @@ const localText = ({ cidr, network }: SparedPart): string =>
 
 const unrouted = (isIsolated = false): typeof UNROUTED =>
   isIsolated ? { ...UNROUTED, traffic: 'refused', text: `rejected: ${ISOLATION_NAME}` } : UNROUTED;
+
+/** No route takes the traffic further, and no service is at fault. */
+const denial = (access: Pick<AccessLookup, 'denied' | 'rule'> | undefined): typeof UNROUTED | undefined =>
+  access?.denied && access.rule
+    ? { ...UNROUTED, traffic: 'refused', text: `rejected: ${denialText(access.rule)}` }
+    : undefined;
 
 const invalid = (parameter: string, message: string) =>
   new ArcticError('INVALID_REQUEST', `${message}.`, [{ pointer: `querystring/${parameter}`, message }]);

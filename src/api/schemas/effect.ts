@@ -64,6 +64,15 @@ export const Fate = Type.Object(
       ),
       { description: "The entry's service, followed by the services of any hubs." },
     ),
+    denied_by: Type.Optional(
+      Type.Object(
+        { id: Nullable(RouteNumber), key: Type.String() },
+        {
+          ...strict,
+          description: 'The access rule that refuses the traffic. A planned or derived rule has no number.',
+        },
+      ),
+    ),
   },
   strict,
 );

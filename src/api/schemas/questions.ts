@@ -2,6 +2,7 @@ import { Type } from 'typebox';
 import { ConditionEnded } from '../../../events/catalogue/condition.ts';
 import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { ProtocolField } from '../../../events/catalogue/route.ts';
+import { AccessRule } from './access.ts';
 import { ClusterStatus } from './cluster.ts';
 import { RepairedFields } from './drift.ts';
 import { EffectiveAt, LateChanges, ListedEvent, OriginName, Summary } from './events.ts';
@@ -54,6 +55,18 @@ const LifeEvent = Type.Object(
   },
   strict,
 );
+const AuthoredRule = Type.Object({ ...AccessRule.properties, added: Nullable(LifeEvent) }, strict);
+const ruled = {
+  denied_by: Type.Optional(
+    Type.Array(AuthoredRule, {
+      description: 'The first of the `deny` rules that took parts of this access away.',
+    }),
+  ),
+  denied_by_count: Type.Optional(Count),
+  allowed_by: Type.Optional(
+    Type.With(AuthoredRule, { description: 'The `allow` rule that opened this access.' }),
+  ),
+};
 const path = {
   service_id: ServiceIdField,
   service: Type.String(),
@@ -73,10 +86,13 @@ export const History = Type.Object(
     network: Nullable(CidrText),
     events: Type.Array(LifeEvent, { description: 'Oldest first.' }),
     event_count: Count,
-    access: Type.Array(Type.Object({ ...path, opened: LifeEvent, closed: Nullable(LifeEvent) }, strict), {
-      description:
-        'For a network: the periods in which a route led to it, by when the changes took effect on this host.',
-    }),
+    access: Type.Array(
+      Type.Object({ ...path, ...ruled, opened: LifeEvent, closed: Nullable(LifeEvent) }, strict),
+      {
+        description:
+          'For a network: the periods in which a route led to it and the access rules let traffic pass, by when the changes took effect on this host.',
+      },
+    ),
     access_count: Count,
     ...HistoryPeriods.properties,
     late: Nullable(LateChanges),
@@ -116,6 +132,26 @@ const Routing = Type.Object(
       { description: 'Other routes to the address, and why they do not apply.' },
     ),
     other_count: Count,
+    access: Type.Optional(
+      Type.Object(
+        {
+          denied: Type.Boolean(),
+          rule: Nullable(AuthoredRule, {
+            description:
+              'The rule that decides. Null if no `deny` matches, or if a route is the exception to it.',
+          }),
+          overrides: Nullable(AccessRule, {
+            description: 'The `deny` that an `allow` or a route overrides.',
+          }),
+          others: Type.Array(AccessRule, {
+            description:
+              'Rules that may decide otherwise for a source, protocol or port that the request omits.',
+          }),
+          other_count: Count,
+        },
+        { ...strict, description: 'Present if a route takes the traffic, and the cluster has access rules.' },
+      ),
+    ),
   },
   strict,
 );

@@ -45,16 +45,18 @@ async function makeCluster(t: Test, version?: string) {
 }
 
 t.test('every command with --dry-run shows its effect and changes nothing', async (t) => {
-  const { agent, run } = await makeCluster(t, 'v1.10.0');
-  const upgrades = ['oslo-2', 'bergen'].map((name) => ({
+  const { agent, run } = await makeCluster(t, 'v1.11.0');
+  for (const name of ['oslo-2', 'bergen']) agent.admit(name);
+  const upgrades = agent.views.peers.list().map(({ id }) => ({
     type: 'peer.updated',
-    entity: agent.admit(name),
-    data: { version: '1.10.0' },
+    entity: id,
+    data: { version: '1.11.0' },
   }));
   agent.log.append(upgrades, { actor: { kind: 'system', id: null, address: null }, correlationId: 'test' });
   await run('sites create hq --gateways first --networks 10.1.0.0/24');
   await run('sites create bergen --networks 172.16.1.0/24');
   await run('sites connect');
+  await run('access deny --from all --to 10.3.0.9');
   const closed = /unencrypted: any -> 172\.16\.1\.0\/24/;
   const gone = /! unencrypted: any -> 10\.2\.0\.0\/16 at \S+\n +to paris \(web, reject\) -> bypassed/;
   const lines: Readonly<Record<string, readonly [string, RegExp]>> = {
@@ -77,6 +79,15 @@ t.test('every command with --dry-run shows its effect and changes nothing', asyn
       /newly carried: 10\.2\.0\.0\/16 -> 10\.1\.0\.0\/24 at paris[\s\S]*networks of paris, bergen are unknown/,
     ],
     'services delete': ['web', gone],
+    'access deny': [
+      '--from hq --to 10.2.0.0/24',
+      /rejected: any -> 10\.2\.0\.0\/24 at .*\n.*denied by access rule 2/,
+    ],
+    'access allow': [
+      '--from hq --to all --ports 22',
+      /newly carried: any -> 10\.3\.0\.9\/32 \(TCP 22; UDP 22\)/,
+    ],
+    'access delete': ['1', /newly carried: any -> 10\.3\.0\.9\/32 at/],
     'sites create': ['oslo-2 --networks 172.16.2.0/24', /newly carried: any -> 172\.16\.2\.0\/24 at bergen/],
     'sites update': ['bergen --networks 172.16.9.0/24', closed],
     'sites delete': ['bergen', closed],
@@ -103,12 +114,12 @@ t.test('every command with --dry-run shows its effect and changes nothing', asyn
     code: 1,
     stderr: /^Error: service \S+ has no route 9; .*\n$/,
   });
-  t.match(JSON.parse((await run('routes delete 2 --service web --dry-run --json')).stdout), {
+  t.match(JSON.parse((await run('routes delete 1 --service web --dry-run --json')).stdout), {
     dry_run: true,
     count: 1,
     effect: {
       counts: { unencrypted: 1 },
-      changes: [{ dest_cidr: '10.3.0.0/16', after: { outcome: 'direct' } }],
+      changes: [{ dest_cidr: '10.2.0.0/16', after: { outcome: 'direct' } }],
     },
   });
 });
