@@ -112,6 +112,7 @@ const countText = (spec: ClusterSpec): string => {
   return [
     plural(spec.peers.length, 'peer'),
     ...(spec.sites ? [plural(spec.sites.length, 'site')] : []),
+    ...(spec.access ? [plural(spec.access.length, 'access rule')] : []),
     plural(spec.services.length, 'service'),
     plural(routes, 'route'),
   ].join(', ');

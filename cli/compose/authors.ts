@@ -1,5 +1,6 @@
 /** Finds the earlier changes that a plan would undo. */
 
+import { type AccessTerms, termsKey } from '../../events/access.ts';
 import { addsRoute } from '../../events/log/outline.ts';
 import { type AnyChoice, choiceSuffix, choiceText } from '../../events/net/route-choice.ts';
 import { ADDED_ROUTE_SETTINGS } from '../../events/route-settings.ts';
@@ -20,7 +21,7 @@ const MOST_LOOKUPS = 50;
 type Life = readonly ListedEvent[];
 
 const isBirth = (event: ListedEvent): boolean => event.type.endsWith('.created') || addsRoute(event);
-const isDeletion = ({ type }: ListedEvent): boolean => type.endsWith('.deleted');
+const isDeletion = ({ type }: ListedEvent): boolean => /[._]deleted$/.test(type);
 const isDeleted = (events: readonly ListedEvent[]): boolean => events.some(isDeletion);
 const stampOf = ({ hlc, origin }: ListedEvent): string => `${hlc} ${origin}`;
 /** As conflicts are decided: a deletion wins, then the later write, whichever arrived last. */
@@ -56,6 +57,13 @@ async function readLives(client: Client, since: Since | undefined): Promise<Read
   let lookups = 0;
   for (const [entity, events] of byEntity) {
     events.sort(byPrecedence);
+    if (entity.startsWith('rule_')) {
+      const key = isDeleted(events)
+        ? `deleted ${termsKey(events[0]?.data as object as AccessTerms)}`
+        : entity;
+      if (!lives.has(key)) lives.set(key, events);
+      continue;
+    }
     const isRoute = entity.startsWith('rte_');
     const unknown =
       (isRoute || isDeleted(events)) &&
@@ -99,6 +107,8 @@ function undoneBy(
         !isBirth(event) && event.type !== 'peer.admitted' && isRow(event.data) && field in event.data,
     );
   const deletion = (key: string) => (isDeleted(eventsOf(key)) ? eventsOf(key)[0] : undefined);
+  if (change.kind === 'access')
+    return change.before ? eventsOf(change.before.key) : [deletion(`deleted ${change.terms}`)];
   if (change.kind === 'site') {
     const { before, after, fields } = change;
     if (before === undefined) return [deletion(`deleted site ${change.name}`)];

@@ -5,6 +5,7 @@ import { mapPeers, type SettingField } from '../../events/service-settings.ts';
 import { changedIn } from '../../events/setting.ts';
 import type { Answer, Peer, Route, Service } from '../answers.ts';
 import { show, textOf } from '../fields.ts';
+import type { RuleState } from './access/spec.ts';
 import { farSideOf, placeIn, withNarrowing } from './sites/spec.ts';
 import type { PeerSpec, RouteSpec, ServiceSettings, SiteSpec } from './spec.ts';
 import { routeSpecOf, settingsFrom } from './spec.ts';
@@ -14,6 +15,8 @@ export interface ClusterState {
   readonly members: readonly MemberState[];
   /** Absent if there are none. Their gateways have no client networks here. */
   readonly sites?: readonly SiteState[];
+  /** Absent if there are none. */
+  readonly access?: readonly RuleState[];
   readonly services: readonly ServiceState[];
 }
 

@@ -3,6 +3,8 @@ import { PEER_SETTINGS, type PeerSettings } from '../../events/peer-settings.ts'
 import { ROUTE_SETTINGS } from '../../events/route-settings.ts';
 import type { Description, Row } from '../../events/setting.ts';
 import type { BranchReach } from '../../events/sites.ts';
+import type { ParsedRule } from './access/rules.ts';
+import { RULE_KEYS } from './access/spec.ts';
 import type { Fault, Range, Source } from './diagnostic.ts';
 import type { Variables } from './interpolation.ts';
 import { type Placed, Reader } from './reader.ts';
@@ -25,6 +27,7 @@ export interface ParsedFile {
   readonly peers: readonly ParsedPeer[];
   readonly sites: readonly ParsedSite[] | undefined;
   readonly branches_reach: Placed<BranchReach> | undefined;
+  readonly access: readonly ParsedRule[] | undefined;
   readonly services: readonly ParsedService[];
 }
 
@@ -56,7 +59,7 @@ export interface ParsedRoute
   readonly complete: boolean;
 }
 
-const TOP_KEYS = ['version', 'license', 'peers', 'sites', 'branches_reach', 'services'] as const;
+const TOP_KEYS = ['version', 'license', 'peers', 'sites', 'branches_reach', 'access', 'services'] as const;
 const PEER_KEYS = [...PEER_SETTINGS.map(({ field }) => field), 'shared_address'];
 const SERVICE_KEYS = [
   ...new Set(SERVICE_FIELDS.map(({ section, key }) => section ?? key)),
@@ -114,10 +117,16 @@ function readTop(reader: Reader, root: YamlNode): ParsedFile | undefined {
   const branches_reach = needed(reader, top, 'branches_reach', 'the file', () =>
     reader.choice(top, 'branches_reach', 'the file', ['all', 'hub'] as const),
   );
+  const accessEntry = top.entries.get('access');
+  const access =
+    accessEntry &&
+    reader
+      .list(accessEntry, 'access')
+      .flatMap(({ node, at }, index) => readRule(reader, node, at, `access[${index}]`) ?? []);
   const services = reader
     .list(top.entries.get('services'), 'services')
     .flatMap(({ node, at }, index) => readService(reader, node, at, `services[${index}]`) ?? []);
-  return { license: reader.text(top, 'license', 'the file'), peers, sites, branches_reach, services };
+  return { license: reader.text(top, 'license', 'the file'), peers, sites, branches_reach, access, services };
 }
 
 /** What people call a thing (NameField of the catalogue). */
@@ -175,6 +184,16 @@ function readSite(reader: Reader, node: YamlNode, at: Range, what: string): Pars
   return (
     mapping && { name: { value: '', at: mapping.at }, ...readSettings(reader, mapping, SITE_KEYS, what) }
   );
+}
+
+function readRule(reader: Reader, node: YamlNode, at: Range, what: string): ParsedRule | undefined {
+  const mapping = reader.mapping(node, what, at, [...RULE_KEYS.map(({ field }) => field), 'reason']);
+  if (mapping === undefined) return undefined;
+  return {
+    at: mapping.at,
+    ...readSettings(reader, mapping, RULE_KEYS, what),
+    reason: reader.text(mapping, 'reason', what),
+  };
 }
 
 /** The settings of a table that the mapping has, by field. */

@@ -1,6 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { Document, isCollection, isMap, isScalar } from 'yaml';
+import { type AccessTerms, termsKey } from '../../events/access.ts';
 import { EXIT } from '../../events/errors.ts';
+import { groupBy } from '../../events/group-by.ts';
 import { portRanges } from '../../events/net/route-choice.ts';
 import { PEER_SETTINGS } from '../../events/peer-settings.ts';
 import { ROUTE_SETTINGS } from '../../events/route-settings.ts';
@@ -8,6 +10,7 @@ import { mapPeers } from '../../events/service-settings.ts';
 import { changedIn, isDefault, settingsIn } from '../../events/setting.ts';
 import { Failure } from '../failure.ts';
 import { PORTABLE } from '../output/yaml-writer.ts';
+import { ruleData, ruleSpecOf, sitesFor } from './access/spec.ts';
 import { type ClusterState, currentMembers, membersByAddress } from './cluster-state.ts';
 import { literal } from './interpolation.ts';
 import {
@@ -79,8 +82,22 @@ export function specOf(state: ClusterState): Exported {
     return [];
   });
   const peers = members.map((member) => settingsIn(PEER_SETTINGS, member) as PeerSpec);
-  const exported = { spec: { license: undefined, peers, services }, left };
+  const access = state.access && exportedRules(state, left);
+  const exported = { spec: { license: undefined, peers, ...(access && { access }), services }, left };
   return state.sites ? withSites(exported, state.sites) : exported;
+}
+
+/** A file has each rule once. */
+function exportedRules({ access = [], sites = [] }: ClusterState, left: string[]) {
+  const view = sitesFor(sites);
+  const rules = access.flatMap((rule) => {
+    const spec = ruleSpecOf(view, rule);
+    if (spec === undefined) left.push(`access rule ${rule.id} is left out: its site was deleted`);
+    return spec ?? [];
+  });
+  return [...groupBy(rules, (rule) => termsKey(rule as AccessTerms)).values()].flatMap((same) =>
+    same.slice(0, 1),
+  );
 }
 
 /** Adds the sites, and takes out the services that follow from them. */
@@ -140,6 +157,7 @@ export const fileData = (spec: ClusterSpec) => ({
   peers: spec.peers.map(peerData),
   ...(spec.sites && { sites: spec.sites.map(siteData) }),
   ...(spec.sites?.some(({ branches_reach }) => branches_reach === 'hub') && { branches_reach: 'hub' }),
+  ...(spec.access && { access: spec.access.map(ruleData) }),
   services: servicesData(spec),
 });
 

@@ -11,6 +11,7 @@ import type { ListedEvent, Route } from '../answers.ts';
 import type { Client, Query } from '../client/client.ts';
 import { Failure, Refusal } from '../failure.ts';
 import { isRow, show } from '../fields.ts';
+import { ruleSpecOf, sitesFor } from './access/spec.ts';
 import { type ClusterState, type MemberState, readService, type ServiceRow } from './cluster-state.ts';
 import type { PlanRequest, WantedPeer, WantedService } from './plan.ts';
 import { type PastSites, wantedSites } from './sites/past.ts';
@@ -41,6 +42,10 @@ const ADDED_TYPES = [
     'peer.site_set',
     'route.site_added',
   ].map((event) => ({ event, feature: 'sites' as const })),
+  ...['access.rule_added', 'access.rule_deleted'].map((event) => ({
+    event,
+    feature: 'accessRules' as const,
+  })),
 ];
 const VERSIONS = [...new Set(Object.values(FEATURES).map(({ since }) => since))].reverse();
 /** The events that a rollback undoes and that each version knows, newest first. */
@@ -218,10 +223,17 @@ export function wantedPast(
         target_peer: finalNames.get(service.target_peer_id) ?? service.target_peer,
       }),
     );
+  const wantedView = sitesFor(sites);
   return {
     isPast: true,
     peers,
     sites,
+    access: {
+      rules: (past.cluster?.access_rules ?? []).flatMap(
+        (rule) => (isTouched(rule.key) && ruleSpecOf(wantedView, rule)) || [],
+      ),
+      removable: ({ key }) => isTouched(key),
+    },
     services: [...present, ...pastServices],
     removable: ({ id }) => isTouched(id),
     removableSite: () => true,

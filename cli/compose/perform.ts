@@ -154,6 +154,10 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
         return { kind: 'delete_site', id: step.id };
       case 'connect sites':
         return { ...step, kind: 'connect_sites' };
+      case 'add rule':
+        return { kind: 'add_access_rule', ...step.rule };
+      case 'delete rule':
+        return { kind: 'delete_access_rule', id: step.key };
       case 'delete service':
         return { kind: 'delete_service', id: step.id };
       case 'update service':

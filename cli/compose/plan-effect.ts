@@ -9,6 +9,7 @@ import { type RoutedRoute, type Routing, routingOf } from '../../projections/eff
 import type { Client } from '../client/client.ts';
 import { entriesOf } from '../effect/entries.ts';
 import { hasSite } from '../text/route-sides.ts';
+import { withAccess } from './access/effect.ts';
 import type { ClusterState, RouteState, ServiceState } from './cluster-state.ts';
 import type { ChangeService, Plan } from './plan.ts';
 import { matchesIn, viewOf, withSitesRenamed } from './sites/spec.ts';
@@ -85,7 +86,10 @@ function routingFrom(
 }
 
 /** The states before and after a plan. A new peer or service has its name for an id. Pure. */
-export function routingsOf(state: ClusterState, { changes, sites }: Plan): readonly [Routing, Routing] {
+export function routingsOf(
+  state: ClusterState,
+  { changes, sites, access = [] }: Plan,
+): readonly [Routing, Routing] {
   const members = new Map(state.members.map(({ id, name }) => [id, name]));
   const later = new Map(members);
   const networks = new Map(state.members.map(({ id, client_networks }) => [id, client_networks]));
@@ -160,8 +164,13 @@ export function routingsOf(state: ClusterState, { changes, sites }: Plan): reado
     name: sites?.renamed.get(site.name) ?? site.name,
   }));
   return [
-    routingFrom(members, present, before, networks),
-    routingFrom(later, sites?.after ?? [], [...after.values()], laterNetworks),
+    withAccess(routingFrom(members, present, before, networks), state.access ?? [], present, idBefore),
+    withAccess(
+      routingFrom(later, sites?.after ?? [], [...after.values()], laterNetworks),
+      access,
+      sites?.after ?? [],
+      idAfter,
+    ),
   ];
 }
 

@@ -57,7 +57,8 @@ export function renderPlan(plan: Plan, style: Style, now: number): string {
     `${' '.repeat(indent)}${paint[sign](sign)} ${text}`;
   const blocks = plan.changes.map((change) => {
     const sign = SIGNS[change.action];
-    const head = line(2, sign, `${change.kind} ${style.bold(showName(change.name))}${remark(change)}`);
+    const name = change.kind === 'access' ? printable(change.name) : showName(change.name);
+    const head = line(2, sign, `${change.kind} ${style.bold(name)}${remark(change)}`);
     const undone = undoneLines(plan.undoes?.get(change) ?? []).map(
       (text) => `      ${style.yellow('!')} ${text}`,
     );
@@ -87,7 +88,7 @@ const peerRows = ({ name: _, ...peer }: PeerSpec): readonly (readonly [string, V
   Object.entries(settingsIn(PEER_SETTINGS, peer));
 
 function bodyOf(change: Change): readonly Line[] {
-  if (change.kind === 'site')
+  if (change.kind === 'site' || change.kind === 'access')
     return change.action === 'add'
       ? aligned(
           '+',
@@ -104,6 +105,7 @@ function bodyOf(change: Change): readonly Line[] {
 /** What happens to a thing besides its fields. */
 function remark(change: Change): string {
   if (change.kind === 'peer') return change.action === 'add' ? `  (${arrival(change)})` : '';
+  if (change.kind === 'access') return change.before ? `  (rule ${change.before.id})` : '';
   if (change.action !== 'remove') return '';
   if (change.kind === 'site') return `  (${change.before?.networks.join(', ')})`;
   const count = change.service.routes.length;
@@ -245,6 +247,7 @@ function changeData(change: Change) {
 
 function idOf(change: Change): string | null {
   if (change.kind === 'site') return change.before?.id ?? null;
+  if (change.kind === 'access') return change.before?.key ?? null;
   if (change.action === 'add') return null;
   if (change.kind === 'peer') return change.member.id;
   return change.action === 'change' ? change.before.id : change.service.id;

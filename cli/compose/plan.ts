@@ -7,6 +7,7 @@ import { PEER_SETTINGS, type PeerField } from '../../events/peer-settings.ts';
 import { ADDED_ROUTE_SETTINGS, addedOfRoute } from '../../events/route-settings.ts';
 import { Failure } from '../failure.ts';
 import { hasSite } from '../text/route-sides.ts';
+import { type AccessChange, type AccessRequest, type PlannedRule, planAccess } from './access/plan.ts';
 import type { ClusterState, MemberState, RouteState, ServiceState, SiteState } from './cluster-state.ts';
 import { deriveLinks, keepLinks } from './sites/links.ts';
 import { isSameValue, planSites, type SiteChange, type SitePlan, type WantedSite } from './sites/plan.ts';
@@ -85,7 +86,14 @@ export interface RemoveService {
   readonly service: ServiceState;
 }
 
-export type Change = AddPeer | ChangePeer | SiteChange | AddService | ChangeService | RemoveService;
+export type Change =
+  | AddPeer
+  | ChangePeer
+  | SiteChange
+  | AccessChange
+  | AddService
+  | ChangeService
+  | RemoveService;
 
 /** An earlier command or run whose effect a change would undo; `text` describes the first of its `events`. */
 export interface Undone {
@@ -101,6 +109,8 @@ export interface Plan {
   readonly effect?: Effect;
   /** Absent if the cluster neither has nor gets a site. */
   readonly sites?: SitePlan;
+  /** The access rules after the plan. Absent if there are none. */
+  readonly access?: readonly PlannedRule[];
   /** The peers and sites whose networks may be overlapped. */
   readonly covers?: readonly string[];
   readonly changes: readonly Change[];
@@ -124,6 +134,8 @@ export interface PlanRequest {
   /** Undefined: no site changes. */
   readonly sites?: readonly WantedSite[] | undefined;
   readonly removableSite?: (site: SiteState) => boolean;
+  /** Undefined: no access rule is wanted or unwanted. */
+  readonly access?: AccessRequest | undefined;
   /** A past state has all of its services, so none follows from the sites. */
   readonly isPast?: true;
   readonly state: ClusterState;
@@ -171,11 +183,14 @@ export function planChanges(request: PlanRequest): Plan {
   const removed = extra.filter(removable);
   const serviceChanges = services.flatMap((service) => planService(service, matched.get(service)));
   requireNamedSites(serviceChanges, sites);
+  const access = planAccess(request.access, state.access ?? [], sites);
   return {
     ...(present.length + sites.after.length > 0 && { sites }),
+    ...(access.after.length > 0 && { access: access.after }),
     changes: [
       ...peerChanges,
       ...sites.changes,
+      ...access.changes,
       ...serviceChanges,
       ...removed.map(
         (service): Change => ({ kind: 'service', action: 'remove', name: service.name, service }),
@@ -186,7 +201,7 @@ export function planChanges(request: PlanRequest): Plan {
       ...loopbackWarnings(peerChanges, request),
       ...replacedWarnings(members, request),
       ...strangers(peers, members, state),
-      ...(request.isPast ? [] : [...sites.warnings, ...ignoredNetworks(peers, sites)]),
+      ...(request.isPast ? [] : [...sites.warnings, ...ignoredNetworks(peers, sites), ...access.warnings]),
       ...leftAlone(extra.filter((service) => !removable(service))),
     ],
   };

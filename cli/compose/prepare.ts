@@ -2,6 +2,7 @@ import { dirname, resolve } from 'node:path';
 import { EXIT } from '../../events/errors.ts';
 import { FEATURES } from '../../events/features.ts';
 import type { License } from '../answers.ts';
+import { requireAccessRules } from '../client/access-support.ts';
 import { createExchange } from '../client/exchange.ts';
 import { requireSites } from '../client/site-support.ts';
 import { readLicenseFile } from '../commands/bootstrap.ts';
@@ -97,6 +98,7 @@ export async function prepare(
     });
     const state = coordinator.kind === 'member' ? await readCluster(coordinator.client) : EMPTY_STATE;
     if (coordinator.kind === 'member' && spec.sites?.length) await requireSites(coordinator.client);
+    if (coordinator.kind === 'member' && spec.access?.length) await requireAccessRules(coordinator.client);
     const ignore = input.flag('ignore-unreachable');
     const known = new Map<string, Contact>([...asked].map(([name, { contact }]) => [name, contact]));
     if (coordinator.kind === 'bare') known.set(coordinator.peer.name, { kind: 'bare' });
@@ -226,6 +228,7 @@ function planOf(
   const agreed = new Set(
     approved?.changes.flatMap((change) => {
       if (change.kind === 'site') return change.before?.id ?? [];
+      if (change.kind === 'access') return change.before?.key ?? [];
       if (change.kind === 'peer' || change.action === 'add') return [];
       return [change.action === 'remove' ? change.service.id : change.before.id];
     }),
@@ -233,6 +236,12 @@ function planOf(
   const mayPrune = (id: string) => prune && (approved === undefined || agreed.has(id));
   const plan = planChanges({
     sites: spec.sites,
+    // An allow rule that was narrowed in the file must not stay beside the new one.
+    access: spec.access && {
+      rules: spec.access,
+      removable: ({ key, action }) => action === 'allow' || mayPrune(key),
+      optionalSites: whole.sites?.map(({ name }) => name),
+    },
     peers: spec.peers,
     services: spec.services,
     state,

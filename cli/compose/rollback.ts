@@ -4,6 +4,7 @@ import type { LateChanges } from '../../events/text/late-text.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import { isPosition } from '../../events/time/moment.ts';
 import type { Replayed } from '../answers.ts';
+import { knowsAccessRules, requireAccessRules } from '../client/access-support.ts';
 import type { Client } from '../client/client.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
@@ -96,11 +97,13 @@ async function stateAt(
   notePastEnd(context, until, parts[0]);
   noteLate(context, joinLate(parts.flatMap(({ late }) => late ?? [])), effective);
   const state: PastState = Object.assign({}, ...parts.map((part) => part.state));
-  // Only a past with a gateway has sites.
-  const cluster = (state as PastSites).peers.some(({ site_id }) => site_id)
-    ? (((await client.get('/v1/replay', { query: { until, projection: 'cluster', effective } })) as Replayed)
-        .state as Pick<PastSites, 'cluster'>)
-    : {};
+  // Only a past with a gateway has sites, and only a newer agent has access rules.
+  const cluster =
+    (state as PastSites).peers.some(({ site_id }) => site_id) || (await knowsAccessRules(client))
+      ? ((
+          (await client.get('/v1/replay', { query: { until, projection: 'cluster', effective } })) as Replayed
+        ).state as Pick<PastSites, 'cluster'>)
+      : {};
   const past = { ...state, ...cluster, position: parts[0]?.position ?? 0 };
   if (!(await knowsLocalNetworks(client))) return past;
   // A route of an older release comes back as such, not with the defaults of a new route.
@@ -149,6 +152,8 @@ export const rollback: Run = async (context, input) => {
   ]);
   if (peer !== undefined && state.sites && (await listSites(log)) === undefined)
     throw sitesUnseen(printable(peer), 'Name a newer member with --peer.');
+  // The past of an older member has no rules, so all would be deleted.
+  if (peer !== undefined && state.access) await requireAccessRules(log);
   const planFor = (now: ClusterState): Plan => {
     const wanted = wantedPast(past, now, moment.group?.touched);
     // The overlaps of a past state were accepted then.

@@ -8,6 +8,7 @@ import { failureActionOf, peersIn } from '../../events/service-settings.ts';
 import { ALL_SITES } from '../../events/sites.ts';
 import { didYouMean } from '../../events/text/suggest.ts';
 import { hasSite } from '../text/route-sides.ts';
+import { checkAccess } from './access/rules.ts';
 import { checkNetworks, type Refuse, refuseTwice } from './checks.ts';
 import type { Fault } from './diagnostic.ts';
 import type { ParsedFile, ParsedPeer, ParsedRoute, ParsedService } from './document.ts';
@@ -36,8 +37,17 @@ export function checkRules(
     new Set(peers.map(({ name }) => name)),
     refuse,
   );
+  const access = file.access && checkAccess(file.access, sites, refuse);
   if (faults.length > 0) return { faults };
-  return { spec: { license: file.license?.value, peers, ...(sites && { sites }), services } };
+  return {
+    spec: {
+      license: file.license?.value,
+      peers,
+      ...(sites && { sites }),
+      ...(access && { access }),
+      services,
+    },
+  };
 }
 
 function checkPeers(peers: readonly ParsedPeer[], refuse: Refuse): readonly PeerSpec[] {

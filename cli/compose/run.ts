@@ -4,6 +4,7 @@ import type { Client } from '../client/client.ts';
 import { type Failure, toFailure } from '../failure.ts';
 import type { Row } from '../fields.ts';
 import { hasSite } from '../text/route-sides.ts';
+import type { RuleState } from './access/spec.ts';
 import { awaitApplied, type PeerProgress } from './await-applied.ts';
 import { type ClusterState, type MemberState, readState } from './cluster-state.ts';
 import type { Contacts } from './contact.ts';
@@ -64,7 +65,11 @@ export async function readCluster(client: Client): Promise<ClusterState> {
   const services = await client.list('/v1/services', 'services');
   const sites = await listSites(client);
   if (sites === undefined) await refuseUnseenSites(client, peers, services);
-  return readState(peers, services, sites);
+  const { status, body } = await client.call('GET', '/v1/access-rules', { accept: [404] });
+  const access = (status === 404 ? [] : body.rules).filter(
+    ({ id }) => id !== null,
+  ) as readonly object[] as RuleState[];
+  return { ...readState(peers, services, sites), ...(access.length > 0 && { access }) };
 }
 
 /** The cluster without its routes. */
@@ -225,6 +230,10 @@ function touchedBy(plans: readonly Plan[], before: ClusterState, now: ClusterSta
       const after =
         change.action === 'change' ? change.fields.find(({ field }) => field === 'name')?.after : undefined;
       peers.add(typeof after === 'string' ? after : change.name);
+      continue;
+    }
+    if (change.kind === 'access') {
+      for (const service of before.services) endsOf(service);
       continue;
     }
     if (change.kind === 'site') {

@@ -12,6 +12,7 @@ import {
 } from '../../events/service-settings.ts';
 import { rowsOf, settingsIn } from '../../events/setting.ts';
 import type { BranchReach } from '../../events/sites.ts';
+import type { RuleSettings } from '../../src/commands/access/terms.ts';
 import { sideText } from '../text/route-sides.ts';
 
 /** What a compose file says, in canonical form: defaults filled in, CIDRs as the agents write them. */
@@ -21,6 +22,8 @@ export interface ClusterSpec {
   readonly peers: readonly PeerSpec[];
   /** A file without the key changes no site. */
   readonly sites?: readonly SiteSpec[] | undefined;
+  /** A file without the key changes no access rule. */
+  readonly access?: readonly RuleSettings[] | undefined;
   readonly services: readonly ServiceSpec[];
 }
 

@@ -3,6 +3,7 @@ import { type Choice, choiceOf, isNarrowed } from '../../events/net/route-choice
 import type { PeerSettings } from '../../events/peer-settings.ts';
 import { ADDED_ROUTE_SETTINGS, type AddedRouteSettings } from '../../events/route-settings.ts';
 import { settingsIn } from '../../events/setting.ts';
+import { type AccessStep, accessSteps } from './access/steps.ts';
 import type { Plan } from './plan.ts';
 import { type SiteStep, siteSteps } from './sites/steps.ts';
 import {
@@ -20,6 +21,7 @@ import {
  */
 export type Step =
   | SiteStep
+  | AccessStep
   | { readonly kind: 'bootstrap'; readonly peer: PeerSpec }
   | { readonly kind: 'join'; readonly peer: PeerSpec }
   | { readonly kind: 'update peer'; readonly peer: string; readonly id: string; readonly body: PeerBody }
@@ -77,6 +79,8 @@ const MOST_EVENTS = 9_000;
 function sizeOf(step: ChangeStep): { readonly bytes: number; readonly events: number } {
   const routes = 'routes' in step ? step.routes : [];
   if (step.kind === 'write site') return { bytes: 1_000 + JSON.stringify(step.site).length, events: 9 };
+  if (step.kind === 'add rule' || step.kind === 'delete rule')
+    return { bytes: Buffer.byteLength(JSON.stringify(step)) + 20, events: 2 };
   const own = 1_000 + choiceBytes('choice' in step ? step.choice : undefined);
   return { bytes: routes.reduce((sum, route) => sum + bytesOf(route), own), events: 2 + routes.length };
 }
@@ -153,7 +157,11 @@ export function stepsOf(plan: Plan, host: string): readonly Step[] {
   for (const change of changes)
     if (change.kind === 'service' && change.action === 'remove')
       steps.push({ kind: 'delete service', service: change.name, id: change.service.id });
-  steps.push(...siteSteps(sites), ...afterSites);
+  const rules = accessSteps(
+    changes.filter((change) => change.kind === 'access'),
+    sites.flatMap(({ before, after }) => (before && !after ? before.id : [])),
+  );
+  steps.push(...rules.early, ...siteSteps(sites), ...afterSites, ...rules.late);
 
   // An address is free for its next holder only when the last one has given it back.
   const released = new Map<string, ServiceField[]>();
@@ -251,6 +259,10 @@ export function describeStep(step: Step): string {
       return `delete site ${step.site}`;
     case 'connect sites':
       return step.hub === null ? 'disconnect the sites' : `connect the sites through ${step.hub}`;
+    case 'add rule':
+      return `add access rule ${step.name}`;
+    case 'delete rule':
+      return `delete access rule ${step.name}`;
     case 'delete service':
       return `delete service ${step.service}`;
     case 'update service':

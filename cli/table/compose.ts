@@ -27,7 +27,7 @@ const PRUNE: Flag = {
   name: 'prune',
   type: 'boolean',
   summary:
-    'Delete services that are not in the file, and sites too if the file lists sites. Peers are never deleted.',
+    'Delete services that are not in the file, and sites and deny rules too if the file lists them. Peers are never deleted.',
 };
 const IGNORE: Flag = {
   name: 'ignore-unreachable',

@@ -1,4 +1,5 @@
 import { type TSchema, Type } from 'typebox';
+import { RULE_KEYS } from '../../cli/compose/access/spec.ts';
 import { nestFields, SERVICE_FIELDS, SITE_KEYS } from '../../cli/compose/spec.ts';
 import { NameField } from '../../events/catalogue/fields.ts';
 import { schemaOf } from '../../events/catalogue/service.ts';
@@ -35,6 +36,14 @@ const Route = Type.Object(fieldsOf(ROUTE_SETTINGS), {
   ...strict,
   description: 'Which traffic takes the service; a source, a destination or both.',
 });
+
+const AccessRule = Type.Object(
+  {
+    ...fieldsOf(RULE_KEYS),
+    reason: Type.Optional(Type.String({ description: 'Why the rule exists. Default: as it is.' })),
+  },
+  strict,
+);
 
 function valueSchema(setting: Row): TSchema {
   const { field } = setting;
@@ -130,6 +139,11 @@ export const ClusterFile = Type.Object(
         Type.Enum(['all', 'hub']),
         'Whether branches reach all sites, or only the hub. Default: all.',
       ),
+    ),
+    access: Type.Optional(
+      Type.Union([Type.Array(AccessRule), Type.Null()], {
+        description: 'Who may reach what. A file without this key changes no rule.',
+      }),
     ),
     services: Type.Optional(Type.Union([Type.Array(Service), Type.Null()])),
   },

@@ -4,6 +4,8 @@ import { ArcticError } from '../../events/errors.ts';
 import type { Work } from '../../events/slices.ts';
 import { linkBetween } from '../../projections/sites/links.ts';
 import type { Views } from '../../projections/views.ts';
+import { decideAddRule, decideDeleteRule } from './access/rules.ts';
+import type { RuleSettings } from './access/terms.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { decideUpdatePeer, type UpdatePeerCommand } from './peers.ts';
 import {
@@ -30,6 +32,8 @@ export type Change =
   | { readonly kind: 'update_site'; readonly id: string; readonly settings: SiteSettings }
   | { readonly kind: 'delete_site'; readonly id: string }
   | { readonly kind: 'connect_sites'; readonly settings: LayoutSettings }
+  | { readonly kind: 'add_access_rule'; readonly settings: RuleSettings }
+  | { readonly kind: 'delete_access_rule'; readonly id: string }
   | { readonly kind: 'update_peer'; readonly id: PeerId; readonly settings: UpdatePeerCommand }
   | {
       readonly kind: 'create_service';
@@ -101,6 +105,10 @@ function* decideOne(
     case 'connect_sites':
       yield* setLayout(transaction, change.settings, context);
       return [];
+    case 'add_access_rule':
+      return decideAddRule(views, change.settings, context).events;
+    case 'delete_access_rule':
+      return decideDeleteRule(views, change.id, context).events;
     case 'update_peer':
       return decideUpdatePeer(views, change.id, change.settings, context).events;
     case 'create_service': {

@@ -1,13 +1,17 @@
 /** The sites that a rollback returns to. Pure. */
 import { EXIT } from '../../../events/errors.ts';
-import type { SiteLayout, SiteView } from '../../../projections/views.ts';
+import type { AccessRuleView, SiteLayout, SiteView } from '../../../projections/views.ts';
 import { Failure } from '../../failure.ts';
 import type { ClusterState } from '../cluster-state.ts';
 import type { SiteSpec } from '../spec.ts';
 import { placeIn } from './spec.ts';
 
 export interface PastSites {
-  readonly cluster?: { readonly sites?: readonly SiteView[]; readonly site_layout?: SiteLayout };
+  readonly cluster?: {
+    readonly sites?: readonly SiteView[];
+    readonly site_layout?: SiteLayout;
+    readonly access_rules?: readonly AccessRuleView[];
+  };
   readonly peers: readonly { readonly id: string; readonly site_id?: string }[];
 }
 

@@ -38,7 +38,7 @@ export const PLAN = Type.Object(
     changes: Type.Array(
       Type.Object(
         {
-          kind: oneOf('peer', 'site', 'service'),
+          kind: oneOf('peer', 'site', 'access', 'service'),
           action: Action,
           name: Type.String(),
           id: Nullable(Type.String({ description: 'Null for a new peer, site or service.' })),

@@ -59,6 +59,9 @@ function changeOf(body: Static<typeof ChangeSchema>): Change {
       return { kind: body.kind, id: body.id, settings: body };
     case 'connect_sites':
       return { kind: body.kind, settings: body };
+    case 'add_access_rule':
+      return { kind: body.kind, settings: body };
+    case 'delete_access_rule':
     case 'delete_site':
       return body;
     case 'update_peer': {

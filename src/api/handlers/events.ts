@@ -30,7 +30,7 @@ const ListQuery = Type.Object(
     until: Type.Optional(Moment),
     effective: Type.Optional(Effective),
     type: Type.Optional(
-      Type.String({ maxLength: 500, description: 'One or more values, separated by commas.' }),
+      Type.String({ maxLength: 2_000, description: 'One or more values, separated by commas.' }),
     ),
     actor: Type.Optional(Type.String({ maxLength: 100, description: 'Name or id of a credential or peer.' })),
     origin: Type.Optional(Type.String({ maxLength: 100, description: 'Name or id of a peer.' })),

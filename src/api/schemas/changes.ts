@@ -1,5 +1,6 @@
 import { type TProperties, Type } from 'typebox';
 import { NameField, PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
+import { AccessRuleBody, AccessRuleName } from './access.ts';
 import { strict } from './fields.ts';
 import { UpdatePeerBody } from './peers.ts';
 import { NewRoutes, RouteName, UpdateRouteBody } from './routes.ts';
@@ -30,6 +31,8 @@ export const Change = Type.Union([
   changeOf('update_site', { id: SiteName, ...SiteSettings }),
   changeOf('delete_site', { id: SiteName }),
   changeOf('connect_sites', ConnectSitesBody.properties),
+  changeOf('add_access_rule', AccessRuleBody.properties),
+  changeOf('delete_access_rule', { id: AccessRuleName }),
 ]);
 export const ChangesBody = Type.Object(
   {

@@ -2,15 +2,13 @@
 import { type AccessTerms, MAX_ACCESS_RULES, termsKey } from '../../../events/access.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { ArcticError } from '../../../events/errors.ts';
-import { checkReason } from '../../../events/explanation.ts';
 import { ruleText } from '../../../events/text/access-text.ts';
 import { outdatedEnforcers } from '../../../projections/access/enforcers.ts';
 import type { AccessRuleView, Views } from '../../../projections/views.ts';
 import type { Decision, DecisionContext } from '../decision.ts';
 import { requireFeature } from '../features.ts';
 import { requireChangeable, requireFull } from '../gate.ts';
-import { invalid } from '../sites/lookup.ts';
-import { type RuleSettings, requireTerms } from './terms.ts';
+import { type RuleSettings, requireReason, requireTerms } from './terms.ts';
 
 function requireAuthor(views: Views, context: DecisionContext): void {
   requireChangeable(views, context);
@@ -54,8 +52,7 @@ export function decideAddRule(
 ): Decision<null> {
   requireAuthor(views, context);
   const terms = requireTerms(views, settings);
-  const checked = checkReason(settings.reason ?? '');
-  if ('fault' in checked) throw invalid('/reason', `the reason ${checked.fault}.`);
+  const reason = requireReason(settings.reason);
   const [same] = rulesLike(views, terms);
   if (same !== undefined)
     throw new ArcticError(
@@ -68,7 +65,7 @@ export function decideAddRule(
       `the cluster already has the maximum of ${MAX_ACCESS_RULES} access rules. Combine some of them: a rule takes lists of sites, networks and ports.`,
     );
   requireFeature(outdatedEnforcers(views), 'accessRules');
-  const rule = { ...terms, reason: checked.reason ?? null };
+  const rule = { ...terms, reason };
   return { events: [ruleAdded(newRuleKey(context), views.accessNumbers().next, rule)], result: null };
 }
 

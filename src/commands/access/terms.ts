@@ -1,4 +1,5 @@
 /** Checks the terms of a new access rule, and gives them their canonical form. */
+
 import {
   type AccessAction,
   type AccessEnd,
@@ -7,6 +8,7 @@ import {
   MAX_ACCESS_ENDS,
 } from '../../../events/access.ts';
 import { ArcticError } from '../../../events/errors.ts';
+import { checkReason } from '../../../events/explanation.ts';
 import type { AnyChoice } from '../../../events/net/route-choice.ts';
 import { endText } from '../../../events/text/access-text.ts';
 import { nearest } from '../../../events/text/suggest.ts';
@@ -23,9 +25,10 @@ export interface RuleSettings extends Pick<AnyChoice, 'protocol' | 'ports'> {
   readonly reason?: string | null | undefined;
 }
 
-const looksLikeAddress = (text: string): boolean => /^(\d+\.[\d.]*|[\da-f]*:[\da-f:.]*)(\/.*)?$/i.test(text);
+export const looksLikeAddress = (text: string): boolean =>
+  /^(\d+\.[\d.]*|[\da-f]*:[\da-f:.]*)(\/.*)?$/i.test(text);
 
-function requireEnd(views: Views, text: string, pointer: string): AccessEnd {
+function requireEnd(views: Pick<Views, 'sites'>, text: string, pointer: string): AccessEnd {
   const site = findSite(views, text);
   if (site !== undefined && (isAccessGroup(text) || looksLikeAddress(text)))
     throw invalid(
@@ -45,7 +48,11 @@ function requireEnd(views: Views, text: string, pointer: string): AccessEnd {
   throw new ArcticError('NOT_FOUND', message, [{ pointer, message }]);
 }
 
-function requireSide(views: Views, texts: readonly string[], side: 'from' | 'to'): readonly AccessEnd[] {
+function requireSide(
+  views: Pick<Views, 'sites'>,
+  texts: readonly string[],
+  side: 'from' | 'to',
+): readonly AccessEnd[] {
   const ends = [...new Set(texts.map((text, at) => requireEnd(views, text, `/${side}/${at}`)))];
   if (ends.length === 0)
     throw invalid(`/${side}`, `the rule's '${side}' is empty. To match every address, give 'all'.`);
@@ -70,7 +77,7 @@ function requireCommonFamily(ends: readonly AccessEnd[], others: readonly Access
   );
 }
 
-export function requireTerms(views: Views, settings: RuleSettings): AccessTerms {
+export function requireTerms(views: Pick<Views, 'sites'>, settings: RuleSettings): AccessTerms {
   const [from, to] = [requireSide(views, settings.from, 'from'), requireSide(views, settings.to, 'to')];
   requireCommonFamily(from, to, '/from');
   requireCommonFamily(to, from, '/to');
@@ -82,4 +89,10 @@ export function requireTerms(views: Views, settings: RuleSettings): AccessTerms 
     );
   const { protocol, ports } = requireChoice({ protocol: settings.protocol, ports: settings.ports }, '', '');
   return { action: settings.action, from, to, protocol, ports };
+}
+
+export function requireReason(text: string | null | undefined): string | null {
+  const checked = checkReason(text ?? '');
+  if ('fault' in checked) throw invalid('/reason', `the reason ${checked.fault}.`);
+  return checked.reason ?? null;
 }

@@ -5,7 +5,7 @@ export const invalid = (pointer: string, message: string) =>
   new ArcticError('INVALID_REQUEST', message, [{ pointer, message }]);
 
 /** By id or name, so that a change can name a site that an earlier change of its transaction creates. */
-export const findSite = (views: Views, named: string): SiteView | undefined =>
+export const findSite = (views: Pick<Views, 'sites'>, named: string): SiteView | undefined =>
   views.sites().get(named) ?? views.sites().all.find(({ name }) => name === named);
 
 export function requireSite(views: Views, named: string): SiteView {

@@ -1,0 +1,57 @@
+/** Checks the `access` section of a file, and reports each fault at its place. */
+import { type AccessTerms, isAccessGroup, MAX_ACCESS_RULES, termsKey } from '../../../events/access.ts';
+import { ArcticError } from '../../../events/errors.ts';
+import { looksLikeAddress, requireReason, requireTerms } from '../../../src/commands/access/terms.ts';
+import { type Refuse, refuseTwice } from '../checks.ts';
+import type { Range } from '../diagnostic.ts';
+import type { Placed } from '../reader.ts';
+import { type RuleSite, type RuleSpec, ruleSpecOf, sitesFor } from './spec.ts';
+
+export interface ParsedRule {
+  readonly at: Range;
+  readonly action?: Placed<AccessTerms['action']>;
+  readonly from?: Placed<readonly string[]>;
+  readonly to?: Placed<readonly string[]>;
+  readonly protocol?: Placed<NonNullable<AccessTerms['protocol']>>;
+  readonly ports?: Placed<readonly string[]>;
+  readonly reason?: Placed<string> | undefined;
+}
+
+/** A file without `sites` may name those of the cluster, which the plan checks. */
+function namedSites(rules: readonly ParsedRule[]): readonly RuleSite[] {
+  const ends = new Set(rules.flatMap(({ from, to }) => [...(from?.value ?? []), ...(to?.value ?? [])]));
+  return [...ends].filter((end) => !isAccessGroup(end) && !looksLikeAddress(end)).map((name) => ({ name }));
+}
+
+export function checkAccess(
+  rules: readonly ParsedRule[],
+  listed: readonly RuleSite[] | undefined,
+  refuse: Refuse,
+): readonly RuleSpec[] {
+  const sites = sitesFor(listed ?? namedSites(rules));
+  const seen = new Map<string, string>();
+  const excess = rules[MAX_ACCESS_RULES];
+  if (excess) refuse(excess.at, `access has at most ${MAX_ACCESS_RULES} rules`);
+  return rules.flatMap((rule, index) => {
+    const { action, from, to, protocol, ports } = rule;
+    if (!action || !from || !to) return [];
+    const given = { action: action.value, from: from.value, to: to.value, protocol: protocol?.value };
+    try {
+      const terms = requireTerms({ sites: () => sites }, { ...given, ports: ports?.value.join() });
+      refuseTwice(
+        seen,
+        termsKey(terms),
+        `access[${index}]`,
+        rule.at,
+        (first) => `this rule repeats ${first}`,
+        refuse,
+      );
+      const spec = ruleSpecOf(sites, { ...terms, reason: null }) as RuleSpec;
+      return { ...spec, reason: rule.reason && requireReason(rule.reason.value) };
+    } catch (error) {
+      if (!(error instanceof ArcticError)) throw error;
+      const field = error.details[0]?.pointer.split('/')[1] as 'from';
+      return refuse(rule[field]?.at ?? rule.at, error.message.replace(/\.$/, '')) ?? [];
+    }
+  });
+}

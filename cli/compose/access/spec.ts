@@ -1,0 +1,85 @@
+/** Access rules in cluster.yaml. The agent's own decisions check them, on the sites of the file or the plan. Pure. */
+import { ACCESS_ACTIONS, type AccessEnd, type AccessTerms } from '../../../events/access.ts';
+import type { Cidr, PeerId, SiteId } from '../../../events/brand.ts';
+import { PROTOCOLS, portRanges } from '../../../events/net/route-choice.ts';
+import { rowsOf } from '../../../events/setting.ts';
+import { endText } from '../../../events/text/access-text.ts';
+import { livingEnds } from '../../../projections/access/ends.ts';
+import type { AccessRuleView, SitesView } from '../../../projections/views.ts';
+import type { RuleSettings } from '../../../src/commands/access/terms.ts';
+import { literal } from '../interpolation.ts';
+import { viewOf } from '../sites/spec.ts';
+
+const ENDS = 'Sites, networks, addresses, all, branches or internet.';
+
+export const RULE_KEYS = rowsOf({
+  action: {
+    kind: 'choice',
+    choices: ACCESS_ACTIONS,
+    default: null,
+    required: true,
+    help: 'An allow rule overrides every deny rule.',
+  },
+  from: { kind: 'list', required: true, help: `The clients. ${ENDS}` },
+  to: { kind: 'list', required: true, help: `The servers. ${ENDS}` },
+  protocol: { kind: 'choice', choices: PROTOCOLS, default: null, help: 'Match only this protocol.' },
+  ports: { kind: 'list', help: 'Match only these destination ports of TCP and UDP.' },
+});
+
+/** Sites are given by name. Without a `reason`, a rule keeps the one that it has. */
+export type RuleSpec = RuleSettings;
+
+export type RuleState = Pick<AccessRuleView, keyof AccessTerms | 'key' | 'id' | 'reason'>;
+
+export interface RuleSite {
+  readonly id?: string | undefined;
+  readonly name: string;
+  readonly hub?: boolean;
+  readonly branches_reach?: 'all' | 'hub' | null;
+  readonly gateways?: readonly string[];
+  readonly networks?: readonly string[];
+}
+
+/** A site that does not exist yet gets a stand-in for its id. */
+export function sitesFor(sites: readonly RuleSite[], peerId = (name: string) => name): SitesView {
+  const all = sites.map(({ id, name, gateways = [], networks = [] }, at) => ({
+    id: (id ?? `site_${at}`) as SiteId,
+    name,
+    shared_address: null,
+    gateways: gateways.map(peerId) as PeerId[],
+    networks: networks as readonly Cidr[],
+  }));
+  const byId = new Map(all.map((site) => [site.id as string | undefined, site]));
+  const at = sites.findIndex(({ hub }) => hub);
+  const hub = all[at];
+  return {
+    ...viewOf([]),
+    all,
+    layout: hub && { hub_id: hub.id, branches_reach: sites[at]?.branches_reach ?? 'all' },
+    get: (id) => byId.get(id),
+    nameOf: (id) => byId.get(id)?.name,
+  };
+}
+
+/** With the names of its sites, and without the deleted ones. Undefined if a side has nothing left. */
+export function ruleSpecOf(sites: SitesView, rule: Omit<RuleState, 'key' | 'id'>): RuleSpec | undefined {
+  const named = (ends: readonly AccessEnd[]) =>
+    livingEnds(sites, ends).map((end) => sites.nameOf(end) ?? end);
+  const { action, protocol, ports, reason } = rule;
+  const [from, to] = [named(rule.from), named(rule.to)];
+  return from.length === 0 || to.length === 0 ? undefined : { action, from, to, protocol, ports, reason };
+}
+
+export function ruleData({ action, from, to, protocol, ports, reason }: RuleSpec) {
+  const list = <Item>(items: readonly Item[]) => (items.length === 1 ? items[0] : items);
+  return {
+    action,
+    from: list(from.map((end) => literal(endText(end)))),
+    to: list(to.map((end) => literal(endText(end)))),
+    ...(protocol && { protocol }),
+    ...(ports && {
+      ports: list(portRanges(ports).map(([first, last]) => (first === last ? first : `${first}-${last}`))),
+    }),
+    ...(reason && { reason: literal(reason) }),
+  };
+}

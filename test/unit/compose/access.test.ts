@@ -1,0 +1,60 @@
+/** Access rules in cluster.yaml. */
+import t from 'tap';
+import { ruleText } from '../../../events/text/access-text.ts';
+import { matchSnapshot } from '../../snapshot.ts';
+import { createTranscript } from '../../transcript.ts';
+import { cluster } from './played-cluster.ts';
+
+const HQ = { name: 'hq', hub: true, networks: ['10.0.0.0/24'] };
+const PARIS = { name: 'paris', networks: ['10.1.0.0/24'] };
+const sites = [HQ, PARIS, { name: 'rome', networks: ['10.2.0.0/24'] }];
+const DENY = { action: 'deny', from: ['paris', 'rome'], to: 'hq', reason: 'costs $$5' };
+const ALLOW = { action: 'allow', from: 'paris', to: '10.0.0.9', protocol: 'tcp', ports: [80, '443-444'] };
+
+t.test('a file adds, replaces and deletes rules, and each change rolls back', async (t) => {
+  const { agent, run, good, write, apply, exported } = await cluster(t, '1.11.0');
+  const rules = () => agent.views.accessRules().map((rule) => ruleText(rule, agent.views.sites().nameOf));
+  const transcript = createTranscript();
+  const diff = async (title: string, content: object, flags = '') =>
+    transcript.add(title, await run(`compose diff ${write(content)}${flags}`));
+
+  await apply({ sites, access: [DENY, ALLOW] });
+  const first = await exported();
+  t.strictSame(first.access, [DENY, ALLOW]);
+  await apply({ sites });
+  t.equal(rules().length, 2, 'an absent key changes nothing');
+
+  await good('access deny --from 10.2.0.7 --to all --reason infected');
+  const edited = {
+    sites,
+    access: [
+      { ...DENY, reason: 'default' },
+      { ...ALLOW, ports: 80 },
+    ],
+  };
+  await diff('an edited file', edited);
+  await apply(edited, '');
+  t.strictSame(rules().sort(), [
+    'allow paris -> 10.0.0.9 (TCP 80)',
+    'deny 10.2.0.7 -> all',
+    'deny paris, rome -> hq',
+  ]);
+  await good('compose rollback --yes');
+  await apply({ sites, access: [DENY, ALLOW] });
+  t.equal(rules().length, 2, '--prune deletes a deny');
+
+  await apply({ sites: [HQ, { name: 'lyon', gateways: ['paris'], networks: PARIS.networks }] });
+  t.strictSame(rules().sort(), ['allow lyon -> 10.0.0.9 (TCP 80,443-444)', 'deny lyon, 10.2.0.0/24 -> hq']);
+  await good('compose rollback --yes');
+  t.strictSame(
+    (await exported()).access.toSorted((a, b) => b.action.localeCompare(a.action)),
+    first.access,
+  );
+
+  await diff('an unknown site', { access: [{ ...DENY, from: 'oslo' }] });
+  await diff('faults', {
+    sites,
+    access: [DENY, DENY, { ...DENY, to: '10.0.0.1/24' }, { ...ALLOW, protocol: 'icmp' }, { from: 'hq' }],
+  });
+  matchSnapshot(t, 'compose/access', transcript.take());
+});
