@@ -28,6 +28,7 @@ import {
 import { inMap } from '../shared/flow-keys.ts';
 import { isOriginal, isReply } from '../shared/packets.ts';
 import { ADDRESSES, FAMILIES, ifIcmpError, loadAddress } from '../shared/select.ts';
+import { tcp } from '../shared/shortcuts.ts';
 import { loadSample, tally, tallyMap } from '../shared/tally.ts';
 import { timedSet } from '../state.ts';
 import { TUNNELS } from './twins.ts';
@@ -168,6 +169,11 @@ const probeChain = (family: IpFamily): NftChain => ({
       ],
     },
     ...ifIcmpError(family, [back]),
+    {
+      // It has the address that the relay has dialed when it is delivered, so no rule would strike its note out.
+      comment: 'a reply to a dial that destination NAT has redirected',
+      expressions: [...tcp, ...isReply, ...matchCtStatus({ dnat: true }), back],
+    },
     {
       comment: 'an earlier one has not passed',
       expressions: [...hasNote(family), ...loadKey(family), ...note(family), back],
