@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { EventEmitter } from 'eventemitter3';
 import type { PeerId, Position, ServiceId } from '../events/brand.ts';
 import type { Clock } from '../events/clock.ts';
@@ -5,6 +6,7 @@ import type { StoredEvent } from '../events/envelope.ts';
 import type { Log } from '../events/log/contract.ts';
 import { outlineOf } from '../events/log/outline.ts';
 import { atOnce, calling, nextSlice, type Work } from '../events/slices.ts';
+import { accessPolicy } from './access/policy.ts';
 import type { DesiredName, DesiredServices, HostRoutes } from './desired/contract.ts';
 import { DESIRED_NAMES, deriveServices } from './desired/derive.ts';
 import { areOutdated } from './desired/guarded-networks.ts';
@@ -378,6 +380,11 @@ class Runner implements Projections {
       stale.add('firewall');
       this.#desired = undefined;
     }
+    // A route between two branches is an exception to the rule that keeps them apart.
+    if (!services && touched.routes.size > 0 && this.#hasOtherExceptions()) {
+      stale.add('firewall');
+      this.#desired = undefined;
+    }
     if (services) {
       this.#desired = undefined;
       this.#routes?.servicesChanged();
@@ -386,6 +393,12 @@ class Runner implements Projections {
     if (touched.routes.size > 0)
       for (const name of this.#routes?.routesChanged(touched.routes) ?? []) stale.add(name);
     return stale;
+  }
+
+  #hasOtherExceptions(): boolean {
+    const held = this.#desired?.firewall.access;
+    if (held === undefined || this.#fold.sites().layout?.branches_reach !== 'hub') return false;
+    return !isDeepStrictEqual(held.rules, accessPolicy(this.#fold).rules);
   }
 
   /** A service with `keep_source` between two other hosts may bring this host further clients, through a hub. */

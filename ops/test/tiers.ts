@@ -51,6 +51,7 @@ const SLOW = [
   'kernel/reconcilers/neighbours',
   'kernel/reconcilers/sequences',
   'kernel/reconcilers/uplinks',
+  'kernel/rules/access',
   'kernel/rules/shortcuts',
   'kernel/simulated-packets',
   'simulation/audit-series',

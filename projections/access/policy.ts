@@ -11,23 +11,10 @@ import { ALL_SITES } from '../../events/sites.ts';
 import { commonParts } from '../desired/guarded-routes.ts';
 import { matchesAmong } from '../sites/matches.ts';
 import type { RouteView, ServiceView, SitesView, Views } from '../views.ts';
+import type { AccessPolicy, PolicyRule } from './contract.ts';
 import { endsIn } from './ends.ts';
 
-export interface PolicyRule extends Pick<AccessTerms, 'action' | 'protocol' | 'ports'> {
-  /** That of the stored rule, `BRANCHES_APART`, or that of a route which is an exception to it. */
-  readonly key: string;
-  readonly sources: readonly Cidr[];
-  /** The rule also matches a source that is in no site's networks, if its entry is a gateway of one of these sites. */
-  readonly origins: readonly SiteId[];
-  readonly destinations: readonly Cidr[];
-}
-
-export interface AccessPolicy {
-  /** The first rule that matches decides: the operators' `allow`, their `deny`, and then the derived rules. */
-  readonly rules: readonly PolicyRule[];
-  /** The networks of all sites. */
-  readonly listed: readonly Cidr[];
-}
+export type { AccessPolicy, PolicyRule };
 
 /** A part of the views, so that compose can stage it. */
 export interface PolicyInput {
@@ -115,6 +102,8 @@ export interface Opening {
   readonly traffic: Traffic;
   /** The site of its entry. */
   readonly origin?: SiteId | undefined;
+  /** A gateway's own program has this address at the exit. It counts too, unless the source is in a site's list. */
+  readonly shownAs?: string | undefined;
   /** A limited member has shown an address of another site, so no `allow` matches it. */
   readonly isForged?: boolean;
 }
@@ -122,13 +111,14 @@ export interface Opening {
 /** The connection passes unless the result is a `deny`. */
 export function decidingRule({ rules, listed }: AccessPolicy, opening: Opening): PolicyRule | undefined {
   const { source, destination, traffic, isForged = false } = opening;
-  const origin = isForged || !isHexIn(listed, source) ? opening.origin : undefined;
+  const { origin, shownAs = source } = isForged || !isHexIn(listed, source) ? opening : {};
   const family = source.length === 8 ? 'ipv4' : 'ipv6';
   return rules.find(
     (rule) =>
       !(isForged && rule.action === 'allow') &&
       takesTraffic(rule, family, traffic) &&
       isHexIn(rule.destinations, destination) &&
-      (isHexIn(rule.sources, source) || (origin !== undefined && rule.origins.includes(origin))),
+      ([source, shownAs].some((one) => isHexIn(rule.sources, one)) ||
+        (origin !== undefined && rule.origins.includes(origin))),
   );
 }

@@ -1,6 +1,7 @@
-import type { Cidr, PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
+import type { Cidr, PeerId, RouteKey, ServiceId, SiteId } from '../../events/brand.ts';
 import type { Choice } from '../../events/net/route-choice.ts';
 import type { RouteSites } from '../../events/sites.ts';
+import type { AccessPolicy } from '../access/contract.ts';
 
 /**
  * The desired state of one host, derived purely from the views and the local peer. Reconcilers make the kernel and the engines
@@ -181,6 +182,21 @@ export interface GuardedNetworks {
   readonly bypasses?: readonly Bypass[];
 }
 
+export interface DesiredAccess extends AccessPolicy {
+  /** The site whose gateway this host is. */
+  readonly site?: SiteId;
+  /** This host's client networks. */
+  readonly own: readonly Cidr[];
+  readonly peers: readonly {
+    readonly peer_id: PeerId;
+    /** Of its tunnel. */
+    readonly mark: number;
+    readonly site?: SiteId;
+    /** Of a limited member: the only networks of sites that it may show. */
+    readonly limited_to?: readonly Cidr[];
+  }[];
+}
+
 export interface DesiredFirewall {
   /** Services whose source is this peer and that carry TCP; each has its mark. */
   readonly services: readonly {
@@ -221,6 +237,8 @@ export interface DesiredFirewall {
   readonly inner_networks?: readonly InnerNetwork[];
   /** The interfaces that lead outside, and to no network of this site. Set likewise. */
   readonly uplinks?: readonly string[];
+  /** Absent unless a rule denies something. */
+  readonly access?: DesiredAccess;
   /** Nothing is captured; only the guard stands. Set by src/desired-state while the license is suspended. */
   readonly guard_only?: true;
 }

@@ -4,6 +4,7 @@ import { sha256 } from '../digest.ts';
 import { DESIRED_NAMES } from '../projection-names.ts';
 import { matchesOf } from '../sites/matches.ts';
 import type { Views } from '../views.ts';
+import { desiredAccess } from './access.ts';
 import type { DesiredName, DesiredServices, ListedState } from './contract.ts';
 import { firewallServices, listClasses } from './firewall.ts';
 import { addToSum, firewallDigester, routeText, type SummedClass } from './firewall-digest.ts';
@@ -39,6 +40,7 @@ export function deriveServices(
   const marks = serviceMarks(numbers.services);
   const iptun = deriveIptun(views, relevant, numbers.peers);
   const tproxy = tproxyServices(views, relevant, marks, local);
+  const access = desiredAccess(views, local, relevant, iptun);
   return {
     interfaces: deriveInterfaces(relevant, marks),
     firewall: {
@@ -47,6 +49,7 @@ export function deriveServices(
         guarded_networks: guardedNetworks(views, relevant, local),
       }),
       ...partnerSources(views, local, tproxy),
+      ...(access && { access }),
     },
     tproxy,
     iptun,

@@ -35,11 +35,11 @@ function cellsOf(cidr: string, family: Family) {
 }
 
 /** Splits the ports of these routes into blocks that do not overlap. The first route with a port keeps it. */
-function* portBlocks(routes: readonly TableRoute[]) {
+export function* portBlocks<Route extends Pick<TableRoute, 'ports'>>(routes: readonly Route[]) {
   const ranges = routes.flatMap((route) => portRanges(route.ports).map((range) => ({ route, range })));
   const edges = [...new Set(ranges.flatMap(({ range }) => [range[0], range[1] + 1]))].sort((a, b) => a - b);
   const places = new Map(edges.map((edge, at) => [edge, at]));
-  const winners = new Array<TableRoute | undefined>(edges.length);
+  const winners = new Array<Route | undefined>(edges.length);
   for (const { route, range } of ranges.toReversed())
     winners.fill(route, places.get(range[0]), places.get(range[1] + 1));
   for (const [at, route] of winners.entries()) {

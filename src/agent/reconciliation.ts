@@ -78,6 +78,7 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
   const pathsOf = deps.enginePaths.to;
   const tproxy = createTproxyReconciler({
     hub: desired.hub,
+    access: () => desired.part('firewall').access,
     masquerades: deps.masquerades.current,
     engine,
     desired: () => desired.part('tproxy'),

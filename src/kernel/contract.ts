@@ -452,6 +452,8 @@ export interface TrackedFlow {
   readonly port?: number | undefined;
   readonly sourcePort?: number | undefined;
   readonly isAnswered: boolean;
+  /** A helper has expected it, as that of FTP or SIP does. */
+  readonly isExpected?: boolean;
   /** The numbers of its conntrack labels. */
   readonly labels: readonly number[];
   /** Source and destination of an answer: others than those above where NAT translates them. */
@@ -469,11 +471,12 @@ export interface TrackedFlow {
   readonly entry: Readonly<Partial<Record<'original' | 'zone', string | undefined>>>;
 }
 
-/** Lets the kernel leave out other flows. Older kernels ignore `source-nat` and `udp`. Only the last form lists TCP. */
+/** Lets the kernel leave out other flows. Older kernels ignore `source-nat` and `udp`. Only the last two forms list TCP. */
 export type FlowFilter =
   | { readonly mark: number; readonly mask: number }
   | 'source-nat'
   | 'udp'
+  | 'tcp'
   | 'unanswered-tcp-with-source-nat';
 
 export interface Flows {
@@ -490,6 +493,8 @@ export interface Flows {
     among?: FlowFilter,
     prepare?: () => Promise<unknown>,
   ): Promise<number>;
+  /** The same for flows that were found before. */
+  remove(flows: readonly TrackedFlow[]): Promise<number>;
 }
 
 /** An IPv4 address of an interface of ours. */

@@ -33,6 +33,7 @@ import {
   planSysctls,
   restoreSysctls,
 } from './firewall/sysctls.ts';
+import { createWithdrawals } from './firewall/withdrawals.ts';
 import { type IpFamilies, readIpFamilies } from './ip-families.ts';
 import { elementNames } from './nftables/element-names.ts';
 import { createTables, type ObservedTables, type Ruleset, type TablesPlan } from './nftables/tables.ts';
@@ -70,6 +71,7 @@ export interface ObservedFirewall {
 }
 
 export interface FirewallPlan extends Plan {
+  readonly desired: DesiredFirewall;
   readonly tables: TablesPlan;
   readonly routing: RoutingPlan | undefined;
 }
@@ -93,11 +95,11 @@ export function createFirewallReconciler(
   });
   const framesOf = createFrames();
   const sweeps = createSweeps();
+  const withdrawals = createWithdrawals(kernel);
   /** The kernel features that the tables use; asked for once. */
   let features: Features | undefined;
   /** What of the host the rules depend on, at the last look; a change of it is noticed and looked at. */
-  let host: Pick<RulesetOptions, 'ipv4Only' | 'bridged' | 'othersUnmarked' | 'stampsSyns' | 'recordsIpv6'> =
-    {};
+  let host: Omit<RulesetOptions, 'listenPort' | keyof Features> = {};
   let maps: RouteMaps | undefined;
   let compiled:
     | { readonly key: string; readonly services: unknown; readonly templates: readonly Template[] }
@@ -154,6 +156,7 @@ export function createFirewallReconciler(
       stampsSyns: await keepsSocketsUnmarked(kernel),
       recordsIpv6:
         exitsIpv6() || (deps.desired().guarded_exit === true && (await hasIpv6Records(kernel.nft))),
+      shownAddresses: await withdrawals.readAddresses(deps.desired()),
     };
     return families;
   }
@@ -172,6 +175,7 @@ export function createFirewallReconciler(
     async observe(scope: ObserveScope = 'full') {
       // The rules must be repaired even where no sweep succeeds.
       if (scope === 'full') await sweeps.repeatFailed().catch(() => undefined);
+      if (scope === 'full') await withdrawals.repeatFailed();
       const desired = deps.desired();
       const { known, enabled: families } = await look();
       return {
@@ -184,6 +188,8 @@ export function createFirewallReconciler(
 
     async plan(desired, observed) {
       const planned = await inSlices(tables.plan(compile(desired), observed.tables));
+      // The agent may have stopped between a change of the rules and the end of their flows.
+      if (planned.steps.length === 0 && planned.ruleset.kept === undefined) withdrawals.follow(desired, []);
       const wanted = captures(planned.ruleset.frames);
       const routing = planRouting(observed.families, wanted, observed.routing);
       const differences = [
@@ -199,13 +205,14 @@ export function createFirewallReconciler(
         [...advance],
         skips,
       ]);
-      return { differences, inputs, tables: planned, routing };
+      return { differences, inputs, desired, tables: planned, routing };
     },
 
     change(desired) {
       const applied = tables.applied();
       if (applied === undefined || (desired.guarded_exit && !host.recordsIpv6 && exitsIpv6()))
         return undefined;
+      if (withdrawals.lacksAddresses(desired)) return undefined;
       const ruleset = compile(desired);
       const before = applied.held.map(({ frame }) => frame);
       // Routing and kernel parameters come and go with the tables.
@@ -213,6 +220,7 @@ export function createFirewallReconciler(
         return undefined;
       return inSlices(tables.plan(ruleset, applied)).then((planned) => ({
         differences: planned.differences,
+        desired,
         tables: planned,
         routing: undefined,
       }));
@@ -221,6 +229,8 @@ export function createFirewallReconciler(
     /** Routing is added before the rules and removed after them, so that every mark has a route. */
     async apply(plan) {
       const wanted = captures(plan.tables.ruleset.frames);
+      // A replaced table would lose the keys that are being added to the old one.
+      await withdrawals.finished();
       try {
         await applySysctls(kernel, plan.differences, memory);
         if (wanted && plan.routing) await applyRouting(kernel, plan.routing);
@@ -229,6 +239,7 @@ export function createFirewallReconciler(
         await applyGuard(plan.tables);
         throw error;
       }
+      if (plan.tables.ruleset.kept === undefined) withdrawals.follow(plan.desired, plan.tables.steps);
       if (wanted && plan.tables.steps.length > 0)
         sweeps.start(() => forgetStaleAttempts(kernel, deps.desired()));
       if (!wanted) await restoreSysctls(kernel, memory, 'shutdown');
@@ -238,6 +249,7 @@ export function createFirewallReconciler(
 
     async cleanup(scope) {
       await sweeps.finished();
+      await withdrawals.finished();
       tables.forget();
       if (scope === 'shutdown') {
         await restoreSysctls(kernel, memory, 'shutdown');

@@ -1,6 +1,10 @@
 import { hash } from 'node:crypto';
 import type { PeerId, ServiceId } from '../../events/brand.ts';
-import type { DesiredTproxy, DesiredTproxyService } from '../../projections/desired/contract.ts';
+import type {
+  DesiredAccess,
+  DesiredTproxy,
+  DesiredTproxyService,
+} from '../../projections/desired/contract.ts';
 import { memoLast } from '../../projections/desired/memo.ts';
 import { sizeOf } from '../../projections/desired/route-table.ts';
 import type { EnginePath } from '../engines/contract.ts';
@@ -16,12 +20,14 @@ import type {
 import { compareItems, describePaths, isSameRoutes } from './compare-items.ts';
 import type { Reconciler } from './contract.ts';
 import type { PlanWithProblems } from './pass.ts';
+import { toTproxyAccess } from './relay-access.ts';
 import { describeTreatment, toTreatment } from './treatment.ts';
 
 export interface TproxyDeps {
   readonly engine: Pick<TproxyEngine, 'configure' | 'configured'>;
   readonly desired: () => DesiredTproxy;
   readonly hub?: () => TproxyHub | undefined;
+  readonly access?: () => DesiredAccess | undefined;
   /** For the services with `keep_source` that enter here. The same array until it changes. */
   readonly masquerades?: () => readonly Masquerade[];
   /** Resolves once the firewall has applied the log, or has had its time. */
@@ -67,6 +73,8 @@ export function createTproxyReconciler(deps: TproxyDeps): Reconciler<
       return endpoint ? [{ peerId, ...endpoint, ...(apiPort && { apiPort }), ...(paths && { paths }) }] : [];
     });
 
+  const accessOf = memoLast(toTproxyAccess);
+
   const lastExits = new WeakMap<DesiredTproxyService, TproxyExit>();
   /** An exit stays the same object while its settings and routes stay, and is then not compared. */
   const exitsOf = ({ exits, routes }: DesiredTproxy): readonly TproxyExit[] =>
@@ -86,20 +94,20 @@ export function createTproxyReconciler(deps: TproxyDeps): Reconciler<
     plan(desired, observed) {
       const entries = entriesOf(desired.entries, deps.masquerades?.());
       const hub = deps.hub?.();
-      const config = { entries, exits: exitsOf(desired), peers: peersOf(desired), ...(hub && { hub }) };
+      const access = accessOf(deps.access?.());
+      const config = {
+        entries,
+        exits: exitsOf(desired),
+        peers: peersOf(desired),
+        ...(hub && { hub }),
+        ...(access && { access }),
+      };
       const known = new Set(config.peers.map(({ peerId }) => peerId));
       return {
         config,
         differences: [
-          ...(hub?.digest === observed.hub?.digest
-            ? []
-            : [
-                {
-                  item: 'own routes of this exit',
-                  desired: hub?.digest ?? null,
-                  observed: observed.hub?.digest ?? null,
-                },
-              ]),
+          ...compareDigests('own routes of this exit', hub, observed.hub),
+          ...compareDigests('access rules', access, observed.access),
           ...compareItems(config.entries, observed.entries, named('entry'), describeService),
           ...compareItems(config.exits, observed.exits, named('exit'), describeExit, isSameExit),
           ...compareItems(
@@ -121,7 +129,7 @@ export function createTproxyReconciler(deps: TproxyDeps): Reconciler<
       hash(
         'sha256',
         JSON.stringify([
-          ofDesired + (deps.hub?.()?.digest ?? ''),
+          ofDesired + (deps.hub?.()?.digest ?? '') + (accessOf(deps.access?.())?.digest ?? ''),
           peersOf(deps.desired()),
           ...(deps.masquerades?.() ?? []),
         ]),
@@ -146,6 +154,13 @@ export function createTproxyReconciler(deps: TproxyDeps): Reconciler<
     },
   };
 }
+
+type Digested = { readonly digest: string } | undefined;
+
+const compareDigests = (item: string, desired: Digested, observed: Digested) =>
+  desired?.digest === observed?.digest
+    ? []
+    : [{ item, desired: desired?.digest ?? null, observed: observed?.digest ?? null }];
 
 const isSameExit = (a: TproxyExit, b: TproxyExit): boolean =>
   isSameRoutes(a.allowed, b.allowed) && describeService(a) === describeService(b);

@@ -31,6 +31,9 @@ export const BEHIND_FILTERS = 2_147_483_600;
 /** Behind the captures of both engines and their second looks. The guard follows. */
 export const BEFORE_GUARD = BEHIND_FILTERS + 3;
 
+/** All chains of destination NAT run at its priority, and their own only orders them. None runs behind one that has translated. */
+const [FIRST_NAT, LAST_NAT] = [BEHIND_CONNTRACK + 1, BEHIND_FILTERS - 1];
+
 export const TABLES = {
   capture: 'arctic',
   tunnel: 'arctic_iptun',
@@ -57,7 +60,9 @@ const HOOKS = {
     ['capture', 'answers', BEFORE_RAW, "drops a server's late answer to a captured SYN"],
     ['tunnel', 'received', BEFORE_RAW, 'tracks an answer as its question was tracked'],
     ['guard', 'tracked', BEHIND_CONNTRACK, 'drops a direct packet of a flow that must stay encrypted'],
+    ['guard', 'access_arrival', FIRST_NAT, "applies the access rules to a peer's new flow", 'nat'],
     ['tunnel', 'border', PRIORITY, 'admits the packets of peers, before destination NAT'],
+    ['guard', 'access_client', LAST_NAT, "applies the access rules to a client's new flow", 'nat'],
     ['capture', 'prerouting', BEHIND_FILTERS, 'captures TCP'],
     ['tunnel', 'prerouting', BEHIND_FILTERS + 2, 'chooses the tunnel'],
     ['gap', 'prerouting', BEHIND_FILTERS + 2, 'delivers open connections between two agents'],
@@ -81,6 +86,7 @@ const HOOKS = {
     ['capture', 'early_answers', PRIORITY - 3, 'stands in for tcp_fwmark_accept', 'route'],
     ['capture', 'remember', PRIORITY - 2, 'remembers refusals on a kernel without a queue'],
     ['tunnel', 'clamp_output', BEHIND_DESTINATION_NAT, "applies the host's MSS clamps"],
+    ['guard', 'access_own', LAST_NAT, "applies the access rules to this host's new flow", 'nat'],
     ['capture', 'output', BEHIND_FILTERS, "captures this host's TCP", 'route'],
     ['tunnel', 'output', BEHIND_FILTERS, 'chooses the tunnel', 'route'],
     ['gap', 'output', BEHIND_FILTERS + 2, 'delivers open connections between two agents', 'route'],

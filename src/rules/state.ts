@@ -152,6 +152,10 @@ export const TIMED_SETS = {
   own_addresses: ['guard', HOUR, 'behind_nat dial prerouting replied', 'from_outside prerouting replied'],
   /** Counts of the packets that came unencrypted in place of carried ones. `doctor` names an interface for this long. */
   spoofed: ['guard', 10 * MINUTE, 'spoofed', 'agent', 256],
+  /** Counts of the connections that each access rule has decided. */
+  access: ['guard', 10 * MINUTE, 'access_denied access_listed_client access_other_client access_other_own', 'agent'],
+  /** The packets that would open a flow again after its access was withdrawn. */
+  withdrawn: ['guard', STREAM_MS, 'agent access_client access_own access_peer', 'agent access_client access_own access_peer', MAX_FLOWS],
 
   /** Counts of the packets between agents. Unknown addresses have a small set of their own, which a scan may fill. */
   peers: ['lines', MINUTE, 'count_*', 'agent'],

@@ -294,7 +294,12 @@ export function createFakeKernel(options: FakeKernelOptions = {}): FakeKernel {
     return { conflicts, refusals };
   };
 
-  const flows: Flows = { find: async () => [], forget: async () => 0, setTimeout: async () => undefined };
+  const flows: Flows = {
+    find: async () => [],
+    forget: async () => 0,
+    remove: async () => 0,
+    setTimeout: async () => undefined,
+  };
 
   const other = {
     ...OTHER,

@@ -84,7 +84,30 @@ export interface TproxyHub {
   ): Onward;
 }
 
+/** The access rules that can match TCP. The first one that matches decides. */
+export interface TproxyAccess {
+  readonly digest: string;
+  readonly rules: readonly {
+    /** `takeDenials` counts its connections under this number. */
+    readonly counter: number;
+    readonly denies: boolean;
+    /** Its ports, as `EngineRoute` has them. */
+    readonly choice: string;
+    readonly sources: readonly string[];
+    readonly origins: readonly string[];
+    readonly destinations: readonly string[];
+  }[];
+  readonly listed: readonly string[];
+  /** This host has an empty id. */
+  readonly senders: readonly {
+    readonly peerId: string;
+    readonly site?: string | undefined;
+    readonly limitedTo?: readonly string[] | undefined;
+  }[];
+}
+
 export interface TproxyConfig {
+  readonly access?: TproxyAccess;
   readonly hub?: TproxyHub;
   readonly entries: readonly TproxyService[];
   readonly exits: readonly TproxyExit[];
@@ -409,6 +432,8 @@ export interface TproxyEngine {
   stats(): TproxyStats;
   /** The payload since the last call. After a stop it still gives the last bytes. */
   takeUsage(): readonly UsageRow[];
+  /** The connections that each access rule has denied since the last call. */
+  takeDenials(): ReadonlyMap<number, number>;
   /** The service no longer routes their destination, so no answer will ever clear them. */
   forgetFailedDials(serviceId: string): void;
   /** The failures since the last call. Call it every second: some count only once they have lasted. */

@@ -35,6 +35,7 @@ import { NO_FLOWS, NO_STATS } from './contract.ts';
 import { createDialedClients } from './dialed-client.ts';
 import { createFailures } from './failures.ts';
 import { hubVerdict } from './hub-verdict.ts';
+import { relayAccess } from './native-access.ts';
 import {
   changedRules,
   type RelayCommand,
@@ -110,6 +111,7 @@ export function createTproxyEngine(
   let ruled: readonly RulesOfExit[] = config.exits;
   let entries = new Map<string, TproxyConfig['entries'][number]>();
   const dialedClients = createDialedClients(deps);
+  let denials = new Map<number, number>();
   let slot: number | undefined;
   let poll = -1;
   let holdsSyns = false;
@@ -220,8 +222,11 @@ export function createTproxyEngine(
       if (event.kind === 'session') handOver(event.id);
       else if (event.kind === 'want') handOverCurrent(event.peer);
       else if (event.kind === 'flows') views.ready(event.token, event.flows);
+      else if (event.kind === 'denied') denials.set(event.counter, (denials.get(event.counter) ?? 0) + 1);
       else if (event.kind === 'test') receiveTestFlow(event);
       else if (event.kind === 'tunnel-link') links.tunnelLink(event);
+      // The rules may have changed during the restart.
+      else if (event.kind === 'adopted' && config.access) sendAccess(config);
       else if (event.kind === 'api-port') links.switched();
       else if (event.kind === 'proved') receiveProved(event.address);
       else if (event.kind === 'path') pathKinds.review();
@@ -250,6 +255,9 @@ export function createTproxyEngine(
     command({ kind: 'setRules', services: changedRules(ruled, wanted) });
     ruled = wanted;
   }
+
+  const sendAccess = ({ access }: TproxyConfig): void =>
+    command({ kind: 'setAccess', ...relayAccess(access) });
 
   function sendConfig(wanted: TproxyConfig): void {
     command({
@@ -336,6 +344,7 @@ export function createTproxyEngine(
       }
       command({ kind: 'limits', ...chosen, aegis: true, ...options.sockets });
       ruled = [];
+      sendAccess(config);
       sendRules(config);
       sendConfig(config);
       command({ kind: 'listenDatagrams', port: carriers[0]?.port ?? chosen.carrierPort });
@@ -381,7 +390,9 @@ export function createTproxyEngine(
       return undefined;
     },
     configure(wanted) {
-      // Comes first: a malformed route throws, and then nothing has changed.
+      // A new route must not pass a connection that the rules deny.
+      if (wanted.access?.digest !== config.access?.digest) sendAccess(wanted);
+      // A malformed route throws, and then the services have not changed.
       sendRules(wanted);
       const onlyRoutes = differsOnlyInRoutes(config, wanted);
       if (!onlyRoutes) sendConfig(wanted);
@@ -424,6 +435,11 @@ export function createTproxyEngine(
       return { ...stats, services };
     },
     takeUsage,
+    takeDenials() {
+      const taken = denials;
+      denials = new Map();
+      return taken;
+    },
     takeFailures: failures.take,
     forgetFailedDials: failures.forgetDials,
     flows: async (serviceId) => (slot === undefined ? [] : await views.ask(serviceId)),

@@ -3,6 +3,7 @@
 import { addressBytes } from '../../native/sockaddr.ts';
 import { CLASS_NUMBER, type EngineRoute, type EngineRoutes } from '../contract.ts';
 import type { TproxyExit, TproxyPeer, TproxyService } from './contract.ts';
+import type { relayAccess } from './native-access.ts';
 import type { RelayLimits } from './relay-options.ts';
 
 type Service = ReturnType<typeof relayService>;
@@ -13,6 +14,7 @@ interface Commands {
   limits: RelayLimits & { ownMark: number; aegis: boolean };
   configure: { entries: Service[]; exits: Service[]; peers: ReturnType<typeof relayPeer>[] };
   setRules: { services: ReturnType<typeof changedRules> };
+  setAccess: ReturnType<typeof relayAccess>;
   setSession: {
     id: Buffer;
     key: Uint8Array;

@@ -28,6 +28,8 @@ interface Events {
   'dial-failed': Service & { flow: Failures['flow']; error: number; inRow: number; waitedMs: number };
   broken: Service & { flow: Failures['flow']; reason: string };
   refused: Service & Peer & { destination: string; source: string };
+  denied: { counter: number };
+  withdrawn: { connections: number };
   looped: Service & Peer & { destination: string; loop: string };
   unreachable: Service & Peer;
   reset: { service_id: string; connections: number };
@@ -126,6 +128,8 @@ function lineOf(event: RelayEvent): Line | undefined {
       return warn(`${event.peer} ${event.reason}`, 'connection reset: it cannot be resumed');
     case 'reset':
       return info('connections reset');
+    case 'withdrawn':
+      return info('connections reset: an access rule denies them');
     case 'handed-over':
       return info('handed over connections');
     case 'adopted':

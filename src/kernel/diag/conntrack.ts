@@ -40,18 +40,20 @@ const filterSchema = {
   mask: [21, 'be32'],
   fields: [25, 'nest', { original: [1, 'u32'] }],
 } as const satisfies Schema;
+const IPS_EXPECTED = 1;
 const IPS_SEEN_REPLY = 2;
 const IPS_SRC_NAT = 16;
 const CTA_FILTER_F_CTA_PROTO_NUM = 1 << 3;
 
 /** The dumps that list these flows, each with its family. The kernel filters by protocol only within one family. */
 function dumpsOf(among: FlowFilter | undefined): readonly (readonly [number, Of<typeof filterSchema>])[] {
-  if (among !== 'udp') return [[0, typeof among === 'string' ? { status: IPS_SRC_NAT } : (among ?? {})]];
-  const udp = {
-    original: { transport: { protocol: IPPROTO_UDP } },
+  if (among !== 'udp' && among !== 'tcp')
+    return [[0, typeof among === 'string' ? { status: IPS_SRC_NAT } : (among ?? {})]];
+  const filter = {
+    original: { transport: { protocol: among === 'udp' ? IPPROTO_UDP : IPPROTO_TCP } },
     fields: { original: CTA_FILTER_F_CTA_PROTO_NUM },
   };
-  return [AF_INET, AF_INET6].map((family) => [family, udp]);
+  return [AF_INET, AF_INET6].map((family) => [family, filter]);
 }
 
 export interface Conntrack extends Flows {
@@ -71,7 +73,7 @@ export function openConntrack(addon: NativeAddon, netnsPath: string | undefined)
       datagram.isSlow = true;
       try {
         await socket.dump(datagram, (message) => {
-          const flow = readFlow(message, among === 'unanswered-tcp-with-source-nat');
+          const flow = readFlow(message, among);
           if (flow !== undefined && isChosen(flow)) chosen.push(flow);
         });
       } catch (error) {
@@ -96,15 +98,20 @@ export function openConntrack(addon: NativeAddon, netnsPath: string | undefined)
     }
   }
 
+  async function remove(flows: readonly TrackedFlow[]): Promise<number> {
+    let count = 0;
+    for (const flow of flows)
+      if (await change(DELETE, 'forget a connection', flow, { id: flow.id })) count += 1;
+    return count;
+  }
+
   return {
     find,
+    remove,
     async forget(isChosen, among, prepare) {
-      let count = 0;
       const chosen = await find(isChosen, among);
       if (chosen.length > 0) await prepare?.();
-      for (const flow of chosen)
-        if (await change(DELETE, 'forget a connection', flow, { id: flow.id })) count += 1;
-      return count;
+      return remove(chosen);
     },
     async setTimeout(flow, timeout) {
       await change(UPDATE, 'set the timeout of a connection', flow, { timeout });
@@ -123,7 +130,12 @@ function readLabels(bits: Buffer): readonly number[] {
 }
 
 /** A busy host tracks mostly TCP, so the flows that are not asked for are left out early. */
-function readFlow({ bytes, start, end }: ReceivedMessage, wantsTcp: boolean): TrackedFlow | undefined {
+function readFlow(
+  { bytes, start, end }: ReceivedMessage,
+  among: FlowFilter | undefined,
+): TrackedFlow | undefined {
+  const wantsAttempts = among === 'unanswered-tcp-with-source-nat';
+  const wantsTcp = wantsAttempts || among === 'tcp';
   const message = { start: start + GENERIC_HEADER, end };
   const find = (outer: typeof message | undefined, id: number) =>
     outer && findAttribute(bytes, outer.start, outer.end, id);
@@ -132,7 +144,7 @@ function readFlow({ bytes, start, end }: ReceivedMessage, wantsTcp: boolean): Tr
   if (protocol === undefined || (bytes[protocol.start] === IPPROTO_TCP) !== wantsTcp) return undefined;
   const statusAt = find(message, CTA.status);
   const status = statusAt ? bytes.readUInt32BE(statusAt.start) : 0;
-  if (wantsTcp && (status & (IPS_SEEN_REPLY | IPS_SRC_NAT)) !== IPS_SRC_NAT) return undefined;
+  if (wantsAttempts && (status & (IPS_SEEN_REPLY | IPS_SRC_NAT)) !== IPS_SRC_NAT) return undefined;
   const family = familyOf(bytes.readUInt8(start));
   if (family === undefined) return undefined;
   const [source, destination, answeredBy, answeredTo] = [CTA.original, CTA.reply].flatMap((tuple) =>
@@ -164,6 +176,7 @@ function readFlow({ bytes, start, end }: ReceivedMessage, wantsTcp: boolean): Tr
     port: port(transport, CTA_PROTO_DST_PORT),
     sourcePort: port(transport, CTA_PROTO_SRC_PORT),
     isAnswered: (status & IPS_SEEN_REPLY) !== 0,
+    isExpected: (status & IPS_EXPECTED) !== 0,
     labels: labels ? readLabels(bytes.subarray(labels.start, labels.end)) : [],
     answeredBy,
     answeredTo,

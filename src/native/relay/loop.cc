@@ -275,6 +275,10 @@ void Loop::Obey(const Order& order) {
       [this](const ListenDatagrams& listen) { lines_.Listen(listen); },
       [this](const ListenSyns& listen) { entry_.Listen(listen); },
       [this](const SetRules& change) { exit_.Set(change); },
+      [this](const SetAccess& change) {
+        exit_.Set(change);
+        ResetDenied(thread_, flows_, *change.policy);
+      },
       [this](const OwnVerdict& verdict) {
         own_host_.Note(verdict, thread_.now());
         exit_.ServeEarly();

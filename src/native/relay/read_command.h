@@ -136,6 +136,33 @@ inline void Read(Fields& in, ServiceRules& to) {
   to.second = std::make_shared<Rules>(std::move(rules));
 }
 
+inline void ReadRanges(Fields& in, const char* name, AddressRanges& to) {
+  Bytes bytes;
+  in(name, bytes);
+  in.Require(name, to.Read(Reader(bytes.data, bytes.length)));
+}
+
+inline void Read(Fields& in, AccessRule& to) {
+  Bytes ports;
+  in("counter", to.counter)("denies", to.denies)("origins", to.origins)("ports", ports);
+  Reader reader(ports.data, ports.length);
+  in.Require("ports", to.ports.Read(reader, 4));
+  ReadRanges(in, "sources", to.sources);
+  ReadRanges(in, "destinations", to.destinations);
+}
+
+inline void Read(Fields& in, AccessSender& to) {
+  ReadRanges(in("peerId", to.peer)("site", to.site)("limited", to.limited), "own", to.own);
+}
+
+inline void Read(Fields& in, SetAccess& to) {
+  std::vector<AccessRule> rules;
+  std::vector<AccessSender> senders;
+  AddressRanges listed;
+  ReadRanges(in("rules", rules)("senders", senders), "listed", listed);
+  to.policy = std::make_shared<AccessPolicy>(std::move(rules), std::move(listed), senders);
+}
+
 inline void Read(Fields& in, SetSession& to) {
   in("id", to.id)("key", to.key)("peerId", to.peer)("initiator", to.initiator)("current", to.current);
   in("resumes", to.resumes)("chacha", to.chacha)("paths", to.paths)("rests", to.rests)("briefAcks", to.brief_acks);
@@ -171,6 +198,7 @@ inline void Read(Fields& in, Command& to) {
   if (kind == "limits") return Read(in, to.emplace<Limits>());
   if (kind == "configure") return Read(in, to.emplace<Configure>());
   if (kind == "setRules") return Read(in, to.emplace<SetRules>());
+  if (kind == "setAccess") return Read(in, to.emplace<SetAccess>());
   if (kind == "setSession") return Read(in, to.emplace<SetSession>());
   if (kind == "noSession") return Read(in, to.emplace<NoSession>());
   if (kind == "retire") return Read(in, to.emplace<Retire>());

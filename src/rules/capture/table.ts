@@ -133,11 +133,14 @@ export interface RulesetOptions {
   readonly othersUnmarked?: boolean;
   /** Accepted connections take over no marks, and the agent cannot change that (stamp.ts). Default false. */
   readonly stampsSyns?: boolean;
+  /** The addresses in hex with which the exits see this host's own programs. Only the access rules need them. */
+  readonly shownAddresses?: readonly string[] | undefined;
 }
 
 /** The tables of a desired state; none when this host has nothing to classify. */
 export function rulesetTemplates(desired: DesiredFirewall, options: RulesetOptions): readonly Template[] {
-  const guard = guardTemplate(desired, options.labels ?? true, options.recordsIpv6, options.bridged);
+  const { labels = true, recordsIpv6, bridged, shownAddresses } = options;
+  const guard = guardTemplate(desired, labels, recordsIpv6, bridged, shownAddresses);
   const ownership = options.owned && options.persists === true ? { owned: true, persist: true } : {};
   return [
     ...(isCapturing(desired) ? [captureTemplate(desired, options)] : []),

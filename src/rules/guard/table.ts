@@ -41,6 +41,7 @@ import {
   renewInSet,
   verdict,
 } from '../../kernel/nft/expressions.ts';
+import { checkStateless, compileAccess } from '../access/chains.ts';
 import { hooked, TABLES } from '../hooks.ts';
 import { DEVICES } from '../shared/devices.ts';
 import { finish, forFamilies, type Template } from '../shared/finish.ts';
@@ -191,6 +192,7 @@ interface Shape {
   readonly hasLabels: boolean;
   readonly isEntry: boolean;
   readonly isExit: boolean;
+  readonly hasAccessRules: boolean;
 }
 
 const checkRules = ({ hasInterfaces, hasLabels, isEntry, isExit }: Shape): readonly NftRule[] => [
@@ -256,7 +258,7 @@ const speaksForAnother: NftRule = {
 
 /** These chains note how each end of a connection speaks. */
 const evidenceChains = (
-  { hasLabels, isExit }: Shape,
+  { hasLabels, isExit, hasAccessRules }: Shape,
   { checkLate }: Arrivals,
   declared: Declared,
   shortcuts: GuardShortcuts,
@@ -295,6 +297,7 @@ const evidenceChains = (
   {
     name: 'from_tunnel',
     rules: [
+      ...(hasAccessRules ? [checkStateless] : []),
       ...(hasLabels ? labelSender : []),
       ...(isExit ? [noteUntracked, { comment: 'a helper may read it', expressions: [goTo('helped')] }] : []),
     ],
@@ -372,21 +375,35 @@ const verdictChains = (shape: Shape, shortcuts: GuardShortcuts): readonly NftCha
 export const LASTING_SETS = [...LASTING_CLIENT_SETS, ...lostAddressSets.map(({ name }) => name)];
 
 /**
- * Undefined if no service of this host has `reject`. `hasLabels`: the kernel has conntrack labels.
+ * Undefined if no service of this host has `reject`, and no access rule denies anything. `hasLabels`: the kernel has conntrack labels.
  * `recordsIpv6`: this exit delivers IPv6, or still holds back the answers to such clients (reconcilers/firewall/ipv6-records.ts).
+ * `shownAddresses`: those in hex with which the exits see this host's own programs.
  */
 export function guardTemplate(
   desired: DesiredFirewall,
   hasLabels: boolean,
   recordsIpv6 = true,
   isBridged = false,
+  shownAddresses: readonly string[] = [],
 ): Template | undefined {
   const { services, classes, guarded_peers: peers = [] } = desired;
   const refused = services.filter((service) => service.on_failure === 'reject');
   const isExit = desired.guarded_exit === true;
-  if (refused.length === 0 && !isExit) return undefined;
   const interfaces = services.filter((service) => service.interface_name !== null);
-  const shape = { hasInterfaces: interfaces.length > 0, hasLabels, isEntry: services.length > 0, isExit };
+  const access = desired.access && compileAccess(desired, desired.access, shownAddresses);
+  const sharedSets = [...(access?.sets ?? []), interfacesMap(interfaces, ({ mark }) => mark)];
+  if (refused.length === 0 && !isExit) {
+    const stateless = { ...hooked('guard', 'prerouting'), rules: [checkStateless] };
+    const chains = access && [...access.chains, stateless];
+    return chains && finish({ ...GUARD_TABLE, sets: sharedSets, chains }, hasLabels);
+  }
+  const shape = {
+    hasInterfaces: interfaces.length > 0,
+    hasLabels,
+    isEntry: services.length > 0,
+    isExit,
+    hasAccessRules: access !== undefined,
+  };
   const hasIpv6 = entersIpv6(desired);
   const inner = compileInner(desired.inner_networks ?? []);
   const declared = compileDeclared(desired.guarded_networks);
@@ -420,7 +437,7 @@ export function guardTemplate(
       ...declared.sets,
       ...(isExit ? lostAddressSets : []),
       timedSet(UNTRACKED, undefined, ['inet_service']),
-      ...(shape.hasInterfaces ? [interfacesMap(interfaces, ({ mark }) => mark)] : []),
+      ...sharedSets,
       ...(isExit ? knownClientSets(peers.filter((peer) => peer.is_entry).map(({ mark }) => mark)) : []),
     ],
     chains: [
@@ -437,6 +454,7 @@ export function guardTemplate(
         [...directAnswerChains(shape.isEntry), ...classifyChains(classes, notToSelf, routeExceptions)],
         hasIpv6,
       ),
+      ...(access?.chains ?? []),
     ],
   };
   return finish(frame, hasLabels);

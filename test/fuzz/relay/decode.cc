@@ -124,6 +124,11 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
       Require(!one.Allows(dial) || !one.keys.empty());
     }
   }
+  if (AddressRanges ranges; size > 0 && ranges.Read(Reader(bytes.data(), size))) {
+    Address first{bytes[0]};
+    memcpy(first.bytes, bytes.data() + 1, first.width);
+    Require(ranges.Has(AddressRanges::PointOf(first)));
+  }
   Syn syn;
   if (DecodeSyn(bytes.data(), size, &syn) && syn.mark != 0) Require(syn.quoted >= 40 && syn.quoted <= sizeof syn.quote);
   if (size >= kHeaderLength + kTagLength && size <= kMaxFrame) {

@@ -3,6 +3,7 @@
 
 #include <optional>
 
+#include "../../../src/native/relay/config/access.h"
 #include "../../../src/native/relay/config/rules.h"
 
 namespace arctic::relay {

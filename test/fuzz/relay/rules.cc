@@ -224,6 +224,30 @@ void RulesAlone() {
   }
 }
 
+// Site 1 has 10.1.0.0/16, and site 2 has 10.2.0.0/16. Only site 1's gateway is a limited member.
+void AccessAlone() {
+  const auto ranges = [](uint8_t first, uint8_t last) {
+    const uint8_t bytes[] = {4, 10, first, 0, 0, 10, last, 255, 255};
+    AddressRanges read;
+    Require(read.Read(Reader(bytes, sizeof bytes)), "a range");
+    return read;
+  };
+  const AccessPolicy policy({{1, false, {}, ranges(2, 2), ranges(0, 0), {2}}, {2, true, {}, ranges(1, 2), ranges(0, 0), {1, 2}}}, ranges(1, 2),
+                            {{"paris", 1, true, ranges(1, 1)}, {"rome", 2, false, {}}, {"laptop", 0, false, {}}});
+  const auto denies = [&policy](const char* peer, const char* source, const char* destination = "10.0.0.9") {
+    Open open;
+    open.source = Ip(source);
+    open.destination = Ip(destination);
+    open.destination_port = 80;
+    return policy.Denial(peer, open.source, open) != nullptr;
+  };
+  Require(denies("paris", "10.1.0.2") && !denies("rome", "10.2.0.2") && !denies("paris", "10.1.0.2", "10.3.0.1"), "by address");
+  Require(denies("paris", "10.2.0.2"), "a limited member gains nothing by another site's address");
+  Require(denies("rome", "10.1.0.2") && !denies("laptop", "10.2.0.2"), "a full member carries other sites' clients");
+  Require(denies("paris", "192.0.2.1") && !denies("rome", "192.0.2.1") && !denies("laptop", "192.0.2.1"), "by the site of the peer");
+  Require(!denies("paris", "::a01:2", "::a00:9"), "IPv6 is in no range of IPv4");
+}
+
 // With a flow open: `misbehaves` ends the link, and the destination has had `before` and no more.
 void Breaks(World* world, const char* what, const char* before, const std::function<void(End*)>& misbehaves) {
   End end;
@@ -366,6 +390,7 @@ void Sessions(World* world) {
 
 int main() {
   RulesAlone();
+  AccessAlone();
   World world;
   Destinations(&world);
   Order(&world);

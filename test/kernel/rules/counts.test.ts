@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import t from 'tap';
 import { joinByVeth, makeSpaces } from '../netns.ts';
-import { endOpenerTest, GATEWAYS, makeGateway } from './gateways.ts';
+import { endOpenerTest, GATEWAYS, makeGateway, withRules } from './gateways.ts';
 
 /** Base chains, and the rules for a request and for its reply. Lower a number when you can; a higher one costs every packet. */
 const BUDGET = {
@@ -23,32 +23,48 @@ const BUDGET = {
   "the tunnel's datagrams": [13, 44, 44],
 };
 
-const [lan, wan, far] = await makeSpaces(t, 'lan', 'wan', 'far');
-const { gateway, kernel } = await makeGateway(t, GATEWAYS.offices, async (gateway) => {
-  const join = (name, own, netns, addresses) =>
-    joinByVeth({ netns: gateway, name, addresses: own }, { netns, name: 'eth0', addresses });
-  await Promise.all([
-    join('lan0', ['10.0.0.1/24', 'fd00::1/64'], lan, ['10.0.0.2/24', 'fd00::2/64']),
-    join('wan0', ['203.0.113.1/24', '2001:db8::1/64'], wan, ['203.0.113.9/24', '2001:db8::9/64']),
-    join('arctun0002', ['192.0.2.1/24'], far, ['192.0.2.2/24', '10.1.0.2/24']),
-  ]);
-  const via = (...routers) => routers.map((one) => `ip route add default via ${one}`).join(';');
-  await Promise.all([
-    lan.exec('sh', '-ec', via('10.0.0.1', 'fd00::1')),
-    wan.exec('sh', '-ec', via('203.0.113.1', '2001:db8::1')),
-    far.exec('sh', '-ec', via('192.0.2.1')),
-    gateway.exec('sh', '-ec', `${via('203.0.113.9')}; sysctl -qw net.ipv6.conf.all.forwarding=1`),
-  ]);
-});
-await endOpenerTest(kernel);
+const RULES = [
+  { action: 'deny', from: ['all'], to: ['all'] },
+  { action: 'allow', from: ['hq', 'paris'], to: ['hq', 'paris'] },
+  ...Array.from({ length: 998 }, (_, at) => ({
+    action: 'allow',
+    from: [`10.8.${at % 250}.0/24`],
+    to: [`10.9.0.${at >> 2}/32`],
+    ports: String(1_000 + at),
+  })),
+];
 
-const paths = [gateway, lan, wan, far].map(({ path }) => path);
-const counts = JSON.parse(
-  await gateway.exec('python3', '-S', join(import.meta.dirname, 'trace.py'), ...paths),
-);
-for (const [flow, [maxChains, ...maxRules]] of Object.entries(BUDGET))
-  for (const [at, direction] of ['request', 'reply'].slice(0, maxRules.length).entries()) {
-    const { chains, rules, path } = counts[`${flow}, ${direction}`];
-    const isWithin = chains > 0 && chains <= maxChains && rules <= maxRules[at];
-    t.ok(isWithin, `${flow}, ${direction}: ${chains} base chains, ${rules} rules`, { path });
-  }
+async function count(t, configure) {
+  const [lan, wan, far] = await makeSpaces(t, 'lan', 'wan', 'far');
+  const { gateway, kernel } = await makeGateway(t, configure, async (gateway) => {
+    const join = (name, own, netns, addresses) =>
+      joinByVeth({ netns: gateway, name, addresses: own }, { netns, name: 'eth0', addresses });
+    await Promise.all([
+      join('lan0', ['10.0.0.1/24', 'fd00::1/64'], lan, ['10.0.0.2/24', 'fd00::2/64']),
+      join('wan0', ['203.0.113.1/24', '2001:db8::1/64'], wan, ['203.0.113.9/24', '2001:db8::9/64']),
+      join('arctun0002', ['192.0.2.1/24'], far, ['192.0.2.2/24', '10.1.0.2/24']),
+    ]);
+    const via = (...routers) => routers.map((one) => `ip route add default via ${one}`).join(';');
+    await Promise.all([
+      lan.exec('sh', '-ec', via('10.0.0.1', 'fd00::1')),
+      wan.exec('sh', '-ec', via('203.0.113.1', '2001:db8::1')),
+      far.exec('sh', '-ec', via('192.0.2.1')),
+      gateway.exec('sh', '-ec', `${via('203.0.113.9')}; sysctl -qw net.ipv6.conf.all.forwarding=1`),
+    ]);
+  });
+  await endOpenerTest(kernel);
+
+  const paths = [gateway, lan, wan, far].map(({ path }) => path);
+  const counts = JSON.parse(
+    await gateway.exec('python3', '-S', join(import.meta.dirname, 'trace.py'), ...paths),
+  );
+  for (const [flow, [maxChains, ...maxRules]] of Object.entries(BUDGET))
+    for (const [at, direction] of ['request', 'reply'].slice(0, maxRules.length).entries()) {
+      const { chains, rules, path } = counts[`${flow}, ${direction}`];
+      const isWithin = chains > 0 && chains <= maxChains && rules <= maxRules[at];
+      t.ok(isWithin, `${flow}, ${direction}: ${chains} base chains, ${rules} rules`, { path });
+    }
+}
+
+await t.test('connected offices', (t) => count(t, GATEWAYS.offices));
+await t.test('with 1,000 access rules', (t) => count(t, withRules(GATEWAYS.offices, RULES)));

@@ -36,7 +36,7 @@ const oneWay = (side: 'entry' | 'exit', on_failure: string) => (t) => {
   return host;
 };
 
-const offices = (own: string[], branches: Record<string, string[]>) => (t) => {
+export const offices = (own: string[], branches: Record<string, string[]>) => (t) => {
   const host = createOffices(t);
   host.update('hq', { networks: own });
   for (const [name, networks] of Object.entries(branches)) host.branch(name, ...networks);
@@ -61,6 +61,20 @@ function firstExit(t) {
   return host;
 }
 
+/** Adds access rules to the log of `configure`. Their sites go by name. */
+export const withRules = (configure, rules) => (t) => {
+  const host = configure(t);
+  const idOf = (end) => host.views.sites().all.find(({ name }) => name === end)?.id ?? end;
+  host.given(
+    ...rules.map(({ action, from, to, protocol = null, ports = null }, at) => ({
+      type: 'access.rule_added',
+      entity: `rule_${String(at).padStart(26, '0')}`,
+      data: { number: at + 1, action, from: from.map(idOf), to: to.map(idOf), protocol, ports, reason: null },
+    })),
+  );
+  return host;
+};
+
 export const GATEWAYS = {
   entry: oneWay('entry', 'direct'),
   'entry-reject': oneWay('entry', 'reject'),
@@ -68,6 +82,10 @@ export const GATEWAYS = {
   'first-exit': firstExit,
   offices: offices([HERE], { paris: [PARIS] }),
   'offices-hub': offices([HERE, 'fd00::/64'], { paris: [PARIS, 'fd00:1::/64'], rome: [ROME] }),
+  'entry-access': withRules(oneWay('entry', 'direct'), [
+    { action: 'deny', from: ['10.0.0.128/25'], to: ['all'] },
+    { action: 'allow', from: ['10.0.0.128/25'], to: ['10.1.0.9/32'], protocol: 'tcp', ports: '443' },
+  ]),
 };
 
 /** Marks follow from ids, which differ from run to run. This numbers services and peers in the order of their names. */
@@ -94,7 +112,12 @@ function renumbered(parts, views) {
       }))
       .sort((a, b) => a.mark - b.mark);
   return {
-    firewall: { ...firewall, services: each(firewall.services), guarded_peers: each(firewall.guarded_peers) },
+    firewall: {
+      ...firewall,
+      services: each(firewall.services),
+      guarded_peers: each(firewall.guarded_peers),
+      access: firewall.access && { ...firewall.access, peers: each(firewall.access.peers) },
+    },
     tproxy: { ...tproxy, entries: each(tproxy.entries), exits: each(tproxy.exits) },
     iptun: { peers: each(iptun.peers) },
   };

@@ -10,6 +10,7 @@
 #include "../../line/claims.h"
 #include "../../path/number.h"
 #include "../wire/link_keys.h"
+#include "access.h"
 #include "limits.h"
 #include "rules.h"
 
@@ -162,6 +163,6 @@ struct SampleFlows {
 };
 
 using Command = std::variant<Limits, Configure, SetSession, NoSession, Retire, Listen, StopAccepting, ResetAll, ListenDatagrams,
-                             SampleFlows, SetPath, ListenSyns, OwnVerdict, SetRules, ResetFlows, DialTunnel>;
+                             SampleFlows, SetPath, ListenSyns, OwnVerdict, SetRules, SetAccess, ResetFlows, DialTunnel>;
 
 }  // namespace arctic::relay

@@ -18,7 +18,7 @@ struct SharedListener {
 };
 struct Quit {};
 using Order = std::variant<Limits, Configuration, SetSession, NoSession, Retire, SharedListener, StopAccepting, ResetAll,
-                           ListenDatagrams, SampleFlows, SetPath, ListenSyns, OwnVerdict, SetRules, ResetFlows, DialTunnel, Quit>;
+                           ListenDatagrams, SampleFlows, SetPath, ListenSyns, OwnVerdict, SetRules, SetAccess, ResetFlows, DialTunnel, Quit>;
 
 // A captured connection.
 struct Captured {

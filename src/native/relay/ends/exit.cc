@@ -120,6 +120,12 @@ bool Exit::ServeOpen(Link* link, Open* given) {
     ServeTest(link, std::move(*given));
     return true;
   }
+  if (const AccessRule* rule = access_.policy->Denial(link->session->peer, given->source, *given)) {
+    link->timer.Cancel();
+    thread_.Emit("denied", {{"counter", rule->counter}});
+    Refuse(link, EACCES);
+    return true;
+  }
   const std::optional<Ruling> verdict = own_host_.Verdict(*given, rules_.MatchesOwnRoute(*given), thread_.now());
   if (!verdict) return false;
   link->timer.Cancel();

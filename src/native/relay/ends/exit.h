@@ -29,6 +29,7 @@ class Exit : public FlowOwner {
   // Decides again on the OPENs that wait.
   void ServeEarly();
   void Set(const SetRules& change);
+  void Set(const SetAccess& change) { access_ = change; }
   // Ends the wait of the link's OPEN, if it has one.
   std::unique_ptr<Open> TakeEarly(Link* link);
   void FinishConnect(Flow* flow);
@@ -61,6 +62,7 @@ class Exit : public FlowOwner {
   Dials& dialed_;
   Junction& junction_;
   RuleBook rules_;
+  SetAccess access_;
   Dialer dialer_;
   LinkSet early_;
 };

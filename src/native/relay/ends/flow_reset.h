@@ -1,4 +1,5 @@
-// The relay's part of `--reset-flows`. src/reconcilers/flow-reset.ts decides when, and what is spared.
+// Resets flows on request, and when their access is withdrawn. For `--reset-flows`, src/reconcilers/flow-reset.ts decides what is
+// spared.
 #pragma once
 
 #include <errno.h>
@@ -20,6 +21,23 @@ inline void ResetChosen(Thread& thread, Flows& flows, const ResetFlows& order) {
     flows.Reset(flow, ECONNABORTED);
   }
   if (count > 0) thread.Emit("reset", {{"service_id", order.service}, {"connections", count}});
+}
+
+// The entry does not wait for the exit, which may be out of reach. At a hub the exit's half of a junction decides for both.
+inline void ResetDenied(Thread& thread, Flows& flows, const AccessPolicy& policy) {
+  size_t count = 0;
+  for (Flow* flow : flows.Snapshot()) {
+    if (flow->dead) continue;
+    const Open& open = flow->open;
+    const Service& service = *flow->service->config;
+    const bool denied = flow->side == Side::kExit
+                            ? policy.Denial(service.peer, open.source, open) != nullptr
+                            : open.way.hubs == 0 && policy.Denial("", service.ShownSource(open), open) != nullptr;
+    if (!denied) continue;
+    if (flow->fd >= 0) count += 1;
+    flows.Reset(flow, ECONNABORTED);
+  }
+  if (count > 0) thread.Emit("withdrawn", {{"connections", count}});
 }
 
 }  // namespace arctic::relay

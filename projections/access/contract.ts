@@ -1,0 +1,19 @@
+/** The access rules with their sites and groups resolved. policy.ts defines their meaning. */
+import type { AccessTerms } from '../../events/access.ts';
+import type { Cidr, SiteId } from '../../events/brand.ts';
+
+export interface PolicyRule extends Pick<AccessTerms, 'action' | 'protocol' | 'ports'> {
+  /** That of the stored rule, `BRANCHES_APART`, or that of a route which is an exception to it. */
+  readonly key: string;
+  readonly sources: readonly Cidr[];
+  /** The rule also matches a source that is in no site's networks, if its entry is a gateway of one of these sites. */
+  readonly origins: readonly SiteId[];
+  readonly destinations: readonly Cidr[];
+}
+
+export interface AccessPolicy {
+  /** The first rule that matches decides: the operators' `allow`, their `deny`, and then the derived rules. */
+  readonly rules: readonly PolicyRule[];
+  /** The networks of all sites. */
+  readonly listed: readonly Cidr[];
+}

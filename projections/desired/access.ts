@@ -1,0 +1,36 @@
+/** The access rules that a host enforces, and what it knows about the senders. Pure. */
+import type { Cidr, PeerId } from '../../events/brand.ts';
+import { isHexIn } from '../../events/net/cidr.ts';
+import { accessPolicy, type Opening } from '../access/policy.ts';
+import type { Views } from '../views.ts';
+import type { DesiredAccess, DesiredIptun } from './contract.ts';
+import type { Relevant } from './relevant.ts';
+
+/** Undefined if no rule denies anything, or if the host has no service. */
+export function desiredAccess(
+  views: Views,
+  local: PeerId,
+  { entries, exits, refusing }: Relevant,
+  iptun: DesiredIptun,
+): DesiredAccess | undefined {
+  if (entries.length + exits.length + refusing.length === 0) return undefined;
+  const policy = accessPolicy(views);
+  if (!policy.rules.some(({ action }) => action === 'deny')) return undefined;
+  const { site_id, client_networks = [] } = views.peers.get(local) ?? {};
+  const peers = iptun.peers.map(({ peer_id, mark }) => {
+    const { site_id: site, role, client_networks: own = [] } = views.peers.get(peer_id) ?? {};
+    return { peer_id, mark, ...(site && { site }), ...(role && { limited_to: own as readonly Cidr[] }) };
+  });
+  return { ...policy, ...(site_id && { site: site_id }), own: client_networks as readonly Cidr[], peers };
+}
+
+/** The sender of a connection that came from a peer. `source` is in hex. */
+export const senderBehind = (
+  { listed }: DesiredAccess,
+  { site, limited_to }: DesiredAccess['peers'][number],
+  source: string,
+): Pick<Opening, 'source' | 'origin' | 'isForged'> => ({
+  source,
+  origin: site,
+  isForged: limited_to !== undefined && isHexIn(listed, source) && !isHexIn(limited_to, source),
+});
