@@ -8,15 +8,17 @@ import { readReason } from '../client/reason.ts';
 import type { Run } from '../command.ts';
 import { mayChange } from '../effect/preview.ts';
 import { usageFailure } from '../failure.ts';
+import { type RuleWithUsage, withUsage } from '../members/access-usage.ts';
 import type { Column } from '../output/output.ts';
 import { printable } from '../output/terminal.ts';
+import { ago } from '../parse/duration.ts';
 
 async function readRules(client: Client): Promise<readonly AccessRule[]> {
   await requireAccessRules(client);
   return (await client.get('/v1/access-rules')).rules;
 }
 
-const COLUMNS: readonly Column<AccessRule>[] = [
+const columnsAt = (now: number): readonly Column<RuleWithUsage>[] => [
   { title: 'ID', value: ({ id }) => String(id ?? '-') },
   {
     title: 'ACTION',
@@ -26,12 +28,19 @@ const COLUMNS: readonly Column<AccessRule>[] = [
   { title: 'FROM', value: ({ from_names }) => from_names.map(endText).join(','), shrinkTo: 18 },
   { title: 'TO', value: ({ to_names }) => to_names.map(endText).join(','), shrinkTo: 18 },
   { title: 'TRAFFIC', value: (rule) => choiceText(rule) || 'all', shrinkTo: 12 },
+  { title: 'COUNT', value: ({ connections }) => String(connections), align: 'right' },
+  { title: 'LAST USED', value: ({ last_used_at: at }) => (at ? ago(at, now) : 'never'), dispensable: 1 },
   { title: 'REASON', value: ({ reason }) => reason ?? '-', shrinkTo: 10 },
 ];
 
 export const list: Run = async (context) => {
-  const rules = await readRules(await context.client());
-  await context.output.table(rules, COLUMNS, 'No access rules. All traffic that has a route may pass.');
+  const client = await context.client();
+  const rules = await withUsage(context, client, await readRules(client));
+  await context.output.table(
+    rules,
+    columnsAt(context.clock.now()),
+    'No access rules. All traffic that has a route may pass.',
+  );
   return EXIT.success;
 };
 

@@ -37,10 +37,10 @@ export const ACCESS: Group = {
     {
       name: 'access list',
       aliases: ['access ls'],
-      summary: 'List the access rules.',
-      description: EVALUATION,
+      summary: 'List the access rules, with their use.',
+      description: `${EVALUATION} The count is that of new connections, on all hosts that answer.`,
       examples: [{ line: 'arctic access list', says: 'all rules' }],
-      json: { api: 'AccessRule', list: true },
+      json: { api: 'AccessRuleWithUsage', list: true },
       load: async () => (await commands()).list,
     },
     {

@@ -22,9 +22,14 @@ export function shownRule(sites: SitesView, rule: Rule) {
 
 export type ShownRule = ReturnType<typeof shownRule>;
 
+type Listed = Pick<Views, 'accessRules' | 'sites'>;
+
 /** The stored rules, oldest first, and then the derived one. */
-export function listedRules(views: Pick<Views, 'accessRules' | 'sites'>): ShownRule[] {
-  const sites = views.sites();
-  const derived = sites.layout?.branches_reach === 'hub' ? [DERIVED] : [];
-  return [...views.accessRules(), ...derived].map((rule) => shownRule(sites, rule));
-}
+const rulesIn = (views: Listed): readonly Rule[] => [
+  ...views.accessRules(),
+  ...(views.sites().layout?.branches_reach === 'hub' ? [DERIVED] : []),
+];
+
+export const listedRules = (views: Listed): ShownRule[] =>
+  rulesIn(views).map((rule) => shownRule(views.sites(), rule));
+export const listedKeys = (views: Listed): readonly string[] => rulesIn(views).map(({ key }) => key);

@@ -1,17 +1,20 @@
 /** Wires the measurements to the counters of the engines and the kernel. */
 import { join } from 'node:path';
 import type { RouteKey, ServiceId } from '../../events/brand.ts';
+import { listedKeys } from '../../projections/access/listing.ts';
 import type { RouteClass } from '../../projections/desired/contract.ts';
 import { findRoute } from '../../projections/desired/find-route.ts';
 import { oncePerTick } from '../engines/once-per-tick.ts';
 import type { TproxyService } from '../engines/tproxy/contract.ts';
+import { createAccessCounts } from '../measurements/access/counts.ts';
 import type { Measurements, Side } from '../measurements/contract.ts';
 import { createMeasurements } from '../measurements/measurements.ts';
 import type { Core } from './core.ts';
 import type { Engines } from './engines.ts';
 
 /** Call it before the engines start, so that the last reading has the bytes that they carry while they stop. */
-export function wireMeasurements({ platform, settings, logger, undo, clock, identity, log, views }: Core) {
+export function wireMeasurements(core: Core) {
+  const { platform, settings, logger, undo, clock, identity, log, views, kernel } = core;
   let stop = async (): Promise<void> => {};
   undo.add('measurements', () => stop());
 
@@ -28,6 +31,7 @@ export function wireMeasurements({ platform, settings, logger, undo, clock, iden
         const { entries, exits } = engine.configured();
         return new Map([...entries.map(endAt('entry')), ...exits.map(endAt('exit'))]);
       });
+      const keys = () => listedKeys(views);
       const measurements = createMeasurements(
         {
           path: join(settings.dataDir, 'measurements.db'),
@@ -46,6 +50,7 @@ export function wireMeasurements({ platform, settings, logger, undo, clock, iden
           },
           isLive: (key) =>
             (views.routes.get(key as RouteKey) ?? views.services.get(key as ServiceId)) !== undefined,
+          access: { keys, take: createAccessCounts({ clock, nft: kernel.nft, relay: engine, keys }) },
           lastStart: lastStart && log.recordedAt(lastStart.position),
           freeBytes: () => platform.freeBytes(settings.dataDir),
         },

@@ -131,6 +131,10 @@ export interface Measurements {
   ratesAt(time: number): Work<(id: string) => number | null>;
   /** The use of each route of a service that enters here. A route counts from `since`, when this host got its present form. */
   routeUsage(serviceId: string): (key: string, since: number) => RouteUsage;
+  /** The access rules that have decided a connection on this host. `last` is in milliseconds since the epoch. */
+  accessUses(): Promise<
+    readonly { readonly key: string; readonly connections: number; readonly last: number }[]
+  >;
   /** Why new measurements are not stored. */
   fault(): StorageFault | undefined;
 }

@@ -37,8 +37,9 @@ PRAGMA application_id = ${APPLICATION_ID};
 PRAGMA user_version = ${FORMAT};
 `;
 
-/** For routes/ledger.ts. An agent of 1.7 ignores them, so the format stays. */
-const ROUTE_TABLES = `
+/** For the ledgers of routes and access rules. An older agent ignores them, so the format stays. */
+const LEDGER_TABLES = `
+CREATE TABLE IF NOT EXISTS access_uses (key TEXT PRIMARY KEY, connections INTEGER NOT NULL, last INTEGER NOT NULL) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS route_uses (key TEXT PRIMARY KEY, last INTEGER NOT NULL, days TEXT NOT NULL) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS route_spans (since INTEGER PRIMARY KEY, until INTEGER NOT NULL);
 `;
@@ -103,7 +104,7 @@ export function openFile(path: string, peerId: string): MeasurementFile | 'newer
       db.exec('COMMIT');
     }
     if (db.prepare('SELECT peer_id FROM host').pluck().get() !== peerId) return 'unusable';
-    db.exec(ROUTE_TABLES);
+    db.exec(LEDGER_TABLES);
     file = wrap(db, path, fd);
     return file;
   } catch (error) {

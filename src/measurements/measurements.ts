@@ -5,8 +5,10 @@
  *                                         ├─► recent readings ───────────┬─► answers/
  *                                         ├─► store ─► archive ─► file ──┘
  *                                         └─► routes/ ─► file
+ *   guard, relay ─► access/ ─► file
  */
 import { isoTime } from '../../events/time/hlc.ts';
+import { type AccessLedgerDeps, createAccessLedger } from './access/ledger.ts';
 import { clientRatesOf, largestOf, ratesOf } from './answers/rates.ts';
 import { ratesAt, seriesOf } from './answers/series.ts';
 import { clientAccess, type Sources } from './answers/sources.ts';
@@ -21,11 +23,18 @@ import { createStore, type StoreDeps, type StoreOptions } from './store.ts';
 
 export function createMeasurements(
   options: StoreOptions,
-  deps: StoreDeps & LedgerDeps & Omit<RecorderDeps, 'onReading' | 'keepsClients'>,
+  deps: StoreDeps & LedgerDeps & AccessLedgerDeps & Omit<RecorderDeps, 'onReading' | 'keepsClients'>,
 ): Measurements & { start(): Promise<void>; read(): Promise<void>; stop(): Promise<void> } {
   const { clientDays } = options;
   const ledger = createLedger(deps);
-  const store = createStore(options, { ...deps, onSave: ledger.save });
+  const access = createAccessLedger(deps);
+  const store = createStore(options, {
+    ...deps,
+    onSave(file, all, isIdle) {
+      access.save(file, all);
+      return ledger.save(file, all, isIdle);
+    },
+  });
   const recent = createRecent();
   const recorder = createRecorder({
     ...deps,
@@ -33,6 +42,7 @@ export function createMeasurements(
     onReading(until, reading, flows = []) {
       recent.add(until, reading);
       store.add(until, reading);
+      void access.readIfDue();
       return ledger.add(until, reading.ms, flows);
     },
   });
@@ -53,21 +63,22 @@ export function createMeasurements(
     read: () => recorder.read().then(store.settled),
     async stop() {
       await recorder.stop();
+      await access.read();
       await store.stop();
     },
     fault: store.fault,
     throughput: () => recorder.latest()?.throughput ?? new Map(),
     clientsNow(most, isAllowed) {
       const reading = recorder.latest() ?? emptyInterval();
-      const access = clientAccess(clientDays, isAllowed);
+      const kept = clientAccess(clientDays, isAllowed);
       return {
         at: isoTime(recorder.present()),
-        clients_kept: access,
+        clients_kept: kept,
         services: largestOf(reading.cells.values()).map((cell) => ({
           ...ratesOf(cell, reading.ms),
           side: cell.subject.side,
         })),
-        clients: access === 'kept' ? clientRatesOf(reading, most) : [],
+        clients: kept === 'kept' ? clientRatesOf(reading, most) : [],
       };
     },
     recentClients: recent.clients,
@@ -75,6 +86,7 @@ export function createMeasurements(
     speed: (query) => speedOf(sources(), query),
     series: (id, period) => seriesOf(sources(), id, period),
     ratesAt: (time) => ratesAt(sources(), time),
+    accessUses: () => access.uses(store.reading),
     routeUsage: (serviceId) => ledger.usageOf(serviceId, store.reading, recorder.present()),
   };
 }

@@ -29,6 +29,22 @@ export const AccessRule = Type.Object(
 );
 export const AccessRules = Type.Object({ rules: Type.Array(AccessRule) }, strict);
 
+const use = {
+  connections: Type.Integer({
+    minimum: 0,
+    description: 'The new connections that the rule has allowed or denied.',
+  }),
+  last_used_at: Nullable(Time),
+};
+export const AccessRulesUsage = Type.Object(
+  { rules: Type.Array(Type.Object({ key: Type.String({ maxLength: 64 }), ...use }, strict)) },
+  strict,
+);
+export const AccessRuleWithUsage = Type.Object(
+  { ...AccessRule.properties, ...use, hosts_without_counts: Type.Array(Type.String()) },
+  strict,
+);
+
 const Ends = Type.Array(Type.String({ minLength: 1, maxLength: 64, examples: ['10.1.5.0/24'] }), {
   maxItems: 1_000,
   description: 'Up to 64 sites by name or ID, networks, addresses, `all`, `branches` and `internet`.',

@@ -1,7 +1,7 @@
 import { Type } from 'typebox';
 import { BundleSeal } from '../../../events/audit/bundle.ts';
 import { dryRunPath } from '../../../events/dry-run.ts';
-import { AccessRule, AccessRules } from './access.ts';
+import { AccessRule, AccessRules, AccessRulesUsage } from './access.ts';
 import { ChangesAnswer } from './changes.ts';
 import {
   ClusterIdentity,
@@ -847,6 +847,13 @@ export const OPERATIONS = {
     scope: 'services.read',
     orScope: 'audit.read',
     answers: { 200: RoutesUsage },
+  },
+  'GET /v1/usage/access-rules': {
+    id: 'getAccessRuleUsage',
+    lane: 'list',
+    summary: 'Show the count and the last use of the access rules on this host',
+    scope: 'peers.read',
+    answers: { 200: AccessRulesUsage },
   },
   'GET /v1/measurements': {
     id: 'getMeasurement',

@@ -5,6 +5,7 @@ import type { Position } from '../../../events/brand.ts';
 import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { ArcticError } from '../../../events/errors.ts';
 import { inSlices } from '../../../events/slices.ts';
+import { isoTime } from '../../../events/time/hlc.ts';
 import { zoneNamed } from '../../../events/time/zone.ts';
 import { covers } from '../../commands/scopes.ts';
 import type { Period } from '../../measurements/contract.ts';
@@ -119,6 +120,13 @@ export function measurementEndpoints(app: App, context: ApiContext): void {
       usageOfRoutes(context, query.service, query.routes?.split(',').map(Number)),
       clientGone(reply),
     ),
+  }));
+
+  app.get('/v1/usage/access-rules', async () => ({
+    rules: (await measurements.accessUses()).map(({ last, ...use }) => ({
+      ...use,
+      last_used_at: isoTime(last),
+    })),
   }));
 
   app.get('/v1/measurements', { schema: { querystring: SpeedQuery } }, (request, reply) => {

@@ -50,6 +50,8 @@ for (const role of ['entry', 'exit'] as const)
             '/v1/history/record',
             '/v1/sites',
             '/v1/usage/routes',
+            '/v1/access-rules',
+            '/v1/usage/access-rules',
             '/v1/metrics/targets',
             `/v1/services/${id}/way-back`,
           ].includes(path),

@@ -154,6 +154,7 @@ export function createRelay(
       return usage.take();
     },
     forgetFailedDials() {},
+    takeDenials: () => new Map(),
     takeFailures: () =>
       failures.splice(0).map(({ at, ...one }) => ({
         ...one,

@@ -1,0 +1,230 @@
+/**
+ * A seed draws offices and access rules. The clients and servers of all hosts must see what the model of rules.ts says, and running
+ * flows must end with their access. In the last round one branch runs an agent that enforces nothing.
+ */
+import { spawn } from 'node:child_process';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
+import t, { type Test } from 'tap';
+import { namespacePath } from '../../../ops/lab/namespaces.ts';
+import { seeds } from '../../seeds.ts';
+import { seededRandom } from '../../simulation/virtual-clock.ts';
+import { type Company, drawCompany, hostIn, hostsOf, networksOf } from '../routed/offices.ts';
+import { buildOffices, namespaceOf } from '../routed/wiring.ts';
+import { read } from '../scenes/answers.ts';
+import { applied } from '../scenes/barrier.ts';
+import { bootstrap, callerOf, createIssuer, eventually } from '../scenes/cluster.ts';
+import { drawRules, PORTS, passes, ruleText } from './rules.ts';
+
+const HERE = import.meta.dirname;
+const IGNORES_RULES = [
+  process.execPath,
+  `--import=${import.meta.resolve('tsx')}`,
+  `--import=${join(HERE, 'ignore-rules.mjs')}`,
+  join(HERE, '../../../cli/main.ts'),
+];
+/** Linux sends one client only a few errors a second. */
+const NO_RATE_LIMITS = ['net.ipv4.icmp_ratemask=0', 'net.ipv6.icmp.ratelimit=0'];
+const DENY_ALL = { action: 'deny', from: ['all'], to: ['all'] };
+const [PROBES, STREAMS] = [300, 40];
+
+t.setTimeout(0);
+
+function companyOf(seed: number): Company {
+  const drawn = drawCompany(seed);
+  const offices = drawn.offices.map((one) => ({
+    ...one,
+    segments: one.segments.filter((it) => it !== 'containers'),
+  }));
+  return { ...drawn, offices };
+}
+
+async function connectSites(lab, company: Company) {
+  const issuer = createIssuer(`${lab.directory}/issuer`);
+  const members = await Promise.all(
+    company.offices.map(async ({ name }) => {
+      issuer.trustOn(`${lab.host(name).directory}/config`);
+      await lab.exec(name, ['sysctl', '-qw', ...NO_RATE_LIMITS]);
+      return bootstrap(await lab.startAgent(name), issuer.issue(), name);
+    }),
+  );
+  const call = async (method, path, body?) =>
+    JSON.parse((await callerOf(members[0])(method, path, body)) || 'null');
+  for (const branch of members.slice(1))
+    await callerOf(branch)('POST', '/v1/peers', { address: members[0].agent.address });
+  await applied(members);
+  for (const [at, office] of company.offices.entries()) {
+    const site = { name: office.name, networks: networksOf(office, company.families) };
+    await call('POST', '/v1/sites', { ...site, gateway_ids: [members[at].identity.peer_id] });
+  }
+  await call('POST', '/v1/sites/connect');
+  await applied(members);
+  return { members, call };
+}
+
+function startTraffic(t: Test) {
+  const child = spawn('python3', ['-S', join(HERE, 'traffic.py')], { stdio: ['pipe', 'pipe', 'inherit'] });
+  t.teardown(() => child.kill());
+  const answers = createInterface(child.stdout)[Symbol.asyncIterator]();
+  return async (...command) => {
+    child.stdin.write(`${JSON.stringify(command)}\n`);
+    return JSON.parse((await answers.next()).value);
+  };
+}
+
+async function play(t: Test, seed: number): Promise<void> {
+  const [company, random] = [companyOf(seed), seededRandom(seed)];
+  const { offices, families } = company;
+  const lab = await buildOffices(t, company, 'none');
+  const { members, call } = await connectSites(lab, company);
+  const tell = startTraffic(t);
+  const pathOf = ({ name }) => namespacePath(namespaceOf(lab, name));
+  const hosts = offices.flatMap(hostsOf);
+  const targets = [
+    ...hosts,
+    ...offices.flatMap((one) => (one.segments.includes('alias') ? hostIn(one, 'alias') : [])),
+  ];
+  await tell(
+    'serve',
+    hosts.flatMap((host) =>
+      families.flatMap((one) => PORTS.map((port) => [pathOf(host), host.address(one), port])),
+    ),
+  );
+
+  const pick = (list) => list[Math.floor(random.fraction() * list.length)];
+  function drawFlow(protocols = ['tcp', 'udp', 'icmp']) {
+    const [from, family, protocol, port] = [hosts, families, protocols, PORTS].map(pick);
+    const destination = pick(targets.filter(({ office }) => office !== from.office)).address(family);
+    const name = `${protocol} from ${from.name} to ${destination} port ${port}`;
+    return { name, from, source: from.address(family), destination, protocol, port };
+  }
+  const wordsOf = (flows) => flows.map((one) => [pathOf(one.from), one.protocol, one.destination, one.port]);
+
+  let [rules, thief] = [[], undefined];
+  const isAllowed = (flow) => passes(company, rules, flow);
+  /** A busy machine may lose a probe, so the silent ones are repeated. No repetition excuses a packet that has arrived. */
+  async function probe(when: string, flows): Promise<void> {
+    // The hub or the destination drops a datagram, and only its own gateway would have sent an error.
+    const expected = (flow) =>
+      isAllowed(flow)
+        ? 'passed'
+        : flow.from.office === thief && flow.protocol !== 'tcp'
+          ? 'silent'
+          : 'refused';
+    const wrong = new Map();
+    for (let [open, round] = [flows, 0]; open.length > 0 && round < 10; round += 1) {
+      const seen = await tell('probe', wordsOf(open));
+      for (const [at, flow] of open.entries())
+        if (seen[at] === expected(flow)) wrong.delete(flow);
+        else wrong.set(flow, `${flow.name}: ${seen[at]}, expected ${expected(flow)}`);
+      open = open.filter(
+        (flow, at) =>
+          wrong.has(flow) && seen[at] === (isAllowed(flow) ? seen[at] : 'silent') && seen[at] !== 'refused',
+      );
+    }
+    t.same(
+      [...wrong.values()],
+      [],
+      `${when}: ${flows.filter(isAllowed).length} of ${flows.length} probes pass`,
+      { rules: rules.map(ruleText) },
+    );
+  }
+
+  async function replaceRules(): Promise<void> {
+    const [old, next] = [rules, []];
+    // In this order, no flow that both sets allow is denied meanwhile.
+    for (const rule of drawRules(company, random)) {
+      const { agent, token } = members[0];
+      const { status, text } = await agent.request('POST', '/v1/access-rules', { token, body: rule });
+      // It may be a duplicate, or have no family in common.
+      if (status === 201) next.push({ ...rule, key: JSON.parse(text).key });
+    }
+    for (const { key } of old.toReversed()) await call('DELETE', `/v1/access-rules/${key}`);
+    rules = next;
+    await applied(members);
+  }
+
+  async function round(when: string): Promise<void> {
+    const streams = Array.from({ length: 4 * STREAMS }, () => drawFlow(['tcp', 'udp']))
+      .filter(isAllowed)
+      .slice(0, STREAMS);
+    await tell('stream', wordsOf(streams));
+    const hear = async () => {
+      await tell('heard');
+      await sleep(700);
+      return tell('heard');
+    };
+    await eventually('all streams run', async () => (await hear()).every((ends) => ends === 2), 30_000);
+    await replaceRules();
+    const differences = async () =>
+      (await hear()).flatMap((ends, at) =>
+        ends === (isAllowed(streams[at]) ? 2 : 0) ? [] : `${streams[at].name}: ${ends} ends hear`,
+      );
+    await eventually('the streams follow', async () => (await differences()).length === 0, 10_000).catch(
+      () => {},
+    );
+    await probe(
+      when,
+      Array.from({ length: PROBES }, () => drawFlow()),
+    );
+    const ended = streams.filter((one) => !isAllowed(one)).length;
+    t.same(await differences(), [], `${when}: ${ended} of ${streams.length} streams end`, {
+      rules: rules.map(ruleText),
+    });
+  }
+
+  /** Each connection is counted once in the cluster, by an `allow` if one matches it. */
+  async function compareCounts(): Promise<void> {
+    await tell('stream', []);
+    await sleep(300);
+    const totals = async () => {
+      const used = await Promise.all(members.map((one) => read(one, '/v1/usage/access-rules')));
+      const counted = (action) => (use) =>
+        rules.some(({ key, ...rule }) => key === use.key && rule.action === action);
+      return ['allow', 'deny'].map((action) =>
+        used
+          .flatMap((one) => one.rules.filter(counted(action)))
+          .reduce((sum, one) => sum + one.connections, 0),
+      );
+    };
+    const before = await totals();
+    const flows = Array.from({ length: PROBES / 3 }, () => drawFlow());
+    await tell('probe', wordsOf(flows));
+    const matched = flows.filter((flow) => passes(company, [...rules, DENY_ALL], flow));
+    const grown = (await totals()).map((total, at) => total - before[at]);
+    t.same(grown, [matched.length, flows.filter((flow) => !isAllowed(flow)).length], `the counts: ${grown}`);
+  }
+
+  // A new tunnel holds back some first datagrams.
+  await probe(
+    'without rules',
+    Array.from({ length: PROBES }, () => drawFlow()),
+  );
+  const problems = async () =>
+    (await Promise.all(members.map((one) => read(one, '/v1/cluster/status'))))
+      .flatMap(({ conditions }) => conditions)
+      .flatMap(({ severity, text }) => (severity === 'info' ? [] : text));
+  const ofTheLab = await problems();
+  await round('the first rules');
+  await round('other rules');
+  t.same(await problems(), ofTheLab, 'a denial is no fault');
+  await compareCounts();
+
+  thief = offices[1];
+  await members[1].agent.stop();
+  members[1] = { ...members[1], agent: await lab.startAgent(thief.name, { program: IGNORES_RULES }) };
+  await applied(members);
+  t.notMatch(
+    (await lab.exec(thief.name, ['nft', 'list', 'ruleset'])).stdout,
+    /access_/,
+    'a branch has no rules',
+  );
+  await probe(
+    'the same rules',
+    Array.from({ length: PROBES / 3 }, () => drawFlow()),
+  );
+  await round(`${thief.name} ignores the rules`);
+}
+
+for (const seed of seeds('7')) t.test(`seed ${seed}`, { timeout: 550_000 }, (t) => play(t, seed));
