@@ -84,6 +84,9 @@ export interface TproxyHub {
   ): Onward;
 }
 
+/** The first and the last address of each range, in hex. They are sorted and apart, and those of IPv4 come first. */
+export type AddressRanges = readonly (readonly [string, string])[];
+
 /** The access rules that can match TCP. The first one that matches decides. */
 export interface TproxyAccess {
   readonly digest: string;
@@ -93,16 +96,16 @@ export interface TproxyAccess {
     readonly denies: boolean;
     /** Its ports, as `EngineRoute` has them. */
     readonly choice: string;
-    readonly sources: readonly string[];
+    readonly sources: AddressRanges;
     readonly origins: readonly string[];
-    readonly destinations: readonly string[];
+    readonly destinations: AddressRanges;
   }[];
-  readonly listed: readonly string[];
+  readonly listed: AddressRanges;
   /** This host has an empty id. */
   readonly senders: readonly {
     readonly peerId: string;
     readonly site?: string | undefined;
-    readonly limitedTo?: readonly string[] | undefined;
+    readonly limitedTo?: AddressRanges | undefined;
   }[];
 }
 

@@ -1,12 +1,9 @@
 /** Encodes the access rules for the relay (src/native/relay/config/access.h). */
-import { rangesOf } from '../../../events/net/ranges.ts';
-import type { TproxyAccess } from './contract.ts';
+import type { AddressRanges, TproxyAccess } from './contract.ts';
 
-const packed = (networks: readonly string[]): Buffer =>
+const packed = (ranges: AddressRanges): Buffer =>
   Buffer.from(
-    rangesOf(networks)
-      .map(([first, last]) => `${first.length === 8 ? '04' : '10'}${first}${last}`)
-      .join(''),
+    ranges.map(([first, last]) => `${first.length === 8 ? '04' : '10'}${first}${last}`).join(''),
     'hex',
   );
 

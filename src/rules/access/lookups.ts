@@ -8,7 +8,6 @@ import type { Cidr } from '../../../events/brand.ts';
 import { addressHex, familyOf, prefixLength } from '../../../events/net/cidr.ts';
 import { type AddressRange, rangesOf } from '../../../events/net/ranges.ts';
 import { protocolsOf } from '../../../events/net/route-choice.ts';
-import { counterOf } from '../../../projections/access/numbers.ts';
 import type { PolicyRule } from '../../../projections/access/policy.ts';
 import type { Reading } from '../../../projections/desired/contract.ts';
 import { keyOfTraffic, portBlocks } from '../../../projections/desired/pieces.ts';
@@ -29,6 +28,7 @@ import {
 import { deviceName } from '../shared/devices.ts';
 import { networkSets } from '../shared/network-sets.ts';
 import { ADDRESSES, FAMILIES, loadAddress } from '../shared/select.ts';
+import { counterOf } from './counters.ts';
 
 /** A rule whose senders are networks, or the marks of tunnels. */
 export interface Row extends Pick<PolicyRule, 'key' | 'protocol' | 'ports' | 'destinations'> {
