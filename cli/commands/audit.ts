@@ -213,7 +213,9 @@ function fileSink(path: string): Sink {
 
 const stdoutSink = (context: Context): Sink => ({
   async write(piece) {
-    context.terminal.data(piece);
+    const { terminal } = context;
+    // A name may have control characters. They are signed, so only a terminal is spared them.
+    terminal.data(terminal.stdoutIsTerminal ? piece.replaceAll(/[^\P{Cc}\r\n]/gu, '\ufffd') : piece);
     // A slow reader must not make this process hold the whole history.
     if (process.stdout.writableNeedDrain) await once(process.stdout, 'drain');
   },

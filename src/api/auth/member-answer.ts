@@ -177,14 +177,14 @@ const withoutControls = (json: string, isOneLine: boolean): string =>
     return printable(character) === character ? piece : '\ufffd';
   });
 
-/** An export. An honest one has no control character but its line ends, so it still verifies. */
+/** An export. JSON escapes the control characters of ASCII, so those are never signed. A name may have any other, which must stay. */
 async function* textOf(body: AsyncIterable<Buffer>): AsyncGenerator<string> {
   const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
   let size = 0;
   for await (const chunk of body) {
     size += chunk.length;
     if (size > MAX_STREAM_BYTES) throw new BadAnswer('is too large');
-    yield decoder.decode(chunk, { stream: true }).replaceAll(/[^\P{Cc}\r\n]/gu, '\ufffd');
+    yield decoder.decode(chunk, { stream: true }).replaceAll(/[^\P{Cc}\r\n\x7f-\x9f]/gu, '\ufffd');
   }
 }
 

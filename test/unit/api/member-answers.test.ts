@@ -116,8 +116,11 @@ t.test('the answers of a limited member', async (t) => {
         void response.setHeader('content-type', type).end(text);
     rule = stream('text/event-stream', `id: 1\ndata: ${JSON.stringify({ ...event, text: hostile })}\n\n`);
     t.ok(isPlain(JSON.parse((await ask('/v1/events')).text.replace('id: 1\ndata: ', '')).text));
-    rule = stream('application/x-ndjson', '\u001b]0;x\u0007\u009b\n');
+    rule = stream('application/x-ndjson', '\u001b]0;x\u0007\n');
     t.ok(isPlain((await ask('/v1/audit')).text));
+    const signed = `${JSON.stringify({ name: hostile, other: '\u007f\u0085' })}\n`;
+    rule = stream('application/x-ndjson', signed);
+    t.equal((await ask('/v1/audit')).text, signed, 'the bytes of an export are signed, and stay');
   });
 
   await t.test('a member speaks only for its own end of its own services', async (t) => {
