@@ -20,6 +20,8 @@ import { createChanges } from '../../../projections/history/change.ts';
 import { covers } from '../../commands/scopes.ts';
 import { type ApiContext, type App, actorOf } from '../context.ts';
 import { Moment, momentIn } from '../http/moment.ts';
+import { HttpRefusal } from '../http/refusal.ts';
+import { createRateLimit } from '../limits/rate-limit.ts';
 
 const AuditQuery = Type.Object(
   {
@@ -92,6 +94,9 @@ const SealBody = Type.Object({ sha256: BundleSeal.properties.sha256 }, { additio
 /** A witness that is slower leaves its earlier signature in the export. */
 const WITNESS_TIMEOUT_MS = 10_000;
 
+/** For each credential. Every seal is an event, and the log never shrinks. */
+const SEALS = { burst: 60, perSecond: 1 / 600, maxKeys: 10_000 };
+
 const CONTENT_TYPES = {
   jsonl: 'application/x-ndjson; charset=utf-8',
   csv: 'text/csv; charset=utf-8; header=present',
@@ -118,6 +123,8 @@ export async function recordAudit(
 /** The history with its proof, streamed: a page of the log is read when the one before it is on its way. */
 export function auditEndpoints(app: App, context: ApiContext): void {
   const { log, identity, clock, directory, peerSide, projections } = context;
+
+  const seals = createRateLimit(SEALS, { clock });
 
   const contact: AuditOptions['contact'] = (member) => {
     const seen = peerSide.observed(member);
@@ -230,12 +237,22 @@ export function auditEndpoints(app: App, context: ApiContext): void {
       body: { sha256 },
       caller,
     } = request;
+    const requested_by = caller.clientId ?? caller.kind;
+    const seconds = seals.take(requested_by);
+    if (seconds > 0)
+      throw new HttpRefusal(
+        new ArcticError(
+          'RATE_LIMITED',
+          `the bundle was not sealed, because this credential has used its ${SEALS.burst} seals, and gets one more every 10 minutes. Export again in ${seconds} s.`,
+        ),
+        { headers: { 'retry-after': String(seconds) } },
+      );
     await recordAudit(context, request, { type: 'audit.sealed', entity: log.origin, data: { sha256 } });
     const said = {
       peer_id: log.origin,
       sha256,
       sealed_at: isoTime(clock.now()),
-      requested_by: caller.clientId ?? caller.kind,
+      requested_by,
     };
     return { ...said, signature: Buffer.from(identity.sign(bundleMessage(said))).toString('base64') };
   });

@@ -57,3 +57,14 @@ t.test('the export is streamed, sealed and filtered; a reader that goes away cos
     for (let wait = 0; wait < 200; wait += 1) await new Promise((resolve) => setImmediate(resolve));
   }
 });
+
+t.test('a credential cannot fill the log with seals', async (t) => {
+  const { send, log, clock, admin } = createHarness(t);
+  const token = await admin();
+  const seal = () => send('POST', '/v1/audit/seal', { token, body: { sha256: 'a'.repeat(64) } });
+  for (let n = 0; n < 60; n += 1) await seal();
+  t.match(await seal(), { status: 429, headers: { 'retry-after': '600' }, body: { code: 'RATE_LIMITED' } });
+  t.equal(log.read({ types: ['audit.sealed'] }).length, 60);
+  await clock.advance(600_000);
+  t.match([await seal(), await seal()], [{ status: 200 }, { status: 429 }]);
+});
