@@ -1,5 +1,6 @@
 /** Reads the records of a bundle for its report. The result depends on nothing else, so `audit verify` gets it again. */
 import type { BundleIndex } from '../../events/audit/bundle.ts';
+import type { Redating } from '../../events/audit/comparison.ts';
 import type { LogReader } from '../../events/log/contract.ts';
 import { lastLocal, localEvent } from '../../events/log/local-chain.ts';
 import { inSlices } from '../../events/slices.ts';
@@ -81,6 +82,11 @@ async function readLog(log: LogReader, range: Stretch, end: number) {
   };
 }
 
+const plaintextIn = (log: LogReader, periods: readonly Period[]): readonly Period[] =>
+  periods
+    .filter(({ traffic }) => traffic === 'direct')
+    .map((one) => ({ ...one, until: one.until ?? isoTime(endOf(log)) }));
+
 /** The time in which another version of a record has events that the present one lacks, with the plaintext that it shows then. */
 async function readReplaced(present: LogReader, other: LogReader, range: Stretch) {
   const kept = lastLocal(other, ({ seq, hash }) => localEvent(present, seq)?.hash === hash);
@@ -101,14 +107,25 @@ async function readReplaced(present: LogReader, other: LogReader, range: Stretch
   } as const;
   return {
     stretch,
-    periods: periods
-      .filter(({ traffic }) => traffic === 'direct')
-      .map((one) => ({ ...one, until: one.until ?? isoTime(endOf(other)) })),
+    periods: plaintextIn(other, periods),
     claims: claims.map((one) => ({
       ...one,
       ...overlapOf(one, stretch),
       ...(one.traffic !== 'plaintext' && unknown),
     })),
+  };
+}
+
+/** The plaintext that a copy shows in the time for which the member now states other times. */
+async function readRedated(other: LogReader, { from, until }: Redating, range: Stretch) {
+  const stretch = overlapOf(range, { from, until: Math.min(until + 1, endOf(other)) });
+  if (stretch.from >= stretch.until) return [];
+  const { periods, claims } = await readLog(other, stretch, stretch.until);
+  return {
+    periods: plaintextIn(other, periods),
+    claims: claims.flatMap((one) =>
+      one.traffic === 'plaintext' ? { ...one, ...overlapOf(one, stretch) } : [],
+    ),
   };
 }
 
@@ -122,9 +139,12 @@ async function readMember(record: MemberRecord & { readonly log: LogReader }, ra
   const end = isCurrent ? Math.max(recorded, range.until) : recorded;
   const own = await readLog(log, range, end);
   const replaced = [];
-  for (const database of others)
+  const redated = [];
+  for (const { database, redating } of others) {
     replaced.push((await withLog(database, (other) => readReplaced(log, other, range))) ?? []);
-  const all = [own, ...replaced.flat()];
+    if (redating) redated.push(await withLog(database, (other) => readRedated(other, redating, range)));
+  }
+  const all = [own, ...replaced.flat(), ...redated.flat()];
   return {
     end,
     periods: [

@@ -1,7 +1,9 @@
 /** Fetches the records for a bundle through one agent: each member's history, and the copies that stand in for one or add to it. */
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { compareWithCopy } from '../../events/audit/comparison.ts';
+import type { CopyFile } from '../../events/audit/copy-file.ts';
 import { LimitError } from '../../events/audit/limits.ts';
-import type { Position } from '../../events/brand.ts';
 import { EXIT } from '../../events/errors.ts';
 import { MAX_SKEW_MS } from '../../events/time/hlc.ts';
 import type { Answer, ItemOf } from '../answers.ts';
@@ -73,34 +75,34 @@ async function offersOf(holder: Client): Promise<readonly Offer[]> {
   return status === 200 ? body.copies.map((one) => ({ ...one, holder })) : [];
 }
 
-/** Whether a copy has events that the member's own history lacks. */
-async function addsTo(
-  records: Records,
-  { peer_id, position, hash, versions, until }: Offer,
-): Promise<boolean> {
-  const history = await records.historyOf(peer_id);
-  if (history === undefined || !isSound(history) || versions > 1) return true;
-  const { head, exported_at } = history.report.header;
-  if (position > head) return Date.parse(until) < Date.parse(exported_at) - MAX_SKEW_MS;
+/** Whether a copy has events or times that the member's own history lacks. */
+async function addsTo(records: Records, copy: CopyFile): Promise<boolean> {
+  const history = await records.historyOf(copy.member);
+  const [version, ...later] = copy.versions;
+  if (history === undefined || !isSound(history) || version === undefined || later.length > 0) return true;
   const imported = await records.importOf(history).catch(asUnreadable);
   if (typeof imported === 'string') return true;
-  const after = (position - 1) as Position;
-  return withLog(imported.database, (log) => log.rows({ after, limit: 1 }).next().value?.[0]?.[4] !== hash);
+  const { events, redating } = await withLog(imported.database, (log) =>
+    compareWithCopy(log, imported, copy.eventsUpTo(version.page)),
+  );
+  // The copy may have grown since the member's export.
+  const isOlder = version.until < Date.parse(history.report.header.exported_at) - MAX_SKEW_MS;
+  return redating !== undefined || events === 'diverged' || (events === 'behind' && isOlder);
 }
 
-/** The first copy that verifies, of those with the most versions and the latest end. */
+/** The first copy that verifies and adds to the history, of those with the most versions and the latest end. */
 async function bestCopy(records: Records, offers: readonly Offer[], path: string): Promise<Part | undefined> {
   for (const offer of offers.toSorted(
     (a, b) => b.versions - a.versions || Date.parse(b.until) - Date.parse(a.until),
-  )) {
-    if (!(await addsTo(records, offer))) continue;
+  ))
     try {
+      rmSync(path, { force: true });
       const part = await save(await offer.holder.open(`/v1/copies/${offer.peer_id}`), path);
-      if (typeof (await records.readCopy(path, offer.peer_id)) === 'object') return part;
+      const copy = await records.readCopy(path, offer.peer_id);
+      if (typeof copy === 'object' && (await addsTo(records, copy))) return part;
     } catch (error) {
       if (!(error instanceof Failure)) throw error;
     }
-  }
   return undefined;
 }
 

@@ -1,11 +1,14 @@
 /** The record of each present and former member in a bundle: its own history, or else a full member's copy. */
+import { compareWithCopy, joinRedatings, type Redating, redatingOf } from '../../events/audit/comparison.ts';
 import { type CopyFile, readCopyFile } from '../../events/audit/copy-file.ts';
-import type { PeerId } from '../../events/brand.ts';
+import type { HeldEvents } from '../../events/audit/held-times.ts';
+import type { PeerId, Position } from '../../events/brand.ts';
 import { errorCode } from '../failure.ts';
 import { linesOf } from '../files/audit-files.ts';
 import {
   checkHistory,
   type History,
+  type ImportedHistory,
   importHistory,
   isSound,
   peersIn,
@@ -21,8 +24,40 @@ export interface MemberRecord {
   readonly absence: string | undefined;
   /** The full member that has kept a copy of it, if the bundle has one. */
   readonly holder: string | undefined;
-  /** The databases of the copy's other versions, which may have events that the member has lost or rewritten. */
-  readonly others: readonly string[];
+  /** The copy's other versions, which may have events that the member has lost or rewritten. */
+  readonly others: readonly OtherVersion[];
+  /** Set if events of the history have other times by their signatures, or in the copy. */
+  readonly redating: Redating | undefined;
+}
+
+interface Version {
+  readonly database: string;
+  readonly events: readonly HeldEvents[];
+}
+
+export interface OtherVersion {
+  readonly database: string;
+  /** Set if the record has other times for the same events. */
+  readonly redating: Redating | undefined;
+}
+
+/** @param imported the record's own database, and what its import has found */
+function compareTimes(imported: ImportedHistory, versions: readonly Version[]) {
+  return withLog(imported.database, (log) => {
+    const others = versions.map(({ database, events }) => ({
+      database,
+      redating: compareWithCopy(log, imported, events).redating,
+    }));
+    const signed = imported.misdated.map(({ position, stored }) =>
+      redatingOf(stored, log.recordedAt(position as Position) ?? stored),
+    );
+    // The same event may differ from several of these, so the largest count stands for all.
+    const all = [signed.reduce(joinRedatings, undefined), ...others.map((one) => one.redating)].flatMap(
+      (one) => one ?? [],
+    );
+    const whole = all.reduce(joinRedatings, undefined);
+    return { others, redating: whole && { ...whole, events: Math.max(...all.map(({ events }) => events)) } };
+  });
 }
 
 /** The paths of a peer's files. They are asked for when they are first needed. */
@@ -79,33 +114,39 @@ export async function openRecords(own: SoundHistory, files: RecordFiles) {
       import('../../events/audit/copy-log.ts'),
       import('../../events/log/schema.ts'),
     ]);
-    const databases: string[] = [];
+    const versions: Version[] = [];
     for (const { page } of copy.versions) {
       const database = `${path}.${page}.db`;
       const db = openDatabase(database, () => ({ origin: id, publicKey: copy.publicKey, createdAtMs: 0 }));
       db.pragma('synchronous = OFF');
       await withLog(imported.database, (changes) => buildCopyLog(copy, page, changes, db))
-        .then(() => databases.push(database), asUnreadable)
+        .then(() => versions.push({ database, events: copy.eventsUpTo(page) }), asUnreadable)
         .finally(() => db.close());
     }
-    return { holder: copy.holder, databases };
+    return { holder: copy.holder, versions };
   });
 
   /** A text is the reason why the bundle has no record of the peer. */
   const recordOf = once(async (id: string): Promise<MemberRecord | string> => {
     const [history, copy] = [await historyOf(id), await copyOf(id)];
-    const { holder, databases = [] } = typeof copy === 'object' ? copy : {};
+    const { holder, versions = [] } = typeof copy === 'object' ? copy : {};
     let absence = files.missing(id) ?? 'it is no longer a member';
     if (history !== undefined && isSound(history)) {
       const made = await importOf(history).catch(asUnreadable);
       if (typeof made === 'object')
-        return { database: made.database, history, absence: undefined, holder, others: databases };
+        return {
+          database: made.database,
+          history,
+          absence: undefined,
+          holder,
+          ...(await compareTimes(made, versions)),
+        };
       absence = made;
     } else if (history !== undefined) absence = `its history does not verify: ${history.faults.join('; ')}`;
-    const database = databases.at(-1);
-    return database === undefined
-      ? absence
-      : { database, history: undefined, absence, holder, others: databases.slice(0, -1) };
+    const { database } = versions.at(-1) ?? {};
+    if (database === undefined) return absence;
+    const times = await compareTimes({ database, withheld: new Map(), misdated: [] }, versions.slice(0, -1));
+    return { database, history: undefined, absence, holder, ...times };
   });
 
   return {

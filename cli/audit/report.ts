@@ -36,6 +36,7 @@ import { foldAt } from '../../projections/history/past.ts';
 import { storyOf } from '../../projections/verdict/merge.ts';
 import { fateLines, headlineOf } from '../../projections/verdict/story-text.ts';
 import type { Answer } from '../answers.ts';
+import { counted } from '../text/audit-verdict.ts';
 import type { Findings, MemberFindings, ReportPeriod as Period } from './findings.ts';
 import type { ImportedHistory } from './history.ts';
 import { asUnreadable, type Records } from './records.ts';
@@ -158,6 +159,11 @@ function noteRows(findings: Findings, { own }: Records, period: Period): readonl
       Event: `this report ${lackText(one)}`,
       Type: 'report.gap',
     })),
+    ...redatedIn(findings).map((one) => ({
+      Host: one.name,
+      Event: redatedText(one),
+      Type: 'report.redated',
+    })),
     ...(extent?.unheard ?? []).map((one) => ({
       Host: one.name,
       Event: unheardText(one),
@@ -168,6 +174,17 @@ function noteRows(findings: Findings, { own }: Records, period: Period): readonl
 
 export const lackText = ({ name, from, until, reason }: ReportSummary['lacking'][number]): string =>
   `lacks the record of ${name} from ${utcText(from)} to ${utcText(until)}: ${reason}`;
+
+/** The members that have changed the times of events, if those lie in the report's period. */
+export const redatedIn = ({ members, range }: Findings) =>
+  members.flatMap(({ peer_id, name, record }) => {
+    const found = typeof record === 'string' ? undefined : record.redating;
+    if (found === undefined || found.until < range.from || found.from > range.until) return [];
+    return { peer_id, name, events: found.events, from: isoTime(found.from), until: isoTime(found.until) };
+  });
+
+export const redatedText = ({ name, events, from, until }: ReturnType<typeof redatedIn>[number]): string =>
+  `${name} has changed the times of ${counted(events, 'event')} between ${utcText(from)} and ${utcText(until)}. The report also counts the plaintext at the original times`;
 
 export function reportOf(findings: Findings, records: Records, period: Period): Report {
   const changes = changeRows(findings.own, records.own, period);

@@ -15,7 +15,7 @@ import { type Bundle, type OpenedBundle, openBundle } from './bundle.ts';
 import { checkReport } from './check-report.ts';
 import { withFindings } from './findings.ts';
 import { isSound } from './history.ts';
-import { lackText, reportOf } from './report.ts';
+import { lackText, redatedIn, redatedText, reportOf } from './report.ts';
 
 type Demand = Omit<WitnessDemand, 'period'>;
 
@@ -80,7 +80,8 @@ async function copyFaults({ index, records }: OpenedBundle): Promise<readonly st
 const recompute = (bundle: OpenedBundle, version: string) =>
   withFindings(bundle.records, bundle.index, async (findings) => {
     const report = reportOf(findings, bundle.records, bundle.index);
-    return { ...report.summary, check: await checkReport(bundle, findings, report, version) };
+    const check = await checkReport(bundle, findings, report, version);
+    return { ...report.summary, redated: redatedIn(findings), check };
   });
 
 /** @param version of the program that verifies */
@@ -98,7 +99,7 @@ export async function verdictOn(
   }
   const ofCopies = opened ? await copyFaults(opened) : [];
   show('computing the report');
-  const { check, records = [], lacking = [] } = opened ? await recompute(opened, version) : {};
+  const { check, records = [], lacking = [], redated = [] } = opened ? await recompute(opened, version) : {};
   const faults = [
     ...bundle.faults,
     ...checked.flatMap((one) => one.faults),
@@ -125,6 +126,7 @@ export async function verdictOn(
       members.some((one) => one.peer_id === peer_id) ? [] : { peer_id, name, left_at, ...copyOf(peer_id) },
     ),
     lacking,
+    redated,
     written_by: index?.written_by ?? null,
     report_check: check?.level ?? null,
     warnings: check?.warnings ?? [],
@@ -169,6 +171,9 @@ function lastLine(path: string, verdict: Verdict, { output: { style } }: Context
     return style.red(printable(`${path} does not verify: ${counted(faults.length, 'fault')}.`));
   if (lacks.length > 0)
     return style.yellow(printable(`${path} verifies, but lacks ${lacks.join('; and ')}.`));
+  const redated = verdict.redated.map(({ name }) => name).join(', ');
+  if (redated !== '')
+    return style.yellow(printable(`${path} verifies, but times were changed in the record of ${redated}.`));
   const copies = former.filter(({ copied_until }) => copied_until !== null).length;
   const also = copies > 0 ? `, and the record of ${counted(copies, 'former member')}` : '';
   const color = verdict.report_check === 'exact' ? style.green : style.yellow;
@@ -194,6 +199,7 @@ function describe(path: string, verdict: Verdict, pinned: boolean, context: Cont
           ),
           ...(faults.length === 0 ? [checkText(verdict)] : []),
           ...verdict.warnings.map((text) => `Warning: ${text}.`),
+          ...verdict.redated.map((one) => `Warning: ${redatedText(one)}.`),
           ...verdict.lacking.map((one) => `Warning: the bundle ${lackText(one)}.`),
           ...members.flatMap(({ name, losses }) =>
             losses.map((loss) => `Warning: ${name} ${lossText(loss)}.`),

@@ -8,6 +8,7 @@ import type { PeerId } from '../brand.ts';
 import type { Clock } from '../clock.ts';
 import type { Log, PageEntry, SignedPage } from '../log/contract.ts';
 import { publicKeyObject, type Signer } from '../proof/ed25519.ts';
+import type { HeldPage } from './held-times.ts';
 import { hasMark, type Mark, RECORD_START, type RecordEnd, readPage, writePage } from './record-page.ts';
 
 const MIB = 1_048_576;
@@ -27,6 +28,7 @@ interface State extends RecordEnd {
   readonly versions: number;
   /** The time of the first page, ms since the epoch. */
   readonly since: number;
+  readonly window?: HeldPage['window'];
 }
 
 type Entry = PageEntry & { readonly end: State };
@@ -61,7 +63,7 @@ export interface Copies {
   /** By default for all members. */
   save(members?: Iterable<PeerId>): void;
   /** A page with its entry, counted from 1. */
-  pageOf(member: PeerId, number: number): PageEntry & SignedPage;
+  pageOf(member: PeerId, number: number): HeldPage;
   parentOf(member: PeerId, number: number): number;
 }
 
@@ -150,6 +152,7 @@ export function createCopies({ log, signer, clock }: Deps): Copies {
         bytes: (last?.end.bytes ?? 0) + cost,
         versions,
         since: last?.end.since ?? now,
+        window: [Math.min(now, parent?.until ?? 0), now] as const,
       };
       const entry = {
         number: (last?.number ?? 0) + 1,
@@ -171,9 +174,9 @@ export function createCopies({ log, signer, clock }: Deps): Copies {
     parentOf: (member, number) => log.copies.entry(member, number)?.parent ?? 0,
     pageOf(member, number) {
       const last = lastOf(member);
-      const entry = number === last?.number ? last : log.copies.entry(member, number);
+      const entry = number === last?.number ? last : entryOf(member, number);
       if (entry === undefined) throw new RangeError(`the copy of ${member} has no page ${number}`);
-      return { ...entry, ...log.copies.content(member, number) };
+      return { ...entry, window: entry.end.window, ...log.copies.content(member, number) };
     },
   };
 }

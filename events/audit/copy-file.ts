@@ -8,7 +8,8 @@ import { parseBounded } from '../json-limits.ts';
 import { type Signer, signatureBytes, verify } from '../proof/ed25519.ts';
 import { keyOf } from '../proof/signed-note.ts';
 import { MAX_VERSIONS } from './copies.ts';
-import type { Copy, HeldPage } from './copy-log.ts';
+import type { Copy } from './copy-log.ts';
+import { type HeldEvents, type HeldPage, heldEventsOf } from './held-times.ts';
 import { type Mark, RECORD_START, type RecordEnd, readPage } from './record-page.ts';
 
 const COPY_FORMAT = 'arctic-copy/1';
@@ -24,7 +25,13 @@ const isHeader = Compile(
 );
 /** Follows the lines of a page. */
 const isHeld = Compile(
-  Type.Object({ kind: Type.Literal('held'), parent: Count, until_ms: Count, signature: Signature }),
+  Type.Object({
+    kind: Type.Literal('held'),
+    parent: Count,
+    until_ms: Count,
+    window_ms: Type.Optional(Type.Tuple([Count, Count])),
+    signature: Signature,
+  }),
 );
 const isSeal = Compile(Type.Object({ kind: Type.Literal('seal'), signature: Signature }));
 
@@ -44,8 +51,8 @@ export function* writeCopyFile(
   }
   yield summed('', { kind: 'copy', format: COPY_FORMAT, peer_id: copy.member, holder: holder.peerId });
   for (let number = 1; number <= pages; number += 1) {
-    const { text, parent, until, signature } = copy.pageOf(number);
-    yield summed(text, { kind: 'held', parent, until_ms: until, signature });
+    const { text, parent, until, window, signature } = copy.pageOf(number);
+    yield summed(text, { kind: 'held', parent, until_ms: until, window_ms: window, signature });
   }
   const signature = Buffer.from(holder.sign(sealMessage(sum))).toString('base64');
   yield `${JSON.stringify({ kind: 'seal', signature })}\n`;
@@ -55,6 +62,8 @@ export interface CopyFile extends Copy {
   readonly holder: PeerId;
   /** The last page of each version of the record, oldest first. */
   readonly versions: readonly { readonly page: number; readonly mark: Mark; readonly until: number }[];
+  /** The events of the version that ends with this page, in order. */
+  eventsUpTo(page: number): readonly HeldEvents[];
 }
 
 export interface CopyKeys {
@@ -73,7 +82,7 @@ export async function readCopyFile(
   const key = keyOf(Buffer.from(keys.member, 'base64'))?.object;
   if (key === undefined) return `the collector's history has no key of ${id}`;
   const sum = createHash('sha256');
-  const pages: (HeldPage & { readonly end: RecordEnd })[] = [];
+  const pages: (HeldPage & { readonly end: RecordEnd; readonly events: readonly HeldEvents[] })[] = [];
   let holder: PeerId | undefined;
   let [text, isSealed] = ['', false];
   for await (const line of lines) {
@@ -89,12 +98,13 @@ export async function readCopyFile(
       isSealed = true;
       continue;
     } else if (isHeld.Check(own)) {
-      const { parent, until_ms: until, signature } = own;
+      const { parent, until_ms: until, window_ms: window, signature } = own;
       const number = pages.length + 1;
       const before = parent === 0 ? RECORD_START : pages[parent - 1]?.end;
       const page = before ? readPage({ text, signature }, { id, key }, before) : 'its parent is missing';
       if (typeof page === 'string') return `page ${number}: ${page}`;
-      pages.push({ number, parent, until, text, signature, end: page.end });
+      const held = { number, parent, until, window, text, signature };
+      pages.push({ ...held, end: page.end, events: heldEventsOf(page, held) });
       text = '';
     } else text += `${line}\n`;
     sum.update(`${line}\n`);
@@ -112,5 +122,11 @@ export async function readCopyFile(
     versions,
     pageOf,
     parentOf: (at) => pageOf(at).parent,
+    eventsUpTo(last) {
+      const all = [];
+      for (let page = pages[last - 1]; page !== undefined; page = pages[page.parent - 1])
+        all.push(page.events);
+      return all.reverse().flat();
+    },
   };
 }

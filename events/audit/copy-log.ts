@@ -2,16 +2,15 @@
 import type Database from 'better-sqlite3';
 import type { Hlc, PeerId } from '../brand.ts';
 import { ArcticError } from '../errors.ts';
-import { type LogReader, MAX_TRANSACTION, type PageEntry, type SignedPage } from '../log/contract.ts';
+import { type LogReader, MAX_TRANSACTION } from '../log/contract.ts';
 import { chainKey } from '../log/heads.ts';
 import { publicKeyObject } from '../proof/ed25519.ts';
 import { forEachOf, inSlices, type Work } from '../slices.ts';
 import { MAX_SKEW_MS } from '../time/hlc.ts';
 import type { EventBody } from './format.ts';
+import { type HeldEvents, type HeldPage, heldEventsOf } from './held-times.ts';
 import { createLogBuilder, standIn } from './log-builder.ts';
 import { type Changes, RECORD_START, readPage } from './record-page.ts';
-
-export type HeldPage = Omit<PageEntry, 'state'> & SignedPage;
 
 /** A copy in a holder's log, or in a file. */
 export interface Copy {
@@ -41,6 +40,7 @@ export async function buildCopyLog(
   const member = { id: copy.member, key: publicKeyObject(Buffer.from(copy.publicKey, 'base64')) };
   const builder = createLogBuilder(db, `the copy of ${member.id}`);
   const next = (): number => (builder.last()?.position ?? 0) + 1;
+  const heldEvents: HeldEvents[] = [];
   let unknown = 0;
 
   /** A fork or a rewind may have left the member with changes that the source lacks. False if the log cannot go on. */
@@ -89,6 +89,7 @@ export async function buildCopyLog(
           'UNAVAILABLE',
           `page ${number} of the copy of ${member.id} is damaged: ${page}.`,
         );
+      heldEvents.push(...heldEventsOf(page, held));
       for (const line of page.lines) {
         if (line.kind === 'event') {
           const { recorded_ms: recordedAt, body, text, hash } = line;
@@ -105,4 +106,5 @@ export async function buildCopyLog(
   const until = await inSlices(adding());
   const keys = Object.fromEntries(changes.chains().map(({ origin, publicKey }) => [origin, publicKey]));
   await builder.finish({ ...keys, [member.id]: copy.publicKey }, until);
+  await inSlices(builder.fixCorrections(heldEvents));
 }

@@ -5,12 +5,13 @@ import { openDatabase } from '../log/schema.ts';
 import { timeOf } from '../time/hlc.ts';
 import { type HeaderLine, isWhole, type LeftOutLine, splitLink, type Words } from './format.ts';
 import { parseLine } from './line.ts';
-import { createLogBuilder, type Held, standIn } from './log-builder.ts';
+import { createLogBuilder, type Held, type Misdated, standIn } from './log-builder.ts';
 import { createAuditRows } from './rows.ts';
 
 export interface Imported {
   /** By hash: the words for each event that contains the license, and of which the export has no data. */
   readonly withheld: ReadonlyMap<string, Words>;
+  readonly misdated: readonly Misdated[];
 }
 
 /** The export does not state the time at which a withheld event arrived. */
@@ -68,7 +69,7 @@ export async function importExport(
       }
     }
     await builder.finish(keys, isLive ? Date.parse(header.exported_at) : undefined, header.flapping);
-    return { withheld };
+    return { withheld, misdated: builder.misdated };
   } finally {
     db.close();
   }

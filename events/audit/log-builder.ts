@@ -9,9 +9,13 @@ import { chainKey, headStatement } from '../log/heads.ts';
 import { INSERT_KEY, keyOf } from '../log/keys.ts';
 import { createRowQueries } from '../log/row-queries.ts';
 import { INSERT_EVENT, rowOf, type Statement } from '../log/rows.ts';
+import { createCorrections } from '../log/times.ts';
+import { forEachOf, type Work } from '../slices.ts';
+import { CORRECTIONS, correctionAt } from '../time/clock-steps.ts';
 import { FLAPPING, type Summary } from '../time/flapping.ts';
 import { RECORD_END } from '../time/gaps.ts';
 import type { EventBody } from './format.ts';
+import { type HeldEvents, provenTime, refutes } from './held-times.ts';
 
 /** Events of one transaction, about 3 ms. */
 const BATCH = 200;
@@ -27,6 +31,12 @@ export interface Held {
   readonly text: string;
   readonly hash: string;
   signature: string | null;
+}
+
+/** A local event whose stored time contradicts its signed one. The new log has the signed time. */
+export interface Misdated {
+  readonly position: number;
+  readonly stored: number;
 }
 
 /** Keeps the place of an event whose data is not at hand. */
@@ -79,20 +89,26 @@ export function createLogBuilder(db: Database.Database, path: string) {
   const ends = new Map<string, Held>();
   const done: Held[] = [];
   const flapping = createFlappingWatch();
+  const misdated: Misdated[] = [];
   let last: Held | undefined;
 
   return {
     last: () => last,
+    misdated: misdated as readonly Misdated[],
     /** The number of events of a chain so far. */
     lengthOf: (chain: string): number => ends.get(chain)?.body.seq ?? 0,
-    add(event: Held): void {
-      if (event.position !== (last?.position ?? 0) + 1)
+    add(given: Held): void {
+      if (given.position !== (last?.position ?? 0) + 1)
         throw new ArcticError(
           'INVALID_REQUEST',
-          `the export lacks the event before position ${event.position}`,
+          `the export lacks the event before position ${given.position}`,
         );
-      const key = chainKey(event.body.origin, event.body.stream);
+      const { body, recordedAt: stored } = given;
+      const key = chainKey(body.origin, body.stream);
       const previous = ends.get(key);
+      const proven = body.stream === 'local' ? provenTime(stored, body.hlc, previous?.body.hlc) : stored;
+      const event = proven === stored ? given : { ...given, recordedAt: proven };
+      if (proven !== stored) misdated.push({ position: given.position, stored });
       if (previous !== undefined && done.push(previous) >= BATCH) store(done.splice(0));
       ends.set(key, event);
       flapping.take(event);
@@ -129,6 +145,16 @@ export function createLogBuilder(db: Database.Database, path: string) {
       if (damped) write([PUT_META, [[FLAPPING, JSON.stringify(damped)]]]);
       const [queries, head] = [createRowQueries(db, path), () => last?.position ?? 0];
       await createIndexer({ db, queries, head, write: (run) => db.transaction(run)(), onError: () => {} })();
+    },
+    /** Stores the corrections of a finished log's clock, without those that the holder of its copy refutes. */
+    *fixCorrections(held: readonly HeldEvents[]): Work {
+      const claimed = yield* createCorrections(createRowQueries(db, path))(last?.position ?? 0);
+      const kept = new Set(claimed);
+      yield* forEachOf(held, (events) => {
+        const correction = correctionAt(claimed, events.until);
+        if (correction !== undefined && refutes(events, correction.ms)) kept.delete(correction);
+      });
+      write([PUT_META, [[CORRECTIONS, JSON.stringify([...kept])]]]);
     },
   };
 }

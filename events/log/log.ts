@@ -26,7 +26,7 @@ import { lookUp } from './keys.ts';
 import { lockLog } from './lock.ts';
 import { chainTerms, createReads, vectorOf } from './read.ts';
 import { examineBatch } from './receive.ts';
-import { createRowQueries, type RowQueries } from './row-queries.ts';
+import { createRowQueries, metaOf, type RowQueries } from './row-queries.ts';
 import { eventAsWritten, eventOf, rowOf } from './rows.ts';
 import { openDatabase, openDatabaseReadOnly } from './schema.ts';
 import { createStore, type Transaction } from './store.ts';
@@ -93,9 +93,14 @@ export function openLogReader(options: { readonly path: string; readonly verify?
 }
 
 /** Reads a database that is open already, and closes it with the reader. `path` names it in errors. */
-export function readerOn(db: Database.Database, path: string, verify: Scope = 'none'): LogReader {
+export function readerOn(
+  db: Database.Database,
+  path: string,
+  verify: Scope = 'none',
+  beforeQuery?: () => void,
+): LogReader {
   try {
-    const queries = createRowQueries(db, path);
+    const queries = createRowQueries(db, path, beforeQuery);
     const origin = ownOrigin(queries, path);
     // Of one moment, while an agent may be writing.
     db.transaction(() => expectSound(queries, path, verify))();
@@ -395,9 +400,6 @@ function expectIdentity(queries: RowQueries, options: LogOptions, origin: PeerId
       'Restore the matching peer.key, or remove the database and bootstrap again',
   );
 }
-
-const metaOf = (queries: RowQueries, key: string): string | undefined =>
-  queries.get<[string]>('SELECT value FROM meta WHERE key = ?', key)?.[0];
 
 const headPosition = (queries: RowQueries): Position =>
   (queries.get<[number | null]>('SELECT max(position) FROM events')?.[0] ?? 0) as Position;

@@ -9,8 +9,14 @@ export interface RowQueries {
   define(name: string, of: (position: number) => boolean | number): void;
 }
 
-/** Statements are compiled once by their text. Write `LIMIT +?`: with a bare parameter SQLite compiles again at every run. */
-export function createRowQueries(db: Database.Database, path: string): RowQueries {
+export const metaOf = (queries: RowQueries, key: string): string | undefined =>
+  queries.get<[string]>('SELECT value FROM meta WHERE key = ?', key)?.[0];
+
+/**
+ * Statements are compiled once by their text. Write `LIMIT +?`: with a bare parameter SQLite compiles again at every run.
+ * @param beforeQuery may throw, and so end the work that reads
+ */
+export function createRowQueries(db: Database.Database, path: string, beforeQuery?: () => void): RowQueries {
   const prepared = new Map<string, Database.Statement>();
   const statement = (sql: string): Database.Statement => {
     let found = prepared.get(sql);
@@ -21,6 +27,7 @@ export function createRowQueries(db: Database.Database, path: string): RowQuerie
     return found;
   };
   const guarded = <T>(run: () => T): T => {
+    beforeQuery?.();
     try {
       return run();
     } catch (error) {

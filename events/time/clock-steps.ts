@@ -26,6 +26,11 @@ export interface Correction {
   readonly ms: number;
 }
 
+/** The agent notices a step or a pause with its next tick, so only the events of this time can lie between the two. */
+export const MAX_NOTICE_MS = 5_000;
+/** The key in `meta` of a log that was built from a copy: its corrections, as far as the holder's times allow them. */
+export const CORRECTIONS = 'clock_corrections';
+
 /** A person who sets a clock back by hand misses the right time by up to this share of the error. */
 const MAX_RESIDUE = 0.05;
 /** A return is searched among this many earlier steps. */
@@ -71,9 +76,10 @@ export function correctionsOf(steps: readonly ClockStep[]): readonly Correction[
       corrections.push({ after, until: restart.position - 1, ms: -ms });
     else open.push(step);
   }
-  for (const step of open) {
-    const isFirstOfRun = (steps[steps.indexOf(step) - 1]?.after ?? 0) < step.start.position;
-    if (isFirstOfRun && wasWrongFromStart(step))
+  const unreturned = new Set(open);
+  for (const [at, step] of steps.entries()) {
+    const isFirstOfRun = (steps[at - 1]?.after ?? 0) < step.start.position;
+    if (unreturned.has(step) && isFirstOfRun && wasWrongFromStart(step))
       corrections.push({ after: step.start.position - 1, until: step.after, ms: step.ms });
   }
   return corrections;
@@ -93,4 +99,20 @@ export function flattened(corrections: readonly Correction[]): readonly Correcti
     sum += ms;
     return sum !== 0 && after < until ? [{ after, until, ms: sum }] : [];
   });
+}
+
+/** The number of flattened corrections that begin before a position. */
+export function countBefore(corrections: readonly Correction[], position: number): number {
+  let [low, high] = [0, corrections.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if ((corrections[middle] as Correction).after < position) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+export function correctionAt(corrections: readonly Correction[], position: number): Correction | undefined {
+  const last = corrections[countBefore(corrections, position) - 1];
+  return last !== undefined && position <= last.until ? last : undefined;
 }

@@ -7,6 +7,7 @@ import { groupBy } from '../../events/group-by.ts';
 import type { LogReader } from '../../events/log/contract.ts';
 import { OUTAGE_EVENTS } from '../../events/problems.ts';
 import { sorting, type Work } from '../../events/slices.ts';
+import { MAX_NOTICE_MS } from '../../events/time/clock-steps.ts';
 import {
   type DampedLog,
   summariesAfter,
@@ -20,6 +21,7 @@ import {
   gapBetween,
   gapEndedBy,
   lastBoundary,
+  lastSignOfLife,
   type RunLog,
 } from '../../events/time/gaps.ts';
 import { isoTime } from '../../events/time/hlc.ts';
@@ -92,6 +94,18 @@ type Step = AnyEvent | (Point & { readonly gap: Gap });
 /** Steps in order of position. A page may be empty. */
 type Pages = Iterable<readonly Step[]>;
 
+/** A member can claim a pause, a step or a crash for any earlier time. The events that it recorded in that time still count. */
+function lastEventIn(log: PeriodLog, { cause, from, end }: Gap): Point | undefined {
+  if (end === undefined || !['agent_paused', 'clock_stepped', 'agent_crashed'].includes(cause))
+    return undefined;
+  const before = log.positionAt((log.recordedAt(end.position) ?? 0) - MAX_NOTICE_MS);
+  const position = Math.min(before, end.position - 1) as Position;
+  const ms = lastSignOfLife(log, position);
+  return ms > from + MAX_NOTICE_MS
+    ? { position: Math.min(position, log.positionAt(ms)) as Position, ms }
+    : undefined;
+}
+
 /** The boundaries after a position, each behind the gap that it ends. */
 function* runs(log: PeriodLog, after: Position): Pages {
   let begin = lastBoundary(log, after);
@@ -101,9 +115,10 @@ function* runs(log: PeriodLog, after: Position): Pages {
     const last = (end === undefined ? log.head : end.position - 1) as Position;
     // Most gaps hold no event, which spares the search.
     const reached = (log.recordedAt(last) ?? 0) <= gap.from ? last : Math.min(last, log.positionAt(gap.from));
+    const start = (reached < last ? lastEventIn(log, gap) : undefined) ?? { position: reached, ms: gap.from };
     // Behind the damped events of that position.
-    const position = (Math.max(reached, begin?.position ?? 0) + 0.9999) as Position;
-    return [{ position, ms: gap.from, gap }];
+    const position = (Math.max(start.position, begin?.position ?? 0) + 0.9999) as Position;
+    return [{ position, ms: start.ms, gap }];
   };
   for (const page of log.pages({ types: BOUNDARIES, after, limit: 16 }))
     for (const end of page) {

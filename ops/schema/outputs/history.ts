@@ -225,6 +225,13 @@ export const AUDITED_BUNDLE = Type.Object(
       ),
       { description: "The parts of the report's period for which the bundle has no record of a member." },
     ),
+    redated: Type.Array(
+      Type.Object(
+        { peer_id: PeerIdField, name: Type.String(), events: Count, from: Time, until: Time },
+        strict,
+      ),
+      { description: "The members that have changed the times of events in the report's period." },
+    ),
     written_by: Nullable(Type.String({ description: 'The version of Arctic that computed the report.' })),
     report_check: Nullable(
       Type.Enum(['exact', 'figures', 'rows'], {

@@ -13,6 +13,7 @@ import { isoTime } from '../../../events/time/hlc.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import { isMember } from '../../commands/peers.ts';
 import type { ApiContext, App } from '../context.ts';
+import { createWorkBudget, type WorkBudget } from '../limits/work-budget.ts';
 import { type OfflineApi, offlineApiOn } from '../offline.ts';
 import { operationOf } from '../schemas/operations.ts';
 import { recordAudit } from './audit.ts';
@@ -46,6 +47,7 @@ interface Opened {
   /** The state of the copy from which it was built. */
   readonly stamp: string;
   readonly api: Promise<OfflineApi>;
+  readonly budget: WorkBudget;
   users: number;
   cancel: () => void;
 }
@@ -73,7 +75,7 @@ export function copyEndpoints(app: App, context: ApiContext): void {
     return { copy, ...summary };
   }
 
-  async function build(copy: Copy, pages: number): Promise<OfflineApi> {
+  async function build(copy: Copy, pages: number, budget: WorkBudget): Promise<OfflineApi> {
     const db = openScratchDatabase({ origin: copy.member, publicKey: copy.publicKey, createdAtMs: 0 });
     try {
       await buildCopyLog(copy, pages, log, db);
@@ -81,7 +83,15 @@ export function copyEndpoints(app: App, context: ApiContext): void {
       db.close();
       throw error;
     }
-    return offlineApiOn(readerOn(db, `the copy of ${copy.member}`), clock);
+    budget.renew();
+    return offlineApiOn(readerOn(db, `the copy of ${copy.member}`, 'none', budget.spend), clock);
+  }
+
+  function open(copy: Copy, pages: number, stamp: string): Opened {
+    const name = views.peers.get(copy.member)?.name;
+    const message = `the copy of the record of ${name} takes too long to search. Ask about a shorter period, or run 'arctic audit export --all' and query the bundle with --db.`;
+    const budget = createWorkBudget(clock, () => new ArcticError('UNAVAILABLE', message));
+    return { stamp, api: build(copy, pages, budget), budget, users: 0, cancel: () => {} };
   }
 
   const close = ({ api }: Opened): Promise<void> => api.then((one) => one.close()).catch(() => {});
@@ -97,7 +107,7 @@ export function copyEndpoints(app: App, context: ApiContext): void {
     const { copy, pages, until } = requireCopy(member);
     const stamp = `${pages} ${until}`;
     if (opened.get(member)?.stamp !== stamp) evict(member);
-    const one = opened.get(member) ?? { stamp, api: build(copy, pages), users: 0, cancel: () => {} };
+    const one = opened.get(member) ?? open(copy, pages, stamp);
     opened.delete(member);
     opened.set(member, one);
     for (const oldest of [...opened.keys()].slice(0, -MAX_OPEN)) evict(oldest);
@@ -105,7 +115,11 @@ export function copyEndpoints(app: App, context: ApiContext): void {
     one.cancel = clock.after(IDLE_MS, () => evict(member));
     one.users += 1;
     try {
-      return await (await one.api).get(url);
+      one.budget.renew();
+      const answer = await (await one.api).get(url);
+      // A reader that was stopped midway is not used again.
+      one.budget.spend();
+      return answer;
     } catch (error) {
       if (opened.get(member) === one) evict(member);
       throw error;

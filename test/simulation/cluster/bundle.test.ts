@@ -263,9 +263,14 @@ t.test('an edited report fails under a new seal, whichever version it claims', a
 t.test('exports and seals are events, with their authors', async (t) => {
   const seal = JSON.parse(readFileSync(inside('seal.json'), 'utf8'));
   const actor = { id: said.auditor };
-  t.match(said.audits.slice(0, 3), [
+  t.match(said.audits.slice(0, 5), [
     { type: 'audit.exported', actor, data: { format: 'jsonl', without_license: true } },
-    { type: 'audit.exported', actor, entity: said.dead.peer_id, data: { format: 'copy' } },
+    ...said.copies.map(({ peer_id }) => ({
+      type: 'audit.exported',
+      actor,
+      entity: peer_id,
+      data: { format: 'copy' },
+    })),
     { type: 'audit.sealed', actor, data: { sha256: seal.sha256 } },
   ]);
 });

@@ -3,9 +3,11 @@ import { createHash } from 'node:crypto';
 import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
+import { compareWithCopy } from '../../../events/audit/comparison.ts';
 import { createCopies, MAX_VERSIONS } from '../../../events/audit/copies.ts';
 import { readCopyFile, writeCopyFile } from '../../../events/audit/copy-file.ts';
 import { buildCopyLog } from '../../../events/audit/copy-log.ts';
+import { provenTime } from '../../../events/audit/held-times.ts';
 import { backUpLog } from '../../../events/log/backup.ts';
 import { readerOn } from '../../../events/log/log.ts';
 import { writeRewound } from '../../../events/log/rewind.ts';
@@ -13,6 +15,7 @@ import { openScratchDatabase } from '../../../events/log/schema.ts';
 import { createSigner } from '../../../events/proof/ed25519.ts';
 import { atOnce } from '../../../events/slices.ts';
 import { RECORD_END } from '../../../events/time/gaps.ts';
+import { formatHlc } from '../../../events/time/hlc.ts';
 import { seeds } from '../../seeds.ts';
 import {
   agentStarted,
@@ -34,8 +37,11 @@ const rowsOf = (log) =>
 function pair(t) {
   const directory = temporaryDirectory(t);
   const clock = setClock();
+  /** The error of the branch's clock. */
+  const skew = { ms: 0 };
   const open = (n, name) => {
-    const log = openHost({ path: join(directory, name), n, clock });
+    const now = () => clock.now() + (n === 2 ? skew.ms : 0);
+    const log = openHost({ path: join(directory, name), n, clock: { ...clock, now } });
     t.teardown(() => log.close());
     return { log, copies: createCopies({ log, signer: createSigner(seedOf(n)), clock }) };
   };
@@ -57,11 +63,11 @@ function pair(t) {
     pageOf: (number) => copies.pageOf(id, number),
     parentOf: (number) => copies.parentOf(id, number),
   });
-  async function rebuilt(holder = hq, page = holder.copies.summaryOf(id).pages) {
+  async function rebuilt(holder = hq, page = holder.copies.summaryOf(id).pages, onQuery?: () => void) {
     const db = openScratchDatabase({ origin: id, publicKey: '', createdAtMs: 0 });
     await buildCopyLog(copyIn(holder), page, holder.log, db);
     t.teardown(() => db.close());
-    return readerOn(db, 'copy');
+    return readerOn(db, 'copy', 'none', onQuery);
   }
   const fileOf = () =>
     [
@@ -72,7 +78,7 @@ function pair(t) {
     ].join('');
   const read = (text, holder = base64(keyOf(1))) =>
     readCopyFile(text.trimEnd().split('\n'), id, { member: base64(keyOf(2)), holder: () => holder });
-  return { directory, clock, open, hq, branch, id, sync, rebuilt, fileOf, read };
+  return { directory, clock, skew, open, hq, branch, id, sync, rebuilt, fileOf, read };
 }
 
 t.test("the log that is built from a copy is the member's own, row by row", async (t) => {
@@ -131,6 +137,60 @@ t.test('a rewritten record stands beside the earlier one, for a limited number o
   for (let n = 3; n <= MAX_VERSIONS; n += 1) rewrite(n);
   t.match(rewrite(99).outcome, /has replaced its record 32 times/);
   t.equal(hq.copies.summaryOf(id).versions, MAX_VERSIONS);
+});
+
+const HOUR = 3_600_000;
+
+for (const wasWrong of [true, false])
+  t.test(`a later step of the clock counts only if the holder saw a wrong one: ${wasWrong}`, async (t) => {
+    const { clock, skew, hq, branch, id, sync, rebuilt, fileOf, read } = pair(t);
+    const record = (event, laterMs = 60_000) => {
+      branch.log.append([event], operator);
+      sync();
+      clock.advance(laterMs);
+      hq.copies.confirm(id, clock.now());
+    };
+    record(agentStopped('x'), 2 * HOUR);
+    const startedAt = clock.now();
+    skew.ms = wasWrong ? HOUR : 0;
+    record(agentStarted);
+    // In both cases the step says that the clock was an hour ahead since the start.
+    skew.ms -= HOUR;
+    record({ type: 'clock.stepped', entity: id, data: { step_ms: -HOUR, after: 2 } });
+    t.equal(branch.log.recordedAt(2), wasWrong ? startedAt : startedAt - HOUR);
+    t.equal((await rebuilt()).recordedAt(2), startedAt);
+    const copy = await read(fileOf());
+    t.strictSame(compareWithCopy(branch.log, { withheld: new Map() }, copy.eventsUpTo(3)), {
+      events: 'same',
+      redating: wasWrong ? undefined : { events: 1, from: startedAt - HOUR, until: startedAt },
+    });
+  });
+
+t.test('the signed time of a local event replaces a stored one that contradicts it', async (t) => {
+  const proven = (stored: number, counter: number, previous = formatHlc(1, 0)) =>
+    provenTime(stored, formatHlc(100_000, counter), previous);
+  t.same([proven(99_990, 0), proven(127_000, 0), proven(73_000, 0)], [99_990, 100_000, 100_000]);
+  t.same([proven(127_000, 3), proven(73_000, 3)], [100_000, 73_000], 'a reading with a counter may be ahead');
+  t.equal(proven(73_000, 0, formatHlc(99_999, 0xffff)), 73_000, 'and so may one after an overflow');
+});
+
+t.test('the search for a time does not ask about each step of the clock', async (t) => {
+  const { clock, branch, id, sync, rebuilt } = pair(t);
+  branch.log.append([agentStarted], operator);
+  const before = clock.now();
+  clock.advance(60_000);
+  const step = (_, at: number) => ({
+    ...{ type: 'clock.stepped', entity: id },
+    data: { step_ms: at % 2 ? -2_000 : 2_000, after: at + 1 },
+  });
+  branch.log.append(Array.from({ length: 1_000 }, step), operator);
+  sync();
+  let queries = 0;
+  const log = await rebuilt(undefined, undefined, () => queries++);
+  t.same([log.positionAt(before), log.clockCorrection(2)], [1, -2_000]);
+  queries = 0;
+  t.equal(log.positionAt(before + 1), 1);
+  t.ok(queries < 20, `${queries} queries`);
 });
 
 t.test('a flood stops at the limit, which grows with each day', async (t) => {

@@ -160,7 +160,15 @@ useAll<Omit<Log, 'origin' | 'head' | 'writes' | 'subscribe' | 'indexed'>>({
   entityVersion: () => log.entityVersion(SERVICE),
   recordedAt: () => log.recordedAt(first),
   clockCorrection: () => log.clockCorrection(first),
-  positionAt: () => log.positionAt(0),
+  positionAt() {
+    const step = (step_ms: number) => ({
+      type: 'clock.stepped',
+      entity: origin,
+      data: { step_ms, after: log.head },
+    });
+    for (const ms of [2_000, -2_000]) log.append([step(ms)], operator);
+    log.positionAt(0);
+  },
   latestSnapshot: () => log.latestSnapshot('views'),
   subscribeFrom: () => log.subscribeFrom(log.head, () => undefined),
   meta: () => useAll<Log['meta']>({ set: () => log.meta.set('a', 'b'), get: () => log.meta.get('a') }),

@@ -515,6 +515,21 @@ for (const ms of [DAY_MS, 20_000, -20_000, -DAY_MS])
     );
   });
 
+t.test('a step or a pause that is claimed afterwards dates no earlier event', async (t) => {
+  const { at, periods, log } = createEntry(t);
+  const stepped = (step_ms: number, after: number) => event('clock.stepped', ENTRY, { step_ms, after });
+  await at(10, ...DOWN);
+  const down = log.head;
+  await at(37, ...UP);
+  const up = log.head;
+  await at(100, stepped(27_000, down), stepped(-27_000, up));
+  t.same(periods(WEB).slice(0, 1), ['10-37 direct exit_down']);
+  await at(110, ...DOWN);
+  await at(130, ...UP);
+  await at(200, event('agent.paused', ENTRY, { pause_ms: 95_000 }));
+  t.same(periods(WEB).slice(-2), ['110-130 direct exit_down', '130-200 unknown agent_paused']);
+});
+
 t.test('a clock may return in several steps, roughly, or with a reboot', async (t) => {
   const { at, step, kill, start, periods } = createEntry(t, true);
   async function outage(second: number) {
