@@ -26,6 +26,8 @@ export interface MemberRecord {
   readonly holder: string | undefined;
   /** The copy's other versions, which may have events that the member has lost or rewritten. */
   readonly others: readonly OtherVersion[];
+  /** The hashes of the withheld events. An export does not state their times. */
+  readonly undated: readonly string[];
   /** Set if events of the history have other times by their signatures, or in the copy. */
   readonly redating: Redating | undefined;
 }
@@ -56,7 +58,11 @@ function compareTimes(imported: ImportedHistory, versions: readonly Version[]) {
       (one) => one ?? [],
     );
     const whole = all.reduce(joinRedatings, undefined);
-    return { others, redating: whole && { ...whole, events: Math.max(...all.map(({ events }) => events)) } };
+    return {
+      others,
+      undated: [...imported.withheld.keys()],
+      redating: whole && { ...whole, events: Math.max(...all.map(({ events }) => events)) },
+    };
   });
 }
 

@@ -1,4 +1,6 @@
 /** `audit verify` for a bundle. */
+import { mkdtempSync } from 'node:fs';
+import { join } from 'node:path';
 import type { BundleMember } from '../../events/audit/bundle.ts';
 import { judgeWitnesses, lossFaults, type WitnessDemand } from '../../events/audit/wholeness.ts';
 import { EXIT } from '../../events/errors.ts';
@@ -13,6 +15,7 @@ import { printable } from '../output/terminal.ts';
 import { counted } from '../text/audit-verdict.ts';
 import { type Bundle, type OpenedBundle, openBundle } from './bundle.ts';
 import { checkReport } from './check-report.ts';
+import { checkContinuity } from './continuity.ts';
 import { withFindings } from './findings.ts';
 import { isSound } from './history.ts';
 import { lackText, redatedIn, redatedText, reportOf } from './report.ts';
@@ -84,12 +87,16 @@ const recompute = (bundle: OpenedBundle, version: string) =>
     return { ...report.summary, redated: redatedIn(findings), check };
   });
 
-/** @param version of the program that verifies */
+/**
+ * @param version of the program that verifies
+ * @param earlier the bundle that this one must continue
+ */
 export async function verdictOn(
   bundle: Bundle,
   demand: Demand | undefined,
   version: string,
   show: (text: string) => void,
+  earlier?: Bundle & { readonly path: string },
 ) {
   const { index, seal, opened } = bundle;
   const checked = [];
@@ -100,11 +107,14 @@ export async function verdictOn(
   const ofCopies = opened ? await copyFaults(opened) : [];
   show('computing the report');
   const { check, records = [], lacking = [], redated = [] } = opened ? await recompute(opened, version) : {};
+  if (earlier) show(`comparing with ${printable(earlier.path)}`);
+  const series = opened && earlier && (await checkContinuity(opened, earlier, earlier.path));
   const faults = [
     ...bundle.faults,
     ...checked.flatMap((one) => one.faults),
     ...ofCopies,
     ...(check?.faults ?? []),
+    ...(series?.faults ?? []),
   ];
   const copyOf = (id: string) => {
     const { holder = null, until = null } = records.find(({ peer_id }) => peer_id === id) ?? {};
@@ -129,7 +139,16 @@ export async function verdictOn(
     redated,
     written_by: index?.written_by ?? null,
     report_check: check?.level ?? null,
-    warnings: check?.warnings ?? [],
+    warnings: [...(check?.warnings ?? []), ...(series?.warnings ?? [])],
+    continues:
+      earlier?.seal && series?.faults.length === 0
+        ? {
+            file: earlier.path,
+            sealed_at: earlier.seal.sealed_at,
+            members: series.continuing,
+            broken: series.broken,
+          }
+        : null,
   };
 }
 
@@ -159,6 +178,13 @@ function checkText({ report_check, written_by }: Verdict): string {
     : 'This bundle has the format of Arctic 1.9, so the sentences of its report were not compared with the histories.';
 }
 
+function continuityText({ file, sealed_at, members, broken }: NonNullable<Verdict['continues']>): string {
+  const earlier = `${file}, which was sealed at ${utcText(sealed_at)}`;
+  return broken.length === 0
+    ? `Every history continues the one in ${earlier}.`
+    : `${members.length} of ${members.length + broken.length} histories continue those in ${earlier}.`;
+}
+
 function lastLine(path: string, verdict: Verdict, { output: { style } }: Context): string {
   const { members, former, lacking, bundle_faults: faults } = verdict;
   const missing = members.filter((one) => one.missing !== null).map(({ name }) => name);
@@ -174,6 +200,12 @@ function lastLine(path: string, verdict: Verdict, { output: { style } }: Context
   const redated = verdict.redated.map(({ name }) => name).join(', ');
   if (redated !== '')
     return style.yellow(printable(`${path} verifies, but times were changed in the record of ${redated}.`));
+  if (verdict.continues?.broken.length)
+    return style.yellow(
+      printable(
+        `${path} verifies, but lacks events of ${verdict.continues.broken.join(', ')} that ${verdict.continues.file} has.`,
+      ),
+    );
   const copies = former.filter(({ copied_until }) => copied_until !== null).length;
   const also = copies > 0 ? `, and the record of ${counted(copies, 'former member')}` : '';
   const color = verdict.report_check === 'exact' ? style.green : style.yellow;
@@ -198,6 +230,7 @@ function describe(path: string, verdict: Verdict, pinned: boolean, context: Cont
               `  ${one.name.padEnd(width)}  former member${one.left_at === null ? '' : ` since ${utcText(one.left_at)}`}, with ${copyText(one)}`,
           ),
           ...(faults.length === 0 ? [checkText(verdict)] : []),
+          ...(verdict.continues ? [continuityText(verdict.continues)] : []),
           ...verdict.warnings.map((text) => `Warning: ${text}.`),
           ...verdict.redated.map((one) => `Warning: ${redatedText(one)}.`),
           ...verdict.lacking.map((one) => `Warning: the bundle ${lackText(one)}.`),
@@ -223,11 +256,14 @@ export async function verifyBundle(
   path: string,
   rootKeys: readonly string[],
   demand: Demand | undefined,
+  against: string | undefined,
 ): Promise<number> {
   const verdict = await inTemporaryDirectory('arctic-audit-', (directory) =>
-    withProgress(context, 'verifying', async (show) =>
-      verdictOn(await openBundle(path, directory, rootKeys), demand, readBuild().version, show),
-    ),
+    withProgress(context, 'verifying', async (show) => {
+      const open = (file: string) => openBundle(file, mkdtempSync(join(directory, 'bundle-')), rootKeys);
+      const earlier = against === undefined ? undefined : { ...(await open(against)), path: against };
+      return verdictOn(await open(path), demand, readBuild().version, show, earlier);
+    }),
   );
   await context.output.either(verdict, () => describe(path, verdict, rootKeys.length > 0, context));
   return verdict.sound ? EXIT.success : EXIT.general;

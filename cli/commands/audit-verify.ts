@@ -173,11 +173,21 @@ export const verifyExport: Run = async (context, input) => {
     );
   const bundle = [...paths, against].find((path) => path !== undefined && isBundle(path));
   if (bundle !== undefined) {
-    if (paths.length > 1 || against !== undefined)
+    if (paths.length > 1 || ![...paths, against ?? bundle].every(isBundle))
       throw usageFailure(
-        `${bundle} is a bundle and cannot be verified together with other files. Run: arctic audit verify ${bundle}`,
+        `${bundle} is a bundle and cannot be verified together with other files. Run 'arctic audit verify ${bundle}'. To check that it continues an earlier bundle, add --against EARLIER.`,
       );
-    return (await import('../audit/verify-bundle.ts')).verifyBundle(context, bundle, rootKeys, demand);
+    if ((since ?? (demand ? null : until)) !== null)
+      throw usageFailure(
+        'a bundle states the period of its report, so it cannot be verified with --since or --until.',
+      );
+    return (await import('../audit/verify-bundle.ts')).verifyBundle(
+      context,
+      bundle,
+      rootKeys,
+      demand,
+      against,
+    );
   }
   const period = paths.length > 1 ? { since: null, until: null } : { since, until };
   const full = against === undefined ? undefined : await verifiedExport(context, against, rootKeys);

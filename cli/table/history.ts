@@ -411,7 +411,7 @@ export const AUDIT: Group = {
         "key inside the file, and you should compare that key with the output of 'arctic cluster " +
         "identity' on the exporting host. If you give several exports from one host, in any order, they " +
         'must have no gaps or overlaps. To verify a CSV report, also pass a full export from the same ' +
-        'host with --against.',
+        'host with --against. To check that a bundle continues an earlier one, pass that bundle with --against.',
       args: [
         {
           name: 'FILE',
@@ -432,9 +432,9 @@ export const AUDIT: Group = {
         {
           name: 'against',
           type: 'text',
-          value: 'EXPORT',
+          value: 'FILE',
           summary:
-            'Verify a CSV report by comparing it with this unfiltered export from the same host. The export does not need to contain the license.',
+            'For a bundle, an earlier bundle whose histories it must continue. For a CSV report, an unfiltered export from the same host, with or without the license.',
           completes: 'file',
         },
         {
@@ -459,6 +459,10 @@ export const AUDIT: Group = {
       ],
       examples: [
         { line: 'arctic audit verify audit.tar.gz --root-key hq.json', says: 'check a bundle' },
+        {
+          line: 'arctic audit verify april.tar.gz --against march.tar.gz',
+          says: "check that it continues last month's",
+        },
         { line: 'arctic audit verify march.jsonl', says: 'check an export' },
         { line: 'arctic audit verify march.jsonl april.jsonl', says: 'check a series' },
         { line: 'arctic audit verify changes.csv --against all.jsonl', says: 'check a report' },

@@ -58,6 +58,7 @@ const SLOW = [
   'simulation/clients',
   'simulation/clocks',
   'simulation/cluster/bundle',
+  'simulation/cluster/bundle-series',
   'simulation/cluster/interrupted-join',
   'simulation/cluster/local-networks',
   'simulation/cluster/moved-hub',

@@ -240,6 +240,20 @@ export const AUDITED_BUNDLE = Type.Object(
       }),
     ),
     warnings: Texts,
+    continues: Nullable(
+      Type.Object(
+        {
+          file: Type.String(),
+          sealed_at: Time,
+          members: Type.With(Texts, { description: 'The members whose history continues the earlier one.' }),
+          broken: Type.With(Texts, { description: 'The others. `warnings` has the reason for each.' }),
+        },
+        {
+          ...strict,
+          description: 'The earlier bundle of `--against`, unless the comparison has found a fault.',
+        },
+      ),
+    ),
   },
   strict,
 );
