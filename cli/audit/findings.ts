@@ -2,13 +2,13 @@
 import type { BundleIndex } from '../../events/audit/bundle.ts';
 import type { Redating } from '../../events/audit/comparison.ts';
 import type { LogReader } from '../../events/log/contract.ts';
+import { RECORD_END } from '../../events/log/contract.ts';
 import { lastLocal, localEvent } from '../../events/log/local-chain.ts';
 import { inSlices } from '../../events/slices.ts';
-import { RECORD_END } from '../../events/time/gaps.ts';
 import { isoTime, MAX_SKEW_MS } from '../../events/time/hlc.ts';
 import { CAUSES, type Period } from '../../events/time/period.ts';
-import { periodsIn, sourceOfLogs } from '../../projections/history/log-source.ts';
-import { exitUses, periodsOf } from '../../projections/history/periods.ts';
+import { sourceOfLogs } from '../../projections/history/log-source.ts';
+import { usesAndPeriods } from '../../projections/history/periods.ts';
 import {
   type Claim,
   claimOf,
@@ -19,6 +19,7 @@ import {
   stretchOf,
 } from '../../projections/history/service-times.ts';
 import { type Collected, collect, type HostRecord, type Source } from '../../projections/verdict/collect.ts';
+import { type MergeResult, merge } from '../../projections/verdict/merge.ts';
 import { type Peer, withLog } from './history.ts';
 import { asUnreadable, type MemberRecord, type Records } from './records.ts';
 
@@ -45,6 +46,7 @@ export interface Findings {
   readonly own: LogReader;
   readonly range: Stretch;
   readonly collected: Collected;
+  readonly merged: MergeResult;
   /** The collector comes first. */
   readonly members: readonly MemberFindings[];
   /** The life of each service, without overlaps. */
@@ -62,8 +64,9 @@ async function readLog(log: LogReader, range: Stretch, end: number) {
   const question = { since: instant(range.from), until: instant(Math.min(range.until, recorded - 1)) };
   const lasting = <Span extends { readonly until: string | null }>(span: Span): Span =>
     span.until === isoTime(recorded) ? { ...span, until: null } : span;
-  const { periods } = await inSlices(periodsOf(log, { ...question, exposed: 'problems' }));
-  const carried = (await inSlices(exitUses(log, question))).map(
+  const { uses, periodsWith } = await inSlices(usesAndPeriods(log, question));
+  const { periods } = await inSlices(periodsWith('problems'));
+  const carried = uses.map(
     (use): Claim => ({
       ...overlapOf(stretchOf(lasting(use)), { from: 0, until: end }),
       ...{
@@ -77,7 +80,8 @@ async function readLog(log: LogReader, range: Stretch, end: number) {
     }),
   );
   return {
-    periods: await periodsIn(log, { first: range.from, last: range.until }, recorded),
+    // These also have the traffic that has lost its route for good.
+    periods: (await inSlices(periodsWith('all'))).periods.map(lasting),
     claims: [...carried, ...periods.flatMap((one) => claimOf(peer_id, lasting(one), end) ?? [])],
   };
 }
@@ -242,7 +246,14 @@ async function findingsIn(
     });
     claims.push(found);
   }
-  return { own, range, collected, members, times: serviceTimes(roster, range, claims.flat()) };
+  return {
+    own,
+    range,
+    collected,
+    merged: merge(collected),
+    members,
+    times: serviceTimes(roster, range, claims.flat()),
+  };
 }
 
 /** The logs of the findings are open only while `use` runs. */

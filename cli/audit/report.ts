@@ -188,7 +188,7 @@ export const redatedText = ({ name, events, from, until }: ReturnType<typeof red
 
 export function reportOf(findings: Findings, records: Records, period: Period): Report {
   const changes = changeRows(findings.own, records.own, period);
-  const incidents = storyOf(findings.collected)
+  const incidents = storyOf(findings.collected, findings.merged)
     .incidents.filter(({ severity, cause }) => severity !== 'info' || isAgentEnd(cause))
     .map((one) => ({
       Time: utcText(one.from ?? findings.range.from),

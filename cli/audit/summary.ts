@@ -74,13 +74,15 @@ export const lackingIn = ({ members }: Findings): ReportSummary['lacking'] =>
   );
 
 export function summaryOf(findings: Findings, exported_at: string): ReportSummary {
-  const { collected, members, range } = findings;
+  const { collected, merged, members, range } = findings;
   const { nameOf } = indexRoster(collected.roster);
-  const timeline = timelineOf(collected, MAX_ENTRIES);
+  const timeline = timelineOf(collected, MAX_ENTRIES, merged);
   // Many changes must not push the incidents off the page.
-  const problems = timelineOf({ ...collected, changes: [], has_older_changes: false }).entries.filter(
-    ({ kind, severity }) => kind !== 'change' && (kind !== 'repair' || severity !== 'info'),
-  );
+  const problems = timelineOf(
+    { ...collected, changes: [], has_older_changes: false },
+    undefined,
+    merged,
+  ).entries.filter(({ kind, severity }) => kind !== 'change' && (kind !== 'repair' || severity !== 'info'));
   return {
     ...{
       collector: members[0]?.name ?? '',

@@ -5,6 +5,7 @@ import type { AnyEvent } from '../envelope.ts';
 import { ArcticError } from '../errors.ts';
 import { createIndexer } from '../log/blocks.ts';
 import type { PinnedChain } from '../log/contract.ts';
+import { RECORD_END } from '../log/contract.ts';
 import { chainKey, headStatement } from '../log/heads.ts';
 import { INSERT_KEY, keyOf } from '../log/keys.ts';
 import { createRowQueries } from '../log/row-queries.ts';
@@ -13,7 +14,6 @@ import { createCorrections } from '../log/times.ts';
 import { forEachOf, type Work } from '../slices.ts';
 import { CORRECTIONS, correctionAt } from '../time/clock-steps.ts';
 import { FLAPPING, type Summary } from '../time/flapping.ts';
-import { RECORD_END } from '../time/gaps.ts';
 import type { EventBody } from './format.ts';
 import { type HeldEvents, provenTime, refutes } from './held-times.ts';
 

@@ -280,3 +280,6 @@ export type CheckpointLog = Pick<
   Log,
   'origin' | 'versionVector' | 'checkpoints' | 'meta' | 'chains' | 'chain' | 'recordedAt' | 'pages'
 >;
+
+/** The key in `meta` of an imported log: the time up to which its agent has vouched for it, ms since the epoch. */
+export const RECORD_END = 'record_end_ms';

@@ -26,7 +26,7 @@ import { lookUp } from './keys.ts';
 import { lockLog } from './lock.ts';
 import { chainTerms, createReads, vectorOf } from './read.ts';
 import { examineBatch } from './receive.ts';
-import { createRowQueries, metaOf, type RowQueries } from './row-queries.ts';
+import { createRowQueries, metaOf, type RowQueries, rememberEnds } from './row-queries.ts';
 import { eventAsWritten, eventOf, rowOf } from './rows.ts';
 import { openDatabase, openDatabaseReadOnly } from './schema.ts';
 import { createStore, type Transaction } from './store.ts';
@@ -100,7 +100,7 @@ export function readerOn(
   beforeQuery?: () => void,
 ): LogReader {
   try {
-    const queries = createRowQueries(db, path, beforeQuery);
+    const queries = rememberEnds(createRowQueries(db, path, beforeQuery));
     const origin = ownOrigin(queries, path);
     // Of one moment, while an agent may be writing.
     db.transaction(() => expectSound(queries, path, verify))();

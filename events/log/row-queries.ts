@@ -1,4 +1,5 @@
 import type Database from 'better-sqlite3';
+import { RECORD_END } from './contract.ts';
 import { logError } from './errors.ts';
 
 /** Typed raw queries. `all` and `get` give arrays of columns; errors become sentences that name the file. */
@@ -11,6 +12,9 @@ export interface RowQueries {
 
 export const metaOf = (queries: RowQueries, key: string): string | undefined =>
   queries.get<[string]>('SELECT value FROM meta WHERE key = ?', key)?.[0];
+
+/** A log that was built from an export or a copy gets no further event. */
+export const isFinished = (queries: RowQueries): boolean => metaOf(queries, RECORD_END) !== undefined;
 
 /**
  * Statements are compiled once by their text. Write `LIMIT +?`: with a bare parameter SQLite compiles again at every run.
@@ -40,5 +44,19 @@ export function createRowQueries(db: Database.Database, path: string, beforeQuer
       guarded(() => statement(sql).all(...parameters) as Row[]),
     get: <Row>(sql: string, ...parameters: readonly unknown[]) =>
       guarded(() => statement(sql).get(...parameters) as Row | undefined),
+  };
+}
+
+/** Every search first asks for the end of the log and of its indexes. A finished log answers each query without parameters only once. */
+export function rememberEnds(queries: RowQueries): RowQueries {
+  if (!isFinished(queries)) return queries;
+  const known = new Map<string, unknown>();
+  return {
+    ...queries,
+    get<Row>(sql: string, ...parameters: readonly unknown[]) {
+      if (parameters.length > 0) return queries.get<Row>(sql, ...parameters);
+      if (!known.has(sql)) known.set(sql, queries.get(sql));
+      return known.get(sql) as Row | undefined;
+    },
   };
 }

@@ -14,7 +14,7 @@ import { MIN_STEP_MS } from '../time/wall-time.ts';
 import { BLOCK, blocksEnd, EARLIER_THAN_BEFORE, STARTED_EARLIER } from './blocks.ts';
 import type { LogReader } from './contract.ts';
 import { type KeyTerm, type Lookup, lookUp } from './keys.ts';
-import { metaOf, type RowQueries } from './row-queries.ts';
+import { isFinished, metaOf, type RowQueries } from './row-queries.ts';
 
 const ALL = Number.MAX_SAFE_INTEGER;
 const BETWEEN = 'SELECT position FROM events WHERE position > ? AND position <= ?';
@@ -28,6 +28,7 @@ const ofType = (type: string): readonly KeyTerm[] => [['type', '= ?', type]];
 const IS_LOCAL = "body ->> 'stream' = 'local'";
 
 const EARLIEST = 'SELECT min(recorded_at_ms) FROM events WHERE position > ? AND position <= ?';
+const READINGS = 'SELECT position, recorded_at_ms FROM events WHERE position > ? AND position <= ?';
 const STEPS_A_PAGE = 16;
 
 /** Searches by the clock's own readings. */
@@ -51,6 +52,31 @@ function createReadings(queries: RowQueries) {
       const block = indexed > edge ? find(FIRST_BLOCK_FROM, edge, indexed, timeMs) : undefined;
       const next = block === undefined ? Math.max(edge, indexed) : block - BLOCK;
       return find(FIRST_FROM, after, edge, timeMs) ?? find(FIRST_FROM, next, ALL, timeMs);
+    },
+  };
+}
+
+/** A report asks a finished log for millions of times, so its readings are kept in memory, 16 bytes for each event. */
+function keptReadings(queries: RowQueries, head: number): ReturnType<typeof createReadings> {
+  const stored = createReadings(queries);
+  const readings = new Float64Array(head + 1);
+  for (let after = 0; after < head; after += BLOCK)
+    for (const [position, ms] of queries.all<[number, number]>(READINGS, after, after + BLOCK))
+      readings[position] = ms;
+  /** By position, the earliest reading from there on. It rises with the position. */
+  const earliest = Float64Array.from(readings);
+  for (let at = head - 1; at > 0; at -= 1) earliest[at] = Math.min(earliest[at] ?? 0, earliest[at + 1] ?? 0);
+  return {
+    ...stored,
+    readingAt: (position) => (position >= 1 ? readings[position] : undefined),
+    lastBy(until, timeMs) {
+      let [low, high] = [0, head];
+      while (low < high) {
+        const middle = (low + high + 1) >> 1;
+        if ((earliest[middle] ?? 0) <= timeMs) low = middle;
+        else high = middle - 1;
+      }
+      return low <= until ? low : stored.lastBy(until, timeMs);
     },
   };
 }
@@ -117,7 +143,9 @@ export function createTimes(
   queries: RowQueries,
   head: () => number,
 ): Pick<LogReader, 'recordedAt' | 'positionAt' | 'clockCorrection'> & { recordedAtSql(): string } {
-  const { readingAt, lastBy, firstFrom } = createReadings(queries);
+  const { readingAt, lastBy, firstFrom } = isFinished(queries)
+    ? keptReadings(queries, head())
+    : createReadings(queries);
   const derive = createCorrections(queries);
   let known = { head: 0, corrections: [] as readonly Correction[] };
   function corrections(): readonly Correction[] {
@@ -149,6 +177,8 @@ export function createTimes(
       },
     );
   };
+
+  let behindAt = { head: 0, parts: [] as ReturnType<typeof behind> };
 
   /** By the ends of a short range of positions, its earliest reading. Thousands of steps would otherwise cost a search each. */
   const earliest = new Map<number, number>();
@@ -195,7 +225,8 @@ export function createTimes(
     },
     positionAt(timeMs) {
       let found = lastCorrectedBy(ALL, timeMs);
-      for (const [first, next] of behind().reverse())
+      if (behindAt.head !== head()) behindAt = { head: head(), parts: behind().reverse() };
+      for (const [first, next] of behindAt.parts)
         if (first <= found && found < next) found = lastCorrectedBy(first - 1, timeMs);
       return found as Position;
     },

@@ -2,7 +2,7 @@
 
 import type { Position } from '../brand.ts';
 import type { AnyEvent } from '../envelope.ts';
-import type { Log, LogReader } from '../log/contract.ts';
+import { type Log, type LogReader, RECORD_END } from '../log/contract.ts';
 import { lossesIn } from '../log/lost-events.ts';
 import { type DampedLog, occurredAt, openSummary, type Summary } from './flapping.ts';
 import { MIN_STEP_MS } from './wall-time.ts';
@@ -23,9 +23,6 @@ export interface Gap {
   /** The event that ends the gap; undefined at the end of a log without an agent. */
   readonly end: AnyEvent | undefined;
 }
-
-/** The key in `meta` of an imported log: the time up to which its agent has vouched for it, ms since the epoch. */
-export const RECORD_END = 'record_end_ms';
 
 /** A running agent records these when it can vouch for its log again. */
 const RESUMPTIONS: readonly string[] = ['log.stalled', 'agent.paused', 'clock.stepped'];

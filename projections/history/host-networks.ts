@@ -64,6 +64,22 @@ export function networksAt(log: NetworkLog, moment?: Moment): readonly LocalNetw
   return isKnown ? (event?.data ?? NONE).networks : undefined;
 }
 
+/** The last position up to `until` at which `networksAt` is as at `position`. */
+export function sameNetworksUntil(
+  log: NetworkLog,
+  position: Position,
+  until: Position,
+  areKnown: boolean,
+): Position {
+  const next = surroundings(log, { position }).next({ types: CHANGED });
+  const last = Math.min(until, Math.ceil(next?.position ?? Number.POSITIVE_INFINITY) - 1) as Position;
+  for (const page of log.pages({ types: ['agent.started'], after: position, until: last, limit: 16 })) {
+    const start = page.find((one) => !areKnown || isOlderStart(one));
+    if (start) return (start.position - 1) as Position;
+  }
+  return last;
+}
+
 /** The record that a new run continues. Undefined if a crash has left it only in a summary, where later readers would miss it. */
 export function writtenNetworks(log: NetworkLog): Recorded | undefined {
   const { event } = recordAt(log, placeOf(log, undefined));

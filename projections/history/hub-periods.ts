@@ -1,15 +1,17 @@
 /** One host's part of the question what happened to traffic at hubs: as an entry its exits, as a hub the periods of its own services. */
 import type { Position } from '../../events/brand.ts';
-import { inSlices, type Work } from '../../events/slices.ts';
+import { groupBy } from '../../events/group-by.ts';
+import { forEachOf, inSlices, mapping, type Work } from '../../events/slices.ts';
 import type { NameOf } from '../../events/text/describe.ts';
 import type { Moment } from '../../events/time/moment.ts';
+import type { Period } from '../../events/time/period.ts';
 import { namedExits } from '../desired/relevant.ts';
-import { passedBack } from '../verdict/hubs.ts';
+import { type ExitUse, passedBack } from '../verdict/hubs.ts';
 import { type Transit, type TransitQuestion, transitsOf } from '../verdict/transit.ts';
 import type { ServiceView, Views } from '../views.ts';
 import { pointOf } from './episodes.ts';
 import { namedPeriod } from './history-periods.ts';
-import { networksAt } from './host-networks.ts';
+import { networksAt, sameNetworksUntil } from './host-networks.ts';
 import { type EventSource, foldAt, type Past } from './past.ts';
 import { exitUses, type PeriodLog, periodsOf } from './periods.ts';
 
@@ -17,6 +19,8 @@ export interface HubQuestion extends Pick<TransitQuestion, 'traffic' | 'local'> 
   readonly since: Moment | undefined;
   readonly until: Moment;
   readonly wants: (service: ServiceView) => boolean;
+  /** The uses and the periods of all services in the range, if the caller has read them already. */
+  readonly known?: { readonly uses: readonly ExitUse[]; readonly periods: readonly Period[] } | undefined;
 }
 
 export interface HubSource {
@@ -30,8 +34,16 @@ export interface HubSource {
 /** The newest so many periods of a hub are examined, as many as a history lists at most. */
 const MAX_PERIODS = 10_000;
 
+function ofServices<One extends Pick<Period, 'service_id'>>(
+  all: readonly One[],
+  services: readonly string[] | undefined,
+): readonly One[] {
+  const ids = new Set(services);
+  return services === undefined ? all : all.filter(({ service_id }) => ids.has(service_id));
+}
+
 export async function hubPeriods({ log, history, views, nameOf }: HubSource, question: HubQuestion) {
-  const { since, until, wants } = question;
+  const { since, until, wants, known } = question;
   const work = <T>(steps: Work<T>) => inSlices(steps, history.signal);
   const name = (id: string): string => nameOf(id) ?? id;
   const transitsIn = (state: Views, networks = question.local.networks) =>
@@ -48,13 +60,18 @@ export async function hubPeriods({ log, history, views, nameOf }: HubSource, que
     const found = new Map<Position, readonly Transit[]>();
     let past: Past | undefined;
     let last = { key: '', transits: [] as readonly Transit[] };
+    /** Neither the state nor the host's networks change up to this position. */
+    let sameUntil = -1;
     for (const position of [...new Set(positions)].sort((a, b) => a - b)) {
       if (position >= log.head) last = { key: '', transits: await transitsIn(views, networksAt(log)) };
-      else {
+      else if (position > sameUntil) {
         past = await foldAt(history, { position }, { from: past });
         const networks = networksAt(log, { position });
         const key = JSON.stringify([past.events, networks]);
         if (key !== last.key) last = { key, transits: await transitsIn(past.fold, networks) };
+        const [[change] = []] = log.pages({ stream: 'config', after: position, limit: 1 });
+        const unchanged = (change ? change.position - 1 : log.head) as Position;
+        sameUntil = sameNetworksUntil(log, position, unchanged, networks !== undefined);
       }
       found.set(position, last.transits);
     }
@@ -76,14 +93,45 @@ export async function hubPeriods({ log, history, views, nameOf }: HubSource, que
   const services = mayBeHub
     ? undefined
     : [...new Set(transits.filter(isHere).map((one) => one.onward_service_id))];
-  const { periods } = await work(
-    periodsOf(log, { services, since, until, network: question.traffic?.destination, limit: MAX_PERIODS }),
+  const asked = { services, since, until, network: question.traffic?.destination, limit: MAX_PERIODS };
+  const periods = known
+    ? ofServices(known.periods, services).slice(-MAX_PERIODS)
+    : (await work(periodsOf(log, asked))).periods;
+  const places = new Map<string | null, Position>([[null, end]]);
+  await work(
+    forEachOf(
+      periods.flatMap(({ from, until }) => [from, until ?? from]),
+      (time) => {
+        if (places.has(time)) return;
+        places.set(time, Math.min(end, Math.max(start, log.positionAt(Date.parse(time) - 1))) as Position);
+      },
+    ),
   );
-  const within = (time: string | null): Position =>
-    time === null ? end : (Math.min(end, Math.max(start, log.positionAt(Date.parse(time) - 1))) as Position);
+  const within = (time: string | null): Position => places.get(time) ?? end;
   const during = isRange
     ? await transitsAt(periods.flatMap((one) => [within(one.from), within(one.until)]))
     : atEnds;
+  const onward = new Map(
+    [...new Set(during.values())].map((all) => [
+      all,
+      groupBy(all.filter(isHere), (one): string => one.onward_service_id),
+    ]),
+  );
+  function passBack(period: Period) {
+    const own = [period.from, period.until].flatMap(
+      (time) => onward.get(during.get(within(time)) ?? [])?.get(period.service_id) ?? [],
+    );
+    return [...new Map(own.map((one) => [`${one.service_id} ${one.exit_id}`, one])).values()].flatMap(
+      ({ service_id, exit_id, is_whole }) => {
+        const back = passedBack(period, service_id, {
+          name: name(log.origin),
+          service: name(period.service_id),
+          is_whole,
+        });
+        return back ? { exit_id, period: namedPeriod(log, nameOf, back) } : [];
+      },
+    );
+  }
 
   const entering = [
     ...(isRange ? wanted.map(({ id }) => id) : []),
@@ -96,21 +144,9 @@ export async function hubPeriods({ log, history, views, nameOf }: HubSource, que
       hub: name(one.hub_id),
       onward_service: name(one.onward_service_id),
     })),
-    uses: await work(exitUses(log, { services: [...new Set(entering)], since, until })),
-    periods: periods.flatMap((period) => {
-      const own = [period.from, period.until]
-        .flatMap((time) => during.get(within(time)) ?? [])
-        .filter((one) => isHere(one) && one.onward_service_id === period.service_id);
-      return [...new Map(own.map((one) => [`${one.service_id} ${one.exit_id}`, one])).values()].flatMap(
-        ({ service_id, exit_id, is_whole }) => {
-          const back = passedBack(period, service_id, {
-            name: name(log.origin),
-            service: name(period.service_id),
-            is_whole,
-          });
-          return back ? { exit_id, period: namedPeriod(log, nameOf, back) } : [];
-        },
-      );
-    }),
+    uses: known
+      ? ofServices(known.uses, entering)
+      : await work(exitUses(log, { services: [...new Set(entering)], since, until })),
+    periods: (await work(mapping(periods, passBack))).flat(),
   };
 }

@@ -1,17 +1,13 @@
 /** Copied logs as a source of the cluster's past. The answers depend on nothing but those logs. */
 import type { Cidr } from '../../events/brand.ts';
 import type { LogReader } from '../../events/log/contract.ts';
-import { inSlices } from '../../events/slices.ts';
-import { RECORD_END } from '../../events/time/gaps.ts';
-import { isoTime } from '../../events/time/hlc.ts';
+import { RECORD_END } from '../../events/log/contract.ts';
 import type { Span } from '../../events/time/moment.ts';
-import type { Period } from '../../events/time/period.ts';
 import type { HostRecord, Source } from '../verdict/collect.ts';
 import { createDirectory } from './directory.ts';
 import { contestedFields } from './explain.ts';
 import { outlineOf } from './outline.ts';
 import { foldAt } from './past.ts';
-import { periodsOf } from './periods.ts';
 import { recordOf } from './record.ts';
 
 const instant = (ms: number): Span => ({ first: ms, last: ms });
@@ -62,18 +58,4 @@ export function sourceOfLogs(own: LogReader, logOf: (peerId: string) => Promise<
       return records;
     },
   };
-}
-
-/**
- * Every period of a copied log, also those of traffic that has lost its route for good.
- * @param copiedAt a period that lasted then has no end
- */
-export async function periodsIn(
-  log: LogReader,
-  { first, last }: Span,
-  copiedAt: number,
-): Promise<readonly Period[]> {
-  const range = { since: instant(first), until: instant(Math.min(last, copiedAt - 1)) };
-  const { periods } = await inSlices(periodsOf(log, { ...range, exposed: 'all' }));
-  return periods.map((one) => (one.until === isoTime(copiedAt) ? { ...one, until: null } : one));
 }

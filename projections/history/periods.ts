@@ -210,7 +210,8 @@ function* fold(log: PeriodLog, question: PeriodQuestion, reading: Reading): Work
   if (entering.size === 0) return NONE;
   const since = question.since && pointOf(log, question.since, 'first');
   const until = question.until && pointOf(log, question.until, 'last');
-  const { followsToEnd, takeUse, after = since?.position ?? (0 as Position) } = reading;
+  const { followsToEnd, after = since?.position ?? (0 as Position) } = reading;
+  let { takeUse } = reading;
 
   const merge = createMerge<Step>();
   const faults = [...OUTAGE_EVENTS.flat(), SWITCH];
@@ -269,6 +270,10 @@ function* fold(log: PeriodLog, question: PeriodQuestion, reading: Reading): Work
     else
       used.set(service_id, { service_id, tcp: now.tcp, tunnel: now.tunnel, from: isoTime(ms), until: null });
   }
+  function endUses(): void {
+    for (const one of used.values()) takeUse?.(one);
+    takeUse = undefined;
+  }
 
   for (let step = yield* merge.next(); step !== undefined; step = yield* merge.next()) {
     const ms = 'gap' in step ? step.ms : timesOf(log, step).effect;
@@ -277,6 +282,7 @@ function* fold(log: PeriodLog, question: PeriodQuestion, reading: Reading): Work
       until !== undefined &&
       (step.position >= until.position + 1 ||
         (step.position > until.position && ms > until.ms - Number('gap' in step)));
+    if (isPast) endUses();
     if (isPast && (!followsToEnd || open.size === 0)) break;
     if ('gap' in step) carriage.enterGap(step.gap);
     else carriage.apply(step, ms);
@@ -305,7 +311,7 @@ function* fold(log: PeriodLog, question: PeriodQuestion, reading: Reading): Work
     yield;
   }
   for (const id of open.keys()) close(id, undefined);
-  for (const one of used.values()) takeUse?.(one);
+  endUses();
   return {
     periods: (yield* sorting(periods, oldestFirst)).slice(-limit),
     period_count: count,
@@ -318,8 +324,9 @@ function* fold(log: PeriodLog, question: PeriodQuestion, reading: Reading): Work
  * The seeds give the state at the start of the range, but not the time at which it began. The fold therefore begins again before
  * each period that lasts there, so that no answer depends on where the question starts.
  */
-function* foldWhole(log: PeriodLog, question: PeriodQuestion, followsToEnd: boolean): Work<Folded> {
-  let folded = yield* fold(log, question, { followsToEnd });
+function* foldWhole(log: PeriodLog, question: PeriodQuestion, reading: Omit<Reading, 'after'>): Work<Folded> {
+  const { followsToEnd = false } = reading;
+  let folded = yield* fold(log, question, reading);
   while (folded.seededAfter !== undefined)
     folded = yield* fold(log, question, { followsToEnd, after: folded.seededAfter });
   return folded;
@@ -369,15 +376,31 @@ function* exposedPeriods(log: PeriodLog, question: PeriodQuestion): Work<readonl
   return periods.filter((one) => Date.parse(one.from) <= last && reaches(one) && counts(one));
 }
 
-export function* periodsOf(log: PeriodLog, question: PeriodQuestion): Work<Periods> {
-  const [folded, counted] = [yield* foldWhole(log, question, true), yield* countedPeriods(log, question)];
+/** One pass over the log. The result gives the periods for any choice of `exposed`. */
+function* readPeriods(log: PeriodLog, question: PeriodQuestion, reading: Pick<Reading, 'takeUse'>) {
+  const folded = yield* foldWhole(log, question, { ...reading, followsToEnd: true });
+  const counted = yield* countedPeriods(log, question);
   const local = (yield* localPeriods(log, question)).filter(question.counts ?? (() => true));
-  const exposed = [...(yield* exposedPeriods(log, question)), ...local];
-  const all = yield* sorting([...folded.periods, ...counted.periods, ...exposed], oldestFirst);
-  return {
-    periods: all.slice(-(question.limit ?? all.length)),
-    period_count: folded.period_count + counted.period_count + exposed.length,
+  return function* (choice: PeriodQuestion['exposed']): Work<Periods> {
+    const exposed = [...(yield* exposedPeriods(log, { ...question, exposed: choice })), ...local];
+    const all = yield* sorting([...folded.periods, ...counted.periods, ...exposed], oldestFirst);
+    return {
+      periods: all.slice(-(question.limit ?? all.length)),
+      period_count: folded.period_count + counted.period_count + exposed.length,
+    };
   };
+}
+
+export function* periodsOf(log: PeriodLog, question: PeriodQuestion): Work<Periods> {
+  const periodsWith = yield* readPeriods(log, question, {});
+  return yield* periodsWith(question.exposed);
+}
+
+/** `exitUses` and `periodsOf` for the price of one. */
+export function* usesAndPeriods(log: PeriodLog, question: Omit<PeriodQuestion, 'exposed'>) {
+  const uses: ExitUse[] = [];
+  const periodsWith = yield* readPeriods(log, question, { takeUse: (use) => uses.push(use) });
+  return { uses, periodsWith };
 }
 
 /** The range of the last millisecond of a moment. */
@@ -393,7 +416,7 @@ export function* verdictsAt(
   moment: Moment,
 ): Work<ReadonlyMap<string, Verdict>> {
   const question = { services, ...instant(moment) };
-  const { carriage, periods } = yield* foldWhole(log, question, false);
+  const { carriage, periods } = yield* foldWhole(log, question, {});
   const began = new Map(periods.flatMap((one) => (one.until === null ? [[one.service_id, one.from]] : [])));
   const partial = [
     ...(yield* countedPeriods(log, question)).periods,

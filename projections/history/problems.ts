@@ -19,7 +19,7 @@ import {
   pointOf,
 } from './episodes.ts';
 import { namedPeriod } from './history-periods.ts';
-import { type PeriodLog, type PeriodQuestion, periodsOf } from './periods.ts';
+import { type PeriodLog, type PeriodQuestion, type Periods, periodsOf } from './periods.ts';
 import { endsEver } from './service-ends.ts';
 
 function whyUnrecorded(log: EpisodeLog, point: Point): string | null {
@@ -35,16 +35,20 @@ function whyUnrecorded(log: EpisodeLog, point: Point): string | null {
 
 type Range = { readonly since: Moment; readonly until: Moment };
 
-/** Both ends belong to the range, each with its whole day, minute or second. */
+/**
+ * Both ends belong to the range, each with its whole day, minute or second.
+ * @param known the periods, if the caller has read them already
+ */
 export function* recordedProblems(
   log: PeriodLog,
   nameOf: NameOf,
   question: Range & Pick<PeriodQuestion, 'network'>,
+  known?: Periods,
 ) {
   const [first, last] = [pointOf(log, question.since, 'first'), pointOf(log, question.until, 'last')];
   const episodes: Episode[] = [];
   yield* eachEpisode(log, question, (episode) => episodes.push(episode));
-  const { periods } = yield* periodsOf(log, { ...question, exposed: 'problems' });
+  const { periods } = known ?? (yield* periodsOf(log, { ...question, exposed: 'problems' }));
   return {
     downtimes: yield* downtimesIn(log, first, last),
     conditions: worstFirst(episodes).map(

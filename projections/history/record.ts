@@ -12,7 +12,7 @@ import type { Note } from '../verdict/collect.ts';
 import { PASSES } from './drift-history.ts';
 import { lastStart, type Point, pointOf } from './episodes.ts';
 import { type HubSource, hubPeriods } from './hub-periods.ts';
-import type { PeriodLog } from './periods.ts';
+import { type PeriodLog, usesAndPeriods } from './periods.ts';
 import { recordedProblems } from './problems.ts';
 import { findingsAfter } from './repairs.ts';
 
@@ -105,14 +105,18 @@ export async function recordOf(source: HubSource, { networks = [], network, ...r
   const { log, nameOf, history } = source;
   const work = <T>(steps: Work<T>) => inSlices(steps, history.signal);
   const [first, last] = [pointOf(log, range.since, 'first'), pointOf(log, range.until, 'last')];
+  const read = await work(usesAndPeriods(log, { ...range, network }));
   const { uses, periods } = await hubPeriods(source, {
     ...range,
+    // The hubs' periods concern every network.
+    known:
+      network === undefined ? { uses: read.uses, ...(await work(read.periodsWith(undefined))) } : undefined,
     wants: () => true,
     traffic: undefined,
     local: { id: log.origin, networks },
   });
   return {
-    ...(await work(recordedProblems(log, nameOf, { ...range, network }))),
+    ...(await work(recordedProblems(log, nameOf, range, await work(read.periodsWith('problems'))))),
     hubs: { uses, periods },
     notes: [...(await work(settingNotes(log, first, last))), ...(await work(driftNotes(log, first, last)))],
   };

@@ -184,6 +184,8 @@ export async function collect(source: Source, query: Query): Promise<Collected> 
     ...one,
     conditions: one.conditions.filter(({ since = '' }) => since < soon),
     periods: one.periods.filter(({ from }) => (from ?? '') < soon),
+    downtimes: one.downtimes?.filter(({ from }) => (from ?? '') < soon) ?? [],
+    hubs: one.hubs && { ...one.hubs, periods: one.hubs.periods.filter(({ period }) => period.from < soon) },
   }));
   const onset = storyOf({ ...evidence, accounts }).incidents.reduce(
     (ms, { from, services }) =>

@@ -1,6 +1,8 @@
 /** Joins the answers of an entry and its hubs: a fault at a hub counts while the entry sent the traffic there. Pure. */
+import { groupBy } from '../../events/group-by.ts';
 import { type Cause, isPartial, type Period } from '../../events/time/period.ts';
 import type { Verdict } from '../../events/verdict.ts';
+import { spanIndex } from './span-index.ts';
 import type { Transit } from './transit.ts';
 import { faultOfPeriod, withFaults } from './verdict.ts';
 
@@ -96,12 +98,27 @@ export const atSilentHubs = (
     },
   );
 
-/** The faults of hubs that concern the entry with these uses. */
+/** Gives the faults of these hubs that concern an entry with the given uses. */
+export function faultsAtHubs<One extends Period>(hubs: readonly Pick<HubsReply<One>, 'periods'>[]) {
+  const all = hubs.flatMap(({ periods }) => periods).map((one, order) => ({ ...one, order }));
+  const byService = groupBy(all, ({ period }) => period.service_id);
+  return (uses: readonly ExitUse[]): readonly One[] =>
+    [...groupBy(uses, ({ service_id }) => service_id)]
+      .flatMap(([service, own]) => {
+        const index = spanIndex(own);
+        return (byService.get(service) ?? []).map(({ exit_id, period, order }) => ({
+          order,
+          parts: whileUsed(period, exit_id, index.near(period)),
+        }));
+      })
+      .sort((a, b) => a.order - b.order)
+      .flatMap(({ parts }) => parts);
+}
+
 export const atHubs = <One extends Period>(
   hubs: readonly Pick<HubsReply<One>, 'periods'>[],
   uses: readonly ExitUse[],
-): readonly One[] =>
-  hubs.flatMap(({ periods }) => periods.flatMap(({ exit_id, period }) => whileUsed(period, exit_id, uses)));
+): readonly One[] => faultsAtHubs(hubs)(uses);
 
 /** Adds the faults that hubs had at one moment to the verdict of the entry. */
 export const throughHubs = (

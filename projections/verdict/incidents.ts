@@ -4,6 +4,7 @@ import { type Problem, problemOf } from '../../events/problems.ts';
 import { HEADLINES } from '../../events/text/deviation-text.ts';
 import { causeText, fateText, isPartial, type Lapse, lapseText } from '../../events/time/period.ts';
 import type { RosterIndex } from './roster.ts';
+import { indexSpans, spanIndex } from './span-index.ts';
 import {
   byStart,
   DETECTION_SPREAD_MS,
@@ -104,16 +105,16 @@ function itemOfCondition(condition: Account['conditions'][number], host: string,
 
 function itemsOf({ peer_id, conditions, periods }: Account, roster: RosterIndex): readonly Item[] {
   const items = periods.map((period) => itemOfPeriod(period, roster));
+  const places = indexSpans(items.keys(), (at) => items[at] as Item);
   for (const condition of conditions.map((one) => itemOfCondition(one, peer_id, roster))) {
     const { subject, severity, problem } = condition;
-    const at = items.findIndex(
-      (one) =>
-        one.subject === subject &&
-        one.period &&
-        !one.hub &&
-        problem.repeats?.includes(one.period.cause) &&
-        distance(one, condition) === 0,
-    );
+    const repeats = (one: Item) =>
+      one.subject === subject &&
+      one.period &&
+      !one.hub &&
+      problem.repeats?.includes(one.period.cause) &&
+      distance(one, condition) === 0;
+    const at = places.near(condition).find((place) => repeats(items[place] as Item)) ?? -1;
     const same = items[at];
     const { counted, detail, label } = same?.period ?? {};
     const headline = counted && { text: `${label}${HEADLINES[counted.outcome]}: ${detail}` };
@@ -127,9 +128,11 @@ export function groupsOf(account: Account, roster: RosterIndex): readonly Group[
   const items = itemsOf(account, roster);
   const ranks = [...groupBy(items, ({ problem }) => problem.explains?.rank ?? 0)]
     .sort(([a], [b]) => a - b)
-    .map(([, all]) => all);
+    .map(([, all]) => ({ effects: all[0]?.problem.explains?.effects ?? [], all }))
+    .filter(({ effects }) => effects.length > 0)
+    .map(({ effects, all }) => ({ effects, candidates: spanIndex(all) }));
   const keyOf = ({ period }: Item) => period && !period.counted && causeText(period);
-  const alike = groupBy(items, keyOf);
+  const alike = new Map([...groupBy(items, keyOf)].map(([key, all]) => [key, spanIndex(key ? all : [])]));
 
   function explains(cause: Item, item: Item): boolean {
     const { reach } = cause.problem.explains ?? {};
@@ -144,19 +147,23 @@ export function groupsOf(account: Account, roster: RosterIndex): readonly Group[
   }
 
   function causeOf(item: Item): Item | undefined {
-    for (const candidates of ranks) {
-      if (!candidates[0]?.problem.explains?.effects.includes(item.cause)) continue;
+    for (const { effects, candidates } of ranks) {
+      if (!effects.includes(item.cause)) continue;
       const [nearest] = candidates
+        .near(item, DETECTION_SPREAD_MS)
         .filter((one) => explains(one, item))
         .sort((a, b) => distance(a, item) - distance(b, item));
       if (nearest) return nearest;
     }
     // One fault of an exit, or of the agent, has a period for each service. A change of `on_failure` begins another one.
-    const key = keyOf(item);
-    const first = (key ? alike.get(key) : [])?.find(
-      (one) =>
-        one === item || (one.subject === item.subject ? one.until === item.from : distance(one, item) === 0),
-    );
+    const first = alike
+      .get(keyOf(item))
+      ?.near(item)
+      .find(
+        (one) =>
+          one === item ||
+          (one.subject === item.subject ? one.until === item.from : distance(one, item) === 0),
+      );
     return first === item ? undefined : first;
   }
 

@@ -5,10 +5,11 @@
 import { groupBy } from '../../events/group-by.ts';
 import { FAULTS, type Fault, type Link, problemOf } from '../../events/problems.ts';
 import { CAUSES, type Cause, isPartial } from '../../events/time/period.ts';
-import { atHubs } from './hubs.ts';
+import { faultsAtHubs } from './hubs.ts';
 import { groupsOf, type Item, incidentOf, mayCause, worst } from './incidents.ts';
 import { type Draft, isHearsay, lostPeers, outagesOf, type Report } from './outages.ts';
 import { indexRoster, type RosterIndex } from './roster.ts';
+import { indexSpans } from './span-index.ts';
 import {
   byStart,
   compareTexts,
@@ -84,15 +85,19 @@ function mergeBy(
  * use that hub. It counts as a report of the hub, unless the hub's own account lacks it.
  */
 function reportsOf({ accounts }: Evidence, roster: RosterIndex): readonly Report[] {
-  const hubs = accounts.flatMap(({ hubs }) => hubs ?? []);
+  const atHubs = faultsAtHubs(accounts.flatMap(({ hubs }) => hubs ?? []));
+  const faultsOf = new Map(
+    accounts.map(({ peer_id, periods }) => [
+      peer_id,
+      new Set(periods.flatMap(({ service_id, cause }) => [service_id, `${service_id} ${cause}`])),
+    ]),
+  );
   // The hub's account may be a moment older, and have the fault of the tunnel that precedes that of TCP.
   const isConfirmed = ({ cause, hub }: Item): boolean =>
-    accounts
-      .find(({ peer_id }) => peer_id === hub?.id)
-      ?.periods.some(
-        (one) =>
-          one.service_id === hub?.service &&
-          (one.cause === cause || cause === 'exit_down' || cause === 'standby_only'),
+    faultsOf
+      .get(hub?.id ?? '')
+      ?.has(
+        cause === 'exit_down' || cause === 'standby_only' ? `${hub?.service}` : `${hub?.service} ${cause}`,
       ) ?? true;
   // An older member cannot read a narrowed route or one that names a site, so the ends of the service overrule it.
   function isRefuted(host: string, { code, subject, since }: Account['conditions'][number]) {
@@ -107,7 +112,7 @@ function reportsOf({ accounts }: Evidence, roster: RosterIndex): readonly Report
     const account = {
       peer_id,
       conditions: conditions.filter((one) => !isRefuted(peer_id, one)),
-      periods: [...periods, ...atHubs(hubs, own?.uses ?? [])],
+      periods: [...periods, ...atHubs(own?.uses ?? [])],
     };
     // A host that is the entry of no service has no period for a lost stretch.
     const lost = downtimes
@@ -260,8 +265,9 @@ function draftsOf(evidence: Evidence, roster: RosterIndex): readonly Draft[] {
         return { draft, problem, span: earlier(spanOver([draft, ...draft.reports]), problem.lagMs ?? 0) };
       })
       .sort((a, b) => byStart(b.draft, a.draft));
+    const index = indexSpans(newestFirst, ({ span }) => span);
     for (const report of [...open].sort((a, b) => isAftermath(a) - isAftermath(b))) {
-      const fitting = newestFirst.filter(({ draft, span, problem }) => {
+      const fitting = index.near(report, DETECTION_SPREAD_MS).filter(({ draft, span, problem }) => {
         const link = report.root.problem.follows?.[draft.cause === 'clock_stepped' ? 'clock' : fault];
         if (link === undefined) return false;
         const isInTime =
@@ -308,8 +314,10 @@ export interface Merged {
   readonly isUnrouted: boolean;
 }
 
+export type MergeResult = Pick<Story, 'missing'> & { readonly merged: readonly Merged[] };
+
 /** Oldest first. */
-export function merge(evidence: Evidence): Pick<Story, 'missing'> & { readonly merged: readonly Merged[] } {
+export function merge(evidence: Evidence): MergeResult {
   const roster = indexRoster(evidence.roster);
   const drafts = draftsOf(evidence, roster);
   const lasting = drafts.filter(({ until }) => until === null).flatMap(({ reports }) => reports);
@@ -332,8 +340,7 @@ export function merge(evidence: Evidence): Pick<Story, 'missing'> & { readonly m
   };
 }
 
-export function storyOf(evidence: Evidence): Story {
-  const { merged, missing } = merge(evidence);
+export function storyOf(evidence: Evidence, { merged, missing } = merge(evidence)): Story {
   const those = (unrouted: boolean) =>
     merged.flatMap((one) => (one.isUnrouted === unrouted ? one.incident : []));
   return { incidents: those(false), unrouted: those(true), missing };

@@ -4,6 +4,7 @@ import { isAgentEnd, problemOf } from '../../events/problems.ts';
 import { CAUSES, type Cause } from '../../events/time/period.ts';
 import type { Group } from './incidents.ts';
 import type { RosterIndex } from './roster.ts';
+import { spanIndex } from './span-index.ts';
 import {
   DETECTION_SPREAD_MS,
   distance,
@@ -131,15 +132,18 @@ export function outagesOf({ accounts }: Evidence, roster: RosterIndex, reports: 
   ]
     .filter(({ cause }) => problemOf(cause).downtime)
     .sort((a, b) => startOf(a) - startOf(b));
+  const [downtimeIndex, lossIndex] = [spanIndex(downtimes), spanIndex(losses)];
   /** The peer came back when its agent did, so the loss says nothing about the host's own uplinks. */
   const isOfDownPeer = (loss: Loss): boolean =>
-    downtimes.some(
-      (one) =>
-        isAgentEnd(one.cause) &&
-        loss.peers.includes(one.host) &&
-        mayFollow(one, loss) &&
-        endTogether(one, loss),
-    );
+    downtimeIndex
+      .near(loss, DETECTION_SPREAD_MS)
+      .some(
+        (one) =>
+          isAgentEnd(one.cause) &&
+          loss.peers.includes(one.host) &&
+          mayFollow(one, loss) &&
+          endTogether(one, loss),
+      );
   /** A site that reached a partner in the middle of a loss was not isolated. */
   function lossesAround(loss: Loss): readonly Loss[] {
     const onset = { from: loss.from, until: loss.from ?? loss.until };
@@ -148,9 +152,9 @@ export function outagesOf({ accounts }: Evidence, roster: RosterIndex, reports: 
     // Gossip may notice a short outage only near its end.
     const isNoticedLate = (one: Loss) =>
       endTogether(one, loss) && (one.isSilent || one.until === null || isNear(startOf(one), startOf(loss)));
-    return losses.filter(
-      (one) => distance(one, onset) <= MAX_ONSET_MS && (holdsThen(one) || isNoticedLate(one)),
-    );
+    return lossIndex
+      .near(onset, MAX_ONSET_MS)
+      .filter((one) => distance(one, onset) <= MAX_ONSET_MS && (holdsThen(one) || isNoticedLate(one)));
   }
   function isIsolated(site: string, when: Span, around: readonly Loss[]): boolean {
     const lost = othersIn(around, site);
@@ -183,15 +187,17 @@ export function outagesOf({ accounts }: Evidence, roster: RosterIndex, reports: 
   }
 
   const outages: Outage[] = [];
+  const outageIndex = spanIndex(outages);
   function extend(known: Outage | undefined, sites: readonly string[], span: Span): Outage {
     const outage = known ?? { sites, downtimes: [], losses: [], reports: [], ...spanOver([span]) };
     if (known === undefined) outages.push(outage);
-    return Object.assign(outage, spanOver([outage, span]));
+    outageIndex.add(Object.assign(outage, spanOver([outage, span])));
+    return outage;
   }
   const at = (sites: readonly string[], span: Span): Outage | undefined =>
-    outages.findLast(
-      (one) => one.sites.toSorted().join() === sites.toSorted().join() && mayFollow(one, span),
-    );
+    outageIndex
+      .near(span, DETECTION_SPREAD_MS)
+      .findLast((one) => one.sites.toSorted().join() === sites.toSorted().join() && mayFollow(one, span));
 
   for (const { host, cause, from, until, own } of downtimes) {
     const outage = extend(at([host], { from, until }), [host], { from, until });
@@ -220,9 +226,10 @@ export function outagesOf({ accounts }: Evidence, roster: RosterIndex, reports: 
     (a, b) => Number(b.isSilent) - Number(a.isSilent) || startOf(a) - startOf(b) || 0,
   )) {
     // A peer that is down explains more than the host's own restart just before.
+    const near = outageIndex.near(loss, DETECTION_SPREAD_MS);
     const known =
-      outages.findLast((one) => distance(one, loss) === 0 && explains(one, loss)) ??
-      outages.findLast((one) => explains(one, loss));
+      near.findLast((one) => distance(one, loss) === 0 && explains(one, loss)) ??
+      near.findLast((one) => explains(one, loss));
     const sites = known?.sites ?? blame(loss);
     const outage = extend(known ?? at(sites, loss), sites, loss);
     outage.losses.push(loss);

@@ -63,7 +63,8 @@ export const rosterOf = (
 
 /** A problem without a start belongs to the present. */
 type When = Pick<Span, 'from'>;
-const timeOf = ({ from }: When): number => (from === null ? Number.MAX_VALUE : Date.parse(from));
+const timeOf = ({ from }: When): number =>
+  from === null ? Number.MAX_VALUE : startOf({ from, until: null });
 const holds = (span: Span, when: When): boolean =>
   startOf(span) <= timeOf(when) && timeOf(when) < endOf(span);
 
@@ -79,11 +80,17 @@ export function indexRoster({ members, services }: Roster) {
       ),
       ({ name }) => name,
     );
+  /** The merge asks about one moment for each member in turn. */
+  let last:
+    | { readonly from: When['from']; readonly plans: readonly (Plan & { readonly id: string })[] }
+    | undefined;
   const holders = { peer: holdersIn(members), service: holdersIn(services) };
 
   function planOf(id: string | null, when: When): Plan | undefined {
     const all = plans.get(id ?? '');
-    return all?.findLast(({ from }) => from === null || Date.parse(from) <= timeOf(when)) ?? all?.[0];
+    return all?.length === 1
+      ? all[0]
+      : (all?.findLast((plan) => plan.from === null || timeOf(plan) <= timeOf(when)) ?? all?.[0]);
   }
   return {
     has: (id: string | null): boolean => things.has(id ?? ''),
@@ -105,11 +112,15 @@ export function indexRoster({ members, services }: Roster) {
       const plan = planOf(id, when);
       return plan ? [plan.entry, ...plan.exits] : [];
     },
-    plansAt: (when: When) =>
-      services.flatMap((one) => {
+    plansAt(when: When) {
+      if (last?.from === when.from) return last.plans;
+      const plans = services.flatMap((one) => {
         const plan = holds(one, when) && planOf(one.id, when);
-        return plan ? { ...plan, id: one.id } : [];
-      }),
+        return plan ? { id: one.id, ...plan } : [];
+      });
+      last = { from: when.from, plans };
+      return plans;
+    },
     membersAt: (when: When): readonly string[] => members.flatMap((one) => (holds(one, when) ? one.id : [])),
     /** `slackMs`: the peer may also have left so much later. */
     hasLeft(id: string, when: When, slackMs = 0): boolean {

@@ -4,7 +4,8 @@ import { causeText } from '../../events/time/period.ts';
 import type { Change, Collected, Focus, Note } from './collect.ts';
 import { type Merged, merge } from './merge.ts';
 import { indexRoster } from './roster.ts';
-import { compareTexts, isNear, spanOver } from './spans.ts';
+import { indexSpans } from './span-index.ts';
+import { compareTexts, DETECTION_SPREAD_MS, isNear, spanOver } from './spans.ts';
 import type { AffectedService, Severity, Story } from './story.ts';
 
 export const ENTRY_KINDS = ['change', 'incident', 'plaintext', 'drift', 'repair', 'unknown'] as const;
@@ -60,11 +61,14 @@ function textOf({ incident: { summary, detail, text }, root }: Merged): string {
 }
 
 /** @param limit the newest so many entries; by default all */
-export function timelineOf(collected: Collected, limit = Number.POSITIVE_INFINITY): Timeline {
+export function timelineOf(
+  collected: Collected,
+  limit = Number.POSITIVE_INFINITY,
+  { merged, missing } = merge(collected),
+): Timeline {
   const { since, until, foci } = collected;
   const roster = indexRoster(collected.roster);
   const named = (id: string) => ({ id, name: roster.nameOf(id) });
-  const { merged, missing } = merge(collected);
 
   const ofChange = ({ time, type, text, details, more, author, reason, about }: Change): Entry => ({
     ...({ kind: 'change', severity: 'info', cause: type, time, until: time } as const),
@@ -127,13 +131,16 @@ export function timelineOf(collected: Collected, limit = Number.POSITIVE_INFINIT
         .map((one) => ofNote(peer_id, one)),
     ),
   );
+  const instantOf = ({ time }: Entry) => ({ from: time, until: time });
+  const noteIndex = indexSpans(notes, instantOf);
   /** The drift that a host found, and the traffic that went astray meanwhile, are one fault. */
   function withFinding(entry: Entry): Entry {
     const isFinding = ({ kind, time, sites }: Entry) =>
       kind !== 'change' &&
       sites[0]?.id === entry.sites[0]?.id &&
       isNear(Date.parse(time), Date.parse(entry.time));
-    const found = entry.kind === 'drift' ? [...notes].find(isFinding) : undefined;
+    const near = entry.kind === 'drift' ? noteIndex.near(instantOf(entry), DETECTION_SPREAD_MS) : [];
+    const found = near.find((note) => notes.has(note) && isFinding(note));
     if (found === undefined || !notes.delete(found)) return entry;
     const { from, until } = spanOver([entry, found].map(({ time, until }) => ({ from: time, until })));
     const kind = until === null ? 'drift' : found.kind;

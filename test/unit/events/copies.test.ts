@@ -9,12 +9,12 @@ import { readCopyFile, writeCopyFile } from '../../../events/audit/copy-file.ts'
 import { buildCopyLog } from '../../../events/audit/copy-log.ts';
 import { provenTime } from '../../../events/audit/held-times.ts';
 import { backUpLog } from '../../../events/log/backup.ts';
+import { RECORD_END } from '../../../events/log/contract.ts';
 import { readerOn } from '../../../events/log/log.ts';
 import { writeRewound } from '../../../events/log/rewind.ts';
 import { openScratchDatabase } from '../../../events/log/schema.ts';
 import { createSigner } from '../../../events/proof/ed25519.ts';
 import { atOnce } from '../../../events/slices.ts';
-import { RECORD_END } from '../../../events/time/gaps.ts';
 import { formatHlc } from '../../../events/time/hlc.ts';
 import { seeds } from '../../seeds.ts';
 import {

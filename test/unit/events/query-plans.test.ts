@@ -7,7 +7,8 @@ import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import t from 'tap';
 import type { EventId, Position } from '../../../events/brand.ts';
-import type { Log, ReadFilter } from '../../../events/log/contract.ts';
+import { type Log, RECORD_END, type ReadFilter } from '../../../events/log/contract.ts';
+import { openLogReader } from '../../../events/log/log.ts';
 import { verifyLog } from '../../../events/proof/verify.ts';
 import { atOnce } from '../../../events/slices.ts';
 import { ZERO_HLC } from '../../../events/time/hlc.ts';
@@ -195,7 +196,10 @@ useAll<Omit<Log, 'origin' | 'head' | 'writes' | 'subscribe' | 'indexed'>>({
     }),
   close: () => [log.close(), far.close()],
 });
-openHost({ path }).close();
+const reopened = openHost({ path });
+reopened.meta.set(RECORD_END, '1');
+reopened.close();
+openLogReader({ path }).close();
 const { fault } = verifyLog({ path });
 Object.assign(Database.prototype, { prepare, exec });
 
