@@ -57,6 +57,7 @@ const SLOW = [
   'simulation/audit-series',
   'simulation/clients',
   'simulation/clocks',
+  'simulation/cluster/access',
   'simulation/cluster/bundle',
   'simulation/cluster/bundle-series',
   'simulation/cluster/interrupted-join',
