@@ -1,13 +1,10 @@
 /** The words that events, the API and the command line share about sites. */
 
-/** As the destination of a route: every other site that the entry may reach. */
+/** As the destination of a route: every other site. */
 export const ALL_SITES = 'all';
 
-/** `all`: branches reach each other through the hub. `hub`: they reach only the hub. */
+/** `all`: branches reach each other through the hub. `hub`: an access rule denies that. */
 export type BranchReach = 'all' | 'hub';
-
-/** Stands in place of a service's name where a branch rejects the traffic to other branches. */
-export const ISOLATION_NAME = 'branches reach only the hub';
 
 export const MAX_GATEWAYS = 2;
 

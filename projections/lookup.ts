@@ -18,7 +18,6 @@ import {
 } from './desired/local-networks.ts';
 import { compareRoutes, matchesTraffic, type Ranked, rankOf, slotOf } from './desired/precedence.ts';
 import { isCarried, relevantServices } from './desired/relevant.ts';
-import { isolationServices, OTHER_BRANCHES } from './sites/isolation.ts';
 import { matchesOf } from './sites/matches.ts';
 import type { RouteView, ServiceView, Views } from './views.ts';
 
@@ -35,8 +34,6 @@ export interface Lookup {
     readonly reason: 'outranked' | 'other_source' | 'other_host' | 'local' | 'other_traffic' | 'excepted';
   })[];
   readonly otherCount: number;
-  /** The destination is in another branch, and branches reach only the hub. No route is the winner then. */
-  readonly isIsolated?: true;
   /** The network of the host that a route excludes, if the destination is in one. */
   readonly local: (SparedPart & Match) | undefined;
 }
@@ -56,6 +53,9 @@ export interface Question {
   readonly protocol?: Protocol | undefined;
   readonly port?: number | undefined;
 }
+
+const reasonOf = (left: SparedPart | undefined) =>
+  left === undefined ? 'outranked' : left.isSite ? 'excepted' : 'local';
 
 const compare = (a: Candidate, b: Candidate): number =>
   Number(b.here) - Number(a.here) || compareRoutes(a, b);
@@ -80,7 +80,7 @@ export function* lookUpRoute(
   const destinations = around(traffic.destination);
   const sources = around(traffic.source ?? ((family === 'ipv4' ? '0.0.0.0/0' : '::/0') as Cidr));
   const coverage = coverageOf(networks);
-  const declared = declaredAt(views.peers.list(), host);
+  const declared = declaredAt(views.peers.list(), host, views.sites());
   const refusing = new Set(relevantServices(views, host).refusing.map(({ id }) => id));
   /** By prefixes: of plain routes with the same ones the kernel holds only the first. Narrowed routes by key. */
   const held = new Map<string, Candidate>();
@@ -88,7 +88,8 @@ export function* lookUpRoute(
   const first: Candidate[] = [];
   let count = 0;
   let seen = 0;
-  const carried = [...views.services.list(), ...isolationServices(views, host)]
+  const carried = views.services
+    .list()
     .filter((one) => withStopped || isCarried(views, one) || refusing.has(one.id))
     .map((service) => ({ service, routes: matchesOf(views, service.id) }));
   for (const { service, routes } of carried)
@@ -116,12 +117,10 @@ export function* lookUpRoute(
               : undefined,
         ...rankOf(route),
       };
-      if (route.dest_site_id !== OTHER_BRANCHES) {
-        count += 1;
-        const place = first.findLastIndex((other) => compare(other, one) < 0) + 1;
-        if (place <= MOST_OTHERS) first.splice(place, 0, one);
-        if (first.length > MOST_OTHERS + 1) first.pop();
-      }
+      count += 1;
+      const place = first.findLastIndex((other) => compare(other, one) < 0) + 1;
+      if (place <= MOST_OTHERS) first.splice(place, 0, one);
+      if (first.length > MOST_OTHERS + 1) first.pop();
       if (!one.here || one.misfit) continue;
       const prefixes = slotOf(route);
       if (compare(one, held.get(prefixes) ?? one) <= 0) held.set(prefixes, one);
@@ -133,20 +132,17 @@ export function* lookUpRoute(
     return part && { ...part, route, service };
   }
   const ranked = [...held.values()].sort(compare);
-  const taker = ranked.find((one) => localOf(one) === undefined);
-  const isIsolated = taker?.route.dest_site_id === OTHER_BRANCHES;
-  const winner = isIsolated ? undefined : taker;
+  const winner = ranked.find((one) => localOf(one) === undefined);
   return {
     winner,
-    ...(isIsolated && { isIsolated }),
-    local: taker ? undefined : ranked[0] && localOf(ranked[0]),
+    local: winner ? undefined : ranked[0] && localOf(ranked[0]),
     others: first
       .filter((one) => one !== winner)
       .slice(0, MOST_OTHERS)
       .map((one) => ({
         route: one.route,
         service: one.service,
-        reason: !one.here ? 'other_host' : (one.misfit ?? (localOf(one) ? 'local' : 'outranked')),
+        reason: !one.here ? 'other_host' : (one.misfit ?? reasonOf(localOf(one))),
       })),
     otherCount: winner ? count - 1 : count,
   };

@@ -51,7 +51,7 @@ function describe(
   const fallback =
     now.route?.fallback_peers?.[service?.fallback_peer_ids?.indexOf(service.carried_by?.peer_id ?? '') ?? -1];
   const stopped = at === null && verdict?.cause !== 'no_route' ? verdict?.text : undefined;
-  const isIsolated = verdict?.cause === 'no_route' && verdict.traffic === 'refused';
+  const isDenied = verdict?.cause === 'no_route' && verdict.traffic === 'refused';
   const denial = now.access?.denied && now.access.rule && `rejected: ${denialText(now.access.rule)}`;
   const way =
     now.route === null || service === null
@@ -76,7 +76,7 @@ function describe(
     ...decisionLines(access, columns),
     ...((past?.route && period !== undefined) ||
     period ||
-    ((isIsolated || verdict?.cause === 'local_network') && at !== null)
+    ((isDenied || verdict?.cause === 'local_network') && at !== null)
       ? [heading(`Then: ${then}`)]
       : []),
     ...lateSection(

@@ -2,7 +2,6 @@
 
 import { type AccessAction, BRANCHES_APART } from '../access.ts';
 import { type AnyChoice, choiceSuffix } from '../net/route-choice.ts';
-import { ISOLATION_NAME } from '../sites.ts';
 
 export interface WordedRule extends Pick<AnyChoice, 'protocol' | 'ports'> {
   readonly action: AccessAction;
@@ -36,6 +35,6 @@ export function ruleNumbersText(numbers: readonly number[]): string {
 
 /** Why traffic is rejected. */
 export function denialText({ id, key }: { readonly id: number | null; readonly key: string }): string {
-  if (key === BRANCHES_APART) return ISOLATION_NAME;
+  if (key === BRANCHES_APART) return 'branches reach only the hub';
   return id === null ? 'denied by a new access rule' : `denied by access rule ${id}`;
 }

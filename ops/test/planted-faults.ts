@@ -239,10 +239,24 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
   },
   {
     name: 'isolation-outranks-an-exception',
-    file: 'projections/sites/isolation.ts',
-    text: 'priority: 0',
-    replacement: 'priority: 1000',
+    file: 'projections/access/policy.ts',
+    text: '[...exceptions(input), resolve(KEEP_BRANCHES_APART)]',
+    replacement: '[resolve(KEEP_BRANCHES_APART), ...exceptions(input)]',
     test: 'test/unit/commands/offices.test.ts',
+  },
+  {
+    name: 'a-reply-stream-outlives-its-access',
+    file: 'src/reconcilers/firewall/withdrawn-flows.ts',
+    text: 'if (keys.size === 0) continue;',
+    replacement: 'if (keys.size >= 0) continue;',
+    test: 'test/e2e/access/seeds.test.ts',
+  },
+  {
+    name: 'an-exit-trusts-its-entry-with-the-rules',
+    file: 'src/reconcilers/relay-access.ts',
+    text: "denies: action === 'deny'",
+    replacement: 'denies: false',
+    test: 'test/e2e/access/seeds.test.ts',
   },
   {
     name: 'a-standby-gateway-answers-in-plaintext',

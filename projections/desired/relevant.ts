@@ -1,5 +1,4 @@
 import type { PeerId } from '../../events/brand.ts';
-import { isolationServices } from '../sites/isolation.ts';
 import type { PeerView, ServiceView, Views } from '../views.ts';
 
 /** The services that concern a host, oldest first. */
@@ -65,9 +64,7 @@ export function relevantServices(views: Views, local: PeerId): Relevant {
   return {
     entries: own.filter(runs),
     exits: services.filter((service) => exitsOf(views, service).includes(local) && runs(service)),
-    refusing: [...own, ...isolationServices(views, local)].filter(
-      (service) => isHeld(views, service) && !runs(service),
-    ),
+    refusing: own.filter((service) => isHeld(views, service) && !runs(service)),
     guarded: services.filter(
       (service) =>
         service.source_peer_id !== local &&

@@ -2,7 +2,6 @@ import type { PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
 import { choiceOf, isNarrowed } from '../../events/net/route-choice.ts';
 import { namesSites, sitesOfRoute } from '../../events/sites.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
-import { isolationRoute } from '../sites/isolation.ts';
 import { matchesOfRoute } from '../sites/matches.ts';
 import type { RouteView, Views } from '../views.ts';
 import type { HostRoutes, TableRoute } from './contract.ts';
@@ -51,7 +50,6 @@ const toTableRoute = (route: RouteView): TableRoute => ({
 export class RouteIndex {
   readonly #views: Views;
   readonly #local: PeerId;
-  readonly #isolation: RouteView;
   /** By `matchKey`. */
   readonly #rows = new Map<string, TableRoute>();
   /** The routes that name sites, each with the keys of its rows. */
@@ -72,7 +70,6 @@ export class RouteIndex {
   constructor(views: Views, local: PeerId) {
     this.#views = views;
     this.#local = local;
-    this.#isolation = isolationRoute(local);
   }
 
   /** Services, members or sites changed. */
@@ -115,18 +112,12 @@ export class RouteIndex {
       if (this.#servicesChanged) yield* this.#followServices();
       for (const keys of this.#written.splice(0))
         for (const key of keys) {
-          const route = this.#views.routes.get(key) ?? this.#derived(key);
+          const route = this.#views.routes.get(key);
           const follows = route !== undefined && namesSites(route);
           if (follows || this.#following.has(key)) yield* this.#followSites(key, follows ? route : undefined);
           yield [key, follows ? undefined : route];
         }
     }
-  }
-
-  /** A stored service with the id of the derived one wins. */
-  #derived(key: RouteKey): RouteView | undefined {
-    const { service_id } = this.#isolation;
-    return key === this.#isolation.key && !this.#views.services.get(service_id) ? this.#isolation : undefined;
   }
 
   /** A new network of one site adds one row to each route, and leaves the other rows as they are. */
@@ -166,7 +157,6 @@ export class RouteIndex {
   }
 
   *#keysOf(service: ServiceId): Generator<RouteKey> {
-    if (service === this.#isolation.service_id) yield this.#isolation.key;
     for (const { key } of this.#views.routes.ofService(service)) yield key;
   }
 

@@ -3,8 +3,8 @@ import type { Hop, Named } from '../../events/effect.ts';
 import { supports } from '../../events/features.ts';
 import { groupBy } from '../../events/group-by.ts';
 import { type Declared, declaredAt, UNDECLARED } from '../desired/declared-networks.ts';
+import { leavesSites } from '../desired/local-networks.ts';
 import { type Ends, exitsOf, isCarried, isHeld, type Members, namedExits } from '../desired/relevant.ts';
-import { isolationRoute, isolationServices } from '../sites/isolation.ts';
 import { matchesAmong } from '../sites/matches.ts';
 import type { PeerView, RouteView, Views } from '../views.ts';
 import { accessAt, type EntryAccess, type NumberedRule } from './access.ts';
@@ -44,12 +44,9 @@ export interface RoutingState extends Members, Partial<Pick<Views, 'sites'>> {
   readonly accessRules?: () => readonly NumberedRule[];
 }
 
-/** `only`: the one entry whose services the state lists. */
-export function routingOf(state: RoutingState, only?: PeerId): Routing {
-  const isolating = isolationServices(state, only);
-  const derived = new Set(isolating.map(({ id }) => id));
+export function routingOf(state: RoutingState): Routing {
   const named = (id: PeerId): Named => ({ id, name: state.peers.get(id)?.name ?? id });
-  const held = [...state.services.list(), ...isolating].filter((service) => isHeld(state, service));
+  const held = state.services.list().filter((service) => isHeld(state, service));
   const links = held
     .filter((one) => isCarried(state, one))
     .flatMap((one) => exitsOf(state, one).map((to) => ({ from: one.source_peer_id, to })));
@@ -64,8 +61,8 @@ export function routingOf(state: RoutingState, only?: PeerId): Routing {
   );
   const peers = state.peers.list();
   const entries = new Set(held.map(({ source_peer_id }) => source_peer_id));
-  const declared = new Map([...entries].map((entry) => [entry, declaredAt(peers, entry)]));
   const [sites, rules] = [state.sites?.(), state.accessRules?.()];
+  const declared = new Map([...entries].map((entry) => [entry, declaredAt(peers, entry, sites)]));
   const routes = () =>
     state.services
       .list()
@@ -85,13 +82,7 @@ export function routingOf(state: RoutingState, only?: PeerId): Routing {
       ...(service.use_standby === false && { use_standby: false }),
       isChained: version === undefined || supports(version, 'chains'),
       isAtHub: hubs.has(service.source_peer_id),
-      routes: matchesAmong<RoutedRoute>(
-        derived.has(service.id)
-          ? [{ ...isolationRoute(service.source_peer_id), id: null }]
-          : state.routes.ofService(service.id),
-        state,
-        service.source_peer_id,
-      ),
+      routes: matchesAmong<RoutedRoute>(state.routes.ofService(service.id), state, service.source_peer_id),
     };
   });
 }
@@ -110,10 +101,18 @@ const serviceText = ({
   on_failure,
   use_standby,
   declared,
+  routes,
 }: RoutedService): string =>
-  [service.id, entry.id, exits.map(({ id }) => id), namedExits, on_failure, use_standby, declared.own].join(
-    ' ',
-  );
+  [
+    service.id,
+    entry.id,
+    exits.map(({ id }) => id),
+    namedExits,
+    on_failure,
+    use_standby,
+    declared.own,
+    routes.some(leavesSites) && declared.sites,
+  ].join(' ');
 
 /** Apart from their routes and names. */
 export const isSameService = (a: RoutedService, b: RoutedService): boolean =>

@@ -188,15 +188,12 @@ export function* exposuresOf(
       ({ service_id }) => service_id,
     );
     const services = [...routes.keys()].flatMap((id: ServiceId) => fold.services.get(id) ?? []);
-    return routingOf(
-      {
-        peers: fold.peers,
-        sites: fold.sites,
-        services: { list: () => services.filter(({ source_peer_id }) => source_peer_id === log.origin) },
-        routes: { ofService: (id) => routes.get(id) ?? [] },
-      },
-      log.origin,
-    );
+    return routingOf({
+      peers: fold.peers,
+      sites: fold.sites,
+      services: { list: () => services.filter(({ source_peer_id }) => source_peer_id === log.origin) },
+      routes: { ofService: (id) => routes.get(id) ?? [] },
+    });
   }
 
   const exposures: Exposure[] = [];

@@ -72,7 +72,7 @@ export async function routingAt(
   source: PastSource<History>,
   at: Moment,
   lookUpIn: (state: Views) => Promise<Lookup>,
-  accessIn: (state: Views, found: Lookup) => AccessLookup | undefined,
+  accessIn?: (state: Views, found: Lookup) => AccessLookup | undefined,
 ) {
   const { log, history, nameOf } = source;
   const { fold, position } = await pastAt(history, upTo(log, at, 'effect'));
@@ -82,7 +82,7 @@ export async function routingAt(
     found,
     position,
     (event) => contestedFields(fold, event),
-    accessIn(fold, found),
+    accessIn?.(fold, found),
   );
   const runs = lateIn(log, undefined, endOf(at));
   const differs = runs.length > 0 && sinceJoining(log, runs, joinedAt(log)).length > 0;

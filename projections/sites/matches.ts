@@ -6,25 +6,16 @@ import type { Cidr, PeerId, ServiceId } from '../../events/brand.ts';
 import { ALL_SITES, namesSites, type RouteSites } from '../../events/sites.ts';
 import type { Prefixes } from '../desired/contract.ts';
 import { matchesTraffic } from '../desired/precedence.ts';
-import type { RouteView, SitesView, SiteView, Views } from '../views.ts';
-import { gatewayOfIsolation, isolationRoute, OTHER_BRANCHES } from './isolation.ts';
+import type { RouteView, SitesView, Views } from '../views.ts';
 
 type Route = Prefixes & RouteSites;
-
-function reachedSites(sites: SitesView, named: string, own: SiteView | undefined): readonly SiteView[] {
-  const { all, layout } = sites;
-  if (named === OTHER_BRANCHES)
-    return own && layout?.branches_reach === 'hub' ? all.filter(({ id }) => id !== layout.hub_id) : [];
-  const isHubOnly = layout?.branches_reach === 'hub' && own?.id !== layout.hub_id;
-  if (named === ALL_SITES && !isHubOnly) return all;
-  const site = sites.get(named === ALL_SITES ? layout?.hub_id : named);
-  return site ? [site] : [];
-}
 
 /** The networks that a destination site stands for. The entry's own networks stay local, even if another site claims them too. */
 export function networksReached(sites: SitesView, named: string, entry: PeerId | undefined): readonly Cidr[] {
   const own = entry && sites.all.find(({ gateways }) => gateways.includes(entry));
-  const reached = new Set(reachedSites(sites, named, own).flatMap(({ networks }) => networks));
+  const reached = new Set(
+    named === ALL_SITES ? sites.all.flatMap(({ networks }) => networks) : sites.get(named)?.networks,
+  );
   return [...reached].filter((cidr) => !own?.networks.includes(cidr));
 }
 
@@ -61,14 +52,10 @@ export function matchesAmong<Row extends Route>(
 }
 
 export function matchesOf(views: Views, id: ServiceId): readonly RouteView[] {
-  const service = views.services.get(id);
-  return service
-    ? matchesAmong(views.routes.ofService(id), views, service.source_peer_id)
-    : matchesOfRoute(views, isolationRoute(gatewayOfIsolation(id)));
+  return matchesAmong(views.routes.ofService(id), views, views.services.get(id)?.source_peer_id);
 }
 
 export function matchesOfRoute(views: Views, route: RouteView): readonly RouteView[] {
   if (!namesSites(route)) return [route];
-  const entry = views.services.get(route.service_id)?.source_peer_id ?? gatewayOfIsolation(route.service_id);
-  return expand(route, views.sites(), entry);
+  return expand(route, views.sites(), views.services.get(route.service_id)?.source_peer_id);
 }

@@ -17,7 +17,6 @@ import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { memoLast } from '../../projections/desired/memo.ts';
 import { sha256 } from '../../projections/digest.ts';
 import type { Projections } from '../../projections/runner.ts';
-import { isolationServices } from '../../projections/sites/isolation.ts';
 import type { Views } from '../../projections/views.ts';
 import { licenseStateAt } from '../commands/license-state.ts';
 import { ADJUST, exitsOfEntry } from './adjust.ts';
@@ -52,8 +51,9 @@ function routesWork({ projections, networks }: DesiredDeps, covering: CoveringRo
   const { localPeer } = projections;
   // Listed again only when a service of this host or a declared network changes.
   const configuredFor = memoLast((_own: DesiredServices['firewall']) => ({
-    services: [...projections.views.services.list(), ...isolationServices(projections.views, localPeer)],
-    declared: declaredAt(projections.views.peers.list(), localPeer),
+    // A new array tells `covering` to read the declared networks again.
+    services: [...projections.views.services.list()],
+    declared: declaredAt(projections.views.peers.list(), localPeer, projections.views.sites()),
   }));
   function* catchUp(): Work<Routes> {
     for (;;) {

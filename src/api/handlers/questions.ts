@@ -5,7 +5,6 @@ import { ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { ProtocolField } from '../../../events/catalogue/route.ts';
 import { ArcticError } from '../../../events/errors.ts';
 import { checkNetwork, familyOf } from '../../../events/net/cidr.ts';
-import { ISOLATION_NAME } from '../../../events/sites.ts';
 import { inSlices, type Work } from '../../../events/slices.ts';
 import { denialText } from '../../../events/text/access-text.ts';
 import { MAX_SKEW_MS } from '../../../events/time/hlc.ts';
@@ -280,7 +279,7 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
       at && !foundThen?.local ? (await work(verdictsAt(log, services, at))).get(idThen ?? '') : undefined;
     const recorded = takenThen ?? (ofService && withoutLocal(ofService));
     const isFuture = at !== undefined && 'first' in at && at.first > clock.now() + MAX_SKEW_MS;
-    const verdictThen = at && (recorded ? (isFuture ? NOT_YET : recorded) : unrouted(foundThen?.isIsolated));
+    const verdictThen = at && (recorded ? (isFuture ? NOT_YET : recorded) : UNROUTED);
     const { head } = log;
     const found = await work(lookUpRoute(views, log.origin, traffic, networks));
     const taking = at ? undefined : await serviceIn(views, networks, found);
@@ -301,12 +300,10 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
       verdict:
         (isFuture ? undefined : denial((then.past ?? now).access)) ??
         verdictThen ??
-        (agent && taking
-          ? withoutLocal(servicesNow(agent)(taking).verdict)
-          : (takenIn(found) ?? unrouted(found.isIsolated))),
+        (agent && taking ? withoutLocal(servicesNow(agent)(taking).verdict) : (takenIn(found) ?? UNROUTED)),
       now,
       service: agent && found.winner ? brief(serviceResource(agent, found.winner.service)) : null,
-      local: found.local ? localText(found.local) : found.isIsolated ? unrouted(true).text : null,
+      local: found.local ? localText(found.local) : null,
       ...chain,
     };
   });
@@ -319,13 +316,10 @@ function takenIn(found: Lookup | undefined) {
   return takenLocally({ ...localLapse({ ...network, on_failure: service.on_failure }), since: null });
 }
 
-const localText = ({ cidr, network }: SparedPart): string =>
+const localText = ({ cidr, network, isSite }: SparedPart): string =>
   network === undefined
-    ? `${cidr} is a client network of this host`
+    ? `${cidr} is a ${isSite ? 'network of another site, and no part of the internet' : 'client network of this host'}`
     : `${cidr} on ${network.interface} is a ${cidr === network.cidr ? 'network' : 'next hop'} of this host`;
-
-const unrouted = (isIsolated = false): typeof UNROUTED =>
-  isIsolated ? { ...UNROUTED, traffic: 'refused', text: `rejected: ${ISOLATION_NAME}` } : UNROUTED;
 
 /** No route takes the traffic further, and no service is at fault. */
 const denial = (access: Pick<AccessLookup, 'denied' | 'rule'> | undefined): typeof UNROUTED | undefined =>

@@ -56,7 +56,9 @@ export function* adoptServices(transaction: Transaction, context: DecisionContex
           isAdoptable(one),
       );
     if (service === undefined) continue;
-    const networks = networksReached(views.sites(), link.dest_site_id, link.entry);
+    // While branches are kept apart, a route to another branch is an exception, and stays.
+    const reached = views.sites().layout?.branches_reach === 'hub' ? link.to : link.dest_site_id;
+    const networks = networksReached(views.sites(), reached, link.entry);
     const isCopy = (route: RouteView): boolean => !namesSites(route) && isCopyOf(networks, route);
     yield* add(decideUpdateService(views, service.id, { on_failure: 'reject' }, context).events);
     yield* makeLink(transaction, service.id, link, context);

@@ -81,12 +81,10 @@ const isValid = ({ sites }) =>
     ),
   );
 
-/** Each remote network with the exits for it. It has none if it is rejected. */
-function expectedAt({ sites, hub, branches_reach }, peer) {
+/** Each remote network with the exits for it. Branches that are kept apart have the same routes. */
+function expectedAt({ sites, hub }, peer) {
   const own = Object.keys(sites).find((name) => sites[name].gateway_ids.includes(peer));
-  const exitsTo = (name) =>
-    (own === hub || name === hub ? sites[name] : branches_reach === 'all' ? sites[hub] : undefined)
-      ?.gateway_ids ?? [];
+  const exitsTo = (name) => (own === hub || name === hub ? sites[name] : sites[hub])?.gateway_ids ?? [];
   return Object.keys(own ? sites : {})
     .filter((name) => name !== own)
     .flatMap((name) => sites[name].networks.map((cidr) => `${cidr} ${exitsTo(name).toSorted()}`))

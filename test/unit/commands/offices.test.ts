@@ -1,7 +1,10 @@
 import t from 'tap';
+import { addressHex } from '../../../events/net/cidr.ts';
 import { atOnce } from '../../../events/slices.ts';
+import { decidingRule } from '../../../projections/access/policy.ts';
 import { deriving } from '../../../projections/desired/derive.ts';
 import { exitsOf } from '../../../projections/desired/relevant.ts';
+import { lookUpRoute } from '../../../projections/lookup.ts';
 import { missingLinks } from '../../../projections/sites/links.ts';
 import { siteFactsAt } from '../../../src/api/site-facts.ts';
 import { decideRemovePeer } from '../../../src/commands/peers.ts';
@@ -232,23 +235,47 @@ t.test("a branch's services keep their settings when the hub moves", async (t) =
 });
 
 t.test("an operator's route is an exception for branches that are kept apart", async (t) => {
-  const { views, branch, change, service } = createOffices(t);
-  const paris = branch('paris', PARIS);
+  const { views, branch, change, service, given, hq } = createOffices(t);
+  branch('paris', PARIS);
   branch('rome', ROME);
   change({ kind: 'connect_sites', settings: { branches_reach: 'hub' } });
-  /** The kind of each route to rome that the gateway's kernel would hold. */
-  const toRome = () =>
-    atOnce(deriving('firewall', views, paris))
-      .classes.flatMap(({ routes }) => routes)
-      .filter(({ dest_cidr }) => dest_cidr === ROME)
-      .map(
-        ({ service_id, ports = 'all' }) => `${ports} ${views.services.get(service_id)?.name ?? 'blocked'}`,
-      );
-  t.strictSame(toRome(), ['all blocked']);
-  change(route(service('paris-hq'), { dest_site: 'rome', ports: '5060' }));
-  t.strictSame(toRome(), ['5060 paris-hq', 'all blocked']);
-  change(route(service('paris-hq'), { dest_site: 'rome', priority: 0 }));
-  t.strictSame(toRome(), ['5060 paris-hq', 'all paris-hq'], 'even with the lowest priority');
+  /** The ports that paris reaches at rome, by the rules that the hub enforces. */
+  const reached = () =>
+    [22, 5060].filter((port) => {
+      const opening = { source: '0a010002', destination: addressHex(ROME), traffic: { protocol: 17, port } };
+      return decidingRule(atOnce(deriving('firewall', views, hq)).access, opening)?.action !== 'deny';
+    });
+  const add = (settings) => change(route(service('paris-hq'), settings));
+  t.strictSame(reached(), []);
+  add({ source_site: 'paris', dest_cidr: '10.0.0.0/8' });
+  t.strictSame(reached(), [], 'a wider route is none');
+  add({ dest_site: 'rome', ports: '5060' });
+  t.strictSame(reached(), [5060]);
+  add({ dest_site: 'rome', priority: 0 });
+  t.strictSame(reached(), [22, 5060], 'even with the lowest priority');
+  const rule = {
+    number: 1,
+    action: 'deny',
+    from: ['all'],
+    to: ['all'],
+    protocol: null,
+    ports: '22',
+    reason: null,
+  };
+  given({ type: 'access.rule_added', entity: `rule_${'0'.repeat(26)}`, data: rule });
+  t.strictSame(reached(), [5060], "it is no exception to an operator's rule");
+});
+
+t.test("a route for the internet leaves the sites' networks to their routes", async (t) => {
+  const { views, branch, change, hq } = createOffices(t);
+  const paris = branch('paris', PARIS);
+  branch('rome', ROME);
+  const settings = { name: 'internet', source_peer_id: paris, target_peer_id: hq };
+  const routes = [{ priority: 100, source_site: 'paris', dest_cidr: '0.0.0.0/0' }];
+  change({ kind: 'create_service', settings, routes });
+  const taker = (destination) =>
+    atOnce(lookUpRoute(views, paris, { source: '10.1.0.2/32', destination })).winner?.service.name;
+  t.strictSame(['10.0.0.2/32', '10.2.0.2/32', '9.9.9.9/32'].map(taker), ['paris-hq', 'paris-hq', 'internet']);
 });
 
 t.test('networks are added and removed one by one', async (t) => {

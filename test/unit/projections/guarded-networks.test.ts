@@ -92,13 +92,6 @@ t.test('a route to all sites has the destinations that its entry sends to', asyn
       [HERE, ROME, OSLO],
     ],
   );
-
-  host.change({ kind: 'connect_sites', settings: { branches_reach: 'hub' } });
-  t.same(
-    [at(host.hq).servers, at(paris).remote],
-    [[{ cidr: HERE }], [HERE, ROME, OSLO]],
-    'branches kept apart',
-  );
 });
 
 t.test("a hub's summary is remote, apart from the branch's own networks", async (t) => {
