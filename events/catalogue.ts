@@ -118,6 +118,8 @@ import {
   SiteCreated,
   SiteDeleted,
   SiteLayoutSet,
+  SiteLocalNetworksSet,
+  SiteNetworks,
   SiteUpdated,
 } from './catalogue/site.ts';
 import type { Stream } from './stream.ts';
@@ -283,6 +285,24 @@ export const CATALOGUE = {
   ),
   'site.created': row('config', 1, SiteCreated, 'A site was created.'),
   'site.updated': row('config', 1, SiteUpdated, 'The name or the shared address of a site changed.'),
+  'site.local_networks_set': row(
+    'config',
+    1,
+    SiteLocalNetworksSet,
+    'The networks that a site keeps local were set.',
+  ),
+  'site.networks_blocked': row(
+    'config',
+    1,
+    SiteNetworks,
+    'Private networks left a site, and the gateways keep their traffic off the default route.',
+  ),
+  'site.networks_released': row(
+    'config',
+    1,
+    SiteNetworks,
+    'Networks that had left a site are no longer blocked.',
+  ),
   'site.deleted': row('config', 1, SiteDeleted, 'A site was deleted.'),
   'site.layout_set': row(
     'config',

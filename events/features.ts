@@ -48,6 +48,8 @@ export const FEATURES = {
   accessRules: { since: '1.11.0', title: 'access rules' },
   savedNumbers: { since: '1.11.0', title: "the saved numbers of the kernel's marks" },
   addedNetworks: { since: '1.11.0', title: 'changes to single networks of a site' },
+  localOnlyNetworks: { since: '1.11.0', title: 'local networks of a site' },
+  blockedNetworks: { since: '1.11.0', title: 'the block of a network that has left a site' },
   hubRoutes: { since: '1.11.0', title: "the check of a new branch against the hub's routes" },
   addressHints: { since: '1.11.0', title: "hints for a peer's address" },
 } as const satisfies Record<string, { readonly since: string; readonly title: string }>;

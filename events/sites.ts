@@ -6,6 +6,9 @@ export const ALL_SITES = 'all';
 /** `all`: branches reach each other through the hub. `hub`: an access rule denies that. */
 export type BranchReach = 'all' | 'hub';
 
+/** Stands in place of a service's name where a gateway blocks a former network of a site. */
+export const BLOCKED_NAME = 'the network has left its site';
+
 export const MAX_GATEWAYS = 2;
 
 /** A side of a route has a site or a network, never both. */
@@ -37,6 +40,8 @@ export const SITE_TYPES = [
   'site.created',
   'site.deleted',
   'site.layout_set',
+  'site.networks_blocked',
+  'site.networks_released',
   'peer.site_set',
   'peer.client_networks_set',
 ];

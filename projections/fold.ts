@@ -138,7 +138,7 @@ export class Fold implements Views {
   };
   /** Every event about a site renews the list of peers too. */
   readonly #sitesOf = memoLast((peers: readonly PeerView[]) =>
-    sitesView(this.siteRecords.records(), this.siteRecords.layout(), peers, {
+    sitesView(this.siteRecords.records(), this.siteRecords.layout(), peers, this.siteRecords.blocked(), {
       nameOf: (id) => this.siteRecords.history(id)?.registers.values.name,
       hasHad: (peer) => this.peers.history(peer)?.registers.stamps.site_id !== undefined,
     }),

@@ -18,6 +18,7 @@ import {
 } from './desired/local-networks.ts';
 import { compareRoutes, matchesTraffic, type Ranked, rankOf, slotOf } from './desired/precedence.ts';
 import { isCarried, relevantServices } from './desired/relevant.ts';
+import { blockOf } from './sites/blocked.ts';
 import { matchesOf } from './sites/matches.ts';
 import type { RouteView, ServiceView, Views } from './views.ts';
 
@@ -34,6 +35,8 @@ export interface Lookup {
     readonly reason: 'outranked' | 'other_source' | 'other_host' | 'local' | 'other_traffic' | 'excepted';
   })[];
   readonly otherCount: number;
+  /** No route takes the destination, and it is in a network that has left this site. */
+  readonly blocked?: { readonly cidr: string; readonly site: string };
   /** The network of the host that a route excludes, if the destination is in one. */
   readonly local: (SparedPart & Match) | undefined;
 }
@@ -81,6 +84,7 @@ export function* lookUpRoute(
   const sources = around(traffic.source ?? ((family === 'ipv4' ? '0.0.0.0/0' : '::/0') as Cidr));
   const coverage = coverageOf(networks);
   const declared = declaredAt(views.peers.list(), host, views.sites());
+  const former = blockOf(views, host, traffic.destination);
   const refusing = new Set(relevantServices(views, host).refusing.map(({ id }) => id));
   /** By prefixes: of plain routes with the same ones the kernel holds only the first. Narrowed routes by key. */
   const held = new Map<string, Candidate>();
@@ -133,8 +137,10 @@ export function* lookUpRoute(
   }
   const ranked = [...held.values()].sort(compare);
   const winner = ranked.find((one) => localOf(one) === undefined);
+  const isAttached = networks.some(({ cidr }) => destinations.has(cidr as Cidr));
   return {
     winner,
+    ...(former && !winner && !isAttached && { blocked: former }),
     local: winner ? undefined : ranked[0] && localOf(ranked[0]),
     others: first
       .filter((one) => one !== winner)

@@ -429,7 +429,7 @@ class Runner implements Projections {
         one.is_active_gateway,
       ]);
     const rules = this.#fold.accessRules().map(({ key }) => key);
-    return JSON.stringify([peers, this.#fold.sites().layout, rules]);
+    return JSON.stringify([peers, this.#fold.sites().layout, this.#fold.sites().blocked, rules]);
   }
 
   #memoised(name: ProjectionName, make: () => string): string {

@@ -17,6 +17,7 @@ import type { PeerSettings } from '../events/peer-settings.ts';
 import type { Signed, Standing } from '../events/roles/standing.ts';
 import type { AddedRouteSettings } from '../events/route-settings.ts';
 import type { ServiceSettings } from '../events/service-settings.ts';
+import type { AddedSiteSettings } from '../events/site-settings.ts';
 import type { BranchReach } from '../events/sites.ts';
 import type { Refusals } from './folds/roles.ts';
 
@@ -92,7 +93,7 @@ export interface RouteView extends Partial<Choice>, AddedRouteSettings<never> {
 }
 
 /** The stored facts of a site. */
-export interface SiteRecord {
+export interface SiteRecord extends AddedSiteSettings {
   readonly id: SiteId;
   /** Unique. If two hosts gave one name to two sites, the younger site has a suffix. */
   readonly name: string;
@@ -111,12 +112,20 @@ export interface SiteLayout {
   readonly branches_reach: BranchReach;
 }
 
+/** A private network that has left a site, and that nobody has released. */
+export interface BlockedNetwork {
+  readonly cidr: Cidr;
+  readonly site_id: SiteId;
+}
+
 /** Immutable. */
 export interface SitesView {
   /** Oldest first. */
   readonly all: readonly SiteView[];
   /** Undefined unless the sites are connected through a hub. */
   readonly layout: SiteLayout | undefined;
+  /** Sorted. */
+  readonly blocked: readonly BlockedNetwork[];
   get(id: string | undefined): SiteView | undefined;
   /** Also of a deleted site. */
   nameOf(id: string): string | undefined;

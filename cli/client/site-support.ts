@@ -1,16 +1,16 @@
 import { EXIT } from '../../events/errors.ts';
-import { FEATURES, supports } from '../../events/features.ts';
+import { FEATURES, type Feature, supports } from '../../events/features.ts';
 import { Failure } from '../failure.ts';
 import type { Client } from './client.ts';
 
-export const knowsSites = async (client: Client): Promise<boolean> =>
-  supports((await client.get('/v1/cluster/identity')).version, 'sites');
+export const knowsSites = async (client: Client, feature: Feature = 'sites'): Promise<boolean> =>
+  supports((await client.get('/v1/cluster/identity')).version, feature);
 
 /** An older agent would only say that it does not know a field. */
-export async function requireSites(client: Client): Promise<void> {
-  if (await knowsSites(client)) return;
+export async function requireSites(client: Client, feature: Feature = 'sites'): Promise<void> {
+  if (await knowsSites(client, feature)) return;
   throw new Failure(
     EXIT.general,
-    `the agent at ${client.endpoint().base} does not support sites. Nothing was changed. Upgrade it to v${FEATURES.sites.since} or later, or use --url to ask another member.`,
+    `the agent at ${client.endpoint().base} does not support ${FEATURES[feature].title}. Nothing was changed. Upgrade it to v${FEATURES[feature].since} or later, or use --url to ask another member.`,
   );
 }

@@ -47,6 +47,7 @@ import { askService, oneWayService } from '../setup/service-interview.ts';
 import { setLogAside } from '../setup/start-over.ts';
 import { forgetState, readState, writeState } from '../setup/state.ts';
 import { replacePredecessors } from '../setup/succession.ts';
+import { localLansOf } from '../setup/summary.ts';
 import { systemdRuns } from '../setup/systemd.ts';
 import { declareUplinks } from '../setup/uplinks.ts';
 import type { World } from '../setup/world.ts';
@@ -226,7 +227,8 @@ export const setup: Run = async (outer, input) => {
   if (member !== undefined || input.text('replace') !== undefined)
     await rememberPeers(context, client, await client.list('/v1/peers', 'peers'));
 
-  if (site && site.kind !== 'one-way') await interruptibly(context, () => connectSite(work, client, site));
+  if (site && site.kind !== 'one-way')
+    await interruptibly(context, () => connectSite(work, client, site, localLansOf(world, plan)));
   const { own, hub } = await readSites(client);
 
   const peers = await peersOf(client);

@@ -1,4 +1,5 @@
 import { EXIT } from '../../events/errors.ts';
+import { ADDED_SITE_SETTINGS, LIST_EDITS, SITE_SETTINGS } from '../../events/site-settings.ts';
 import type { Answer } from '../answers.ts';
 import { accessRulesOf } from '../client/access-support.ts';
 import type { Client } from '../client/client.ts';
@@ -12,6 +13,7 @@ import { usageFailure } from '../failure.ts';
 import { shellWord } from '../output/shell-word.ts';
 import { printable } from '../output/terminal.ts';
 import type { Input } from '../parse/input.ts';
+import { flagValues, nothingToChange } from '../parse/setting-flags.ts';
 import { siteDeletionNotes } from '../text/access-changes.ts';
 
 type Sites = Answer<'GET /v1/sites'>;
@@ -20,10 +22,10 @@ type Site = Sites['sites'][number];
 const readSites = (client: Client): Promise<Sites> =>
   requireSites(client).then(() => client.get('/v1/sites'));
 
-async function findSite(client: Client, wanted: string): Promise<Site> {
-  const { sites } = await readSites(client);
+async function findSite(client: Client, wanted: string) {
+  const { sites, blocked_networks: blocked } = await readSites(client);
   const id = pick('site', wanted, sites);
-  return sites.find((site) => site.id === id) as Site;
+  return { ...(sites.find((site) => site.id === id) as Site), blocked };
 }
 
 const gatewaysText = ({ gateways }: Site): string =>
@@ -46,6 +48,27 @@ const layoutText = ({ layout }: Sites): string =>
           : `Branches reach only ${layout.hub}.`,
       );
 
+/** @param known the networks that were blocked before the command */
+function noteBlocked(
+  { terminal }: Context,
+  { blocked_networks = [] }: Sites,
+  known: Sites['blocked_networks'] = [],
+) {
+  const fresh = blocked_networks.filter(({ cidr }) => !known.some((one) => one.cidr === cidr));
+  if (fresh.length === 0) return;
+  const lines = fresh.map(
+    ({ cidr, site, packets }) =>
+      `  ${cidr}, formerly at ${printable(site)}${packets ? `: ${packets} packet${packets === 1 ? '' : 's'} blocked on this host` : ''}`,
+  );
+  terminal.note(
+    [
+      'The gateways block these networks from their default routes:',
+      ...lines,
+      `To end that, run: arctic sites release ${fresh.length === 1 ? fresh[0]?.cidr : 'CIDR'}`,
+    ].join('\n'),
+  );
+}
+
 export const list: Run = async (context) => {
   const answer = await readSites(await context.client());
   rememberNames(
@@ -64,16 +87,24 @@ export const list: Run = async (context) => {
       },
       { title: 'GATEWAYS', value: gatewaysText },
       { title: 'NETWORKS', value: ({ networks }) => networks.join(',') },
+      ...ADDED_SITE_SETTINGS.filter(({ field }) => answer.sites.some((site) => field in site)).map(
+        ({ title, field }) => ({
+          title: title.toUpperCase(),
+          value: (site: Site) => String(site[field] ?? '-'),
+        }),
+      ),
     ],
     'No sites.',
   );
   if (answer.layout?.branches_reach === 'hub') context.terminal.note(layoutText(answer));
+  noteBlocked(context, answer);
   return EXIT.success;
 };
 
 async function settingsOf(client: Client, input: Input, gateways = input.list('gateways')) {
   const address = input.text('shared-address');
   return {
+    ...flagValues(ADDED_SITE_SETTINGS, input),
     networks: input.list('networks'),
     gateway_ids: gateways && (await Promise.all(gateways.map((peer) => peerId(peer, client)))),
     shared_address: address === 'none' ? null : address,
@@ -84,6 +115,9 @@ const show = ({ output }: Context, site: Site) =>
   output.fields(site, [
     ['Site', site.name],
     ['Networks', site.networks.join(', ')],
+    ...ADDED_SITE_SETTINGS.flatMap(({ title, field }) =>
+      field in site ? [[title, [site[field]].flat().join(', ')] as const] : [],
+    ),
     ['Gateways', gatewaysText(site)],
     ...(site.shared_address === null ? [] : [['Shared Address', site.shared_address] as const]),
     ...(site.services.length === 0
@@ -116,29 +150,28 @@ export const update: Run = async (context, input) => {
   const client = await context.client();
   const settings = {
     name: input.text('name'),
-    add_networks: input.list('add-networks'),
-    remove_networks: input.list('remove-networks'),
+    ...flagValues(LIST_EDITS, input),
+    take_networks: input.list('take-networks'),
     ...(await settingsOf(client, input)),
   };
   if (Object.values(settings).every((value) => value === undefined))
-    throw usageFailure(
-      'nothing to change; give --add-networks, --remove-networks, --networks, --gateways, --shared-address or --name.',
-    );
-  const { id } = await findSite(client, input.arg(0));
+    throw usageFailure(nothingToChange([...LIST_EDITS, ...SITE_SETTINGS]));
+  const { id, blocked } = await findSite(client, input.arg(0));
   const change = {
     method: 'PUT',
     path: `/v1/sites/${id}`,
     body: { ...settings, covers: input.list('covers') },
   } as const;
-  if (await mayChange(context, input, client, change))
-    await show(context, await client.put(change.path, change));
+  if (!(await mayChange(context, input, client, change))) return EXIT.success;
+  await show(context, await client.put(change.path, change));
+  noteBlocked(context, await client.get('/v1/sites'), blocked);
   return EXIT.success;
 };
 
 export const remove: Run = async (context, input) => {
   const client = await context.client();
   const site = await findSite(client, input.arg(0));
-  const { id, name, gateways } = site;
+  const { id, name, gateways, blocked } = site;
   const change = {
     method: 'DELETE',
     path: `/v1/sites/${id}`,
@@ -150,11 +183,25 @@ export const remove: Run = async (context, input) => {
   await context.output.either({ deleted: id }, () => `Site ${printable(name)} deleted.\n`);
   for (const note of siteDeletionNotes(site, rules, await accessRulesOf(client)))
     context.terminal.note(printable(note));
+  noteBlocked(context, await client.get('/v1/sites'), blocked);
   for (const peer of gateways)
     context.terminal.note(
       printable(
         `Note: ${peer.name} is still a member. To remove it, run: arctic peers delete ${shellWord(peer.name)}`,
       ),
+    );
+  return EXIT.success;
+};
+
+export const release: Run = async (context, input) => {
+  const client = await context.client();
+  await requireSites(client, 'blockedNetworks');
+  const networks = input.arg(0).split(',');
+  const change = { method: 'POST', path: '/v1/sites/release', body: { networks } } as const;
+  if (await mayChange(context, input, client, change))
+    await context.output.either(
+      await client.post(change.path, change),
+      () => `Released ${printable(networks.join(', '))}.\n`,
     );
   return EXIT.success;
 };

@@ -3,6 +3,8 @@ import { supports } from '../../events/features.ts';
 import { PEER_SETTINGS, type PeerField } from '../../events/peer-settings.ts';
 import { mapPeers, type SettingField } from '../../events/service-settings.ts';
 import { changedIn } from '../../events/setting.ts';
+import { ADDED_SITE_SETTINGS } from '../../events/site-settings.ts';
+import type { BlockedNetwork } from '../../projections/views.ts';
 import type { Answer, Peer, Route, Service } from '../answers.ts';
 import { show, textOf } from '../fields.ts';
 import type { RuleState } from './access/spec.ts';
@@ -17,6 +19,8 @@ export interface ClusterState {
   readonly sites?: readonly SiteState[];
   /** Absent if there are none. */
   readonly access?: readonly RuleState[];
+  /** Absent without sites, and for an agent before 1.11. */
+  readonly blocked?: readonly BlockedNetwork[];
   readonly services: readonly ServiceState[];
 }
 
@@ -135,12 +139,17 @@ export function readState(
       gateways: site.gateways.map((one) => one.name),
       shared_address,
       networks,
+      ...changedIn(ADDED_SITE_SETTINGS, site),
       services: site.services.map((one) => one.id),
     }),
   );
   return {
     members,
     ...(sites?.length && { sites }),
+    ...(sites?.length &&
+      listed?.blocked_networks && {
+        blocked: listed.blocked_networks as readonly object[] as BlockedNetwork[],
+      }),
     services: services
       .map((row) => readService(row, names))
       .map((one) => withNarrowing(one, farSideOf(one, sites ?? []))),

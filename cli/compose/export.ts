@@ -8,6 +8,7 @@ import { PEER_SETTINGS } from '../../events/peer-settings.ts';
 import { ROUTE_SETTINGS } from '../../events/route-settings.ts';
 import { mapPeers } from '../../events/service-settings.ts';
 import { changedIn, isDefault, settingsIn } from '../../events/setting.ts';
+import { ADDED_SITE_SETTINGS } from '../../events/site-settings.ts';
 import { Failure } from '../failure.ts';
 import { PORTABLE } from '../output/yaml-writer.ts';
 import { ruleData, ruleSpecOf, sitesFor } from './access/spec.ts';
@@ -161,12 +162,13 @@ export const fileData = (spec: ClusterSpec) => ({
   services: servicesData(spec),
 });
 
-const siteData = ({ name, hub, gateways, shared_address, networks, covers = [] }: SiteSpec) => ({
+const siteData = ({ name, hub, gateways, shared_address, networks, covers = [], ...added }: SiteSpec) => ({
   name: literal(name),
   ...(hub && { hub }),
   ...(!isDeepStrictEqual(gateways, [name]) && { gateways: gateways.map(literal) }),
   ...(shared_address !== null && { shared_address }),
   networks,
+  ...changedIn(ADDED_SITE_SETTINGS, added),
   ...(covers.length > 0 && { covers: covers.map(literal) }),
 });
 

@@ -6,6 +6,7 @@ import { ADDED_PEER_SETTINGS, PEER_SETTINGS, type PeerField } from '../../events
 import { isVoid } from '../../events/reasons/conflict.ts';
 import { ADDED_ROUTE_SETTINGS } from '../../events/route-settings.ts';
 import { ADDED_SETTINGS, peersIn } from '../../events/service-settings.ts';
+import { ADDED_SITE_SETTINGS } from '../../events/site-settings.ts';
 import { namesSites, type RouteSites } from '../../events/sites.ts';
 import type { ListedEvent, Route } from '../answers.ts';
 import type { Client, Query } from '../client/client.ts';
@@ -29,7 +30,9 @@ const RELEASED_TYPES = [
   'peer.updated',
 ] as const;
 const ADDED_TYPES = [
-  ...[...ADDED_SETTINGS, ...PEER_SETTINGS, ...ADDED_ROUTE_SETTINGS].flatMap(({ added }) => added ?? []),
+  ...[...ADDED_SETTINGS, ...PEER_SETTINGS, ...ADDED_ROUTE_SETTINGS, ...ADDED_SITE_SETTINGS].flatMap(
+    ({ added }) => added ?? [],
+  ),
   ...['route.narrow_added', 'route.choice_set'].map((event) => ({
     event,
     feature: 'narrowedRoutes' as const,

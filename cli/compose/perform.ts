@@ -2,7 +2,8 @@ import type { Clock } from '../../events/clock.ts';
 import { EXIT } from '../../events/errors.ts';
 import { ADDED_PEER_SETTINGS } from '../../events/peer-settings.ts';
 import { mapPeers } from '../../events/service-settings.ts';
-import { changedIn, isDefault } from '../../events/setting.ts';
+import { changedIn, isDefault, settingsIn } from '../../events/setting.ts';
+import { ADDED_SITE_SETTINGS } from '../../events/site-settings.ts';
 import type { Client } from '../client/client.ts';
 import { knowsSites } from '../client/site-support.ts';
 import { Failure, Refusal } from '../failure.ts';
@@ -147,7 +148,13 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
         return { kind: 'update_peer', id: step.id, ...step.body };
       case 'write site': {
         const { name, gateways, networks, shared_address } = step.site;
-        const settings = { name, gateway_ids: gateways.map(peerId), networks, shared_address };
+        const settings = {
+          name,
+          gateway_ids: gateways.map(peerId),
+          networks,
+          shared_address,
+          ...settingsIn(ADDED_SITE_SETTINGS, step.site),
+        };
         return { kind: step.id === undefined ? 'create_site' : 'update_site', id: step.id, ...settings };
       }
       case 'delete site':

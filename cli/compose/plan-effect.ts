@@ -4,8 +4,11 @@ import type { Hlc, PeerId, RouteKey, ServiceId, SiteId } from '../../events/bran
 import { choiceOf } from '../../events/net/route-choice.ts';
 import { addedOfRoute } from '../../events/route-settings.ts';
 import { atOnce } from '../../events/slices.ts';
+import { withBlocked } from '../../projections/effect/blocked.ts';
 import { effectOf } from '../../projections/effect/effect.ts';
 import { type RoutedRoute, type Routing, routingOf } from '../../projections/effect/routing.ts';
+import { blockedAfter } from '../../projections/sites/blocked.ts';
+import type { SitesView } from '../../projections/views.ts';
 import type { Client } from '../client/client.ts';
 import { entriesOf } from '../effect/entries.ts';
 import { hasSite } from '../text/route-sides.ts';
@@ -56,11 +59,13 @@ function routingFrom(
   sites: readonly SiteSpec[],
   services: readonly Service[],
   clientNetworks: ReadonlyMap<string, readonly string[] | undefined>,
+  blocked: SitesView['blocked'],
 ): Routing {
   const peers = [...members].map(([id, name]) => {
     const site = sites.find(({ gateways }) => gateways.includes(name));
     return {
       id: id as PeerId,
+      name,
       membership: 'member' as const,
       client_networks: site?.networks ?? clientNetworks.get(id) ?? [],
       ...(site && { site_id: site.name as SiteId }),
@@ -75,7 +80,7 @@ function routingFrom(
         : routes,
     ]),
   );
-  return routingOf({
+  const routing = routingOf({
     peers: {
       get: (id) => (members.has(id) ? { name: members.get(id) ?? id, membership: 'member' } : undefined),
       list: () => peers,
@@ -83,6 +88,7 @@ function routingFrom(
     services: { list: () => services },
     routes: { ofService: (id) => byId.get(id) ?? [] },
   });
+  return withBlocked(routing, { ...view, blocked }, () => peers);
 }
 
 /** The states before and after a plan. A new peer or service has its name for an id. Pure. */
@@ -163,10 +169,22 @@ export function routingsOf(
     ...site,
     name: sites?.renamed.get(site.name) ?? site.name,
   }));
+  const blocked = (state.blocked ?? []).map(({ cidr, site_id }) => ({
+    cidr,
+    site_id: (present.find(({ id }) => id === site_id)?.name ?? site_id) as SiteId,
+  }));
+  const blockedLater = state.blocked
+    ? blockedAfter({ ...viewOf(present), blocked }, viewOf(sites?.after ?? []))
+    : [];
   return [
-    withAccess(routingFrom(members, present, before, networks), state.access ?? [], present, idBefore),
     withAccess(
-      routingFrom(later, sites?.after ?? [], [...after.values()], laterNetworks),
+      routingFrom(members, present, before, networks, blocked),
+      state.access ?? [],
+      present,
+      idBefore,
+    ),
+    withAccess(
+      routingFrom(later, sites?.after ?? [], [...after.values()], laterNetworks, blockedLater),
       access,
       sites?.after ?? [],
       idAfter,

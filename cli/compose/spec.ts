@@ -11,6 +11,7 @@ import {
   type SettingValue,
 } from '../../events/service-settings.ts';
 import { rowsOf, settingsIn } from '../../events/setting.ts';
+import { type AddedSiteSettings, SITE_SETTINGS } from '../../events/site-settings.ts';
 import type { BranchReach } from '../../events/sites.ts';
 import type { RuleSettings } from '../../src/commands/access/terms.ts';
 import { sideText } from '../text/route-sides.ts';
@@ -27,7 +28,8 @@ export interface ClusterSpec {
   readonly services: readonly ServiceSpec[];
 }
 
-export interface SiteSpec {
+/** An added setting that is absent stays as it is. */
+export interface SiteSpec extends AddedSiteSettings {
   readonly name: string;
   readonly hub: boolean;
   /** Null except for the hub. The file has it at the top. */
@@ -40,22 +42,17 @@ export interface SiteSpec {
   readonly covers?: readonly string[];
 }
 
-export const SITE_KEYS = rowsOf<Exclude<keyof SiteSpec, 'branches_reach'>, unknown>({
-  name: { kind: 'name', required: true, help: 'Unique name of the site.' },
-  hub: { kind: 'boolean', default: false, help: 'Connect all other sites through this one.' },
-  gateways: { kind: 'list', help: "One or two peers. Default: the peer with the site's name." },
-  shared_address: {
-    kind: 'cidr',
-    default: null,
-    help: 'The address that keepalived moves between two gateways, without a prefix length.',
-  },
-  networks: { kind: 'networks', required: true, help: "The site's LANs." },
-  covers: {
-    kind: 'list',
-    default: [],
-    help: 'Confirms that the networks may overlap those of these sites or peers.',
-  },
-});
+export const SITE_KEYS = [
+  ...SITE_SETTINGS,
+  ...rowsOf({
+    hub: { kind: 'boolean', default: false, help: 'Connect all other sites through this one.' },
+    covers: {
+      kind: 'list',
+      default: [],
+      help: 'Confirms that the networks may overlap those of these sites or peers.',
+    },
+  }),
+];
 
 /** A setting that is absent stays as it is. The reach is canonical and sorted. */
 export interface PeerSpec extends PeerSettings {

@@ -1,4 +1,5 @@
 /** Makes this host the gateway of its site, and finds out whether the site is connected. */
+import { supports } from '../../events/features.ts';
 import { formatAddress, splitAddress } from '../../events/net/address.ts';
 import { isWithin, overlaps } from '../../events/net/route-choice.ts';
 import { asFullMember, asOperator, on } from '../../events/remedy.ts';
@@ -21,11 +22,30 @@ import { refuseFlag, type World } from './world.ts';
 
 const CONNECT_LIMIT_MS = 30_000;
 
-async function carryOut({ did }: Work, client: Client, site: SitePlan): Promise<void> {
+async function carryOut(
+  { did }: Work,
+  client: Client,
+  site: SitePlan,
+  local: readonly string[],
+): Promise<void> {
   const { kind, networks, sharedAddress: shared_address, branchesReach: branches_reach } = site;
   const { own, layout } = await readSites(client);
   if (own === undefined) {
-    const body = { shared_address, ...(kind !== 'gateway' && { networks }) };
+    // An older member refuses the field.
+    const knowsLocal =
+      local.length > 0 &&
+      (await client.list('/v1/peers', 'peers')).every(
+        ({ state, role, agent_version }) =>
+          role === 'limited' ||
+          state === 'left' ||
+          state === 'removed' ||
+          supports(agent_version, 'localOnlyNetworks'),
+      );
+    const body = {
+      shared_address,
+      ...(kind !== 'gateway' && { networks }),
+      ...(knowsLocal && { local_networks: local }),
+    };
     const { name } = await (kind === 'hub'
       ? client.post('/v1/sites', { body })
       : client.post('/v1/sites/join', { body }));
@@ -46,9 +66,14 @@ async function carryOut({ did }: Work, client: Client, site: SitePlan): Promise<
   );
 }
 
-export async function connectSite(work: Work, client: Client, site: SitePlan): Promise<void> {
+export async function connectSite(
+  work: Work,
+  client: Client,
+  site: SitePlan,
+  local: readonly string[],
+): Promise<void> {
   try {
-    await patiently(work.context.clock, () => carryOut(work, client, site));
+    await patiently(work.context.clock, () => carryOut(work, client, site, local));
   } catch (error) {
     const { exit, message } = toFailure(error);
     throw new Failure(
@@ -147,8 +172,11 @@ export async function findSiteOutcome(
         isUp: !own.is_hub || state === 'connected',
       })),
       leftOut: lansOf(world, plan).filter(
-        (cidr) => !sites.some(({ networks }) => networks.some((one) => overlaps(one, cidr))),
+        (cidr) =>
+          !own.local_networks?.includes(cidr) &&
+          !sites.some(({ networks }) => networks.some((one) => overlaps(one, cidr))),
       ),
+      local: own.local_networks,
       sharedAddress: own.shared_address,
       step,
     },

@@ -70,7 +70,7 @@ export async function askSiteNetworks(
   const answer = await asker.text({
     flag: 'networks',
     message: 'Networks of this site',
-    help: `${proposed.length === 0 ? 'Setup has no LAN to propose. If this host has none, give an unused private network. ' : ''}List the networks that the other sites may reach, with commas between them. Include those behind other routers.`,
+    help: `${proposed.length === 0 ? 'Setup has no LAN to propose. If this host has none, give an unused private network. ' : ''}List the networks that the other sites may reach, with commas between them. Include those behind other routers. A LAN that you leave out, such as a guest network, stays local.`,
     fallback: proposed.join(',') || undefined,
     check: (text) => {
       const fault = networksFault(terms, networksIn(text));

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { MOST_IN_REACH } from '../../events/catalogue/role.ts';
 import { formatAddress, splitAddress } from '../../events/net/address.ts';
 import type { DataPorts } from '../../events/net/data-ports.ts';
+import { overlaps } from '../../events/net/route-choice.ts';
 import type { BranchReach } from '../../events/sites.ts';
 import { reachText } from '../../events/text/role-text.ts';
 import { uplinksText } from '../../events/text/uplink-text.ts';
@@ -13,7 +14,7 @@ import { isInternalInterface, isPrivate, siteSegments } from '../../projections/
 import { printable } from '../output/terminal.ts';
 import { type Answers, expiryDate, type Joining, type Plan, type Transport } from './answers.ts';
 import { networksOn, proposeLans } from './lans.ts';
-import { mayKeepSource, termsOf } from './site-rules.ts';
+import { mayKeepSource, networksFault, termsOf } from './site-rules.ts';
 import type { World } from './world.ts';
 
 const hostOf = (cidr: string): string => cidr.replace(/\/\d+$/, '');
@@ -41,6 +42,19 @@ export function lansOf(world: World, { uplinks, joining, parent }: Plan): readon
   const lines = [...world.lines, ...(uplinks?.uplinks ?? []), ...(uplinks?.standby_uplinks ?? [])];
   const toMember = interfaceWith(world, joining?.welcome?.seen)?.name ?? (lines.length > 0 ? [] : parent);
   return proposeLans(world.interfaces, lines.map((line) => line.replace(/@.*/, '')).concat(toMember));
+}
+
+/** The LANs that the operator has left out of a new site. The other family of a connected LAN is more likely an oversight. */
+export function localLansOf(world: World, plan: Plan): readonly string[] {
+  const { site } = plan;
+  if (site?.kind !== 'hub' && site?.kind !== 'branch') return [];
+  const terms = site.kind === 'hub' ? {} : termsOf(world, plan.joining);
+  const unconnected = world.interfaces
+    .map(networksOn)
+    .filter((cidrs) => !cidrs.some((cidr) => site.networks.some((one) => overlaps(one, cidr))));
+  return lansOf(world, plan).filter(
+    (cidr) => unconnected.flat().includes(cidr) && !networksFault(terms, [cidr]),
+  );
 }
 
 /** `--yes` keeps the defaults that it always had. All other runs get TLS, invitations, `auto`, and the interface that leads to the member. */
@@ -180,11 +194,13 @@ function siteLines(world: World, plan: Plan): readonly (Line | false)[] {
     return present ? [line('sites', 'Site', `${present.name}, with ${briefly(present.networks)}`)] : [];
   const { kind, name, networks, branchesReach, sharedAddress } = site;
   if (kind === 'one-way') return [line('sites', 'One way', `to ${briefly(networks)} at ${name}`)];
+  const local = present ? [] : localLansOf(world, plan);
   const { hub = 'the head office', branches_reach } = termsOf(world, plan.joining).sites ?? {};
   return [
     kind === 'gateway'
       ? line('sites', 'Site', `${name}, with ${briefly(networks)}`)
       : line(present ? 'sites' : 'networks', 'Networks', networks.join(', ')),
+    local.length > 0 && line('sites', 'Local only', local.join(', ')),
     sharedAddress !== undefined && line('sharedAddress', 'Shared IP', sharedAddress),
     branchesReach !== undefined && line('branchesReach', 'Branches', BRANCH_REACH[branchesReach]),
     kind === 'branch' &&

@@ -38,6 +38,8 @@ export interface OwnSite {
   }[];
   /** LANs of this host that belong to no site. */
   readonly leftOut: readonly string[];
+  /** Those that are left out on purpose. */
+  readonly local?: readonly string[] | undefined;
   readonly sharedAddress: string | null;
   /** The lines that tell how to route the clients to this host. */
   readonly step: readonly string[];
@@ -196,7 +198,7 @@ function gapsOf({
 const MAX_SITES_SHOWN = 6;
 
 function siteVerdict(site: OwnSite, { service, proof, line }: Outcome, warned: readonly string[]): Verdict {
-  const { name, networks, hub, reached, leftOut, sharedAddress } = site;
+  const { name, networks, hub, reached, leftOut, local, sharedAddress } = site;
   const more = reached.length - MAX_SITES_SHOWN;
   const ready =
     name === hub
@@ -215,6 +217,7 @@ function siteVerdict(site: OwnSite, { service, proof, line }: Outcome, warned: r
     service && `While a site is unreachable, traffic to it ${whileDown(service.onFailure)}.`,
     sharedAddress &&
       `Traffic follows the gateway that holds ${sharedAddress}. To set up keepalived, see sites.md in the manual.`,
+    local && `Local only, and not connected to other sites: ${briefly(local)}.`,
     leftOut.length > 0 && {
       label: '',
       steps: [name === hub ? addition : on("the head office's gateway", addition)],

@@ -16,7 +16,8 @@ export const SETUP_FLAGS = [
     name: 'networks',
     type: 'networks',
     value: 'CIDR',
-    summary: "Networks of this host's site (default: its LANs); may be repeated. Implies --connect-sites.",
+    summary:
+      "Networks of this host's site (default: its LANs); may be repeated. Its other LANs stay local. Implies --connect-sites.",
   },
   {
     name: 'branches-reach',

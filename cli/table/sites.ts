@@ -1,4 +1,6 @@
+import { LIST_EDITS, SITE_SETTINGS, type SiteField } from '../../events/site-settings.ts';
 import type { Argument, Flag, Group } from '../command.ts';
+import { flagOf } from '../parse/setting-flags.ts';
 import { DRY_RUN, orDryRun } from './dry-run.ts';
 
 const SITE: Argument = { name: 'SITE', required: true, summary: 'Id or name of a site.', completes: 'site' };
@@ -10,29 +12,20 @@ export const COVERS: Flag = {
   summary: 'Confirm that the networks may overlap those of these sites or peers.',
 };
 
-const SETTINGS: readonly Flag[] = [
-  {
-    name: 'networks',
-    type: 'networks',
-    value: 'CIDR,...',
-    summary: 'All networks of the site, including those behind its other routers.',
-  },
-  {
-    name: 'gateways',
-    type: 'list',
-    value: 'PEER,...',
-    summary: 'The one or two peers at the site.',
-    completes: 'peer',
-  },
-  {
-    name: 'shared-address',
+/** These flags differ from their keys in cluster.yaml. */
+const AS_FLAG: Partial<Record<SiteField, Partial<Flag>>> = {
+  gateways: { completes: 'peer' },
+  shared_address: {
     type: 'text',
-    value: 'IP',
     summary: "The address that keepalived moves between two gateways; 'none' to clear it.",
   },
-  COVERS,
-  DRY_RUN,
-];
+};
+const SETTINGS: readonly Flag[] = SITE_SETTINGS.map((row) => ({
+  ...flagOf(row),
+  // An empty value clears a list that has a default.
+  ...(row.kind === 'networks' && row.default && { type: 'list' }),
+  ...AS_FLAG[row.field],
+}));
 
 const commands = () => import('../commands/sites.ts');
 
@@ -68,7 +61,7 @@ export const SITES: Group = {
         "Creates a site. If the sites are connected, the new one gets its services too. For a new host, use 'arctic peers invite' " +
         "instead, because setup creates the host's site. By default, the gateway is the peer with the site's name, and the networks are its client networks.",
       args: [{ name: 'NAME', required: true, summary: 'Name of the new site.' }],
-      flags: SETTINGS,
+      flags: [...SETTINGS.filter(({ name }) => name !== 'name'), COVERS, DRY_RUN],
       examples: [
         {
           line: 'arctic sites create paris --networks 10.1.0.0/24',
@@ -84,26 +77,27 @@ export const SITES: Group = {
       summary: "Change a site's networks, gateways or name. All routes follow.",
       args: [SITE],
       flags: [
-        { name: 'name', type: 'text', value: 'NAME', summary: 'New name of the site.' },
+        ...LIST_EDITS.map(flagOf),
         {
-          name: 'add-networks',
+          name: 'take-networks',
           type: 'networks',
           value: 'CIDR,...',
-          summary: 'Add these networks, and keep the others.',
-        },
-        {
-          name: 'remove-networks',
-          type: 'networks',
-          value: 'CIDR,...',
-          summary: 'Remove these networks, and keep the others.',
+          summary: 'Move these networks here from their present sites.',
         },
         ...SETTINGS,
+        COVERS,
+        DRY_RUN,
       ],
       examples: [
         {
           line: 'arctic sites update paris --add-networks 10.1.20.0/24',
           says: 'paris has a new VLAN',
         },
+        {
+          line: 'arctic sites update paris --add-local-networks 10.1.99.0/24',
+          says: 'its guests stay local',
+        },
+        { line: 'arctic sites update rome --take-networks 10.1.20.0/24', says: 'the VLAN has moved to rome' },
         {
           line: 'arctic sites update paris --gateways paris,paris-2 --shared-address 10.1.0.1',
           says: 'add a second gateway',
@@ -122,6 +116,25 @@ export const SITES: Group = {
       examples: [{ line: 'arctic sites delete paris', says: 'the office has closed' }],
       json: orDryRun({ schema: 'DELETED_SITE' }),
       load: async () => (await commands()).remove,
+    },
+    {
+      name: 'sites release',
+      changes: true,
+      summary: 'Stop blocking networks that have left a site.',
+      description:
+        "When a private network leaves a site, the other sites' gateways keep its traffic off the default route. " +
+        'After a release that traffic follows the default route, NOT encrypted.',
+      args: [
+        {
+          name: 'CIDRS',
+          required: true,
+          summary: "Blocked networks, with commas between them. 'arctic sites list' shows them.",
+        },
+      ],
+      flags: [DRY_RUN],
+      examples: [{ line: 'arctic sites release 10.1.9.0/24', says: "the provider's router now reaches it" }],
+      json: orDryRun({ api: 'Sites' }),
+      load: async () => (await commands()).release,
     },
     {
       name: 'sites connect',

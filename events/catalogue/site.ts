@@ -1,6 +1,7 @@
 import { Type } from 'typebox';
 import { ALL_SITES } from '../sites.ts';
-import { NameField, SiteIdField } from './fields.ts';
+import { CidrField, NameField, SiteIdField } from './fields.ts';
+import { ReachField } from './role.ts';
 
 const strict = { additionalProperties: false } as const;
 export const OptionalSite = Type.Union([SiteIdField, Type.Null()]);
@@ -16,6 +17,14 @@ export const SiteUpdated = Type.Object(
     name: Type.Optional(NameField),
     shared_address: Type.Optional(Type.Union([Type.String({ maxLength: 45 }), Type.Null()])),
   },
+  strict,
+);
+
+export const SiteLocalNetworksSet = Type.Object({ local_networks: ReachField }, strict);
+
+/** The entity is the site that the networks have left. The last event that names a network counts, whatever its site. */
+export const SiteNetworks = Type.Object(
+  { networks: Type.Array(CidrField, { minItems: 1, maxItems: 10_000 }) },
   strict,
 );
 

@@ -43,6 +43,11 @@ function hasRealAddresses({ type, data }: AnyEvent): boolean {
       );
     case 'site.updated':
       return data.shared_address == null || canonicalIp(data.shared_address) === data.shared_address;
+    case 'site.local_networks_set':
+      return data.local_networks.every(isCidr);
+    case 'site.networks_blocked':
+    case 'site.networks_released':
+      return data.networks.every(isCidr);
     case 'route.choice_set':
       return isChoice(data);
     case 'peer.client_networks_set':

@@ -196,6 +196,12 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
     `peer ${name(entity)} holds the shared address of site ${name(d.site_id)}`,
   'site.created': (d) => `site ${d.name} created`,
   'site.updated': (d, entity, name) => `site ${name(entity)} updated: ${settings(d, name)}`,
+  'site.local_networks_set': (d, entity, name) =>
+    `local networks of site ${name(entity)} set to ${d.local_networks.join(', ') || 'none'}`,
+  'site.networks_blocked': (d, entity, name) =>
+    `former networks of site ${name(entity)} blocked: ${d.networks.join(', ')}`,
+  'site.networks_released': (d, entity, name) =>
+    `former networks of site ${name(entity)} released: ${d.networks.join(', ')}`,
   'site.deleted': (_, entity, name) => `site ${name(entity)} deleted`,
   'site.layout_set': (d, _, name) =>
     d.hub_id === null

@@ -1,5 +1,6 @@
 /** The words for an effect on traffic, in the command line and the console. */
 import type { Effect, EffectKind, Fate, FateChange, Flows, Hop } from '../effect.ts';
+import { BLOCKED_NAME } from '../sites.ts';
 import { denialText } from './access-text.ts';
 
 export const EFFECT_WORDS: Readonly<Record<EffectKind, string>> = {
@@ -63,7 +64,7 @@ export function fateText({ outcome, hops, denied_by }: Fate): string {
   if (outcome === 'direct') return 'bypassed';
   const last = hops.at(-1);
   if (outcome === 'carried' || last === undefined) return hops.map(hopText).join(', then ');
-  const refusal = `rejected (${last.service.name}${last.exits.length === 0 ? ' has no exit' : ''})`;
+  const refusal = `rejected (${last.service.name}${last.exits.length === 0 && last.service.name !== BLOCKED_NAME ? ' has no exit' : ''})`;
   return [...hops.slice(0, -1).map(hopText), refusal].join(', then ');
 }
 

@@ -197,6 +197,22 @@ export interface DesiredAccess extends AccessPolicy {
   }[];
 }
 
+/** The ways on which a packet leaves this host if no specific route takes it. */
+export interface DefaultRoutes {
+  readonly interfaces: readonly string[];
+  /** The private networks that a route of their own leads through those. */
+  readonly routed: readonly Cidr[];
+}
+
+/** The networks that have left other sites, and that this gateway keeps off its default routes. */
+export interface BlockedNetworks {
+  readonly networks: readonly Cidr[];
+  /** The networks of sites among them. src/desired-state adds the specific routes. */
+  readonly except: readonly Cidr[];
+  /** Of the default routes. Set by src/desired-state. */
+  readonly interfaces?: readonly string[];
+}
+
 export interface DesiredFirewall {
   /** Services whose source is this peer and that carry TCP; each has its mark. */
   readonly services: readonly {
@@ -221,6 +237,8 @@ export interface DesiredFirewall {
   readonly guarded_exit?: true;
   /** Present with `guarded_exit`. */
   readonly guarded_networks?: GuardedNetworks;
+  /** Absent if there are none. */
+  readonly blocked?: BlockedNetworks;
   /** The peers at the other end of the services with `reject`. Absent if there are none. */
   readonly guarded_peers?: readonly {
     readonly peer_id: PeerId;

@@ -1,26 +1,37 @@
-import type { SiteId } from '../../events/brand.ts';
+import type { Cidr, SiteId } from '../../events/brand.ts';
 import type { EventData } from '../../events/catalogue.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
+import { changedIn } from '../../events/setting.ts';
+import { ADDED_SITE_SETTINGS, type AddedSiteSettings, SETS_SITE } from '../../events/site-settings.ts';
 import { ALL_SITES } from '../../events/sites.ts';
 import { freeName } from '../../events/text/free-name.ts';
-import type { SiteLayout, SiteRecord } from '../views.ts';
+import type { BlockedNetwork, SiteLayout, SiteRecord } from '../views.ts';
 import { emptyRegisters, type Registers, write } from './registers.ts';
 import { compareStamps, earlier, type Stamp } from './stamp.ts';
 
-export const SITE_FIELDS = ['name', 'shared_address'] as const;
+export const SITE_FIELDS = [
+  'name',
+  'shared_address',
+  ...ADDED_SITE_SETTINGS.map(({ field }) => field),
+] as const;
+
+type Fields = EventData['site.updated'] & AddedSiteSettings;
 
 interface Entry {
-  readonly registers: Registers<EventData['site.updated']>;
+  readonly registers: Registers<Fields>;
   created?: Stamp;
   deleted?: Stamp;
 }
 
 type Layout = Registers<EventData['site.layout_set']>;
+/** By network: the site that it has left, or null once it is released. */
+type Former = Registers<Record<string, string | null>>;
 
 /** Sites and their layout. Their gateways and networks are fields of the peers. Older agents lack them, so they are in no digest. */
 export class Sites {
   #all = new Map<string, Entry>();
   #layout: Layout = emptyRegisters();
+  #former: Former = emptyRegisters();
 
   apply(event: AnyEvent, stamp: Stamp): void {
     if (event.type === 'site.layout_set')
@@ -30,8 +41,11 @@ export class Sites {
     this.#all.set(event.entity, entry);
     if (event.type === 'site.created') entry.created = earlier(entry.created, stamp);
     if (event.type === 'site.deleted') entry.deleted = earlier(entry.deleted, stamp);
-    if (event.type === 'site.created' || event.type === 'site.updated')
-      write(entry.registers, SITE_FIELDS, event.data, stamp);
+    if (event.type === 'site.created' || SETS_SITE.includes(event.type))
+      write(entry.registers, SITE_FIELDS, event.data as Fields, stamp);
+    if (event.type !== 'site.networks_blocked' && event.type !== 'site.networks_released') return;
+    const site = event.type === 'site.networks_blocked' ? event.entity : null;
+    for (const cidr of event.data.networks) write(this.#former, [cidr], { [cidr]: site }, stamp);
   }
 
   has(id: string): boolean {
@@ -52,7 +66,12 @@ export class Sites {
       .map(([id, { registers }]) => {
         const name = freeName(registers.values.name ?? id, (one) => taken.has(one));
         taken.add(name);
-        return { id: id as SiteId, name, shared_address: registers.values.shared_address ?? null };
+        return {
+          id: id as SiteId,
+          name,
+          shared_address: registers.values.shared_address ?? null,
+          ...changedIn(ADDED_SITE_SETTINGS, registers.values),
+        };
       });
   }
 
@@ -61,13 +80,20 @@ export class Sites {
     return hub_id == null ? undefined : { hub_id: hub_id as SiteId, branches_reach };
   }
 
+  blocked(): readonly BlockedNetwork[] {
+    return Object.entries(this.#former.values).flatMap(([cidr, site]) =>
+      site == null ? [] : { cidr: cidr as Cidr, site_id: site as SiteId },
+    );
+  }
+
   dump(): unknown {
-    return [[...this.#all], this.#layout];
+    return [[...this.#all], this.#layout, this.#former];
   }
 
   load(from: unknown): void {
-    const [all, layout] = from as [[string, Entry][], Layout];
+    const [all, layout, former] = from as [[string, Entry][], Layout, Former];
     this.#all = new Map(all);
     this.#layout = layout;
+    this.#former = former;
   }
 }

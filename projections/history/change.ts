@@ -92,7 +92,18 @@ const RELEASED_FOLDS: readonly (readonly [release: string, fold: number, unread:
       'route.include_site_set',
     ],
   ],
-  ['1.10.0', 150_454_982, ['service.site_link_set', 'access.rule_added', 'access.rule_deleted']],
+  [
+    '1.10.0',
+    150_454_982,
+    [
+      'service.site_link_set',
+      'access.rule_added',
+      'access.rule_deleted',
+      'site.local_networks_set',
+      'site.networks_blocked',
+      'site.networks_released',
+    ],
+  ],
 ];
 
 const UNREAD_BY_FOLD: ReadonlyMap<number, ReadonlySet<string>> = new Map(

@@ -21,6 +21,7 @@ import { inside, type Region } from '../effect/region.ts';
 import { type Routing, routingOf } from '../effect/routing.ts';
 import { tableOf, unclaimed } from '../effect/rules.ts';
 import { Fold } from '../fold.ts';
+import { blockOf } from '../sites/blocked.ts';
 
 export type ExposureLog = Pick<LogReader, 'origin' | 'pages' | 'claims' | 'recordedAt'>;
 
@@ -57,7 +58,8 @@ type Destination = Box & { readonly key: RouteKey };
 
 interface Exposure {
   readonly period: Period;
-  /** The number of its parts that are still direct. */
+  readonly cause: AnyEvent;
+  /** The number of its parts that still have no route. */
   open: number;
   until: string | null;
 }
@@ -143,6 +145,7 @@ function periodOf(
   on_failure: Period['on_failure'],
   regions: readonly Region[],
   cause: AnyEvent,
+  isBlocked: boolean,
 ) {
   const flows = regions.slice(0, MAX_NAMED).map(({ box }) => flowsText(flowsOf(box)));
   const more = regions.length > MAX_NAMED ? ` and ${regions.length - MAX_NAMED} more` : '';
@@ -151,7 +154,7 @@ function periodOf(
   );
   return {
     service_id,
-    traffic: 'direct',
+    traffic: isBlocked ? 'refused' : 'direct',
     protocols: hasTcp ? 'all' : 'non_tcp',
     cause: 'no_route',
     detail: `${flows.join(', ')}${more}, after ${REASONS[cause.type]}`,
@@ -200,6 +203,40 @@ export function* exposuresOf(
   /** By the route that has lost them. */
   const parts = new Map<RouteKey, readonly Part[]>();
 
+  const isBlocked = ({ box }: Region): boolean =>
+    blockOf(fold, log.origin, flowsOf(box).dest_cidr) !== undefined;
+
+  /** One period for the flows that a gateway blocks, and one for the others. */
+  function open(
+    { service_id, on_failure }: Pick<Period, 'service_id' | 'on_failure'>,
+    flows: readonly { readonly key: RouteKey; readonly region: Region }[],
+    cause: AnyEvent,
+    from: string,
+  ): void {
+    for (const [blocked, own] of groupBy(flows, ({ region }) => isBlocked(region))) {
+      const regions = own.map(({ region }) => region);
+      const period = { ...periodOf(service_id, on_failure, regions, cause, blocked), from, until: null };
+      const exposure = { period, cause, open: own.length, until: null };
+      exposures.push(exposure);
+      for (const { key, region } of own)
+        parts.set(key, [...(parts.get(key) ?? []), { exposure, regions: [region] }]);
+    }
+  }
+
+  /** A release, or another version of the agent, ends a period and begins the next. */
+  function followBlocks(time: string): void {
+    const all = [...parts].flatMap(([key, some]) => some.map((part) => ({ key, ...part })));
+    for (const [exposure, own] of groupBy(all, (part) => part.exposure)) {
+      const flows = own.flatMap(({ key, regions }) => regions.map((region) => ({ key, region })));
+      if (flows.every(({ region }) => isBlocked(region) === (exposure.period.traffic === 'refused')))
+        continue;
+      exposure.until = time;
+      for (const { key } of own)
+        parts.set(key, parts.get(key)?.filter((part) => part.exposure !== exposure) ?? []);
+      open(exposure.period, flows, exposure.cause, time);
+    }
+  }
+
   function* endParts(keys: ReadonlySet<RouteKey>, time: string): Work {
     const table = yield* tableOf(routingWith(keys), coverageOf([]));
     for (const key of keys) {
@@ -230,14 +267,8 @@ export function* exposuresOf(
       );
       const on_failure = own[0]?.rules[0]?.service.on_failure;
       if (cause === undefined || on_failure === undefined) continue;
-      const regions = own.map(({ region }) => region);
-      const period = { ...periodOf(id, on_failure, regions, cause), from, until: null };
-      const exposure = { period, open: own.length, until: null };
-      exposures.push(exposure);
-      for (const { region, rules } of own) {
-        const key = rules[0]?.route.key as RouteKey;
-        parts.set(key, [...(parts.get(key) ?? []), { exposure, regions: [region] }]);
-      }
+      const flows = own.map(({ region, rules }) => ({ key: rules[0]?.route.key as RouteKey, region }));
+      open({ service_id: id, on_failure }, flows, cause, from);
     }
   }
 
@@ -246,6 +277,8 @@ export function* exposuresOf(
     const updates: AnyEvent[] = [];
     for (const entity of isFew ? relevant : [])
       for (const page of log.pages({ entity, types: ['route.updated'] })) updates.push(...page);
+    // They have the agent's version.
+    for (const page of log.pages({ entity: log.origin, types: ['peer.updated'] })) updates.push(...page);
     updates.sort((a, b) => b.position - a.position);
     const types = new Set([...stateTypes, ...SITE_TYPES, ...OF_ROUTES]);
     if (isFew) types.delete('route.updated');
@@ -276,6 +309,7 @@ export function* exposuresOf(
     if (first === undefined || near.size === 0) continue;
     const time = isoTime(log.recordedAt(first.position) ?? 0);
     if ([...near].some((key) => parts.has(key))) yield* endParts(near, time);
+    if (isOfMembers || change.some(isOfSites)) followBlocks(time);
     if (exposes) yield* begin(before, routingWith(near), change, time);
     yield;
   }

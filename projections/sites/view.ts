@@ -1,34 +1,47 @@
 /** Joins the stored facts of sites with their gateways. Pure. */
 import type { Cidr } from '../../events/brand.ts';
 import { groupBy } from '../../events/group-by.ts';
-import type { PeerView, SiteLayout, SiteRecord, SitesView } from '../views.ts';
+import { changedIn } from '../../events/setting.ts';
+import { ADDED_SITE_SETTINGS } from '../../events/site-settings.ts';
+import type { BlockedNetwork, PeerView, SiteLayout, SiteRecord, SitesView } from '../views.ts';
 
 type Gateway = Pick<PeerView, 'id' | 'membership' | 'site_id' | 'client_networks'>;
 
 export const hasDeparted = ({ membership }: Pick<PeerView, 'membership'>): boolean =>
   membership === 'left' || membership === 'removed';
 
+/** The networks of the sites that have a gateway. */
+export const servedNetworks = (sites: SitesView['all']) =>
+  sites.flatMap(({ id, gateways, networks }) =>
+    gateways.length === 0 ? [] : networks.map((cidr) => ({ cidr, site_id: id })),
+  );
+
 /** `past` answers for deleted sites and former gateways. */
 export function sitesView(
   records: readonly SiteRecord[],
   layout: SiteLayout | undefined,
   peers: readonly Gateway[],
+  blocked: readonly BlockedNetwork[],
   past?: Pick<SitesView, 'nameOf' | 'hasHad'>,
 ): SitesView {
   const bySite = groupBy(records.length === 0 ? [] : peers, ({ site_id }) => site_id);
-  const all = records.map(({ id, name, shared_address }) => {
+  const all = records.map(({ id, name, shared_address, ...added }) => {
     const gateways = bySite.get(id) ?? [];
     return {
       id,
       name,
       shared_address,
+      ...changedIn(ADDED_SITE_SETTINGS, added),
       gateways: gateways.filter((peer) => !hasDeparted(peer)).map((peer) => peer.id),
       networks: (gateways[0]?.client_networks ?? []) as readonly Cidr[],
     };
   });
   const byId = new Map(all.map((site) => [site.id as string | undefined, site]));
+  // A member of 1.10 gives a network to a site without releasing it.
+  const served = new Set(servedNetworks(blocked.length > 0 ? all : []).map(({ cidr }) => cidr));
   return {
     all,
+    blocked: blocked.filter(({ cidr }) => !served.has(cidr)).sort((a, b) => (a.cidr < b.cidr ? -1 : 1)),
     layout: byId.has(layout?.hub_id) ? layout : undefined,
     get: (id) => byId.get(id),
     nameOf: (id) => byId.get(id)?.name ?? past?.nameOf(id),

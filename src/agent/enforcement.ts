@@ -7,6 +7,7 @@ import { outlineOf } from '../../events/log/outline.ts';
 import { calling } from '../../events/slices.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { usesRoles } from '../../projections/roles.ts';
+import { isLocalClient } from '../../projections/sites/local-clients.ts';
 import { createDesired } from '../desired-state/desired.ts';
 import { createFailover, type FailoverDeps } from '../desired-state/failover.ts';
 import { observed } from '../desired-state/observed.ts';
@@ -96,7 +97,16 @@ export function wireEnforcement(
     logger,
   });
   const inner = innerWatch.networks;
-  const desired = createDesired({ networks, inner, isClone, clock, log, projections, detours });
+  const desired = createDesired({
+    networks,
+    inner,
+    defaults: innerWatch.defaults,
+    isClone,
+    clock,
+    log,
+    projections,
+    detours,
+  });
   const networkRecord = createNetworkRecord({ clock, log, views, desired, record, logger });
   const guard = createGuardKeeper(settings.configDir, {
     clock,
@@ -170,7 +180,8 @@ export function wireEnforcement(
     relay: oncePerTick(() => engine.stats().services),
     tunnels: oncePerTick(() => tunnel.stats().peers),
   });
-  const failed = createFailedOutcomes({ clock, engine, watchRecovery });
+  const isLocal = (service: string, client: string) => isLocalClient(views, service, client);
+  const failed = createFailedOutcomes({ clock, engine, watchRecovery, isLocal });
   const counted = createCountedOutcomes({
     clock,
     nft: kernel.nft,
@@ -185,6 +196,7 @@ export function wireEnforcement(
       const { firewall, iptun } = reconcilers.serviceStatus(id as ServiceId);
       return firewall.state === 'pending' || iptun.state === 'pending';
     },
+    isLocal,
     isIdle: core.activity.isIdle,
     explain: createSuspects({ kernel, clock }),
     logger,

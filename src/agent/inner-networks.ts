@@ -5,11 +5,13 @@ import type { Clock } from '../../events/clock.ts';
 import { splitAddress } from '../../events/net/address.ts';
 import { networkIndex } from '../../events/net/network-index.ts';
 import { uplinksOf } from '../../events/net/uplinks.ts';
+import type { DefaultRoutes } from '../../projections/desired/contract.ts';
 import { serversOf } from '../../projections/desired/guarded-routes.ts';
 import { relevantServices } from '../../projections/desired/relevant.ts';
 import type { Views } from '../../projections/views.ts';
 import {
   type Declared,
+  defaultRoutes,
   type Hop,
   innerNetworks,
   type KnownNetwork,
@@ -90,6 +92,7 @@ function declaredFor(views: Views, local: PeerId): Declared & Record<'site' | 'd
 export function createInnerNetworkWatch(deps: InnerNetworkDeps) {
   const { kernel, clock, memory, views, localPeer, logger } = deps;
   const networks = observed<readonly KnownNetwork[]>(JSON.parse(memory.get() ?? '[]'));
+  const defaults = observed<DefaultRoutes>({ interfaces: [], routed: [] });
   let unwatch: (() => void) | undefined;
   let cancel: (() => void) | undefined;
   let turn = Promise.resolve();
@@ -107,6 +110,7 @@ export function createInnerNetworkWatch(deps: InnerNetworkDeps) {
       unknown = unknownNetworks(declared.delivered, found, hops).filter((cidr) => !unrouted.includes(cidr));
       restsUntil = begun + Math.min(MAX_REST_MS, REST_FACTOR * (clock.monotonic() - begun));
       networks.set(found);
+      defaults.set(defaultRoutes(defaults.current(), found, hops, declared));
       const text = JSON.stringify(networks.current());
       if (text !== (memory.get() ?? '[]')) await memory.set(text);
     } catch (error) {
@@ -126,6 +130,7 @@ export function createInnerNetworkWatch(deps: InnerNetworkDeps) {
 
   return {
     networks,
+    defaults,
     /** The destinations for which this exit has only a default route. */
     unknown: () => unknown,
     /** The networks of this site that the guard blocks, because they have no route. */

@@ -11,6 +11,7 @@ import { isBehindNat } from '../../projections/desired/site-networks.ts';
 import { ignoringLocks } from '../../projections/locks.ts';
 import { ignoredRoutes } from '../../projections/narrowed-routes.ts';
 import { fullMembers, limitedMembers, unreviewedRefusals, usesRoles } from '../../projections/roles.ts';
+import { isLocalClient } from '../../projections/sites/local-clients.ts';
 import { matchesOf } from '../../projections/sites/matches.ts';
 import type { ServiceView, Views } from '../../projections/views.ts';
 import { liveLock } from '../commands/cluster.ts';
@@ -272,9 +273,11 @@ export function factsOf(context: ApiContext): Facts {
         timeouts: traffic.services[service.id]?.timeouts,
         loop: traffic.services[service.id]?.loop,
         keptSource: keptSourceOf(service),
-        foreignSource: siteFacts.undeclared.some(({ refused }) => refused?.service === service.name)
-          ? undefined
-          : traffic.services[service.id]?.foreignSource,
+        foreignSource:
+          isLocalClient(views, service.id, traffic.services[service.id]?.foreignSource?.address ?? '::') ||
+          siteFacts.undeclared.some(({ refused }) => refused?.service === service.name)
+            ? undefined
+            : traffic.services[service.id]?.foreignSource,
         lostDials: traffic.services[service.id]?.lostDials,
         standbys: paths === undefined ? [] : standbyFacts(context, service),
         ...localNetworksOf(service.id),

@@ -5,8 +5,9 @@ import { supports } from '../../events/features.ts';
 import { bitsOf, cidrOfBits, isCidr } from '../../events/net/cidr.ts';
 import { isWithin, overlaps } from '../../events/net/route-choice.ts';
 import { hostCidr, type LocalNetwork } from '../../projections/desired/local-networks.ts';
-import { isInternalInterface } from '../../projections/desired/site-networks.ts';
+import { isInternalInterface, isPrivate } from '../../projections/desired/site-networks.ts';
 import { missingLinks } from '../../projections/sites/links.ts';
+import { isLocalClient } from '../../projections/sites/local-clients.ts';
 import { overlapsAmong, ownedNetworks, ownersIn } from '../../projections/sites/ownership.ts';
 import type { Views } from '../../projections/views.ts';
 import { isMember } from '../commands/peers.ts';
@@ -55,7 +56,10 @@ function undeclaredNetworks(
   const lans = host.networks.some(({ leads_to }) => leads_to.length > 0)
     ? host.networks.filter(
         ({ cidr, interface: device, leads_to }) =>
-          leads_to.length === 0 && !isInternalInterface(device) && isFree(cidr),
+          leads_to.length === 0 &&
+          !isInternalInterface(device) &&
+          isFree(cidr) &&
+          !own?.local_networks?.some((one) => isWithin(cidr, one)),
       )
     : [];
   const strays: Host['failing'] = (host.senders ?? []).filter(({ address }) =>
@@ -66,7 +70,13 @@ function undeclaredNetworks(
     const site = service?.keep_source ? siteOf(service.source_peer_id) : undefined;
     const address = hostCidr(client);
     if (service === undefined || site === undefined || !isFree(address)) return [];
+    if (isLocalClient(views, id, client)) return [];
     const network = networkAround(address, site === own ? host.networks : []);
+    // Anybody on an uplink can send a packet that a route takes.
+    const isOnUplink = host.networks.some(
+      ({ cidr, leads_to }) => cidr === network.cidr && leads_to.length > 0,
+    );
+    if (network.isAssumed ? !isPrivate(address) : isOnUplink) return [];
     // The hub's services also carry the clients of the branches, whose open connections outlast the removal of their network.
     if (isFailure && network.isAssumed && site.id === views.sites().layout?.hub_id) return [];
     return { site, ...network, refused: { service: service.name, client } };
@@ -81,7 +91,14 @@ function undeclaredNetworks(
 
 /** A branch reports only the problems of its own site. */
 export function siteFactsAt(views: Views, host: Host): SiteFacts {
-  const { all, layout } = views.sites();
+  const { all, layout, blocked, nameOf } = views.sites();
+  const unaware = (blocked.length > 0 ? views.peers.list() : []).filter(
+    (peer) =>
+      peer.site_id &&
+      peer.id !== host.id &&
+      isMember(peer) &&
+      !supports(peer.agent_version, 'blockedNetworks'),
+  );
   const owned = ownedNetworks(ownersIn(views));
   const own = all.find(({ gateways }) => gateways.includes(host.id));
   const isFull = views.peers.get(host.id)?.role === undefined;
@@ -107,6 +124,16 @@ export function siteFactsAt(views: Views, host: Host): SiteFacts {
             owned.map(({ cidr }) => cidr),
             host,
           ),
+    blocked: blocked
+      .filter(({ site_id }) => isFull || (own && own.id !== site_id))
+      .map(({ cidr, site_id }) => ({
+        cidr,
+        site: nameOf(site_id) ?? site_id,
+        unaware: unaware.flatMap((peer) => (peer.site_id === site_id ? [] : peer.name)),
+      })),
+    masqueraded: (own?.local_networks ?? []).filter((cidr) =>
+      host.masqueraded?.some((one) => overlaps(one, cidr)),
+    ),
     clashes: (layout && own ? all : [])
       .filter((site) => site !== own)
       .flatMap(({ name, networks }) =>

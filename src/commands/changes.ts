@@ -23,7 +23,8 @@ import {
 } from './services.ts';
 import { type LayoutSettings, setLayout } from './sites/layout.ts';
 import { markEvent, relink } from './sites/links.ts';
-import { createSite, deleteSite, type SiteSettings, updateSite } from './sites/sites.ts';
+import type { SiteSettings } from './sites/settings.ts';
+import { createSite, deleteSite, updateSite } from './sites/sites.ts';
 import { type Transaction, transactionOn } from './staged-views.ts';
 
 /** One of several changes that are made together. */

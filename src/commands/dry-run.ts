@@ -1,5 +1,6 @@
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
+import { withBlocked } from '../../projections/effect/blocked.ts';
 import { type Routing, routingOf } from '../../projections/effect/routing.ts';
 import type { Views } from '../../projections/views.ts';
 import { isStaged, stageViews } from './staged-views.ts';
@@ -19,6 +20,9 @@ export class DryRun extends Error {
   }
 }
 
+const stateOf = (views: Views): Routing =>
+  withBlocked(routingOf(views), views.sites(), () => views.peers.list());
+
 export function* dryRunOf(views: Views, events: readonly AnyNewEvent[]): Work<DryRun> {
   const routed: AnyNewEvent[] = [];
   yield* forEachOf(events, (event) => {
@@ -26,5 +30,5 @@ export function* dryRunOf(views: Views, events: readonly AnyNewEvent[]): Work<Dr
   });
   const staged = stageViews(views);
   yield* staged.staging(routed);
-  return new DryRun(events.length, routingOf(views), routingOf(staged.views));
+  return new DryRun(events.length, stateOf(views), stateOf(staged.views));
 }

@@ -1,4 +1,4 @@
-import type { Hlc, PeerId, RouteKey, ServiceId, SiteId } from '../../events/brand.ts';
+import type { Cidr, Hlc, PeerId, RouteKey, ServiceId, SiteId } from '../../events/brand.ts';
 import type { EventData } from '../../events/catalogue.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { addsRoute } from '../../events/log/outline.ts';
@@ -6,6 +6,7 @@ import { type AnyChoice, choiceOf } from '../../events/net/route-choice.ts';
 import { SETS_PEER } from '../../events/peer-settings.ts';
 import { type AddedRouteSettings, addedOfRoute, setsRoutes } from '../../events/route-settings.ts';
 import { fieldsWrittenBy, routeWithoutAdded } from '../../events/service-settings.ts';
+import { SETS_SITE } from '../../events/site-settings.ts';
 import { type RouteSites, sitesOfRoute } from '../../events/sites.ts';
 import { isPause, type Work } from '../../events/slices.ts';
 import { sitesView } from '../../projections/sites/view.ts';
@@ -69,6 +70,7 @@ export function stageViews(base: Views, peer?: PeerView): StagedViews {
   const peers = overlay<PeerId, PeerView>(base.peers);
   if (peer !== undefined) peers.put(peer.id, peer);
   let records: readonly SiteRecord[] | undefined;
+  let blocked: SitesView['blocked'] | undefined;
   let layout: SiteLayout | null | undefined;
   /** Undefined after a change of a peer or a site. */
   let sitesNow: SitesView | undefined;
@@ -77,6 +79,7 @@ export function stageViews(base: Views, peer?: PeerView): StagedViews {
       records ?? base.sites().all,
       layout === null ? undefined : (layout ?? base.sites().layout),
       peers.list(),
+      blocked ?? base.sites().blocked,
       base.sites(),
     ));
   let accessRules: readonly AccessRuleView[] | undefined;
@@ -180,10 +183,18 @@ export function stageViews(base: Views, peer?: PeerView): StagedViews {
   function stageSite({ type, entity, data }: AnyNewEvent): void {
     const { all } = sites();
     if (type === 'site.created') records = [...all, { id: entity as SiteId, shared_address: null, ...data }];
-    else if (type === 'site.updated')
-      records = all.map((one) => (one.id === entity ? { ...one, ...data } : one));
+    else if (SETS_SITE.includes(type))
+      records = all.map((one) => (one.id === entity ? { ...one, ...(data as Partial<SiteRecord>) } : one));
     else if (type === 'site.deleted') records = all.filter(({ id }) => id !== entity);
     else if (type === 'site.layout_set') layout = data.hub_id === null ? null : (data as SiteLayout);
+    else if (type === 'site.networks_blocked' || type === 'site.networks_released')
+      blocked = (blocked ?? base.sites().blocked)
+        .filter(({ cidr }) => !data.networks.includes(cidr))
+        .concat(
+          type === 'site.networks_blocked'
+            ? data.networks.map((cidr) => ({ cidr: cidr as Cidr, site_id: entity as SiteId }))
+            : [],
+        );
   }
 
   function stageRule(event: AnyNewEvent): void {

@@ -4,6 +4,7 @@ import type { Cidr, PeerId } from '../../events/brand.ts';
 import { networkIndex } from '../../events/net/network-index.ts';
 import { isWithin } from '../../events/net/route-choice.ts';
 import type {
+  DefaultRoutes,
   DesiredName,
   DesiredServices,
   DesiredTproxyService,
@@ -17,6 +18,7 @@ export interface Circumstances {
   readonly suspended: boolean;
   readonly detours: Detours;
   readonly inner: readonly (InnerNetwork & Partial<Pick<KnownNetwork, 'interface' | 'outside'>>)[];
+  readonly defaults?: DefaultRoutes | undefined;
 }
 
 type Configured = <N extends DesiredName>(name: N) => DesiredServices[N];
@@ -78,13 +80,22 @@ function withInner(firewall: DesiredServices['firewall'], all: Circumstances['in
   };
 }
 
+function withDefaults(firewall: DesiredServices['firewall'], defaults: DefaultRoutes | undefined) {
+  const { blocked } = firewall;
+  if (blocked === undefined || defaults === undefined) return firewall;
+  const except = [
+    ...new Set([...blocked.except, ...defaults.routed.filter(networkIndex(blocked.networks).overlaps)]),
+  ];
+  return { ...firewall, blocked: { ...blocked, except, interfaces: defaults.interfaces } };
+}
+
 export const ADJUST: {
   readonly [N in DesiredName]: (configured: Configured, now: Circumstances) => DesiredServices[N];
 } = {
   interfaces: (configured, { suspended }) => (suspended ? [] : configured('interfaces')),
 
-  firewall(configured, { suspended, detours, inner }) {
-    const firewall = withInner(configured('firewall'), inner);
+  firewall(configured, { suspended, detours, inner, defaults }) {
+    const firewall = withDefaults(withInner(configured('firewall'), inner), defaults);
     if (suspended) return { ...firewall, guard_only: true };
     return {
       ...firewall,

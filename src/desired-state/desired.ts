@@ -3,6 +3,7 @@ import type { Log } from '../../events/log/contract.ts';
 import { outlineOf } from '../../events/log/outline.ts';
 import { atOnce, inSlices, type Work } from '../../events/slices.ts';
 import type {
+  DefaultRoutes,
   DesiredFirewall,
   DesiredName,
   DesiredServices,
@@ -31,6 +32,7 @@ export interface DesiredDeps {
   readonly detours: Observed<Detours>;
   readonly networks: Observed<readonly LocalNetwork[]>;
   readonly inner?: Observed<readonly InnerNetwork[]>;
+  readonly defaults?: Observed<DefaultRoutes>;
   /** A clone stops its services, as a suspended license does. */
   readonly isClone?: Observed<boolean>;
 }
@@ -93,8 +95,19 @@ export function createDesired(deps: DesiredDeps): Desired {
     digestOf: (part: DesiredServices[N]) => Digest,
   ) {
     const adjust = memoLast(
-      (_configured: DesiredServices[N], suspended: boolean, now: Detours, inner: readonly InnerNetwork[]) => {
-        const part = ADJUST[name]((other) => projections.desired(other), { suspended, detours: now, inner });
+      (
+        _configured: DesiredServices[N],
+        suspended: boolean,
+        now: Detours,
+        inner: readonly InnerNetwork[],
+        defaults: DefaultRoutes | undefined,
+      ) => {
+        const part = ADJUST[name]((other) => projections.desired(other), {
+          suspended,
+          detours: now,
+          inner,
+          defaults,
+        });
         return { part, digest: digestOf(part) };
       },
     );
@@ -104,6 +117,7 @@ export function createDesired(deps: DesiredDeps): Desired {
         isClone?.current() || isSuspended(projections.views, clock.now()),
         detours.current(),
         (name === 'firewall' && deps.inner?.current()) || NONE,
+        name === 'firewall' && projections.desired('firewall').blocked ? deps.defaults?.current() : undefined,
       );
   }
 
@@ -163,6 +177,7 @@ export function createDesired(deps: DesiredDeps): Desired {
         detours.onChanged(allChanged),
         networks.onChanged(() => listener('firewall')),
         deps.inner?.onChanged(() => listener('firewall')),
+        deps.defaults?.onChanged(() => projections.desired('firewall').blocked && listener('firewall')),
         isClone?.onChanged(allChanged),
         log.subscribe((events) => {
           if (outlineOf(events).some(({ type }) => type === 'license.state_changed')) allChanged();

@@ -6,8 +6,8 @@ import type { Cidr } from '../../events/brand.ts';
 import { groupBy } from '../../events/group-by.ts';
 import { familyOf, prefixLength } from '../../events/net/cidr.ts';
 import { networkIndex } from '../../events/net/network-index.ts';
-import { isWithin } from '../../events/net/route-choice.ts';
-import type { InnerNetwork } from '../../projections/desired/contract.ts';
+import { isWithin, overlaps } from '../../events/net/route-choice.ts';
+import type { DefaultRoutes, InnerNetwork } from '../../projections/desired/contract.ts';
 import { EVERYWHERE } from '../../projections/desired/guarded-routes.ts';
 import { isInternalInterface, isPrivate, PRIVATE } from '../../projections/desired/site-networks.ts';
 
@@ -163,6 +163,23 @@ export function innerNetworks(
     }),
   );
   return [...found, ...assumed, ...defaults];
+}
+
+/** The last interfaces stay while there is no default route, so that no packet passes when one returns. */
+export function defaultRoutes(
+  before: DefaultRoutes,
+  known: readonly KnownNetwork[],
+  hops: readonly Hop[],
+  { uplinks }: Declared,
+): DefaultRoutes {
+  const now = hops.flatMap((one) => (isDefault(one.cidr) ? one.interface : []));
+  const last = now.length > 0 ? [] : [...before.interfaces, ...known.flatMap(({ outer }) => outer)];
+  const interfaces = sorted([...now, ...uplinks, ...last]);
+  const specific = hops.filter(
+    ({ cidr, interface: name }) =>
+      interfaces.includes(name) && !isDefault(cidr) && PRIVATE.some((range) => overlaps(range, cidr)),
+  );
+  return { interfaces, routed: sorted(specific.map(({ cidr }) => cidr)) };
 }
 
 /** The networks of a site for which its gateway has no route. The guard keeps their decrypted traffic off the uplinks. */

@@ -594,11 +594,20 @@ export interface GuardFacts {
   /** The networks of this site for which its gateway has no route. */
   readonly unrouted?: readonly string[];
   readonly spoofed?: readonly SpoofedPackets[];
+  readonly blocked?: readonly BlockedPackets[];
 }
 
 /** Packets that arrived unencrypted, although their senders must speak through Arctic. */
-export interface SpoofedPackets {
+export interface SpoofedPackets extends CountedPackets {
   readonly interface: string;
+}
+
+/** Packets to a network that has left a site. */
+export interface BlockedPackets extends CountedPackets {
+  readonly cidr: string;
+}
+
+export interface CountedPackets {
   /** Since the agent started. */
   readonly packets: number;
   /** Undefined if the last ten minutes had no such packet. */
@@ -658,6 +667,14 @@ export interface SiteFacts {
   /** Networks of other sites that lie in a network of this gateway, such as its modem's. */
   readonly clashes: readonly Record<'site' | 'cidr' | 'device' | 'local', string>[];
   readonly undeclared: readonly UndeclaredNetwork[];
+  /** The networks that have left a site. `unaware`: the gateways that are too old to block them. */
+  readonly blocked: readonly {
+    readonly cidr: string;
+    readonly site: string;
+    readonly unaware: readonly string[];
+  }[];
+  /** The local networks of this site that this host masquerades, so that they do reach other sites. */
+  readonly masqueraded: readonly string[];
   readonly overlaps: readonly Record<
     'outer' | 'inner',
     { readonly cidr: string; readonly owner: { readonly name: string; readonly isSite: boolean } }

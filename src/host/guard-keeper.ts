@@ -23,8 +23,8 @@ import { guardTemplate, LASTING_SETS } from '../rules/guard/table.ts';
 import { commentsOf, routeMaps } from '../rules/shared/route-maps.ts';
 import { steeringOf } from '../rules/shared/unrouted.ts';
 import { exitsIpv6 } from '../rules/tunnel/desired.ts';
+import { createGuardCounts } from './guard-counts.ts';
 import { hasGuard, loadSavedGuard, readSavedGuard, saveGuard } from './saved-guard.ts';
-import { createSpoofedPackets } from './spoofed-packets.ts';
 
 export interface GuardKeeperDeps {
   readonly clock: Clock;
@@ -49,7 +49,7 @@ const NEARLY_FULL = 60_000;
 export function createGuardKeeper(configDir: string, deps: GuardKeeperDeps) {
   const { clock, kernel, log, desired, logger } = deps;
   const startedAt = clock.now();
-  const readSpoofed = createSpoofedPackets(kernel.nft);
+  const counts = createGuardCounts(kernel.nft);
   /** Undefined unless the guard is kept. */
   let awaited: VersionVector | undefined;
   let isRestoring = false;
@@ -125,10 +125,15 @@ export function createGuardKeeper(configDir: string, deps: GuardKeeperDeps) {
       facts = { ...facts, unsaved };
     }
     if (desired.part('firewall').guarded_exit)
-      facts = { ...facts, spoofed: await readSpoofed().catch(() => facts.spoofed ?? []) };
+      facts = { ...facts, spoofed: await counts.spoofed().catch(() => facts.spoofed ?? []) };
     else facts = { ...facts, spoofed: [] };
+    const networks = desired.part('firewall').blocked?.networks;
+    facts = {
+      ...facts,
+      blocked: networks ? await counts.blocked(networks).catch(() => facts.blocked ?? []) : [],
+    };
     restUntil = begun + Math.min(REVIEW_MS, REST_FACTOR * (clock.monotonic() - begun));
-    if (awaited !== undefined || facts.unsaved !== undefined) reviewAfter(REVIEW_MS);
+    if (awaited !== undefined || facts.unsaved !== undefined || networks) reviewAfter(REVIEW_MS);
   }
 
   function reviewAfter(ms: number): void {

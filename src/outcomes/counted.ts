@@ -30,6 +30,8 @@ export interface CountedDeps {
   /** Names the rule of another program that may be the cause. */
   readonly explain: (growth: Growth, sample: SampleFlow) => Promise<Suspect | null>;
   readonly watchRecovery: WatchRecovery;
+  /** Whether a client's site keeps it local, so that its refusal is intended. */
+  readonly isLocal?: (serviceId: string, client: string) => boolean;
   readonly logger: { warn(fields: object, text: string): void };
 }
 
@@ -160,7 +162,9 @@ export function createCountedOutcomes(deps: CountedDeps): OutcomeSource & Recurr
     const grown = [
       ...readClear(desired.firewall.services.length > 0 ? await tallies(TABLE, clearMap) : [], desired),
       ...readDrops(desired.iptun.peers.length > 0 ? await tallies(TUNNEL_TABLE, notesMap) : [], desired),
-      ...readRefusals(checksSources ? await tallies(TUNNEL_TABLE, refusalsMap) : [], desired),
+      ...readRefusals(checksSources ? await tallies(TUNNEL_TABLE, refusalsMap) : [], desired).filter(
+        ({ service_id, packet }) => !deps.isLocal?.(service_id, sampleOf(packet).source),
+      ),
     ];
     last = { state: [desired.firewall, desired.iptun, deps.applied()], at };
     if (last.state.some((part, index) => part !== before?.state[index])) changedAt = clock.monotonic();

@@ -21,12 +21,15 @@ export interface FailedDeps {
   readonly clock: Clock;
   readonly engine: Pick<TproxyEngine, 'takeFailures' | 'forgetFailedDials'>;
   readonly watchRecovery: WatchRecovery;
+  /** Whether a client's site keeps it local, so that its refusal is intended. */
+  readonly isLocal?: (serviceId: string, client: string) => boolean;
 }
 
 export function createFailedOutcomes({
   clock,
   engine,
   watchRecovery,
+  isLocal,
 }: FailedDeps): OutcomeSource & Recurring {
   const { add, review, deviations, totals } = createRuns(clock);
   const unanswered = new Map<string, ReturnType<WatchRecovery>>();
@@ -41,6 +44,7 @@ export function createFailedOutcomes({
       reason,
       isUnanswered,
     } of engine.takeFailures()) {
+      if (isLocal?.(serviceId, flow.source)) continue;
       const counted = { service_id: serviceId, side, outcome: 'failed', count } as const;
       // A reset says nothing about later connections. The outage that caused it has its own record.
       const recovery = isUnanswered

@@ -240,10 +240,12 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
       sites.lacks(service.entry, workload.toVlan),
       sites.refuses(service, workload),
     ];
+    const former = sites.blocks(service.entry, workload.toVlan);
     return {
       carried: without(carried, unrouted.must, refused.must),
-      direct: union(direct, unrouted.may),
+      direct: union(direct, without(unrouted.may, former.must)),
       blocked: union(
+        former.may,
         without(union(blocked, refused.may), unrouted.must),
         common(unrouted.may, hosts.catchingUp(service.entry)),
       ),
@@ -367,7 +369,10 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
       ...workload.services.map(
         ({ name }) => had(`unrouted ${name}`, `overlapped ${name}`, `changing ${name}`).may,
       ),
-      sites.lacks(workload.services[0].entry, workload.toVlan).may,
+      without(
+        sites.lacks(workload.services[0].entry, workload.toVlan).may,
+        sites.blocks(workload.services[0].entry, workload.toVlan).must,
+      ),
       ...sitesOf(workload).map((site) => had(`rebuilt ${site}`).may),
     );
 

@@ -5,6 +5,7 @@ import { HUB } from './plan.ts';
 import {
   ALWAYS,
   any,
+  common,
   covers,
   every,
   FOREVER,
@@ -17,6 +18,8 @@ import {
   union,
   without,
 } from './spans.ts';
+
+const onward = ([first]: Spans) => (first ? [{ from: first.from, until: FOREVER }] : []);
 
 /** `isolated`: the times at which a branch surely gets no news from the head office. */
 export function sitesModelOf(plan: Plan, effects: readonly Effect[], isolated: (branch: Site) => Spans) {
@@ -40,7 +43,6 @@ export function sitesModelOf(plan: Plan, effects: readonly Effect[], isolated: (
 
   /** The host lacks the VLAN, and has had it before. */
   function lost(host: Site, site: Site): Truth {
-    const onward = ([first]: Spans) => (first ? [{ from: first.from, until: FOREVER }] : []);
     const { must, may } = plan.vlans?.[site] === 'new' ? toggled(host, site) : { must: ALWAYS, may: ALWAYS };
     // A replacement has never carried the networks that its predecessor lost.
     const joined = had(`replaced ${host}`).may.at(-1)?.until ?? -FOREVER;
@@ -50,9 +52,19 @@ export function sitesModelOf(plan: Plan, effects: readonly Effect[], isolated: (
     });
   }
 
+  /** sites.md: the other sites block a network that has left. A replacement reads that in the log too. */
+  function blocks(host: Site, site: Site | undefined): Truth {
+    if (site === undefined) return maybe();
+    return {
+      must: lost(host, site).must,
+      may: common(lacks(host, site).may, union(lost(host, site).may, onward(lost(HUB, site).may))),
+    };
+  }
+
   return {
     lacks,
     lost,
+    blocks,
     /** An exit accepts only the sources and the destinations that it knows. */
     refuses: ({ exits }: Service, { fromVlan, toVlan }: Workload): Truth =>
       any(...exits.flatMap((exit) => [lacks(exit, fromVlan), lacks(exit, toVlan)])),

@@ -33,6 +33,10 @@ function timesOf({ model }: Case, service: Service, site: Site, { traffic, proto
   if (site !== service.entry || !fitsProtocols) return [];
   const may = model.causes(service)[cause]?.may ?? [];
   if (UNKNOWN.includes(cause)) return traffic === 'unknown' ? may : [];
+  // sites.md: a network that has left a site is blocked, and other traffic without a route is not.
+  if (cause === 'no_route' && traffic === 'refused') return model.sites.shrunk(service).may;
+  if (cause === 'no_route' && traffic === 'direct')
+    return model.had(`unrouted ${service.name}`, `rebuilt ${service.entry}`).may;
   if (cause === 'no_route' || cause === 'local_network') return traffic === 'direct' ? may : [];
   const rejects = model.rejects(service);
   return common(may, { direct: outside(rejects.must), refused: rejects.may }[traffic] ?? []);

@@ -1,10 +1,13 @@
 /** The sites that a rollback returns to. Pure. */
 import { EXIT } from '../../../events/errors.ts';
+import { ADDED_SITE_SETTINGS } from '../../../events/site-settings.ts';
 import type { AccessRuleView, SiteLayout, SiteView } from '../../../projections/views.ts';
 import { Failure } from '../../failure.ts';
 import type { ClusterState } from '../cluster-state.ts';
 import type { SiteSpec } from '../spec.ts';
 import { placeIn } from './spec.ts';
+
+const DEFAULTS = Object.fromEntries(ADDED_SITE_SETTINGS.map((row) => [row.field, row.default]));
 
 export interface PastSites {
   readonly cluster?: {
@@ -42,7 +45,7 @@ export function wantedSites(
         EXIT.general,
         `site '${site.name}' cannot be restored: none of its gateways is still a member. Nothing was changed.`,
       );
-    return { ...site, ...placeIn(past.cluster?.site_layout, site.id), gateways };
+    return { ...DEFAULTS, ...site, ...placeIn(past.cluster?.site_layout, site.id), gateways };
   });
   const others = sites.filter((site) => !returns(site));
   return [...others.map((site) => ({ ...site, gateways: named(gatewaysNow(site.id)) })), ...restored];

@@ -1,10 +1,14 @@
 /** Compares the wanted sites with those of the cluster. Pure. */
+import { SITE_SETTINGS } from '../../../events/site-settings.ts';
 import { configurationFailure } from '../../failure.ts';
 import type { SiteState } from '../cluster-state.ts';
 import type { SiteSpec } from '../spec.ts';
 
-const FIELDS = ['name', 'hub', 'branches_reach', 'gateways', 'shared_address', 'networks'] as const;
+const FIELDS = [
+  ...new Set(['name', 'hub', 'branches_reach', ...SITE_SETTINGS.map(({ field }) => field)] as const),
+];
 type SiteField = (typeof FIELDS)[number];
+type Value = Exclude<SiteSpec[SiteField], undefined>;
 
 export interface WantedSite extends SiteSpec {
   readonly id?: string | undefined;
@@ -19,8 +23,8 @@ export interface SiteChange {
   readonly fields: readonly {
     readonly field: SiteField;
     readonly label: string;
-    readonly before: SiteSpec[SiteField];
-    readonly after: SiteSpec[SiteField];
+    readonly before: Value;
+    readonly after: Value;
   }[];
 }
 
@@ -61,8 +65,8 @@ function changeOf(after: SiteSpec, before: SiteState | undefined): readonly Site
     throw configurationFailure(
       `site '${after.name}' would have no gateway. Nothing was changed. Give it one of the peers, or remove the site.`,
     );
-  const fields = FIELDS.filter((field) => before || field !== 'name')
-    .map((field) => ({ field, label: field, before: before?.[field] ?? null, after: after[field] }))
+  const fields = FIELDS.filter((field) => after[field] !== undefined && (before || field !== 'name'))
+    .map((field) => ({ field, label: field, before: before?.[field] ?? null, after: after[field] ?? null }))
     .filter((one) => !isSameValue(one.before, one.after));
   if (before === undefined) return [{ kind: 'site', action: 'add', name: after.name, after, fields }];
   return fields.length === 0

@@ -1,14 +1,30 @@
-/** Checks the sites of a file, and recognizes the listed services that connect them. */
-import { canonicalIp } from '../../../events/net/uplinks.ts';
-import { ALL_SITES, MAX_GATEWAYS } from '../../../events/sites.ts';
-import { isId } from '../../../events/text/describe.ts';
+/** Checks the sites of a file with the agent's decisions, and recognizes the listed services that connect them. */
+import type { PeerId } from '../../../events/brand.ts';
+import { ArcticError } from '../../../events/errors.ts';
+import { SITE_SETTINGS } from '../../../events/site-settings.ts';
+import { ALL_SITES } from '../../../events/sites.ts';
 import { didYouMean } from '../../../events/text/suggest.ts';
 import { linkName } from '../../../projections/sites/links.ts';
-import { isReserved } from '../../../projections/sites/ownership.ts';
-import { checkNetworks, type Refuse, refuseTwice } from '../checks.ts';
+import type { SiteView, Views } from '../../../projections/views.ts';
+import { gatewayEvents } from '../../../src/commands/sites/gateways.ts';
+import { valuesAfter } from '../../../src/commands/sites/settings.ts';
+import { type Refuse, refuseTwice } from '../checks.ts';
+import type { Range } from '../diagnostic.ts';
 import type { ParsedFile, ParsedService, ParsedSite } from '../document.ts';
 import type { PeerSpec, SiteSpec } from '../spec.ts';
 import { hasEndsOf, type Link, linkDefaults, linkRoute, linksOf, overlapsOf } from './spec.ts';
+import { planContext, viewsOf, withSites } from './staged.ts';
+
+/** Gives the agent's refusal a place in the file. A remedy with flags does not apply there. */
+function attempt<Result>(at: Range, refuse: Refuse, decide: () => Result): Result | undefined {
+  try {
+    return decide();
+  } catch (error) {
+    if (!(error instanceof ArcticError)) throw error;
+    const sentences = error.message.split(/(?<=\.) (?=[A-Z])/);
+    return refuse(at, sentences.filter((one, index) => index === 0 || !/ --|arctic /.test(one)).join(' '));
+  }
+}
 
 /** Undefined for a file without `sites`. */
 export function checkSites(
@@ -20,69 +36,67 @@ export function checkSites(
   if (branches_reach && !sites?.some(({ hub }) => hub?.value))
     refuse(branches_reach.at, "branches_reach needs a site with 'hub: true'");
   if (sites === undefined) return undefined;
-  const seen = new Map<string, string>();
-  const checked = sites.map((site, index): SiteSpec => {
-    const { name, hub, shared_address } = site;
-    refuseTwice(
-      seen,
-      name.value && `name ${name.value}`,
-      `sites[${index}]`,
-      name.at,
-      (first) => `the name '${name.value}' is already used by ${first}; names must be unique`,
-      refuse,
-    );
-    if (name.value === ALL_SITES || isId(name.value))
-      refuse(name.at, `a site cannot be named '${name.value}', because routes would misread that name`);
+  const staged = viewsOf(
+    peers.map(({ name }) => name),
+    [],
+    [],
+  );
+  const members = staged.peers.map((peer, at) =>
+    peers[at]?.role === 'limited' ? { ...peer, role: 'limited' as const } : peer,
+  );
+  const hubs = new Map<string, string>();
+  const checked: SiteSpec[] = [];
+  for (const parsed of sites) {
+    const { name, hub, covers } = parsed;
     if (hub?.value)
       refuseTwice(
-        seen,
+        hubs,
         'hub',
         name.value,
         hub.at,
         (first) => `site '${first}' is already the hub; a cluster has only one`,
         refuse,
       );
-    const address =
-      shared_address &&
-      (canonicalIp(shared_address.value) ??
-        refuse(
-          shared_address.at,
-          'shared_address must be an IP address without a prefix length, such as 10.1.0.1',
-        ));
-    return {
-      name: name.value,
-      hub: hub?.value ?? false,
+    const empty: SiteSpec = {
+      name: '',
+      hub: hubs.get('hub') === name.value,
       branches_reach: hub?.value ? (branches_reach?.value ?? 'all') : null,
-      gateways: checkGateways(site, file, seen, refuse),
-      shared_address: address ?? null,
-      networks: checkSiteNetworks(site, refuse),
-      ...(site.covers && { covers: site.covers.value }),
+      gateways: [],
+      shared_address: null,
+      networks: [],
+      ...(covers && { covers: covers.value }),
     };
-  });
+    const viewsWith = (site: SiteSpec) => withSites(staged.views, members, [...checked, site]);
+    const site = { ...checkValues(parsed, empty, viewsWith(empty), refuse), name: name.value };
+    checked.push({ ...site, gateways: checkGateways(parsed, file, viewsWith(site), refuse) });
+  }
   checkOverlaps(sites, checked, peers, refuse);
   checkReferences(file, refuse);
   return checked;
 }
 
+/** One setting at a time, so that each fault has its place. */
+function checkValues(parsed: ParsedSite, empty: SiteSpec, views: Views, refuse: Refuse): SiteSpec {
+  let site = empty;
+  for (const { field } of SITE_SETTINGS) {
+    const placed = field === 'gateways' ? undefined : parsed[field];
+    const values =
+      placed && attempt(placed.at, refuse, () => valuesAfter(views, site, { [field]: placed.value }));
+    if (values && field !== 'gateways') site = { ...site, [field]: values[field] };
+  }
+  return site;
+}
+
 function checkGateways(
-  { name, hub, gateways }: ParsedSite,
+  { name, gateways }: ParsedSite,
   { peers }: ParsedFile,
-  seen: Map<string, string>,
+  views: Views,
   refuse: Refuse,
 ): readonly string[] {
   const { value, at } = gateways ?? { value: name.value === '' ? [] : [name.value], at: name.at };
-  if (value.length > MAX_GATEWAYS) refuse(at, `a site has at most ${MAX_GATEWAYS} gateways`);
   const names = peers.map((peer) => peer.name.value);
   for (const gateway of value) {
     const peer = peers[names.indexOf(gateway)];
-    refuseTwice(
-      seen,
-      `gateway ${gateway}`,
-      name.value,
-      at,
-      (first) => `'${gateway}' is already a gateway of site '${first}'`,
-      refuse,
-    );
     if (peer === undefined && !names.includes(''))
       refuse(at, () =>
         gateways
@@ -94,25 +108,13 @@ function checkGateways(
         peer.client_networks.at,
         `'${gateway}' is a gateway, and has the networks of site '${name.value}'; remove its client_networks`,
       );
-    if (hub?.value && peer?.role?.value === 'limited')
-      refuse(
-        peer.role.at,
-        `'${gateway}' is a gateway of the hub, which passes on the addresses of all sites; write 'role: full'`,
-      );
   }
-  return value;
-}
-
-function checkSiteNetworks({ networks }: ParsedSite, refuse: Refuse): readonly string[] {
-  if (networks === undefined) return [];
-  if (networks.value.length === 0) refuse(networks.at, 'a site needs at least one network');
-  const checked = checkNetworks(networks, 'a site', refuse);
-  for (const cidr of checked.filter(isReserved))
-    refuse(
-      networks.at,
-      `${cidr} has loopback, link-local, multicast or reserved addresses; give the site's LANs`,
-    );
-  return checked.filter((cidr) => !isReserved(cidr));
+  const distinct = [...new Set(value)] as PeerId[];
+  const site = views.sites().get(name.value) as SiteView;
+  // An export has a site that has lost its gateway.
+  if (value.length > 0 && value.every((one) => names.includes(one)))
+    attempt(at, refuse, () => gatewayEvents(views, site, distinct, site.networks, planContext()));
+  return distinct;
 }
 
 function checkOverlaps(

@@ -31,6 +31,7 @@ export function viewOf(sites: readonly SiteSpec[]): SitesView {
   const hub = sites.find((site) => site.hub);
   return {
     all,
+    blocked: [],
     layout: hub && { hub_id: hub.name as SiteId, branches_reach: hub.branches_reach ?? 'all' },
     get: (name) => byName.get(name),
     nameOf: (name) => name,

@@ -1,4 +1,5 @@
 /** The steps that change sites, in an order that the agent accepts. Pure. */
+import { ADDED_SITE_SETTINGS } from '../../../events/site-settings.ts';
 import type { BranchReach } from '../../../events/sites.ts';
 import type { SiteSpec } from '../spec.ts';
 import type { SiteChange } from './plan.ts';
@@ -11,6 +12,12 @@ export type SiteStep =
 
 const isLayout = ({ field }: SiteChange['fields'][number]): boolean =>
   field === 'hub' || field === 'branches_reach';
+
+/** An older agent refuses an added setting, even at its default. */
+function written(site: SiteSpec, fields: SiteChange['fields']): SiteSpec {
+  const same = ADDED_SITE_SETTINGS.filter(({ field }) => !fields.some((one) => one.field === field));
+  return { ...site, ...Object.fromEntries(same.map(({ field }) => [field, undefined])) };
+}
 
 const takesFrom = ({ after }: SiteChange, { before }: SiteChange): boolean =>
   after?.name === before?.name || Boolean(after?.gateways.some((one) => before?.gateways.includes(one)));
@@ -29,8 +36,8 @@ export function siteSteps(changes: readonly SiteChange[]): readonly SiteStep[] {
   if (former && !(hub && former.after)) steps.push({ kind: 'connect sites', hub: null });
   for (const { before, after } of changes)
     if (before && !after) steps.push({ kind: 'delete site', site: before.name, id: before.id });
-  for (const { before, after } of inTurn(changes.filter(({ fields }) => !fields.every(isLayout))))
-    if (after) steps.push({ kind: 'write site', site: after, id: before?.id });
+  for (const { before, after, fields } of inTurn(changes.filter(({ fields }) => !fields.every(isLayout))))
+    if (after) steps.push({ kind: 'write site', site: written(after, fields), id: before?.id });
   if (hub) steps.push({ kind: 'connect sites', hub: hub.name, branches_reach: hub.branches_reach ?? 'all' });
   return steps;
 }

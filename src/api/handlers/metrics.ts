@@ -206,6 +206,17 @@ export function metricEndpoints(app: App, context: ApiContext): void {
         this.inc({ interface: one.interface }, one.packets);
     },
   });
+  new Counter({
+    name: 'arctic_guard_blocked_packets_total',
+    help: 'Packets that the guard kept off the default route, because their destination network has left a site.',
+    labelNames: ['network'],
+    registers,
+    collect() {
+      this.reset();
+      for (const { cidr, packets } of context.guardFacts().blocked ?? [])
+        this.inc({ network: cidr }, packets);
+    },
+  });
   registerSilentSiteMetrics(context);
   const answers = new Counter({
     name: 'arctic_http_requests_total',

@@ -279,7 +279,7 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
       at && !foundThen?.local ? (await work(verdictsAt(log, services, at))).get(idThen ?? '') : undefined;
     const recorded = takenThen ?? (ofService && withoutLocal(ofService));
     const isFuture = at !== undefined && 'first' in at && at.first > clock.now() + MAX_SKEW_MS;
-    const verdictThen = at && (recorded ? (isFuture ? NOT_YET : recorded) : UNROUTED);
+    const verdictThen = at && (recorded ? (isFuture ? NOT_YET : recorded) : unrouted(foundThen));
     const { head } = log;
     const found = await work(lookUpRoute(views, log.origin, traffic, networks));
     const taking = at ? undefined : await serviceIn(views, networks, found);
@@ -300,10 +300,12 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
       verdict:
         (isFuture ? undefined : denial((then.past ?? now).access)) ??
         verdictThen ??
-        (agent && taking ? withoutLocal(servicesNow(agent)(taking).verdict) : (takenIn(found) ?? UNROUTED)),
+        (agent && taking
+          ? withoutLocal(servicesNow(agent)(taking).verdict)
+          : (takenIn(found) ?? unrouted(found))),
       now,
       service: agent && found.winner ? brief(serviceResource(agent, found.winner.service)) : null,
-      local: found.local ? localText(found.local) : null,
+      local: found.local ? localText(found.local) : found.blocked ? unrouted(found).text : null,
       ...chain,
     };
   });
@@ -320,6 +322,12 @@ const localText = ({ cidr, network, isSite }: SparedPart): string =>
   network === undefined
     ? `${cidr} is a ${isSite ? 'network of another site, and no part of the internet' : 'client network of this host'}`
     : `${cidr} on ${network.interface} is a ${cidr === network.cidr ? 'network' : 'next hop'} of this host`;
+
+function unrouted({ blocked }: Partial<Lookup> = {}): typeof UNROUTED {
+  if (blocked === undefined) return UNROUTED;
+  const text = `rejected, unless this host has a specific route: ${blocked.cidr} has left site ${blocked.site}, and is blocked until 'arctic sites release'`;
+  return { ...UNROUTED, traffic: 'refused', text };
+}
 
 /** No route takes the traffic further, and no service is at fault. */
 const denial = (access: Pick<AccessLookup, 'denied' | 'rule'> | undefined): typeof UNROUTED | undefined =>

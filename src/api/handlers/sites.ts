@@ -1,12 +1,15 @@
 import type { FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
+import { changedIn } from '../../../events/setting.ts';
+import { ADDED_SITE_SETTINGS } from '../../../events/site-settings.ts';
 import type { Work } from '../../../events/slices.ts';
 import { linkServices, missingLinks } from '../../../projections/sites/links.ts';
 import type { SiteView, Views } from '../../../projections/views.ts';
 import type { DecisionContext } from '../../commands/decision.ts';
 import { requireFull } from '../../commands/gate.ts';
 import { requirePeer } from '../../commands/peers.ts';
+import { releaseEvents } from '../../commands/sites/blocked.ts';
 import { unusedGrant } from '../../commands/sites/grant.ts';
 import { joinSite } from '../../commands/sites/join.ts';
 import { namedLayoutEvents, setLayout } from '../../commands/sites/layout.ts';
@@ -21,6 +24,7 @@ import { peerResource } from '../resources.ts';
 import {
   ConnectSitesBody,
   JoinSiteBody,
+  ReleaseNetworksBody,
   SharedAddressBody,
   type Site,
   SiteBody,
@@ -33,7 +37,7 @@ function sitePresenter(context: ApiContext): (site: SiteView) => Static<typeof S
   const { views, identity } = context;
   const { layout } = views.sites();
   const [links, missing, nowOf] = [linkServices(views), missingLinks(views), servicesNow(context)];
-  return ({ id, name, networks, shared_address, gateways: ids }) => {
+  return ({ id, name, networks, shared_address, gateways: ids, ...added }) => {
     const is_hub = layout?.hub_id === id;
     const isOwn = ({ from, to }: (typeof missing)[number]): boolean => !is_hub && (from === id || to === id);
     const gateways = ids
@@ -61,6 +65,7 @@ function sitePresenter(context: ApiContext): (site: SiteView) => Static<typeof S
       gateway_ids: [...ids],
       gateways,
       shared_address,
+      ...changedIn(ADDED_SITE_SETTINGS, added),
       state: stateOf(),
       services,
     };
@@ -72,10 +77,16 @@ export function siteEndpoints(app: App, context: ApiContext): void {
   const shown = (id: string) => sitePresenter(context)(requireSite(views, id));
 
   function listed() {
-    const { layout, all, nameOf } = views.sites();
+    const { layout, all, blocked, nameOf } = views.sites();
+    const counts = new Map(context.guardFacts().blocked?.map(({ cidr, packets }) => [cidr, packets]));
     return {
       layout: layout ? { ...layout, hub: nameOf(layout.hub_id) } : null,
       sites: all.map(sitePresenter(context)),
+      blocked_networks: blocked.map((one) => ({
+        ...one,
+        site: nameOf(one.site_id) ?? one.site_id,
+        packets: counts.get(one.cidr) ?? null,
+      })),
     };
   }
 
@@ -119,6 +130,11 @@ export function siteEndpoints(app: App, context: ApiContext): void {
       return listed();
     },
   );
+
+  app.post('/v1/sites/release', { schema: { body: ReleaseNetworksBody } }, async (request) => {
+    await change(request, ({ views: now, add }, at) => add(releaseEvents(now, request.body.networks, at)));
+    return listed();
+  });
 
   app.post(
     '/v1/sites/join',

@@ -302,6 +302,14 @@ export const OPERATIONS = {
     scope: 'peers.write',
     answers: { 200: Sites },
   },
+  'POST /v1/sites/release': {
+    id: 'releaseNetworks',
+    summary: 'Stop blocking networks that have left a site',
+    dryRun: true,
+    lane: 'change',
+    scope: 'peers.write',
+    answers: { 200: Sites },
+  },
   'POST /v1/sites/join': {
     id: 'joinSite',
     summary: 'Make this host a gateway, as its invitation allows',

@@ -1,7 +1,13 @@
 import { Type } from 'typebox';
 import { NameField, PeerIdField, ServiceIdField, SiteIdField } from '../../../events/catalogue/fields.ts';
 import { BranchReachField, CoversField } from '../../../events/catalogue/site.ts';
-import { CidrText, Nullable, strict } from './fields.ts';
+import {
+  ADDED_SITE_SETTINGS,
+  type AddedSiteSettings,
+  LIST_EDITS,
+  type ListEdits,
+} from '../../../events/site-settings.ts';
+import { CidrText, Nullable, settingFields, strict } from './fields.ts';
 
 export const SiteName = Type.With(NameField, {
   description: 'The name or ID of a site.',
@@ -12,6 +18,8 @@ const SharedAddress = Nullable(Type.String({ maxLength: 64, examples: ['192.168.
   description:
     'The address that keepalived moves between two gateways. Traffic follows the gateway that holds it.',
 });
+
+const Added = settingFields<AddedSiteSettings>(ADDED_SITE_SETTINGS);
 
 export const Site = Type.Object(
   {
@@ -32,6 +40,7 @@ export const Site = Type.Object(
       ),
     ),
     shared_address: SharedAddress,
+    ...Added,
     state: Type.Union(
       [
         Type.Literal('connected'),
@@ -59,12 +68,36 @@ export const Sites = Type.Object(
       },
     ),
     sites: Type.Array(Site),
+    blocked_networks: Type.Optional(
+      Type.Array(
+        Type.Object(
+          {
+            cidr: CidrText,
+            site_id: SiteIdField,
+            site: Type.String({ description: 'The site that it has left, which may be deleted.' }),
+            packets: Nullable(Type.Integer({ minimum: 0 }), {
+              description:
+                'Blocked on this host since its agent started. Null if this host does not block the network.',
+            }),
+          },
+          strict,
+        ),
+        {
+          description:
+            "The private networks that have left a site. The other sites' gateways keep them off the default route. Since 1.11.",
+        },
+      ),
+    ),
   },
   strict,
 );
 export const SiteParams = Type.Object({ id: SiteIdField }, strict);
 export const JoinSiteBody = Type.Object(
-  { networks: Type.Optional(Networks), shared_address: Type.Optional(SharedAddress) },
+  {
+    networks: Type.Optional(Networks),
+    shared_address: Type.Optional(SharedAddress),
+    local_networks: Added.local_networks,
+  },
   strict,
 );
 export const SiteSettings = {
@@ -76,6 +109,7 @@ export const SiteSettings = {
     }),
   ),
   ...JoinSiteBody.properties,
+  ...Added,
 };
 export const SiteBody = Type.Object(
   { ...SiteSettings, covers: Type.Optional(CoversField) },
@@ -84,11 +118,9 @@ export const SiteBody = Type.Object(
 export const UpdateSiteBody = Type.Object(
   {
     ...SiteBody.properties,
-    add_networks: Type.Optional(
-      Type.With(Networks, { description: 'Networks to add to the present ones. Since 1.11.' }),
-    ),
-    remove_networks: Type.Optional(
-      Type.With(Networks, { description: 'Present networks to remove. Since 1.11.' }),
+    ...settingFields<ListEdits>(LIST_EDITS),
+    take_networks: Type.Optional(
+      Type.With(Networks, { description: 'Networks that move here from other sites. Since 1.11.' }),
     ),
   },
   { ...strict, minProperties: 1 },
@@ -111,3 +143,7 @@ export const ConnectSitesBody = Type.Object(
   strict,
 );
 export const SharedAddressBody = Type.Object({ held: Type.Boolean() }, strict);
+export const ReleaseNetworksBody = Type.Object(
+  { networks: Type.With(Networks, { minItems: 1, description: 'Each must be one of `blocked_networks`.' }) },
+  strict,
+);

@@ -14,7 +14,7 @@ export function requireHubGateway({ name, role }: PeerView): void {
   if (role === undefined) return;
   throw invalid(
     '/gateways',
-    `${name} is a limited member, and cannot be a gateway of the hub, which passes on the addresses of all sites. Run: arctic peers update ${shellWord(name)} --role full`,
+    `${name} is a limited member, and cannot be a gateway of the hub, which passes on the addresses of all sites. Make it a full member. Run: arctic peers update ${shellWord(name)} --role full`,
   );
 }
 

@@ -1,5 +1,6 @@
 /** A host that has just joined the cluster becomes a gateway. A full member decides this for a limited one. */
 import type { PeerId, SiteId } from '../../../events/brand.ts';
+import { supports } from '../../../events/features.ts';
 import { ALL_SITES } from '../../../events/sites.ts';
 import type { Work } from '../../../events/slices.ts';
 import { isId } from '../../../events/text/describe.ts';
@@ -14,7 +15,8 @@ import { requirePeer } from '../peers.ts';
 import type { Transaction } from '../staged-views.ts';
 import { takenNetworks, unusedGrant } from './grant.ts';
 import { invalid, requireSite } from './lookup.ts';
-import { createSite, type SiteSettings, updateSite } from './sites.ts';
+import type { SiteSettings } from './settings.ts';
+import { createSite, gatewaysActingFor, updateSite } from './sites.ts';
 
 /**
  * Changes nothing for a gateway, so that setup can be repeated. The caller ends the transaction with `relink`.
@@ -23,7 +25,7 @@ import { createSite, type SiteSettings, updateSite } from './sites.ts';
 export function* joinSite(
   transaction: Transaction,
   id: PeerId,
-  settings: Pick<SiteSettings, 'networks' | 'shared_address'>,
+  settings: Pick<SiteSettings, 'networks' | 'shared_address' | 'local_networks'>,
   context: DecisionContext,
   hubRoutes: readonly string[],
 ): Work<SiteId> {
@@ -71,9 +73,14 @@ export function* joinSite(
   }
   const excess = oversize(claimed);
   if (excess !== undefined) throw refuseClaim(excess);
+  // Setup must not fail beside an older hub.
+  const knowsLocal = gatewaysActingFor(views, [id]).every(
+    (one) => one.id === context.localPeer || supports(one.agent_version, 'localOnlyNetworks'),
+  );
+  const local_networks = (knowsLocal && settings.local_networks) || [];
   return yield* createSite(
     transaction,
-    { name, gateway_ids: [id], networks, shared_address: settings.shared_address },
+    { name, gateway_ids: [id], networks, local_networks, shared_address: settings.shared_address },
     context,
   );
 }

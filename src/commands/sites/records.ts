@@ -9,6 +9,7 @@ import { forEachOf, type Work } from '../../../events/slices.ts';
 import { linkBetween, linkOf } from '../../../projections/sites/links.ts';
 import type { Views } from '../../../projections/views.ts';
 import { transactionOn } from '../staged-views.ts';
+import { blockEvents } from './blocked.ts';
 import { markEvent } from './links.ts';
 
 /** Marks the changed services that only their route identifies, and takes the mark from those whose ends no longer fit. */
@@ -32,13 +33,15 @@ export function* siteRecords(
   const changed = new Set<unknown>();
   let changesSites = false;
   yield* forEachOf(events, ({ type, data }) => {
-    changesSites ||= SITE_TYPES.includes(type);
+    changesSites ||= SITE_TYPES.includes(type) || ['peer.removed', 'service.deleted'].includes(type);
     // A bulk of address routes must not be staged a second time.
     if (/^route\.(site_added|updated|choice_set|deleted)$/.test(type) && 'service_id' in data)
       changed.add(data.service_id);
   });
-  if (!changesSites && (changed.size === 0 || before.sites().layout === undefined)) return [];
+  const { layout, all } = before.sites();
+  const hasSites = all.length > 0 || events.some(({ type }) => type === 'site.created');
+  if (!(changesSites && hasSites) && (changed.size === 0 || layout === undefined)) return [];
   const { views: after, add } = transactionOn(before);
   yield* add(events);
-  return marks(before, after, changed);
+  return [...marks(before, after, changed), ...blockEvents(before, after)];
 }

@@ -4,81 +4,54 @@ import type { PeerId, SiteId } from '../../../events/brand.ts';
 import type { EventData } from '../../../events/catalogue.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { ArcticError } from '../../../events/errors.ts';
-import { canonicalIp } from '../../../events/net/uplinks.ts';
-import { ALL_SITES, namesSites } from '../../../events/sites.ts';
+import { isDefault } from '../../../events/setting.ts';
+import { ADDED_SITE_SETTINGS, type ListEdits } from '../../../events/site-settings.ts';
+import { namesSites } from '../../../events/sites.ts';
 import type { Work } from '../../../events/slices.ts';
-import { isId } from '../../../events/text/describe.ts';
+import { shellWord } from '../../../events/text/shell-word.ts';
 import type { SiteView, Views } from '../../../projections/views.ts';
 import { rulesWithoutSite } from '../access/site-deletion.ts';
-import { requireClientNetworks, requireSiteNetworks } from '../client-networks.ts';
+import { requireClientNetworks } from '../client-networks.ts';
 import type { DecisionContext } from '../decision.ts';
+import { requireFeature } from '../features.ts';
 import { requireChangeable } from '../gate.ts';
 import { requirePeer } from '../peers.ts';
 import { sameValue } from '../same-value.ts';
 import type { Transaction } from '../staged-views.ts';
 import { gatewayEvents, leavingEvents, networksEvent } from './gateways.ts';
 import { dropRoute } from './links.ts';
-import { findSite, invalid, requireSite } from './lookup.ts';
+import { invalid, requireSite } from './lookup.ts';
+import { requireFreeName, type SiteSettings, valuesAfter } from './settings.ts';
 
-/** An omitted setting keeps its value. */
-export interface SiteSettings {
-  readonly name?: string | undefined;
-  readonly gateway_ids?: readonly string[] | undefined;
-  readonly networks?: readonly string[] | undefined;
-  readonly shared_address?: string | null | undefined;
+export interface SiteChange extends SiteSettings, ListEdits {
+  /** Networks of other sites, which lose them in the same transaction. */
+  readonly take_networks?: readonly string[] | undefined;
 }
 
-/** The two lists apply to the present networks, so one such change never undoes another. */
-export interface SiteChange extends SiteSettings {
-  readonly add_networks?: readonly string[] | undefined;
-  readonly remove_networks?: readonly string[] | undefined;
+/** The gateways that act on the added settings of a site: its own, and those of the hub. */
+export function gatewaysActingFor(views: Views, own: readonly PeerId[]) {
+  const hub = views.sites().get(views.sites().layout?.hub_id);
+  return [...new Set([...own, ...(hub?.gateways ?? [])])].map((id) => requirePeer(views, id));
 }
 
-function networksAfter(site: SiteView, { networks, add_networks, remove_networks }: SiteChange) {
-  if (!add_networks && !remove_networks)
-    return networks ? requireSiteNetworks(networks, '/networks') : site.networks;
-  if (networks)
+const addedEvent = ({ field, added }: (typeof ADDED_SITE_SETTINGS)[number], entity: SiteId, value: unknown) =>
+  ({ type: added.event, entity, data: { [field]: value } }) as AnyNewEvent;
+
+function* giveUp(transaction: Transaction, cidr: string, taker: SiteView, context: DecisionContext): Work {
+  const owners = transaction.views.sites().all.filter(({ networks }) => networks.some((one) => one === cidr));
+  if (owners.length === 0)
     throw invalid(
-      '/networks',
-      'a whole list of networks cannot be combined with networks to add or remove. Give one or the other.',
+      '/take_networks',
+      `cannot move ${cidr} to site ${taker.name}: no site has exactly that network. Check 'arctic sites list', or use --add-networks.`,
     );
-  const added = requireClientNetworks(add_networks ?? [], '/add_networks');
-  const removed = requireClientNetworks(remove_networks ?? [], '/remove_networks');
-  const present: readonly string[] = site.networks;
-  // The operator would believe that a mistyped network is disconnected.
-  const unknown = removed.find((cidr) => !present.includes(cidr) || added.includes(cidr));
-  if (unknown !== undefined)
-    throw invalid(
-      '/remove_networks',
-      added.includes(unknown)
-        ? `${unknown} cannot be both added and removed. Name it once.`
-        : `cannot remove ${unknown} from site ${site.name}, which has ${present.join(', ')}. Name one of those networks.`,
-    );
-  const kept = present.filter((cidr) => !removed.includes(cidr));
-  return requireSiteNetworks([...added, ...kept], add_networks ? '/add_networks' : '/remove_networks');
-}
-
-function requireFreeName(views: Views, name: string): string {
-  if (name === ALL_SITES || isId(name))
-    throw invalid(
-      '/name',
-      `a site cannot be named ${JSON.stringify(name)}, because routes would misread that name. Choose another name.`,
-    );
-  if (findSite(views, name) === undefined) return name;
-  throw new ArcticError(
-    'ALREADY_EXISTS',
-    `the name ${JSON.stringify(name)} is already used by another site. Choose another name.`,
-    [{ pointer: '/name', message: 'is taken' }],
-  );
-}
-
-function requireSharedAddress(given: string): string {
-  const address = canonicalIp(given);
-  if (address !== undefined) return address;
-  throw invalid(
-    '/shared_address',
-    `the shared address ${JSON.stringify(given)} is not an IP address. Give the virtual address of keepalived without its prefix length, such as 10.1.0.1.`,
-  );
+  for (const { id, name, networks } of owners.filter((one) => one.id !== taker.id)) {
+    if (networks.length === 1)
+      throw invalid(
+        '/take_networks',
+        `cannot move ${cidr}: it is the only network of site ${name}. Give that site another network first, or run 'arctic sites delete ${shellWord(name)}'.`,
+      );
+    yield* updateSite(transaction, id, { remove_networks: [cidr] }, context);
+  }
 }
 
 /** By default the site has this host as its gateway, and the name and the client networks of its gateways. */
@@ -100,27 +73,38 @@ export function* createSite(
 }
 
 export function* updateSite(
-  { views, add }: Transaction,
+  transaction: Transaction,
   named: string,
   settings: SiteChange,
   context: DecisionContext,
 ): Work<SiteId> {
+  const { views, add } = transaction;
   requireChangeable(views, context);
   const site = requireSite(views, named);
+  const taken = requireClientNetworks(settings.take_networks ?? [], '/take_networks');
+  for (const cidr of taken) yield* giveUp(transaction, cidr, site, context);
+  const { networks, ...values } = valuesAfter(views, site, {
+    ...settings,
+    ...(taken.length > 0 && { add_networks: [...taken, ...(settings.add_networks ?? [])] }),
+  });
   const data: EventData['site.updated'] = {};
-  if (settings.name !== undefined && settings.name !== site.name)
-    data.name = requireFreeName(views, settings.name);
-  const address =
-    settings.shared_address == null ? settings.shared_address : requireSharedAddress(settings.shared_address);
-  if (address !== undefined && address !== site.shared_address) data.shared_address = address;
+  if (values.name !== site.name) data.name = values.name;
+  if (values.shared_address !== site.shared_address) data.shared_address = values.shared_address;
   if (Object.keys(data).length > 0) yield* add([{ type: 'site.updated', entity: site.id, data }]);
 
-  const networks = networksAfter(site, settings);
   const gateways = [...new Set(settings.gateway_ids ?? site.gateways)] as PeerId[];
   const holder = gateways[0] ?? views.peers.list().find(({ site_id }) => site_id === site.id)?.id;
   if (holder === undefined || !sameValue(gateways.toSorted(), site.gateways.toSorted()))
     yield* add(gatewayEvents(views, site, gateways, networks, context));
   else if (!sameValue(networks, site.networks)) yield* add([networksEvent(holder, networks)]);
+
+  for (const row of ADDED_SITE_SETTINGS) {
+    const value = values[row.field] ?? row.default;
+    if (sameValue(value, site[row.field] ?? row.default)) continue;
+    const others = gatewaysActingFor(views, gateways).filter(({ id }) => id !== context.localPeer);
+    if (!isDefault(row, value)) requireFeature(others, row.added.feature);
+    yield* add([addedEvent(row, site.id, value)]);
+  }
   return site.id;
 }
 
@@ -132,6 +116,9 @@ export function namedSiteEvents(views: Views, id: SiteId, settings: SiteChange):
     ...(['name', 'shared_address'] as const)
       .filter((field) => settings[field] !== undefined)
       .map((field): AnyNewEvent => ({ type: 'site.updated', entity: id, data: { [field]: site[field] } })),
+    ...ADDED_SITE_SETTINGS.filter(({ field }) => settings[field] !== undefined).map((row) =>
+      addedEvent(row, id, site[row.field] ?? row.default),
+    ),
     ...(settings.gateway_ids ? site.gateways : []).map(
       (entity): AnyNewEvent => ({ type: 'peer.site_set', entity, data: { site_id: id } }),
     ),

@@ -1,7 +1,7 @@
 import { asFullMember, step } from '../../../events/remedy.ts';
 import { shellWord } from '../../../events/text/shell-word.ts';
 import type { Condition, Instance } from '../contract.ts';
-import type { SiteFacts, UndeclaredNetwork } from '../facts.ts';
+import type { CountedPackets, SiteFacts, UndeclaredNetwork } from '../facts.ts';
 
 function undeclared({ site, cidr, isAssumed, refused, needsWholeList }: UndeclaredNetwork): Instance {
   const flag = needsWholeList ? `--networks ${[...site.networks, cidr].join(',')}` : `--add-networks ${cidr}`;
@@ -11,7 +11,12 @@ function undeclared({ site, cidr, isAssumed, refused, needsWholeList }: Undeclar
       `Add the network to the site.${isAssumed ? ' Check its prefix length first.' : ''}`,
       command,
     ),
-    step('If the network must not reach other sites, no action is needed.'),
+    needsWholeList
+      ? step('If the network must not reach other sites, no action is needed.')
+      : asFullMember(
+          'If the network must not reach other sites, mark it as local.',
+          `arctic sites update ${shellWord(site.name)} --add-local-networks ${cidr}`,
+        ),
   ];
   if (refused === undefined)
     return {
@@ -61,6 +66,34 @@ function incomplete({
   };
 }
 
+function blocked(
+  { cidr, site, unaware }: SiteFacts['blocked'][number],
+  counted: CountedPackets | undefined,
+): Instance {
+  const { packets = 0, sample } = counted ?? {};
+  const example = sample ? `, such as one from ${sample.source} to ${sample.destination}` : '';
+  return {
+    subject: cidr,
+    text: [
+      `${cidr} has left site ${site}, so the gateways keep its traffic off their default routes.`,
+      ...(packets > 0
+        ? [`This host has blocked ${packets} packet${packets === 1 ? '' : 's'}${example}.`]
+        : []),
+      ...(unaware.length > 0
+        ? [`These gateways are too old for that, and send it unencrypted: ${unaware.join(', ')}.`]
+        : []),
+    ].join(' '),
+    steps: [
+      ...(unaware.length > 0 ? [step("Run 'arctic agent upgrade' on each of those gateways.")] : []),
+      step('If the network is gone, or has a route of its own, no action is needed.'),
+      asFullMember(
+        'If its traffic may follow the default route, NOT encrypted, release it.',
+        `arctic sites release ${cidr}`,
+      ),
+    ],
+  };
+}
+
 export const SITE_CONDITIONS: readonly Condition[] = [
   {
     code: 'site-network-missing',
@@ -70,6 +103,32 @@ export const SITE_CONDITIONS: readonly Condition[] = [
       "A network at a site is not among the site's networks. The severity is 'info' until its clients try to reach another site.",
     symptoms: ['Traffic is not being routed'],
     detect: ({ siteFacts }) => siteFacts?.undeclared.map(undeclared),
+  },
+  {
+    code: 'site-network-blocked',
+    severity: 'info',
+    area: 'services',
+    summary: 'A private network has left a site, and the gateways block it until it is released.',
+    symptoms: ['Traffic is not being routed'],
+    detect: ({ siteFacts, guard }) =>
+      siteFacts?.blocked.map((one) =>
+        blocked(
+          one,
+          guard?.blocked?.find(({ cidr }) => cidr === one.cidr),
+        ),
+      ),
+  },
+  {
+    code: 'site-local-network-masqueraded',
+    severity: 'warning',
+    area: 'services',
+    summary: "A network is marked as local, but this gateway's own NAT rule lets it reach the other sites.",
+    detect: ({ siteFacts }) =>
+      siteFacts?.masqueraded.map((cidr) => ({
+        subject: cidr,
+        text: `${cidr} is marked as local, but this host masquerades it, so its clients reach the other sites with this host's address.`,
+        steps: [step('Limit the masquerade rule for that network to the uplink interface.')],
+      })),
   },
   {
     code: 'site-network-is-local',

@@ -80,6 +80,7 @@ import {
 } from '../shared/select.ts';
 import { MARK, timedSet } from '../state.ts';
 import { type Arrivals, compileArrivals } from './arrivals.ts';
+import { compileBlocked } from './blocked-networks.ts';
 import {
   errorToCarriedAnswerer,
   errorToDirectAnswerer,
@@ -144,8 +145,7 @@ const claimed: NftRule = {
   expressions: [...matchMark(MARK.service, MARK.ours), accept],
 };
 const toRefusal: NftRule = { comment: 'claimed by no engine', expressions: [goTo('refuse')] };
-const refuseRules: readonly NftRule[] = [
-  check,
+const rejection: readonly NftRule[] = [
   // A reset for a stray segment could end a connection that is allowed.
   { comment: 'invalid', expressions: [...matchCtState('invalid'), drop] },
   // It may be the operator's SSH session, which continues with the client's next packet.
@@ -319,7 +319,11 @@ const evidenceChains = (
     : []),
 ];
 
-const verdictChains = (shape: Shape, shortcuts: GuardShortcuts): readonly NftChain[] => [
+const verdictChains = (
+  shape: Shape,
+  shortcuts: GuardShortcuts,
+  checkBlocked: readonly NftRule[],
+): readonly NftChain[] => [
   {
     ...hooked('guard', 'prerouting'),
     rules: [
@@ -365,7 +369,7 @@ const verdictChains = (shape: Shape, shortcuts: GuardShortcuts): readonly NftCha
       { comment: 'would leave unencrypted', expressions: [drop] },
     ],
   },
-  { name: 'refuse', rules: refuseRules },
+  { name: 'refuse', rules: [...checkBlocked, check, ...rejection] },
   { name: 'check', rules: checkRules(shape) },
   { name: 'on_link', rules: staysOnLink },
   { name: 'decide', rules: decideRules },
@@ -375,7 +379,8 @@ const verdictChains = (shape: Shape, shortcuts: GuardShortcuts): readonly NftCha
 export const LASTING_SETS = [...LASTING_CLIENT_SETS, ...lostAddressSets.map(({ name }) => name)];
 
 /**
- * Undefined if no service of this host has `reject`, and no access rule denies anything. `hasLabels`: the kernel has conntrack labels.
+ * Undefined if no service of this host has `reject`, no network is blocked, and no access rule denies anything.
+ * `hasLabels`: the kernel has conntrack labels.
  * `recordsIpv6`: this exit delivers IPv6, or still holds back the answers to such clients (reconcilers/firewall/ipv6-records.ts).
  * `shownAddresses`: those in hex with which the exits see this host's own programs.
  */
@@ -392,7 +397,7 @@ export function guardTemplate(
   const interfaces = services.filter((service) => service.interface_name !== null);
   const access = desired.access && compileAccess(desired, desired.access, shownAddresses);
   const sharedSets = [...(access?.sets ?? []), interfacesMap(interfaces, ({ mark }) => mark)];
-  if (refused.length === 0 && !isExit) {
+  if (refused.length === 0 && !isExit && !desired.blocked) {
     const stateless = { ...hooked('guard', 'prerouting'), rules: [checkStateless] };
     const chains = access && [...access.chains, stateless];
     return chains && finish({ ...GUARD_TABLE, sets: sharedSets, chains }, hasLabels);
@@ -408,6 +413,7 @@ export function guardTemplate(
   const inner = compileInner(desired.inner_networks ?? []);
   const declared = compileDeclared(desired.guarded_networks);
   const arriving = compileArrivals(desired, declared, isBridged);
+  const blocked = compileBlocked(desired.blocked, rejection);
   const declaresIpv6 = desired.guarded_networks?.clients.some((cidr) => familyOf(cidr) === 'ipv6') === true;
   const guardsIpv6 = hasIpv6 || declaresIpv6 || (isExit && recordsIpv6);
   const families = familiesWith(guardsIpv6);
@@ -435,6 +441,7 @@ export function guardTemplate(
       ...inner.sets,
       ...arriving.sets,
       ...declared.sets,
+      ...blocked.sets,
       ...(isExit ? lostAddressSets : []),
       timedSet(UNTRACKED, undefined, ['inet_service']),
       ...sharedSets,
@@ -445,7 +452,7 @@ export function guardTemplate(
         [
           ...evidenceChains(shape, arriving, declared, shortcuts, guardsIpv6 ? [] : [onlyIpv4]),
           ...arriving.chains,
-          ...verdictChains(shape, shortcuts),
+          ...verdictChains(shape, shortcuts, blocked.check),
           ...inner.chains,
         ],
         guardsIpv6,
@@ -455,6 +462,7 @@ export function guardTemplate(
         hasIpv6,
       ),
       ...(access?.chains ?? []),
+      ...blocked.chains,
     ],
   };
   return finish(frame, hasLabels);

@@ -169,10 +169,10 @@ function commonPrefix([first = '', ...others]: readonly string[]): string {
 }
 
 export function steeringOf(desired: DesiredFirewall): Steering {
-  const { classes, services, guarded_networks } = desired;
+  const { classes, services, guarded_networks, blocked } = desired;
   const interfaces = services.flatMap(({ interface_name }) => interface_name ?? []);
   return {
-    routed: routedOf(classes, guarded_networks?.clients ?? []),
+    routed: routedOf(classes, [...(guarded_networks?.clients ?? []), ...(blocked?.networks ?? [])]),
     interfaces: interfaces.length > 0 ? `${commonPrefix(interfaces)}*` : undefined,
   };
 }

@@ -8,6 +8,8 @@ import { createSites, within } from '../topologies/site.ts';
 import { TRAFFIC } from './site.ts';
 
 const UNBUILT = '10.77.0.0/24';
+const CONNECT = `python3 -Sc "import errno, socket
+s = socket.socket(); s.settimeout(2); print(errno.errorcode[s.connect_ex(('10.77.0.9', 443))])"`;
 
 t.test('forged packets enter no site, and decrypted ones leave none', { timeout: 300_000 }, async (t) => {
   const s = await createSites(t, { a: 'public', hq: 'public', b: 'public' });
@@ -73,4 +75,27 @@ t.test('forged packets enter no site, and decrypted ones leave none', { timeout:
   t.equal(uplink.output(), 'ready\n');
   await sh('b', `ip route add ${UNBUILT} via ${b.address}`);
   await within('with a route, the traffic arrives', async () => lans[1].output().includes('10.77.0.9'));
+
+  // The stream from hq still runs, and has had no answer.
+  const lines = ['hq', 'a'].map((name) => spawn(name, 'capture', 'wan0'));
+  await within('the captures run', async () => lines.every((one) => one.output() === 'ready\n'));
+  spawn(a.host, 'send', a.address, '10.77.0.9');
+  await s.call('hq', 'PUT', `/v1/sites/${sites.b.id}`, { remove_networks: [UNBUILT] });
+  await applied(s.members);
+  for (const host of [hq.host, 'hq'])
+    t.match(await sh(host, CONNECT), { stdout: 'ECONNREFUSED\n' }, `${host} is refused at once`);
+  await within('the gateway counts the packets', async () => {
+    const [{ packets }] = (await s.call('hq', 'GET', '/v1/sites')).blocked_networks;
+    return packets > 2;
+  });
+  t.strictSame(
+    lines.map((one) => one.output()),
+    ['ready\n', 'ready\n'],
+  );
+  const router = (await sh('a', 'ip -4 route show default')).stdout.split(' ')[2];
+  await sh('a', `ip route add 10.77.0.0/25 via ${router}`);
+  await within('a specific route takes it', async () => lines[1].output().includes('10.77.0.9'));
+  t.equal(lines[0].output(), 'ready\n');
+  await s.call('hq', 'POST', '/v1/sites/release', { networks: [UNBUILT] });
+  await within('a release ends the block', async () => lines[0].output().includes('10.77.0.9'));
 });

@@ -1,6 +1,6 @@
 /** Packets that reach a gateway outside of Arctic. The witness is a rule behind all of Arctic's, and a veth stands in for each tunnel. */
 import t from 'tap';
-import { createSpoofedPackets } from '../../../src/host/spoofed-packets.ts';
+import { createGuardCounts } from '../../../src/host/guard-counts.ts';
 import { joinByVeth, makeSpaces } from '../netns.ts';
 import { endOpenerTest, GATEWAYS, makeGateway } from './gateways.ts';
 
@@ -68,7 +68,7 @@ s.sendto(b'x', ('${dest}', ${marker}))`;
     const before = await entry();
     return [await passes('wan0', source, dest, { port }), before !== (await entry())];
   }
-  return { gateway, passes, afterTunnel, spoofed: createSpoofedPackets(kernel.nft) };
+  return { gateway, passes, afterTunnel, spoofed: createGuardCounts(kernel.nft).spoofed };
 }
 
 const [HELD, RELEASED] = [

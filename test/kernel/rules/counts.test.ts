@@ -68,3 +68,4 @@ async function count(t, configure) {
 
 await t.test('connected offices', (t) => count(t, GATEWAYS.offices));
 await t.test('with 1,000 access rules', (t) => count(t, withRules(GATEWAYS.offices, RULES)));
+await t.test('with a blocked network', (t) => count(t, GATEWAYS['offices-former']));

@@ -1,7 +1,7 @@
 /** Gateways in their usual configurations, made by the product's own decisions, and the tables that their reconcilers write. */
 
 import { createDesired } from '../../../src/desired-state/desired.ts';
-import { innerNetworks } from '../../../src/desired-state/inner-networks.ts';
+import { defaultRoutes, innerNetworks } from '../../../src/desired-state/inner-networks.ts';
 import { observed } from '../../../src/desired-state/observed.ts';
 import { createKernel } from '../../../src/kernel/kernel.ts';
 import { createFirewallReconciler } from '../../../src/reconcilers/firewall.ts';
@@ -75,12 +75,20 @@ export const withRules = (configure, rules) => (t) => {
   return host;
 };
 
+/** The network of the deleted site is blocked. */
+function withFormerSite(t) {
+  const host = offices([HERE], { paris: [PARIS], rome: [ROME] })(t);
+  host.change({ kind: 'delete_site', id: 'rome' });
+  return host;
+}
+
 export const GATEWAYS = {
   entry: oneWay('entry', 'direct'),
   'entry-reject': oneWay('entry', 'reject'),
   'exit-reject': oneWay('exit', 'reject'),
   'first-exit': firstExit,
   offices: offices([HERE], { paris: [PARIS] }),
+  'offices-former': withFormerSite,
   'offices-hub': offices([HERE, 'fd00::/64'], { paris: [PARIS, 'fd00:1::/64'], rome: [ROME] }),
   'entry-access': withRules(oneWay('entry', 'direct'), [
     { action: 'deny', from: ['10.0.0.128/25'], to: ['all'] },
@@ -138,6 +146,7 @@ export async function writeTables(kernel, { projections, views, routes = ROUTES 
     detours: observed(new Map()),
     networks: observed([{ interface: 'lan0', address: '10.0.0.1', cidr: HERE, leads_to: [] }]),
     inner: observed(innerNetworks([], routes, { uplinks: [], peers: [], networks: [HERE] })),
+    defaults: observed(defaultRoutes({ interfaces: [], routed: [] }, [], routes, { uplinks: [] })),
   });
   const desired = renumbered(
     { firewall: state.part('firewall'), tproxy: state.part('tproxy'), iptun: state.part('iptun') },

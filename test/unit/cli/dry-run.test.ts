@@ -54,10 +54,11 @@ t.test('every command with --dry-run shows its effect and changes nothing', asyn
   }));
   agent.log.append(upgrades, { actor: { kind: 'system', id: null, address: null }, correlationId: 'test' });
   await run('sites create hq --gateways first --networks 10.1.0.0/24');
-  await run('sites create bergen --networks 172.16.1.0/24');
+  await run('sites create bergen --networks 172.16.1.0/24,172.16.8.0/24');
   await run('sites connect');
+  await run('sites update bergen --remove-networks 172.16.8.0/24');
   await run('access deny --from all --to 10.3.0.9');
-  const closed = /unencrypted: any -> 172\.16\.1\.0\/24/;
+  const closed = /rejected: any -> 172\.16\.1\.0\/24/;
   const gone = /! unencrypted: any -> 10\.2\.0\.0\/16 at \S+\n +to paris \(web, reject\) -> bypassed/;
   const lines: Readonly<Record<string, readonly [string, RegExp]>> = {
     'routes add': [
@@ -92,7 +93,8 @@ t.test('every command with --dry-run shows its effect and changes nothing', asyn
     'sites update': ['bergen --networks 172.16.9.0/24', closed],
     'sites delete': ['bergen', closed],
     'sites connect': ['--branches-reach hub', /Dry run: nothing was changed/],
-    'sites disconnect': ['--yes', closed],
+    'sites disconnect': ['--yes', /unencrypted: any -> 172\.16\.1\.0\/24/],
+    'sites release': ['172.16.8.0/24', /unencrypted: any -> 172\.16\.8\.0\/24/],
     'peers add': ['oslo.example:8080', /^Dry run: would add oslo/],
     'peers update': ['paris --name paris', /the command would change nothing/],
     'peers delete': ['paris', /rejected: any -> 10\.2\.0\.0\/16.*\n.*-> rejected \(web has no exit\)/],

@@ -4,13 +4,17 @@ import { atOnce } from '../../../events/slices.ts';
 import { decidingRule } from '../../../projections/access/policy.ts';
 import { deriving } from '../../../projections/desired/derive.ts';
 import { exitsOf } from '../../../projections/desired/relevant.ts';
+import { Fold } from '../../../projections/fold.ts';
+import { exposuresOf } from '../../../projections/history/exposures.ts';
 import { lookUpRoute } from '../../../projections/lookup.ts';
 import { missingLinks } from '../../../projections/sites/links.ts';
 import { siteFactsAt } from '../../../src/api/site-facts.ts';
 import { decideRemovePeer } from '../../../src/commands/peers.ts';
 import { decideRepeats, restrictionsIn } from '../../../src/commands/repeats.ts';
 import { decideReverseService } from '../../../src/commands/reverse.ts';
+import { releaseEvents } from '../../../src/commands/sites/blocked.ts';
 import { decideSharedAddress } from '../../../src/commands/sites/shared-address.ts';
+import { OPERATOR } from './given.ts';
 import { createOffices } from './offices.ts';
 
 const [HQ, PARIS, VOICE, ROME] = ['10.0.0.0/24', '10.1.0.0/24', '10.1.20.0/24', '10.2.0.0/24'];
@@ -416,4 +420,122 @@ t.test('a one-way branch that becomes a site loses the service that hid its clie
   change(create('web', twin, hq, [{ dest_site: 'hq', ports: '443' }]));
   change({ kind: 'create_site', settings: { gateway_ids: [twin], networks: [PARIS] } });
   t.strictSame(destinations(), { web: HQ, 'twin-hq': HQ, 'first-twin': PARIS });
+});
+
+const blockedIn = (views, peer) => atOnce(deriving('firewall', views, peer)).blocked;
+
+t.test('a private network that leaves a site is blocked until it is released or returns', async (t) => {
+  const { hq, views, log, branch, update, change, execute } = createOffices(t);
+  const [paris, rome] = [branch('paris', PARIS, VOICE), branch('rome', ROME)];
+  const release = (cidr) => execute((now, at) => ({ events: releaseEvents(now, [cidr], at), result: null }));
+  const blocked = () => [hq, paris, rome].map((peer) => blockedIn(views, peer)?.networks.join(' '));
+  update('paris', { add_networks: ['203.0.113.0/24'] });
+  change(grant(paris, PARIS));
+  t.strictSame(blocked(), [VOICE, undefined, VOICE], 'neither a public network, nor at its own site');
+  update('rome', { add_networks: [VOICE] });
+  t.strictSame(blocked(), [undefined, undefined, undefined]);
+  change({ kind: 'delete_site', id: 'rome' });
+  t.strictSame(blocked(), [`${VOICE} ${ROME}`, `${VOICE} ${ROME}`, undefined]);
+  release(VOICE);
+  t.throws(() => release(VOICE), /not among the blocked networks/);
+
+  update('paris', { networks: ['10.1.0.0/16'] });
+  t.strictSame(blockedIn(views, hq), { networks: [ROME], except: [] }, 'a wider network keeps its parts');
+  update('paris', { networks: [PARIS] });
+  t.strictSame(blockedIn(views, hq), { networks: ['10.1.0.0/16', ROME], except: [PARIS] });
+  const fold = new Fold();
+  for (const event of log.read({}).toReversed()) fold.apply(event);
+  t.strictSame(
+    Fold.decode(fold.encode()).sites().blocked,
+    views.sites().blocked,
+    'in any order, and in a snapshot',
+  );
+});
+
+t.test("a branch within the hub's summary is blocked when it goes", async (t) => {
+  const { hq, views, branch, update, change } = createOffices(t);
+  branch('paris', PARIS);
+  update('hq', { networks: ['10.0.0.0/8'] }, { covers: ['paris'] });
+  change({ kind: 'delete_site', id: 'paris' });
+  t.strictSame(blockedIn(views, hq), { networks: [PARIS], except: [] });
+});
+
+t.test("deleting a stolen gateway's services leaves its networks blocked", async (t) => {
+  const { hq, views, branch, admit, invite, join, change, execute, log, service } = createOffices(t);
+  const [paris, rome] = [branch('paris', PARIS), branch('rome', ROME)];
+  execute((now, at) => decideRemovePeer(now, paris, 0, at));
+  // As a member of 1.10 would write it.
+  log.append([{ type: 'peer.removed', entity: rome, data: { peer_id: rome, last_seq: 0 } }], {
+    actor: OPERATOR,
+    correlationId: 'older',
+  });
+  t.strictSame(blockedIn(views, hq).networks, [PARIS]);
+  for (const name of ['first-paris', 'first-rome']) change({ kind: 'delete_service', id: service(name).id });
+  t.strictSame(blockedIn(views, hq).networks, [PARIS, ROME]);
+  join(admit('new', invite({ site: 'paris' })));
+  t.strictSame(blockedIn(views, hq).networks, [ROME]);
+});
+
+t.test('a network moves between sites in one transaction', async (t) => {
+  const { views, branch, update, destinations } = createOffices(t);
+  branch('paris', PARIS, VOICE);
+  branch('rome', ROME);
+  t.throws(() => update('rome', { add_networks: [VOICE] }), /--take-networks 10.1.20.0\/24/);
+  t.equal(update('rome', { take_networks: [VOICE] }).length, 2);
+  t.match(destinations(), { 'first-paris': /^10.1.0.0\/24$/, 'first-rome': `${VOICE} ${ROME}` });
+  t.strictSame(views.sites().blocked, []);
+  t.throws(() => update('rome', { take_networks: [PARIS] }), /only network of site paris/);
+  t.throws(() => update('rome', { take_networks: ['10.9.0.0/24'] }), /no site has exactly that network/);
+});
+
+t.test('neither a local network nor a stray packet on the uplink is advised', async (t) => {
+  const { hq, views, branch, admit, invite, join, update, service } = createOffices(t);
+  branch('old', ROME);
+  t.throws(() => update('old', { local_networks: [VOICE] }), /peer old runs 1\.10\.0/);
+  const paris = admit('paris', invite(), '1.11.0');
+  join(paris, PARIS);
+  const networks = [
+    { interface: 'guests', cidr: VOICE, leads_to: [] },
+    { interface: 'wan0', cidr: '203.0.113.0/24', leads_to: [hq] },
+  ];
+  const failing = ['10.1.20.7', '203.0.113.9'].map((address) => ({
+    service: service('paris-hq').id,
+    address,
+  }));
+  const advised = () =>
+    [
+      { id: hq, networks: [] },
+      { id: paris, networks },
+    ].map((host) => siteFactsAt(views, { ...host, failing }).undeclared.map(({ cidr }) => cidr));
+  t.strictSame(advised(), [[VOICE], [VOICE]]);
+  update('paris', { add_local_networks: [VOICE] });
+  t.strictSame(advised(), [[], []]);
+  const host = { id: paris, networks, failing, masqueraded: [VOICE] };
+  t.strictSame(siteFactsAt(views, host).masqueraded, [VOICE]);
+  t.throws(() => update('paris', { add_local_networks: ['10.1.0.0/25'] }), /cannot be local/);
+  update('paris', { add_networks: [VOICE] });
+  t.equal(views.sites().all[2].local_networks, undefined, 'a connected network is no longer local');
+});
+
+t.test('the history says when a former network was blocked, and when it was bypassed', async (t) => {
+  const { hq, log, clock, branch, update, execute, given, service } = createOffices(t);
+  branch('paris', PARIS, VOICE);
+  for (const act of [
+    () => update('paris', { remove_networks: [VOICE] }),
+    () => given({ type: 'peer.updated', entity: hq, data: { version: '1.11.0' } }),
+    () => execute((now, at) => ({ events: releaseEvents(now, [VOICE], at), result: null })),
+    () => update('paris', { add_networks: [VOICE] }),
+  ]) {
+    clock.advance(60_000);
+    act();
+  }
+  const entering = new Set([service('first-paris').id]);
+  const types = ['peer.registered', 'peer.admitted', 'service.created'];
+  t.strictSame(
+    atOnce(exposuresOf(log, { entering, wanted: entering }, types)).map(
+      ({ traffic, from, until }) =>
+        `${traffic} ${Math.round((Date.parse(until) - Date.parse(from)) / 1_000)}`,
+    ),
+    ['direct 60', 'refused 60', 'direct 60'],
+  );
 });

@@ -125,6 +125,31 @@ t.test('a narrowed link stays narrow in an export, a rollback and under a new hu
   t.strictSame(await old.exported(), file);
 });
 
+t.test('a file states local networks, and the previews know the blocked ones', async (t) => {
+  const { apply, exported, good, run, write } = await cluster(t, '1.11.0');
+  const local = async () => (await exported()).sites[1].local_networks;
+  await apply({ sites: [HQ, { ...PARIS, local_networks: ['10.1.99.0/24'] }, ROME] });
+  t.match(await apply({ sites: SITES }), 'No changes', 'an absent key changes nothing');
+  await good('sites update paris --local-networks=');
+  t.equal(await local(), undefined);
+  await good('compose rollback --yes');
+  t.strictSame(await local(), ['10.1.99.0/24']);
+
+  const kinds = async (line: string) =>
+    JSON.parse((await run(`${line} --json`)).stdout)
+      .effect.changes.map(({ kind, entry, dest_cidr }) => `${kind} ${dest_cidr} at ${entry.name}`)
+      .sort();
+  const atOthers = (kind: string) => ['hq', 'paris'].map((name) => `${kind} fd00:2::/64 at ${name}`);
+  const smaller = { sites: [HQ, PARIS, { ...ROME, networks: ['10.2.0.0/24'] }] };
+  t.strictSame(await kinds(`compose diff ${write(smaller)}`), atOthers('refused'));
+  t.strictSame(await kinds('sites update rome --remove-networks fd00:2::/64 --dry-run'), atOthers('refused'));
+  await apply(smaller);
+  t.strictSame(await kinds('sites release fd00:2::/64 --dry-run'), atOthers('unencrypted'));
+  t.match(JSON.parse(await good('which fd00:2::9 --json')).verdict, { traffic: 'refused' });
+  await good('sites release fd00:2::/64 --yes');
+  t.match(JSON.parse(await good('which fd00:2::9 --json')).verdict, { traffic: 'direct' });
+});
+
 t.test('an old file adopts sites, and changes none when it is applied again', async (t) => {
   const { agent, apply, exported, good, run, write } = await cluster(t);
   const to = (...networks: string[]) => ({

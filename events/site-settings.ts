@@ -1,0 +1,64 @@
+/** The settings of a site, each described once. A field is also the key in cluster.yaml. */
+import { type Description, rowsOf, type ValueOf } from './setting.ts';
+
+/** These are in the events of 1.10, and the gateways and networks are stored with the peers. */
+const RELEASED = {
+  name: { kind: 'name', required: true, placeholder: 'NAME', help: 'Unique name of the site.' },
+  gateways: {
+    kind: 'list',
+    placeholder: 'PEER,...',
+    help: "The one or two peers at the site. A new site has the peer with the site's name.",
+  },
+  shared_address: {
+    kind: 'cidr',
+    default: null,
+    placeholder: 'IP',
+    help: 'The address that keepalived moves between two gateways, without a prefix length.',
+  },
+  networks: {
+    kind: 'networks',
+    required: true,
+    placeholder: 'CIDR,...',
+    help: 'All networks of the site, including those behind its other routers.',
+  },
+} as const satisfies Record<string, Description>;
+
+/** Each has an event type of its own, and is absent from views and answers while it has its default. */
+const ADDED = {
+  local_networks: {
+    kind: 'networks',
+    default: [],
+    placeholder: 'CIDR,...',
+    title: 'Local Networks',
+    help: "Networks at the site that are not connected on purpose, such as a guest network; '' for none.",
+    added: { event: 'site.local_networks_set', feature: 'localOnlyNetworks' },
+  },
+} as const satisfies Record<string, Description & Added>;
+
+type Added = Required<Pick<Description, 'added' | 'title'>>;
+type AddedField = keyof typeof ADDED;
+export type AddedSiteSettings = { readonly [Field in AddedField]?: ValueOf<(typeof ADDED)[Field]> };
+
+export const ADDED_SITE_SETTINGS = rowsOf<AddedField, Added>(ADDED);
+export const SITE_SETTINGS = [...rowsOf<keyof typeof RELEASED, unknown>(RELEASED), ...ADDED_SITE_SETTINGS];
+export type SiteField = (typeof SITE_SETTINGS)[number]['field'];
+
+/** The event types whose data are settings of a site. */
+export const SETS_SITE = ['site.updated', ...ADDED_SITE_SETTINGS.map(({ added }) => added.event)];
+
+type Table = typeof RELEASED & typeof ADDED;
+export type ListField = {
+  [Field in SiteField]: Table[Field]['kind'] extends 'networks' ? Field : never;
+}[SiteField];
+/** These apply to the present list, so one such change never undoes another. */
+export type ListEdits = { readonly [Field in `${'add' | 'remove'}_${ListField}`]?: readonly string[] };
+
+export const LIST_EDITS = SITE_SETTINGS.filter(({ kind }) => kind === 'networks').flatMap(({ field, flag }) =>
+  Object.entries({ add: 'Add', remove: 'Remove' }).map(([edit, verb]) => ({
+    kind: 'networks' as const,
+    field: `${edit}_${field}` as keyof ListEdits,
+    flag: `${edit}-${flag}`,
+    placeholder: 'CIDR,...',
+    help: `${verb} these ${flag.replaceAll('-', ' ')}, and keep the others.`,
+  })),
+);

@@ -1,0 +1,69 @@
+/**
+ * Clients go on sending to a network that has left its site, and the default route would take those packets unencrypted. So the other
+ * sites' gateways block a private one until an operator releases it, or a site has it again. Pure.
+ */
+import type { Cidr, PeerId } from '../../events/brand.ts';
+import { supports } from '../../events/features.ts';
+import { prefixLength } from '../../events/net/cidr.ts';
+import { networkIndex } from '../../events/net/network-index.ts';
+import { isWithin } from '../../events/net/route-choice.ts';
+import { isPrivate } from '../desired/site-networks.ts';
+import type { BlockedNetwork, PeerView, SitesView, SiteView, Views } from '../views.ts';
+import { hasDeparted, servedNetworks } from './view.ts';
+
+const keyOf = ({ cidr, site_id }: BlockedNetwork): string => `${site_id} ${cidr}`;
+
+/** @param stripped the sites that lose a service. If such a site has no gateway, that service was blocking its networks. */
+export function blockedAfter(
+  before: SitesView,
+  after: SitesView,
+  stripped: ReadonlySet<string> = new Set(),
+): readonly BlockedNetwork[] {
+  function hasLeft({ id, gateways }: SiteView, cidr: Cidr): boolean {
+    const site = after.get(id);
+    if (site === undefined || !site.networks.some((one) => isWithin(cidr, one))) return true;
+    return site.gateways.length === 0 && (gateways.length > 0 || stripped.has(id));
+  }
+  const left = (before.layout ? before.all : []).flatMap((site) =>
+    site.networks.flatMap((cidr) =>
+      isPrivate(cidr) && hasLeft(site, cidr) ? { cidr, site_id: site.id } : [],
+    ),
+  );
+  // A summary that the hub had before does not make a former branch a part of it.
+  const held = new Set(servedNetworks(before.all).map(keyOf));
+  const granted = networkIndex(
+    servedNetworks(after.all).flatMap((one) => (held.has(keyOf(one)) ? [] : one.cidr)),
+  );
+  const all = new Map([...before.blocked, ...left].map((one) => [one.cidr, one]));
+  return [...all.values()].filter(({ cidr }) => !granted.covers(cidr));
+}
+
+/** A site's own traffic to its former network was never carried, so its gateways do not block it. */
+export function blockedAt(sites: SitesView, peer: Pick<PeerView, 'membership' | 'site_id'> | undefined) {
+  const networks =
+    peer?.site_id === undefined || hasDeparted(peer)
+      ? []
+      : sites.blocked.filter(({ site_id }) => site_id !== peer.site_id);
+  const index = networkIndex(networks.map(({ cidr }) => cidr));
+  const served = servedNetworks(networks.length > 0 ? sites.all : []).map(({ cidr }) => cidr);
+  /** `except`: the parts that are still networks of sites. */
+  return { networks, except: served.filter(index.covers) };
+}
+
+/** The narrowest of the networks that contains the address. */
+export const blockedAround = <One extends Pick<BlockedNetwork, 'cidr'>>(
+  networks: readonly One[],
+  host: string,
+) =>
+  networks
+    .filter(({ cidr }) => isWithin(host, cidr))
+    .sort((a, b) => prefixLength(b.cidr) - prefixLength(a.cidr))[0];
+
+/** The network, with the name of its former site, for which a host blocks an address. */
+export function blockOf(views: Views, host: PeerId, address: string) {
+  const peer = views.peers.get(host);
+  const { networks, except } = blockedAt(views.sites(), peer);
+  const found = except.some((cidr) => isWithin(address, cidr)) ? undefined : blockedAround(networks, address);
+  if (found === undefined || !supports(peer?.agent_version, 'blockedNetworks')) return undefined;
+  return { cidr: found.cidr, site: views.sites().nameOf(found.site_id) ?? found.site_id };
+}

@@ -1,0 +1,17 @@
+/** The clients that their site keeps local on purpose. Other sites refuse them, and that is no fault of a service. Pure. */
+import type { ServiceId } from '../../events/brand.ts';
+import { isWithin } from '../../events/net/route-choice.ts';
+import { hostCidr } from '../desired/local-networks.ts';
+import type { Views } from '../views.ts';
+
+export function isLocalClient(views: Views, serviceId: string, address: string): boolean {
+  const service = views.services.get(serviceId as ServiceId);
+  if (!service?.keep_source) return false;
+  const site = views.sites().get(views.peers.get(service.source_peer_id)?.site_id);
+  const has = (networks: readonly string[] = []) =>
+    networks.some((cidr) => isWithin(hostCidr(address), cidr));
+  if (!has(site?.local_networks)) return false;
+  // The hub's services also carry the clients of the branches.
+  const carried = site?.id === views.sites().layout?.hub_id ? views.sites().all : [site];
+  return !carried.some((one) => has(one?.networks));
+}
