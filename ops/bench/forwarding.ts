@@ -1,10 +1,10 @@
 /**
  * Measures the cost of the rules. Two gateways have a plain firewall, and a service with `reject` and `keep_source` in each direction.
  *
- *   node --import=tsx ops/bench/forwarding.ts [--part=unrouted|carried] [--rounds=21] [--seconds=0.5]
+ *   node --import=tsx ops/bench/forwarding.ts [--part=unrouted|carried|access] [--rounds=21] [--seconds=0.5]
  *
  * `unrouted` compares the kernel's time for a packet that no route matches with that of a gateway without Arctic. `carried` compares the
- * relay and the tunnel with the last release. Run it as root after `npm run build`.
+ * relay and the tunnel with the last release. `access` compares them with and without 1,000 access rules. Run it as root after `npm run build`.
  */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -27,8 +27,8 @@ const { values: options } = parseArgs({
   },
 });
 const { part, seconds } = options;
-if (part !== undefined && part !== 'unrouted' && part !== 'carried')
-  throw new Error('--part takes unrouted or carried');
+if (part !== undefined && !['unrouted', 'carried', 'access'].includes(part))
+  throw new Error('--part takes unrouted, carried or access');
 const [tcp, udp] = [await compileTool('loadtool'), await compileTool('udptool')];
 /** The server behind the exit, and its second address on a link to the entry alone. */
 const [ROUTED, UNROUTED] = ['10.91.3.2', '192.0.2.9'];
@@ -64,7 +64,23 @@ async function prepare(lab: Lab): Promise<void> {
   await eventually('the server answers', () => lab.exec('client', [tcp, 'get', ROUTED, '80', '1', '1']));
 }
 
-async function connectSites(labs: Lab[], program: readonly string[]): Promise<void> {
+/** They have many prefix lengths and kinds of port range. The rule that allows the benchmark's traffic is the last one. */
+const ACCESS_RULES = [
+  { action: 'deny', from: ['all'], to: ['all'] },
+  ...Array.from({ length: 998 }, (_, at) => ({
+    action: 'allow',
+    from: [`10.${100 + (at % 100)}.0.0/${[16, 24, 25, 32][at % 4]}`],
+    to: [`10.91.${at % 7}.0/${[24, 28, 32][at % 3]}`],
+    ports: at % 5 === 0 ? `${1_000 + at}-${3_000 + at}` : String(1_000 + at),
+  })),
+  { action: 'allow', from: [CLIENT_NETWORK.ipv4], to: [`${ROUTED}/31`], ports: '80,7700' },
+];
+
+async function connectSites(
+  labs: Lab[],
+  program: readonly string[],
+  rules: readonly object[] = [],
+): Promise<void> {
   const { lab, member, members } = await createCluster({ programOf: async () => program });
   labs.push(lab);
   for (const [at, { ipv4 }] of [SERVER_NETWORK, CLIENT_NETWORK].entries()) {
@@ -78,6 +94,8 @@ async function connectSites(labs: Lab[], program: readonly string[]): Promise<vo
     await call('POST', `/v1/services/${id}/routes`, { routes: [{ priority: 1, dest_cidr: ipv4 }] });
     await applied(members);
   }
+  for (const rule of rules) await callerOf(member(0))('POST', '/v1/access-rules', rule);
+  await applied(members);
 }
 
 async function timePerPacket(lab: Lab, protocol: string): Promise<number> {
@@ -141,12 +159,18 @@ const labs = [await createLab()];
 try {
   for (const program of [await releaseCommand(LAST_RELEASE), arcticCommand()])
     await connectSites(labs, program);
+  if (part === 'access') await connectSites(labs, arcticCommand(), ACCESS_RULES);
   for (const lab of labs) await prepare(lab);
   // A new table tests the openers of flows for 3 s.
   await sleep(3_000);
   console.log(describeMachine());
-  const names = ['without Arctic', LAST_RELEASE, 'this tree'];
-  if (part !== 'carried') await compare(UNROUTED_WORKS, labs, names);
+  const names = [
+    'without Arctic',
+    LAST_RELEASE,
+    'this tree',
+    ...(part === 'access' ? ['with 1,000 rules'] : []),
+  ];
+  if ((part ?? 'unrouted') === 'unrouted') await compare(UNROUTED_WORKS, labs, names);
   if (part !== 'unrouted') await compare(CARRIED_WORKS, labs.slice(1), names.slice(1));
 } finally {
   for (const lab of labs) await lab.destroy();
